@@ -202,7 +202,7 @@ func (s *session) submitPresence(ctx context.Context, batch []*globalv1.Presence
 	o := submission{reporter: s.reporter}
 	for _, m := range batch {
 		if size := proto.Size(m); size > presence.MaxPresence {
-			why := directory.Refusal{App: fleet.App(shorten(m.GetApp())), Code: directory.BadRecord, Reason: "record is over the limit of 256 bytes"}
+			why := directory.Refusal{App: fleet.App(shorten(m.GetApp())), Code: directory.BadRecord, Reason: "app record is over the limit of 256 bytes"}
 			if err := s.queueAnswer(ctx, refusedMessage(why)); err != nil {
 				return err
 			}

@@ -142,7 +142,7 @@ func checkDialable(address string) error {
 		return fmt.Errorf("gateway address: %w", err)
 	}
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-		return fmt.Errorf("other hosts cannot connect to the gateway address %s: set the address to advertise for gRPC", address)
+		return fmt.Errorf("other hosts cannot connect to the gateway address %s: set the key 'grpc.advertise' to an address that they can reach", address)
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ var (
 	troublesDesc = prometheus.NewDesc("firebreak_router_troubles",
 		"Active alarms of the whole fleet, as in 'firebreak status', by kind and region. The region is empty for global nodes and routers.", []string{"kind", "region"}, nil)
 	sinceDesc = prometheus.NewDesc("firebreak_router_trouble_since_seconds",
-		"Unix time at which each alarm, and each of its effects, began. The label place is its first place. The label follows is empty for a root cause, and otherwise the kind of the root cause. At most 200 series, root causes first.",
+		"Unix time at which each alarm, and each of its effects, began. The label 'place' is the first region or process that it affects. The label 'follows' is empty for a root cause, and otherwise the kind of the root cause. At most 200 series, root causes first.",
 		[]string{"kind", "cause", "severity", "region", "place", "title", "follows"}, nil)
 	canariesDesc = prometheus.NewDesc("firebreak_router_canaries",
 		"Proxies that are ready to be this router's canary. Proxies that share a certificate count as one.", nil, nil)

@@ -55,7 +55,7 @@ var errAskAnother = errors.New("switching to another global node to look for row
 // Errors for sessions that the control file ends.
 var (
 	errServeLastGood = errors.New("the control file sets serve_last_good: the directory is not updated")
-	errDenied        = errors.New("the control file denies this node")
+	errDenied        = errors.New("the router's control file denies this global node")
 )
 
 // run follows global nodes until ctx ends.
@@ -224,7 +224,7 @@ func (s *globalSession) begin(snap *globalv1.DirectorySnapshot) error {
 	}
 	s.source = snap.GetNode()
 	if s.directory.beginSnapshot(s.source) {
-		s.log.Warn("the router's copy of the directory is too old to merge: replacing it", "peer", s.source, "limit", directory.MaxAge)
+		s.log.Warn("the router's copy of the directory is too old to update incrementally: replacing it", "peer", s.source, "limit", directory.MaxAge)
 	}
 	s.log.Info("following global node", "peer", s.source, "address", s.target)
 	return nil

@@ -152,7 +152,7 @@ func TestHTTPRefuses(t *testing.T) {
 		"/api/v1/apps/Web":                             {400, "lower-case"},
 		"/api/v1/apps?limit=0":                         {400, "1 to 1000"},
 		"/api/v1/machines/" + strings.Repeat("x", 129): {400, "limit of 128"},
-		"/api/v1/machines?worker=w1":                   {400, "want region and worker"},
+		"/api/v1/machines?worker=w1":                   {400, "want the parameters 'region' and 'worker'"},
 		"/api/v1/watch?app=%00":                        {400, "lower-case"},
 		"/api/v1/changes?since=x":                      {400, "number of a change"},
 	} {

@@ -47,7 +47,7 @@ func readLastGood(dir, fleetName string, now instant.Instant, log *slog.Logger) 
 	}
 	age := now.Since(directory.FromFile(f.Heard, now))
 	if f.Heard == 0 || age > directory.MaxAge {
-		log.Warn("last-good file is too old to merge: serving it as stale until a global node replaces it", "path", path, "age", age)
+		log.Warn("last-good file is too old to update incrementally: serving it as stale until a global node replaces it", "path", path, "age", age)
 	}
 	log.Info("starting from last-good file", "path", path, "regions", len(f.Regions), "age", age)
 	return f

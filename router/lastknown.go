@@ -37,7 +37,7 @@ const (
 	savedTimeStep = int64(time.Minute) // times are rounded down to this, so that the file changes at most once a minute if nothing else does
 )
 
-var errLastMachines = errors.New("file of last known machines refused")
+var errLastMachines = errors.New("the file of last known machines was rejected")
 
 // readLastMachines reads the file of the previous run. Without it, no machines are known of
 // a region until it answers.

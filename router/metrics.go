@@ -46,12 +46,12 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 			Name: "firebreak_router_interests", Help: "Apps that the router watches in a region."}, []string{"region"}),
 		badRows:   counters("firebreak_router_watch_refused_total", "Malformed watch messages from a region that were dropped.", "region"),
 		streams:   counters("firebreak_router_watch_streams_total", "Watch streams opened to a region.", "region"),
-		resumes:   counters("firebreak_router_watch_resumes_total", "Apps that clients tried to resume from a position, by region and result: held (resumed) or lost (sent again in full).", "region", "result"),
-		positions: counters("firebreak_router_watch_positions_total", "Positions that reconnecting clients sent, by result: read or refused.", "result"),
+		resumes:   counters("firebreak_router_watch_resumes_total", "App watches that reconnecting clients tried to resume, by region and result: held (resumed) or lost (sent again in full).", "region", "result"),
+		positions: counters("firebreak_router_watch_positions_total", "Resume positions that reconnecting clients sent, by result: read or refused.", "result"),
 		saves:     counters("firebreak_router_last_good_saves_total", "Writes of the last-good file, by result.", "result"),
 		falls:     counter("firebreak_router_canary_falls_total", "Times that a canary received changes and then failed its check, answered late, or disconnected."),
 		transit: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "firebreak_router_transit_seconds", Help: "Time from the commit of a machine's change on its worker until a proxy routes by it, by region and tier.",
+			Name: "firebreak_router_transit_seconds", Help: "Time from the commit of a machine's change on its worker until a proxy routes by it, by region and by tier (the part of that path).",
 			Buckets: prometheus.ExponentialBuckets(0.00025, 2, 16),
 		}, []string{"region", "tier"}),
 	}

@@ -63,7 +63,7 @@ func (p postgresReader) request(q postgres.Query) (*routerv1.QueryRequest, error
 	}
 	switch scope := q.Scope; {
 	case scope.App != "" && len(scope.Regions) > 0:
-		return nil, sqlstate.BadSetting.Errorf("both firebreak.app and firebreak.regions are set").WithHint("RESET one of them.")
+		return nil, sqlstate.BadSetting.Errorf("both firebreak.app and firebreak.regions are set").WithHint("RESET one of the two settings.")
 	case scope.App != "":
 		req.Where = &routerv1.QueryRequest_App{App: scope.App}
 	case len(scope.Regions) > 0:
@@ -87,9 +87,9 @@ func statementError(message string) error {
 	switch message = strings.TrimPrefix(message, refusedStatement); message {
 	case "no such column: region":
 		return sqlstate.UnknownColumn.Errorf("%s", message).
-			WithHint("The router adds that column after the regions have answered. Choose regions with SET firebreak.regions, or use the column in firebreak.reduce.")
+			WithHint("The router adds the column 'region' only after the regions have answered. Choose regions with SET firebreak.regions, or use the column in firebreak.reduce.")
 	case "no such table: rows":
-		return sqlstate.UnknownTable.Errorf("%s", message).WithHint("Only the SELECT in the setting firebreak.reduce has that table.")
+		return sqlstate.UnknownTable.Errorf("%s", message).WithHint("Only the SELECT in the setting firebreak.reduce can read the table 'rows'.")
 	}
 	return errors.New(message)
 }
@@ -145,7 +145,7 @@ func (a *postgresAnswer) incomplete(allowed bool) error {
 		text, hint = "the answer may be partial: no global node has confirmed the list of regions", "Try again, or SET firebreak.partial = on."
 	case !a.answered:
 		return sqlstate.Partial.Errorf("no region has answered: %s", strings.Join(missing, ", ")).
-			WithHint("If they are up, the SELECT is too slow or its result too large: add a WHERE or a LIMIT.")
+			WithHint("If the regions are up, the SELECT is too slow or its result too large: add a WHERE or a LIMIT.")
 	}
 	if !allowed {
 		return sqlstate.Partial.Errorf("%s", text).WithHint("%s", hint)

@@ -59,7 +59,7 @@ func (s *Issuer) authorityRows(in *issuerv1.SetAuthorityRequest) (rows []Row, er
 			return nil, fmt.Errorf("%w: this global node's CA certificates are in %s", err, s.cfg.Identity.Files().CA)
 		}
 		if trust.Number <= a.trust.Number {
-			return nil, fmt.Errorf("the list of CAs was changed concurrently (it is now at number %d): try again", a.trust.Number)
+			return nil, fmt.Errorf("the list of CAs was changed concurrently (it is now at version %d): try again", a.trust.Number)
 		}
 		a.trust, rows = trust, append(rows, newRow(kindTrust, "", in.GetTrust()))
 	}

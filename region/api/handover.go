@@ -37,7 +37,7 @@ func existingCopy(self fleet.Worker, m *regionv1.Machine) (in machine.Input, err
 // takeOver publishes machines with epochs above all known ones.
 func (s *Server) takeOver(ctx context.Context, l *machineList, above uint64) (*regionv1.PublishResponse, error) {
 	if above > 0 && len(l.items) != 1 {
-		return nil, invalid("the field above applies to a single machine: take over the %d machines one at a time", len(l.items))
+		return nil, invalid("the field 'above' applies to a single machine: take over the %d machines one at a time", len(l.items))
 	}
 	w, taken, err := s.Ledger.TakeOver(ctx, l.items, above)
 	if err != nil {
@@ -60,7 +60,7 @@ func takeOverAdvice(t ledger.TakenOver, above uint64) string {
 	start := fleet.Command("machine", "takeover", string(t.Own.ID), "--state", "started")
 	switch {
 	case t.OnlyRow && above == 0 && t.Own.Epoch <= 2:
-		return epoch + fmt.Sprintf("no other copy is known in region %s: to take over a copy in another region, run this on its worker, then the command that it prints: %s", t.Own.Location.Region, fleet.Command("machine", "move", string(t.Own.ID), "--to", t.Own.Location.String()))
+		return epoch + fmt.Sprintf("no other copy of the machine is known in region %s: to take over a copy in another region, run the following on that copy's worker, then run the command that it prints: %s", t.Own.Location.Region, fleet.Command("machine", "move", string(t.Own.ID), "--to", t.Own.Location.String()))
 	case t.Own.State == claim.Started && len(t.Others) == 0:
 		return epoch + "this copy serves traffic"
 	case t.Own.State == claim.Started:
@@ -105,7 +105,7 @@ func (s *Server) Move(ctx context.Context, req *regionv1.MoveRequest) (*regionv1
 	if err != nil {
 		return nil, grpcError(err)
 	}
-	return &regionv1.MoveResponse{Written: writtenProto(w), Epoch: own.Epoch, Next: fmt.Sprintf("boot a copy on %v, then run there, with its --address and --port: %s",
+	return &regionv1.MoveResponse{Written: writtenProto(w), Epoch: own.Epoch, Next: fmt.Sprintf("boot a copy of the machine on %v, then run this command there, adding the copy's --address and --port: %s",
 		to, fleet.Command("machine", "takeover", string(id), "--app", string(own.App), "--above", fmt.Sprint(own.Epoch)))}, nil
 }
 

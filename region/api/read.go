@@ -98,7 +98,7 @@ func (s *Server) listPage(keys []roster.Key, req *regionv1.ListMachinesRequest, 
 	if from := req.GetFrom(); from != "" {
 		i := strings.LastIndex(from, "/")
 		if i < 0 {
-			return invalid("%q is not a valid page cursor: pass the field after of the previous response", from)
+			return invalid("%q is not a valid page cursor: pass the field 'after' of the previous response", from)
 		}
 		place := roster.Key{ID: fleet.MachineID(from[:i]), Worker: fleet.Worker(from[i+1:])}
 		at, found := slices.BinarySearchFunc(keys, place, roster.Key.Compare)

@@ -41,7 +41,7 @@ func (s *Server) ApplySchema(ctx context.Context, req *regionv1.ApplySchemaReque
 		return nil, grpcError(err)
 	}
 	if len(req.GetWho()) > maxWho {
-		return nil, grpcError(invalid("the field who has %d bytes, over the limit of %d", len(req.GetWho()), maxWho))
+		return nil, grpcError(invalid("the field 'who' has %d bytes, over the limit of %d", len(req.GetWho()), maxWho))
 	}
 	load.Who, load.Hash = req.GetWho(), req.GetHash()
 	p, err := s.Schemas.LoadSchema(ctx, load)
@@ -63,7 +63,7 @@ func (s *Server) AddSchema(ctx context.Context, req *regionv1.AddSchemaRequest) 
 		}
 	}
 	if len(req.GetWho()) > maxWho {
-		return nil, grpcError(invalid("the field who has %d bytes, over the limit of %d", len(req.GetWho()), maxWho))
+		return nil, grpcError(invalid("the field 'who' has %d bytes, over the limit of %d", len(req.GetWho()), maxWho))
 	}
 	p, err := s.Schemas.LoadSchema(ctx, ddl.Load{Tables: tables, Add: true, Who: req.GetWho()})
 	if err != nil {

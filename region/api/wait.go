@@ -20,7 +20,7 @@ func (s *Server) Wait(ctx context.Context, req *regionv1.WaitRequest) (*regionv1
 		return nil, grpcError(invalid("scope %v is unknown: want node or region", req.GetScope()))
 	}
 	if n := len(points) + len(req.GetWrites()); n > maxPoints {
-		return nil, grpcError(invalid("%d points are over the limit of %d", n, maxPoints))
+		return nil, grpcError(invalid("%d writes to wait for are over the limit of %d", n, maxPoints))
 	}
 	wait, cancel := context.WithTimeout(ctx, timeout(req.GetTimeoutMs(), barrierTimeout))
 	defer cancel()

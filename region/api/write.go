@@ -39,7 +39,7 @@ func (s *Server) Publish(ctx context.Context, req *regionv1.PublishRequest) (*re
 		return out, grpcError(err)
 	}
 	if req.GetAbove() > 0 {
-		return nil, grpcError(invalid("the field above is valid only in a take-over: set take_over"))
+		return nil, grpcError(invalid("the field 'above' is valid only in a take-over: set the field 'take_over'"))
 	}
 	w, err := s.Ledger.Publish(ctx, list.items)
 	if err != nil {
@@ -119,14 +119,14 @@ func (s *Server) reconcile(stream regionv1.RegionService_ReconcileServer) (out l
 		}
 		if o := req.GetOptions(); o != nil {
 			if !first {
-				return out, false, invalid("options must be the first message of the stream")
+				return out, false, invalid("the options must be the first message of the stream")
 			}
 			shrink, keep, confirm = o.GetAllowShrink(), o.GetKeepAddresses(), o.GetConfirm()
 			byPerson = confirm && !o.GetCompared()
 			continue
 		}
 		if confirm {
-			return out, false, invalid("confirm accepts the machines that the node already has for its worker: send no machines with it")
+			return out, false, invalid("the option 'confirm' accepts the machines that the node already has for its worker: send no machines with it")
 		}
 		if err := list.add(req.GetMachine()); err != nil {
 			return out, false, err

@@ -91,12 +91,12 @@ func (r *Registry) CheckFullList() error {
 // Report replaces the problems of the exclusive daemon.
 func (r *Registry) Report(problems []*regionv1.Problem) error {
 	if len(problems) > maxProblems {
-		return fmt.Errorf("%d problems are over the limit of %d", len(problems), maxProblems)
+		return fmt.Errorf("%d reported problems are over the limit of %d", len(problems), maxProblems)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.hasExclusive() {
-		return fmt.Errorf("worker %v has no exclusive daemon: call Instructions with exclusive first", r.cfg.Self)
+		return fmt.Errorf("worker %v has no exclusive daemon: first call Instructions with the field 'exclusive' set", r.cfg.Self)
 	}
 	r.problems = problems
 	return nil

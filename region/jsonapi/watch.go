@@ -36,7 +36,7 @@ func (h *handler) watch(w http.ResponseWriter, r *http.Request) {
 	case r.Method != http.MethodGet: // a HEAD request would never end
 		httpapi.Fail(w, httpapi.Refusal(http.StatusMethodNotAllowed, "use GET to start a watch"))
 	case given != 1:
-		httpapi.Fail(w, status.Error(codes.InvalidArgument, "set exactly one of the parameters sql, app and table"))
+		httpapi.Fail(w, status.Error(codes.InvalidArgument, "set exactly one of the parameters 'sql', 'app' and 'table'"))
 	case q.Get("sql") != "":
 		h.watchQuery(w, r, last)
 	default:

@@ -47,7 +47,7 @@ func (l *Ledger) unlistedError(id fleet.MachineID) error {
 }
 
 func (l *Ledger) yieldsError(id fleet.MachineID) error {
-	return &HandoverError{id, fmt.Sprintf("the copy on worker %q is being stopped because another copy is running: once it has stopped, boot a new copy, and try again with --app", l.cfg.Worker)}
+	return &HandoverError{id, fmt.Sprintf("the machine's copy on worker %q is being stopped because another copy is running: once it has stopped, boot a new copy, and try again with --app", l.cfg.Worker)}
 }
 
 func (l *Ledger) noCopyError(id fleet.MachineID, above uint64) error {
@@ -57,7 +57,7 @@ func (l *Ledger) noCopyError(id fleet.MachineID, above uint64) error {
 	}
 	text := fmt.Sprintf("worker %q has no copy of the machine: boot one, then run: %s --app APP --address IP --port PORT", l.cfg.Worker, command)
 	if above == 0 {
-		text += fmt.Sprintf("; if the machine runs in another region, run this on its worker, then the command that it prints: %s", fleet.Command("machine", "move", string(id), "--to", l.self.String()))
+		text += fmt.Sprintf("; if the machine runs in another region, run the following on its worker there, then run the command that it prints: %s", fleet.Command("machine", "move", string(id), "--to", l.self.String()))
 	}
 	return &HandoverError{id, text}
 }

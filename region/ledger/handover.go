@@ -106,7 +106,7 @@ func (l *Ledger) checkHandover(id fleet.MachineID, rows []claim.Row) error {
 // changes until the machine is started there.
 func (l *Ledger) Move(ctx context.Context, id fleet.MachineID, to claim.Location) (out Written, own claim.Row, err error) {
 	if to.Region == l.cfg.Region {
-		return out, own, &HandoverError{id, fmt.Sprintf("worker %v is in this region: boot a copy there, and run on that worker: %s --app APP", to, fleet.Command("machine", "takeover", string(id)))}
+		return out, own, &HandoverError{id, fmt.Sprintf("worker %v is in this region: boot a copy of the machine there, and run on that worker: %s --app APP", to, fleet.Command("machine", "takeover", string(id)))}
 	}
 	unlock, err := l.lockWritesIndexed(ctx)
 	if err != nil {

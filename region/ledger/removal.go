@@ -231,7 +231,7 @@ func (r *Remover) load() error {
 		err = json.Unmarshal(b, &all)
 	}
 	if err != nil {
-		return fmt.Errorf("read when machines were destroyed: %s: %w (if you remove the file, their ids stay blocked for 24 hours from now)", r.file, err)
+		return fmt.Errorf("read the times at which machines were destroyed: %s: %w (if you remove the file, their ids stay blocked for 24 hours from now)", r.file, err)
 	}
 	for id, d := range all {
 		r.ends[id] = endedRow{claim.Destroyed, d.Epoch, time.UnixMilli(d.At)}
@@ -255,7 +255,7 @@ func (r *Remover) SaveDestroyTimes() error {
 		err = renameio.WriteFile(r.file, b, 0o600)
 	}
 	if err != nil {
-		return fmt.Errorf("save when machines were destroyed: %w", err)
+		return fmt.Errorf("save the times at which machines were destroyed: %w", err)
 	}
 	r.savedAt, r.unsaved = r.cfg.Now(), false
 	return nil

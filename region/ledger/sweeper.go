@@ -66,7 +66,7 @@ func (s *Sweeper) Run(ctx context.Context) error {
 		}
 	}
 	if err := s.remover.SaveDestroyTimes(); err != nil {
-		s.log.Warn("cannot save when machines were destroyed: their ids will stay blocked for longer", "err", err)
+		s.log.Warn("cannot save the times at which machines were destroyed: their ids will stay blocked for longer", "err", err)
 	}
 	return nil
 }

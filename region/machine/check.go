@@ -62,7 +62,7 @@ func (in *Input) checkFields(p *regionv1.Machine) error {
 		return err
 	}
 	if p.GetEpoch() != 0 || p.GetGrant() != 0 || p.GetMovedTo() != "" || p.GetWhy() != regionv1.EndWhy_END_WHY_UNSPECIFIED {
-		return fmt.Errorf("epoch, grant, moved_to and why are set by the node: omit them")
+		return fmt.Errorf("the fields 'epoch', 'grant', 'moved_to' and 'why' are set by the node: omit them")
 	}
 	var err error
 	if m.State, err = CheckState(p.GetState()); err != nil {
@@ -130,7 +130,7 @@ func CheckState(s regionv1.MachineState) (claim.State, error) {
 	case regionv1.MachineState_MACHINE_STATE_UNSPECIFIED:
 		return 0, fmt.Errorf("state is missing: want starting, started or stopping")
 	case regionv1.MachineState_MACHINE_STATE_ENDED:
-		return 0, fmt.Errorf("state ended cannot be published: withdraw the machine instead")
+		return 0, fmt.Errorf("state 'ended' cannot be published: withdraw the machine instead")
 	}
 	return 0, fmt.Errorf("state %v cannot be published: want starting, started or stopping", s)
 }

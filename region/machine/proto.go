@@ -114,5 +114,5 @@ func CheckWhy(w regionv1.EndWhy) (claim.EndReason, error) {
 	case regionv1.EndWhy_END_WHY_FAILED:
 		return claim.Failed, nil
 	}
-	return 0, fmt.Errorf("%v is not a valid reason (why) for a withdrawal: want withdrawn, destroyed or failed", w)
+	return 0, fmt.Errorf("%v is not a valid reason for a withdrawal (field 'why'): want withdrawn, destroyed or failed", w)
 }

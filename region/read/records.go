@@ -25,7 +25,7 @@ func EvictedBoots(ctx context.Context, db store.Store, names ...record.Node) (ma
 		return nil
 	}
 	// A lookup costs as much as many rows of a scan, and most regions have few evictions.
-	many := errors.New("too many to read")
+	many := errors.New("too many evictions to scan")
 	err = snap.Scan(table.Evicted, nil, func(row store.Row, at record.Position, ms int64) error {
 		if len(out) > 4*len(names) {
 			return many

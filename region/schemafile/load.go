@@ -72,7 +72,7 @@ func (d Database) LoadSchema(ctx context.Context, l ddl.Load) (ddl.Plan, error) 
 func (d Database) addNote(p ddl.Plan) ddl.Plan {
 	if dir := d.follower.cfg.Dir; dir != "" && len(p.Steps) > 0 {
 		text := "this node reloads the schema files in " + dir +
-			" at every start and whenever they change: update them too"
+			" at every start and whenever they change: update those files too"
 		p.Notes = append(p.Notes, plan.Note{Table: p.Steps[0].Table, Text: text})
 	}
 	return p

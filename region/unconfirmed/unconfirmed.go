@@ -96,7 +96,7 @@ func Open(cfg Config) (*Tracker, error) {
 		path: filepath.Join(cfg.Data, "unconfirmed.json"),
 		gauge: promauto.With(cfg.Metrics).NewGauge(prometheus.GaugeOpts{
 			Name: "firebreak_region_unconfirmed_machines",
-			Help: "Machines of this worker whose rows changed without its daemon. The daemon must reconcile them.",
+			Help: "Machines of this worker whose rows changed without its daemon. The daemon must list its machines again (reconcile).",
 		}),
 		rowsChanged: make(chan struct{}, 1), saveWanted: make(chan struct{}, 1), evictions: make(chan struct{}, 1),
 		ids: map[fleet.MachineID]bool{}, changeCount: 1, markedCount: 1,
@@ -110,7 +110,7 @@ func Open(cfg Config) (*Tracker, error) {
 	}
 	var f unconfirmedFile
 	if err := json.Unmarshal(data, &f); err != nil {
-		return nil, fmt.Errorf("unconfirmed machines: %s: %w (remove it if the worker's daemon will reconcile)", t.path, err)
+		return nil, fmt.Errorf("unconfirmed machines: %s: %w (you can remove the file if the worker's daemon will list its machines again)", t.path, err)
 	}
 	for _, id := range f.Unconfirmed {
 		t.ids[id] = true
@@ -219,7 +219,7 @@ func (t *Tracker) markRows(ctx context.Context) {
 		err = t.cfg.Index.CatchUp(ctx)
 	}
 	if err != nil && ctx.Err() == nil {
-		t.cfg.Logger.Error("cannot wait for this worker's rows: some may not be marked as unconfirmed", "err", err)
+		t.cfg.Logger.Error("cannot wait for this worker's rows to load: some machines may not be marked as unconfirmed", "err", err)
 	}
 	// It is not known which rows changed, so all claims of this worker are
 	// marked.

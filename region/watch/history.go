@@ -13,7 +13,7 @@ import (
 
 var (
 	errKey    = errors.New("the key is not a valid machine key")
-	errTooOld = errors.New("too many changes since that position: sending a snapshot instead")
+	errTooOld = errors.New("too many changes since the watch's resume position: sending a snapshot instead")
 )
 
 // pastChange is a change that a resuming watch may have missed.

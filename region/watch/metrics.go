@@ -27,8 +27,8 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		sessions:  gauge("firebreak_watch_sessions", "Open watch streams."),
 		interests: gauge("firebreak_watch_interests", "Apps, tables and keys that open watch streams subscribe to."),
 		events:    counter("firebreak_watch_events_total", "Events sent to watchers."),
-		snapshots: counter("firebreak_watch_snapshots_total", "Snapshots started for watchers that could not resume from a position."),
-		resumes:   counter("firebreak_watch_resumes_total", "Watches that resumed from their position without a snapshot."),
+		snapshots: counter("firebreak_watch_snapshots_total", "Snapshots started for watchers that could not resume where they had stopped."),
+		resumes:   counter("firebreak_watch_resumes_total", "Watches that resumed where they had stopped, without a snapshot."),
 		lost:      counter("firebreak_watch_lost_total", "Times that a slow watcher's queue overflowed, so that it needed a new snapshot."),
 		reloads:   counter("firebreak_watch_reloads_total", "Times that watches fell behind the database's changes and all data was reloaded."),
 	}

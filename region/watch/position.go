@@ -18,7 +18,7 @@ type Position struct {
 
 const positionVersion = 1
 
-var errPosition = errors.New("the position is invalid, or from another version of Firebreak")
+var errPosition = errors.New("the watch's resume position is invalid, or from another version of Firebreak")
 
 // Encode returns a version byte, the node (length and bytes), and then boot, bits,
 // sequence, Known and Suspects as big-endian uint64.

@@ -11,7 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
-var errMembers = errors.New("machines of the app were added and removed since that position: a snapshot is needed")
+var errMembers = errors.New("machines of the app were added and removed since the watch's resume position: a snapshot is needed")
 
 // resume queues the changes that s has missed since p, and returns the machines that
 // the client had then. An error tells why the client needs a snapshot instead. The cost for an

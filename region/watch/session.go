@@ -47,7 +47,7 @@ type Server struct {
 // Serve returns these errors if the first message of a stream is invalid.
 var (
 	ErrHello = errors.New("the first message of a watch must be a hello")
-	ErrRing  = errors.New("delivery rings are not supported: leave ring empty")
+	ErrRing  = errors.New("delivery rings are not supported: leave the field 'ring' empty")
 )
 
 // request is a message of the client. `refused` is the reason why it is refused, or
@@ -356,7 +356,7 @@ func (s *session) checkTarget(req *regionv1.WatchInterest) (Target, error) {
 		}
 		return s.checkTable(w.Key.GetTable(), w.Key.GetKey())
 	}
-	return Target{}, errors.New("an interest must name an app, a table or a key")
+	return Target{}, errors.New("an interest (subscription) must name an app, a table or a key")
 }
 
 // checkTable validates the name of a table and, if key is not nil, the key of a row.

@@ -79,8 +79,8 @@ func (at place) plainRow(s *sourceState, id string, m *Machine) (*regionv1.Machi
 	return row, target, m.Check.Validate()
 }
 
-var errNoHostAddress = errors.New("this host's IP address is unknown, because its node advertises a name: " +
-	"set address in worker.toml")
+var errNoHostAddress = errors.New("this host's IP address is unknown, because its node advertises a host name: " +
+	"set the key 'address' in worker.toml")
 
 // addresses returns the addresses of a machine as the node stores them.
 func (at place) addresses(s *sourceState, m *Machine) (out []string, err error) {

@@ -125,9 +125,9 @@ func (c Config) validate() error {
 	}
 	switch {
 	case c.TLS != nil && c.Cert+c.Key+c.CA != "":
-		errs = append(errs, errors.New("set either the files Cert, Key and CA, or TLS, not both"))
+		errs = append(errs, errors.New("set either the fields Cert, Key and CA, or the field TLS, not both"))
 	case c.TLS == nil && (c.Cert == "" || c.Key == "" || c.CA == ""):
-		errs = append(errs, errors.New("set either the files Cert, Key and CA, or TLS"))
+		errs = append(errs, errors.New("set either the fields Cert, Key and CA, or the field TLS"))
 	}
 	if c.AliveWithin < 0 || c.AliveWithin > maxAliveWithin {
 		errs = append(errs, fmt.Errorf("AliveWithin is %v: want at most %v, or zero for the default", c.AliveWithin, maxAliveWithin))

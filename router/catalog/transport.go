@@ -215,7 +215,7 @@ func (t *Transport) machines(ctx context.Context, app string, service endpoint.S
 	case len(view.Endpoints) > 0:
 		return nil, fmt.Errorf("%w: none has an address and the service %q; they have %q", ErrUnavailable, t.Service, endpoint.Services(view.Candidates))
 	case view.Idle > 0:
-		return nil, fmt.Errorf("%w: all %d are starting or stopping, have no address, or have weight 0", ErrUnavailable, view.Idle)
+		return nil, fmt.Errorf("%w: all %d machines are starting or stopping, have no address, or have weight 0", ErrUnavailable, view.Idle)
 	case !view.Complete:
 		return nil, fmt.Errorf("%w: none is known, and a region that may have one does not answer", ErrUnavailable)
 	}

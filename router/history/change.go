@@ -14,24 +14,24 @@ import (
 type Change struct {
 	Number uint64 `json:"number" doc:"rises with each change, also across restarts of the router, and may skip; each router has its own numbers"`
 	AtMS   int64  `json:"at_unix_ms" doc:"when it happened; for an action, by the clock of the process that carried it out"`
-	What   string `json:"what" doc:"alarm: an alarm began, changed, spread or cleared; action: an operator did something; router: the router started, or could not read its history; region: a region stopped being covered, or is covered again; node: a node's state changed; app: an app appeared in a region or left it; apps: ten or more did within a second"`
+	What   string `json:"what" doc:"alarm: an alarm began, changed, spread or cleared; action: an operator did something; router: the router started, or could not read its history; region: a region stopped being covered, or is covered again; node: a node's state changed; app: an app appeared in a region or left it; apps: ten or more apps appeared or left within a second"`
 	Region string `json:"region" doc:"empty if the change concerns no region, or several"`
-	Name   string `json:"name" doc:"the app, node or router; for alarm and apps, the first place; for action, the process that carried it out"`
-	Text   string `json:"text" doc:"what happened, in words; for app, the name of the region completes the sentence"`
-	Good   bool   `json:"good" doc:"false if the change is a problem; for alarm, true means that it cleared"`
+	Name   string `json:"name" doc:"the app, node or router; if 'what' is alarm or apps, the first place affected; for an action, the process that carried it out"`
+	Text   string `json:"text" doc:"what happened, in words; if 'what' is app, the name of the region completes the sentence"`
+	Good   bool   `json:"good" doc:"false if the change is a problem; for an alarm, true means that it cleared"`
 
-	SinceMS int64 `json:"since_unix_ms,omitempty" doc:"for alarm, when it began; for router, its last sign of life before this start (absent on the first start)"`
+	SinceMS int64 `json:"since_unix_ms,omitempty" doc:"for an alarm, when it began; for a router, its last sign of life before this start (absent on the first start)"`
 
-	Apps []string `json:"apps,omitempty" doc:"for apps: their names, up to 1 MiB"`
+	Apps []string `json:"apps,omitempty" doc:"if 'what' is apps: the names of the apps, up to 1 MiB"`
 
-	ID       string           `json:"id,omitempty" doc:"for alarm: its ID, which stays the same while it lasts"`
-	Kind     trouble.Kind     `json:"kind,omitempty" doc:"for alarm: its kind, as in docs/reference/alarms.md"`
-	Severity trouble.Severity `json:"severity,omitempty" doc:"for alarm: critical, warning or notice"`
-	Title    string           `json:"title,omitempty" doc:"for alarm: its title"`
-	Where    []string         `json:"where,omitempty" doc:"for alarm: the first 64 regions or processes that it affects"`
+	ID       string           `json:"id,omitempty" doc:"for an alarm: its ID, which stays the same while it lasts"`
+	Kind     trouble.Kind     `json:"kind,omitempty" doc:"for an alarm: its kind, as in docs/reference/alarms.md"`
+	Severity trouble.Severity `json:"severity,omitempty" doc:"for an alarm: critical, warning or notice"`
+	Title    string           `json:"title,omitempty" doc:"for an alarm: its title"`
+	Where    []string         `json:"where,omitempty" doc:"for an alarm: the first 64 regions or processes that it affects"`
 
-	Who  string `json:"who,omitempty" doc:"for action: the name in the caller's certificate; local on a node's unix socket, and http on its JSON API"`
-	Verb string `json:"verb,omitempty" doc:"for action: evict, drain, undrain, add, remove, release, deny, discard, reseed, schema, destroy, forget, token, revoke or authority"`
+	Who  string `json:"who,omitempty" doc:"for an action: the name in the caller's certificate; local on a node's unix socket, and http on its JSON API"`
+	Verb string `json:"verb,omitempty" doc:"for an action: evict, drain, undrain, add, remove, release, deny, discard, reseed, schema, destroy, forget, token, revoke or authority"`
 }
 
 // Whats returns the values of Change.What.

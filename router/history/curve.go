@@ -17,8 +17,8 @@ const (
 type Point struct {
 	AtMS     int64   `json:"at_unix_ms"`
 	Machines uint64  `json:"machines" doc:"machines in the covered regions; in a combined point, the minimum"`
-	Updates  float64 `json:"updates_per_second" doc:"in a combined point, the mean; negative if unknown"`
-	P99MS    int64   `json:"propagation_p99_ms" doc:"of the slowest region; in a combined point, the maximum; negative if unknown"`
+	Updates  float64 `json:"updates_per_second" doc:"updates per second in the fleet; in a combined point, the mean; negative if unknown"`
+	P99MS    int64   `json:"propagation_p99_ms" doc:"99th percentile of the propagation time in the slowest region; in a combined point, the maximum; negative if unknown"`
 }
 
 // Curve has the fleet's figures over time. It has no points for a time when the router was down.

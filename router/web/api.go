@@ -64,7 +64,7 @@ func (h *handler) routes() []httpapi.Route {
 			Serve: part(func(f *overview.Fleet, c covered) any { return nodeList{f.Nodes, c} })},
 		{Method: "GET", Path: "/api/v1/alarms", Summary: "List the current alarms, each with the steps to fix it", Response: alarmList{},
 			Serve: part(func(f *overview.Fleet, c covered) any { return alarmList{f.Alarms, c} })},
-		{Method: "GET", Path: "/api/v1/nodes/{region}/{node}", Summary: "Get the full status of one node; for a global node or a router, pass global or router as the region", Serve: h.cached(h.node)},
+		{Method: "GET", Path: "/api/v1/nodes/{region}/{node}", Summary: "Get the full status of one node; for a global node or a router, pass 'global' or 'router' as the region", Serve: h.cached(h.node)},
 		{Method: "GET", Path: "/api/v1/targets/nodes", Summary: "List the metrics address of every process, for Prometheus http_sd_configs", Serve: h.nodeTargets},
 		{Method: "GET", Path: "/api/v1/targets/machines", Summary: "List the machines that have a service (default: metrics), for Prometheus http_sd_configs; includes failing machines, so do not route traffic by it", Query: []string{"service"}, Serve: h.cached(h.machineTargets)},
 		{Method: "GET", Path: "/api/v1/history", Summary: "Get the fleet's machine count, update rate and propagation time over the last hour, or up to 168 hours", Query: []string{"hours"}, QueryDoc: historyParameters, Response: history.Curve{}, Serve: h.curve},
@@ -72,13 +72,13 @@ func (h *handler) routes() []httpapi.Route {
 		{Method: "GET", Path: "/api/v1/changes/watch", Summary: "Stream the recorded changes, and then new ones as they happen", Query: []string{"since", "from", "what", "app"}, QueryDoc: historyParameters, Stream: `{"change": …}` + live, Serve: h.watchChanges},
 		{Method: "GET", Path: "/api/v1/apps", Summary: "Search the directory for apps by part of their name", Query: []string{"name", "limit", "after", "lost"}, Response: Apps{}, Serve: h.cached(h.apps)},
 		{Method: "GET", Path: "/api/v1/apps/{app}", Summary: "List all machines of an app, and why each does or does not get traffic", Serve: h.cached(h.app)},
-		{Method: "GET", Path: "/api/v1/where/{app}", Summary: "List the machines of an app that can take traffic, best first; the key idle counts the other machines", Query: []string{"service"}, Serve: h.cached(h.where)},
-		{Method: "GET", Path: "/api/v1/machines", Summary: "List the machines of one worker (region and worker), or every worker's claim of one machine (id)", Query: []string{"region", "worker", "id"}, Serve: h.cached(h.machines)},
+		{Method: "GET", Path: "/api/v1/where/{app}", Summary: "List the machines of an app that can take traffic, best first; the key 'idle' counts the other machines", Query: []string{"service"}, Serve: h.cached(h.where)},
+		{Method: "GET", Path: "/api/v1/machines", Summary: "List the machines of one worker (parameters 'region' and 'worker'), or every worker's claim of one machine (parameter 'id')", Query: []string{"region", "worker", "id"}, Serve: h.cached(h.machines)},
 		{Method: "GET", Path: "/api/v1/machines/{id}", Summary: "List every worker's claim of one machine", Serve: h.cached(h.machine)},
 		{Method: "POST", Path: "/api/v1/query", Summary: "Run a SELECT in all regions, or in selected regions", SQL: true, Query: []string{"region", "app", "max_rows"},
 			Stream: `{"columns": […]}, {"region": …, "row": […]} …, {"end": {"rows", "complete", "coverage"}}`, Serve: h.query},
 		{Method: "GET", Path: "/api/v1/watch", Summary: "Watch an app's machines in all regions; app=* watches all apps", Query: []string{"app"},
-			Stream: `{"region": …, "machine": …}, …` + live + "; the event settled marks the end of a batch of changes", Event: watched{}, Serve: h.watch},
+			Stream: `{"region": …, "machine": …}, …` + live + "; the event 'settled' marks the end of a batch of changes", Event: watched{}, Serve: h.watch},
 	}
 }
 
@@ -170,7 +170,7 @@ func (h *handler) machines(ctx context.Context, r *http.Request) (any, error) {
 	region, worker := fleet.Region(r.URL.Query().Get("region")), fleet.Worker(r.URL.Query().Get("worker"))
 	for _, err := range []error{region.Check(), worker.Check()} {
 		if err != nil {
-			return nil, status.Errorf(codes.InvalidArgument, "want region and worker, or id (for an app's machines, use /api/v1/apps/APP): %v", err)
+			return nil, status.Errorf(codes.InvalidArgument, "want the parameters 'region' and 'worker', or 'id' (for an app's machines, use /api/v1/apps/APP): %v", err)
 		}
 	}
 	c, err := h.Machines(ctx, string(region), string(worker))

@@ -26,11 +26,11 @@ const (
 
 // historyParameters describes the query parameters of the history in the OpenAPI document.
 var historyParameters = map[string]string{
-	"hours":  "how far to go back: 1 (the default) to 168",
-	"since":  "only changes with a higher number; a stream that resumes with since has no limit",
+	"hours":  "how many hours to go back: 1 (the default) to 168",
+	"since":  "only changes with a higher number; a stream that resumes with 'since' has no limit",
 	"before": "only changes with a lower number; if an answer is cut, pass its first number to get the previous page",
 	"from":   "only changes at or after this time, in Unix milliseconds",
-	"what":   "only changes with these values of what, separated by commas, as in alarm,action",
+	"what":   "only changes whose field 'what' has one of these values, separated by commas, as in alarm,action",
 	"app":    "only changes of this app",
 	"limit":  "return only the newest N changes: 1,000 by default, at most 10,000",
 }

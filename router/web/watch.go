@@ -315,7 +315,7 @@ func (h *handler) queryOf(w http.ResponseWriter, r *http.Request) (*routerv1.Que
 	}
 	switch {
 	case q.Get("app") != "" && len(q["region"]) > 0:
-		return nil, status.Error(codes.InvalidArgument, "want region or app, not both")
+		return nil, status.Error(codes.InvalidArgument, "want the parameter 'region' or 'app', not both")
 	case q.Get("app") != "":
 		req.Where = &routerv1.QueryRequest_App{App: q.Get("app")}
 	case len(q["region"]) > 0:

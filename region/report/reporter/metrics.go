@@ -19,7 +19,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		sessions: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "firebreak_report_sessions", Help: "Global nodes that this gateway has a session with."}),
 		active: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "firebreak_report_active", Help: "1 while this node reports for its region."}),
+			Name: "firebreak_report_active", Help: "1 while this node is the gateway that reports its region's apps to the global nodes."}),
 		braked: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "firebreak_report_held_withdrawals", Help: "Apps of this region whose withdrawal is held by the brake on the global nodes. If they are really gone, run 'firebreak region release REGION'."}),
 		sent: prometheus.NewCounterVec(prometheus.CounterOpts{

@@ -67,7 +67,7 @@ func (c Check) validateKind() error {
 	switch c.Kind {
 	case HTTP, HTTPS, TCP, GRPC:
 		if c.Command != "" {
-			return fmt.Errorf("a check of kind %s cannot have a command: remove the kind or the command", c.Kind)
+			return fmt.Errorf("a check of kind %s cannot have a command: remove the key 'kind' or 'command'", c.Kind)
 		}
 	case Command:
 		if strings.TrimSpace(c.Command) == "" || len(c.Command) > maxCommand || strings.Contains(c.Command, "\x00") {
@@ -105,7 +105,7 @@ func (c Check) validatePath() error {
 	case c.Kind == TCP:
 		return errors.New(ownAddress + "tcp")
 	default:
-		return errors.New("only HTTP and gRPC checks have a path: remove it")
+		return errors.New("only HTTP and gRPC checks have a path: remove the path")
 	}
 	return nil
 }
@@ -115,7 +115,7 @@ func (c Check) validateHost() error {
 	switch {
 	case c.Host == "":
 	case !c.isHTTP():
-		return errors.New("only HTTP checks have a host: remove it")
+		return errors.New("only HTTP checks have a host: remove the host")
 	case len(c.Host) > maxHost || strings.ContainsFunc(c.Host, func(r rune) bool {
 		return !strings.ContainsRune(allowed+"ABCDEFGHIJKLMNOPQRSTUVWXYZ", r)
 	}):

@@ -63,7 +63,7 @@ func listAndPositions(item any, positions ...any) (list reflect.Value, at []int,
 		case v.CanUint():
 			at = append(at, int(v.Uint()))
 		default:
-			return list, nil, fmt.Errorf("want a whole number as a position, not %T", p)
+			return list, nil, fmt.Errorf("want a whole number as an index, not %T", p)
 		}
 	}
 	return list, at, nil

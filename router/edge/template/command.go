@@ -77,7 +77,7 @@ func discard(pipe *os.File) error {
 	cat := exec.Command("/bin/sh", "-c", "command -p cat")
 	cat.Stdin, cat.Dir, cat.SysProcAttr = pipe, "/", &syscall.SysProcAttr{Setsid: true}
 	if err := cat.Start(); err != nil {
-		return fmt.Errorf("start a reader for the output of its processes: %w", err)
+		return fmt.Errorf("start a reader for the output of the command's background processes: %w", err)
 	}
 	go func() { _ = cat.Wait() }() // leaves no zombie
 	return nil

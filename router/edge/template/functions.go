@@ -122,7 +122,7 @@ func (p *pass) appNames() ([]Text, error) {
 	case cfg.Catalog == nil:
 		return nil, errNoCatalog
 	case len(cfg.Apps) == 0:
-		return nil, errors.New(`no apps are configured: name some, or "*" for all, in the key apps or with --apps`)
+		return nil, errors.New(`no apps are configured: name some, or "*" for all, in the key 'apps' or with --apps`)
 	case p.listed == nil:
 		p.await(cfg.Apps...)
 		p.listed = []Text{}

@@ -51,7 +51,7 @@ func (s *source) visit(tree *parse.Tree, nodes ...parse.Node) {
 				s.warn(tree, n, ".Address already includes the port: write {{.Address}} alone, or {{.IP}} before another port")
 			}
 			if s.conditions == 0 && i > 0 && isBareLabel(nodes[i-1], n) {
-				s.warn(tree, n, `this prints nothing for a machine without the key, so the proxy may reject the file: write {{or (.Meta KEY) "none"}}, or use {{with}}`)
+				s.warn(tree, n, `this expression prints nothing for a machine without the metadata key, so the proxy may reject the file: write {{or (.Meta KEY) "none"}}, or use {{with}}`)
 			}
 			s.visit(tree, n.Pipe)
 		case *parse.PipeNode:

@@ -49,7 +49,7 @@ func (e *RowsError) Error() string {
 func (p *pass) sql(ctx context.Context, statement string, args []any) ([]Row, error) {
 	in := p.inputs
 	if in.cfg.Node == nil {
-		return nil, errors.New("sql needs a region node: set the key socket, or --socket, to the node's socket")
+		return nil, errors.New("the template function 'sql' needs a region node: set the key 'socket', or --socket, to the node's socket")
 	}
 	req := &regionv1.QueryRequest{Sql: statement}
 	key := fmt.Sprintf("%q", statement)

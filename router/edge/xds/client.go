@@ -199,7 +199,7 @@ func (c *client) withholds(clusters *subscription) bool {
 	switch {
 	case !clusters.wildcard || clusters.responses > 0:
 	case len(cfg.Apps) == 0 && len(clusters.wanted) == 0:
-		c.waitsFor = errors.New(`the key apps is empty: name the apps for this proxy, or "*" for all`)
+		c.waitsFor = errors.New(`the key 'apps' is empty: name the apps for this proxy, or "*" for all`)
 	case clusters.hadVersion || len(clusters.resources) == 0:
 		c.waitsFor = backend.Ready(cfg.Catalog, clusters.hadVersion && !cfg.Partial, cfg.Apps...)
 	}

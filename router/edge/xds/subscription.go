@@ -78,7 +78,7 @@ func (s *subscription) request(names []string, cfg Config) error {
 	if i := slices.IndexFunc(names, isInvalid); i >= 0 && !s.warned {
 		s.warned = true
 		cfg.Logger.Warn("xDS client requested an invalid resource name: want APP or APP/SERVICE, in lower case, "+
-			"or the same with APP+TAG", "type", s.plural, "name", shorten(names[i]))
+			"where APP may also be APP+TAG", "type", s.plural, "name", shorten(names[i]))
 	}
 	was := s.wildcard
 	s.named, s.wildcard = hash, s.whole && (first && len(names) == 0 || slices.Contains(names, "*"))

@@ -68,7 +68,7 @@ var parameters = map[string]func(a *Address, value string) error{
 	},
 	"credentials": func(a *Address, v string) error {
 		if a.Credentials = v; v != Role && !filepath.IsAbs(v) {
-			return fmt.Errorf("credentials %q: want the absolute path of a credentials file, or the word role", v)
+			return fmt.Errorf("credentials %q: want the absolute path of a credentials file, or the word 'role'", v)
 		}
 		return nil
 	},
@@ -139,7 +139,7 @@ func Parse(text string) (Address, error) {
 		}
 	}
 	if a.Key != "" && a.Encryption != "aws:kms" {
-		errs = append(errs, errors.New("the parameter key requires encryption=aws:kms"))
+		errs = append(errs, errors.New("the parameter 'key' requires encryption=aws:kms"))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return Address{}, fmt.Errorf("%s: %w", text, err)

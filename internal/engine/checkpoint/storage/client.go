@@ -70,12 +70,12 @@ func newClient(ctx context.Context, at address.Address) (*s3.Client, error) {
 		o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
 	})
 	if client.Options().Region == "" {
-		return nil, errors.New("the bucket's region is unknown: add region=NAME to the address")
+		return nil, errors.New("the bucket's region is unknown: add region=NAME to the checkpoint address")
 	}
 	if _, err := cfg.Credentials.Retrieve(ctx); err != nil && file {
 		return nil, err
 	} else if err != nil {
-		return nil, fmt.Errorf("no credentials found: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment, or add credentials=FILE or credentials=role to the address: %w", err)
+		return nil, fmt.Errorf("no credentials found: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment, or add credentials=FILE or credentials=role to the checkpoint address: %w", err)
 	}
 	return client, nil
 }
@@ -109,8 +109,8 @@ var remedies = map[string]string{
 	"ExpiredToken":                 "the credentials have expired: renew them",
 	"AccessDenied":                 "access denied: allow the credentials to list the bucket and to read, write and delete its objects",
 	"RequestTimeTooSkewed":         "this host's clock and the storage's differ too much: set the clock",
-	"PermanentRedirect":            "the bucket is in another region: add the correct region=NAME to the address",
-	"AuthorizationHeaderMalformed": "the bucket is in another region: add the correct region=NAME to the address",
+	"PermanentRedirect":            "the bucket is in another region: add the correct region=NAME to the checkpoint address",
+	"AuthorizationHeaderMalformed": "the bucket is in another region: add the correct region=NAME to the checkpoint address",
 	"QuotaExceeded":                "the storage is full: free some space or raise the quota",
 	"InternalError":                "the storage had an internal error: see its log",
 }

@@ -40,7 +40,7 @@ func (d *differ) define(def definition.Definition, steps ...Step) {
 
 // Advice in notes and refusals.
 const (
-	forceAdvice    = "to apply the files anyway, run firebreak schema apply DIR --node HOST:PORT; to keep the current schema, change the files"
+	forceAdvice    = "to apply the files anyway, run 'firebreak schema apply DIR --node HOST:PORT'; to keep the current schema, change the files"
 	recreateAdvice = "remove it in one schema load and add it back in the next"
 )
 
@@ -107,7 +107,7 @@ func (d *differ) replicated(was *schema.Table, is schema.Table) {
 func (d *differ) otherTable(was *schema.Table, is, now schema.Table, asLoaded bool) {
 	do := recreateAdvice
 	if was == nil || was.Identity(0) != now.Identity(0) { // files of other nodes have the other table
-		do = fmt.Sprintf("first drop the existing table: replace its CREATE TABLE with DROP TABLE IF EXISTS %s; and run firebreak schema apply DIR --node HOST:PORT", schema.Quote(is.Name))
+		do = fmt.Sprintf("first drop the existing table: replace its CREATE TABLE with DROP TABLE IF EXISTS %s; and run 'firebreak schema apply DIR --node HOST:PORT'", schema.Quote(is.Name))
 	}
 	do += ", or give the new table another name"
 	switch {
@@ -116,7 +116,7 @@ func (d *differ) otherTable(was *schema.Table, is, now schema.Table, asLoaded bo
 	case now.Kind != is.Kind:
 		d.refuse(schema.RuleKindChange, is.Name, do, "its kind cannot change from %s to %s", kindWord(now.Kind), kindWord(is.Kind))
 	default:
-		d.refuse(schema.RuleKeyChange, is.Name, do+"; either way it starts empty", "its primary key cannot be changed")
+		d.refuse(schema.RuleKeyChange, is.Name, do+"; in both cases the new table starts empty", "its primary key cannot be changed")
 	}
 }
 
@@ -170,12 +170,12 @@ func (d *differ) noteRenames() {
 			switch {
 			case was.Act == DropColumn && is.Act == AddColumn && was.Table == is.Table:
 				t := schema.Quote(is.Table)
-				d.note(is.Table, "column %s is dropped and %s is added without its values; to rename a column, load the files with both, run UPDATE %s SET %s = %s, then load them without %s",
+				d.note(is.Table, "column %s is dropped and %s is added without its values; to rename a column, load the files with both columns, run UPDATE %s SET %s = %s, then load them without %s",
 					was.Name, is.Name, t, schema.Quote(is.Name), schema.Quote(was.Name), was.Name)
 			case was.Act == DropTable && is.Act == CreateTable:
 				old, new := find(d.Loaded, was.Table), find(d.Files, is.Table)
 				if old != nil && new != nil && slices.Equal(old.Names(), new.Names()) {
-					d.note(is.Table, "it has the same columns as the dropped table %s but does not get its rows; to rename a table, load the files with both, run INSERT INTO %s SELECT * FROM %s, then load them without %s",
+					d.note(is.Table, "it has the same columns as the dropped table %s but does not get its rows; to rename a table, load the files with both tables, run INSERT INTO %s SELECT * FROM %s, then load them without %s",
 						was.Table, schema.Quote(is.Table), schema.Quote(was.Table), was.Table)
 				}
 			}

@@ -93,7 +93,7 @@ func TestIndexesMayBeInAnotherFileThanTheirTable(t *testing.T) {
 	_, err = sqlfile.Parse(files)
 	want := "00-indexes.sql: schema: line 3: the schema files both create and drop index notes_kv: remove the DROP INDEX; an index is rebuilt automatically when its definition changes (rule drop-index)\n" +
 		"line 4: PRAGMA X is not allowed in a schema file: use only CREATE TABLE, CREATE INDEX, DROP TABLE IF EXISTS and DROP INDEX IF EXISTS; to add a column, edit its CREATE TABLE; write rows through the API once the schema is loaded (rule statement)\n" +
-		"20-more.sql: schema: line 1: index a is on table nowhere, which the schema files do not create: add its CREATE TABLE to one of them (rule syntax)\n" +
+		"20-more.sql: schema: line 1: index a is on table nowhere, which the schema files do not create: add the table's CREATE TABLE to a schema file (rule syntax)\n" +
 		"line 2: table notes: it is defined twice, first in 10-notes.sql: keep one definition (rule name)"
 	if err == nil || err.Error() != want {
 		t.Errorf("error %v\nwant  %s", err, want)

@@ -214,7 +214,7 @@ func (r *reader) index(s statement) {
 	case dbfile.ReservedName(x.Name) || len(x.Name) > schema.MaxName:
 		no(schema.RuleName, nameAdvice, "has a name that is reserved or too long")
 	case t == nil && len(terms) > 0:
-		no(schema.RuleSyntax, "add its CREATE TABLE to one of them", "is on table "+schema.Lower(on)+", which the schema files do not create")
+		no(schema.RuleSyntax, "add the table's CREATE TABLE to a schema file", "is on table "+schema.Lower(on)+", which the schema files do not create")
 	case t != nil && t.columns == nil || !r.accepts(s, false) || t == nil: // its table was refused, or the index is invalid
 	case r.indexes[x.Name]:
 		no(schema.RuleName, "keep one definition", "is defined twice")

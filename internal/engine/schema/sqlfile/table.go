@@ -101,7 +101,7 @@ func (t *table) complete() {
 var unsupported = map[string]schema.Refusal{
 	"REFERENCES":    {Rule: schema.RuleForeignKey, Remedy: "a child row may arrive before its parent; remove the constraint and use a join"},
 	"AUTOINCREMENT": {Rule: schema.RuleChosenKey, Remedy: "two nodes would choose the same key; declare the key NOT NULL and give it in every INSERT, for example a UUID, or the node name and a counter"},
-	"ON CONFLICT":   {Rule: schema.RuleConflict, Remedy: "write it in the statement, as INSERT OR REPLACE or INSERT OR IGNORE"},
+	"ON CONFLICT":   {Rule: schema.RuleConflict, Remedy: "handle conflicts in each statement instead, with INSERT OR REPLACE or INSERT OR IGNORE"},
 }
 
 // constraints parses the constraints of column c, or of the table if c is nil.

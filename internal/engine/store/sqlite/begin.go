@@ -87,7 +87,7 @@ func (w *work) laterCopyFound(known record.Position) error {
 	if err := w.newIncarnation(known); err != nil {
 		return err
 	}
-	w.db.cfg.Logger.Info("a peer has a later version of this node's rows; keeping the local rows, which will replace it", "start", w.st.self.String(), "met", known.String())
+	w.db.cfg.Logger.Info("a peer has a later version of this node's rows; keeping the local rows, which will replace the peer's version", "start", w.st.self.String(), "met", known.String())
 	return w.openIncarnation()
 }
 

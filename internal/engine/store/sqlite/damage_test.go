@@ -75,7 +75,7 @@ func TestDamageIsFoundAtOpenAndSetAside(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, err := sqlite.Open(t.Context(), config(t, path, sqlite.Config{})); !errors.Is(err, sqlite.ErrDamaged) || !strings.Contains(err.Error(), "move it away") {
+			if _, err := sqlite.Open(t.Context(), config(t, path, sqlite.Config{})); !errors.Is(err, sqlite.ErrDamaged) || !strings.Contains(err.Error(), "move the database file away") {
 				t.Fatalf("opened: %v", err)
 			}
 			db := openAt(t, path, sqlite.Config{SetAside: true})

@@ -48,7 +48,7 @@ func (x *tx) signed(d definition.Definition, who string) (definition.Definition,
 	}
 	if withheld != nil && withheld.Stub == nil {
 		return d, &schema.Refusal{Rule: schema.RuleNumber, Table: d.Table.Name, Why: "this node has received a newer definition of it that this release cannot read",
-			Remedy: "upgrade this node, or find the definition with firebreak withheld list and remove it with firebreak withheld discard"}
+			Remedy: "upgrade this node, or find the definition with 'firebreak withheld list' and remove it with 'firebreak withheld discard'"}
 	}
 	if withheld != nil {
 		rank, err := record.Key(withheld.Order).Columns()

@@ -66,7 +66,7 @@ func TestHostileDefinitions(t *testing.T) {
 	r.all("SELECT count(*) FROM sqlite_schema WHERE type = 'trigger' AND name NOT LIKE '\\_fb\\_%' ESCAPE '\\'", "[[0]]")
 	// What was withheld blocks the table until it is discarded, and says so.
 	wide := strings.Replace(victim, "v TEXT", "v TEXT, w TEXT", 1)
-	if err := r.tryLoad("w1", wide); err == nil || !strings.Contains(err.Error(), "firebreak withheld list and remove it with firebreak withheld discard") {
+	if err := r.tryLoad("w1", wide); err == nil || !strings.Contains(err.Error(), "'firebreak withheld list' and remove it with 'firebreak withheld discard'") {
 		t.Errorf("a change below a withheld definition: %v", err)
 	}
 	for _, h := range withheld(t, db) {

@@ -69,7 +69,7 @@ func TestPlanTellsHowToRename(t *testing.T) {
 		if err != nil || len(p.Notes) != 1 {
 			t.Fatalf("%s: %v, %v", is, p.Notes, err)
 		}
-		_, do, _ := strings.Cut(p.Notes[0].Text, "load the files with both, run ")
+		_, do, _ := strings.Cut(p.Notes[0].Text, "load the files with both "+map[string]string{"title": "columns", "disks": "tables"}[was]+", run ")
 		sql, _, ok := strings.Cut(do, ", then load them without "+was)
 		if !ok {
 			t.Fatal(p.Notes)

@@ -268,7 +268,7 @@ func TestOneDefinitionOfTwoStandsWhole(t *testing.T) {
 			continue
 		}
 		told++
-		if x := s.Idle[0]; len(s.Idle) != 1 || x.Table != "t" || !strings.Contains(x.Why, "is in the schema files, but the region does not have it; to apply the files anyway, run firebreak schema apply DIR") {
+		if x := s.Idle[0]; len(s.Idle) != 1 || x.Table != "t" || !strings.Contains(x.Why, "is in the schema files, but the region does not have it; to apply the files anyway, run 'firebreak schema apply DIR") {
 			t.Errorf("%s says %+v", n, s.Idle)
 		}
 		if _, err := r.nodes[n].LoadSchema(t.Context(), ddl.Load{Tables: parse(t, sql), Whole: true}); err != nil {

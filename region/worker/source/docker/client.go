@@ -87,7 +87,7 @@ func (c *client) explain(err error) error {
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("%w: add this process's user to the group that owns the socket", err)
 	case dial != nil && dial.Op == "dial":
-		return fmt.Errorf("%w: start Docker or Podman's socket, or correct docker.host", err)
+		return fmt.Errorf("%w: start Docker or Podman's socket, or correct the key 'docker.host'", err)
 	}
 	return fmt.Errorf("query %s: %w", c.host, err)
 }
@@ -111,7 +111,7 @@ func (c *client) connect(ctx context.Context) (engine, error) {
 	resp.Body.Close()
 	version := resp.Header.Get("Api-Version")
 	if !apiVersion.MatchString(version) {
-		return engine{}, fmt.Errorf("%s is not a Docker or Podman API: correct docker.host", c.host)
+		return engine{}, fmt.Errorf("%s is not a Docker or Podman API: correct the key 'docker.host'", c.host)
 	}
 	return engine{c, "/v" + version, resp.Header.Get("Libpod-Api-Version") != ""}, nil
 }

@@ -132,7 +132,7 @@ func (l *labels) setPort(service, value string) error {
 	case !ok:
 		return errors.New("want one port inside the container, such as 8080 or 53/udp")
 	case twice:
-		return errors.New("firebreak.port names the same service: remove one of the two")
+		return errors.New("the label firebreak.port names the same service: remove one of the two labels")
 	}
 	l.ports[service] = p
 	return nil

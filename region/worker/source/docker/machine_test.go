@@ -142,7 +142,7 @@ func TestWhereAContainerIsReached(t *testing.T) {
 		{[]string{withPorts()}, "it publishes no port: run it with -p PORT or --network routed"},
 		{[]string{routed}, "[198.51.100.2 2001:db8::2] [{http 8080 tcp}]"},
 		{[]string{routed, withPorts("9090/tcp 0.0.0.0 ")}, "2001:db8::2] [{http 9090 tcp}]"},
-		{[]string{withPorts("9090/tcp 0.0.0.0 ")}, "set docker.network to its network"},
+		{[]string{withPorts("9090/tcp 0.0.0.0 ")}, "set the key 'docker.network' to the container's network"},
 		{[]string{withPorts("80/tcp 0.0.0.0 ", "80/tcp :: 1080")}, "[] [{http 1080 tcp}]"},
 		{[]string{routed, withPorts()}, "2001:db8::2] [{http 8080 tcp} {tcp-9090 9090 tcp}]"},
 		{[]string{routed, withLabels(".app=a", ".port=7")}, "2001:db8::2] [{http 7 tcp}]"},

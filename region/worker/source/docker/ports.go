@@ -114,7 +114,7 @@ func (c *container) published(network string, named map[string]port) ([]string, 
 		return nil, nil, errors.New("no other host can reach it, because it publishes no port: " + remedy)
 	}
 	if bindings = slices.DeleteFunc(bindings, binding.direct); len(bindings) == 0 {
-		return nil, nil, errors.New("its ports are reachable only at the container's own address: set docker.network to its network")
+		return nil, nil, errors.New("its ports are reachable only at the container's own address: set the key 'docker.network' to the container's network")
 	}
 	named = withDefaults(named, onOneAddress(bindings))
 	var address netip.Addr
@@ -128,7 +128,7 @@ func (c *container) published(network string, named map[string]port) ([]string, 
 		host := bindings[i].host
 		if ip := host.Addr(); !ip.IsUnspecified() {
 			if address.IsValid() && ip != address {
-				return nil, nil, fmt.Errorf("label %s: port %v is published on %v, and another on %v: "+
+				return nil, nil, fmt.Errorf("label %s: port %v is published on %v, and another port on %v: "+
 					"publish them on one address", portLabel(name), p, ip, address)
 			}
 			address = ip

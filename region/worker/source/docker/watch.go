@@ -44,7 +44,7 @@ func (s *source) watch(ctx context.Context, changed func()) error {
 	if !e.podman {
 		s.inbox.setWatcher(changed)
 	}
-	return cmp.Or(e.readEvents(stream, each), fmt.Errorf("%s closed its event stream: start it again", e.host))
+	return cmp.Or(e.readEvents(stream, each), fmt.Errorf("%s closed its event stream: start Docker or Podman again", e.host))
 }
 
 // news is what the events since the last list say about one container.

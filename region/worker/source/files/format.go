@@ -113,7 +113,7 @@ func (p *parser) addresses(text string) []string {
 	}
 	address, err := fleet.CheckAddress(strings.TrimSpace(text))
 	if err != nil {
-		p.add("address", fmt.Errorf("%w: write an IP address without a port, or remove the line to use the host's", err))
+		p.add("address", fmt.Errorf("%w: write an IP address without a port, or remove the line to use the host's address", err))
 	}
 	return []string{address}
 }
@@ -126,7 +126,7 @@ func (p *parser) services(k keys) (out []worker.Service) {
 	case len(k.Services) == 0:
 		p.add("port", errors.New("missing: write a line such as port = 8080 at the top, or remove the file"))
 	case k.Protocol != "":
-		p.add("protocol", errors.New("it applies to the key port, which is missing: move it into a [[service]]"))
+		p.add("protocol", errors.New("this key applies to the key 'port', which is missing: move it into a [[service]] table"))
 	}
 	for i, s := range k.Services {
 		key := fmt.Sprintf("service[%d]", i+1)
@@ -163,13 +163,13 @@ func (p *parser) metadata(fields map[string]any) string {
 		return ""
 	}
 	if fields[trait.Key] != nil {
-		p.add("metadata", fmt.Errorf("the key %q is reserved: write weight and tags at the top of the file", trait.Key))
+		p.add("metadata", fmt.Errorf("the key %q is reserved: write the keys 'weight' and 'tags' at the top of the file", trait.Key))
 	}
 	// A line that is appended to a file lands in its last table, and would have no effect there.
 	for _, name := range []string{"address", "check", "state", "tags", "weight"} {
 		key := "metadata." + name
 		if fields[name] != nil && configfile.Locate(p.path, p.text, []configfile.Problem{{Key: key}})[0].Line > 0 {
-			p.add(key, fmt.Errorf("move it above the first table; if it is metadata, write metadata = {%s = …}", name))
+			p.add(key, fmt.Errorf("move this line above the file's first [table]; if it is metadata, write metadata = {%s = …}", name))
 		}
 	}
 	text, err := json.Marshal(fields)

@@ -85,7 +85,7 @@ func TestErrorsNameTheLineAndTheRemedy(t *testing.T) {
 		"port = 80\n[check]\ntimeout = '1ms'":    "a.toml:2:2: check: timeout 1ms: want",
 		"port = 80\n[check]\nservice = 'db'":     `no service "db"`,
 		"port = 80\n[check]\nstate = 'stopping'": "Move it above the first table",
-		"port = 80\n[metadata]\nweight = 0":      "a.toml:3:1: metadata.weight: move it above the first table",
+		"port = 80\n[metadata]\nweight = 0":      "a.toml:3:1: metadata.weight: move this line above the file's first [table]",
 		"port = 80\nmetadata = 'a'":              "metadata: want a table",
 		"port = 80\nmetadata.a = nan":            "put the value in quotes",
 		"port = 80\nmetadata.firebreak = 1":      "is reserved",

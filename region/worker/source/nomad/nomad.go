@@ -99,7 +99,7 @@ func (s *source) allocationsPath(ctx context.Context) (string, error) {
 		return "", err
 	}
 	if self.Stats.Client.NodeID == "" {
-		return "", errors.New("the configured agent is not a Nomad client: set address to the client on this host")
+		return "", errors.New("the configured agent is not a Nomad client: set the key 'address' to the Nomad client on this host")
 	}
 	return "/v1/node/" + url.PathEscape(self.Stats.Client.NodeID) + "/allocations", nil
 }

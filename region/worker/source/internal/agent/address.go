@@ -31,7 +31,7 @@ func parseAddress(program Program, cfg Config) (address, error) {
 		return a, fmt.Errorf("address: want HOST:PORT, http://HOST:PORT, https://HOST:PORT or unix:///PATH, "+
 			"for example 127.0.0.1:%s", program.HTTPPort)
 	case hasFiles && !a.tls:
-		return a, fmt.Errorf("address %s does not use TLS: write https://HOST:PORT, or remove ca, cert and key", a)
+		return a, fmt.Errorf("address %s does not use TLS: write https://HOST:PORT, or remove the settings 'ca', 'cert' and 'key'", a)
 	}
 	return a, nil
 }

@@ -52,7 +52,7 @@ type Client struct {
 func New(program Program, cfg Config) (*Client, error) {
 	address, err := parseAddress(program, cfg)
 	if (cfg.Cert == "") != (cfg.Key == "") {
-		err = errors.Join(err, errors.New("cert and key belong together: set both or neither"))
+		err = errors.Join(err, errors.New("the settings 'cert' and 'key' belong together: set both or neither"))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", strings.ToLower(program.Name), err)
@@ -80,7 +80,7 @@ func (c *Client) Get(ctx context.Context, path string, out any) error {
 // Decode decodes the body of an answer into out.
 func (c *Client) Decode(body []byte, out any) error {
 	if err := json.Unmarshal(body, out); err != nil {
-		return c.errorf("unexpected answer (%w): check that address names the HTTP API of %s", err, c.program.Name)
+		return c.errorf("unexpected answer (%w): check that the key 'address' names the HTTP API of %s", err, c.program.Name)
 	}
 	return nil
 }

@@ -119,13 +119,13 @@ func TestBadAnswersAreErrorsWithRemedies(t *testing.T) {
 		header, value, body string
 		want                string
 	}{
-		{403, "", "", "ACL not found\x1b", `HTTP 403 (ACL not found\x1b): set token_file to a file`},
-		{200, "X-Consul-Results-Filtered-By-ACLs", "true", "{}", "the rules RULES"},
+		{403, "", "", "ACL not found\x1b", `HTTP 403 (ACL not found\x1b): set the key 'token_file' to a file`},
+		{200, "X-Consul-Results-Filtered-By-ACLs", "true", "{}", "the ACL rules RULES"},
 		{200, "X-Nomad-Index", "0", "{}", "shutting down"},
 		{302, "Location", "/elsewhere", "", "HTTP 302"},
 		{400, "", "", "Client sent an HTTP request to an HTTPS server.", "https://"},
 		{500, "", "", strings.Repeat("x", 5000), "reaches its servers"},
-		{200, "", "", "<html>", "check that address names"},
+		{200, "", "", "<html>", "check that the key 'address' names"},
 	} {
 		client := serve(t, Config{}, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set(c.header, c.value)

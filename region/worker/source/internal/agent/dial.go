@@ -92,7 +92,7 @@ func readToken(path string) (string, error) {
 	invalid := func(r rune) bool { return r <= ' ' || r > '~' }
 	if token == "" || len(token) > longest || strings.ContainsFunc(token, invalid) {
 		err := fmt.Errorf("%s contains no token", path)
-		return "", &fileError{"token_file", err, "put only the token's secret ID into it"}
+		return "", &fileError{"token_file", err, "put only the token's secret ID into the file"}
 	}
 	return token, nil
 }

@@ -58,12 +58,12 @@ func TestTLSProblemsAreNamedAndRenewedFilesAreUsed(t *testing.T) {
 		want          string
 	}{
 		{expired, good, "renew it, and reload the agent"},
-		{foreign, good, "set ca to"},
-		{misnamed, good, "use one of the certificate's names"},
+		{foreign, good, "set the key 'ca' to"},
+		{misnamed, good, "a host name that the agent's certificate lists"},
 		{good, expired, "cert: " + cfg.Cert + " expired at"},
 		{good, pair{good.cert, foreign.key}, "put the unencrypted PEM key"},
 		{good, pair{nil, good.key}, "cert: "},
-		{good, foreign, "set cert and key"},
+		{good, foreign, "set 'cert' and 'key'"},
 		{good, good, "<nil>"},
 	} {
 		cert, err := tls.X509KeyPair(c.agent.cert, c.agent.key)

@@ -40,18 +40,18 @@ func (c *Client) errorf(format string, args ...any) error {
 
 // refusal returns the error for an answer with a status other than 200.
 func (c *Client) refusal(code int, body string) error {
-	remedy := "check that address names the HTTP API of " + c.program.Name
+	remedy := "check that the key 'address' names the HTTP API of " + c.program.Name
 	switch {
 	case code == http.StatusForbidden && c.cfg.TokenFile == "":
-		remedy = "set token_file to a file with a token that has the rules " + c.program.Policy
+		remedy = "set the key 'token_file' to a file with a token that has the ACL rules " + c.program.Policy
 	case code == http.StatusForbidden:
-		remedy = "put a valid token into " + c.cfg.TokenFile + ", with the rules " + c.program.Policy
+		remedy = "put a valid token into " + c.cfg.TokenFile + ", with the ACL rules " + c.program.Policy
 	case code == http.StatusBadRequest && !c.address.tls:
 		remedy = "if the agent uses TLS, write the address with https://"
 	case code == http.StatusTooManyRequests:
 		remedy = "raise limits.http_max_conns_per_client of the agent"
 	case code >= http.StatusInternalServerError:
-		remedy = "check the agent's log, and that it reaches its servers"
+		remedy = "check the agent's log, and that the agent reaches its servers"
 	}
 	body = printable.Line(strings.TrimSpace(body[:min(len(body), 200)]))
 	return c.errorf("%w", &StatusError{code, fmt.Sprintf("HTTP %d (%s): %s", code, body, remedy)})
@@ -75,19 +75,19 @@ func (c *Client) explain(err error) error {
 		return c.errorf("its certificate %q expired at %s: renew it, and reload the agent",
 			invalid.Cert.Subject.CommonName, invalid.Cert.NotAfter.Format(time.RFC3339))
 	case errors.As(err, new(x509.HostnameError)):
-		return c.errorf("%w: use one of the certificate's names in address", err)
+		return c.errorf("%w: set the key 'address' to a host name that the agent's certificate lists", err)
 	case errors.As(err, new(*tls.CertificateVerificationError)):
-		return c.errorf("%w: set ca to the CA that signed the agent's certificate", err)
+		return c.errorf("%w: set the key 'ca' to the file of the CA that signed the agent's certificate", err)
 	case errors.As(err, new(tls.RecordHeaderError)):
-		return c.errorf("it does not use TLS at this port: write its HTTPS port, or http:// without ca, cert and key")
+		return c.errorf("it does not use TLS at this port: put its HTTPS port in 'address', or use http:// and remove the settings 'ca', 'cert' and 'key'")
 	case errors.Is(err, context.DeadlineExceeded):
-		return c.errorf("%w: check the agent's log, and that it reaches its servers", ErrTimeout)
+		return c.errorf("%w: check the agent's log, and that the agent reaches its servers", ErrTimeout)
 	case errors.Is(err, os.ErrPermission):
 		return c.errorf("permission denied: let user %d write to the socket", os.Getuid())
 	case errors.As(err, &op) && op.Op == "remote error":
-		return c.errorf("the agent rejects the client certificate (%w): set cert and key to a certificate from the agent's CA", op.Err)
+		return c.errorf("the agent rejects the client certificate (%w): set 'cert' and 'key' to a certificate and private key from the agent's CA", op.Err)
 	case op != nil && op.Op == "dial":
-		return c.errorf("%w: start the agent, or correct address", op.Err)
+		return c.errorf("%w: start the agent, or correct the key 'address'", op.Err)
 	case op != nil:
 		err = op.Err
 	}
