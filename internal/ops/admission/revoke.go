@@ -106,8 +106,12 @@ func (s subject) revoke(ctx context.Context, c *client.Client, options *issuerpb
 // activeTokens returns the ids of the tokens that the subject has joined with, and that still admit hosts.
 func (s subject) activeTokens(tokens []Token) []string {
 	ids := []string{}
+	members := slices.DeleteFunc(slices.Clone(s.members), func(m Member) bool { return m.Revoked }) // not its predecessors
+	if len(members) == 0 {
+		members = s.members // the revocation is repeated
+	}
 	for _, t := range tokens {
-		if t.State == stateActive && slices.ContainsFunc(s.members, func(m Member) bool { return m.Token == t.ID }) {
+		if t.State == stateActive && slices.ContainsFunc(members, func(m Member) bool { return m.Token == t.ID }) {
 			ids = append(ids, t.ID)
 		}
 	}

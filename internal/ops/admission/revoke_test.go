@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
@@ -31,5 +32,17 @@ func TestAnOperatorSignsAgainOnlyWhatAnOperatorHasSigned(t *testing.T) {
 	})
 	if len(got) != 1 || got[0] != router("genuine") {
 		t.Errorf("it would sign %v", got)
+	}
+}
+
+func TestARevocationDoesNotNameTheTokenOfAReplacedHost(t *testing.T) {
+	tokens := []Token{{ID: "old", State: stateActive}, {ID: "new", State: stateActive}}
+	s := subject{members: []Member{{Token: "old", Revoked: true}, {Token: "new"}}}
+	if got := s.activeTokens(tokens); !slices.Equal(got, []string{"new"}) {
+		t.Errorf("tokens %q, want only that of the host that has the name now", got)
+	}
+	s.members = s.members[:1]
+	if got := s.activeTokens(tokens); !slices.Equal(got, []string{"old"}) {
+		t.Errorf("a repeated revocation names the tokens %q", got)
 	}
 }
