@@ -98,7 +98,7 @@ groups:
           summary: "The {{ $labels.role }} process {{ $labels.node }} does not answer Prometheus."
           description: >-
             Other processes of its role take over its work. The machines of a region node that is down get
-            traffic only if no other machine can take it. On its host, check 'systemctl status
+            traffic only if no other machine is available. On its host, check 'systemctl status
             firebreak-{{ $labels.role }}' and start it. If the host is permanently gone, 'firebreak status'
             prints the command that removes it.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreaknodedown

@@ -90,8 +90,8 @@ func (c *Client) devFleet() (*devfile.Dev, error) {
 	return dev, err
 }
 
-var errNobody = errors.New("no fleet to connect to: set an address with a flag, a FIREBREAK_ variable " +
-	"or 'firebreak context use', or start 'firebreak dev'")
+var errNobody = errors.New("no fleet to connect to: run this on the host where you ran 'firebreak init', " +
+	"or name a fleet with flags, FIREBREAK_ variables or 'firebreak context use', or start 'firebreak dev'")
 
 // noDevFleetError explains why no dev fleet runs in a directory; empty means the default.
 func noDevFleetError(given string) error {

@@ -93,7 +93,9 @@ type injection struct {
 }
 
 // who names the target in a message.
-func (in injection) who() string { return fmt.Sprintf("%v (%s)", in.Target, Plural(len(in.nodes), "node")) }
+func (in injection) who() string {
+	return fmt.Sprintf("%v (%s)", in.Target, Plural(len(in.nodes), "node"))
+}
 
 func (f *Faults) inject(ctx context.Context, c Command, say func(string)) error {
 	plan, k := f.cfg.World.Plan(), c.kind()

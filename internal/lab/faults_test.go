@@ -253,11 +253,11 @@ func TestRulesOfTheLinksAreOfTheirTarget(t *testing.T) {
 func TestEveryWayToTouchAnotherRegionFailsTheVerdict(t *testing.T) {
 	for name, change := range map[string]func(*Count){
 		"rows changed that none of its worker daemons wrote": func(c *Count) { c.Unasked = 1 },
-		"nodes exited":                         func(c *Count) { c.Restarts++ },
-		"deliveries were rejected":            func(c *Count) { c.ApplyErrors++ },
-		"records are withheld":                func(c *Count) { c.Withheld++ },
-		"requests failed":                     func(c *Count) { c.Errors++ },
-		"more bytes were sent than its traffic":         func(c *Count) { c.Bytes = 1 + bytesAnyway + c.Rows*bytesPerRow },
+		"nodes exited":                          func(c *Count) { c.Restarts++ },
+		"deliveries were rejected":              func(c *Count) { c.ApplyErrors++ },
+		"records are withheld":                  func(c *Count) { c.Withheld++ },
+		"requests failed":                       func(c *Count) { c.Errors++ },
+		"more bytes were sent than its traffic": func(c *Count) { c.Bytes = 1 + bytesAnyway + c.Rows*bytesPerRow },
 	} {
 		for _, where := range []string{"iad/iad-2", "ams/ams-2"} {
 			w := start(t, spec())

@@ -15,6 +15,14 @@ type probe struct {
 	boot   int // a machine that restarts gets a new probe
 }
 
+// place returns the address that the probe asks, with the path of an HTTP check.
+func (p probe) place() string {
+	if p.check.Kind == check.HTTP || p.check.Kind == check.HTTPS {
+		return p.target.String() + p.check.Path
+	}
+	return p.target.String()
+}
+
 // checks has the probes that run.
 type checks map[*entry]runningProbe
 

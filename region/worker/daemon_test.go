@@ -199,7 +199,7 @@ func TestBadMachineIsLeftOutAndNamed(t *testing.T) {
 		"label x is unknown":                func(m *worker.Machine) { m.Err = errors.New("label x\nis unknown") },
 		"port 70000":                        func(m *worker.Machine) { m.Services = []worker.Service{{Port: 70000}} },
 		"not an IP address":                 func(m *worker.Machine) { m.Addresses = []string{"db.example"} },
-		"let it listen on 192.0.2.1":        func(m *worker.Machine) { m.Addresses = []string{"127.0.0.1"} },
+		"publish its port on 192.0.2.1":     func(m *worker.Machine) { m.Addresses = []string{"127.0.0.1"} },
 		"must contain a letter from a to z": func(m *worker.Machine) { m.App = "日本" },
 		"not valid UTF-8":                   func(m *worker.Machine) { m.Image = "\xff" },
 		"control character":                 func(m *worker.Machine) { m.ID = "bad\n" },

@@ -100,7 +100,7 @@ func (e *entry) checked(r check.Result, now time.Time) {
 		return
 	}
 	if r.Status == check.Failing && e.probe.check.Kind != check.Command {
-		r.Output = strings.TrimSpace("at " + e.probe.target.String() + " " + r.Output)
+		r.Output = strings.TrimSpace("at " + e.probe.place() + " " + r.Output)
 	}
 	e.setResult(r)
 	e.rebuild()

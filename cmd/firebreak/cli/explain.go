@@ -93,7 +93,7 @@ func printExplanation(p *printer, a explain.Answer) error {
 	}
 	if len(machines) > 0 {
 		fmt.Fprintln(p.out)
-		heading := []string{"MACHINE", "WORKER", "TRAFFIC", "FOR"}
+		heading := []string{"MACHINE", "WORKER", "TRAFFIC", "DURATION"}
 		if err := p.table(withTraitColumns(heading, machines, listed)); err != nil {
 			return err
 		}

@@ -74,7 +74,7 @@ func TestAMachineMovesByWhatTheCommandsSay(t *testing.T) {
 	w1.says("move m-7 --to iad/w2", 1, "firebreak machine takeover m-7 --app APP")
 	w1.says("move m-8 --to ams/w9", 3, "does not run")
 	w1.says("move m-7 --to ams", 2, "want REGION/WORKER")
-	w1.says("move m-7 --to ams/w9", 0, "boot a copy on ams/w9, then run there, with its --address and --port: firebreak machine takeover m-7 --app web --above 1")
+	w1.says("move m-7 --to ams/w9", 0, "boot a copy of the machine on ams/w9, then run this command there, adding the copy's --address and --port: firebreak machine takeover m-7 --app web --above 1")
 	everywhere("get m-7", 0, "iad/w1 serves it, epoch 1, until ams/w9 takes over")
 	w9.says("takeover m-7", 1, "firebreak machine takeover m-7 --app APP")
 	w9.says("takeover m-7 --app web --above 1 --state starting --address 10.1.0.7", 0, "epoch 2; this copy serves traffic once it is started: firebreak machine takeover m-7 --state started")
@@ -85,7 +85,7 @@ func TestAMachineMovesByWhatTheCommandsSay(t *testing.T) {
 	comesTo(t, func(o outcome) bool { return !strings.Contains(o.out, "iad/w1 has") }, words("machine get m-7", at...)...)
 
 	w1.says("publish m-7 --app web --address 10.0.0.7", 0) // someone starts it as a new machine
-	everywhere("get m-7 -o json", 0, `"contested":true`, "to keep another copy instead, stop this one, and run on that worker: firebreak machine withdraw m-7")
+	everywhere("get m-7 -o json", 0, `"contested":true`, "to keep another copy instead, stop this one, and run on its worker: firebreak machine withdraw m-7")
 	everywhere("destroy m-7", 1, "--all destroys them all")
 	everywhere("destroy m-7 --all", 0, "m-7 is destroyed; its copy stops on", "iad/w1", "ams/w9")
 	everywhere("destroy m-7", 0, "m-7 is destroyed")

@@ -94,7 +94,7 @@ func printProcesses(p *printer, all []survey.Process) error {
 			rows = append(rows, processRow(s))
 		}
 	}
-	heading := []string{"ROLE", "REGION", "NAME", "ADDRESS", "STATE", "MACHINES", "ROWS", "BEHIND", "WITHHELD", "ROOT"}
+	heading := []string{"ROLE", "REGION", "NAME", "ADDRESS", "STATE", "MACHINES", "ROWS", "BEHIND", "WITHHELD", "STATE HASH"}
 	return p.table(heading, markDraining(rows, all))
 }
 
@@ -142,7 +142,7 @@ func printCheckpoints(p *printer, all []survey.Process) error {
 		return nil
 	}
 	fmt.Fprintln(p.out)
-	return p.table([]string{"CHECKPOINTS OF", "TO", "SURVIVE LOSS OF", "UP TO", "LAST RESTORED"}, rows)
+	return p.table([]string{"CHECKPOINTS OF", "TO", "SAFE IF YOU LOSE", "UP TO", "LAST RESTORED"}, rows)
 }
 
 func processRow(s survey.Process) []string {

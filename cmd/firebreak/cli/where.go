@@ -110,7 +110,7 @@ func printWhere(p *printer, a whereAnswer) error {
 		}
 		rows = append(rows, []string{f.Region, f.Locality, strconv.Itoa(f.AtLeast), state})
 	}
-	return p.table([]string{"REGION", "LOCALITY", "MACHINES AT LEAST", "COVERAGE"}, rows)
+	return p.table([]string{"REGION", "LOCALITY", "MIN MACHINES", "COVERAGE"}, rows)
 }
 
 const whereJSON = `

@@ -43,7 +43,7 @@ var appRows = []Row{
 	{
 		Cause: MachineIdle, Kind: Machines, Severity: Warning, Title: "Machine gets no traffic",
 		Text:  []string{"Machine {machines}: {reason}."},
-		Steps: []Step{{Text: "To see the machine's state and the next step", Command: firebreak("machine", "get", "{machine}")}},
+		Steps: []Step{{Text: "To see the machine's state", Command: firebreak("machine", "get", "{machine}")}},
 	},
 	{
 		Cause: AppHasNoPort, Kind: Machines, Severity: Warning, Title: "No machine has a port",

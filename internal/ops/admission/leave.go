@@ -83,13 +83,13 @@ func (l leaver) drain(ctx context.Context) error {
 		return err
 	}
 	refusal := func(remedy string) error {
-		return fmt.Errorf("%s has %d machines, which would stop getting traffic: %s, or add --allow-shrink", l.path,
+		return fmt.Errorf("%s has %d machines, which would stop getting traffic: %s, or add --allow-shrink to remove them too", l.path,
 			machines, remedy)
 	}
 	switch {
 	case machines == 0 || l.cfg.AllowShrink:
 	case !l.process.Answers:
-		return refusal("take them over on other workers")
+		return refusal("move them with 'firebreak machine takeover' on other workers")
 	case l.cfg.Wait == 0:
 		return refusal("add --wait to drain the worker while you move them")
 	}

@@ -133,9 +133,9 @@ func (l *leaver) checkMachines(ctx context.Context) error {
 	}
 	remedy := "add --wait to drain the worker while you move them"
 	if c == nil {
-		remedy = "take them over on other workers"
+		remedy = "move them with 'firebreak machine takeover' on other workers"
 	}
-	return fmt.Errorf("%s has %d machines, which would stop getting traffic: %s, or add --allow-shrink", l.path(),
+	return fmt.Errorf("%s has %d machines, which would stop getting traffic: %s, or add --allow-shrink to remove them too", l.path(),
 		machines, remedy)
 }
 

@@ -44,7 +44,7 @@ func sample(role Role) File {
 		f.DNS.Listen, f.XDS.Listen = "127.0.0.1:7753", "127.0.0.1:7701"
 		f.Metrics = Metrics{Listen: "0.0.0.0:7703", Advertise: "203.0.113.21:7703"}
 		f.Templates = []Template{{
-			From: "/etc/firebreak/nginx.conf.tmpl", To: "/etc/nginx/conf.d/firebreak.conf", Check: "nginx -t", Reload: "sh /usr/share/firebreak/reload.sh HUP /run/nginx.pid", Timeout: "30s", MinInterval: "0s",
+			From: "/usr/share/firebreak/nginx.conf.tmpl", To: "/etc/nginx/conf.d/firebreak.conf", Check: "nginx -t", Reload: "sh /usr/share/firebreak/reload.sh HUP /run/nginx.pid", Timeout: "30s", MinInterval: "0s",
 		}}
 	}
 	return f

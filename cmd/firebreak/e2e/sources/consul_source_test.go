@@ -126,7 +126,7 @@ func TestConsulTokensThatHideServicesAreErrors(t *testing.T) {
 
 	anonymous, err := consul.New(consul.Config{Address: agent.Address})
 	w.must(err)
-	if _, err := anonymous.List(t.Context()); err == nil || !strings.Contains(err.Error(), "set token_file") {
+	if _, err := anonymous.List(t.Context()); err == nil || !strings.Contains(err.Error(), "set the key 'token_file'") {
 		t.Errorf("without a token: %v", err)
 	}
 	f := w.follow(consul.New(consul.Config{Address: agent.Address, TokenFile: w.write("token", "unknown\n")}))
