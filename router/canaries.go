@@ -26,12 +26,12 @@ func (s *service) logCanaryEvent(e canary.Event) {
 	switch log := s.cfg.Logger; {
 	case e.Began != nil:
 		h := e.Began
-		log.Error("an app's changes are held: the proxies that received them do not answer", "region", h.Region, "app", h.App, "node", h.Worker, "machine", h.ID, "proxies", h.Proxies)
+		log.Error("an app's changes are held back from other proxies: the proxies that received them first do not answer", "region", h.Region, "app", h.App, "node", h.Worker, "machine", h.ID, "proxies", h.Proxies)
 	case e.Ended != nil:
-		log.Info("an app's changes are no longer held", "region", e.Ended.Region, "app", e.Ended.App)
+		log.Info("an app's changes are no longer held back from proxies", "region", e.Ended.Region, "app", e.Ended.App)
 	default:
 		s.metrics.falls.Inc()
-		log.Info("a canary did not confirm a change", "client", e.Missed, "because", e.Why)
+		log.Info("a canary (the proxy that tries changes first) did not confirm a change", "client", e.Missed, "because", e.Why)
 	}
 }
 

@@ -52,7 +52,7 @@ func (s *service) Watch(stream routerv1.RouterService_WatchServer) error {
 	}
 	hello := first.GetHello()
 	if hello == nil {
-		return status.Error(codes.InvalidArgument, "the first request must be a hello")
+		return status.Error(codes.InvalidArgument, "the first request of a watch must set the field 'hello'")
 	}
 	w := &clientWatch{service: s, stream: stream, wakeup: make(chan struct{}, 1), transit: s.regions.transit.NewClient()}
 	defer w.transit.Close()

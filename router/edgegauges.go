@@ -20,7 +20,7 @@ type edgeGauges struct {
 
 var (
 	edgeUpDesc = prometheus.NewDesc("firebreak_router_edge_up",
-		"1 if an edge is connected to a router; 0 if it is expected but not connected. At most 1,000 edges, the worst first.", []string{"edge"}, nil)
+		"1 if an edge is connected to a router; 0 if it is expected but not connected. Reported for at most 1,000 edges, least healthy first.", []string{"edge"}, nil)
 	edgeMapAgeDesc = prometheus.NewDesc("firebreak_router_edge_map_age_seconds",
 		"How long an edge's proxy has been routing with outdated data; 0 while its data is current. For the same edges as firebreak_router_edge_up.", []string{"edge"}, nil)
 )

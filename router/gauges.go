@@ -22,7 +22,7 @@ var (
 	directoryAgeDesc = prometheus.NewDesc("firebreak_router_directory_age_seconds",
 		"Age of this router's copy of the directory; -1 if it has none. Above 15 s, answers are partial: check that a global node is running.", nil, nil)
 	coveredDesc = prometheus.NewDesc("firebreak_router_region_covered",
-		"1 if answers cover the region; 0 if its machines are missing from answers or may be outdated. 'firebreak status' gives the reason.", []string{"region"}, nil)
+		"1 if the router has current data from the region; 0 if its machines are missing from answers or may be outdated. 'firebreak status' gives the reason.", []string{"region"}, nil)
 	contestedDesc = prometheus.NewDesc("firebreak_router_contested_machines",
 		"Machines of watched apps that run in several regions under one id. 'firebreak status' lists them, where they run, and how to keep one.", nil, nil)
 	alarmsDesc = prometheus.NewDesc("firebreak_router_alarms",
@@ -33,9 +33,9 @@ var (
 		"Unix time at which each alarm, and each of its effects, began. The label 'place' is the first region or process that it affects. The label 'follows' is empty for a root cause, and otherwise the kind of the root cause. At most 200 series, root causes first.",
 		[]string{"kind", "cause", "severity", "region", "place", "title", "follows"}, nil)
 	canariesDesc = prometheus.NewDesc("firebreak_router_canaries",
-		"Proxies that are ready to be this router's canary. Proxies that share a certificate count as one.", nil, nil)
+		"Proxies that are ready to try this router's changes first (as the canary). Proxies that share a certificate count as one.", nil, nil)
 	holdsDesc = prometheus.NewDesc("firebreak_router_canary_holds",
-		"Apps whose changes in one region have waited over 15 s for a canary. 'firebreak status' lists them.", nil, nil)
+		"Apps whose changes in one region have waited over 15 s for one proxy (the canary) to confirm them. 'firebreak status' lists them.", nil, nil)
 	regionAgeDesc = prometheus.NewDesc("firebreak_router_region_age_seconds",
 		"Age of this router's data about a region; -1 if it has none.", []string{"region"}, nil)
 )

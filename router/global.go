@@ -260,7 +260,7 @@ func (s *globalSession) handleConfirmations(c *globalv1.Confirmations) (bool, er
 		got, err := directory.FromConfirmation(conf, sent)
 		if err != nil {
 			s.metrics.badEntries.Inc()
-			s.log.Debug("dropped an invalid confirmation", "peer", s.source, "err", err)
+			s.log.Debug("dropped an invalid confirmation of a region's directory entries", "peer", s.source, "err", err)
 			continue
 		}
 		if s.directory.confirm(got) {

@@ -80,11 +80,11 @@ func (s *service) resolveHold(ctx context.Context, decision string, req holdRequ
 	var holds []canary.Hold
 	s.hub.Canaries(func(core *canary.Core) { holds = resolve(core, region, worker, fleet.MachineID(req.GetMachine())) })
 	if len(holds) == 0 {
-		return nil, status.Errorf(codes.NotFound, "router %s has no matching hold for %s/%s: run 'firebreak canary list' to see its holds", s.cfg.Node, region, worker)
+		return nil, status.Errorf(codes.NotFound, "router %s has no matching hold (blocked change) for %s/%s: run 'firebreak canary list' to see its holds", s.cfg.Node, region, worker)
 	}
 	operator, _ := rpc.PeerID(ctx)
 	for _, h := range holds {
-		s.cfg.Logger.Warn("an operator released or denied a held change", "decision", decision, "region", region, "node", worker, "machine", h.ID, "client", operator.Name)
+		s.cfg.Logger.Warn("an operator released or denied a change that was held back from proxies", "decision", decision, "region", region, "node", worker, "machine", h.ID, "client", operator.Name)
 	}
 	return s.holdProtos(holds), nil
 }

@@ -34,7 +34,7 @@ func readLastGood(dir, fleetName string, now instant.Instant, log *slog.Logger) 
 		return directory.File{}
 	}
 	if err != nil {
-		log.Error("cannot read the last-good file: starting without it", "path", path, "err", err)
+		log.Error("cannot read the last-good file (the saved global directory): starting without it", "path", path, "err", err)
 		return directory.File{}
 	}
 	f, refused, err := directory.ReadFile(data, fleetName, now)
@@ -43,11 +43,11 @@ func readLastGood(dir, fleetName string, now instant.Instant, log *slog.Logger) 
 		return directory.File{}
 	}
 	for _, err := range refused {
-		log.Error("skipped a damaged region in the last-good file", "path", path, "err", err)
+		log.Error("skipped a damaged region in the last-good file (the saved global directory)", "path", path, "err", err)
 	}
 	age := now.Since(directory.FromFile(f.Heard, now))
 	if f.Heard == 0 || age > directory.MaxAge {
-		log.Warn("last-good file is too old to update incrementally: serving it as stale until a global node replaces it", "path", path, "age", age)
+		log.Warn("last-good file (the saved global directory) is too old to update incrementally: serving it as stale until a global node replaces it", "path", path, "age", age)
 	}
 	log.Info("starting from last-good file", "path", path, "regions", len(f.Regions), "age", age)
 	return f
@@ -77,7 +77,7 @@ func newDirectorySaver(cfg Config, m *metrics, c *directoryCopy) *statefile.Save
 		return c.fileWriter()
 	}
 	return &statefile.Saver{
-		File:  lastGoodFile(cfg, m, LastGood, "cannot write the last-good file"),
+		File:  lastGoodFile(cfg, m, LastGood, "cannot write the last-good file (the global directory, saved for the next start)"),
 		Large: content, Every: saveEvery, MaxAge: saveAtLeastEvery,
 	}
 }

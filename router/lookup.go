@@ -106,7 +106,7 @@ func (s *service) askOneUnproven(ctx context.Context, app fleet.App, region flee
 	if !c.unprovenLookups.Allow() {
 		st, _ := s.directory.appStatus(region, app)
 		st.Part.Region, st.Part.State = region, coverage.PrunedStale
-		st.Part.Detail = "not queried: the lookup budget for this region is used up"
+		st.Part.Detail = "not queried: the router's rate limit for lookups in this region was reached"
 		return plan.LookupAnswer{Part: st.Part}
 	}
 	got := c.query(ctx, &regionv1.QueryRequest{

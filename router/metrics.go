@@ -36,9 +36,9 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	m := &metrics{
 		failovers:  counter("firebreak_router_global_failovers_total", "Times that the router switched from one global node to another."),
 		entries:    counter("firebreak_router_directory_changes_total", "Directory entries that changed the router's copy of the directory."),
-		badEntries: counter("firebreak_router_directory_refused_total", "Directory entries and confirmations that were malformed."),
-		asks:       counters("firebreak_router_asks_total", "Requests to regions, by the coverage of the answer.", "region", "state"),
-		hedges:     counters("firebreak_router_hedges_total", "Requests to regions that were also sent to a second gateway (hedged).", "region"),
+		badEntries: counter("firebreak_router_directory_refused_total", "Malformed directory updates received from global nodes."),
+		asks:       counters("firebreak_router_asks_total", "Requests to regions, by outcome (coverage state), such as live or stale.", "region", "state"),
+		hedges:     counters("firebreak_router_hedges_total", "Requests to regions that were also sent to a second gateway node because the first was slow (hedged).", "region"),
 		lookups:    counters("firebreak_router_lookups_total", "Lookups, by whether the answer was complete.", "complete"),
 		watches: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "firebreak_router_watches", Help: "Open watch streams of clients."}),
@@ -47,9 +47,9 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		badRows:   counters("firebreak_router_watch_refused_total", "Malformed watch messages from a region that were dropped.", "region"),
 		streams:   counters("firebreak_router_watch_streams_total", "Watch streams opened to a region.", "region"),
 		resumes:   counters("firebreak_router_watch_resumes_total", "App watches that reconnecting clients tried to resume, by region and result: held (resumed) or lost (sent again in full).", "region", "result"),
-		positions: counters("firebreak_router_watch_positions_total", "Resume positions that reconnecting clients sent, by result: read or refused.", "result"),
-		saves:     counters("firebreak_router_last_good_saves_total", "Writes of the last-good file, by result.", "result"),
-		falls:     counter("firebreak_router_canary_falls_total", "Times that a canary received changes and then failed its check, answered late, or disconnected."),
+		positions: counters("firebreak_router_watch_positions_total", "Positions that reconnecting clients sent to resume their watches, by result: read (accepted) or refused.", "result"),
+		saves:     counters("firebreak_router_last_good_saves_total", "Writes of the last-good files (state saved for restarts), by result.", "result"),
+		falls:     counter("firebreak_router_canary_falls_total", "Times that a proxy tried changes first (as the canary) and then failed its check, answered late, or disconnected."),
 		transit: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "firebreak_router_transit_seconds", Help: "Time from the commit of a machine's change on its worker until a proxy routes by it, by region and by tier (the part of that path).",
 			Buckets: prometheus.ExponentialBuckets(0.00025, 2, 16),

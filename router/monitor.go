@@ -268,5 +268,5 @@ func coverageText(p coverage.Part) string {
 	if p.Detail != "" {
 		return p.Detail
 	}
-	return "no gateway confirms its reports"
+	return "none of its gateway nodes confirms that its directory entries are current"
 }

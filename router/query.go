@@ -205,7 +205,7 @@ func (u *queryResult) add(a answer) error {
 		u.invalid = append(u.invalid, a)
 	}
 	if u.reduce != "" && len(u.rows)+a.rows.count > reduce.MaxRows {
-		a.part.State, a.part.Detail, a.rows = coverage.Refused, "its rows would exceed the row limit of the reduce query", encodedRows{}
+		a.part.State, a.part.Detail, a.rows = coverage.Refused, "its rows would exceed the row limit of the reduce query, which combines the results of all regions", encodedRows{}
 	}
 	u.parts = append(u.parts, a.part)
 	if a.newestEnd.After(u.newestEnd) {

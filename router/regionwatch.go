@@ -167,7 +167,7 @@ func lostReason(err error) string { return fmt.Sprintf("its watch was lost: %v",
 var (
 	errIdle   = errors.New("nothing is watched")
 	errSilent = errors.New("the gateway stopped answering")
-	errUnfit  = errors.New("the gateway has not caught up, and another one has")
+	errUnfit  = errors.New("the gateway has not caught up with its region's data, but another gateway has")
 )
 
 // runStream opens one stream to one gateway and serves it until it ends.

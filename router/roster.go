@@ -41,7 +41,7 @@ func newRosterFile(cfg Config, c *health.Collector) *rosterFile {
 	f.Path, f.Wake, f.MaxAge = filepath.Join(cfg.Data, rosterName), f.changed, rosterTimesEvery
 	f.Report = func(err error) {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			cfg.Logger.Warn("cannot save the roster", "path", f.Path, "err", err)
+			cfg.Logger.Warn("cannot save the roster (the list of expected edges and routers)", "path", f.Path, "err", err)
 		}
 	}
 	var saved string // the changes of the last content
@@ -73,8 +73,8 @@ func openRoster(cfg Config, c *health.Collector, changes *history.Log) *rosterFi
 	}
 	if err != nil {
 		_ = os.Rename(f.Path, f.Path+".unreadable") // the next write replaces it anyway
-		log.Error("cannot read the roster: edges and routers that are down may be missing from it", "path", f.Path, "err", err)
-		changes.Add(history.Change{What: "router", Name: string(cfg.Node), Text: "could not read its roster, so edges and routers that are down may be missing from it"})
+		log.Error("cannot read the roster (the list of expected edges and routers): those that are down may not be reported", "path", f.Path, "err", err)
+		changes.Add(history.Change{What: "router", Name: string(cfg.Node), Text: "could not read its roster (the list of expected edges and routers), so those that are down may not be reported"})
 	}
 	return f
 }
@@ -87,14 +87,14 @@ func (f *rosterFile) wake() { wakeup.Send(f.changed) }
 func (s *service) Forget(ctx context.Context, req *routerv1.ForgetRequest) (*routerv1.ForgetResponse, error) {
 	if caller, _ := rpc.PeerID(ctx); !mayForget(caller, req) {
 		return nil, status.Errorf(codes.PermissionDenied,
-			"%v may remove only itself from the roster: use an operator's certificate", caller)
+			"%v may remove only itself from the roster (the list of expected edges and routers): use an operator's certificate", caller)
 	}
 	if _, err := s.monitor.snapshotSince(ctx, time.Now()); err != nil {
 		return nil, status.FromContextError(err).Err()
 	}
 	switch err := s.monitor.collector.Forget(req.GetRole(), req.GetName()); {
 	case errors.Is(err, health.ErrUnknown):
-		return nil, status.Errorf(codes.NotFound, "the roster of router %s has no %s %q: run 'firebreak status' to see its members", s.cfg.Node, req.GetRole(), req.GetName())
+		return nil, status.Errorf(codes.NotFound, "the roster of router %s has no %s %q: run 'firebreak status' to see the edges and routers that it expects", s.cfg.Node, req.GetRole(), req.GetName())
 	case err != nil:
 		return nil, status.Errorf(codes.FailedPrecondition, "%s %s is still running: stop it first, or if it has just stopped, try again in a few seconds", req.GetRole(), req.GetName())
 	}

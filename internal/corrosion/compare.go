@@ -143,7 +143,7 @@ func (p pair) generatedDifferences(all []Difference) (out []Problem) {
 	for _, name := range slices.Sorted(maps.Keys(rows)) {
 		out = append(out, Problem{p.name.Agent, fmt.Sprintf(
 			"the generated column %s differs in %d rows: its definitions differ, or the two SQLite versions compute it differently. "+
-				"Make it a plain column in the node's schema files: a follower with --from then copies Corrosion's values, "+
+				"Make it a plain column in the node's schema files: this command with --from then copies Corrosion's values, "+
 				"and programs that write to Firebreak must set the column", name, rows[name]), rows[name]})
 	}
 	return out

@@ -51,7 +51,7 @@ func checkFiltersBack(ctx context.Context, node *Node, pairs []pair) error {
 		for _, r := range rows {
 			if r[0].Data == p.name.Node && p.from.filter == "" {
 				err = errors.Join(err, fmt.Errorf(
-					`table %s: the node has only the rows that match a filter: add --where "%[1]s: %s", or --where "%[1]s: true" for all rows`,
+					`table %s: the node has only the rows that match a filter used in an earlier run: add --where "%[1]s: %s", or --where "%[1]s: true" for all rows`,
 					p.name.Agent, r[1].Data))
 			}
 		}

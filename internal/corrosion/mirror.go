@@ -117,7 +117,7 @@ func (m *mirror) sweepAndCheckStream(ctx context.Context, s *silence, periodic b
 	return err
 }
 
-var errSilent = errors.New("the stream reported nothing although rows changed; sweeps (periodic full comparisons) copy the missed changes")
+var errSilent = errors.New("the change stream reported nothing although rows changed; sweeps (periodic full comparisons) copy the missed changes")
 
 // listen keeps a stream open until ctx ends.
 func (m *mirror) listen(ctx context.Context) {

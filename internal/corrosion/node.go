@@ -72,7 +72,7 @@ func (n *Node) query(ctx context.Context, s statement) (rows [][]record.Value, e
 func (n *Node) exec(ctx context.Context, statements []statement) (affected []int64, err error) {
 	answer, err := n.transact(ctx, statements, false)
 	if s := status.Convert(err); s.Code() == codes.PermissionDenied {
-		return nil, &refusal{reason: s.Message() + "; for a table whose rows belong to workers, run a follower on each worker, with --where for that worker's rows"}
+		return nil, &refusal{reason: s.Message() + "; for a table whose rows belong to workers, run this command on each worker, with --where for that worker's rows"}
 	}
 	for _, r := range answer.GetResults() {
 		affected = append(affected, int64(r.GetRowsAffected()))

@@ -79,7 +79,7 @@ func (m *mirror) checkAgent(ctx context.Context) error {
 	}
 	now, err := m.agentVersions(ctx, known)
 	if now == nil && err == nil && !m.swept {
-		m.reportf("note", "the Corrosion agent has no table crsql_db_versions, so the follower cannot detect if the agent falls behind its cluster")
+		m.reportf("note", "the Corrosion agent has no table crsql_db_versions, so this command cannot detect if the agent falls behind its cluster")
 	}
 	return err
 }

@@ -46,7 +46,7 @@ func (p pair) knownVersions(ctx context.Context) (versions, error) {
 
 var errBehind = errors.New("the agent is missing transactions that Corrosion had before, so nothing is copied until it has " +
 	"caught up: it may have a new disk, or be another agent. If the transactions are permanently lost, " +
-	"run this command with --once --allow-shrink. If a --to follower has run, then also run this command with --once --overwrite")
+	"run this command with --once --allow-shrink. If you have also copied rows with --to, then also run this command with --once --overwrite")
 
 // agentVersions returns the agent's versions, or errBehind if it lacks known ones. It returns nil
 // for an agent of a release that has no crsql_db_versions, unless versions are known.

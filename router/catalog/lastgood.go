@@ -38,7 +38,7 @@ func (c *Client) load() {
 			return
 		}
 	}
-	c.cfg.Logger.Error("cannot use the last-good file: starting without it", "path", path, "err", err)
+	c.cfg.Logger.Error("cannot use the last-good file (saved routes): starting without it", "path", path, "err", err)
 }
 
 // encode returns the content of the file, or nil if none should be written.
@@ -59,7 +59,7 @@ func (c *Client) lastGood() statefile.File {
 	return statefile.File{Path: path, Report: func(err error) {
 		if err != nil {
 			c.metrics.saves.WithLabelValues("failed").Inc()
-			c.cfg.Logger.Error("cannot write the last-good file", "path", path, "err", err)
+			c.cfg.Logger.Error("cannot write the last-good file (routes saved for the next start)", "path", path, "err", err)
 			return
 		}
 		c.metrics.saves.WithLabelValues("ok").Inc()

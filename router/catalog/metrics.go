@@ -19,12 +19,12 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		installs:  counter("firebreak_catalog_installs_total", "Times that updates from a router changed the results of lookups."),
 		messages:  counter("firebreak_catalog_messages_total", "Messages received from routers."),
 		failovers: counter("firebreak_catalog_failovers_total", "Times that the connection to a router was lost."),
-		apps:      prometheus.NewGauge(prometheus.GaugeOpts{Name: "firebreak_catalog_apps", Help: "Apps in the catalog."}),
+		apps:      prometheus.NewGauge(prometheus.GaugeOpts{Name: "firebreak_catalog_apps", Help: "Apps known to this proxy."}),
 		saves: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "firebreak_catalog_last_good_saves_total", Help: "Writes of the last-good file, by result.",
+			Name: "firebreak_catalog_last_good_saves_total", Help: "Writes of the last-good file (routes saved for restarts), by result.",
 		}, []string{"result"}),
 		checks: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "firebreak_catalog_checks_total", Help: "Canary checks of this proxy that a router requested, by result.",
+			Name: "firebreak_catalog_checks_total", Help: "Self-checks that a router requested to test changes on this proxy first (as the canary), by result.",
 		}, []string{"result"}),
 	}
 	if reg != nil {

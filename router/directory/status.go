@@ -52,7 +52,7 @@ func (r *Region) AppStatus(app fleet.App, now instant.Instant) AppStatus {
 		}
 	case fenced != nil:
 		s.Part.State = coverage.Fenced
-		s.Part.Detail = fmt.Sprintf("it reports generation %v, but the directory has generation %v", fenced.Generation, r.generation)
+		s.Part.Detail = fmt.Sprintf("it reports generation %v, but the directory has generation %v (restoring a region changes its generation)", fenced.Generation, r.generation)
 	}
 	s.Part = s.Cover(s.Part)
 	return s
@@ -64,7 +64,7 @@ func (r *Region) AppStatus(app fleet.App, now instant.Instant) AppStatus {
 func (s AppStatus) Cover(p coverage.Part) coverage.Part {
 	if s.Braked && p.State <= coverage.Stale {
 		p.State, p.Age = coverage.Braked, 0
-		p.Detail = fmt.Sprintf("it withdrew this app and most others at once, so the brake holds the withdrawal; if they are really gone: firebreak region release %s", s.Region)
+		p.Detail = fmt.Sprintf("it withdrew this app and most others at once, so the guard against mass removals (the brake) keeps them listed; if they are really gone: firebreak region release %s", s.Region)
 	}
 	return p
 }

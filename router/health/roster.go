@@ -135,7 +135,7 @@ func (c *Collector) expire(now time.Time) {
 
 // Errors of Forget.
 var (
-	ErrUnknown = errors.New("not in the roster")
+	ErrUnknown = errors.New("not in the roster (the list of expected edges and routers)")
 	ErrRuns    = errors.New("process is still running")
 )
 

@@ -16,15 +16,15 @@ const (
 // Point has the fleet's figures at one time, summed over the regions that answered.
 type Point struct {
 	AtMS     int64   `json:"at_unix_ms"`
-	Machines uint64  `json:"machines" doc:"machines in the covered regions; in a combined point, the minimum"`
-	Updates  float64 `json:"updates_per_second" doc:"updates per second in the fleet; in a combined point, the mean; negative if unknown"`
-	P99MS    int64   `json:"propagation_p99_ms" doc:"99th percentile of the propagation time in the slowest region; in a combined point, the maximum; negative if unknown"`
+	Machines uint64  `json:"machines" doc:"number of machines in the regions with current data; the minimum if samples were merged"`
+	Updates  float64 `json:"updates_per_second" doc:"updates per second in the fleet; the mean if samples were merged; negative if unknown"`
+	P99MS    int64   `json:"propagation_p99_ms" doc:"99th percentile of the propagation time in the slowest region; the maximum if samples were merged; negative if unknown"`
 }
 
 // Curve has the fleet's figures over time. It has no points for a time when the router was down.
 type Curve struct {
-	Points     []Point `json:"points" doc:"oldest first, one every 30 s while the router ran; beyond six hours they are combined, to at most 721"`
-	StepMS     int64   `json:"step_ms" doc:"the time that one point covers"`
+	Points     []Point `json:"points" doc:"samples, oldest first, one every 30 s while the router ran; for periods over six hours they are merged into at most 721"`
+	StepMS     int64   `json:"step_ms" doc:"the time span of one sample in 'points'"`
 	KeptFromMS int64   `json:"kept_from_unix_ms" doc:"when this router's history begins"`
 }
 

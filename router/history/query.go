@@ -19,10 +19,10 @@ type Query struct {
 // Changes is the answer to a Query.
 type Changes struct {
 	Changes    []Change `json:"changes" doc:"the selected changes, by rising number"`
-	Cut        bool     `json:"cut" doc:"the limit left out earlier changes; to get them, pass the first change's number as the parameter 'before'"`
+	Cut        bool     `json:"cut" doc:"true if earlier changes were left out because of the limit; to get them, pass the first change's number as the parameter 'before'"`
 	KeptFromMS int64    `json:"kept_from_unix_ms" doc:"when this router's history begins"`
 
-	Last uint64 `json:"last" doc:"the number of the router's latest change, selected or not"`
+	Last uint64 `json:"last" doc:"the number of the router's latest change, even if the request's filters exclude it"`
 
 	DroppedUntilMS int64 `json:"dropped_until_unix_ms,omitempty" doc:"changes up to this time may be missing because the history was full; absent if none is missing"`
 }

@@ -42,7 +42,7 @@ func (r *Region) part(it *interest, now instant.Instant) coverage.Part {
 	case r.gatewayStatus.State != coverage.Live:
 		p.State, p.Detail = coverage.Refused, fmt.Sprintf("the gateway reports the coverage state %v", r.gatewayStatus.State)
 	case !it.complete:
-		p.Detail = "the snapshot is not complete yet"
+		p.Detail = "the initial list of the app's machines is not complete yet"
 	default:
 		p = coverage.Part{Region: r.name, State: coverage.Live, AsOf: r.statusAt.Time(), Withheld: r.gatewayStatus.Withheld}
 	}

@@ -332,13 +332,13 @@ func (r *Region) statusFor(it *interest, sub Subscriber, missing []Key, now inst
 	switch age := now.Mono - it.waitsSince; {
 	case e.Part.State != coverage.Live:
 	case it.waits && role != Exposed:
-		stale(age, "its changes wait for a canary: see 'firebreak canary list'")
+		stale(age, "its changes wait for a canary (one proxy that tries them first): see 'firebreak canary list'")
 		e.Waits = !listed || age >= canary.TroubleAfter // a proxy should not start with a part of the list, if it can wait
 	case listed || !slices.Contains(it.subscribers, sub): // or it catches up
 		stale(-1, "its machines are still being sent")
 		e.Pending = true
 	case e.Held > 0 && role == Silent: // it would read the list as whole
-		stale(0, "an operator has denied a machine: see 'firebreak canary list'")
+		stale(0, "an operator has denied a machine's change, so proxies do not get it: see 'firebreak canary list'")
 		e.Waits = true
 	}
 	return e

@@ -27,8 +27,8 @@ const (
 // historyParameters describes the query parameters of the history in the OpenAPI document.
 var historyParameters = map[string]string{
 	"hours":  "how many hours to go back: 1 (the default) to 168",
-	"since":  "only changes with a higher number; a stream that resumes with 'since' has no limit",
-	"before": "only changes with a lower number; if an answer is cut, pass its first number to get the previous page",
+	"since":  "only changes whose 'number' is above this value; a stream that resumes with 'since' returns all of them",
+	"before": "only changes whose 'number' is below this value; if an answer is truncated, pass its first number to get the previous page",
 	"from":   "only changes at or after this time, in Unix milliseconds",
 	"what":   "only changes whose field 'what' has one of these values, separated by commas, as in alarm,action",
 	"app":    "only changes of this app",

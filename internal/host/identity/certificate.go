@@ -36,9 +36,9 @@ func FromCertificate(c *x509.Certificate) (ID, error) {
 	case err != nil || !isIssued(c):
 		return id, err
 	case id.Role == Operator:
-		return ID{}, errors.New("the operator certificate was signed by an issuing key: only the CA itself may sign operator certificates")
+		return ID{}, errors.New("the operator certificate was signed by an issuing key (an intermediate CA): only the CA itself may sign operator certificates")
 	case !isFingerprint(c.Subject.SerialNumber):
-		return ID{}, errors.New("the certificate was signed by an issuing key but does not name the key of the host that joined")
+		return ID{}, errors.New("the certificate was signed by an issuing key (an intermediate CA) but is missing the fingerprint of its host's key")
 	}
 	return id, nil
 }

@@ -40,7 +40,7 @@ type Issuer struct{ signer Authority }
 // NewIssuer creates an issuing key that is valid as long as a is.
 func (a *Authority) NewIssuer(now time.Time) (*Issuer, error) {
 	if a.cert.MaxPathLenZero {
-		return nil, errors.New("this CA cannot sign an issuing key: create a new CA with 'firebreak tls init'")
+		return nil, errors.New("this CA cannot sign an issuing key (the intermediate CA that join tokens need): create a new CA with 'firebreak tls init'")
 	}
 	key, err := NewKey()
 	if err != nil {
@@ -83,7 +83,7 @@ func ParseIssuer(text []byte) (*Issuer, error) {
 	case !ok || !belongsTo(key, cert):
 		return nil, errors.New("the issuing key does not belong to its certificate")
 	case !cert.IsCA || !slices.Contains(cert.Subject.OrganizationalUnit, issuerUnit) || len(cert.Subject.Organization) != 1:
-		return nil, errors.New("the certificate is not an issuing key's certificate")
+		return nil, errors.New("the certificate is not an issuing key's certificate (a Firebreak intermediate CA)")
 	}
 	return &Issuer{Authority{fleet: cert.Subject.Organization[0], cert: cert, key: key}}, nil
 }

@@ -103,7 +103,7 @@ type GRPC struct {
 type Region struct {
 	Common
 	Region     string     `toml:"region" doc:"region name, as in the certificate"`
-	Generation string     `toml:"generation" doc:"the region's generation id, printed by 'firebreak region add'; a reseed changes it"`
+	Generation string     `toml:"generation" doc:"id of the region's data, printed by 'firebreak region add'; restoring the region (a reseed) changes it"`
 	Durability string     `toml:"durability" doc:"fsync: acknowledged writes survive power loss; os: they survive only a process crash"`
 	Socket     string     `toml:"socket" doc:"unix socket for the worker daemon; empty disables it"`
 	Globals    []string   `toml:"globals" doc:"gRPC host:port of the global nodes"`
@@ -136,7 +136,7 @@ type HTTP struct {
 type Global struct {
 	Common
 	Durability string     `toml:"durability" doc:"fsync: acknowledged writes survive power loss; os: they survive only a process crash"`
-	Brake      string     `toml:"brake" doc:"enforce: if a region withdraws many apps at once, keep them listed; observe: only report it"`
+	Brake      string     `toml:"brake" doc:"enforce: if many apps vanish from a region at once, keep them in the directory; observe: only report the drop"`
 	Gossip     Gossip     `toml:"gossip"`
 	GRPC       GRPC       `toml:"grpc"`
 	Checkpoint Checkpoint `toml:"checkpoint"`

@@ -29,7 +29,7 @@ type Edge struct {
 // DNS configures the name server of an edge.
 type DNS struct {
 	Listen string `toml:"listen" doc:"IP:port of the DNS server (UDP and TCP); empty disables it"`
-	Domain string `toml:"domain" doc:"the app web resolves as web.DOMAIN"`
+	Domain string `toml:"domain" doc:"DNS suffix: an app named web resolves as web.DOMAIN"`
 	TTL    int    `toml:"ttl" doc:"TTL of answers, in seconds"`
 	Rate   int    `toml:"rate" doc:"maximum queries per second per client address"`
 }

@@ -35,7 +35,7 @@ type Switches struct {
 	ServeLastGood bool     `toml:"serve_last_good" doc:"keep the current directory (which apps run in which regions), and ignore updates from the global nodes"`
 	DenyNode      []string `toml:"deny_node" doc:"nodes to stop communicating with"`
 	DenyApp       []string `toml:"deny_app" doc:"apps whose lookups are refused; watchers keep the data that they have"`
-	NoCanary      bool     `toml:"no_canary" doc:"send each change to all proxies immediately, even changes that a canary hold blocks or an operator denied"`
+	NoCanary      bool     `toml:"no_canary" doc:"send each change to all proxies immediately, even changes that failed on a trial proxy (the canary) or that an operator denied"`
 }
 
 // The keys of Switches that nodes and routers support.

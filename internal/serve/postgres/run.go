@@ -178,7 +178,7 @@ func (s *session) reduce(ctx context.Context, sql string, out *Result) error {
 	}
 	if err != nil {
 		e := errorOf(err).In(settingReduce)
-		return e.WithHint("%s", cmp.Or(e.Hint, "It applies to every SELECT until RESET "+settingReduce+"."))
+		return e.WithHint("%s", cmp.Or(e.Hint, "This setting applies to every SELECT until RESET "+settingReduce+"."))
 	}
 	expect(st, out, false)
 	return nil

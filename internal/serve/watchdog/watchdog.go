@@ -129,7 +129,7 @@ func (w *Watchdog) Run(ctx context.Context) error {
 		}
 		if l := w.wedged(); l != nil {
 			late := time.AfterFunc(maxLogging, func() { w.cfg.Exit(ExitCode) })
-			w.cfg.Logger.Error("a loop made no progress: exiting",
+			w.cfg.Logger.Error("an internal loop made no progress: exiting",
 				"loop", l.name, "bound", l.bound, "silent", l.silence(), "stacks", stacks())
 			late.Stop()
 			w.cfg.Exit(ExitCode)

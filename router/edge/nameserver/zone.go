@@ -150,7 +150,7 @@ func (z *zone) answerApp(ctx context.Context, x *exchange, n name) {
 	default:
 		x.fail(dns.RcodeServerFailure)
 		if x.opt != nil {
-			x.opt.Option = []dns.EDNS0{&dns.EDNS0_EDE{InfoCode: dns.ExtendedErrorCodeNoReachableAuthority, ExtraText: "not every region is covered"}}
+			x.opt.Option = []dns.EDNS0{&dns.EDNS0_EDE{InfoCode: dns.ExtendedErrorCodeNoReachableAuthority, ExtraText: "data from some regions is missing or outdated"}}
 		}
 	}
 }

@@ -183,6 +183,6 @@ func (f *follower) applyTrust(ctx context.Context, s *issuerv1.Signed, current u
 func (f *follower) ignore(why error, from string) {
 	f.metrics.ignored.Inc()
 	f.complaint.Do(func() {
-		f.cfg.Logger.Warn("ignored a revocation or a list of trusted CAs", "peer", from, "err", why)
+		f.cfg.Logger.Warn("ignored an invalid update from a global node (a certificate revocation or a list of trusted CAs)", "peer", from, "err", why)
 	})
 }
