@@ -28,8 +28,8 @@ func Command() *cobra.Command {
 	c.AddCommand(
 		command(offer.Publish, "Publish test machines on every region node in turn",
 			"  firebreak bench publish --rate 50 --duration 10s",
-			`Write machines on every region node in turn, one per operation, each time with a
-new value. They are withdrawn at the end.`),
+			`Publish test machines on every region node in turn. Each operation writes one
+machine with a changed value. The test machines are removed at the end.`),
 		command(offer.Query, "Run a SELECT through the routers",
 			"  firebreak bench query --rate 100 --duration 10s",
 			`Run a SELECT through the routers. An answer with a missing region counts as a
@@ -37,7 +37,7 @@ failure.`),
 		command(offer.Lookup, "Ask the routers where an app runs",
 			"  firebreak bench lookup --rate 1000 --duration 10s",
 			`Ask the routers where an app runs. A partial answer counts as a failure.`),
-		command(offer.Watch, "Write machines and wait until a watch through a router shows them",
+		command(offer.Watch, "Measure how long a published machine takes to appear at a router",
 			"  firebreak bench watch --rate 10 --duration 10s",
 			`Write machines as 'bench publish' does, and wait until each appears in a watch
 of their app at a router. This measures the whole path from worker to edge.`))

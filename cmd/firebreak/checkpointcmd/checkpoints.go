@@ -20,9 +20,9 @@ func listCommand() *cobra.Command {
 	var f flags
 	c := &cobra.Command{
 		Use: "list --dir DIR", Short: "List the points in time that can be restored", Args: cobra.NoArgs,
-		Long: `List the points in time that can be restored: the first and the last one for
-each start of a node. Truncated and missing files are reported, and the exit
-code is then 1. Only 'firebreak checkpoint verify' finds corrupted content.`,
+		Long: `List the points in time that can be restored: the earliest and the latest for
+each run of a node's process. Truncated and missing files are reported, and the
+exit code is then 1. Only 'firebreak checkpoint verify' finds corrupted content.`,
 		Annotations: jsonhelp.Section(listJSON),
 		Example:     `  firebreak checkpoint list --dir /var/lib/firebreak/checkpoints --node w1`,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -42,9 +42,10 @@ func restoreCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "restore --dir DIR --node NODE --to FILE", Short: "Restore a database as of a point in time",
 		Long: `Restore a database as of a point in time to a new file, and check it. The file
-does not contain the identity of its old node. Stop that node, or the node that
---as names, and install the file as node.db in its data directory. The node then
-fetches later writes from its peers, so this undoes nothing in a running region.
+does not contain the identity of its old node. To use the file, stop that node
+(or the one that --as names), and install it as node.db in the data directory.
+The node then fetches all later writes from its peers. To roll back the data of
+a running region, use 'firebreak region reseed' instead.
 
 If the checkpoints do not include that time, nothing is written. The error names
 the damaged or missing file, and the last earlier time that can be restored.`,
@@ -100,10 +101,10 @@ func drillCommand() *cobra.Command {
 	var f flags
 	c := &cobra.Command{
 		Use: "drill --dir DIR", Short: "Restore the newest checkpoint of a random node, and check it", Args: cobra.NoArgs,
-		Long: `Pick a random start of a random node, restore its newest checkpoint to a
-temporary directory, check the whole database, and delete the temporary
-directory. Every node that makes checkpoints does this once a day, and reports
-the result in its status.`,
+		Long: `Test the backups: pick a random node and one run of its process, restore the
+newest checkpoint of that run to a temporary directory, check the whole
+database, and delete the temporary directory. Every node that makes checkpoints
+does this once a day, and reports the result in its status.`,
 		Annotations: jsonhelp.Section(restoredJSON),
 		Example:     `  firebreak checkpoint drill --dir /var/lib/firebreak/checkpoints`,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -180,8 +181,8 @@ func (f *flags) printRestored(out io.Writer, r backup.Restored) error {
 }
 
 const listJSON = `
-checkpoints | one object for each start of a node:
-  node, boot, bits | the node's name, and two values that identify this start of the node
+checkpoints | one object for each run of a node's process:
+  node, boot, bits | the node's name, and two values that identify this run
   first, last | the earliest and the latest time that can be restored
   damage | truncated and missing files
 `

@@ -31,8 +31,8 @@ func appCommand(e *env) *cobra.Command {
 		Use: "list", Short: "List the apps that have machines, and their regions", Args: cobra.NoArgs,
 		Long: `List the apps that have machines, with the number of machines and their regions.
 
-Exits with 4 if the answer is partial: a region is not covered, so apps may be
-missing.`,
+Exits with 4 if the answer is partial: current data from some region is missing,
+so its apps may not be listed.`,
 		Annotations: jsonhelp.Section(appListJSON, coverageJSON),
 		Example:     `  firebreak app list`,
 		RunE:        func(c *cobra.Command, _ []string) error { return listApps(c.Context(), e) },

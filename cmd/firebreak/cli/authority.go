@@ -80,7 +80,7 @@ func printAuthorities(p *printer, s authority.Status) error {
 	if err := p.table(heading, rows); err != nil {
 		return err
 	}
-	head := "The fleet has no issuing key, so this list is from your own CA file. 'firebreak authority use' creates an issuing key."
+	head := "The fleet has no issuing key (with which global nodes sign certificates), so this list of CAs is from your own CA file. 'firebreak authority use' creates an issuing key."
 	if s.IssuingKey != "" {
 		head = "The global nodes issue certificates that are valid for " + lifeText(time.Duration(s.TTLMS)*time.Millisecond) + "."
 	}
@@ -128,7 +128,7 @@ func authorityAddCommand(e *env) *cobra.Command {
 		Long: `Make the fleet trust an additional certificate authority (CA). NEW is a
 directory from 'tls init', or its ca.pem. The CA in OLD signs the new list of
 trusted CAs. The command adds NEW to your own CA file, and waits until every
-process that has joined trusts it.
+process that joined with a token trusts it.
 
 Exits with 4 if the list is stored, but some process has not applied it yet.`,
 		Annotations: jsonhelp.Section(authorityChangeJSON),
@@ -152,10 +152,11 @@ func authorityUseCommand(e *env) *cobra.Command {
 	var ttl time.Duration
 	c := e.withChangeFlags(&cobra.Command{
 		Use: "use DIR", Short: "Issue certificates from the CA in a directory",
-		Long: `Create a new issuing key signed by the certificate authority (CA) in DIR, send
-it to the global nodes, and wait until every process that has joined has a
-certificate from it. The command refuses while a process does not trust that CA,
-or does not answer. Revoked processes do not count.
+		Long: `Switch the fleet to certificates from the certificate authority (CA) in DIR. The
+command creates a new issuing key, with which the global nodes sign
+certificates. It then waits until every process that joined with a token has
+renewed its certificate. It refuses while a process does not trust that CA, or
+does not answer. Revoked processes do not count.
 
 This also enables issuing in a fleet whose certificates were issued manually, or
 whose global nodes have lost their disks. The fleet then trusts the CAs in your
@@ -177,7 +178,7 @@ has not renewed its certificate yet.`,
 			if err != nil {
 				return err
 			}
-			return printAuthorityChange(&e.printer, r, "authority %s issues the certificates; %d processes have renewed",
+			return printAuthorityChange(&e.printer, r, "authority %s issues the certificates; %d processes have renewed theirs",
 				"not renewed: %s", "These clients need the new CA in their ca.pem.")
 		},
 	}, &cfg)
@@ -192,8 +193,8 @@ func authorityRemoveCommand(e *env) *cobra.Command {
 		Use: "remove OLD --dir NEW", Short: "Make the fleet stop trusting a CA",
 		Long: `Make the fleet stop trusting a certificate authority (CA). OLD is its directory,
 its ca.pem, or its fingerprint from 'authority status'. The CA in NEW signs the
-new list of trusted CAs. The command waits until no process that has joined
-trusts OLD, and removes OLD from your own CA file.
+new list of trusted CAs. The command waits until no process that joined with a
+token trusts OLD, and removes OLD from your own CA file.
 
 The command refuses while you or a process may still have a certificate from
 OLD. It cannot see the certificate of a Go proxy or of an older release: renew
@@ -236,7 +237,7 @@ processes | one object for each process that is not revoked:
 
 const authorityChangeJSON = `
 authority | fingerprint of the CA
-followed | number of joined processes that have applied the change
+followed | number of processes that joined with a token and have applied the change
 behind | the processes that have not applied the change
 unchecked | the processes that do not report which CAs they trust
 `

@@ -28,28 +28,31 @@ The rows that those two proxies received are listed as "holds".
 
 Meanwhile, proxies keep the machines that they have: they miss new ones, and
 still try those that have stopped. To end the wait, fix or withdraw the bad
-machine and restart the proxies that crashed or hung. 'canary deny' and
-'canary release' end it sooner. A router forgets holds and denials when it
-restarts, so fix or withdraw a bad row before you restart one.
+machine and restart the proxies that crashed or hung. To end it sooner, approve
+the change with 'canary release', or reject it with 'canary deny'. A router
+forgets holds and denials when it restarts, so fix or withdraw a bad row before
+you restart one.
 
 Each router has its own holds, so these commands query the routers that you
 give, and all routers that those know. docs/reference/canary.md has the rules.`,
 	}
 	deny := &cobra.Command{
 		Use: "deny REGION/WORKER", Short: "Block a held machine change, and send the other changes to the proxies",
-		Long: `Keep a held row from all proxies until it changes or is removed, at every router
-that holds it. The other rows of its app are sent to the proxies, and the alarm
-clears.`,
+		Long: `Reject a machine change that routers hold back because proxies failed after
+receiving it. Every router that holds the change blocks this version of the
+machine's row; a later version is not blocked. The app's other changes are sent
+to the proxies, and the alarm clears.`,
 		Annotations: jsonhelp.Section(canaryRoutersJSON, canaryDoneJSON, holdJSON),
 		Example:     `  firebreak canary deny iad/iad-1`,
 	}
 	release := &cobra.Command{
 		Use: "release REGION/WORKER", Short: "Send a held machine change to all proxies",
-		Long: `Send a held row to all proxies immediately, at every router that holds it. If
-the row is bad, it can crash or hang all of them. If the proxies failed for
-another reason, you can also just wait: the hold clears automatically.
+		Long: `Approve a machine change that routers hold back because proxies failed after
+receiving it. Every router that holds the change sends it to all proxies
+immediately. A bad change can crash or hang all of them. If the proxies failed
+for another reason, you can also just wait: the hold clears automatically.
 
-A denied row is released only if --machine names it.`,
+To release a change that 'canary deny' has blocked, name it with --machine.`,
 		Annotations: jsonhelp.Section(canaryRoutersJSON, canaryDoneJSON, holdJSON),
 		Example: `  firebreak canary release iad/iad-1
   firebreak canary release iad/iad-1 --machine m-7`,
@@ -60,10 +63,11 @@ A denied row is released only if --machine names it.`,
 
 func canaryListCommand(e *env) *cobra.Command {
 	return e.withTargetFlags(&cobra.Command{
-		Use: "list", Short: "List the holds and the canaries of all routers", Args: cobra.NoArgs,
-		Long: `List the holds of all routers, and their proxies in the order in which they are
-chosen as canaries. A proxy is "ready", "late" (it did not answer in time) or
-"failed" (its own check fails). A proxy without a check is never a canary.
+		Use: "list", Short: "List held-back changes, and the proxies that try changes first", Args: cobra.NoArgs,
+		Long: `List the machine changes that each router holds back (holds), and its proxies in
+the order in which they are chosen to try a change first (as canaries). A proxy
+is "ready", "late" (it did not answer in time) or "failed" (its own check
+fails). A proxy without a check is never a canary.
 
 Exits with 4 if some routers did not answer.`,
 		Annotations: jsonhelp.Section(canaryRoutersJSON, canaryProxiesJSON, holdJSON),
@@ -137,10 +141,10 @@ func printCanaries(p *printer, a canary.Answer) error {
 func asDecision(e *env, c *cobra.Command, d canary.Decision) *cobra.Command {
 	c.Long += `
 
-Exits with 3 if no router has such a hold. Exits with 4 if some routers did not
-answer and may still hold the row: run the command again.`
+Exits with 3 if no router holds back such a change. Exits with 4 if some routers
+did not answer and may still hold it back: run the command again.`
 	id := c.Flags().String("machine", "",
-		"only the row of this machine (default: all held rows of the worker that are not denied)")
+		"apply only to this machine (default: all of the worker's held-back changes that are not already denied)")
 	c.Args = cobra.ExactArgs(1)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		row, err := canary.ParseRow(args[0], *id)

@@ -18,7 +18,7 @@ func (p *printer) warnUncovered(cs coverage.Entries) {
 		c := cs[r]
 		if c.Covered() {
 			if c.Withheld > 0 {
-				p.note("region %s: %d records are withheld", r, c.Withheld)
+				p.note("region %s: %d records are withheld (received but not applied)", r, c.Withheld)
 			}
 			continue
 		}

@@ -27,9 +27,9 @@ import (
 
 const followHelp = `Copy the rows of a Corrosion agent to a region (--from), or the region's rows to
 the agent (--to), and follow their changes until Ctrl-C. Both directions can run
-at the same time. Run all followers of a region at one node, against one agent.
-The command needs both sides when it starts, and then survives a restart of
-either.
+at the same time. For one region, point every instance of this command at the
+same node and the same agent. The command needs both sides when it starts, and
+then survives a restart of either.
 
 The node remembers each row as both sides last agreed on it, and the command
 overwrites or deletes only that version. A row that someone else has written at
@@ -109,10 +109,10 @@ func followCommand(e *env) *cobra.Command {
 		"tables to copy, each NAME or NAME=NAME_IN_FIREBREAK (default: all that Corrosion replicates)")
 	f.StringArrayVar(&in.where, "where", nil, `only these rows of a table, on both sides: "TABLE: CONDITION" (repeatable)`)
 	cmdflag.Positive(f, &cfg.Every, "every", 30*time.Second, "pause between two sweeps (full passes over all rows), or between two runs of --compare")
-	f.BoolVar(&in.once, "once", false, "sweep once and exit; the exit code is 1 if a difference remains")
-	f.BoolVar(&cfg.AllowShrink, "allow-shrink", false, "with --once: let the sweep delete any number of rows, and accept an agent that has lost data")
+	f.BoolVar(&in.once, "once", false, "compare and copy all rows once, and exit; the exit code is 1 if a difference remains")
+	f.BoolVar(&cfg.AllowShrink, "allow-shrink", false, "with --once: allow deleting any number of rows at the target, and continue even if the Corrosion agent has lost data")
 	f.BoolVar(&cfg.Overwrite, "overwrite", false, "with --once: also replace rows that someone else has written at the target")
-	f.StringVar(&cfg.UndoFile, "undo-file", "", "file that saves the rows that sweeps overwrite or delete (default: firebreak/follow-undo.ndjson in $XDG_STATE_HOME)")
+	f.StringVar(&cfg.UndoFile, "undo-file", "", "backup file for the rows that sweeps (full passes over all rows) overwrite or delete (default: firebreak/follow-undo.ndjson in $XDG_STATE_HOME)")
 	f.StringVar(&in.restore, "restore", "", "write the rows in this undo file back to the target, and exit")
 	f.BoolVar(&in.compare, "compare", false, "list the rows that differ, and write nothing")
 	f.StringSliceVar(&in.agents, "agents", nil, "with --compare: URLs of the cluster's other agents, to compare with each")
@@ -132,11 +132,11 @@ func (f followFlags) checkMode(c *cobra.Command) error {
 	case f.compare && (changed("once") || changed("allow-shrink") || changed("overwrite")):
 		return errors.New("--compare writes nothing: omit --once, --allow-shrink and --overwrite")
 	case !f.once && changed("overwrite"):
-		return errors.New("--overwrite would apply at every restart: add --once, or omit it")
+		return errors.New("--overwrite would apply at every restart: add --once, or remove --overwrite")
 	case !f.once && changed("allow-shrink"):
-		return errors.New("--allow-shrink would apply at every restart: add --once, or omit it")
+		return errors.New("--allow-shrink would apply at every restart: add --once, or remove --allow-shrink")
 	case !f.compare && (changed("grace") || changed("for") || changed("limit") || changed("agents")):
-		return errors.New("--agents, --grace, --for and --limit require --compare: add it, or omit them")
+		return errors.New("--agents, --grace, --for and --limit require --compare: add --compare, or remove those flags")
 	}
 	return nil
 }
@@ -207,7 +207,7 @@ func follow(ctx context.Context, e *env, in followFlags, cfg corrosion.Config) e
 		return nil
 	})
 	if ctx.Err() != nil && errors.Is(result, context.Canceled) {
-		return errors.New("interrupted before it finished")
+		return errors.New("the command was interrupted before it finished")
 	}
 	return cmp.Or(err, result)
 }
@@ -224,7 +224,7 @@ func defaultUndoFile(p *printer) string {
 	if err != nil {
 		return ""
 	}
-	p.note("$XDG_STATE_HOME cannot be written, so sweeps save rows in %s: choose a permanent file with --undo-file", filepath.Join(dir, name))
+	p.note("$XDG_STATE_HOME cannot be written, so sweeps (full passes over all rows) save rows in %s before they change them: choose a permanent file with --undo-file", filepath.Join(dir, name))
 	return filepath.Join(dir, name)
 }
 
@@ -257,7 +257,7 @@ func compareSides(ctx context.Context, p *printer, in followFlags, cfg corrosion
 		err = p.printList(last, nil, func() error { return nil })
 	}
 	if err == nil && !last.Equal {
-		return exit.With(exit.Failed, errors.New("the two sides differ"))
+		return exit.With(exit.Failed, errors.New("the data in Corrosion and Firebreak differs"))
 	}
 	return err
 }

@@ -50,14 +50,14 @@ func forget(ctx context.Context, e *env, role, name string) error {
 		case codes.FailedPrecondition:
 			return exit.With(exit.Failed, errors.New(s.Message()))
 		case codes.Unimplemented:
-			return exit.With(exit.Failed, fmt.Errorf("%v keeps no roster: upgrade it", conn.At))
+			return exit.With(exit.Failed, fmt.Errorf("%v is too old to keep a list of expected processes: upgrade it", conn.At))
 		}
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	return e.print(forgotten{role, name}, e.line("%s %s is no longer expected", role, name))
+	return e.print(forgotten{role, name}, e.line("%s %s is no longer expected to run", role, name))
 }
 
 // forgotten is the answer of forget.

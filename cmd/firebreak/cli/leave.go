@@ -94,7 +94,7 @@ func leaveByName(ctx context.Context, e *env, name string, cfg admission.LeaveCo
 	}
 	noteRemains(&e.printer, left.Revoked)
 	if left.Ran {
-		e.note("its process still runs, but the fleet rejects it: stop it on its host")
+		e.note("the removed host's process still runs, but the fleet rejects it: stop it on that host")
 	}
 	return err
 }
@@ -130,7 +130,7 @@ func leaveThisHost(c *cobra.Command, e *env, role, dir string, flags admission.L
 
 func printHostLeft(p *printer, l host.Layout, all []join.Left) error {
 	if len(all) == 0 {
-		return p.line("nothing to do: %s has no such configuration file", l.Config)()
+		return p.line("nothing to do: %s has no configuration file for a role that could leave", l.Config)()
 	}
 	for _, left := range all {
 		text := processName(left.Role, left.Region, left.Name) + " has left"

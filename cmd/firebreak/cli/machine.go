@@ -178,7 +178,7 @@ func withdrawCommand(e *env) *cobra.Command {
 		},
 	})
 	c.Flags().StringVar(&why, "why", "withdrawn", "reason: withdrawn, destroyed (the id cannot be reused for 24 hours, "+
-		"or longer while a worker claims it) or failed (it never started)")
+		"or longer while a worker still publishes it) or failed (it never started)")
 	c.Flags().BoolVar(&missing, "missing", false, "withdraw the machines that are still published although their source (such as Docker) no longer lists them")
 	cmdflag.Offer(c, "why", "withdrawn", "destroyed", "failed")
 	return c
@@ -208,7 +208,7 @@ func reconcileCommand(e *env) *cobra.Command {
 	})
 	c.Flags().StringVarP(&file, "file", "f", "", "NDJSON file with one machine per line: all machines of this worker")
 	c.Flags().BoolVar(&shrink, "allow-shrink", false,
-		"allow an empty list, one that removes more than half of the machines, or one that reuses addresses of running machines")
+		"accept the machine list even if it is empty, removes more than half of the machines, or reuses addresses of running machines")
 	return c
 }
 
@@ -216,9 +216,9 @@ func confirmCommand(e *env) *cobra.Command {
 	return e.withNodeFlags(&cobra.Command{
 		Use: "confirm", Short: "Confirm that a worker's listed machines are running", Args: cobra.NoArgs,
 		Long: `Confirm that the machines that the node lists for its worker are running, and no
-others. Nothing is written: the node stops requesting a full list, and handovers
-that waited for one continue. Use this on a worker without a daemon; a daemon
-sends its own list.
+others. After a restart, a node waits for its worker's full list of machines
+before it allows moves and takeovers. This command ends that wait, and writes
+nothing. Use it on a worker without a daemon; a daemon sends its own list.
 
 The command prints the machines. If one of them is not running, remove it with
 'firebreak machine withdraw ID'.`,
@@ -249,7 +249,7 @@ func printWritten(p *printer, w machine.Written) error {
 		}
 		list("written as", w.Points)
 		list("removed", w.Ended)
-		list("will be removed once the node has caught up", w.Pending)
+		list("will be removed once the node has caught up with its peers", w.Pending)
 		list("not run by this worker", w.Unknown)
 		list("not shown, because the id was destroyed: stop the machine, withdraw it, and start it with another id",
 			w.Destroyed)

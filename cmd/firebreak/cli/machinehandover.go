@@ -147,11 +147,11 @@ func destroyCommand(e *env) *cobra.Command {
 or of one region (--node or --socket of any node there). Every copy is hidden,
 and its worker's daemon is told to stop it. A copy on a disconnected worker
 stops when that worker reconnects. The id cannot be reused for 24 hours, or
-longer while a worker still claims it.
+longer while a worker still publishes it.
 
 Exit codes:
 
-    1  the machine is contested, and --all is missing
+    1  several workers claim the machine (contested), and --all is missing
     3  no region knows the machine
     4  some region did not answer: repeat the command later`,
 		Annotations: jsonhelp.Section(destroyJSON),
@@ -176,7 +176,7 @@ Exit codes:
 		},
 	}, aRouter|aNode)
 	c.Flags().BoolVar(&all, "all", false,
-		"stop the machine even if several workers claim it; they may be running different machines with the same id")
+		"stop the machine even if several workers publish its id; they may be running different machines")
 	return c
 }
 

@@ -57,9 +57,10 @@ func checkFilter(req *regionpb.ListMachinesRequest) error {
 func machineGetCommand(e *env) *cobra.Command {
 	return e.withTargetFlags(&cobra.Command{
 		Use: "get ID", Short: "Show where a machine runs, and why it gets no traffic",
-		Long: `Show every worker's claim to a machine (the highest epoch first), why the
-machine gets no traffic, and what happens next. The command queries one node
-(--node, --socket), or a gateway of every region that a router knows.
+		Long: `Show a machine as each worker has published it, why it gets no traffic, and what
+happens next. The copy with the highest epoch (takeover count) comes first. The
+command queries one node (--node, --socket), or one gateway node in every region
+that a router knows.
 
 Exits with 3 if the machine does not exist, and every queried node has caught
 up. Exits with 4 if it was not found, but some region did not answer, or a node

@@ -89,7 +89,7 @@ func verifyNode(ctx context.Context, conn *client.Conn) (verifyAnswer, error) {
 
 func printVerified(p *printer, v verifyAnswer) error {
 	if v.Sound {
-		const sound = "%d rows from %d writers are intact, %d of them withheld"
+		const sound = "%d rows from %d writers are intact, %d of them withheld (received but not applied)"
 		return p.line(sound, v.Rows, v.Writers, v.Withheld)()
 	}
 	var rows [][]string

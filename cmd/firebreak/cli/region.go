@@ -29,10 +29,11 @@ func regionAddCommand(e *env) *cobra.Command {
 	var generation string
 	c := e.withTargetFlags(&cobra.Command{
 		Use:   "add REGION",
-		Short: "Add a region, and print its generation",
+		Short: "Add a region, and print the generation id that its nodes need",
 		Long: `Add a region to the list on the global nodes, and print its generation as a line
-for the configuration files of its nodes. An existing region keeps its
-generation, which is printed.
+for the configuration files of its nodes. The generation is an id that changes
+when the region is restored from a backup. For an existing region, the command
+prints the current one.
 
 Add a region just before you start its nodes: until they report, every answer is
 partial. 'firebreak region remove' removes the region again.`,
@@ -62,7 +63,7 @@ partial. 'firebreak region remove' removes the region again.`,
 		},
 	}, aRouter|aNode)
 	c.Flags().StringVar(&generation, "generation", "",
-		"generation of the region, such as 1-0123456789abcdef; empty creates a new one")
+		"generation id for the configuration of the region's nodes, such as 1-0123456789abcdef (default: a new one)")
 	return c
 }
 
@@ -139,22 +140,22 @@ Exits with 1 if the region is running or may be down only temporarily, and with
 func regionReleaseCommand(e *env) *cobra.Command {
 	var last time.Duration
 	c := withRegionChange(e, &cobra.Command{
-		Use: "release REGION", Short: "Confirm a mass withdrawal of apps that the global nodes' brake holds back",
-		Long: `If a region withdraws most of its long-lived apps at once, the brake on the
-global nodes holds the withdrawals back. This command confirms that the apps are
-really gone. The region sends the withdrawals again within 15 seconds, and they
-are applied. New withdrawals are also applied immediately, for the duration of
---for.`,
+		Use: "release REGION", Short: "Approve a mass removal of apps that the global nodes are delaying",
+		Long: `If a region removes most of its long-lived apps at once, a guard on the global
+nodes (the brake) keeps those apps in the global directory. This command
+confirms that the apps are really gone. The region sends the removals again
+within 15 seconds, and they are applied. New removals are also applied
+immediately, for the duration of --for.`,
 		Annotations: jsonhelp.Section(regionReleaseJSON),
 		Example:     "  firebreak region release fra\n  firebreak region release fra --for 10m",
 	}, func(ctx context.Context, conn *client.Conn, region string) (string, map[string]any, error) {
 		request := &globalpb.ReleaseRegionRequest{Region: region, ForMs: last.Milliseconds()}
 		r, err := conn.Operator().ReleaseRegion(ctx, request)
-		said := fmt.Sprintf("region %s is released %s; %d held withdrawals will be applied within 15 seconds",
+		said := fmt.Sprintf("region %s is released from the guard against mass withdrawals of apps %s; %d held withdrawals will be applied within 15 seconds",
 			region, untilText(r.GetUntilUnixMs()), r.GetHeld())
 		return said, map[string]any{"held": r.GetHeld(), "released_until_unix_ms": r.GetUntilUnixMs()}, err
 	})
-	cmdflag.Positive(c.Flags(), &last, "for", time.Hour, "how long the brake on mass withdrawals stays off for this region")
+	cmdflag.Positive(c.Flags(), &last, "for", time.Hour, "how long the guard against mass removals of apps (the brake) stays off for this region")
 	return c
 }
 
@@ -162,8 +163,9 @@ func regionDrainCommand(e *env, undo bool) *cobra.Command {
 	c := &cobra.Command{
 		Use: "drain REGION", Short: "Mark a region as draining, so that lookups list it last",
 		Long: `Mark a region as draining until 'firebreak region undrain'. Lookups list it
-last, and the brake does not hold back its withdrawals. Within 30 s, proxies
-prefer the machines of other regions. The region's machines continue to run.`,
+last, and the guard against mass removals of apps (the brake) is off for it.
+Within 30 s, proxies prefer the machines of other regions. The region's machines
+continue to run.`,
 		Annotations: jsonhelp.Section(regionDrainJSON),
 		Example:     "  firebreak region drain fra",
 	}
@@ -195,8 +197,8 @@ apps | number of apps that the directory had in the region
 
 const regionReleaseJSON = `
 region |
-held | number of withdrawals that the brake held back
-released_until_unix_ms | when the brake starts to hold back this region's mass withdrawals again
+held | number of app removals that the guard against mass removals (the brake) had delayed
+released_until_unix_ms | when that guard applies to this region again
 `
 
 const regionDrainJSON = `

@@ -32,8 +32,9 @@ func regionListCommand(e *env) *cobra.Command {
 	return e.withTargetFlags(&cobra.Command{
 		Use: "list", Short: "List the regions, as a global node knows them", Args: cobra.NoArgs,
 		Long: `List the regions as a global node knows them: the number of apps, when the
-region last confirmed them, how many withdrawals the brake holds back, and
-whether the region is draining or released.`,
+region last confirmed them, and how many app removals are delayed by the guard
+against mass removals (the brake). The list also shows whether a region is
+draining, and whether 'region release' has turned that guard off.`,
 		Annotations: jsonhelp.Section(regionListJSON),
 		Example:     "  firebreak region list",
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -103,6 +104,6 @@ region, generation, locality |
 apps | number of its apps
 gateways | addresses of its gateways
 confirmed_age_ms | time since its last report or confirmation
-held | the apps whose withdrawal the brake holds back
+held | the apps whose removal from the global directory is delayed by the guard against mass removals
 drained_until_unix_ms, released_until_unix_ms |
 `

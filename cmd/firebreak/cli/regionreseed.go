@@ -93,14 +93,14 @@ Exits with 4 if some nodes were not reached.`,
 	f.StringVar(&flags.from, "from", "", "location of the checkpoints: a directory, or s3://BUCKET/PREFIX")
 	f.StringVar(&flags.of, "of", "", "node whose checkpoint is restored")
 	cmdflag.At(c, &flags.at)
-	f.StringVar(&flags.next, "generation", "", "start the reseed with this generation, which the dry run has printed")
+	f.StringVar(&flags.next, "generation", "", "perform the restore; pass the generation id that the dry run (without this flag) printed")
 	f.StringVar(&flags.undo, "undo", "",
-		"return to the data from before the last reseed, or to the data of the given generation")
+		"return to the region's data from before the last restore (reseed), or to the data with the given generation id")
 	f.Lookup("undo").NoOptDefVal = lastGeneration
 	f.StringVar(&flags.join, "join", "",
-		"address of a node that missed the last reseed; it restarts with the region's data")
+		"address of a node that missed the region's last restore (reseed); it restarts empty, and fetches the data from its peers")
 	f.Uint64Var(&flags.budget, "budget", 10_000,
-		"megabytes that nodes may restore at the same time; at least one node always proceeds")
+		"total megabytes of checkpoints that nodes may restore at the same time; one node may always restore, whatever the size")
 	return c
 }
 
@@ -167,10 +167,10 @@ func printReseedPlan(p *printer, cfg reseed.Config, plan reseed.Plan) error {
 		}
 	}
 	if len(plan.Away) > 0 {
-		fmt.Fprintf(p.out, "Nodes that do not answer, and would need an empty disk: %s\n",
+		fmt.Fprintf(p.out, "Nodes that do not answer, and would need an empty disk to rejoin the region: %s\n",
 			strings.Join(plan.Away, ", "))
 	}
-	fmt.Fprintf(p.out, "Nothing has changed. To perform the reseed:\n  firebreak region reseed %s %s --generation %s\n",
+	fmt.Fprintf(p.out, "Nothing has changed. To perform the restore:\n  firebreak region reseed %s %s --generation %s\n",
 		plan.Region, flags, plan.Generation)
 	return nil
 }

@@ -64,7 +64,7 @@ func noteRemains(p *printer, r admission.Revoked) {
 		p.note("CHECK THE SPELLING: the fleet has no list of manually issued certificates, so it cannot verify this name")
 	}
 	if r.OnlySelf {
-		p.note("only %s itself has stored the revocation: run the command again when another global node answers", r.Name)
+		p.note("only %s itself has stored the revocation of its certificate: run the command again when another global node answers", r.Name)
 	}
 	for _, id := range r.Tokens {
 		p.note("the token that the host joined with is still valid; to revoke it: firebreak token revoke %s", id)

@@ -102,7 +102,7 @@ command resumes or reverts it.`,
 		me = u.Username
 	}
 	c.Flags().StringVar(&hash, "plan", "",
-		"hash of the plan: refuse if the schema or the files have changed since; empty applies any difference")
+		"hash that 'schema plan' printed; apply nothing if the schema or the files have changed since (default: no such check)")
 	c.Flags().StringVar(&cfg.Who, "who", me, "author name to record in the schema history")
 	c.Flags().StringSliceVar(&cfg.Regions, "regions", nil,
 		"regions in which to load the files, one after the other")

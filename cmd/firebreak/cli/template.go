@@ -26,11 +26,11 @@ func templateCommand(e *env) *cobra.Command {
 run the shell command RELOAD after each change of the file, until you interrupt
 it. If TO is -, the text is printed. After any failure, the old file stays.
 Files with the same RELOAD, or with a --check without {}, change together. An
-edge does the same from a configuration file, and also keeps its data across a
-restart.
+edge process does the same from a configuration file, and also keeps its data
+across a restart.
 
-With --once, the command exits with 4 if a region is not covered, and with 5 if
-no process answers.`,
+With --once, the command exits with 4 if current data from some region is
+missing, and with 5 if no process answers.`,
 		Example: `  firebreak template --example nginx > nginx.conf.tmpl
   firebreak template nginx.conf.tmpl:- --once
   firebreak template "nginx.conf.tmpl:/etc/nginx/conf.d/firebreak.conf:nginx -s reload" --check "nginx -t"`,
@@ -47,7 +47,7 @@ no process answers.`,
 	flags.StringSliceVar(&job.Apps, "apps", []string{catalog.AllApps}, "apps that the template function 'apps' returns")
 	flags.StringVar(&job.Check, "check", "",
 		"shell command that validates the new file; {} stands for its path, and without {} the new file is already in place")
-	flags.StringVar(&job.Locality, "locality", "", "machines in regions of this locality come first")
+	flags.StringVar(&job.Locality, "locality", "", "list machines first if their region has this locality (a label shared by nearby regions)")
 	flags.BoolVar(&job.Once, "once", false, "render once and exit")
 	flags.BoolVar(&job.Partial, "partial", false,
 		"render even if a region does not answer; its machines may be missing from the file")

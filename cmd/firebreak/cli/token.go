@@ -41,8 +41,9 @@ one host for an hour, because that host gets the key that issues certificates.
 Use --replace for a host that replaces another: it revokes the hosts that have
 joined with that name, and creates a token for that name only.
 
-Exits with 1 if the fleet has no issuing key or --replace needs --force, and
-with 3 if no host has joined with the name to replace.`,
+Exits with 1 if the global nodes have no key for issuing certificates, or if
+--replace needs --force. Exits with 3 if no host has joined with the name to
+replace.`,
 		Annotations: jsonhelp.Section(tokenCreateJSON, tokenJSON),
 		Example: `  firebreak token create --region iad
   firebreak token create --role edge --ttl 30d
@@ -111,7 +112,7 @@ func describeToken(p *printer, t admission.Created) {
 	case t.MaxUses == 1:
 		hosts = "one host"
 	}
-	p.note("token %s admits %s to %s until %s; run this line there as root:", t.ID, hosts, placeOf(t.Token),
+	p.note("token %s admits %s to %s until %s; run this line as root on the joining host:", t.ID, hosts, placeOf(t.Token),
 		utc(t.Expires))
 }
 

@@ -113,7 +113,7 @@ func printAppEvent(p *printer, ev watch.Event, uncovered map[string]bool) error 
 			text = "= the list of regions is current"
 		}
 	case "app_synced":
-		text = "= partial: some region is not covered"
+		text = "= partial: current data from some region is missing"
 		if *ev.Complete {
 			text = "= complete: every region is covered"
 		}

@@ -23,17 +23,17 @@ func withheldCommand(e *env) *cobra.Command {
 	c.AddCommand(
 		withheldListCommand(e),
 		withRecordAction(e, &cobra.Command{
-			Use: "show HASH", Short: "Show a withheld record",
+			Use: "show HASH", Short: "Show a record that a node has received but cannot apply",
 			Annotations: jsonhelp.Section(withheldShowJSON, withheldRecordJSON),
 			Example:     "  firebreak withheld show 9f86d081884c7d65 --node iad/iad-1",
 		}, showWithheld),
 		withRecordAction(e, &cobra.Command{
-			Use: "release HASH", Short: "Check a withheld record again, and apply it if it passes",
+			Use: "release HASH", Short: "Try again to apply a record that a node could not apply",
 			Annotations: jsonhelp.Section(withheldDoneJSON),
 			Example:     "  firebreak withheld release 9f86d081884c7d65 --node iad/iad-1",
 		}, releaseWithheld),
 		withRecordAction(e, &cobra.Command{
-			Use: "discard HASH", Short: "Delete the content of a withheld record",
+			Use: "discard HASH", Short: "Delete the content of a record that a node cannot apply",
 			Annotations: jsonhelp.Section(withheldDoneJSON),
 			Example:     "  firebreak withheld discard 9f86d081884c7d65 --node iad/iad-1",
 		}, discardWithheld),
@@ -43,7 +43,7 @@ func withheldCommand(e *env) *cobra.Command {
 
 func withheldListCommand(e *env) *cobra.Command {
 	return e.withTargetFlags(&cobra.Command{
-		Use: "list", Short: "List withheld records, with their reason and age", Args: cobra.NoArgs,
+		Use: "list", Short: "List the records that nodes cannot apply, with reason and age", Args: cobra.NoArgs,
 		Long: `List withheld records with their reason and age. A record is withheld if a node
 has received it but cannot apply it, for example because its table is unknown
 there. The command queries one node (--node, --socket), the gateways that a

@@ -49,7 +49,7 @@ type flags struct {
 
 func (f *flags) register(set *pflag.FlagSet) {
 	set.StringSliceVar(&f.regions, "regions", []string{"iad", "ams", "nrt"}, "names of the regions")
-	set.IntVar(&f.workers, "workers", 3, "number of workers in each region; the first two are gateways")
+	set.IntVar(&f.workers, "workers", 3, "number of workers in each region; the first two are gateways, which connect the region to the rest of the fleet")
 	set.IntVar(&f.globals, "globals", 3, "number of global nodes")
 	set.IntVar(&f.routers, "routers", 1, "number of routers")
 	set.Uint64Var(&f.seed, "seed", 1, "random seed for the simulated changes")
@@ -57,7 +57,7 @@ func (f *flags) register(set *pflag.FlagSet) {
 	set.BoolVar(&f.resume, "resume", false, "continue with the data of the last run instead of deleting it")
 	set.BoolVar(&f.processes, "processes", false, "run each node as a separate process")
 	set.StringVar(&f.brakes, "brakes", "observe",
-		"mode of the brake on mass withdrawals: observe or enforce; the brake counts only apps that have run for a minute (a day with --processes)")
+		"mode of the guard against mass removals of apps: observe (only report) or enforce; it counts only apps that have run for a minute (a day with --processes)")
 	set.StringVar(&f.traffic, "traffic", "20/s", "rate of simulated machine changes, as N/s, or off")
 	set.StringVar(&f.requestRate, "requests", defaultRequests,
 		"rate of HTTP requests through the edges, as N/s, or off; --trace changes the default to off")
@@ -79,7 +79,7 @@ func (f *flags) register(set *pflag.FlagSet) {
 	set.StringVar(&f.proxy, "edge", "", "run 'firebreak edge' with this proxy, which must be installed: "+proxy.Names())
 	set.StringVar(&f.edges, "edges", "",
 		"`number` of built-in edges, spread over the regions (default: one in each of the first 3 regions)")
-	set.BoolVar(&f.noCanary, "no-canary", false, "turn canaries off: routers send each change to all edges at once")
+	set.BoolVar(&f.noCanary, "no-canary", false, "send each change to all edges at once, without trying it on one edge (the canary) first")
 	set.BoolVar(&f.flat, "flat", false, "put all workers into one region, to compare with a flat cluster")
 	set.StringVar(&f.report, "report", "", "write a JSON report to this file after the self-check")
 }

@@ -42,7 +42,7 @@ func (t table) nodeRows() []row {
 	}
 	if t.TwoLevels.Withheld+t.Flat.Withheld > 0 {
 		withholding := func(s session.Side) string { return lab.OutOf(s.Withheld, s.Nodes) }
-		rows = append(rows, row{"nodes withholding a row", withholding})
+		rows = append(rows, row{"nodes unable to apply a row", withholding})
 	}
 	return append(rows, row{"failed requests", served})
 }

@@ -142,7 +142,7 @@ func (j *joined) enroll(ctx context.Context, log *slog.Logger) error {
 		return err
 	}
 	j.pending = late || exit.Code(err) == exit.Unanswered
-	log.Error("cannot join again; starting with the existing certificate", "err", err)
+	log.Error("cannot join the fleet again; starting with the existing certificate", "err", err)
 	return nil
 }
 

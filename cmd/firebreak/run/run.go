@@ -81,7 +81,7 @@ other code, the supervisor should restart the process:
 
     70  an internal loop made no progress
     74  the disk did not confirm a write, or returned wrong data
-    75  the region was reseeded
+    75  the region was restored from a backup (reseeded)
     2   the program crashed
     1   any other error`,
 		Example: `  firebreak run --role region -c /etc/firebreak/region.toml
@@ -119,7 +119,7 @@ other code, the supervisor should restart the process:
 	cmdflag.OptionalRole(c, &role)
 	joining.add(c)
 	c.Flags().StringVarP(&file, "config", "c", "", "the role's configuration file")
-	c.Flags().BoolVar(&shortLived, "short-lived", false, "for an edge: the same as 'short_lived = true' in its configuration file")
+	c.Flags().BoolVar(&shortLived, "short-lived", false, "for an edge on a temporary host: the fleet forgets it when it stops, or is unreachable for ten minutes")
 	c.Flags().IntVar(&links, linksFlag, noLinks, "file descriptor of the socket on which dev sends simulated network faults")
 	c.Flags().StringVar(&bug, bugFlag, "", "for 'firebreak dev': while this file exists, a region node crashes on the bad rows that dev injects")
 	for _, flag := range []string{linksFlag, bugFlag} {
