@@ -47,7 +47,7 @@ func (s Stream) Run(ctx context.Context) error {
 // ended returns the result of a watch whose time is up.
 func (s Stream) ended() error {
 	if s.Once {
-		return exit.With(exit.Partial, errors.New("timed out before the watch had synced"))
+		return exit.With(exit.Partial, errors.New("timed out before the watch had synced (received the full current state)"))
 	}
 	return nil
 }

@@ -90,7 +90,7 @@ var nodeRows = []Row{
 	},
 	{
 		Cause: CheckpointUnsound, Kind: Copies, Severity: Warning, Title: "Damaged checkpoint",
-		Text:  []string{"A test restore found a damaged checkpoint on {detail}."},
+		Text:  []string{"A test restore found a damaged database checkpoint on {detail}."},
 		Steps: []Step{{Text: "Check the checkpoint storage {storage}. If you need to restore, use another node's checkpoints."}},
 	},
 	{
@@ -110,13 +110,13 @@ var nodeRows = []Row{
 	},
 	{
 		Cause: RecordsWithheld, Kind: Withheld, Severity: Warning, Alert: "FirebreakRecordsWithheld", Title: "Records withheld",
-		Text:  []string{"The node is withholding {records}: received from peers, but not visible to queries."},
+		Text:  []string{"The node is withholding {records}: it cannot apply this data from its peers, so queries do not show it."},
 		Steps: []Step{{Text: "To see which records are withheld, and why", Command: firebreak("withheld", "list"), Host: "{place}"}},
 	},
 	{
 		Cause: WithheldFull, Kind: Withheld, Severity: Critical, Alert: "FirebreakRecordsWithheld", Title: "Too many records withheld",
-		Text:    []string{"The node has reached its limit of withheld records from {region}/{worker}, and accepts no more changes from that node."},
-		Steps:   []Step{{Text: "Release or discard some of the withheld records. To list them", Command: firebreak("withheld", "list"), Host: "{place}"}},
+		Text:    []string{"The node has reached its limit of withheld records (received, but not applied) from {region}/{worker}, and accepts no more changes from that node."},
+		Steps:   []Step{{Text: "Retry (release) or discard some of the withheld records. To list them", Command: firebreak("withheld", "list"), Host: "{place}"}},
 		Subject: []string{"region", "worker"},
 	},
 	{
@@ -152,7 +152,7 @@ const (
 	ReseedMissed    Cause = "reseed-missed"
 )
 
-const keepsOldView = "Until the reseed has finished, other regions use their last known state of this region."
+const keepsOldView = "Until the restore has finished, other regions use their last known state of this region."
 
 var writeGeneration = Step{Text: `Write generation = "{generation}" into the configuration file of each node of {region}, and reload the node (systemctl reload firebreak-region).`}
 
@@ -161,30 +161,30 @@ var writeGeneration = Step{Text: `Write generation = "{generation}" into the con
 var reseedRows = []Row{
 	{
 		Cause: ReseedSettling, Kind: Reseed, Severity: Warning, Title: "Reseed waiting for workers",
-		Text: []string{"Region {region} was reseeded, and is waiting for the workers named in this alarm to list their machines.", keepsOldView},
+		Text: []string{"Region {region} was reseeded (restored from a backup), and is waiting for the workers named in this alarm to publish their machines again.", keepsOldView},
 		Steps: []Step{
-			{Text: "A worker daemon sends its list automatically. On a worker without a daemon, check that the restored machines are still running, and confirm them", Command: firebreak("machine", "confirm"), Host: "{place}"},
+			{Text: "A worker daemon publishes its machines automatically. On a worker without a daemon, check that the restored machines are still running, and confirm them", Command: firebreak("machine", "confirm"), Host: "{place}"},
 			writeGeneration,
 		},
 		Subject: []string{"region"},
 	},
 	{
 		Cause: ReseedWaits, Kind: Reseed, Severity: Warning, Title: "Reseed in progress",
-		Text:        []string{"Region {region} was reseeded, and not enough of its workers have listed their machines yet.", keepsOldView},
+		Text:        []string{"Region {region} was reseeded (restored from a backup), and not enough of its workers have published their machines again.", keepsOldView},
 		Steps:       []Step{{Text: "Start the nodes of the region that are down."}, writeGeneration},
 		Subject:     []string{"region"},
 		FollowsNear: []Kind{Reseed},
 	},
 	{
 		Cause: ReseedUnwritten, Kind: Reseed, Severity: Notice, Title: "Reseed not finished",
-		Text:        []string{"Region {region} was reseeded, but configuration files still have its old generation.", "A node that starts with such a file and an empty disk cannot join."},
+		Text:        []string{"Region {region} was reseeded (restored from a backup), but its nodes' configuration files still have the old value of the key 'generation'.", "A node that starts with such a file and an empty disk cannot join."},
 		Steps:       []Step{writeGeneration},
 		Subject:     []string{"region"},
 		FollowsNear: []Kind{Reseed},
 	},
 	{
 		Cause: ReseedMissed, Kind: Reseed, Severity: Critical, Title: "Missed a reseed",
-		Text: []string{"Region {region} was reseeded without this node.", "Its database belongs to the old generation {generation}, so its peers reject it."},
+		Text: []string{"Region {region} was reseeded (restored from a backup) without this node.", "The node's database is from before the restore (generation {generation}), so its peers reject the node."},
 		Steps: []Step{
 			{Text: "To restart the node with an empty database and fetch the data from its peers", Command: firebreak("region", "reseed", "{region}", "--join", "{address}"), Destroys: true},
 		},

@@ -17,7 +17,7 @@ var listHolds = []Step{{Text: "To see the changes that are held back", Command: 
 var appRows = []Row{
 	{
 		Cause: AppWithdrawalHeld, Kind: Reports, Severity: Warning, Alert: "FirebreakWithdrawalsHeld", Title: "Withdrawal held",
-		Text:  []string{"Region {region} withdrew this app together with most of its other apps, which may be a mistake.", "The brake on the global nodes is holding these withdrawals back."},
+		Text:  []string{"Region {region} withdrew this app from the global directory together with most of its other apps, which may be a mistake.", "The guard against mass removals (the brake) is holding these withdrawals back, so the apps stay listed."},
 		Steps: []Step{{Text: "If the apps are really gone", Command: firebreak("region", "release", "{region}"), Destroys: true}},
 	},
 	{
@@ -27,12 +27,12 @@ var appRows = []Row{
 	},
 	{
 		Cause: AppRowsWithheld, Kind: Withheld, Severity: Warning, Alert: "FirebreakRecordsWithheld", Title: "Records withheld",
-		Text:  []string{"The region is withholding records ({count}): it received them, but queries do not show them."},
+		Text:  []string{"The region is withholding records ({count}): it received them but cannot apply them, so queries do not show them."},
 		Steps: []Step{{Text: "To see which records are withheld, and why", Command: firebreak("withheld", "list")}},
 	},
 	{
 		Cause: AppChangesWait, Kind: Held, Severity: Critical, Alert: "FirebreakChangesHeld", Title: "Changes held",
-		Text:  []string{"Changes to {subject} are held back, because {proxies} received {rows} and then did not pass the canary check."},
+		Text:  []string{"Changes to {subject} are held back, because {proxies} received {rows} and then did not pass the canary check (the test before other proxies get a change)."},
 		Steps: listHolds,
 	},
 	{

@@ -75,8 +75,8 @@ var contactRows = []Row{
 	downRow(NodeDown, "Process not running", "The process is not running: its host refuses connections to {address}.", "Start the process. If it does not start, check its log."),
 	downRow(NodeQuiet, "Process not answering", "The process does not answer {observer}: it has exited, is hung, or is cut off from the network.",
 		"Check its host and network, and start the process if it is down."),
-	downRow(NodeRevoked, "Revoked process still running", "The process at {address} has a revoked certificate, so all processes that joined with a token reject it.",
-		"Stop the process. To keep its host in the fleet, join it again with a new token."),
+	downRow(NodeRevoked, "Revoked process still running", "The process at {address} has a revoked certificate, so all processes that joined the fleet with a token reject it.",
+		"Stop the process. To keep its host in the fleet, join the host again with a new token."),
 	{
 		Cause: NodeMute, Kind: NodeSilent, Severity: Warning, Title: "No status from process",
 		Text:  []string{"The process is in contact with other processes, but does not answer {observer}, so its health is unknown."},
@@ -86,7 +86,7 @@ var contactRows = []Row{
 		Cause: NodesDown, Kind: NodeSilent, Severity: Warning, Alert: "FirebreakNodeDown", Title: "Several nodes down",
 		Text: []string{
 			"{down} of {all} nodes are {state}.", "Their machines in {region} get traffic only if no other machine is available.",
-			"No gateway of {stale} is caught up, so answers about the region are marked as stale.",
+			"In {stale}, no node that answers routers (gateway) has up-to-date data, so answers about the region are marked as stale.",
 		},
 		Steps:       []Step{{Text: "Start the nodes. If they are running, check the network between their hosts."}},
 		FollowsNear: []Kind{Reseed},
@@ -153,7 +153,7 @@ var contactRows = []Row{
 	},
 	{
 		Cause: ProxyGone, Kind: EdgeSilent, Severity: Warning, Title: "Proxy disconnected unexpectedly",
-		Text:        []string{"The proxy has crashed, is hung, or is cut off from the network.", "It is registered as short-lived, so this alarm clears ten minutes after it was last seen."},
+		Text:        []string{"The proxy has crashed, is hung, or is cut off from the network.", "The proxy is registered as short-lived, so this alarm clears ten minutes after the proxy was last seen."},
 		Steps:       []Step{leaveStep, {Text: "To stop expecting this proxy, and clear the alarm now", Command: firebreak("edge", "forget", "{edge}"), Destroys: true}},
 		FollowsHere: []Kind{Certificate, Restarts},
 	},

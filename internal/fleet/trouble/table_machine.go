@@ -51,13 +51,13 @@ var machineRows = []Row{
 	},
 	{
 		Cause: UnconfirmedAfterEviction, Kind: Machines, Severity: Warning, Alert: "FirebreakMachinesUnconfirmed", Title: "Unconfirmed machines",
-		Text:        []string{"Worker {worker} was evicted while it was offline, and has returned with {machines}.", "Since then, no daemon or operator has confirmed which machines are really running there."},
+		Text:        []string{"Worker {worker} was evicted (removed from its region) while it was offline, and has returned with {machines}.", "Since then, no daemon or operator has confirmed which machines are really running there."},
 		Steps:       confirmSteps,
 		FollowsNear: []Kind{Reseed},
 	},
 	{
 		Cause: HandoverWaits, Kind: Machines, Severity: Warning, Title: "Hand-over blocked",
-		Text:        []string{"The hand-over of {machines} is blocked, because the daemon of worker {worker} has not listed its machines since the node started."},
+		Text:        []string{"The hand-over of {machines} between workers is blocked, because the daemon of worker {worker} has not sent its list of machines since the node started."},
 		Steps:       confirmSteps,
 		Subject:     []string{"worker"},
 		FollowsNear: []Kind{Reseed},
@@ -139,7 +139,7 @@ var machineRows = []Row{
 		Text: []string{"The node rejected the last full machine list from worker {worker}, because it would remove {count} of the worker's {total} machines.", listIsOld},
 		Steps: []Step{
 			{Text: "If the machines are really gone, send the list again. The error returned to the sender says how to allow the removal."},
-			{Text: "If the machines are still running, fix the program that sent the list, and confirm them", Command: firebreak("machine", "confirm"), Host: "{region}/{worker}"},
+			{Text: "If the machines are still running, fix the program that sent the list, and confirm the machines", Command: firebreak("machine", "confirm"), Host: "{region}/{worker}"},
 		},
 	},
 	{
@@ -159,7 +159,7 @@ var machineRows = []Row{
 		Cause: MachinesEnded, Kind: Ended, Severity: Critical, Alert: "FirebreakMachinesEnded", Title: "Many machines removed at once",
 		Text: []string{"On {date}, {call} removed {count} of the {total} machines of worker {worker}.", "The removed machines get no traffic."},
 		Steps: []Step{
-			{Text: "If the machines are still running, have the worker daemon list them again."},
+			{Text: "If the machines are still running, have the worker daemon publish them again."},
 			{Text: "Or publish the machines again from the saved list in {file}", Command: firebreak("machine", "publish", "-f", "{file}"), Host: "{region}/{worker}"},
 			{Text: "If the removal was intended, confirm it", Command: firebreak("machine", "confirm"), Host: "{region}/{worker}"},
 		},

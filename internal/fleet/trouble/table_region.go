@@ -58,7 +58,7 @@ var regionRows = []Row{
 	},
 	{
 		Cause: RegionNotFit, Kind: RegionStale, Severity: Critical, Alert: "FirebreakRegionNotCovered", Title: "Answers are stale",
-		Text:        []string{"Region {region} answers, but none of its gateways is caught up, so answers about the region are marked as stale.", "Reason: {reason}."},
+		Text:        []string{"Region {region} answers, but none of its gateways (the nodes that answer routers) has up-to-date data, so answers about the region are marked as stale.", "Reason: {reason}."},
 		FollowsNear: nodeKinds,
 	},
 	{

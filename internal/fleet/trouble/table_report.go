@@ -30,14 +30,14 @@ var addRegion = Step{Text: "To add the region", Command: firebreak("region", "ad
 var reportRows = []Row{
 	{
 		Cause: NoGateway, Kind: RegionUnreported, Severity: Critical, Alert: "FirebreakRegionNotCovered", Title: "No gateway",
-		Text:    []string{"No node of region {region} is a gateway, so routers find none of its machines."},
+		Text:    []string{"No node of region {region} is a gateway (a node that answers routers), so routers find none of its machines."},
 		Steps:   []Step{{Text: "Set 'gateway = true' in the configuration files of two or three nodes, and restart them."}},
 		Subject: []string{"region"},
 	},
 	{
 		Cause: ReportsRefused, Kind: Reports, Severity: Critical, Title: "Reports rejected",
 		Text:        []string{"The global nodes reject the reports from region {region}: {detail}.", "An app that is new in this region cannot be found from other regions."},
-		Steps:       []Step{{Text: "Check the generation, the certificate and the clock of the region's gateways."}},
+		Steps:       []Step{{Text: "On the region's gateway nodes, check the configuration key 'generation', the certificate and the clock."}},
 		Subject:     []string{"region"},
 		FollowsHere: []Kind{Clock},
 		FollowsNear: []Kind{Reseed, GlobalSilent},
@@ -58,9 +58,9 @@ var reportRows = []Row{
 	},
 	{
 		Cause: WithdrawalsHeld, Kind: Reports, Severity: Warning, Alert: "FirebreakWithdrawalsHeld", Title: "Withdrawals held",
-		Text: []string{"Region {region} withdrew most of its apps at once, which may be a mistake.", "The brake on the global nodes is holding back the withdrawal of {count} apps."},
+		Text: []string{"Region {region} withdrew most of its apps at once, which may be a mistake.", "The mass-removal guard (the brake) is holding back the withdrawal of {count} apps."},
 		Steps: []Step{
-			{Text: "If the apps should run in this region, have their workers list their machines again."},
+			{Text: "If the apps should run in this region, have their workers publish their machines again."},
 			{Text: "If the apps are really gone", Command: firebreak("region", "release", "{region}"), Destroys: true},
 		},
 		Subject:     []string{"region"},
@@ -68,7 +68,7 @@ var reportRows = []Row{
 	},
 	{
 		Cause: WithdrawalsLetThrough, Kind: Reports, Severity: Notice, Title: "Withdrawals not held",
-		Text:    []string{"The brake is in observe mode. It allowed {count} app withdrawals from region {region} that it would otherwise have held back."},
+		Text:    []string{"The guard against mass removals (the brake) is in observe mode. It allowed {count} app withdrawals from region {region} that it would otherwise have held back."},
 		Steps:   []Step{{Text: "Check that these apps were meant to leave the region. This alarm clears after an hour."}},
 		Subject: []string{"region"},
 	},

@@ -43,7 +43,7 @@ var sourceRows = []Row{
 	{
 		Cause: MachinesMissing, Kind: Missing, Severity: Warning, Title: "Source lost its machines",
 		Text: []string{
-			"The source {source} of worker {worker} no longer lists {machines}, since a restart or a replacement of the host.",
+			"After a restart or a replacement of the host, the source {source} of worker {worker} no longer lists {machines}.",
 			"The machines stay published in case they are still running. Each is withdrawn once its port has been closed for 5 minutes.",
 		},
 		Steps: []Step{

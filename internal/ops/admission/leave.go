@@ -62,7 +62,7 @@ func Leave(ctx context.Context, c *client.Client, name string, cfg LeaveConfig) 
 		return out, err
 	}
 	if out.Machines, err = l.takeOut(ctx); err != nil {
-		return out, fmt.Errorf("%w\n%s is revoked, but still on the roster: run this command again to finish", err, s.path)
+		return out, fmt.Errorf("%w\n%s is revoked, but still on the roster (the fleet's list of processes): run this command again to finish", err, s.path)
 	}
 	out.Expected, out.Ran = false, s.process.Answers || s.process.Revoked
 	return out, nil
@@ -91,7 +91,7 @@ func (l leaver) drain(ctx context.Context) error {
 	case !l.process.Answers:
 		return refusal("move them with 'firebreak machine takeover' on other workers")
 	case l.cfg.Wait == 0:
-		return refusal("add --wait to drain the worker while you move them")
+		return refusal("add --wait to drain the worker while you move its machines")
 	}
 	if !l.process.Answers || !l.startDrain(ctx) {
 		l.cfg.Wait = 0
@@ -145,7 +145,7 @@ func (l leaver) countMachines(ctx context.Context) (count int, _ error) {
 		return err
 	})
 	if err != nil {
-		return 0, fmt.Errorf("%w\nanother node of region %s must be running to remove %s. 'firebreak revoke %[3]s' works without one",
+		return 0, fmt.Errorf("%w\nanother node of region %s must be running to remove %s. 'firebreak revoke %[3]s' works without another node",
 			err, l.Region, l.path)
 	}
 	return count, nil

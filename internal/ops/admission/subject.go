@@ -86,7 +86,7 @@ func (p pattern) resolve(members []Member, roster []survey.Entry, unlisted bool)
 		s.path = survey.Path(id)
 	}
 	if len(s.members) == 0 && s.process.Joined {
-		return subject{}, notFound("%s has joined, but this global node does not list it yet: try again", s.path)
+		return subject{}, notFound("%s has joined the fleet, but this global node does not list it yet: try again", s.path)
 	}
 	s.handMade = !joined || len(p.ids) > 0 && s.process.Answers && !s.process.Joined
 	return s, nil

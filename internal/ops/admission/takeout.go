@@ -113,8 +113,8 @@ func (l leaver) insist(
 		case code != codes.FailedPrecondition:
 			return true, err
 		case attempt == maxRetries || time.Since(begun) > patience:
-			return true, fmt.Errorf("%w\na peer has not received the revocation (it did not join with a token, or reaches no global node), and still accepts %s: stop it on "+
-				"its host", err, l.path)
+			return true, fmt.Errorf("%w\na peer has not received the revocation (it did not join with a token, or reaches no global node), and still accepts %s: stop the revoked "+
+				"process on its host", err, l.path)
 		case attempt == 0:
 			l.cfg.Note("%s is revoked; waiting until its peers see it as down", l.path)
 		}

@@ -80,7 +80,7 @@ func begin(ctx context.Context, cl *client.Client, cfg Config, also ...*x509.Cer
 func (c change) checkSignerIsListed() error {
 	switch {
 	case c.issuer.trust.Number == 0:
-		return errors.New("the fleet has no issuing key, so it does not distribute a list of trusted CAs: " +
+		return errors.New("the fleet has no issuing key (intermediate CA), so it does not distribute a list of trusted CAs: " +
 			"change the ca.pem of each host by hand. 'firebreak authority use' creates an issuing key")
 	case !c.issuer.lists(c.signer.Certificate()):
 		return fmt.Errorf("the fleet does not trust the CA in %s: set --dir to a CA that 'firebreak authority status' "+

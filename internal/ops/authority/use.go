@@ -26,7 +26,7 @@ func Use(ctx context.Context, cl *client.Client, ttl time.Duration, cfg Config) 
 	}
 	root := c.signer.Certificate()
 	if root.MaxPathLenZero {
-		return Result{}, fmt.Errorf("the CA in %s was created by an earlier release, so it cannot sign an issuing key. "+
+		return Result{}, fmt.Errorf("the CA in %s was created by an earlier release, so it cannot sign an issuing key (intermediate CA). "+
 			"Create a new one with 'firebreak tls init --fleet %s --dir NEW', append NEW/ca.pem to the ca.pem of every host, "+
 			"and run 'firebreak authority use NEW'", c.Dir, c.signer.Fleet())
 	}
@@ -90,7 +90,7 @@ func (c change) checkTrusted(ctx context.Context, fingerprint string) error {
 	o.add(all, "this CA is not trusted by %s: append the CA's ca.pem to the ca.pem there; no restart is needed",
 		func(p Process) bool { return lacks(p) && !follows(p) })
 	if len(o) > 0 {
-		return fmt.Errorf("certificates from a new issuing key could disconnect processes (--force creates the key anyway):\n%v", o)
+		return fmt.Errorf("certificates from a new issuing key (intermediate CA) could disconnect processes (--force creates the key anyway):\n%v", o)
 	}
 	return nil
 }

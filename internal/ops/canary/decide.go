@@ -109,5 +109,5 @@ func (a Answer) noHoldError(who string, row Row) error {
 		more := fmt.Sprintf("%d more: %s", len(lines)-maxHoldsInError, fleet.Command("canary", "list"))
 		lines = append(lines[:maxHoldsInError], more)
 	}
-	return fmt.Errorf("%s has %s. The holds are:\n  %s", who, wanted, strings.Join(lines, "\n  "))
+	return fmt.Errorf("%s has %s. The holds (changes kept back from proxies) are:\n  %s", who, wanted, strings.Join(lines, "\n  "))
 }

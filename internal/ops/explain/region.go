@@ -42,8 +42,8 @@ var coverageWords = map[string]string{
 	"timeout":      "it did not answer in time",
 	"unreachable":  "it cannot be reached",
 	"refused":      "it refused the request",
-	"fenced":       "it reports under another generation than the fleet expects",
-	"held":         "it withdrew the app, but the brake on the global nodes holds the withdrawal",
+	"fenced":       "its data has a different generation id than the fleet expects (a restore from backup changes the id)",
+	"held":         "it no longer reports the app, but the guard against mass removals (the brake) keeps the app in the global directory",
 }
 
 // explainRegions describes each region's answer. Regions with machines that get

@@ -65,7 +65,7 @@ func (l *leaver) isOut() bool {
 	return time.Now().After(chain[0].NotAfter) || err == nil && knownTo(l.file).isRevoked(h)
 }
 
-const notEvicted = "no peer or router answers, so this host cannot be evicted"
+const notEvicted = "no peer or router answers, so this host cannot be evicted (removed from the fleet)"
 
 // notRevoked says why the global nodes have not taken a revocation.
 func notRevoked(err error) string {

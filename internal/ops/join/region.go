@@ -44,7 +44,7 @@ func seedsByHand(ctx context.Context, f config.File, answer *issuerv1.JoinRespon
 	if len(found) > 0 || errors.Join(errs...) == nil {
 		return network.Without(found, own.GetGossip()), nil
 	}
-	return nil, fmt.Errorf("no gateway of region %s answers, and this node would start a second cluster:\n%s\n"+
+	return nil, fmt.Errorf("no gateway of region %s answers, and this node would start a second cluster in the region:\n%s\n"+
 		"Make a gateway reachable, and join again. If these hosts are permanently gone, an operator must first run "+
 		"'firebreak revoke %[1]s/NAME --force' for each",
 		regionOf(f), strings.Join(unreached("gateway", gateways, errs), "\n"))
@@ -69,7 +69,7 @@ func (cfg Config) checkGeneration(f config.File, listed string) error {
 	if has == want {
 		return nil
 	}
-	return exit.Usagef("region %s has generation %s, but this node has %s: the region was reseeded without it, "+
+	return exit.Usagef("region %s has generation %s, but this node has %s: the region was reseeded (restored from a backup) without this node, "+
 		"or was removed and added again. Stop the node, move %s away, write generation = %[2]q into %[5]s, and join again. "+
 		"The node then gets the data from its peers; if none has it, restore a checkpoint",
 		r.Region, listed, text, r.Data, cfg.Layout.ConfigFile(config.RoleRegion))

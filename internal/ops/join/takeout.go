@@ -53,7 +53,7 @@ func (l *leaver) revoke(ctx context.Context, dryRun bool) error {
 	}
 	key, err := identity.ReadHostKey(member.HostKeyFile(l.files))
 	if err != nil {
-		return fmt.Errorf("%w: without its host key, the process cannot revoke itself: an operator must remove it with '%s'", err, l.byOperator())
+		return fmt.Errorf("%w: without its host key file, the process cannot revoke its own certificate: an operator must remove the process with '%s'", err, l.byOperator())
 	}
 	statement, err := signed.Resign(source.ID(), key)
 	if err != nil {
@@ -131,7 +131,7 @@ func (l *leaver) checkMachines(ctx context.Context) error {
 	if machines == 0 || l.AllowShrink || l.Wait > 0 && c != nil {
 		return nil
 	}
-	remedy := "add --wait to drain the worker while you move them"
+	remedy := "add --wait to drain the worker while you move its machines"
 	if c == nil {
 		remedy = "move them with 'firebreak machine takeover' on other workers"
 	}

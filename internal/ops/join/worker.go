@@ -129,7 +129,7 @@ func (cfg Config) disableEndedWorker(ctx context.Context, cause error) error {
 	if err := host.Systemctl(ctx, config.RoleWorker, "disable"); err != nil {
 		return errors.Join(cause, err)
 	}
-	return fmt.Errorf("%w\nIts systemd unit is disabled until you run 'firebreak join' again. To remove the worker daemon, run: %s",
+	return fmt.Errorf("%w\nThe worker daemon's systemd unit is disabled until you run 'firebreak join' again. To remove the worker daemon, run: %s",
 		cause, fleet.Command(append(cfg.Layout.Words("leave"), "--role", "worker")...))
 }
 

@@ -52,9 +52,9 @@ func sentence(v claim.Verdict, all []claim.Verdict, idle string) string {
 	})
 	switch {
 	case r.IsDestroy():
-		return say(" destroyed it: its id cannot be reused for 24 hours, or longer while a worker still claims it")
+		return say(" destroyed it: its id cannot be reused for 24 hours, or longer while a worker still publishes the machine")
 	case !r.IsClaim():
-		return say(": its copy has ended (%v)", r.EndReason)
+		return say(": its copy of the machine was removed (%v)", r.EndReason)
 	case v.Contested && contestedAbroad:
 		return say(" runs a copy, epoch %d; to keep another copy instead, stop this one, and run on its worker: %s", r.Epoch, withdraw)
 	case v.Contested:
@@ -64,10 +64,10 @@ func sentence(v claim.Verdict, all []claim.Verdict, idle string) string {
 	case !v.Current:
 		return say(" has an old copy, which its daemon should stop; if it does not, stop it, and run on that worker: %s", withdraw)
 	case v.Runs() && idle != "":
-		return say(" runs it, epoch %d, but gets no traffic: %s", r.Epoch, idle)
+		return say(" runs the machine, epoch %d, but gets no traffic: %s", r.Epoch, idle)
 	case v.Runs() && r.MovedTo != "":
 		return say(" serves it, epoch %d, until %s takes over: boot a copy on that worker, then run there, "+
-			"with its --address and --port: %s --app %s --above %d", r.Epoch, r.MovedTo, takeover, r.App, r.Epoch)
+			"with the new copy's --address and --port: %s --app %s --above %d", r.Epoch, r.MovedTo, takeover, r.App, r.Epoch)
 	case v.Runs():
 		return say(" serves it, epoch %d", r.Epoch)
 	case r.State == claim.Starting:

@@ -119,7 +119,7 @@ func (w *watcher) handle(m *regionpb.WatchQueryResponse, resumed bool) error {
 		w.id = k.Opened.GetId()
 		if !resumed && w.shown {
 			w.shown, w.synced = false, false
-			if err := w.Event(Event{Event: "resync", Reason: "the watch was lost, so all rows are read again"}); err != nil {
+			if err := w.Event(Event{Event: "resync", Reason: "the node could not resume the watch, so all rows are read again"}); err != nil {
 				return err
 			}
 		}

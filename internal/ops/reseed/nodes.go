@@ -55,7 +55,7 @@ func find(ctx context.Context, c *client.Client, cfg Config) (*reseed, error) {
 	}
 	if len(nodes) == 0 {
 		return nil, exit.With(exit.Unanswered, fmt.Errorf(
-			"%w\na reseed needs running nodes in the region: start them, or %s", errors.Join(errs...), byHand))
+			"%w\na reseed (restore) needs running nodes in the region: start them, or %s", errors.Join(errs...), byHand))
 	}
 	r := &reseed{Config: cfg, client: c, current: current}
 	for _, name := range slices.Sorted(maps.Keys(nodes)) {

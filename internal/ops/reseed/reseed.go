@@ -70,7 +70,7 @@ func (r Result) Err() error {
 		return nil
 	}
 	return exit.With(exit.Partial, errors.Join(errors.Join(r.errs...), fmt.Errorf(
-		"nodes %s were not reached: once one is running, add it to the new generation: firebreak region reseed %s --join ADDRESS",
+		"nodes %s were not reached: once one is running, add it to the restored region: firebreak region reseed %s --join ADDRESS",
 		strings.Join(r.Missed, ", "), r.Region)))
 }
 

@@ -27,7 +27,7 @@ func (r *reseed) prepare(ctx context.Context, left []node) (lacksCopy []string, 
 	}
 	size := first.answer.GetBytes()
 	atOnce := min(max(1, r.BudgetMB<<20/max(1, size)), uint64(len(left)))
-	r.Note("%s has restored %d MB; %d other nodes follow, %d at a time", first.node, size>>20, len(first.others), atOnce)
+	r.Note("%s has restored %d MB; %d other nodes restore next, %d at a time", first.node, size>>20, len(first.others), atOnce)
 
 	lacks := make([]bool, len(first.others))
 	group, ctx := errgroup.WithContext(ctx)

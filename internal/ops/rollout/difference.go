@@ -103,7 +103,7 @@ func describePending(p Step) string {
 	case p.Why != "":
 		return fmt.Sprintf("%s failed, and is retried automatically: %s", what, p.Why)
 	case p.Due > 0:
-		return fmt.Sprintf("%s runs automatically at %s, and writes wait %s",
+		return fmt.Sprintf("%s runs automatically at %s, and pauses writes (expected pause: %s)",
 			what, time.UnixMilli(p.Due).UTC().Format(time.TimeOnly), p.PauseText())
 	}
 	return what + " runs automatically"

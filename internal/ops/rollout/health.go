@@ -90,7 +90,7 @@ func problems(now, before observation) map[string]string {
 		}
 		if i >= 0 && now.nodes[i].Withheld > b.Withheld {
 			out[at+" withheld"] = fmt.Sprintf(
-				"%s withholds %d more records than before: firebreak withheld list --node %s",
+				"%s withholds %d more records than before (it received them, but cannot apply them): firebreak withheld list --node %s",
 				at, now.nodes[i].Withheld-b.Withheld, now.nodes[i].Address)
 		}
 	}
