@@ -260,7 +260,7 @@ func (s *lanes) raiseGeneration(ctx context.Context, region fleet.Region, g pres
 		case was == g:
 			return nil
 		case g.Number <= was.Number:
-			return status.Errorf(codes.FailedPrecondition, "region %s is already in generation %v: the new generation %v must be higher", region, was, g)
+			return status.Errorf(codes.FailedPrecondition, "region %s is already in generation %v: the new generation %v must be higher (each restore from a backup starts a new generation)", region, was, g)
 		}
 		return tx.Put(tableGenerations, row)
 	})

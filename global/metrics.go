@@ -25,14 +25,14 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	m := &metrics{
 		regions:  gauge("firebreak_global_regions", "Regions in the fleet's list of regions."),
 		serving:  gauge("firebreak_global_serving", "1 once this node has caught up with its peers after starting; 0 after a failed write, until it can write and has caught up again."),
-		sessions: gauge("firebreak_global_report_sessions", "Gateways that have a report session with this global node."),
-		watches:  gauge("firebreak_global_watches", "Routers that follow the directory at this global node."),
+		sessions: gauge("firebreak_global_report_sessions", "Region nodes (gateways) that are connected to this global node to report their region's apps."),
+		watches:  gauge("firebreak_global_watches", "Routers that stream directory changes from this global node."),
 		reports: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "firebreak_global_reports_total", Help: "Reports received from gateways, by outcome: written, stands (already stored), held (by the brake) or refused."}, []string{"outcome"}),
-		confirmed:   counter("firebreak_global_confirmations_total", "Confirmations accepted from gateways. A confirmation says that a region's reports are still current."),
-		badConfirm:  counter("firebreak_global_confirmations_refused_total", "Confirmations rejected because they belong to another session or generation."),
-		unknownLane: counter("firebreak_global_unknown_lane_total", "Replication frames dropped because their region is not yet in this node's list of regions."),
-		entries:     counter("firebreak_global_entries_total", "Directory entries sent to routers."),
+			Name: "firebreak_global_reports_total", Help: "Reports of which apps a region runs, by outcome: written, stands (already stored), held (delayed by the guard against mass removals) or refused."}, []string{"outcome"}),
+		confirmed:   counter("firebreak_global_confirmations_total", "Confirmations accepted from regions. A confirmation says that a region's reported apps are still current."),
+		badConfirm:  counter("firebreak_global_confirmations_refused_total", "Confirmations that a region's reported apps are current, rejected because they belong to another connection or generation (restore from backup)."),
+		unknownLane: counter("firebreak_global_unknown_lane_total", "Replication messages dropped because their region is not yet in this node's list of regions."),
+		entries:     counter("firebreak_global_entries_total", "Directory entries (which regions run an app) sent to routers."),
 	}
 	if reg != nil {
 		reg.MustRegister(m.regions, m.serving, m.sessions, m.watches, m.reports, m.confirmed, m.badConfirm, m.unknownLane, m.entries)

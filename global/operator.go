@@ -130,7 +130,7 @@ func (s *operatorService) checkClosed(l *lane) error {
 	case heard && silent < silentBeforeRemoval:
 		return status.Errorf(codes.FailedPrecondition,
 			"region %s reported %v ago: if it is only down, start its nodes; "+
-				"once a region is removed, its apps are not found even if it comes back; if it is closed permanently, run: %s",
+				"once a region is removed, routers no longer find its apps even if it comes back; if it is closed permanently, run: %s",
 			l.region, silent.Round(time.Second), force)
 	case !heard && up < silentBeforeRemoval:
 		return status.Errorf(codes.FailedPrecondition,

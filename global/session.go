@@ -99,7 +99,7 @@ func (s *reportService) admit(ctx context.Context, caller identity.ID, hello *gl
 		return nil, "", status.Errorf(codes.PermissionDenied, "%v may not report for region %q as %q", caller, shorten(hello.GetRegion()), shorten(hello.GetReporter()))
 	}
 	if s.frozen() {
-		return nil, "", status.Error(codes.Unavailable, "this node's outgoing traffic is frozen by its control file")
+		return nil, "", status.Error(codes.Unavailable, "this node's outgoing traffic is frozen by a kill switch in its control file")
 	}
 	got := wire.DecodeGeneration(hello.GetGeneration())
 	if err := s.lanes.adoptRegion(ctx, fleet.Region(hello.GetRegion()), got); err != nil {
@@ -119,9 +119,9 @@ func (s *reportService) admit(ctx context.Context, caller identity.ID, hello *gl
 	var g presence.Generation
 	l.withDirectory(func(c *directory.Core) { g, _ = c.Generation() })
 	if got != g {
-		return nil, "", status.Errorf(codes.FailedPrecondition, "region %s was reseeded and is in generation %v, but this node is in %v: "+
+		return nil, "", status.Errorf(codes.FailedPrecondition, "region %s was reseeded (restored from a backup) and is in generation %v, but this node is in %v: "+
 			"set generation = \"%[2]v\" in the configuration files of the region's nodes, and restart them; "+
-			"a node whose disk predates the reseed needs an empty disk", l.region, g, got)
+			"a node whose disk predates the restore needs an empty disk", l.region, g, got)
 	}
 	return l, fleet.Worker(hello.GetReporter()), nil
 }

@@ -17,7 +17,7 @@ import (
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
 
-var errSessionOver = errors.New("the report session is closed")
+var errSessionOver = errors.New("the region's report session with this global node is closed")
 
 // streamEnd returns err, or `done` if the stream ended without an error.
 func streamEnd(err, done error) error {
@@ -64,7 +64,7 @@ func (s *session) send(ctx context.Context) error {
 
 func (s *session) sendToken() error {
 	if s.service.frozen() {
-		return status.Error(codes.Unavailable, "this node's outgoing traffic is frozen by its control file")
+		return status.Error(codes.Unavailable, "this node's outgoing traffic is frozen by a kill switch in its control file")
 	}
 	token := &globalv1.Token{Token: s.newToken(), Gateways: s.lane.gateways.others(s.reporter)}
 	return s.stream.Send(&globalv1.ReportResponse{Part: &globalv1.ReportResponse_Token{Token: token}})

@@ -117,7 +117,7 @@ func (w *watch) run() error {
 			return err
 		}
 		if w.service.frozen() {
-			return status.Error(codes.Unavailable, "this node's outgoing traffic is frozen by its control file")
+			return status.Error(codes.Unavailable, "this node's outgoing traffic is frozen by a kill switch in its control file")
 		}
 	}
 }

@@ -23,7 +23,7 @@ func (n *Node) isStandby() bool {
 	}
 	err := checkDialable(n.grpcAddress())
 	if err != nil {
-		n.log.Warn("this node cannot take over as a gateway", "err", err)
+		n.log.Warn("this node cannot take over as a gateway, which serves the region's data to routers", "err", err)
 	}
 	return err == nil
 }
@@ -37,7 +37,7 @@ func (n *Node) standBy(ctx context.Context) error {
 	if err := s.Wait(ctx); err != nil {
 		return err
 	}
-	n.log.Info("this standby is now a gateway", "address", n.grpcAddress())
+	n.log.Info("this standby is now a gateway: it serves routers and reports to the global nodes", "address", n.grpcAddress())
 	n.gateway.Store(true)
 	n.mesh.SetGateway(n.grpcAddress())
 	n.fitness.SetGateway()

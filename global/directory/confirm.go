@@ -33,7 +33,7 @@ type confirmation struct {
 // age is negative.
 func (c *Core) Confirm(now instant.Instant, in Confirmation) error {
 	if g, known := c.Generation(); !known || in.Generation != g {
-		return fmt.Errorf("generation %v is not the region's current generation", in.Generation)
+		return fmt.Errorf("generation %v is not the region's current generation (it changes when the region is restored from a backup)", in.Generation)
 	}
 	if in.Age < 0 {
 		return fmt.Errorf("age %v is negative", in.Age)

@@ -102,7 +102,7 @@ func (c *Core) needsNoWrite(v *Verdict, r presence.Record, have *presence.Record
 		v.Unchanged++
 		return true
 	case r.Rank.Compare(have.Rank) <= 0:
-		v.refuse(r.App, Lost, have.Rank.Stamp, "superseded by the report with stamp %d from %s", have.Rank.Stamp, have.Rank.Reporter)
+		v.refuse(r.App, Lost, have.Rank.Stamp, "superseded by the report with timestamp %d from %s", have.Rank.Stamp, have.Rank.Reporter)
 		return true
 	}
 	return false
@@ -113,11 +113,11 @@ func (c *Core) judgeRank(now instant.Instant, v *Verdict, app fleet.App, reporte
 	top := max(uint64(max(now.UnixMilli(), 0))+Drift, c.maxStamp+1)
 	switch g, known := c.Generation(); {
 	case r.Reporter != reporter:
-		v.refuse(app, BadRecord, 0, "the record names reporter %q, but the session belongs to %q", r.Reporter, reporter)
+		v.refuse(app, BadRecord, 0, "the record says that node %q reported it, but the session belongs to %q", r.Reporter, reporter)
 	case !known:
 		v.refuse(app, BadNode, 0, "region %q is unknown to this global node", c.cfg.Region)
 	case r.Generation != g:
-		v.refuse(app, BadNode, 0, "the report has generation %v, but the region is in generation %v", r.Generation, g)
+		v.refuse(app, BadNode, 0, "the report has generation %v, but the region is in generation %v (each restore from a backup starts a new generation)", r.Generation, g)
 	case r.Stamp > top:
 		v.refuse(app, BadNode, 0, "the report's timestamp %d is in the future (the limit is %d): check the clocks", r.Stamp, top)
 	default:
@@ -145,7 +145,7 @@ func (c *Core) JudgeRegion(now instant.Instant, reporter fleet.Worker, r presenc
 	case ok && have.SameContent(r) && have.Rank.Generation == r.Rank.Generation:
 		v.Unchanged++
 	case ok && r.Rank.Compare(have.Rank) <= 0:
-		v.refuse("", Lost, have.Rank.Stamp, "superseded by the report with stamp %d from %s", have.Rank.Stamp, have.Rank.Reporter)
+		v.refuse("", Lost, have.Rank.Stamp, "superseded by the report with timestamp %d from %s", have.Rank.Stamp, have.Rank.Reporter)
 	default:
 		v.Region = &r
 	}

@@ -69,7 +69,7 @@ func (s *Issuer) authorityRows(in *issuerv1.SetAuthorityRequest) (rows []Row, er
 			return nil, err
 		}
 		if a.key != nil && key.Certificate().NotBefore.Before(a.key.Certificate().NotBefore) { // processes would refuse it
-			return nil, errors.New("the new issuing key is dated before the one in use: check the clock of the host that made it")
+			return nil, errors.New("the new issuing key, which signs host certificates, is dated before the one in use: check the clock of the host that made it")
 		}
 		a.key = key
 		stored := &issuerv1.SetAuthorityRequest{Issuer: in.GetIssuer(), TtlMs: in.GetTtlMs()}
@@ -79,7 +79,7 @@ func (s *Issuer) authorityRows(in *issuerv1.SetAuthorityRequest) (rows []Row, er
 		return nil, errors.New(status.Convert(errNoKey).Message())
 	}
 	if a.findIssuing(); a.issuing == "" {
-		return nil, errors.New("the list of CAs must include the CA of the issuing key")
+		return nil, errors.New("the list of CAs must include the CA of the issuing key, which signs host certificates")
 	}
 	return rows, nil
 }
@@ -98,7 +98,7 @@ func (s *Issuer) checkKey(in *issuerv1.SetAuthorityRequest) (*identity.Issuer, e
 		return nil, fmt.Errorf("certificate lifetime: %w", err)
 	}
 	if err := s.cfg.Identity.Verify([]*x509.Certificate{key.Certificate()}, s.cfg.Now()); err != nil {
-		return nil, fmt.Errorf("this global node cannot verify the issuing key with the CAs in %s: %w",
+		return nil, fmt.Errorf("this global node cannot verify the issuing key, which signs host certificates, with the CAs in %s: %w",
 			s.cfg.Identity.Files().CA, err)
 	}
 	return key, nil

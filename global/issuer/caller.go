@@ -41,7 +41,7 @@ func (s *Issuer) joinedCaller(ctx context.Context) (member, error) {
 		return m, status.Error(codes.FailedPrecondition,
 			"this certificate was not issued by the global nodes: run 'firebreak join' on its host")
 	case !s.quotas.allow(m.Holder):
-		return m, status.Error(codes.ResourceExhausted, "rate limit reached: this process calls the issuer too often")
+		return m, status.Error(codes.ResourceExhausted, "rate limit reached: this process calls the certificate issuer too often")
 	}
 	return m, nil
 }

@@ -36,7 +36,7 @@ func (s *Issuer) Follow(in *issuerv1.FollowRequest, stream grpc.ServerStreamingS
 	}
 	done, ok := s.quotas.openStream(m.Holder)
 	if !ok {
-		return status.Errorf(codes.ResourceExhausted, "stream limit reached: this process already has %d streams to the issuer", maxStreams)
+		return status.Errorf(codes.ResourceExhausted, "stream limit reached: this process already has %d streams to the certificate issuer", maxStreams)
 	}
 	defer done()
 	s.record(ctx, m, in.GetAddresses(), rpc.PeerCertificate(ctx).NotAfter)

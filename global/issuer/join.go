@@ -174,7 +174,7 @@ func checkName(m member, others []member) *issuerv1.JoinResponse {
 	}
 	if len(others) >= maxLive {
 		return refuse(issuerv1.Refusal_REFUSAL_INVALID,
-			"member limit reached for this region or role (%d): remove some with 'firebreak leave NAME'",
+			"member limit reached for this region or role (%d): remove unused hosts or users with 'firebreak leave NAME'",
 			len(others))
 	}
 	return nil

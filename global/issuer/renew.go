@@ -21,7 +21,7 @@ import (
 )
 
 var errNoKey = status.Error(codes.FailedPrecondition,
-	"the fleet has no issuing key: run 'firebreak authority use DIR' to create one from the CA in DIR")
+	"the fleet has no issuing key to sign host certificates with: run 'firebreak authority use DIR' to create one from the CA in DIR")
 
 // Renew implements issuerv1.IssuerServiceServer. The certificate of the caller says all that is
 // needed, so renewal goes on if this node cannot write, or has lost its list of members.
@@ -92,7 +92,7 @@ func (s *Issuer) record(ctx context.Context, m member, at *issuerv1.Addresses, e
 	ctx, cancel := context.WithTimeout(ctx, recordWithin)
 	defer cancel()
 	if err := s.cfg.Put(ctx, newRow(kindMember, keyOf(m.Holder), info)); err != nil {
-		s.cfg.Logger.Warn("cannot update the member list", "peer", m.ID.String(), "err", err)
+		s.cfg.Logger.Warn("cannot record a certificate in the fleet's member list", "peer", m.ID.String(), "err", err)
 	}
 }
 

@@ -67,14 +67,14 @@ func (s *Issuer) revocationRows(
 		case err != nil:
 			return nil, nil, status.Errorf(codes.InvalidArgument, "invalid revocation: %v", err)
 		case caller.ID.Role != identity.Operator && h != caller:
-			return nil, nil, status.Error(codes.PermissionDenied, "only an operator may revoke another member's certificate")
+			return nil, nil, status.Error(codes.PermissionDenied, "only an operator may revoke another host's or user's certificate")
 		}
 		if len(one.GetHostKey()) > 0 { // the signature does not cover the rest
 			one = &issuerv1.Signed{Statement: one.GetStatement(), Signature: one.GetSignature(), HostKey: one.GetHostKey()}
 		}
 		if size := proto.Size(one); size > maxRevocationBytes {
 			return nil, nil, status.Errorf(codes.InvalidArgument,
-				"a revocation of %d bytes is over the limit of %d", size, maxRevocationBytes)
+				"a certificate revocation of %d bytes is over the limit of %d", size, maxRevocationBytes)
 		}
 		holders, rows = append(holders, h), append(rows, newRow(kindRevocation, keyOf(h), one))
 	}
@@ -89,7 +89,7 @@ func (s *Issuer) checkRevocationRow(row Row) error {
 	}
 	h, err := signed.CheckRevocation(&one, s.cfg.Identity)
 	if err == nil && (keyOf(h) != row.Key || len(row.Data) > maxRevocationBytes) {
-		return errors.New("the stored revocation is for another certificate holder, or is too large")
+		return errors.New("invalid certificate revocation: it is stored under a different name than the one it revokes, or it is over the size limit")
 	}
 	return err
 }

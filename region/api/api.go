@@ -152,12 +152,12 @@ func timeout(ms int64, standard time.Duration) time.Duration {
 
 func positionsFromProto(ps []*clusterv1.Point) ([]record.Position, error) {
 	if len(ps) > maxPoints {
-		return nil, invalid("%d writes to wait for are over the limit of %d", len(ps), maxPoints)
+		return nil, invalid("the request lists too many writes to wait for: %d are over the limit of %d", len(ps), maxPoints)
 	}
 	out := make([]record.Position, len(ps))
 	for i, p := range ps {
 		if p.GetNode() == "" || p.GetVersion() == 0 {
-			return nil, invalid("point %d does not identify a write: want the fields 'node', 'boot' and 'bits', and a 'version' above 0", i+1)
+			return nil, invalid("entry %d in the list of writes to wait for (points) does not identify a write: want the fields 'node', 'boot' and 'bits', and a 'version' above 0", i+1)
 		}
 		out[i] = PositionFromProto(p)
 	}

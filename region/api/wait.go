@@ -20,7 +20,7 @@ func (s *Server) Wait(ctx context.Context, req *regionv1.WaitRequest) (*regionv1
 		return nil, grpcError(invalid("scope %v is unknown: want node or region", req.GetScope()))
 	}
 	if n := len(points) + len(req.GetWrites()); n > maxPoints {
-		return nil, grpcError(invalid("%d writes to wait for are over the limit of %d", n, maxPoints))
+		return nil, grpcError(invalid("the request lists too many writes to wait for: %d are over the limit of %d", n, maxPoints))
 	}
 	wait, cancel := context.WithTimeout(ctx, timeout(req.GetTimeoutMs(), barrierTimeout))
 	defer cancel()
@@ -31,7 +31,7 @@ func (s *Server) Wait(ctx context.Context, req *regionv1.WaitRequest) (*regionv1
 		case err == nil:
 			points = append(points, p)
 		case errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil:
-			lacks = append(lacks, &regionv1.Lack{Reason: fmt.Sprintf("no write was received from the actor of %s", text)})
+			lacks = append(lacks, &regionv1.Lack{Reason: fmt.Sprintf("no write was received from the node (actor) named in %s", text)})
 		default:
 			return nil, grpcError(err)
 		}

@@ -39,7 +39,7 @@ func (s *Server) Publish(ctx context.Context, req *regionv1.PublishRequest) (*re
 		return out, grpcError(err)
 	}
 	if req.GetAbove() > 0 {
-		return nil, grpcError(invalid("the field 'above' is valid only in a take-over: set the field 'take_over'"))
+		return nil, grpcError(invalid("the field 'above' is valid only in a take-over of a machine from another worker: set the field 'take_over', or omit 'above'"))
 	}
 	w, err := s.Ledger.Publish(ctx, list.items)
 	if err != nil {

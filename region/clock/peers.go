@@ -81,7 +81,7 @@ func (p *Peers) askTime(ctx context.Context, node record.Node) (hlc.Reading, err
 // Answer answers a question with peer.ClockTag.
 func (p *Peers) Answer(context.Context, record.Node, []byte) ([]byte, error) {
 	if p.Frozen() {
-		return nil, errors.New("outgoing traffic is frozen by the control file")
+		return nil, errors.New("outgoing traffic is frozen by a kill switch in the control file")
 	}
 	return binary.BigEndian.AppendUint64(nil, uint64(max(0, p.Now().UnixMilli()))), nil
 }

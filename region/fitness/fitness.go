@@ -49,7 +49,7 @@ type Verdict struct {
 // Judge decides whether a round makes the node fit.
 func Judge(r Round) Verdict {
 	if r.Withheld > 0 {
-		return Verdict{Reason: fmt.Sprintf("%d machine records are withheld", r.Withheld)}
+		return Verdict{Reason: fmt.Sprintf("%d machine records are withheld (received but not applied)", r.Withheld)}
 	}
 	caught, vouched := 0, 1
 	var missing []string

@@ -91,7 +91,7 @@ func New(cfg Config) *Monitor {
 		cfg: cfg,
 		fitGauge: promauto.With(cfg.Metrics).NewGauge(prometheus.GaugeOpts{
 			Name: "firebreak_region_fit",
-			Help: "1 while this node has caught up with its region.",
+			Help: "1 while this node has caught up with the writes of its region's other nodes.",
 		}),
 		rounds: promauto.With(cfg.Metrics).NewCounterVec(prometheus.CounterOpts{
 			Name: "firebreak_region_catchup_rounds_total",

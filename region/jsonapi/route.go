@@ -37,7 +37,7 @@ func (h *handler) routes() []httpapi.Route {
 			Request: &regionv1.SetWorkerRequest{}, Response: &regionv1.SetWorkerResponse{}, Serve: httpapi.UnaryPost(h.API, api.SetWorker)},
 		{Method: "GET", Path: "/api/v1/machines", Summary: "List the machines of the region", Query: []string{"app", "worker", "ended", "limit", "after"},
 			Response: &regionv1.ListMachinesResponse{}, Serve: h.machines},
-		{Method: "GET", Path: "/api/v1/machines/{id}", Summary: "Get one machine, with the row of each worker that claims it",
+		{Method: "GET", Path: "/api/v1/machines/{id}", Summary: "Get one machine, with the row of each worker that has published it",
 			Response: &regionv1.GetMachineResponse{}, Serve: httpapi.Unary(func(r *http.Request, m *regionv1.GetMachineRequest) error { m.Id = r.PathValue("id"); return nil }, api.GetMachine)},
 		{Method: "GET", Path: "/api/v1/where/{app}", Summary: "List an app's machines in this region that can take requests, best first", Query: []string{"service"},
 			Response: whereabouts{}, Serve: h.where},

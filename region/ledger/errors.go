@@ -14,7 +14,7 @@ type DestroyedError struct {
 }
 
 func (e *DestroyedError) Error() string {
-	return fmt.Sprintf("machine %q was destroyed on worker %q: its id cannot be reused for 24 hours, or while a worker still claims it; use another id", e.ID, e.By)
+	return fmt.Sprintf("machine %q was destroyed on worker %q: its id cannot be reused for 24 hours, or while a worker still publishes it; use another id", e.ID, e.By)
 }
 
 // UnknownError tells that a machine does not run on a worker, or that the region has no
@@ -43,7 +43,7 @@ func (e *HandoverError) Error() string { return fmt.Sprintf("machine %q: %s", e.
 // unlistedError refuses a hand-over because the daemon has not sent its list since the
 // node started.
 func (l *Ledger) unlistedError(id fleet.MachineID) error {
-	return &HandoverError{id, fmt.Sprintf("the daemon of worker %q has not listed its machines since the node started: let it reconcile, or, if every machine that this node lists for the worker is still running, confirm them on its host: %s; then try again", l.cfg.Worker, fleet.Command("machine", "confirm"))}
+	return &HandoverError{id, fmt.Sprintf("the daemon of worker %q has not listed its machines since the node started: wait until the daemon publishes its full list, or, if every machine that this node lists for the worker is still running, confirm them on its host: %s; then try again", l.cfg.Worker, fleet.Command("machine", "confirm"))}
 }
 
 func (l *Ledger) yieldsError(id fleet.MachineID) error {

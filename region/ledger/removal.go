@@ -124,7 +124,7 @@ func (r *Remover) endedFor(id fleet.MachineID) time.Duration { return r.cfg.Now(
 func (r *Remover) removableEnds(ctx context.Context, ids []fleet.MachineID) (out []fleet.MachineID, at record.Position, err error) {
 	snap, err := r.cfg.Store.Snapshot(ctx)
 	if err != nil {
-		return nil, at, fmt.Errorf("look for ended machines: %w", err)
+		return nil, at, fmt.Errorf("look for withdrawn or destroyed machines: %w", err)
 	}
 	defer snap.Close()
 	hidden, err := withheldIDs(snap)
@@ -134,7 +134,7 @@ func (r *Remover) removableEnds(ctx context.Context, ids []fleet.MachineID) (out
 	all := ids == nil
 	if all {
 		if err := r.cfg.Index.WaitPosition(ctx, snap.Position()); err != nil {
-			return nil, at, fmt.Errorf("look for ended machines: %w", err)
+			return nil, at, fmt.Errorf("look for withdrawn or destroyed machines: %w", err)
 		}
 		ids = r.cfg.Index.Ends(r.cfg.Worker)
 	}

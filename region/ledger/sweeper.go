@@ -34,11 +34,11 @@ func NewSweeper(remover *Remover, log *slog.Logger, reg prometheus.Registerer) *
 		log:     log,
 		removedRows: promauto.With(reg).NewCounter(prometheus.CounterOpts{
 			Name: "firebreak_region_settled_total",
-			Help: "Rows of ended machines that were deleted.",
+			Help: "Rows of withdrawn or destroyed machines that were deleted.",
 		}),
 		waitingRows: promauto.With(reg).NewGauge(prometheus.GaugeOpts{
 			Name: "firebreak_region_unsettled",
-			Help: "Rows of ended machines that cannot be deleted while a node is down. Start that node, or evict it.",
+			Help: "Rows of withdrawn or destroyed machines that cannot be deleted while a node is down. Start that node, or evict it.",
 		}),
 	}
 }
@@ -52,7 +52,7 @@ func (s *Sweeper) Run(ctx context.Context) error {
 		removed, waiting, err := s.remover.RemoveEnded(round)
 		cancel()
 		if err != nil {
-			s.log.Debug("cannot delete the rows of ended machines yet", "waiting", waiting, "err", err)
+			s.log.Debug("cannot delete the rows of withdrawn or destroyed machines yet", "waiting", waiting, "err", err)
 		}
 		s.removedRows.Add(float64(removed))
 		s.waitingRows.Set(float64(waiting))

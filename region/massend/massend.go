@@ -87,7 +87,7 @@ func Open(cfg Config) *Recorder {
 		err = json.Unmarshal(b, &r.last)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		cfg.Logger.Warn("cannot read the record of this worker's last mass withdrawal", "err", err)
+		cfg.Logger.Warn("cannot read the record of the last call that withdrew most of this worker's machines", "err", err)
 	}
 	return r
 }
@@ -180,7 +180,7 @@ func (r *Recorder) save(mass massEnd) {
 		err = renameio.WriteFile(r.path, b, 0o600)
 	}
 	if err != nil {
-		r.cfg.Logger.Error("cannot save the record of a mass withdrawal", "err", err)
+		r.cfg.Logger.Error("cannot save the record of a call that withdrew most of this worker's machines", "err", err)
 	}
 }
 

@@ -59,7 +59,7 @@ func (d Dir) path(name ...string) string {
 // NewDatabase deletes a prepared database, if any, and returns the path for a new one.
 func (d Dir) NewDatabase() (path string, err error) {
 	if _, err := os.Stat(d.path(scheduleFile)); err == nil {
-		return "", errors.New("a reseed is already scheduled for the node's next start")
+		return "", errors.New("a restore of the region (reseed) is already scheduled for the node's next start")
 	}
 	if err := os.RemoveAll(d.path(preparedDir)); err != nil {
 		return "", err

@@ -35,7 +35,7 @@ type Copy struct {
 
 // ErrRestart is returned by Run if a reseed was ordered: the process must be started
 // again.
-var ErrRestart = errors.New("the region was reseeded: the node must restart")
+var ErrRestart = errors.New("the region was reseeded (restored from a backup): the node must restart")
 
 // Config configures a Reseeder. All fields except Restore are required.
 type Config struct {
@@ -95,7 +95,7 @@ func (r *Reseeder) Prepare(
 	r.restoring = true
 	r.mu.Unlock()
 	if busy {
-		return nil, errors.New("another reseed is in progress on this node")
+		return nil, errors.New("another restore of the region (reseed) is in progress on this node")
 	}
 	defer func() {
 		r.mu.Lock()
@@ -152,9 +152,9 @@ func (r *Reseeder) Begin(g, back quic.Generation) error {
 	defer r.mu.Unlock()
 	switch {
 	case r.scheduled || r.restoring:
-		return errors.New("another reseed is in progress on this node")
+		return errors.New("another restore of the region (reseed) is in progress on this node")
 	case g.Number <= r.generation.Number:
-		return fmt.Errorf("the new generation %v must be higher than the node's generation %v", g, r.generation)
+		return fmt.Errorf("the new generation %v must be higher than the node's generation %v (each restore from a backup starts a new generation)", g, r.generation)
 	}
 	begins := State{Generation: g.String(), Began: r.cfg.Now().UTC(), Copy: r.preparedCopy}
 	now := r.generation.String()
@@ -214,11 +214,11 @@ func (r *Reseeder) UnsettledReason(ctx context.Context, known int) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.settling.Done(listed, known+1, now.Began, r.cfg.Now()) {
-		return fmt.Sprintf("the region was reseeded, and only %d of %d workers have listed their machines so far", listed, known+1)
+		return fmt.Sprintf("the region was reseeded (restored from a backup), and only %d of %d workers have published their machines again so far", listed, known+1)
 	}
 	r.state.Settled = true
 	if err := r.dir.MarkSettled(r.state); err != nil {
-		r.cfg.Logger.Warn("cannot record that the reseed has finished", "err", err)
+		r.cfg.Logger.Warn("cannot record that the restore of the region (reseed) has finished", "err", err)
 	}
 	return ""
 }

@@ -32,10 +32,10 @@ func Open(dir Dir, configured quic.Generation, log *slog.Logger) (*Start, error)
 	}
 	g, err := quic.ParseGeneration(state.Generation)
 	if err != nil {
-		return nil, fmt.Errorf("read the state of the last reseed: %w", err)
+		return nil, fmt.Errorf("read the state of the region's last restore (reseed): %w", err)
 	}
 	if !state.Settled {
-		log.Info("the region was reseeded", "generation", g, "from", state.Copy)
+		log.Info("the region was reseeded (restored from a backup)", "generation", g, "from", state.Copy)
 	}
 	if configured.Number > g.Number {
 		s.state = State{}
@@ -91,6 +91,6 @@ func (s *Start) Adopt(db Database) error {
 
 // warnOfConfig logs that g is about to replace the configured generation.
 func (s *Start) warnOfConfig(g quic.Generation) {
-	s.log.Warn("the region was reseeded, but the configuration file still has the previous generation",
+	s.log.Warn("the region was reseeded (restored from a backup), but the configuration file still has the previous generation",
 		"generation", g, "configured", s.Generation)
 }

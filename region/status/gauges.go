@@ -24,7 +24,7 @@ var (
 			"'firebreak status' names the call and how to restore them. "+
 			"Returns to 0 after an hour, or once the withdrawal is confirmed.", nil, nil)
 	changesDesc = prometheus.NewDesc("firebreak_region_changes_total",
-		"Changesets from the whole region that have become visible on this node since it started.", nil, nil)
+		"Transactions (changesets) from the whole region that have become visible on this node since it started.", nil, nil)
 )
 
 // Describe implements [prometheus.Collector].

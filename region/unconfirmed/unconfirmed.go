@@ -96,7 +96,7 @@ func Open(cfg Config) (*Tracker, error) {
 		path: filepath.Join(cfg.Data, "unconfirmed.json"),
 		gauge: promauto.With(cfg.Metrics).NewGauge(prometheus.GaugeOpts{
 			Name: "firebreak_region_unconfirmed_machines",
-			Help: "Machines of this worker whose rows changed without its daemon. The daemon must list its machines again (reconcile).",
+			Help: "Machines of this worker whose rows changed without its daemon, so they may no longer run. The daemon must publish its full list again (reconcile).",
 		}),
 		rowsChanged: make(chan struct{}, 1), saveWanted: make(chan struct{}, 1), evictions: make(chan struct{}, 1),
 		ids: map[fleet.MachineID]bool{}, changeCount: 1, markedCount: 1,
@@ -110,7 +110,7 @@ func Open(cfg Config) (*Tracker, error) {
 	}
 	var f unconfirmedFile
 	if err := json.Unmarshal(data, &f); err != nil {
-		return nil, fmt.Errorf("unconfirmed machines: %s: %w (you can remove the file if the worker's daemon will list its machines again)", t.path, err)
+		return nil, fmt.Errorf("unconfirmed machines: %s: %w (you can remove the file if the worker's daemon will publish all its machines again)", t.path, err)
 	}
 	for _, id := range f.Unconfirmed {
 		t.ids[id] = true
@@ -238,7 +238,7 @@ func (t *Tracker) markRows(ctx context.Context) {
 	t.saving.Unlock()
 	if !answered {
 		t.cfg.Logger.Warn("this worker has rows that were missing from its disk, or it was evicted while it was down: "+
-			"its daemon must reconcile", "machines", len(keys))
+			"its daemon must reconcile (publish its full list of machines again)", "machines", len(keys))
 	}
 }
 
@@ -292,7 +292,7 @@ func (t *Tracker) save() bool {
 	defer t.saving.Unlock()
 	err := renameio.WriteFile(t.path, t.publish(), 0o600)
 	if err != nil {
-		t.cfg.Logger.Error("cannot save the list of unconfirmed machines", "err", err)
+		t.cfg.Logger.Error("cannot save the list of unconfirmed machines (those that the worker's daemon must publish again)", "err", err)
 	}
 	return err == nil
 }

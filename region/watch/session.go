@@ -47,7 +47,7 @@ type Server struct {
 // Serve returns these errors if the first message of a stream is invalid.
 var (
 	ErrHello = errors.New("the first message of a watch must be a hello")
-	ErrRing  = errors.New("delivery rings are not supported: leave the field 'ring' empty")
+	ErrRing  = errors.New("the field 'ring' is not supported: leave it empty")
 )
 
 // request is a message of the client. `refused` is the reason why it is refused, or

@@ -107,7 +107,7 @@ func (l *loop) takeOver(ctx context.Context, m Machine, above uint64) (epoch uin
 	request := &regionv1.PublishRequest{Machines: []*regionv1.Machine{e.want}, TakeOver: true, Above: above}
 	answer, err := l.node.Publish(ctx, request)
 	if err == nil && len(answer.GetTaken()) != 1 {
-		err = errors.New("the node's answer to the take-over is missing the machine's epoch")
+		err = errors.New("the node's answer to the take-over is missing the machine's epoch (a counter of take-overs)")
 	}
 	if err != nil {
 		l.stale, l.host.ending[e.id] = true, true // the row may have been written; a listed machine keeps it

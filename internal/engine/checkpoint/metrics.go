@@ -14,9 +14,9 @@ func newMetrics() *metrics {
 		return prometheus.Opts{Namespace: "firebreak", Subsystem: "checkpoint", Name: name, Help: help}
 	}
 	return &metrics{
-		ended:    prometheus.NewCounterVec(prometheus.CounterOpts(opts("children_ended_total", "Exits of the checkpoint process, by reason: silent (killed because it stopped responding), log (killed because the write-ahead log grew too large) or ended (any other).")), []string{"why"}),
-		copied:   prometheus.NewGauge(prometheus.GaugeOpts(opts("copied_transaction", "Number of the last transaction saved in a checkpoint since this node started."))),
-		at:       prometheus.NewGauge(prometheus.GaugeOpts(opts("alive_timestamp_seconds", "Unix time up to which all writes are saved in checkpoints."))),
+		ended:    prometheus.NewCounterVec(prometheus.CounterOpts(opts("children_ended_total", "Exits of the checkpoint (backup) process, by reason: silent (killed because it stopped responding), log (killed because the write-ahead log grew too large) or ended (any other).")), []string{"why"}),
+		copied:   prometheus.NewGauge(prometheus.GaugeOpts(opts("copied_transaction", "Number of the last transaction saved in a checkpoint (backup) since this node started."))),
+		at:       prometheus.NewGauge(prometheus.GaugeOpts(opts("alive_timestamp_seconds", "Unix time up to which all writes are saved in checkpoints (backups)."))),
 		restored: prometheus.NewGauge(prometheus.GaugeOpts(opts("restored_timestamp_seconds", "Unix time when this node last restored a checkpoint as a test and found it intact; 0 if never."))),
 	}
 }

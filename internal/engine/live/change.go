@@ -74,7 +74,7 @@ func identityOf(values []record.Value) string {
 
 const maxIdentity = 1 << 10
 
-var errDamaged = errors.New("watch record is damaged")
+var errDamaged = errors.New("a saved record of a watched query is damaged")
 
 func appendRow(b []byte, r Row) []byte {
 	b = binary.AppendUvarint(b, r.ID)

@@ -44,7 +44,7 @@ import (
 // Errors that callers distinguish.
 var (
 	ErrUnknown  = errors.New("no such watch")
-	ErrFuture   = errors.New("no such change yet")
+	ErrFuture   = errors.New("the watch has no such change yet")
 	ErrBehind   = errors.New("the change is no longer kept")
 	ErrStopping = errors.New("the node is stopping")
 	ErrSchema   = errors.New("the schema changed, so the watch must be started again")

@@ -302,7 +302,7 @@ func (e *Engine) makeRoom() error {
 	case !full:
 		return nil
 	case oldest == nil:
-		return fmt.Errorf("%w (%d), and every watch has a client: close some, or use another node", ErrTooMany, e.cfg.Watches)
+		return fmt.Errorf("%w (%d), and every watch has a client: close some watches, or use another node", ErrTooMany, e.cfg.Watches)
 	}
 	e.forget(oldest)
 	return nil

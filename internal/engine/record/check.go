@@ -18,9 +18,9 @@ func (r Record) Check() error {
 	case r.Deleted && len(r.Cells) > 0:
 		return errors.New("record: a tombstone must not have column values")
 	case r.Stub != nil && len(r.Cells) > 0:
-		return errors.New("record: the stub of a discarded record must not have column values")
+		return errors.New("record: the placeholder for a discarded row must not have column values")
 	case r.Stub != nil && (r.Stub.Reason == "" || len(r.Stub.Reason) > maxReason):
-		return fmt.Errorf("record: the stub of a discarded record has a reason of invalid length (%d bytes)", len(r.Stub.Reason))
+		return fmt.Errorf("record: the placeholder for a discarded row has a reason of invalid length (%d bytes)", len(r.Stub.Reason))
 	case len(r.Key)+len(r.Cells) > MaxRow:
 		return fmt.Errorf("record: row of %d bytes is over the limit of %d", len(r.Key)+len(r.Cells), MaxRow)
 	case r.Kind == Owned && r.Order != "", r.Kind == Shared && len(r.Order) != 8:

@@ -97,7 +97,7 @@ func (l *loop) event(e event) {
 	default:
 		if refused, ok := e.in.(report.Refused); ok {
 			l.r.metrics.refused.Inc()
-			l.r.cfg.Logger.Debug("a global node refused a report", "app", refused.App, "err", refused.Reason)
+			l.r.cfg.Logger.Debug("a global node refused a report about an app of this region", "app", refused.App, "err", refused.Reason)
 		}
 		l.core.Step(l.r.now(), e.in)
 	}
@@ -178,7 +178,7 @@ func (r *Reporter) publishState(core *report.Core) {
 	r.confirms.Store(core.Confirms(r.now()))
 	active := core.Active(r.now())
 	if r.active.Swap(active) != active {
-		r.cfg.Logger.Info("the gateway that reports for the region has changed", "active", active)
+		r.cfg.Logger.Info("the node (gateway) that reports the region's apps to the global nodes has changed", "active", active)
 		r.metrics.active.Set(0)
 		if active {
 			r.metrics.active.Set(1)

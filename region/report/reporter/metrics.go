@@ -17,21 +17,21 @@ type metrics struct {
 func newMetrics(reg prometheus.Registerer) *metrics {
 	m := &metrics{
 		sessions: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "firebreak_report_sessions", Help: "Global nodes that this gateway has a session with."}),
+			Name: "firebreak_report_sessions", Help: "Global nodes that this node is connected to, to report its region's apps."}),
 		active: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "firebreak_report_active", Help: "1 while this node is the gateway that reports its region's apps to the global nodes."}),
 		braked: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "firebreak_report_held_withdrawals", Help: "Apps of this region whose withdrawal is held by the brake on the global nodes. If they are really gone, run 'firebreak region release REGION'."}),
+			Name: "firebreak_report_held_withdrawals", Help: "Apps of this region whose removal from the global directory is delayed by the guard against mass removals (the brake). If they are really gone, run 'firebreak region release REGION'."}),
 		sent: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "firebreak_report_sent_total", Help: "Records and confirmations sent to global nodes, by kind."}, []string{"kind"}),
+			Name: "firebreak_report_sent_total", Help: "Reports of this region's apps, and confirmations that they are current, sent to global nodes, by kind."}, []string{"kind"}),
 		refused: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "firebreak_report_refused_total", Help: "Reports that a global node refused."}),
+			Name: "firebreak_report_refused_total", Help: "Reports of this region's apps that a global node refused."}),
 		dropped: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "firebreak_report_dropped_total", Help: "Messages dropped because a global node stopped reading; its session is then closed."}),
 		unconfirmed: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "firebreak_report_unconfirmed_total", Help: "Confirmation requests from global nodes that went unanswered because this node had not caught up."}),
+			Name: "firebreak_report_unconfirmed_total", Help: "Times this node could not confirm to a global node that its region's reported apps are current, because it had not caught up."}),
 		delayed: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "firebreak_report_delayed_seconds_total", Help: "Time that reports waited because the region exceeded its write budget on a global node."}),
+			Name: "firebreak_report_delayed_seconds_total", Help: "Time that reports of this region's apps waited because the region exceeded its write rate limit on a global node."}),
 	}
 	if reg != nil {
 		reg.MustRegister(m.sessions, m.active, m.braked, m.sent, m.refused, m.dropped, m.unconfirmed, m.delayed)

@@ -61,7 +61,7 @@ func (r *Reporter) waitCaughtUp(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
 	if err := r.cfg.View.WaitCaughtUp(ctx); err != nil {
-		r.cfg.Logger.Debug("cannot confirm the region's reports: this node has not caught up", "err", err)
+		r.cfg.Logger.Debug("cannot confirm that the region's reported apps are current: this node has not caught up", "err", err)
 		return false
 	}
 	return r.mayConfirm()

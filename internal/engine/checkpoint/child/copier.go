@@ -58,7 +58,7 @@ func newCopier(o checkpoint.Order, to storage.Storage) *copier {
 
 // errNewChain ends the child. The next one begins with a checkpoint of the whole
 // database.
-var errNewChain = errors.New("starting over with a full checkpoint")
+var errNewChain = errors.New("starting over with a full checkpoint (backup) of the database")
 
 func (c *copier) run(ctx context.Context) error {
 	loops, ctx := errgroup.WithContext(ctx)

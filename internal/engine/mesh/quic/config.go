@@ -85,7 +85,7 @@ func (c Config) validate() error {
 		errs = append(errs, fleet.CheckLocality(c.Locality))
 	}
 	if c.Boot == 0 {
-		errs = append(errs, errors.New("the boot number must not be zero"))
+		errs = append(errs, errors.New("the boot number must not be zero (it rises with each start of the node)"))
 	}
 	if len(c.Gateway) > maxHostPort {
 		errs = append(errs, fmt.Errorf("gateway address of %d bytes is over the limit of %d", len(c.Gateway), maxHostPort))

@@ -152,7 +152,7 @@ func decodeHello(c cluster, b []byte) (nodeInfo, bool, *RefusedError) {
 	case h.Cluster != c.name:
 		return refuse(closeCluster, "the peer belongs to cluster %q, not %q", truncate(h.Cluster), c.name)
 	case g != c.generation:
-		_, _, refused := refuse(closeGeneration, "the peer has generation %v, not %v", g, c.generation)
+		_, _, refused := refuse(closeGeneration, "the peer has generation %v, not %v: one of the two nodes missed a restore of the region (reseed)", g, c.generation)
 		refused.generation = g
 		return nodeInfo{}, false, refused
 	case !speaks(h.ProtocolMin, h.ProtocolMax):
@@ -174,7 +174,7 @@ func decodeInfo(h *clusterv1.Hello) (nodeInfo, error) {
 	var errs []error
 	errs = append(errs, fleet.Worker(h.Node).Check())
 	if h.Boot == 0 {
-		errs = append(errs, errors.New("the boot number must not be zero"))
+		errs = append(errs, errors.New("the boot number must not be zero (it rises with each start of the node)"))
 	}
 	if h.Locality != "" {
 		errs = append(errs, fleet.CheckLocality(h.Locality))

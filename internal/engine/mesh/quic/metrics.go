@@ -57,7 +57,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		unknown:        counter("unknown_total", "Messages from peers that were skipped because this node does not understand them, such as those of a later release, by kind.", "what"),
 		asks:           counter("asks_total", "Requests sent to peers, by result: ok or failed.", "result"),
 		peers: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "firebreak_mesh_peers", Help: "Known peers by state.",
+			Name: "firebreak_mesh_peers", Help: "Other nodes of this cluster that this node knows, by state.",
 		}, []string{"state"}),
 		unsent: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "firebreak_mesh_packets_unsent_total", Help: "Packets that this host refused to send, for example because of a firewall or a missing route.",

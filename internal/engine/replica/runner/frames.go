@@ -41,7 +41,7 @@ func (r *Runner) Frame(from mesh.Peer, class mesh.Class, frame []byte) {
 	for _, c := range f.Changesets {
 		if c.Incarnation.Node != from.Node && c.Sequence > 0 { // anybody may evict a node
 			r.counts.foreign.Add(1)
-			r.blame(from.Node, fmt.Errorf("the peer pushed changeset %v, which belongs to another node", c.Position()))
+			r.blame(from.Node, fmt.Errorf("the peer pushed changeset %v, which another node wrote; a node may push only its own writes", c.Position()))
 			return
 		}
 	}

@@ -81,7 +81,7 @@ type metrics struct {
 }
 
 const eventsHelp = "Replication events, by event. " +
-	"Changesets: written (on this node), arrived (pushed by peers), taken (arrived and applied), duplicate (already known), " +
+	"Changesets (transactions): written (on this node), arrived (pushed by peers), taken (arrived and applied), duplicate (already known), " +
 	"early (arrived before an earlier one), push_dropped and queue_dropped (the send or receive queue was full; a sync delivers them later). " +
 	"Messages: malformed (unreadable or rejected), foreign (with another node's changeset), unknown (from a later release). " +
 	"Others: disconnected (peers dropped after ten malformed or foreign messages), listing (syncs of more than one page), " +
@@ -98,10 +98,10 @@ func newMetrics(r *Runner) *metrics {
 		r: r,
 		numbers: []number{
 			{desc("writers", "Nodes whose writes this node has received."), func(s Stats) float64 { return float64(s.Starts) }},
-			{desc("gap_versions", "Changesets that arrived out of order and are waiting for earlier ones."), func(s Stats) float64 { return float64(s.Early) }},
-			{desc("queue_deliveries", "Changesets from peers that are waiting to be applied."), func(s Stats) float64 { return float64(s.Waiting) }},
-			{desc("queue_bytes", "Approximate size in bytes of the changesets from peers that are waiting to be applied."), func(s Stats) float64 { return float64(s.WaitingBytes) }},
-			{desc("behind_versions", "Changesets that this node was missing at the last comparison with the peer furthest ahead. Above 0 for minutes means that syncs are failing."), behind},
+			{desc("gap_versions", "Transactions (changesets) that arrived out of order and are waiting for earlier ones."), func(s Stats) float64 { return float64(s.Early) }},
+			{desc("queue_deliveries", "Transactions (changesets) from peers that are waiting to be applied."), func(s Stats) float64 { return float64(s.Waiting) }},
+			{desc("queue_bytes", "Approximate size in bytes of the transactions (changesets) from peers that are waiting to be applied."), func(s Stats) float64 { return float64(s.WaitingBytes) }},
+			{desc("behind_versions", "Transactions (changesets) that this node was missing at the last comparison with the peer furthest ahead. Above 0 for minutes means that syncs are failing."), behind},
 			{desc("closing_waiting_nodes", "Always 0; kept for compatibility with earlier releases."), never},
 			{desc("owed_peers", "Always 0; kept for compatibility with earlier releases."), never},
 		},

@@ -221,7 +221,7 @@ func read(row []record.Value, parse func(sql string) ([]schema.Table, error)) (d
 		return d, err
 	}
 	if b.Made < 0 || number < 1 || number > MaxNumber || row[3].Data != string(rankWithinNumber(b.Made, []byte(text))) {
-		return d, errors.New("its rank does not match its content")
+		return d, errors.New("its rank, which orders conflicting definitions, does not match its content")
 	}
 	tables, err := parse(b.SQL)
 	if err != nil {

@@ -121,7 +121,7 @@ func (c *change) checkNew(x schema.Column) {
 // otherOptions refuses a change of the key, the CHECKs or the options of a
 // table.
 func (d *differ) otherOptions(now, is schema.Table) {
-	const do = "remove the table in one schema load and add it back in the next (rows that satisfy the new definition return, others are withheld), or create a new table"
+	const do = "remove the table in one schema load and add it back in the next (rows that satisfy the new definition return, the others are withheld: kept, but hidden from queries), or create a new table"
 	switch {
 	case !slices.Equal(now.Checks, is.Checks):
 		d.refuse(schema.RuleCheckChange, is.Name, do, "a CHECK cannot be added, dropped or changed on an existing table, because rows of other nodes might violate it")

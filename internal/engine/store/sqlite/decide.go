@@ -55,7 +55,7 @@ func (db *DB) Release(ctx context.Context, hash record.Hash) error {
 	}
 	switch {
 	case h.reason == store.ReasonOwner:
-		return fmt.Errorf("release %v: %w: it was written by a node that does not own the row, so it can never be applied; discard it",
+		return fmt.Errorf("release %v: %w: it was written by a node that does not own the row, so it can never be applied; discard it with 'firebreak withheld discard'",
 			hash, store.ErrWithheld)
 	case h.Stub != nil:
 		return fmt.Errorf("release %v: %w: its values were discarded; "+

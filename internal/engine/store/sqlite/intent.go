@@ -50,7 +50,7 @@ func openIntents(path string) (*intents, []intent, error) {
 	}
 	page, err := unix.Mmap(int(f.Fd()), 0, intentSize, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
 	if err != nil {
-		return nil, nil, fmt.Errorf("map the intent journal: %w", err)
+		return nil, nil, fmt.Errorf("memory-map the intent journal (a crash recovery file): %w", err)
 	}
 	return &intents{page: page}, readIntents(left[:n]), nil
 }
@@ -116,7 +116,7 @@ func readIntent(b []byte) (in intent, err error) {
 	}
 	at, rest, err := record.ReadPosition(b)
 	if err == nil && (len(rest) > 0 || at.Sequence == 0) {
-		err = errors.New("invalid entry in the intent journal")
+		err = errors.New("invalid entry in the intent journal (a crash recovery file)")
 	}
 	return intent{at: at}, err
 }

@@ -56,7 +56,7 @@ func (w *work) refusalOf(r *rowWrite, err error) refusal {
 	if !errors.As(err, &p) {
 		return refusal{store.ReasonConstraint, err.Error()}
 	}
-	w.db.cfg.Logger.Error("applying a record caused a panic; the record is withheld", "writer", r.from.at.Incarnation.String(), "version", uint64(r.from.at.Sequence), "err", p.what, "stack", string(p.stack))
+	w.db.cfg.Logger.Error("applying a record caused a panic; the record is withheld (kept, but not applied to its table)", "writer", r.from.at.Incarnation.String(), "version", uint64(r.from.at.Sequence), "err", p.what, "stack", string(p.stack))
 	return refusal{store.ReasonPanic, err.Error()}
 }
 

@@ -50,8 +50,8 @@ func newMetrics(reg prometheus.Registerer, db *DB) *metrics {
 	}
 	m := &metrics{
 		reg:         reg,
-		local:       prometheus.NewCounterVec(prometheus.CounterOpts(name("local_writes_total", "Local transactions, by outcome.")), []string{"outcome"}),
-		deliveries:  prometheus.NewCounterVec(prometheus.CounterOpts(name("deliveries_total", "Changesets that peers pushed, by outcome.")), []string{"outcome"}),
+		local:       prometheus.NewCounterVec(prometheus.CounterOpts(name("local_writes_total", "Write transactions made on this node, by outcome.")), []string{"outcome"}),
+		deliveries:  prometheus.NewCounterVec(prometheus.CounterOpts(name("deliveries_total", "Transactions (changesets) that peers pushed, by outcome.")), []string{"outcome"}),
 		commits:     histogram("local_commit_seconds", "Duration of one group commit of local writes, excluding the fsync.", upTo2s),
 		writes:      histogram("write_seconds", "Duration of one local write, including the wait for the write lock and the fsync, excluding any delay by the write rate limit.", upTo30s),
 		fsyncs:      histogram("fsync_seconds", "Duration of one fsync of the write-ahead log, recorded when it returns.", upTo30s),
@@ -60,7 +60,7 @@ func newMetrics(reg prometheus.Registerer, db *DB) *metrics {
 		queries:     prometheus.NewCounterVec(prometheus.CounterOpts(name("queries_total", "Read-only statements, by outcome.")), []string{"outcome"}),
 	}
 	m.applied = m.deliveries.WithLabelValues("applied")
-	m.capped = prometheus.NewCounter(prometheus.CounterOpts(name("withheld_cap_total", "Changesets rejected because the withheld records from their node are over the size limit.")))
+	m.capped = prometheus.NewCounter(prometheus.CounterOpts(name("withheld_cap_total", "Transactions from peers rejected because too many bytes from the same node are already withheld (received but not applied).")))
 	m.delayed = prometheus.NewCounter(prometheus.CounterOpts(name("local_delayed_seconds_total", "Total time that local writes were delayed by this node's write rate limit.")))
 	m.isolated = prometheus.NewCounter(prometheus.CounterOpts(name("isolated_total", "Batches of changes from peers that failed to apply and were retried record by record.")))
 	m.schemaSteps = prometheus.NewHistogramVec(prometheus.HistogramOpts{

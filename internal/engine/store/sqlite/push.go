@@ -80,7 +80,7 @@ func (m *merger) refuseMalformed(cs []record.Changeset) []store.Outcome {
 // a higher one.
 func (m *merger) checkOwn(w record.Incarnation) error {
 	if w.Node == m.db.cfg.Node && w.Boot >= record.MaxBoot {
-		return fmt.Errorf("incarnation %v of this node has the highest possible boot number", w)
+		return fmt.Errorf("an earlier run of this node (incarnation %v) has the highest possible boot number, so no later run could supersede it", w)
 	}
 	return nil
 }
@@ -126,7 +126,7 @@ func (w *work) admit(c record.Changeset, at record.Position) (store.Outcome, err
 	}
 	if w.st.withheldBytes[n] > w.db.merger.maxWithheld {
 		w.db.metrics.capped.Inc()
-		return store.Outcome{Status: store.Refused, Err: fmt.Errorf("more than %d bytes of records from node %s are withheld: release or discard them", w.db.merger.maxWithheld, n)}, nil
+		return store.Outcome{Status: store.Refused, Err: fmt.Errorf("more than %d bytes of records from node %s are withheld (received but not applied): see 'firebreak withheld list', then release or discard them", w.db.merger.maxWithheld, n)}, nil
 	}
 	return store.Outcome{Status: store.Applied}, nil
 }

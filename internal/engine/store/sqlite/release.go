@@ -86,7 +86,7 @@ func (m *merger) releaseAlone(h *withheldRecord, again bool) error {
 		defer m.intents.clear()
 		err := w.inSavepoint(func() error { return w.release(h) })
 		if err != nil && !isStoreError(err) {
-			m.db.cfg.Logger.Warn("a withheld record still cannot be applied", "hash", h.hash.String(), "err", err)
+			m.db.cfg.Logger.Warn("a withheld record still cannot be applied; 'firebreak withheld list' shows why", "hash", h.hash.String(), "err", err)
 			return nil
 		}
 		if err == nil {

@@ -74,7 +74,7 @@ func loadState(c *dbfile.Conn) (*state, error) {
 	err = c.Rows(ctx, sqlPositions, nil, func(r []record.Value) error {
 		w, ok := st.incarnations[r[1].Int]
 		if !ok {
-			return fmt.Errorf("%w: it refers to unknown node incarnation %d", ErrDamaged, r[1].Int)
+			return fmt.Errorf("%w: it refers to unknown node incarnation %d (one run of a node)", ErrDamaged, r[1].Int)
 		}
 		st.have.Nodes[w.Node] = record.Position{Incarnation: w, Sequence: record.Sequence(r[2].Int)}
 		return nil
@@ -100,7 +100,7 @@ func (st *state) replay(c *dbfile.Conn) error {
 	return c.Rows(context.Background(), `SELECT w, v, kind FROM _fb_log WHERE n > ? ORDER BY n`, dbfile.ToDriver([]record.Value{record.Of(saved)}), func(r []record.Value) error {
 		w, ok := st.incarnations[r[0].Int]
 		if !ok {
-			return fmt.Errorf("%w: the change log refers to unknown node incarnation %d", ErrDamaged, r[0].Int)
+			return fmt.Errorf("%w: the change log refers to unknown node incarnation %d (one run of a node)", ErrDamaged, r[0].Int)
 		}
 		st.move(record.Position{Incarnation: w, Sequence: record.Sequence(r[1].Int)}, logKind(r[2].Int))
 		return nil
@@ -248,7 +248,7 @@ func (w *work) newIncarnation(known record.Position) error {
 		}
 	}
 	if boot > record.MaxBoot {
-		return fmt.Errorf("node %q has run out of boot numbers, because %d was already used under its name: give the node another name", db.cfg.Node, boot-1)
+		return fmt.Errorf("node %q has run out of boot numbers, which rise with each start, because %d was already used under its name: give the node another name", db.cfg.Node, boot-1)
 	}
 	next := record.Incarnation{Node: db.cfg.Node, Boot: boot, Bits: db.cfg.Rand()}
 	id, err := w.incarnationID(next)

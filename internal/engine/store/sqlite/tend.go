@@ -200,7 +200,7 @@ func (t *tender) retryCrashes() {
 	t.looked = t.db.cfg.Now()
 	for more, err := t.db.merger.retryCrashed(); more || err != nil; more, err = t.db.merger.retryCrashed() {
 		if err != nil {
-			t.db.cfg.Logger.Warn("cannot retry withheld records", "err", err)
+			t.db.cfg.Logger.Warn("cannot retry withheld records (received from peers, but not applied)", "err", err)
 			return
 		}
 	}

@@ -94,7 +94,7 @@ func (d *directory) read(name string) worker.Machine {
 		if known {
 			return last
 		}
-		err = fmt.Errorf("%s is still being written: close it", path)
+		err = fmt.Errorf("%s is still being written: close it in the program that writes it", path)
 	}
 	if err != nil {
 		return worker.Machine{ID: cmp.Or(last.ID, m.ID, stem(name)), Err: err, Keep: true}
