@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 )
 
@@ -98,12 +99,11 @@ func argumentNames(use string) []string {
 
 // checkEmptyFlags refuses a flag with an empty value. In scripts, that is
 // usually an unset variable; without the flag, the command would ask another
-// process or use the latest checkpoint. Flags whose help contains "empty" may be
-// empty.
+// process or use the latest checkpoint. cmdflag.AllowEmpty makes an exception.
 func checkEmptyFlags(f *pflag.FlagSet) (err error) {
 	nothing := map[string]string{"string": "", "stringSlice": "[]"}
 	f.Visit(func(flag *pflag.Flag) {
-		if text, ok := nothing[flag.Value.Type()]; ok && flag.Value.String() == text && !strings.Contains(flag.Usage, "empty") {
+		if text, ok := nothing[flag.Value.Type()]; ok && flag.Value.String() == text && !cmdflag.MayBeEmpty(flag) {
 			err = fmt.Errorf("--%s is empty: give a value, or omit the flag", flag.Name)
 		}
 	})

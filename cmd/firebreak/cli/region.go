@@ -64,6 +64,7 @@ partial. 'firebreak region remove' removes the region again.`,
 	}, aRouter|aNode)
 	c.Flags().StringVar(&generation, "generation", "",
 		"generation id for the configuration of the region's nodes, such as 1-0123456789abcdef (default: a new one)")
+	cmdflag.AllowEmpty(c, "generation")
 	return c
 }
 

@@ -103,6 +103,7 @@ command resumes or reverts it.`,
 	}
 	c.Flags().StringVar(&hash, "plan", "",
 		"hash that 'schema plan' printed; apply nothing if the schema or the files have changed since (default: no such check)")
+	cmdflag.AllowEmpty(c, "plan")
 	c.Flags().StringVar(&cfg.Who, "who", me, "author name to record in the schema history")
 	c.Flags().StringSliceVar(&cfg.Regions, "regions", nil,
 		"regions in which to load the files, one after the other")

@@ -210,10 +210,15 @@ func TestFlagsWithNothingInThemAreRefused(t *testing.T) {
 	f.devOf("127.0.0.1:1", "127.0.0.1:1")
 	for _, args := range [][]string{
 		{"region", "drain", "ams", "--node", ""}, {"where", "web", "--router", ""}, {"query", "SELECT 1", "--region", ""},
-		{"region", "reseed", "ams", "--from", "copies", "--of", "w1", "--at", ""},
+		{"region", "reseed", "ams", "--from", "copies", "--of", "w1", "--at", ""}, {"region", "reseed", "ams", "--join", ""},
 	} {
 		if got := run(t, "", args...); got.code != 2 || !strings.Contains(got.err, args[len(args)-2]+" is empty") {
 			t.Errorf("%q: %v", args, got)
+		}
+	}
+	for _, command := range []string{"region add ams --generation=", "schema apply nowhere --plan="} {
+		if got := run(t, "", words(command)...); strings.Contains(got.err, "is empty") {
+			t.Errorf("%s: %v", command, got)
 		}
 	}
 	dir := filepath.Join(t.TempDir(), "ca")

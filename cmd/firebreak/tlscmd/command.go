@@ -85,6 +85,7 @@ OUT/region.key, as in the example configuration.`,
 	fl.StringVar(&f.out, "out", ".", "directory for the files")
 	fl.StringVar(&f.file, "file", "", "base name of the .pem and .key files (default: the value of --name)")
 	cmdflag.Require(c, "dir", "role", "name")
+	cmdflag.AllowEmpty(c, "region", "file")
 	roles := make([]string, 0, 6)
 	for r := identity.Node; r <= identity.Client; r++ {
 		roles = append(roles, r.String())
