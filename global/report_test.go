@@ -86,7 +86,7 @@ func TestBadReportsAreRefusedWithTheReasonAndTheRestIsTaken(t *testing.T) {
 		"a stamp beyond integers":  {bad(func(r *presence.Record) { r.Rank.Stamp = math.MaxUint64 }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "stamp"},
 		"a stamp a second ahead":   {bad(func(r *presence.Record) { r.Rank.Stamp += 60_000 }), globalv1.RefusalCode_REFUSAL_CODE_NODE, "in the future"},
 		"the maximum generation":   {bad(func(r *presence.Record) { r.Rank.Generation.Number = math.MaxInt64 }), globalv1.RefusalCode_REFUSAL_CODE_NODE, "generation"},
-		"a withdrawal without age": {bad(func(r *presence.Record) { r.Class = 0 }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "since"},
+		"a withdrawal without age": {bad(func(r *presence.Record) { r.Class = 0 }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "withdrawal time"},
 	} {
 		g.presence(c.record, g.record("good", 1, now))
 		got := g.refused()

@@ -155,7 +155,7 @@ func Once(ctx context.Context, cfg Config) error {
 		refused, held = refused+len(m.refused), held+m.held()
 	}
 	if refused+held+len(l.problems) > 0 {
-		errs = append(errs, fmt.Errorf("Corrosion and Firebreak still differ: rows refused %d, rows kept %d, problems with the schema %d",
+		errs = append(errs, fmt.Errorf("the two sides still differ: rows refused %d, rows kept %d, problems with the schema %d",
 			refused, held, len(l.problems)))
 	}
 	return errors.Join(errs...)

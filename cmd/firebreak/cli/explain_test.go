@@ -51,7 +51,7 @@ func TestExplainSaysWhyEachMachineGetsTrafficOrNot(t *testing.T) {
 		{"1 of 4 machines of web get traffic, according to router r1; a global node confirmed"},
 		{"iad", "3", "1", "it answered", ".* ago"}, {"ams", "1", "0", "it answered"},
 		{"good", "iad/iad-1", "routable"}, {"bare", "iad/iad-1", "it has no address"}, {"slow", "ams/ams-1", "its state is starting"},
-		{"Machine gets no traffic: iad/iad-1"}, {" *Machine bare, bare2: it has no address."}, {" *To see the machine's state and the next step: firebreak machine get bare$"},
+		{"Machine gets no traffic: iad/iad-1"}, {" *Machine bare, bare2: it has no address."}, {" *To see the machine's state: firebreak machine get bare$"},
 		{" *No machine of the app has a port, so clients can find the machines only through DNS A and AAAA records"},
 	}
 	got := comesTo(t, func(o outcome) bool {

@@ -96,7 +96,7 @@ func (c Config) validate() error {
 		errs = append(errs, errors.New("no global nodes are configured"))
 	}
 	if c.Dial == nil || c.View == nil {
-		errs = append(errs, errors.New("Dial and View are required"))
+		errs = append(errs, errors.New("the fields Dial and View are required"))
 	}
 	return errors.Join(errs...)
 }
