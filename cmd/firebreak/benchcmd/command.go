@@ -74,7 +74,7 @@ failed, did not start in time, or could not be cleaned up.`,
 		"directory of a dev fleet (default $FIREBREAK_DEV, else firebreak/dev in $XDG_STATE_HOME)")
 	s.Float64Var(&f.Rate, "rate", 10, "operations per second")
 	s.DurationVar(&f.Duration, "duration", 10*time.Second, "how long to run")
-	s.IntVar(&f.Workers, "workers", 64, "maximum number of concurrent operations; further ones wait, and start late")
+	s.IntVar(&f.Workers, "workers", 64, "maximum number of concurrent operations; additional operations are queued")
 	s.DurationVar(&f.Timeout, "timeout", 5*time.Second, "time limit for one operation")
 	s.StringVarP(&f.output, "output", "o", "table", "output format: table or json")
 	s.StringVar(&f.App, "app", "bench", "app to write or look up")
@@ -147,7 +147,7 @@ func (f *flags) print(w io.Writer, r offer.Report) error {
 		fmt.Fprintf(&b, "%s: %d in %.1f s, %.1f/s; ", r.Load, r.Sent, r.Seconds, *r.PerSecond)
 		fmt.Fprintf(&b, "latency from the scheduled start: p50 %.2f ms, p99 %.2f ms, longest %.2f ms\n", *r.P50, *r.P99, *r.Max)
 	} else {
-		fmt.Fprintf(&b, "%s: %d of %d failed, %d not started; no rate is shown, because it would cover only the successful operations\n",
+		fmt.Fprintf(&b, "%s: %d of %d failed, %d not started; rate and latency are shown only if every operation succeeds\n",
 			r.Load, r.Failed, r.Sent, r.Unsent)
 	}
 	for _, fault := range r.Errors {

@@ -175,7 +175,7 @@ func (f *flags) printRestored(out io.Writer, r backup.Restored) error {
 			r.Fleet, r.Cluster, r.Node, backup.TimeText(r.Moment), r.Rows, r.Withheld)
 		if len(r.Unread) > 0 {
 			tables := strings.Join(r.Unread, ", ")
-			fmt.Fprintf(w, "tables not read, because this version does not know them: %s\n", tables)
+			fmt.Fprintf(w, "skipped tables that this Firebreak version does not know: %s\n", tables)
 		}
 	})
 }

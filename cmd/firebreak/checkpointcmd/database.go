@@ -47,10 +47,10 @@ be running. Litestream is not needed.`,
 func discardCommand() *cobra.Command {
 	var f flags
 	c := &cobra.Command{
-		Use: "discard --database FILE", Short: "Delete the checkpoint that an upgrade has made",
-		Long: `Delete the checkpoint that an upgrade has put next to a node's database, to free
-its disk space immediately. The node may be running. Otherwise the node deletes
-it after a day. Without this checkpoint, you cannot return to the previous
+		Use: "discard --database FILE", Short: "Delete a node's pre-upgrade checkpoint",
+		Long: `Delete the pre-upgrade checkpoint next to a node's database, to free its disk
+space now. If you do not, the node deletes it after a day. You do not need to
+stop the node. Without this checkpoint, you cannot return to the previous
 version.`,
 		Annotations: jsonhelp.Section(discardJSON),
 		Example:     `  firebreak checkpoint discard --database /var/lib/firebreak/region/node.db`,

@@ -80,7 +80,7 @@ func printAuthorities(p *printer, s authority.Status) error {
 	if err := p.table(heading, rows); err != nil {
 		return err
 	}
-	head := "The fleet has no issuing key (with which global nodes sign certificates), so this list of CAs is from your own CA file. 'firebreak authority use' creates an issuing key."
+	head := "This list shows the CAs in your own CA file, because the fleet has no issuing key (intermediate CA). To create one, run 'firebreak authority use'."
 	if s.IssuingKey != "" {
 		head = "The global nodes issue certificates that are valid for " + lifeText(time.Duration(s.TTLMS)*time.Millisecond) + "."
 	}
@@ -138,7 +138,7 @@ Exits with 4 if the list is stored, but some process has not applied it yet.`,
 			if err != nil {
 				return err
 			}
-			return printAuthorityChange(&e.printer, r, "authority %s is trusted by the %d processes that have joined",
+			return printAuthorityChange(&e.printer, r, "authority %s is trusted by the %d processes that joined with a token",
 				"append the new ca.pem manually to the CA file of %s", "Append the new ca.pem to the CA files of these clients before 'authority use'.")
 		},
 	}, &cfg)
@@ -178,7 +178,7 @@ has not renewed its certificate yet.`,
 			if err != nil {
 				return err
 			}
-			return printAuthorityChange(&e.printer, r, "authority %s issues the certificates; %d processes have renewed theirs",
+			return printAuthorityChange(&e.printer, r, "new certificates now come from authority %s; %d processes have renewed their certificates",
 				"not renewed: %s", "These clients need the new CA in their ca.pem.")
 		},
 	}, &cfg)
@@ -210,7 +210,7 @@ has not applied it yet.`,
 				return err
 			}
 			return printAuthorityChange(&e.printer, r, "authority %s is removed; %d processes that have joined reject it",
-				"still trusted by %s: remove it from their ca.pem", "These clients need a certificate from a CA that is still trusted.")
+				"the old CA is still trusted by %s: remove it from their ca.pem", "These clients need a certificate from a CA that is still trusted.")
 		},
 	}, &cfg)
 	c.Flags().StringVar(&cfg.Dir, "dir", "", "directory of a CA that stays trusted")

@@ -32,7 +32,7 @@ seen, so the next write always wins.`,
 					VoidAfter int64  `json:"void_after_unix_ms"`
 					Again     uint64 `json:"again"`
 				}{r.GetVoidAfterUnixMs(), r.GetAgain()},
-					e.line("nothing to reset: the next write of a row always wins, even if a clock was wrong"))
+					e.line("nothing to reset: a new write replaces a row even if the row was written with a wrong clock"))
 			})
 		},
 	}))

@@ -85,7 +85,7 @@ func printExplanation(p *printer, a explain.Answer) error {
 	directory := "no global node has answered since this router started"
 	if a.DirectoryAgeMS >= 0 {
 		age := coverage.AgeText(a.DirectoryAgeMS)
-		directory = "a global node confirmed its list of apps and regions " + age + " ago"
+		directory = "a global node confirmed this router's list of apps and regions " + age + " ago"
 	}
 	fmt.Fprintf(p.out, "%s, according to router %s; %s.\n\n", a.Summary(time.Now()), a.Router, directory)
 	if err := p.table([]string{"REGION", "MACHINES", "ROUTABLE", "BECAUSE", "AS OF"}, regions); err != nil {

@@ -115,9 +115,9 @@ func followCommand(e *env) *cobra.Command {
 	f.StringVar(&cfg.UndoFile, "undo-file", "", "backup file for the rows that sweeps (full passes over all rows) overwrite or delete (default: firebreak/follow-undo.ndjson in $XDG_STATE_HOME)")
 	f.StringVar(&in.restore, "restore", "", "write the rows in this undo file back to the target, and exit")
 	f.BoolVar(&in.compare, "compare", false, "list the rows that differ, and write nothing")
-	f.StringSliceVar(&in.agents, "agents", nil, "with --compare: URLs of the cluster's other agents, to compare with each")
+	f.StringSliceVar(&in.agents, "agents", nil, "with --compare: URLs of other Corrosion agents to include in the comparison")
 	cmdflag.Positive(f, &cfg.Grace, "grace", 5*time.Second, "with --compare: how long a row may differ before it is reported")
-	f.DurationVar(&in.period, "for", 0, "with --compare: keep comparing for this long, and add up the time that rows differ")
+	f.DurationVar(&in.period, "for", 0, "with --compare: repeat the comparison for this long, and track how long each row differs")
 	f.UintVar(&in.limit, "limit", 100, "with --compare: how many rows of a table to list")
 	group := &cobra.Command{Use: "follow", Short: "Keep tables in sync with Corrosion"}
 	group.AddCommand(c)
@@ -128,13 +128,13 @@ func (f followFlags) checkMode(c *cobra.Command) error {
 	changed := c.Flags().Changed
 	switch {
 	case changed("restore") && (f.restore == "" || f.compare || f.once || changed("tables") || changed("where")):
-		return errors.New("--restore writes all rows of a file: select its lines with grep, and omit --once, --compare, --tables and --where")
+		return errors.New("--restore needs a file, and cannot be combined with --once, --compare, --tables or --where; to restore only part of the file, first select its lines with grep")
 	case f.compare && (changed("once") || changed("allow-shrink") || changed("overwrite")):
 		return errors.New("--compare writes nothing: omit --once, --allow-shrink and --overwrite")
 	case !f.once && changed("overwrite"):
-		return errors.New("--overwrite would apply at every restart: add --once, or remove --overwrite")
+		return errors.New("add --once, or remove --overwrite: without --once, --overwrite would apply again whenever this command restarts")
 	case !f.once && changed("allow-shrink"):
-		return errors.New("--allow-shrink would apply at every restart: add --once, or remove --allow-shrink")
+		return errors.New("add --once, or remove --allow-shrink: without --once, --allow-shrink would apply again whenever this command restarts")
 	case !f.compare && (changed("grace") || changed("for") || changed("limit") || changed("agents")):
 		return errors.New("--agents, --grace, --for and --limit require --compare: add --compare, or remove those flags")
 	}
@@ -224,7 +224,7 @@ func defaultUndoFile(p *printer) string {
 	if err != nil {
 		return ""
 	}
-	p.note("$XDG_STATE_HOME cannot be written, so sweeps (full passes over all rows) save rows in %s before they change them: choose a permanent file with --undo-file", filepath.Join(dir, name))
+	p.note("$XDG_STATE_HOME is not writable, so this command will save rows in %s (a temporary file) before it overwrites or deletes them in a sweep: choose a permanent file with --undo-file", filepath.Join(dir, name))
 	return filepath.Join(dir, name)
 }
 
@@ -279,7 +279,7 @@ func printComparison(p *printer, c corrosion.Comparison) error {
 			rows = append(rows, []string{t.Table, corrosion.KeyText(t.KeyColumns, d.Key), what, age.String()})
 		}
 		if more := t.Lasting - len(t.Differences); more > 0 {
-			p.note("%s: %d more rows differ: --limit %d lists all", t.Table, more, t.Lasting)
+			p.note("%s: %d more rows differ: --limit %d shows all of them", t.Table, more, t.Lasting)
 		}
 	}
 	err := p.values([]string{"TABLE", "CORROSION", "FIREBREAK", "IN FLIGHT", "DIFFER"}, tables)

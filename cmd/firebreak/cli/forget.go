@@ -23,11 +23,11 @@ func rosterCommand(e *env, role, example string) *cobra.Command {
 		noun = "global node"
 		note = "\n\nUse this only for a global node that the other global nodes have never seen.\nOtherwise, use 'firebreak worker evict'."
 	}
-	c := &cobra.Command{Use: role, Short: "Stop expecting " + noun + "s that are permanently gone"}
+	c := &cobra.Command{Use: role, Short: "Remove dead " + noun + "s from the list of expected processes"}
 	c.AddCommand(e.withTargetFlags(&cobra.Command{
 		Use: "forget NAME", Short: "Remove a dead " + noun + " from the roster",
-		Long: `Remove a process that will not come back from the roster, the list of processes
-that should run. Its absence then no longer raises an alarm.
+		Long: `Remove a permanently stopped process from the roster, the list of processes that
+should run. Its absence then no longer raises an alarm.
 
 NAME is the name in its certificate. The command tells one router, which tells
 the others. If the process does come back, it is added to the roster again.` + note + `

@@ -147,7 +147,7 @@ The error names the flag that resolves it.
 	})
 	c.Flags().StringVar(&table, "table", "", "table that receives the rows; required")
 	c.Flags().StringArrayVar(&format.Null, "null", nil,
-		"text that means NULL, unless it is quoted (repeatable; default: a field without text)")
+		"text that means NULL, unless it is quoted (repeatable; default: an empty field)")
 	c.Flags().StringSliceVar(&format.Columns, "columns", nil, "column names, if the first line does not have them")
 	c.Flags().StringVar(&separator, "separator", "", "character between the fields (default: detected)")
 	c.Flags().StringVar(&decimal, "decimal", "", "decimal mark of numbers, . or , (default: detected)")

@@ -72,8 +72,8 @@ func printInit(p *printer, r bootstrap.Result) error {
 	if err := printRoles(p, r.Roles); err != nil {
 		return err
 	}
-	fmt.Fprintf(p.out, "\nThe context %s has your operator certificate, %s.\n", r.Context, r.Operator)
-	fmt.Fprintf(p.out, "It is stored in %s, so run further commands as the same user (with sudo, if you used it).\n",
+	fmt.Fprintf(p.out, "\nYour connection settings are saved as context %s, which uses the operator certificate %s.\n", r.Context, r.Operator)
+	fmt.Fprintf(p.out, "The context is stored in %s, so run further commands as the same user (with sudo, if you used it).\n",
 		r.ContextFile)
 	if r.Page != "" {
 		fmt.Fprintf(p.out, "The fleet's status page is at %s on this host.\n", r.Page)

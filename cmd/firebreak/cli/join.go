@@ -163,7 +163,7 @@ func printRoles(p *printer, roles []join.Result) error {
 		fmt.Fprintln(p.out, "  "+command)
 	}
 	if len(commands) > 0 {
-		fmt.Fprintln(p.out, "Then run 'firebreak join' without a token, and with the same --dir, to wait until all is ready.")
+		fmt.Fprintln(p.out, "Then, to wait until this host is ready, run 'firebreak join' without a token (with the same --dir, if you used one).")
 	}
 	return nil
 }

@@ -130,7 +130,7 @@ func leaveThisHost(c *cobra.Command, e *env, role, dir string, flags admission.L
 
 func printHostLeft(p *printer, l host.Layout, all []join.Left) error {
 	if len(all) == 0 {
-		return p.line("nothing to do: %s has no configuration file for a role that could leave", l.Config)()
+		return p.line("nothing to do: %s has no configuration file of a role to remove from the fleet", l.Config)()
 	}
 	for _, left := range all {
 		text := processName(left.Role, left.Region, left.Name) + " has left"

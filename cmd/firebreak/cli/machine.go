@@ -179,7 +179,7 @@ func withdrawCommand(e *env) *cobra.Command {
 	})
 	c.Flags().StringVar(&why, "why", "withdrawn", "reason: withdrawn, destroyed (the id cannot be reused for 24 hours, "+
 		"or longer while a worker still publishes it) or failed (it never started)")
-	c.Flags().BoolVar(&missing, "missing", false, "withdraw the machines that are still published although their source (such as Docker) no longer lists them")
+	c.Flags().BoolVar(&missing, "missing", false, "withdraw published machines that their source (such as Docker) no longer lists")
 	cmdflag.Offer(c, "why", "withdrawn", "destroyed", "failed")
 	return c
 }

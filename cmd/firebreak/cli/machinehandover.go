@@ -60,7 +60,7 @@ The output says what happens next, and which command to run.`,
 		},
 	})
 	flags.register(c)
-	c.Flags().Uint64Var(&req.Above, "above", 0, "for a machine from another region: its epoch (takeover count) there, as 'machine move' prints it")
+	c.Flags().Uint64Var(&req.Above, "above", 0, "the machine's epoch (takeover count) in its old region, as printed by 'machine move'; needed only across regions")
 	return c
 }
 

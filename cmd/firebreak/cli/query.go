@@ -50,7 +50,7 @@ quorum, only if too few regions gave one.`,
 	f := c.Flags()
 	f.StringVar(&cfg.Region, "region", "", "query only this region")
 	f.StringVar(&cfg.App, "app", "", "query the regions where this app may run")
-	f.StringArrayVar(&cfg.Args, "arg", nil, `value of the next "?": a number, null, {"blob":"hex"}, "quoted text" or text`)
+	f.StringArrayVar(&cfg.Args, "arg", nil, `value for a "?" placeholder, repeated in order: a number, null, {"blob":"hex"}, "quoted text" or text`)
 	f.StringVar(&cfg.Policy, "policy", "all", "which regions must answer: all, any or quorum")
 	f.Uint32Var(&cfg.Quorum, "quorum", 0, "number of regions that must answer with --policy quorum")
 	f.Uint64Var(&cfg.MaxRows, "max-rows", 0, "maximum number of rows per region; 0 means the region's own limit")

@@ -87,7 +87,7 @@ func printAddedRegion(p *printer, r addedRegion, wanted string) error {
 		return err
 	}
 	return exit.With(exit.Failed,
-		fmt.Errorf("region %s already has generation %s and keeps it: %s was ignored", r.Region, r.Generation, wanted))
+		fmt.Errorf("region %s already exists with generation %s, so --generation %s was ignored", r.Region, r.Generation, wanted))
 }
 
 // regionChange changes one region at a global node. It returns a sentence for people, and fields
@@ -152,7 +152,7 @@ immediately, for the duration of --for.`,
 	}, func(ctx context.Context, conn *client.Conn, region string) (string, map[string]any, error) {
 		request := &globalpb.ReleaseRegionRequest{Region: region, ForMs: last.Milliseconds()}
 		r, err := conn.Operator().ReleaseRegion(ctx, request)
-		said := fmt.Sprintf("region %s is released from the guard against mass withdrawals of apps %s; %d held withdrawals will be applied within 15 seconds",
+		said := fmt.Sprintf("region %s is released from the brake (the guard against mass removals of apps) %s; %d held withdrawals will be applied within 15 seconds",
 			region, untilText(r.GetUntilUnixMs()), r.GetHeld())
 		return said, map[string]any{"held": r.GetHeld(), "released_until_unix_ms": r.GetUntilUnixMs()}, err
 	})
