@@ -69,7 +69,7 @@ func (s *Issuer) authorityRows(in *issuerv1.SetAuthorityRequest) (rows []Row, er
 			return nil, err
 		}
 		if a.key != nil && key.Certificate().NotBefore.Before(a.key.Certificate().NotBefore) { // processes would refuse it
-			return nil, errors.New("the new issuing key, which signs host certificates, is dated before the one in use: check the clock of the host that made it")
+			return nil, errors.New("the new key for issuing certificates has an earlier start date than the current one: check the clock of the host that created the new key")
 		}
 		a.key = key
 		stored := &issuerv1.SetAuthorityRequest{Issuer: in.GetIssuer(), TtlMs: in.GetTtlMs()}
@@ -79,7 +79,7 @@ func (s *Issuer) authorityRows(in *issuerv1.SetAuthorityRequest) (rows []Row, er
 		return nil, errors.New(status.Convert(errNoKey).Message())
 	}
 	if a.findIssuing(); a.issuing == "" {
-		return nil, errors.New("the list of CAs must include the CA of the issuing key, which signs host certificates")
+		return nil, errors.New("the list of trusted CAs must include the CA that currently issues host certificates")
 	}
 	return rows, nil
 }

@@ -169,7 +169,7 @@ func checkName(m member, others []member) *issuerv1.JoinResponse {
 			holder = "the host at " + at
 		}
 		return refuse(issuerv1.Refusal_REFUSAL_NAME_IN_USE,
-			"%s already has the name %s: choose another with --name. If this host replaces the one with that name, join with a token from: %s",
+			"%s already has the name %s: choose another with --name. To replace that host instead, join again with a token from: %s",
 			holder, m.ID.Name, tokenCommand(string(roleOf(m.ID)), m.ID.Region, "--replace", m.ID.Name))
 	}
 	if len(others) >= maxLive {

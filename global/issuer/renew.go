@@ -60,7 +60,7 @@ func (s *Issuer) issue(id identity.ID, host string, publicKey []byte, at *issuer
 // hostsOf checks the addresses of a process, and returns their hosts.
 func hostsOf(id identity.ID, at *issuerv1.Addresses) (hosts []string, err error) {
 	if at.GetGrpc() == "" && id.Role != identity.Client || (at.GetGossip() == "") != (id.Cluster() == "") {
-		return nil, fmt.Errorf("the gRPC and gossip addresses in the request do not match the role %v", id.Role)
+		return nil, fmt.Errorf("the request is missing a gRPC or gossip address that the role %v needs, or has a gossip address that this role does not use", id.Role)
 	}
 	for _, address := range []string{at.GetGrpc(), at.GetGossip()} {
 		if address == "" {

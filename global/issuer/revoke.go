@@ -89,7 +89,7 @@ func (s *Issuer) checkRevocationRow(row Row) error {
 	}
 	h, err := signed.CheckRevocation(&one, s.cfg.Identity)
 	if err == nil && (keyOf(h) != row.Key || len(row.Data) > maxRevocationBytes) {
-		return errors.New("invalid certificate revocation: it is stored under a different name than the one it revokes, or it is over the size limit")
+		return errors.New("a stored certificate revocation is invalid: its database row has the wrong key or is too large")
 	}
 	return err
 }
@@ -123,13 +123,13 @@ func (s *Issuer) neededOf(id identity.ID) (names []string, what string) {
 	switch id.Role {
 	case identity.Node:
 		all = s.cfg.Directory.Region(id.Region).Gateways
-		what = "gateway of region " + id.Region + ", so routers could no longer reach the region"
+		what = "gateway of region " + id.Region + ", and without it routers cannot reach the region"
 	case identity.Router:
 		all, _ = s.views.routers()
-		what = "router, so edges would get no more changes"
+		what = "router, and without it edges get no updates"
 	case identity.Global:
 		all, _ = s.views.globals()
-		what = "global node, so no certificate could be renewed"
+		what = "global node, and without it no certificate can be renewed"
 	}
 	return addresses(all, nameOf), what
 }

@@ -85,7 +85,7 @@ Exits with 4 if some nodes were not reached.`,
 				return err
 			}
 			return cmp.Or(e.print(result, e.line(
-				"region %s: %d nodes restart; write this into the configuration files of its nodes:\ngeneration = %q",
+				"region %s: %d nodes restart now. Set this line in the configuration file of every node in the region:\ngeneration = %q",
 				result.Region, len(result.Begun), result.Generation)), result.Err())
 		},
 	}, aRouter|aNode)
@@ -100,7 +100,7 @@ Exits with 4 if some nodes were not reached.`,
 	f.StringVar(&flags.join, "join", "",
 		"address of a node that missed the region's last restore (reseed); it restarts empty, and fetches the data from its peers")
 	f.Uint64Var(&flags.budget, "budget", 10_000,
-		"total megabytes of checkpoints that nodes may restore at the same time; one node may always restore, whatever the size")
+		"limit on the total size of the restores that run at the same time, in megabytes; at least one restore always runs")
 	return c
 }
 

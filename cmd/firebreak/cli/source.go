@@ -29,7 +29,7 @@ func checkSourceValues(s join.Sources, args []string) error {
 	for _, arg := range args {
 		if s.Any() && strings.ContainsAny(arg, ":/") {
 			return exit.Usagef("an argument looks like the address of a source: " +
-				"put = after its flag, as in --docker=unix:///run/podman/podman.sock")
+				"put = after the flag and leave out the space, as in --docker=unix:///run/podman/podman.sock")
 		}
 	}
 	return nil

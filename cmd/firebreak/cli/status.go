@@ -134,7 +134,7 @@ func printCheckpoints(p *printer, all []survey.Process) error {
 		if c := s.Checkpoints; c != nil {
 			rows = append(rows, []string{
 				trouble.NodePath(s.Region, s.Name), c.To, cmp.Or(c.Survives, "?"),
-				ago(c.Complete, "none yet"), ago(c.Restored, "first test restore within a day"),
+				ago(c.Complete, "none yet"), ago(c.Restored, "not tested yet; the first test runs within a day"),
 			})
 		}
 	}

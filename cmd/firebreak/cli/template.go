@@ -46,7 +46,7 @@ missing, and with 5 if no process answers.`,
 	flags := c.Flags()
 	flags.StringSliceVar(&job.Apps, "apps", []string{catalog.AllApps}, "apps that the template function 'apps' returns")
 	flags.StringVar(&job.Check, "check", "",
-		"shell command that validates the new file; {} stands for its path, and without {} the new file is already in place")
+		"shell command that validates the new file; {} stands for its path. A command without {} runs after the new file has replaced the old one")
 	flags.StringVar(&job.Locality, "locality", "", "list machines first if their region has this locality (a label shared by nearby regions)")
 	flags.BoolVar(&job.Once, "once", false, "render once and exit")
 	flags.BoolVar(&job.Partial, "partial", false,

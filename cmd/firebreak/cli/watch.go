@@ -115,7 +115,7 @@ func printAppEvent(p *printer, ev watch.Event, uncovered map[string]bool) error 
 	case "app_synced":
 		text = "= partial: current data from some region is missing"
 		if *ev.Complete {
-			text = "= complete: every region is covered"
+			text = "= complete: no region's data is missing"
 		}
 	}
 	return p.line("%s", printable.Text(text))()

@@ -58,7 +58,7 @@ func (j *joinFlags) refuseSources(c *cobra.Command) error {
 	for _, name := range sourceFlags {
 		if dir := cmp.Or(j.Dir, host.StateDir); c.Flags().Changed(name) {
 			return fmt.Errorf("the worker daemon runs as a separate process, so that the node gets no access to sources such as Docker. "+
-				"Omit --%s. Once the node has joined, run '%s', and then '%s' with the same directory", name,
+				"Omit --%s. Once the node has joined, configure the daemon with '%s'. Then start it with '%s'. Both commands need access to the node's directory", name,
 				fleet.Command("join", "--"+name, "--dir", dir),
 				fleet.Command("run", "--role", "worker", "-c", filepath.Join(dir, "worker.toml")))
 		}
@@ -208,7 +208,7 @@ func chooseRole(cfg join.Config, given config.Role, unread error) (config.Role, 
 		}
 	}
 	if given == "" && len(joined) > 1 {
-		return "", exit.With(exit.Usage, fmt.Errorf("%s has several roles: choose one with --role", cfg.Layout.Config))
+		return "", exit.With(exit.Usage, fmt.Errorf("%s is set up for several roles: choose one with --role", cfg.Layout.Config))
 	}
 	return "", cmp.Or(unread, join.ErrNoToken)
 }

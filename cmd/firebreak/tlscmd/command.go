@@ -77,10 +77,10 @@ OUT/region.key, as in the example configuration.`,
 	fl := c.Flags()
 	fl.StringVar(&f.dir, "dir", "", "directory of the certificate authority")
 	fl.StringVar(&f.role, "role", "", "role in the certificate: node, gateway, global, router, operator or client")
-	fl.StringVar(&f.region, "region", "", "region of a node or gateway; empty for others")
+	fl.StringVar(&f.region, "region", "", "region of a node or gateway; omit it for other roles")
 	fl.StringVar(&f.name, "name", "", "name of the node, person or client")
 	fl.StringSliceVar(&f.hosts, "host", nil,
-		"DNS name or IP address at which ordinary TLS clients connect (repeatable)")
+		"DNS name or IP address to put in the certificate, for clients such as curl that verify it (repeatable)")
 	cmdflag.Positive(fl, &f.ttl, "ttl", 90*24*time.Hour, "how long the certificate is valid")
 	fl.StringVar(&f.out, "out", ".", "directory for the files")
 	fl.StringVar(&f.file, "file", "", "base name of the .pem and .key files (default: the value of --name)")
