@@ -96,7 +96,7 @@ func (s *reportService) admit(ctx context.Context, caller identity.ID, hello *gl
 		return nil, "", status.Error(codes.InvalidArgument, "the first message of a report session must be a hello")
 	}
 	if (caller.Role != identity.Node && caller.Role != identity.Gateway) || caller.Region != hello.GetRegion() || caller.Name != hello.GetReporter() {
-		return nil, "", status.Errorf(codes.PermissionDenied, "%v may not report for region %q as %q", caller, shorten(hello.GetRegion()), shorten(hello.GetReporter()))
+		return nil, "", status.Errorf(codes.PermissionDenied, "%v may not report for region %q as %q: the region, name or role in its certificate does not match", caller, shorten(hello.GetRegion()), shorten(hello.GetReporter()))
 	}
 	if s.frozen() {
 		return nil, "", status.Error(codes.Unavailable, "this node's outgoing traffic is frozen by a kill switch in its control file")
@@ -120,8 +120,8 @@ func (s *reportService) admit(ctx context.Context, caller identity.ID, hello *gl
 	l.withDirectory(func(c *directory.Core) { g, _ = c.Generation() })
 	if got != g {
 		return nil, "", status.Errorf(codes.FailedPrecondition, "region %s was reseeded (restored from a backup) and is in generation %v, but this node is in %v: "+
-			"set generation = \"%[2]v\" in the configuration files of the region's nodes, and restart them; "+
-			"a node whose disk predates the restore needs an empty disk", l.region, g, got)
+			"set generation = \"%[2]v\" in the configuration files of the region's nodes. Then restart them. "+
+			"If a node's data is from before the restore, start it with an empty disk", l.region, g, got)
 	}
 	return l, fleet.Worker(hello.GetReporter()), nil
 }

@@ -81,7 +81,7 @@ func (c *Client) AskFirst(ctx context.Context, role string, endpoints []Endpoint
 		errs = append(errs, err)
 	}
 	if len(errs) == 0 {
-		errs = append(errs, fmt.Errorf("no %s is known to send the request to", role))
+		errs = append(errs, fmt.Errorf("cannot send the request: no %s is known", role))
 	}
 	return exit.With(worst, errors.Join(errs...))
 }

@@ -91,7 +91,7 @@ func (c *Client) devFleet() (*devfile.Dev, error) {
 }
 
 var errNobody = errors.New("no fleet to connect to: run this on the host where you ran 'firebreak init', " +
-	"or name a fleet with flags, FIREBREAK_ variables or 'firebreak context use', or start 'firebreak dev'")
+	"or choose a fleet with flags, FIREBREAK_ variables or 'firebreak context use'. To try a local fleet, start 'firebreak dev'")
 
 // noDevFleetError explains why no dev fleet runs in a directory; empty means the default.
 func noDevFleetError(given string) error {

@@ -143,8 +143,8 @@ func (p pair) generatedDifferences(all []Difference) (out []Problem) {
 	for _, name := range slices.Sorted(maps.Keys(rows)) {
 		out = append(out, Problem{p.name.Agent, fmt.Sprintf(
 			"the generated column %s differs in %d rows: its definitions differ, or the two SQLite versions compute it differently. "+
-				"Make it a plain column in the node's schema files: this command with --from then copies Corrosion's values, "+
-				"and programs that write to Firebreak must set the column", name, rows[name]), rows[name]})
+				"Make it a plain column in the node's schema files. Then run this command with --from to copy Corrosion's values. "+
+				"From then on, programs that write to Firebreak must set the column", name, rows[name]), rows[name]})
 	}
 	return out
 }

@@ -91,7 +91,7 @@ func (m *mirror) run(ctx context.Context) {
 		case err == nil && failing != nil:
 			failing = nil
 			retry.Reset()
-			m.reportf("note", "Corrosion and Firebreak both answer again")
+			m.reportf("note", "Corrosion and Firebreak are both reachable again")
 		}
 	}
 }

@@ -70,10 +70,10 @@ func (p pair) whyKept(r rowPair) string {
 	}
 	switch {
 	case p.back && r.foreign():
-		return fmt.Sprintf("it does not match --where there, so it belongs to another writer. Delete it in %v, or let that writer move it", source)
+		return fmt.Sprintf("it does not match --where there, so it belongs to another writer. Delete it in %v, or have that writer change it to match --where", source)
 	case r.source.digest == r.agreed.row && !r.agreed.sending:
 		return fmt.Sprintf("it was %s there. Run with %s to copy that change to %v, or with --once --overwrite to undo it%s", what, opposite, source, onlyThisRow)
 	}
-	return fmt.Sprintf("it may be newer than the row in %v. Make the two rows equal, or let %[1]v win with --once --overwrite (%s lets %v win)%s",
+	return fmt.Sprintf("it may be newer than the row in %v. Make the two rows equal, or let %[1]v win with --once --overwrite. Use those flags with %s to let %v win instead%s",
 		source, opposite, target, onlyThisRow)
 }

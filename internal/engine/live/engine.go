@@ -49,7 +49,7 @@ var (
 	ErrStopping = errors.New("the node is stopping")
 	ErrSchema   = errors.New("the schema changed, so the watch must be started again")
 	ErrTooLarge = errors.New("the query result is over the limit for a watch")
-	ErrFault    = errors.New("the query fails on the current rows; start the watch again once it succeeds")
+	ErrFault    = errors.New("the query fails on the current rows; correct the query or the rows, then start the watch again")
 	ErrLost     = errors.New("the watch journal is damaged, so the watch must be started again")
 	ErrTooMany  = errors.New("watch limit reached")
 )

@@ -24,7 +24,7 @@ func (r Record) Check() error {
 	case len(r.Key)+len(r.Cells) > MaxRow:
 		return fmt.Errorf("record: row of %d bytes is over the limit of %d", len(r.Key)+len(r.Cells), MaxRow)
 	case r.Kind == Owned && r.Order != "", r.Kind == Shared && len(r.Order) != 8:
-		return fmt.Errorf("record: an order field of %d bytes is invalid in a record of kind %v", len(r.Order), r.Kind)
+		return fmt.Errorf("record: the field that orders conflicting writes has %d bytes, which is invalid in a record of kind %v", len(r.Order), r.Kind)
 	}
 	if err := r.Key.check(); err != nil {
 		return err

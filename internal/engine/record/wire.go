@@ -115,7 +115,7 @@ func ReadChangeset(b []byte, room *int) (c Changeset, rest []byte, err error) {
 		}
 		c.Prev.Sequence = Sequence(before)
 		if c.Prev == (Position{Incarnation: Incarnation{Node: c.Incarnation.Node}}) {
-			return fail(errors.New("malformed replication message: the position of the previous write is flagged as present but is zero"))
+			return fail(errors.New("malformed replication message: it refers to a previous write, but the position of that write is zero"))
 		}
 	}
 	zigzag, b, err := readUvarint(b)

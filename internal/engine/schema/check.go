@@ -43,7 +43,7 @@ func (t Table) Check() (out []*Refusal) {
 	bad(len(t.Key) == 0, RuleNoKey, "add a PRIMARY KEY", "has no primary key")
 	bad(len(t.ColumnOrder()) > MaxColumns, RuleColumns, "move rarely queried columns into one JSON column", "%d columns are over the limit of %d", len(t.ColumnOrder()), MaxColumns)
 	bad(t.Kind == record.Owned && len(t.Key) > 0 && t.Affinity(t.Key[0].Type) != AffinityText, RuleOwner, "make it TEXT, because it holds node names", "owner column is not TEXT")
-	bad(t.Kind == record.Ranked && len(t.RankBy) == 0, RuleRank, "write `ranked by COLUMN`", "is ranked (the row with the higher rank wins a conflict) but names no rank column")
+	bad(t.Kind == record.Ranked && len(t.RankBy) == 0, RuleRank, "write `ranked by COLUMN`", "is a ranked table but has no rank column, which decides between conflicting writes")
 	for _, k := range t.Key {
 		bad(t.Affinity(k.Type) == AffinityReal, RuleRealKey, "make it INTEGER or TEXT", "key column %s is REAL, so 1 and 1.0 would be equal keys with different encodings", k.Name)
 	}

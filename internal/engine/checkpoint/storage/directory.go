@@ -73,7 +73,7 @@ func (d directory) Write(_ context.Context, name string, from io.ReaderAt, size 
 	path := d.Path(name)
 	err := os.MkdirAll(filepath.Dir(path), 0o700)
 	if errors.Is(err, syscall.EROFS) {
-		return fmt.Errorf("%w: create the directory for the node's user, add ReadWritePaths=%s to the node's unit with 'systemctl edit', and restart the node", err, d)
+		return fmt.Errorf("%w: create the directory, owned by the node's user. Then add ReadWritePaths=%s to the node's systemd unit with 'systemctl edit', and restart the node", err, d)
 	} else if err != nil {
 		return err
 	}

@@ -110,7 +110,7 @@ func (r *rejoiner) lostAddresses(ctx context.Context, names []string) []netip.Ad
 		if err != nil && r.problems.isNews(seedAt+seed, resolveErrorKey(err)) {
 			r.log.Warn("cannot resolve seed address", "seed", seed, "err", err)
 		} else if err == nil && r.problems.isNews(seedAt+seed, "") {
-			r.log.Info("seed address resolves again", "seed", seed)
+			r.log.Info("seed address can be resolved again", "seed", seed)
 		}
 		seeds = append(seeds, addrs...)
 	}

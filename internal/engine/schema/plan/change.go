@@ -121,7 +121,7 @@ func (c *change) checkNew(x schema.Column) {
 // otherOptions refuses a change of the key, the CHECKs or the options of a
 // table.
 func (d *differ) otherOptions(now, is schema.Table) {
-	const do = "remove the table in one schema load and add it back in the next (rows that satisfy the new definition return, the others are withheld: kept, but hidden from queries), or create a new table"
+	const do = "create a new table, or remove the table in one schema load and add it back in the next. Rows that satisfy the new definition are then restored. The others are withheld (kept, but hidden from queries)"
 	switch {
 	case !slices.Equal(now.Checks, is.Checks):
 		d.refuse(schema.RuleCheckChange, is.Name, do, "a CHECK cannot be added, dropped or changed on an existing table, because rows of other nodes might violate it")
@@ -138,6 +138,6 @@ func (d *differ) otherColumn(table string, now, is definition.Part) {
 		d.refuse(schema.RuleGeneratedChange, table, recreateAdvice, "the expression of generated column %s cannot be changed", is.Name)
 		return
 	}
-	d.refuse(schema.RuleColumnChange, table, fmt.Sprintf("%s (its current values are kept, and return only with the old definition), or give the new column another name", recreateAdvice),
+	d.refuse(schema.RuleColumnChange, table, fmt.Sprintf("%s (its current values are hidden until you restore the old definition), or give the new column another name", recreateAdvice),
 		"column %s cannot be changed: it is %s in the database and %s in the schema files", is.Name, now.SQL, is.SQL)
 }

@@ -123,7 +123,7 @@ func (d *differ) otherTable(was *schema.Table, is, now schema.Table, asLoaded bo
 // create creates a table, or restores a dropped one.
 func (d *differ) create(is schema.Table, last definition.Definition) {
 	if last.Dropped {
-		d.note(is.Name, "the table was dropped earlier; the rows that it had then are restored")
+		d.note(is.Name, "the table was dropped earlier; creating it again restores its old rows")
 	}
 	d.define(last.WithTable(is), Step{Act: CreateTable, Table: is.Name, SQL: is.SQL()})
 }

@@ -37,7 +37,7 @@ func (c *Custody) Take(e Engine) error {
 	if c.owner.CompareAndSwap(0, int32(e)) || Engine(c.owner.Load()) == e {
 		return nil
 	}
-	return fmt.Errorf("%v must not open a database in this process: %v already has, and two SQLite builds in one process can corrupt a file; use a separate process", e, Engine(c.owner.Load()))
+	return fmt.Errorf("%v must not open a database in this process: %v has already opened one, and two SQLite builds in one process can corrupt a file; use a separate process", e, Engine(c.owner.Load()))
 }
 
 // process is the custody of this process.

@@ -151,7 +151,7 @@ func (k *Schema) defined(name string) bool {
 
 // ErrTextLost refuses a load that would drop tables because a schema file is empty or missing,
 // probably by mistake.
-var ErrTextLost = errors.New("they were not dropped")
+var ErrTextLost = errors.New("these tables were not dropped")
 
 // HasLoadedSchema reports whether this node has ever loaded schema files.
 func (k *Schema) HasLoadedSchema(ctx context.Context) (has bool, err error) {
@@ -230,7 +230,7 @@ func (k *Schema) loadPlanned(ctx context.Context, l Load) (Plan, error) {
 	case l.Hash != "" && l.Hash != p.Hash:
 		return p, ErrSchemaMoved
 	case len(l.Who) > 200:
-		return p, errors.New("the name of the schema change's author (who) is over the limit of 200 bytes")
+		return p, errors.New("the author name (who) of the schema change is over the limit of 200 bytes")
 	case l.May != nil && len(p.Define) > 0:
 		if err := l.May(); err != nil {
 			return p, err

@@ -105,7 +105,7 @@ func (db *DB) Evict(_ context.Context, node record.Node, known record.Position) 
 	err = db.writer.write(mode{durable: true}, func(w *work) error {
 		boot := max(known.Incarnation.Boot, db.writer.st.have.At(node).Incarnation.Boot, uint64(max(0, db.cfg.Now().Unix()-1))) + 1
 		if boot >= record.MaxBoot || node == db.cfg.Node {
-			return fmt.Errorf("the node has run out of boot numbers, which rise with each start: none above %d is available", boot-1)
+			return fmt.Errorf("the node's start counter (boot number) cannot be raised above %d", boot-1)
 		}
 		at = record.Position{Incarnation: record.Incarnation{Node: node, Boot: boot, Bits: db.cfg.Rand()}}
 		if err := w.replaceRows(at, nil, store.Sync); err != nil {

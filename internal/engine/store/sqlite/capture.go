@@ -108,7 +108,7 @@ func (c *capture) touch(args []record.Value) error {
 		t = c.tables().ByName[args[0].Data]
 	}
 	if t == nil {
-		return fmt.Errorf("write to a table that this node does not know")
+		return fmt.Errorf("cannot write to a table that this node does not know")
 	}
 	op, vals := args[1].Data, args[2:]
 	n, width := len(t.Key), t.Width()

@@ -59,7 +59,7 @@ func (db *DB) Release(ctx context.Context, hash record.Hash) error {
 			hash, store.ErrWithheld)
 	case h.Stub != nil:
 		return fmt.Errorf("release %v: %w: its values were discarded; "+
-			"it is applied once the whole record arrives from a node that has it", hash, store.ErrWithheld)
+			"it will be applied when another node sends the complete record", hash, store.ErrWithheld)
 	}
 	if err := db.merger.releaseAlone(h, true); err != nil {
 		return fmt.Errorf("release %v: %w", hash, err)

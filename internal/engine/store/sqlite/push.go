@@ -80,7 +80,7 @@ func (m *merger) refuseMalformed(cs []record.Changeset) []store.Outcome {
 // a higher one.
 func (m *merger) checkOwn(w record.Incarnation) error {
 	if w.Node == m.db.cfg.Node && w.Boot >= record.MaxBoot {
-		return fmt.Errorf("an earlier run of this node (incarnation %v) has the highest possible boot number, so no later run could supersede it", w)
+		return fmt.Errorf("an earlier run of this node (%v) has the highest possible boot number (start counter), so no later run could get a higher one", w)
 	}
 	return nil
 }

@@ -248,7 +248,7 @@ func (w *work) newIncarnation(known record.Position) error {
 		}
 	}
 	if boot > record.MaxBoot {
-		return fmt.Errorf("node %q has run out of boot numbers, which rise with each start, because %d was already used under its name: give the node another name", db.cfg.Node, boot-1)
+		return fmt.Errorf("node %q cannot start, because its boot number (start counter) has reached the limit at %d: give the node another name", db.cfg.Node, boot-1)
 	}
 	next := record.Incarnation{Node: db.cfg.Node, Boot: boot, Bits: db.cfg.Rand()}
 	id, err := w.incarnationID(next)
