@@ -55,7 +55,7 @@ const inParts = "; split it into several transactions, for example: DELETE FROM 
 type NotBegunError struct{ Err error }
 
 func (e *NotBegunError) Error() string {
-	return "this node cannot write until it has recovered its own rows from a peer: start the peers that may have them or, if none is left, start this node without seeds"
+	return "this node cannot write until it has recovered its own rows from a peer: start the peers that may have them. If no peer is left, start this node without seeds"
 }
 
 func (e *NotBegunError) Unwrap() error { return e.Err }

@@ -32,7 +32,7 @@ var appRows = []Row{
 	},
 	{
 		Cause: AppChangesWait, Kind: Held, Severity: Critical, Alert: "FirebreakChangesHeld", Title: "Changes held",
-		Text:  []string{"Changes to {subject} are held back, because {proxies} received {rows} and then did not pass the canary check (the test before other proxies get a change)."},
+		Text:  []string{"Changes to {subject} are held back, because {proxies} received {rows} and then did not pass the canary check (a proxy must stay healthy with a change before the others get it)."},
 		Steps: listHolds,
 	},
 	{
@@ -55,7 +55,7 @@ var appRows = []Row{
 		Text: []string{"No ready machine has the service {service}, so proxies that need it respond with 503."},
 		Steps: []Step{
 			{Text: "Publish the machines with that service."},
-			{Text: "Or, if you meant the service {other}, which the machines do have", Command: firebreak("explain", "{app}", "--service", "{other}")},
+			{Text: "The machines have the service {other}. If you meant that service", Command: firebreak("explain", "{app}", "--service", "{other}")},
 		},
 	},
 }

@@ -137,7 +137,7 @@ var contactRows = []Row{
 	},
 	{
 		Cause: NoGlobal, Kind: GlobalSilent, Severity: Critical, Alert: "FirebreakDirectoryOld", Title: "Router has no global node",
-		Text:        []string{"No global node confirms the router's list of regions.", "Until a global node confirms the list, all answers are marked as incomplete, and apps that are new in a region are not found."},
+		Text:        []string{"The router cannot check its list of regions with any global node.", "Until a global node confirms the list, all answers are marked as incomplete, and apps that are new in a region are not found."},
 		Steps:       []Step{{Text: "Check the key 'globals' in the router's configuration file, and the network to those nodes."}},
 		FollowsHere: []Kind{Certificate, Switches},
 	},

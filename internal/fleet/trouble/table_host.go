@@ -26,7 +26,7 @@ const (
 // renewSteps have the arguments of expiryArgs and addRejoinArgs. A command that finds the authority
 // of its own certificate has "own" and "dir".
 var renewSteps = []Step{
-	{Text: "Renew {file} on the host that has the CA key, and copy the new certificate and its private key back; the process needs no restart. To see how", Command: firebreak("tls", "renew", "--help")},
+	{Text: "Renew {file} on the host that has the CA key. Then copy the new certificate and its private key to the process's host. The process needs no restart. To see how", Command: firebreak("tls", "renew", "--help")},
 	{Text: "Renew the certificate", Command: firebreak("tls", "renew", "{own}", "--dir", "{dir}")},
 	{Text: "This is the certificate of the CA {issuer}. Put the CA's new certificate into {issuer_file} on every host. If the CA has a new key, also reissue all certificates."},
 	{Text: "This is the CA certificate {authority}. Replace the fleet's certificate authority. To see how", Command: firebreak("authority", "--help")},

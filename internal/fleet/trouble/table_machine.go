@@ -129,7 +129,7 @@ var machineRows = []Row{
 	},
 	{
 		Cause: MoreUnroutable, Kind: Apps, Severity: Critical, Title: "More apps get no traffic",
-		Text:        []string{"More apps in region {region} get no traffic, for reasons that are not listed here ({count} more)."},
+		Text:        []string{"More apps in region {region} get no traffic, for other reasons ({count} more). They are not listed here."},
 		Steps:       []Step{{Text: "Fix the listed alarms first; the remaining ones then appear."}},
 		Subject:     []string{"region"},
 		FollowsNear: []Kind{Reseed},

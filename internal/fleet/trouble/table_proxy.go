@@ -38,7 +38,7 @@ var (
 var proxyRows = []Row{
 	{
 		Cause: MachineHeld, Kind: Held, Severity: Critical, Alert: "FirebreakChangesHeld", Title: "Changes held",
-		Text: []string{changesWait, `{proxies} received machine "{machine}" of worker {region}/{worker} first, and then did not pass the canary check (the test before other proxies get a change).`, othersKeep},
+		Text: []string{changesWait, `{proxies} received machine "{machine}" of worker {region}/{worker} first, and then did not pass the canary check (a proxy must stay healthy with a change before the others get it).`, othersKeep},
 		Steps: []Step{
 			restartProxies,
 			{Text: "To block only this machine and let the other changes through", Command: firebreak("canary", "deny", "{region}/{worker}")},
@@ -48,7 +48,7 @@ var proxyRows = []Row{
 	},
 	{
 		Cause: MachinesHeld, Kind: Held, Severity: Critical, Alert: "FirebreakChangesHeld", Title: "Changes held",
-		Text:    []string{changesWait, "{proxies} received {count} machines first, and then did not pass the canary check (the test before other proxies get a change).", othersKeep},
+		Text:    []string{changesWait, "{proxies} received {count} machines first, and then did not pass the canary check (a proxy must stay healthy with a change before the others get it).", othersKeep},
 		Steps:   []Step{restartProxies, {Text: "To see the machines", Command: firebreak("canary", "list")}},
 		Subject: []string{"region", "app"},
 	},

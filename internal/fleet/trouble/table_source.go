@@ -59,7 +59,7 @@ var sourceRows = []Row{
 		Cause: MachinesUnsteady, Kind: Unsteady, Severity: Notice, Title: "Machines keep changing",
 		Text: []string{
 			"Worker {worker} delays changes to {machines}, because its source {source} reports changes too often.",
-			"Such a machine loses traffic immediately, and gets it back up to 30 seconds late.",
+			"When such a machine fails, it loses traffic immediately. When it recovers, traffic returns up to 30 seconds late.",
 		},
 		Steps:   []Step{{Text: "Look for a crash loop, or for a health check that alternates between passing and failing."}},
 		Subject: []string{"source"},

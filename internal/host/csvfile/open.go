@@ -242,7 +242,7 @@ func (f *File) detectQuotes(literal *bool) error {
 		f.Literal = true
 	case around.whole && (!plain.whole || around.needed):
 	default:
-		return fmt.Errorf("line %d: the quotes of %.40q could enclose a field or be part of its value: use --literal-quotes if they are part of it, otherwise --literal-quotes=false", around.line, around.first)
+		return fmt.Errorf("line %d: the quotes of %.40q could enclose a field or be part of its value: use --literal-quotes to keep the quotes, or --literal-quotes=false to remove them", around.line, around.first)
 	}
 	return nil
 }

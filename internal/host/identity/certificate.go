@@ -28,7 +28,7 @@ func FromCertificate(c *x509.Certificate) (ID, error) {
 		name  string
 	}{{x509.ExtKeyUsageClientAuth, "client"}, {x509.ExtKeyUsageServerAuth, "server"}} {
 		if !slices.Contains(c.ExtKeyUsage, want.usage) {
-			return ID{}, fmt.Errorf("the certificate may not be used as a %s", want.name)
+			return ID{}, fmt.Errorf("the certificate's extended key usage does not allow it to be used as a %s", want.name)
 		}
 	}
 	id, err := Parse(c.URIs[0].String())

@@ -16,7 +16,7 @@ import (
 func readText(path string) (string, error) {
 	f, err := os.Open(path)
 	if errors.Is(err, os.ErrPermission) {
-		return "", fmt.Errorf("%w for user %d, which this process runs as", err, os.Getuid())
+		return "", fmt.Errorf("%w for user %d (this process runs as that user)", err, os.Getuid())
 	} else if err != nil {
 		return "", err
 	}

@@ -110,6 +110,6 @@ func (s *Source) logValidity() {
 	case trouble.RenewalOverdue:
 		s.log.Warn("renewal of this process's certificate is overdue", about...)
 	default:
-		s.log.Error("waiting for a certificate that is valid now; still serving local clients meanwhile", about...)
+		s.log.Error("this process's certificate is expired or not valid yet: waiting for a certificate that is valid now; still serving local clients meanwhile", about...)
 	}
 }

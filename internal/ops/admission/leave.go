@@ -44,7 +44,7 @@ func Leave(ctx context.Context, c *client.Client, name string, cfg LeaveConfig) 
 		return out, err
 	case s.Role == identity.Operator || !s.listed:
 		return out, exit.With(exit.NotFound,
-			fmt.Errorf("%s is not a process of the fleet: 'firebreak revoke %[1]s' revokes its certificate", s.path))
+			fmt.Errorf("%s is not a process of the fleet: to revoke its certificate, run 'firebreak revoke %[1]s'", s.path))
 	case len(s.roster) == 0:
 		return out, exit.With(exit.Unanswered,
 			errors.New("no router returned the list of processes in time: see 'firebreak status', and try again"))
@@ -120,7 +120,7 @@ func (l leaver) startDrain(ctx context.Context) bool {
 	at := []client.Endpoint{{Address: l.process.Address}}
 	err := l.ask(ctx, client.Region, at, func(ctx context.Context, conn *client.Conn) error {
 		if conn.At.Region != l.Region || conn.At.Name != l.Name {
-			return fmt.Errorf("another process, %v, answers at its address", conn.At)
+			return fmt.Errorf("another process, %v, answers at the worker's address", conn.At)
 		}
 		_, err := conn.Region().SetWorker(ctx, &regionpb.SetWorkerRequest{Draining: true, OnlyDraining: true})
 		return err
@@ -145,7 +145,7 @@ func (l leaver) countMachines(ctx context.Context) (count int, _ error) {
 		return err
 	})
 	if err != nil {
-		return 0, fmt.Errorf("%w\nanother node of region %s must be running to remove %s. 'firebreak revoke %[3]s' works without another node",
+		return 0, fmt.Errorf("%w\nanother node of region %s must be running to remove %s. Without another node, you can still run 'firebreak revoke %[3]s'",
 			err, l.Region, l.path)
 	}
 	return count, nil

@@ -40,7 +40,7 @@ func (l leaver) takeOut(ctx context.Context) (machines uint64, err error) {
 	case identity.Node:
 		peers := l.peers(client.Region)
 		if len(peers) == 0 && l.process.ID == l.ID {
-			l.cfg.Note("region %s has no other node: 'firebreak region remove %[1]s' removes the region", l.Region)
+			l.cfg.Note("region %s has no other node: to remove the whole region, run 'firebreak region remove %[1]s'", l.Region)
 		}
 		_, err = l.insist(ctx, client.Region, peers, evict)
 		return machines, err
@@ -101,7 +101,7 @@ func (l leaver) insist(
 		var code codes.Code
 		err := l.ask(ctx, role, peers, func(ctx context.Context, conn *client.Conn) error {
 			if conn.At.Role == client.Router && l.Role == identity.Router && conn.At.Name == l.Name {
-				return exit.With(exit.Unanswered, fmt.Errorf("%v is the router that is being removed", conn.At))
+				return exit.With(exit.Unanswered, fmt.Errorf("%v is the router that is being removed, so another router must handle this request", conn.At))
 			}
 			err := call(ctx, conn)
 			code = status.Code(err)
@@ -113,7 +113,7 @@ func (l leaver) insist(
 		case code != codes.FailedPrecondition:
 			return true, err
 		case attempt == maxRetries || time.Since(begun) > patience:
-			return true, fmt.Errorf("%w\na peer has not received the revocation (it did not join with a token, or reaches no global node), and still accepts %s: stop the revoked "+
+			return true, fmt.Errorf("%w\na peer still accepts %s because it has not received the revocation. That peer did not join with a token, or cannot reach a global node. To finish, stop the revoked "+
 				"process on its host", err, l.path)
 		case attempt == 0:
 			l.cfg.Note("%s is revoked; waiting until its peers see it as down", l.path)

@@ -130,7 +130,7 @@ func revokeReplaced(
 	members = slices.DeleteFunc(members, func(m Member) bool { return m.ID != id })
 	if len(members) == 0 {
 		return 0, exit.With(exit.NotFound, fmt.Errorf("no host has joined as %s, so the name is free: leave out --replace. "+
-			"For a manually issued certificate, first run 'firebreak revoke %[1]s'", survey.Path(id)))
+			"If a manually issued certificate has that name, first run 'firebreak revoke %[1]s'", survey.Path(id)))
 	}
 	holders := unrevoked(members)
 	return len(holders), revoke(ctx, conn, operator, holders, &issuerpb.RevokeRequest{Force: force})

@@ -29,7 +29,7 @@ func Remove(ctx context.Context, cl *client.Client, old string, cfg Config) (Res
 	}
 	isOld := func(a *x509.Certificate) bool { return identity.Fingerprint(a) == fingerprint }
 	if isOld(c.signer.Certificate()) {
-		return Result{}, exit.With(exit.Usage, errors.New("a CA cannot remove itself: set --dir to the CA that stays"))
+		return Result{}, exit.With(exit.Usage, errors.New("a CA cannot remove itself: set --dir to the directory of the CA that stays"))
 	}
 	if err := c.checkSignerIsListed(); err != nil {
 		return Result{}, err
@@ -86,7 +86,7 @@ func (c change) checkUnused(ctx context.Context, old *x509.Certificate) error {
 	o.add(all, "a manually issued certificate from this CA is in use at %s: run 'firebreak join' there, or "+
 		"'firebreak tls renew' with the new CA",
 		func(p Process) bool { return p.Answers && !p.Joined && p.Authority == fingerprint })
-	o.add(all, "the CA of %s is unknown (an earlier release, or a Go proxy): check its certificate by hand",
+	o.add(all, "the CA of %s is unknown (earlier releases and Go proxies do not report their CA): check its certificate by hand",
 		func(p Process) bool { return p.Answers && !p.isKnown() })
 	if len(o) > 0 {
 		return fmt.Errorf("removing the CA could disconnect processes (--force removes it anyway):\n%v", o)

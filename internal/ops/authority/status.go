@@ -70,7 +70,7 @@ func (s Status) Remarks() []string {
 		lacks := slices.ContainsFunc(s.Authorities, func(a Authority) bool { return !p.trusts(a.Fingerprint) })
 		return p.isKnown() && (lacks || slices.ContainsFunc(p.Trusts, func(f string) bool { return !isListed(f) }))
 	})
-	o.add(s.Processes, "certificate from another issuing key (intermediate CA) than the current one: %s",
+	o.add(s.Processes, "has a certificate that was not signed by the current issuing key (intermediate CA): %s",
 		func(p Process) bool { return p.IssuingKey != "" && p.IssuingKey != s.IssuingKey })
 	o.add(s.Processes, "did not join with a token, so update its certificate and ca.pem by hand: %s",
 		func(p Process) bool { return p.Answers && !p.Joined })

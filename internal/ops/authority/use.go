@@ -60,8 +60,8 @@ func (c change) newKey(ttl time.Duration) (_ *issuerpb.SetAuthorityRequest, fing
 			return nil, "", err
 		}
 	} else if !c.issuer.lists(root) {
-		return nil, "", fmt.Errorf("the fleet does not trust the CA in %s yet: with the current CA's "+
-			"directory as OLD, first run: %s",
+		return nil, "", fmt.Errorf("the fleet does not trust the CA in %s yet. Replace OLD with the current CA's "+
+			"directory, and first run: %s",
 			c.Dir, fleet.Command("authority", "add", c.Dir, "--dir", "OLD"))
 	}
 	key, err := c.signer.NewIssuer(time.Now())
@@ -85,9 +85,9 @@ func (c change) checkTrusted(ctx context.Context, fingerprint string) error {
 	lacks := func(p Process) bool { return p.Answers && p.isKnown() && !p.trusts(fingerprint) }
 	var o objections
 	o.add(all, silentText, func(p Process) bool { return !p.Answers })
-	o.add(all, "this CA is not trusted yet by %s: 'firebreak authority add' waits until it is trusted everywhere",
+	o.add(all, "this CA is not trusted yet by %s: run 'firebreak authority add', which waits until every process trusts it",
 		func(p Process) bool { return lacks(p) && follows(p) })
-	o.add(all, "this CA is not trusted by %s: append the CA's ca.pem to the ca.pem there; no restart is needed",
+	o.add(all, "this CA is not trusted by %s: append this CA's ca.pem to the ca.pem on each of those hosts; no restart is needed",
 		func(p Process) bool { return lacks(p) && !follows(p) })
 	if len(o) > 0 {
 		return fmt.Errorf("certificates from a new issuing key (intermediate CA) could disconnect processes (--force creates the key anyway):\n%v", o)

@@ -63,7 +63,7 @@ func (h *first) globalFile(ctx context.Context) (f config.File, text []byte, err
 	}
 	if source, err := identity.Load(f.Shared().TLS.Files()); err == nil && !member.HasJoined(source) {
 		return nil, nil, exit.Usagef("%s belongs to a fleet that was set up by hand, but 'firebreak init' creates a new fleet: "+
-			"'firebreak authority use' lets the existing fleet issue certificates", path)
+			"to let the existing fleet issue certificates instead, run 'firebreak authority use'", path)
 	}
 	c := f.Shared()
 	for _, v := range [][3]string{
@@ -124,7 +124,7 @@ func (h *first) needAuthority(what string) error {
 		return nil
 	}
 	return exit.Usagef("this host belongs to a fleet, and creating %s needs that fleet's CA key, which is not in %s: "+
-		"give its directory with --authority", what, h.Layout.AuthorityDir())
+		"set --authority to the directory that has the key", what, h.Layout.AuthorityDir())
 }
 
 // openIssuer makes an issuing key, which only the global node stores. If the first Init is killed before

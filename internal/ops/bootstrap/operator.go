@@ -81,7 +81,7 @@ func (h *first) checkContext() error {
 		return nil
 	}
 	return exit.Usagef("the context %s belongs to a fleet with another CA: choose another --fleet, "+
-		"give that fleet's --authority, or run: %s", h.Fleet, fleet.Command("context", "remove", h.Fleet))
+		"set --authority to that CA's directory, or run: %s", h.Fleet, fleet.Command("context", "remove", h.Fleet))
 }
 
 // saveContext makes the context of the fleet, and makes it the current one. A context that works with

@@ -54,7 +54,7 @@ func (m Machine) reason(nodes []overview.Node, region coverage.Entry) (because s
 	}
 	switch {
 	case !m.Routable && (len(m.WhyNot) == 0 || m.WhyNot[0] == ""):
-		return "its region gives no reason", 0
+		return "its region reports it as not routable, but gives no reason", 0
 	case !m.Routable && m.Health == "failing" && strings.Contains(m.WhyNot[0], "health"):
 		return m.WhyNot[0], healthAgeMS
 	case !m.Routable:

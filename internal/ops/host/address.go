@@ -121,7 +121,7 @@ func detect(ctx context.Context, globals []string) (netip.Addr, error) {
 	}
 	own := ownIPs()
 	if len(own) != 1 {
-		return netip.Addr{}, fmt.Errorf("this host has %d addresses, and no route shows which one to use: give --address",
+		return netip.Addr{}, fmt.Errorf("this host has %d addresses, and the routing table does not show which one other hosts can reach: give --address",
 			len(own))
 	}
 	return own[0], nil

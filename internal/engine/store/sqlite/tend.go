@@ -210,7 +210,7 @@ func (t *tender) retryCrashes() {
 // checkpoint, the log starts over with the next write.
 func (t *tender) shortenLog() {
 	if err := t.db.writer.write(mode{}, func(w *work) error { return w.c.Exec(sqlPutValue, valueTried, t.db.cfg.Now().UnixNano()) }); err != nil {
-		t.db.cfg.Logger.Warn("cannot reset the large write-ahead log: the write that triggers the reset failed", "err", err)
+		t.db.cfg.Logger.Warn("the write-ahead log is too large, and the small write that would reset it failed", "err", err)
 	}
 	t.db.file.Log.Idle()
 }
