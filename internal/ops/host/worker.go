@@ -51,7 +51,7 @@ func (l Layout) DraftWorker(node *config.Region, settings []Setting) ([]byte, *c
 	}
 	f, err := config.Parse(config.RoleWorker, path, text)
 	if err == nil && slices.ContainsFunc(settings, func(s Setting) bool { return !s.holdsIn(f) }) {
-		err = errors.New("the file has a multi-line value")
+		err = errors.New("the file has a multi-line value, which this command cannot edit")
 	}
 	if err != nil {
 		var lines []string

@@ -116,7 +116,7 @@ func (cfg Config) whyNewCertificate(ctx context.Context, f config.File) string {
 		return "the global nodes refuse this host's certificate"
 	}
 	if err := askIssuer(ctx, f, network.Without(cfg.Token.Globals, known.globals...)); err == nil || isDenied(err) {
-		return "none of this host's saved global nodes answers, but one in the token does"
+		return "the global nodes that this host knows do not answer, but a global node named in the token does"
 	}
 	return ""
 }

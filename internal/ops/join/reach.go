@@ -98,7 +98,7 @@ func (w WaitConfig) reachedByRouter(ctx context.Context) (warnings []string, _ e
 	case len(missing) > 0:
 		return nil, errors.Join(missing...)
 	case len(routers) > 0:
-		unknown := fmt.Errorf("no router could tell whether TCP port %s of this host is open", portOf(own))
+		unknown := fmt.Errorf("no router could check whether TCP port %s of this host is open", portOf(own))
 		if slices.ContainsFunc(fleets, func(f *routerv1.FleetResponse) bool { return len(f.GetProcesses()) > 0 }) {
 			return nil, doubt{unknown} // a router that has just started reaches a global node soon
 		}

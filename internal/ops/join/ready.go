@@ -31,7 +31,7 @@ func (w WaitConfig) silent(ctx context.Context, err error) error {
 	if ready, why, errAdmin := w.readyz(ctx); errAdmin == nil && !ready {
 		return errors.New(why)
 	}
-	return fmt.Errorf("the process does not answer on this host (%v): %s says why", err, w.Layout.LogOf(w.Role))
+	return fmt.Errorf("the process does not answer on this host (%v): for the cause, see %s", err, w.Layout.LogOf(w.Role))
 }
 
 func (w WaitConfig) regionCaughtUp(ctx context.Context) ([]string, error) {

@@ -80,7 +80,7 @@ func (cfg Config) noteStandby(f config.File) {
 	r, ok := f.(*config.Region)
 	source, err := identity.Load(f.Shared().TLS.Files())
 	if ok && err == nil && r.Gateway == nil && !r.IsGateway(source.ID()) {
-		cfg.Note("this node will become a gateway when its region has fewer than three gateways: " +
-			"gateway = false in " + cfg.Layout.ConfigFile(config.RoleRegion) + " prevents that")
+		cfg.Note("this node will become a gateway when its region has fewer than three gateways: to prevent that, set " +
+			"gateway = false in " + cfg.Layout.ConfigFile(config.RoleRegion))
 	}
 }

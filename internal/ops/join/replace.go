@@ -114,7 +114,7 @@ func (cfg Config) checkSharedAuthorities(ca, next string) error {
 		if err == nil && (signed.Trust{Authorities: authorities}).Certifies(chain) != nil {
 			return exit.Usagef("the %s process also uses %s, "+
 				"but the fleet does not trust the CA of its certificate: "+
-				"copy that CA file, set tls.ca to the copy in %s, and join again", role, ca, cfg.Layout.ConfigFile(role))
+				"make a copy of that CA file. In %s, set tls.ca to the path of the copy. Then join again", role, ca, cfg.Layout.ConfigFile(role))
 		}
 	}
 	return nil

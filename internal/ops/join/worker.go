@@ -201,7 +201,7 @@ func (w WaitConfig) awaitWorker(ctx context.Context) ([]string, error) {
 		return strings.Split(text, "\n")[1:], nil // the first line is "ready"
 	})
 	if ended {
-		return nil, fmt.Errorf("its process exited, perhaps because another daemon already runs on this worker: %s says why",
+		return nil, fmt.Errorf("its process exited, perhaps because another daemon already runs on this worker: for the cause, see %s",
 			w.Layout.LogOf(w.Role))
 	}
 	return problems, err

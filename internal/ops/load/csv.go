@@ -212,7 +212,7 @@ func (c *CSV) value(i int, f csvfile.Field) (record.Value, error) {
 		case k == integer && sqlvalue.Shortened(f.Text):
 			err = fmt.Errorf("%q %w, or write the number with a lower-case e if it is exact", f.Text, errShortened)
 		case errors.Is(err, errNoNumber) && word:
-			err = fmt.Errorf("%.40q %w, and its column has values other than true and false: correct those, or write 1 and 0", f.Text, err)
+			err = fmt.Errorf("%.40q %w, and its column has values other than true and false: correct those values, or write true as 1 and false as 0", f.Text, err)
 		case errors.Is(err, errNoNumber):
 			err = fmt.Errorf("%.40q %w: correct it, or use --null %.40q if it means NULL", f.Text, err, f.Text)
 		case err != nil:

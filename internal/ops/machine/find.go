@@ -119,7 +119,7 @@ func claimsIn(
 			machines, s, err := askClaims(ctx, conn.Region(), id)
 			claims = claimsOf(r.Region, machines)
 			if err == nil && !s.GetFit() {
-				return fmt.Errorf("its node may be missing machines: %s", s.GetUnfitBecause())
+				return fmt.Errorf("the node that answered may not know all machines yet: %s", s.GetUnfitBecause())
 			}
 			return err
 		})

@@ -66,7 +66,7 @@ func sentence(v claim.Verdict, all []claim.Verdict, idle string) string {
 	case v.Runs() && idle != "":
 		return say(" runs the machine, epoch %d, but gets no traffic: %s", r.Epoch, idle)
 	case v.Runs() && r.MovedTo != "":
-		return say(" serves it, epoch %d, until %s takes over: boot a copy on that worker, then run there, "+
+		return say(" serves it, epoch %d, until %s takes over: boot a copy on the new worker. Then run this command there, "+
 			"with the new copy's --address and --port: %s --app %s --above %d", r.Epoch, r.MovedTo, takeover, r.App, r.Epoch)
 	case v.Runs():
 		return say(" serves it, epoch %d", r.Epoch)

@@ -131,7 +131,7 @@ func (r *reader) noteGaps(answer history.Changes) {
 	case answer.Cut:
 		r.Note("these are the router's last %d changes; --since 7d shows all", len(answer.Changes))
 	case answer.DroppedUntilMS > 0:
-		r.Note("the router's history was full: it dropped changes of the busiest regions up to %s",
+		r.Note("the router's history was full: for the busiest regions, changes made until %s were dropped",
 			Time(answer.DroppedUntilMS))
 	}
 	missing := time.Duration(answer.KeptFromMS-r.from) * time.Millisecond

@@ -99,7 +99,7 @@ func askRegionOf(ctx context.Context, c *client.Client, region, worker string, c
 	}
 	switch {
 	case len(found) == 0 && silent != nil:
-		return exit.With(exit.Partial, fmt.Errorf("no region that answers has a worker %q: %w", worker, silent))
+		return exit.With(exit.Partial, fmt.Errorf("worker %q was not found, but not every region answered: %w", worker, silent))
 	case len(found) == 0:
 		return exit.With(exit.NotFound, fmt.Errorf("no region has a worker %q", worker))
 	case len(found) > 1 || silent != nil:

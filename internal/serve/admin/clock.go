@@ -23,7 +23,7 @@ func (s *Service) WithClock(writer func() record.Incarnation) *Service {
 // Older releases call it.
 func (s *Service) ResetClock(context.Context, *adminv1.ResetClockRequest) (*adminv1.ResetClockResponse, error) {
 	if s.incarnation == nil {
-		return nil, status.Error(codes.FailedPrecondition, "only a region node's clock can be reset: no other role has shared tables")
+		return nil, status.Error(codes.FailedPrecondition, "only a region node's clock can be reset: this process is not a region node")
 	}
 	w := s.incarnation()
 	return &adminv1.ResetClockResponse{Boot: w.Boot, Bits: w.Bits, VoidAfterUnixMs: time.Now().UnixMilli()}, nil

@@ -89,7 +89,7 @@ func CheckOnHost(f File) (notes []string, err error) {
 		errs = append(errs, Match(s.ID(), f))
 		notes = append(s.Alarms(), nameNotes(s, mutualTLSOf(f))...)
 		if r != nil && len(r.Globals) > 0 && !r.IsGateway(s.ID()) && s.Holder().Host == "" { // one that has joined uses them
-			notes = append(notes, "this node is not a gateway, so it does not use the key 'globals'; routers find a region through its gateways: set gateway = true on two to four of its nodes")
+			notes = append(notes, "this node is not a gateway, so it does not use the key 'globals'. Routers find a region through its gateways: set gateway = true on two to four nodes of the region")
 		}
 	}
 	notes = append(notes, diskNotes(f)...)

@@ -20,7 +20,7 @@ func localHostOnly(next http.Handler) http.Handler {
 		}
 		if host != "" && CheckLoopback(net.JoinHostPort(trimBrackets(host), "0")) != nil {
 			http.Error(w, fmt.Sprintf("this listener requires no token, so it accepts only 127.0.0.1, [::1] and localhost as Host, not %q: "+
-				"have the proxy send one of those three (http.listen accepts any Host if http.token_file is set)", r.Host), http.StatusMisdirectedRequest)
+				"if you use a proxy, make it send one of these as the Host header. With http.token_file set, http.listen accepts any Host", r.Host), http.StatusMisdirectedRequest)
 			return
 		}
 		next.ServeHTTP(w, r)

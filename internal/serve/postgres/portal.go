@@ -110,7 +110,7 @@ func checkFit(columns []pgvalue.Column, r *Result) error {
 		case kinds.HasBadText():
 			return sqlstate.BadEncoding.Errorf("column %q has text that is not UTF-8, or has a NUL byte", c.Name).WithHint("Select CAST(… AS BLOB).")
 		case !kinds.Fit(c.Type):
-			return sqlstate.TypeMismatch.Errorf("column %q was described as %v, but has a value of another type", c.Name, c.Type).
+			return sqlstate.TypeMismatch.Errorf("column %q was reported to the client as type %v, but has a value of another type", c.Name, c.Type).
 				WithHint("Select CAST(… AS TEXT).")
 		}
 	}

@@ -181,7 +181,7 @@ func (r *Result) readRow() (string, error) {
 // all returns the remaining rows, unless they have more than limit bytes.
 func (r *Result) all(limit int64) (rows [][]record.Value, err error) {
 	if r.written > limit {
-		return nil, sqlstate.OverLimit.Errorf("the rows are over the limit of %d MiB", limit>>20)
+		return nil, sqlstate.OverLimit.Errorf("the size of the result is over the limit of %d MiB", limit>>20)
 	}
 	for {
 		row, err := r.next(nil)

@@ -164,7 +164,7 @@ func (s *session) reduce(ctx context.Context, sql string, out *Result) error {
 	out.warnings = all.warnings
 	st, err := translateReduce(sql, all.columns)
 	if err == nil && all.rows > reduce.MaxRows {
-		err = sqlstate.OverLimit.Errorf("%d rows are over the limit of %d", all.rows, reduce.MaxRows).WithHint("Filter or group the rows in the query that the regions run.")
+		err = sqlstate.OverLimit.Errorf("the regions returned %d rows, over the limit of %d", all.rows, reduce.MaxRows).WithHint("Filter or group the rows in the query that the regions run.")
 	}
 	if err == nil {
 		err = all.finish()

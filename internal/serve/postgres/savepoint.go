@@ -59,7 +59,7 @@ func (s *session) rollbackTo(w words) error {
 	}
 	kept := s.transaction.savepoints[:i+1]
 	if kept[i].afterWrite {
-		return sqlstate.NotSupported.Errorf("ROLLBACK TO a savepoint that follows a write is not supported").WithHint("Roll back the whole transaction.")
+		return sqlstate.NotSupported.Errorf("ROLLBACK TO is not supported for a savepoint that was created after a write").WithHint("Roll back the whole transaction.")
 	}
 	s.rollback()
 	s.transaction = transaction{block: true, savepoints: kept}

@@ -103,7 +103,7 @@ func (s *settings) set(name, value string, local bool) (err error) {
 		return err
 	}
 	if len(value) > maxSetting {
-		return sqlstate.OverLimit.Errorf("%s: %d bytes are over the limit of %d", name, len(value), maxSetting)
+		return sqlstate.OverLimit.Errorf("%s: the value has %d bytes, over the limit of %d", name, len(value), maxSetting)
 	}
 	if check := known[name].check; check != nil {
 		if value, err = check(value); err != nil {

@@ -178,7 +178,7 @@ func (s *session) checkPassword() error {
 	}
 	m, ok := message.(*pgproto3.PasswordMessage)
 	if !ok || subtle.ConstantTimeCompare([]byte(m.Password), []byte(s.server.cfg.Token)) != 1 {
-		return sqlstate.WrongPassword.Errorf("wrong password").WithHint("The password is the content of %s.token_file when the process started, without the trailing newline.", s.server.cfg.Name)
+		return sqlstate.WrongPassword.Errorf("wrong password").WithHint("The password is the content of %s.token_file, without the trailing newline. The server reads that file only at startup.", s.server.cfg.Name)
 	}
 	return nil
 }

@@ -55,7 +55,7 @@ func (st *statement) endsTransaction() bool {
 // split returns the tokens of each statement of a text.
 func split(text string) ([][]dialect.Token, error) {
 	if len(text) > sqltext.MaxStatement {
-		return nil, sqlstate.OverLimit.Errorf("%d bytes of SQL are over the limit of %d", len(text), sqltext.MaxStatement).
+		return nil, sqlstate.OverLimit.Errorf("the SQL has %d bytes, over the limit of %d", len(text), sqltext.MaxStatement).
 			WithHint("Send the rows in several statements.")
 	}
 	if !utf8.ValidString(text) {
@@ -113,7 +113,7 @@ func refusal(verb string) error {
 	unsupported := sqlstate.NotSupported.Errorf("%s is not supported", verb)
 	switch verb {
 	case "COPY":
-		return unsupported.WithHint("Read with SELECT, as in psql --csv. Load a file with 'firebreak import csv'.")
+		return unsupported.WithHint("To export rows, run a SELECT with psql --csv. To load a file, use 'firebreak import csv'.")
 	case "LISTEN", "NOTIFY":
 		return unsupported.WithHint("Follow changes with 'firebreak watch'.")
 	case "CREATE", "ALTER", "DROP", "COMMENT":

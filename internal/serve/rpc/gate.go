@@ -80,7 +80,7 @@ func (g *gate) caller(ctx context.Context) (caller, error) {
 	}
 	p, ok := peer.FromContext(ctx)
 	if !ok {
-		return caller{}, errors.New("the call has no peer information")
+		return caller{}, errors.New("cannot identify the caller: the gRPC call has no connection information")
 	}
 	info, ok := p.AuthInfo.(identityInfo)
 	if !ok {

@@ -70,7 +70,7 @@ func CheckRevocation(s *issuerv1.Signed, self *identity.Source) (identity.Holder
 	}
 	if key := ed25519.PublicKey(s.GetHostKey()); len(key) > 0 {
 		if identity.HostOf(key) != h.Host {
-			return h, errors.New("the revocation is signed by another host than the one that it revokes")
+			return h, errors.New("a host may revoke only its own certificate, but this revocation is signed by another host")
 		}
 		return h, verify(key, forRevocation, s.GetStatement(), s.GetSignature())
 	}

@@ -126,7 +126,7 @@ func series(a values) (any, error) {
 	list := []int64{}
 	for i := a[0].Int; i <= a[1].Int; i++ {
 		if list = append(list, i); len(list) > maxSeries {
-			return nil, sqlstate.OverLimit.Errorf("a series has more than %d numbers", maxSeries)
+			return nil, sqlstate.OverLimit.Errorf("generate_series() would return more than %d numbers", maxSeries)
 		}
 	}
 	return toJSON(list), nil

@@ -72,7 +72,7 @@ func (p *parser) star(alias string) (columns []Expr) {
 		}
 	}
 	if columns == nil {
-		panic(sqlstate.UnknownTable.Errorf("the statement has no table for %s", strings.TrimPrefix(alias+".*", ".")))
+		panic(sqlstate.UnknownTable.Errorf("no table in the FROM clause matches %s", strings.TrimPrefix(alias+".*", ".")))
 	}
 	p.spend(64 * len(columns))
 	return columns
