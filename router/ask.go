@@ -192,7 +192,7 @@ func (c *regionClient) readAnswer(ctx context.Context, g gateway, req *regionv1.
 		}
 		if end := resp.GetEnd(); end != nil {
 			if end.GetRows() != uint64(a.rows.count) {
-				return answer{}, status.Errorf(codes.DataLoss, "the answer has %d rows, but announces %d", a.rows.count, end.GetRows())
+				return answer{}, status.Errorf(codes.DataLoss, "received %d rows, but the region reports that it sent %d", a.rows.count, end.GetRows())
 			}
 			a.part = fromRegion(end.GetCoverage(), sent)
 			if ms := end.GetNewestEndAgeMs(); ms >= 0 {

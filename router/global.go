@@ -50,7 +50,7 @@ type follower struct {
 
 // errAskAnother ends a working session, to ask another global node about apps that this
 // one's snapshot lacked.
-var errAskAnother = errors.New("switching to another global node to look for rows that this one is missing")
+var errAskAnother = errors.New("this global node's directory is missing some apps: switching to another global node to look for them")
 
 // Errors for sessions that the control file ends.
 var (

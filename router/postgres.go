@@ -73,7 +73,7 @@ func (p postgresReader) request(q postgres.Query) (*routerv1.QueryRequest, error
 	for _, name := range q.Scope.Regions {
 		if len(known) > 0 && !slices.Contains(known, fleet.Region(name)) {
 			return nil, sqlstate.BadSetting.Errorf("firebreak.regions: there is no region %q", name).
-				WithHint("The regions are %v. RESET firebreak.regions queries all of them.", known)
+				WithHint("The regions are %v. To query all of them, run RESET firebreak.regions.", known)
 		}
 	}
 	return req, nil
@@ -139,7 +139,7 @@ func (a *postgresAnswer) incomplete(allowed bool) error {
 		}
 	}
 	slices.Sort(missing)
-	text, hint := "the answer is partial: it does not cover "+strings.Join(missing, ", "), "SET firebreak.partial = on accepts the rows of the other regions."
+	text, hint := "the answer is partial: it does not cover "+strings.Join(missing, ", "), "To accept a partial answer, run SET firebreak.partial = on."
 	switch {
 	case len(missing) == 0:
 		text, hint = "the answer may be partial: no global node has confirmed the list of regions", "Try again, or SET firebreak.partial = on."

@@ -31,7 +31,7 @@ func (s *Server) Wait(ctx context.Context, req *regionv1.WaitRequest) (*regionv1
 		case err == nil:
 			points = append(points, p)
 		case errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil:
-			lacks = append(lacks, &regionv1.Lack{Reason: fmt.Sprintf("no write was received from the node (actor) named in %s", text)})
+			lacks = append(lacks, &regionv1.Lack{Reason: fmt.Sprintf("write %s has not arrived: this node has received no write with that actor id", text)})
 		default:
 			return nil, grpcError(err)
 		}

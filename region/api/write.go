@@ -126,7 +126,7 @@ func (s *Server) reconcile(stream regionv1.RegionService_ReconcileServer) (out l
 			continue
 		}
 		if confirm {
-			return out, false, invalid("the option 'confirm' accepts the machines that the node already has for its worker: send no machines with it")
+			return out, false, invalid("the option 'confirm' cannot be combined with a list of machines: it confirms those that are already published")
 		}
 		if err := list.add(req.GetMachine()); err != nil {
 			return out, false, err

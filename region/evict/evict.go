@@ -145,7 +145,7 @@ func (e *Evictor) findEnd(
 
 var (
 	errRuns      = errors.New("its node is still running; stop it first")
-	errJustEnded = errors.New("its node does not answer, but did a few seconds ago; try again in a few seconds")
+	errJustEnded = errors.New("its node stopped answering only a few seconds ago and may still be running; try again in a few seconds")
 )
 
 // writeEvictionRow records an eviction for operators, and for the worker in case it

@@ -70,7 +70,7 @@ func Judge(r Round) Verdict {
 	case len(missing) == 0 && (caught > 0 || r.Seedless || r.LastNode):
 		return Verdict{Fit: true}
 	case len(r.Known) == 0:
-		return Verdict{Reason: "no other node of the region is known yet, and seeds are configured"}
+		return Verdict{Reason: "this node has not found any other node of the region through its configured seeds yet"}
 	}
 	slices.Sort(missing)
 	return Verdict{Missing: missing[0], Reason: fmt.Sprintf("caught up with only %d of %d other known nodes, of which %d are caught up themselves; missing: %s",

@@ -104,7 +104,7 @@ func (l *Ledger) endMachine(tx store.Tx, id fleet.MachineID, why claim.EndReason
 type ShrinkError struct{ Ends, Claims int }
 
 func (e *ShrinkError) Error() string {
-	return fmt.Sprintf("the list would withdraw %d of the %d machines of this worker: a list that is empty, or withdraws more than half and more than %d machines, needs allow_shrink (--allow-shrink)", e.Ends, e.Claims, fleet.UncheckedEnds)
+	return fmt.Sprintf("the list would withdraw %d of the %d machines of this worker: if that is intended, pass allow_shrink (--allow-shrink). It is required for an empty list, and to withdraw more than half of the machines when that is more than %d", e.Ends, e.Claims, fleet.UncheckedEnds)
 }
 
 // LostAddressError refuses a list that has no addresses for running machines that have

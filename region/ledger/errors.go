@@ -43,7 +43,7 @@ func (e *HandoverError) Error() string { return fmt.Sprintf("machine %q: %s", e.
 // unlistedError refuses a hand-over because the daemon has not sent its list since the
 // node started.
 func (l *Ledger) unlistedError(id fleet.MachineID) error {
-	return &HandoverError{id, fmt.Sprintf("the daemon of worker %q has not listed its machines since the node started: wait until the daemon publishes its full list, or, if every machine that this node lists for the worker is still running, confirm them on its host: %s; then try again", l.cfg.Worker, fleet.Command("machine", "confirm"))}
+	return &HandoverError{id, fmt.Sprintf("the daemon of worker %q has not listed its machines since the node started. Wait until it does. Or check that all machines that this node lists for the worker are still running, and confirm them on the worker's host: %s; then try again", l.cfg.Worker, fleet.Command("machine", "confirm"))}
 }
 
 func (l *Ledger) yieldsError(id fleet.MachineID) error {
@@ -57,7 +57,7 @@ func (l *Ledger) noCopyError(id fleet.MachineID, above uint64) error {
 	}
 	text := fmt.Sprintf("worker %q has no copy of the machine: boot one, then run: %s --app APP --address IP --port PORT", l.cfg.Worker, command)
 	if above == 0 {
-		text += fmt.Sprintf("; if the machine runs in another region, run the following on its worker there, then run the command that it prints: %s", fleet.Command("machine", "move", string(id), "--to", l.self.String()))
+		text += fmt.Sprintf("; if the machine runs in another region, start the move there first; that prints the command to run here. On the machine's current worker, run: %s", fleet.Command("machine", "move", string(id), "--to", l.self.String()))
 	}
 	return &HandoverError{id, text}
 }
@@ -70,6 +70,6 @@ func contestedError(id fleet.MachineID, rows []claim.Row) error {
 		}
 		text += " " + r.Location.String()
 	}
-	return &HandoverError{id, fmt.Sprintf("%s, so two machines may share this id: to keep one, run on its worker: %s; to destroy them all: %s",
+	return &HandoverError{id, fmt.Sprintf("%s, so two machines may share this id: on the worker of the one to keep, run: %s; or, to destroy them all, run: %s",
 		text, fleet.Command("machine", "takeover", string(id)), fleet.Command("machine", "destroy", string(id), "--all"))}
 }

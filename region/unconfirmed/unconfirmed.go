@@ -219,7 +219,7 @@ func (t *Tracker) markRows(ctx context.Context) {
 		err = t.cfg.Index.CatchUp(ctx)
 	}
 	if err != nil && ctx.Err() == nil {
-		t.cfg.Logger.Error("cannot wait for this worker's rows to load: some machines may not be marked as unconfirmed", "err", err)
+		t.cfg.Logger.Error("this worker's rows did not finish loading: its daemon may not be asked to confirm all of its machines", "err", err)
 	}
 	// It is not known which rows changed, so all claims of this worker are
 	// marked.
@@ -237,7 +237,7 @@ func (t *Tracker) markRows(ctx context.Context) {
 	t.publish()
 	t.saving.Unlock()
 	if !answered {
-		t.cfg.Logger.Warn("this worker has rows that were missing from its disk, or it was evicted while it was down: "+
+		t.cfg.Logger.Warn("this worker's published machines may be outdated, because its disk lost data or it was evicted while it was down: "+
 			"its daemon must reconcile (publish its full list of machines again)", "machines", len(keys))
 	}
 }

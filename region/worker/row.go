@@ -74,7 +74,7 @@ func (at place) plainRow(s *sourceState, id string, m *Machine) (*regionv1.Machi
 	}
 	if !ok && m.Check.Kind != check.Command {
 		service := strings.TrimSpace("TCP service " + m.Check.Service)
-		return nil, target, fmt.Errorf("its check needs an address and a %s, but the machine is missing one of them", service)
+		return nil, target, fmt.Errorf("its check has nothing to connect to: the machine needs both an address and a %s", service)
 	}
 	return row, target, m.Check.Validate()
 }

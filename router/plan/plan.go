@@ -78,7 +78,7 @@ func RecheckPruned(parts []coverage.Part, newestEnd, now time.Time) []coverage.P
 			out[i].State = coverage.PrunedStale
 			out[i].Age = max(0, now.Sub(p.AsOf))
 			out[i].AsOf = time.Time{}
-			out[i].Detail = "a machine was removed in another region after this region last reported its apps, and may have moved here"
+			out[i].Detail = "a machine may have moved here: it was removed from another region after this region last reported its apps"
 		}
 	}
 	coverage.Sort(out)

@@ -63,7 +63,7 @@ func (e *WaitError) Error() string {
 	}
 	switch {
 	case e.Partial:
-		return "no answer about " + what + " has included current data from every region yet"
+		return "still waiting for a complete answer about " + what + ": current data from some region is missing"
 	case e.Router != nil:
 		return fmt.Sprintf("nothing is known about %s: %v", what, e.Router)
 	case e.App == catalog.AllApps:

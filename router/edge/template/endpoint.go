@@ -66,7 +66,7 @@ func (e Endpoint) noteTags() { e.seen.noteRead(e.of, "tags "+strings.Join(e.of.T
 func (p *pass) endpoints(name any, service ...any) ([]Endpoint, error) {
 	selector := endpoint.HTTP
 	if len(service) > 1 {
-		return nil, errors.New("want an app, and at most one service")
+		return nil, errors.New("too many arguments: want an app name and an optional service name")
 	} else if len(service) == 1 {
 		selector = endpoint.Parse(raw(service[0]))
 	}

@@ -126,7 +126,7 @@ func (p *parser) services(k keys) (out []worker.Service) {
 	case len(k.Services) == 0:
 		p.add("port", errors.New("missing: write a line such as port = 8080 at the top, or remove the file"))
 	case k.Protocol != "":
-		p.add("protocol", errors.New("this key applies to the key 'port', which is missing: add 'port', or move this key into a [[service]] table"))
+		p.add("protocol", errors.New("'protocol' is set without 'port': add 'port', or move 'protocol' into a [[service]] table"))
 	}
 	for i, s := range k.Services {
 		key := fmt.Sprintf("service[%d]", i+1)
