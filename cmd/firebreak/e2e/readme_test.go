@@ -11,14 +11,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
-
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/lab/alone"
+	"github.com/firebreak-dev/firebreak/internal/lab/real"
 )
 
 // TestReadmeCommandsWork runs the README's commands against a fleet
 // started as `make demo` starts it.
 func TestReadmeCommandsWork(t *testing.T) {
+	alone.Require(t) // on a starved machine, status rightly raises an alarm and exits with 4
 	if testing.Short() {
 		t.Skip("builds the binary and runs a fleet for ten seconds")
 	}
@@ -38,13 +39,17 @@ func TestReadmeCommandsWork(t *testing.T) {
 		t.Run(line, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
+			var last []byte // the deadline may kill the last try before it prints
 			for {
 				out, err := readmeCommand(ctx, strings.Replace(line, "bin/firebreak", binary, 1))
 				if err == nil && len(out) > 0 {
 					return
 				}
+				if len(out) > 0 {
+					last = out
+				}
 				if backoff.Wait(ctx, 200*time.Millisecond) != nil { // an exit code also tells that a region was late
-					t.Fatalf("%v, output:\n%s", err, out)
+					t.Fatalf("%v, output:\n%s", err, last)
 				}
 			}
 		})

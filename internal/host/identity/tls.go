@@ -186,5 +186,5 @@ func (s *Source) recordRefusal(peer string, err error) {
 		s.metrics.unlogged.Inc()
 		return
 	}
-	s.log.Warn("a peer was refused in the TLS handshake by this process", "peer", peer, "identity", refused.URI, "reason", refused.Reason, "err", refused.Err)
+	s.log.Warn("this process rejected a peer during the TLS handshake", "peer", peer, "identity", refused.URI, "reason", refused.Reason, "err", refused.Err)
 }

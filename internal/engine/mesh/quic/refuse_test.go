@@ -114,7 +114,7 @@ func TestStrangersAreRefusedInTheHandshakeAndNamed(t *testing.T) {
 			if err := knock(t, addr.String(), conf, nil); !isCrypto(err) {
 				t.Errorf("the stranger saw %v, want a refused handshake", err)
 			}
-			waitLine(t, log, "refused in the TLS handshake", "peer=127.0.0.1:", c.want)
+			waitLine(t, log, "rejected a peer during the TLS handshake", "peer=127.0.0.1:", c.want)
 		})
 	}
 	if peers := victim.Peers(); len(peers) != 0 {
