@@ -18,7 +18,7 @@ type Query struct {
 
 // Changes is the answer to a Query.
 type Changes struct {
-	Changes    []Change `json:"changes" doc:"the selected changes, by rising number"`
+	Changes    []Change `json:"changes" doc:"the matching changes, sorted by change number, lowest first"`
 	Cut        bool     `json:"cut" doc:"true if earlier changes were left out because of the limit; to get them, pass the first change's number as the parameter 'before'"`
 	KeptFromMS int64    `json:"kept_from_unix_ms" doc:"when this router's history begins"`
 

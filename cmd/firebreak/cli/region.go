@@ -143,10 +143,10 @@ func regionReleaseCommand(e *env) *cobra.Command {
 	c := withRegionChange(e, &cobra.Command{
 		Use: "release REGION", Short: "Approve a mass removal of apps that the global nodes are delaying",
 		Long: `If a region removes most of its long-lived apps at once, a guard on the global
-nodes (the brake) keeps those apps in the global directory. This command
-confirms that the apps are really gone. The region sends the removals again
-within 15 seconds, and they are applied. New removals are also applied
-immediately, for the duration of --for.`,
+nodes (the brake) keeps those apps in the global directory. Run this command
+only if you are sure that the apps are gone: it lifts the guard. The region
+sends the removals again within 15 seconds, and they are applied. New removals
+are also applied immediately, for the duration of --for.`,
 		Annotations: jsonhelp.Section(regionReleaseJSON),
 		Example:     "  firebreak region release fra\n  firebreak region release fra --for 10m",
 	}, func(ctx context.Context, conn *client.Conn, region string) (string, map[string]any, error) {

@@ -103,7 +103,8 @@ A list with one object for each region:
 region, generation, locality |
 apps | number of its apps
 gateways | addresses of its gateways
-confirmed_age_ms | time since its last report or confirmation
+confirmed_age_ms | time since it last reported or confirmed its list of apps
 held | the apps whose removal from the global directory is delayed by the guard against mass removals
-drained_until_unix_ms, released_until_unix_ms |
+drained_until_unix_ms | when its drain ends
+released_until_unix_ms | when the guard against mass removals applies again
 `

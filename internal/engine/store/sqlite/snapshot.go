@@ -108,7 +108,7 @@ func (s *snapshot) begin(ctx context.Context) error {
 func (s *snapshot) place() error {
 	r, err := s.c.Row(`SELECT boot, bits, max(start, (SELECT coalesce(max(n), 0) FROM _fb_log)) FROM _fb_local_boots ORDER BY id DESC LIMIT 1`)
 	if err == nil && r == nil {
-		err = fmt.Errorf("%w: it has no record of any start of this node", ErrDamaged)
+		err = fmt.Errorf("%w: its table of this node's starts (_fb_local_boots) is empty", ErrDamaged)
 	}
 	if err == nil {
 		s.pos = store.Position{Node: s.db.cfg.Node, Boot: uint64(r[0].Int), Bits: uint64(r[1].Int), Sequence: uint64(r[2].Int)}
