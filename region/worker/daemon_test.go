@@ -207,7 +207,7 @@ func TestBadMachineIsLeftOutAndNamed(t *testing.T) {
 		"not a JSON object":                 func(m *worker.Machine) { m.Metadata = "[]" },
 		"weight -1":                         func(m *worker.Machine) { m.Weight = new(-1) },
 		"over the limit of":                 func(m *worker.Machine) { m.Metadata = `{"a":"` + strings.Repeat("x", 16000) + `"}` },
-		"TCP service admin, but":            func(m *worker.Machine) { m.Check = check.Check{Kind: check.TCP, Service: "admin"} },
+		"and a TCP service admin":           func(m *worker.Machine) { m.Check = check.Check{Kind: check.TCP, Service: "admin"} },
 		"two machines with this id":         func(m *worker.Machine) { m.ID = "twin" },
 		`"WEB" and "web" both map to t`:     func(m *worker.Machine) { m.App = "WEB" },
 	} {

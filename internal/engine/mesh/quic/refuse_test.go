@@ -268,7 +268,7 @@ func TestClustersNeverMergeThroughASeedOfAnother(t *testing.T) {
 	ams.Seeds = []string{a.Mesh.(*Mesh).Addr()}
 	x := l.node(t, ams)
 	waitLine(t, log, "node=x0", "refused", "spiffe://acme/region/iad/node/w0", "region/ams")
-	waitLine(t, log, "node=w0", "refused", "spiffe://acme/region/ams/node/x0") // the seed's log names this node too
+	waitLine(t, log, "node=w0", "rejected a peer", "spiffe://acme/region/ams/node/x0") // the seed's log names this node too
 
 	reseeded := l.config(t, "w1", 10, 2)
 	reseeded.Generation = Generation{2, 8}
