@@ -60,8 +60,8 @@
 //
 // A source that has restarted may have forgotten what runs. So the daemon distrusts the first list
 // after a failure of the source, and after its own start. If that list is empty, or is missing more
-// than half and more than 10 of the source's machines, the started ones stay. So do the machines of
-// a source that was removed from the configuration.
+// than half and more than 10 of the source's machines, the started ones stay. The daemon also keeps
+// the machines of a source that was removed from the configuration.
 //
 // The daemon then checks the first TCP port of each. While that port is closed, the machine is
 // failing. It ends when its port has been closed for 5 minutes, when a listed machine has its
