@@ -16,8 +16,9 @@
 //     if both are gone or a row that they got has changed. These pauses double, up to 1 and 5
 //     minutes. No further proxy is tried while such tries have lost a quarter of the proxies.
 //
-// A proxy whose check fails gets the previous rows back, and counts as gone. The pause doubles
-// only after every third failed check. A proxy whose host is cut off is gone after 15 s.
+// A proxy whose check fails gets the previous rows back, and counts as gone. Each of the first four
+// failed checks halves the pause of the two, so checks that fail by chance cost half a second. A
+// proxy whose host is cut off is gone after 15 s.
 //
 // A good change costs one round trip to the canary, and its check. A canary that dies adds up to
 // 250 ms and two round trips. If two proxies die by chance with the same changes, that app stops

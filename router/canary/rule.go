@@ -12,6 +12,7 @@ const (
 	firstPause  = 2 * time.Second        // until one of the two tries again
 	maxPause    = time.Minute
 	otherFactor = 5 // any other proxy waits for so many pauses
+	maxHalvings = 4 // of the pause, by failed checks
 
 	maxBatchRows = 1000 // a batch takes no further app of a region that has so many rows in it
 	maxAlone     = 32   // apps of a lost batch that always go to the second proxy one at a time
@@ -26,7 +27,7 @@ type trial struct {
 	holders  []*watcher
 	names    []string // of the proxies that were tried
 	tries    int
-	failed   int // tries after the second that ended with a failed check
+	failed   int // tries that ended with a failed check
 	triedAt  time.Duration
 	aloneAt  time.Duration // since when no proxy is left to try; never while one is
 	overdue  bool          // at some time, every proxy that had its rows was late or gone
@@ -125,7 +126,6 @@ func (c *Core) planNextTry(t *topic) {
 	tried := func(w *watcher) bool { return slices.Contains(tr.names, w.Name) && c.works(w) && !w.holds(t) }
 	other := func(w *watcher) bool { return !slices.Contains(tr.names, w.Name) && c.works(w) }
 	hasTried, hasOther := slices.ContainsFunc(t.watchers, tried), slices.ContainsFunc(t.watchers, other)
-	pause := tr.pause()
 	after := func(d time.Duration, may func(*watcher) bool) {
 		if tr.may = may; c.isDue(tr.triedAt + d) {
 			tr.due = min(tr.due, c.now)
@@ -146,11 +146,11 @@ func (c *Core) planNextTry(t *topic) {
 	case tr.tries == 1 && hasTried:
 		after(second, tried)
 	case hasTried:
-		after(pause, tried)
+		after(tr.pause(), tried)
 	case tr.tries > 1 && len(tr.holders) > 0 && !t.hasChanged(tr.rows):
 		tr.due, tr.aloneAt = never, never
 	case hasOther:
-		after(otherFactor*pause, other)
+		after(tr.otherPause(), other)
 	default: // tr.due stays, so that a late answer to its ping counts
 		tr.aloneAt = min(tr.aloneAt, c.now)
 		if c.hasWaited(tr.aloneAt, giveUpAfter) {
@@ -159,11 +159,24 @@ func (c *Core) planNextTry(t *topic) {
 	}
 }
 
-// pause doubles with each further try. A failed check costs no proxy, and some checks fail by
-// chance, so only every third one counts.
+// pause is the time until a proxy tries again. It doubles with each further try. A failed check
+// costs no proxy, and some checks fail by chance, so each of the first few halves it.
 func (tr *trial) pause() time.Duration {
-	doublings := max(tr.tries-2, 0) - tr.failed + tr.failed/3
-	return min(firstPause<<min(doublings, 8), maxPause)
+	return doubledPause(max(tr.tries-2, 0) - min(tr.failed, maxHalvings))
+}
+
+// otherPause is the time until a further proxy tries. That proxy may be lost, so this pause
+// doubles with each further proxy, even if checks have failed.
+func (tr *trial) otherPause() time.Duration {
+	return otherFactor * max(tr.pause(), doubledPause(tr.others))
+}
+
+// doubledPause returns firstPause, doubled n times. A negative n halves it.
+func doubledPause(n int) time.Duration {
+	if n < 0 {
+		return firstPause >> -n
+	}
+	return min(firstPause<<min(n, 8), maxPause)
 }
 
 func (w *watcher) holds(t *topic) bool {

@@ -205,7 +205,7 @@ func (t *topic) isOutdated(w *watcher, rows []Change) bool {
 func (c *Core) failed(w *watcher, failure string) {
 	c.missed(w, "its check failed: "+failure)
 	for _, one := range w.has {
-		if tr := one.topic.trial; tr != nil && tr.tries > 2 && slices.Contains(tr.holders, w) {
+		if tr := one.topic.trial; tr != nil && slices.Contains(tr.holders, w) {
 			tr.failed++
 		}
 		for _, ch := range one.rows {

@@ -19,8 +19,11 @@ type day struct {
 	play      func(*history, *rand.Rand)
 }
 
-// wrongGuess is the longest that an app stops after a wrong guess, beside the round trips.
-const wrongGuess = 10 * time.Second
+// The longest that an app stops.
+const (
+	wrongGuess     = 10 * time.Second // after a wrong guess, beside the round trips
+	byFailedChecks = 3 * time.Second  // if checks fail by chance, and no proxy is lost
+)
 
 func (h *history) every(d time.Duration, times int, do func(i int)) {
 	for i := range times {
@@ -104,6 +107,9 @@ func (d day) check(t *testing.T, seed uint64) {
 				oldest[waited] = max(oldest[waited], age)
 			}
 		}
+	}
+	if h.proxies[0].flaky > 0 && oldest[true] > byFailedChecks {
+		t.Errorf("seed %d: failed checks alone made an app %v old", seed, oldest[true])
 	}
 	t.Logf("seed %d: %d apps waited, for %v at most; other apps were %v old at most", seed, len(waitedAt), oldest[true], oldest[false])
 	if oldest[true] > wrongGuess+d.limit || oldest[false] > d.limit {

@@ -15,7 +15,7 @@ const settled = 30 * time.Second
 // checkSent holds two properties of a router without liars among its proxies.
 //
 // Tried: a bad row is only ever sent on trial, unless no proxy could try it.
-// Two: it goes to two proxies, and then to one more after each pause.
+// Two: it goes to two proxies, and then to one more after each pause. Failed checks shorten the pause.
 func (c *conn) checkSent(m *routerv1.WatchResponse) {
 	w, v := c.router.world, c.router.world.valueOf(m.GetMachine())
 	if v == nil || v.spell == nil || v.spell.excused || w.liars || c.proxy.kind == inspects {
@@ -35,7 +35,11 @@ func (c *conn) checkSent(m *routerv1.WatchResponse) {
 		return // it is the first or the second
 	}
 	w.reached["a bad row is tried again"]++
-	if w.Now() < before[n-1].at+2*time.Second-ms && !w.restartedSince(v.row.Topic, before[0].at) {
+	pause := 2 * time.Second
+	if w.failedAt[v.row.Topic] >= before[0].at {
+		pause = 500 * ms
+	}
+	if w.Now() < before[n-1].at+pause-ms && !w.restartedSince(v.row.Topic, before[0].at) {
 		w.failf("two: %v goes to %s after %v", v.row, c.proxy.name, before)
 	}
 }

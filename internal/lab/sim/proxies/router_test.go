@@ -197,7 +197,9 @@ func (c *conn) answer(batch uint64, failure string) {
 		w.reached["a late answer"]++
 	}
 	for _, t := range c.tries {
-		if failure == "" && w.passedAt[t] <= c.askedAt { // otherwise another answer has ended its trial
+		if failure != "" {
+			w.failedAt[t] = w.Now()
+		} else if w.passedAt[t] <= c.askedAt { // otherwise another answer has ended its trial
 			w.passedAt[t] = w.Now()
 		}
 	}

@@ -45,6 +45,7 @@ type world struct {
 	writes   map[canary.Row][]time.Duration
 	spells   []*spell
 	passedAt map[canary.Topic]time.Duration // when a trial may last have ended
+	failedAt map[canary.Topic]time.Duration // when a check with its rows last failed
 	liars    bool                           // a proxy may say that it has survived a bad row
 	reached  map[string]int                 // states that make a run evidence
 }
@@ -91,7 +92,7 @@ func (v *value) String() string {
 func newWorld(seed uint64, regions, routers int, apps []string, m mutant) *world {
 	w := &world{
 		Scheduler: kernel.NewScheduler(seed), mutant: m, newest: map[canary.Row]*value{}, writes: map[canary.Row][]time.Duration{},
-		passedAt: map[canary.Topic]time.Duration{}, reached: map[string]int{},
+		passedAt: map[canary.Topic]time.Duration{}, failedAt: map[canary.Topic]time.Duration{}, reached: map[string]int{},
 	}
 	for _, app := range apps {
 		w.apps = append(w.apps, fleet.App(app))
