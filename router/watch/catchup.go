@@ -35,6 +35,7 @@ type catchup struct {
 	done    bool              // the response is complete
 	changed map[Key]keyChange // set while it is requested
 	queued  bool              // in queuedCatchups
+	spoiled bool              // a subscriber no longer has the machines of the position
 	removed bool              // finished, failed or no longer needed
 }
 
@@ -83,13 +84,21 @@ func (it *interest) has(sub Subscriber) bool {
 		slices.ContainsFunc(it.catchups, func(c *catchup) bool { return slices.Contains(c.subscribers, sub) })
 }
 
+// spoilCatchup makes the catch-up of a subscriber fail, if it has one. Call it after the subscriber
+// was told to drop a version, which the catch-up would take for one that it still has.
+func (it *interest) spoilCatchup(sub Subscriber) {
+	for _, c := range it.catchups {
+		c.spoiled = c.spoiled || slices.Contains(c.subscribers, sub)
+	}
+}
+
 // advanceCatchups does the next possible step of each catch-up of an app. Without a stream
 // nothing happens: the subscribers keep the machines they have.
 func (r *Region) advanceCatchups(it *interest, now instant.Instant) {
 	for _, c := range slices.Clone(it.catchups) {
 		switch {
 		case !r.connected:
-		case c.from.Gateway != r.gateway || it.fault != "" || now.Since(c.startedAt) > catchupTime:
+		case c.spoiled || c.from.Gateway != r.gateway || it.fault != "" || now.Since(c.startedAt) > catchupTime:
 			r.failCatchup(c, now)
 		case !it.complete || !r.Live():
 			r.cancelCatchup(c)

@@ -21,7 +21,7 @@ type untried struct {
 	passed version
 	ahead  map[Subscriber]version // those that are not later than passed do not count
 	listed bool                   // it came with a snapshot and has no passed version, so first lists wait for it
-	only   bool                   // it is new and the app's only machine, so proxies hear that it is coming
+	held   bool                   // a status has counted it as missing, so a new status is due when it passes
 	denied bool
 }
 
@@ -134,8 +134,10 @@ func (r *Region) change(it *interest, k Key, m packed.Machine, ended bool) {
 	}
 	if u == nil {
 		u = &untried{newest: ch, passed: version{number: ch.Version - 1, machine: before}, listed: before == packed.None && !it.synced}
-		*it.untried.insert(k.compareUntried), u.only = u, before == packed.None && it.synced && it.machines.len() == 1
-		r.announce(it, u)
+		*it.untried.insert(k.compareUntried) = u
+		if before == packed.None && it.synced && it.machines.len() == 1 {
+			r.announce(it)
+		}
 	}
 	for _, sub := range it.subscribers {
 		if r.outboxes[sub].role == Exposed {
@@ -227,19 +229,20 @@ func (r *Region) pass(it *interest, k Key, u *untried, ch canary.Change) {
 			r.touch(it, sub) // for the position
 		}
 	}
-	if u.listed {
+	if u.held {
+		r.queueStatus(it, it.subscribers)
+	} else if u.listed {
 		r.queueStatus(it, it.unsynced)
 	}
-	r.announce(it, u)
-	u.passed, u.listed, u.only = version{number: ch.Version, machine: ch.Machine}, false, false
+	u.passed, u.listed, u.held = version{number: ch.Version, machine: ch.Machine}, false, false
 	r.setDenied(it, u, false)
 }
 
-// announce queues the status for proxies when the trial of an app's only machine begins or ends.
-// They then keep requests waiting, and do not answer that the app has no machine.
-func (r *Region) announce(it *interest, u *untried) {
+// announce queues the status for proxies when the trial of an app's only machine begins. They then
+// keep requests waiting, and do not answer that the app has no machine.
+func (r *Region) announce(it *interest) {
 	for _, sub := range it.subscribers {
-		if u.only && r.outboxes[sub].role == Answering {
+		if r.outboxes[sub].role == Answering {
 			r.touch(it, sub).status = true
 		}
 	}
@@ -249,6 +252,7 @@ func (r *Region) takeBack(it *interest, k Key, u *untried, sub Subscriber) {
 	if has := u.of(sub); has != u.passed && !has.brought {
 		delete(u.ahead, sub)
 		r.touch(it, sub).add(k, changed)
+		it.spoilCatchup(sub)
 	}
 }
 
@@ -314,16 +318,14 @@ func (r *Region) missing(it *interest, sub Subscriber) (keys []Key) {
 	return keys
 }
 
-// statusFor returns the app's status as a subscriber gets it. missing is its result of r.missing.
+// statusFor returns the app's status as a subscriber gets it, and marks the missing machines as
+// held. missing is the subscriber's result of r.missing.
 func (r *Region) statusFor(it *interest, sub Subscriber, missing []Key, now instant.Instant) Event {
-	e := Event{App: it.app, Kind: Status, Part: r.part(it, now), Pending: r.pending(it)}
-	role, listed := r.outboxes[sub].role, false
+	e := Event{App: it.app, Kind: Status, Part: r.part(it, now), Pending: r.pending(it), Held: len(missing)}
+	role, listed, denied := r.outboxes[sub].role, false, false
 	for _, k := range missing {
 		u := it.untriedOf(k)
-		if it.waits || u.denied || u.only && role == Answering {
-			e.Held++
-		}
-		listed = listed || u.listed && !u.denied
+		u.held, listed, denied = true, listed || u.listed && !u.denied, denied || u.denied
 	}
 	listed = listed && slices.Contains(it.unsynced, sub)
 	stale := func(age time.Duration, detail string) {
@@ -337,7 +339,7 @@ func (r *Region) statusFor(it *interest, sub Subscriber, missing []Key, now inst
 	case listed || !slices.Contains(it.subscribers, sub): // or it catches up
 		stale(-1, "its machines are still being sent")
 		e.Pending = true
-	case e.Held > 0 && role == Silent: // it would read the list as whole
+	case denied && role == Silent: // it would read the list as whole
 		stale(0, "an operator has denied a machine's change, so proxies do not get it: see 'firebreak canary list'")
 		e.Waits = true
 	}

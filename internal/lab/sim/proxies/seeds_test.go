@@ -44,6 +44,20 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
+func TestSeedsThatFoundAFault(t *testing.T) {
+	t.Parallel()
+	for fault, seeds := range map[string][]uint64{
+		"a proxy called an app empty between two trials":             {623, 2688, 3143, 3206, 3568, 3881},
+		"a canary lost a machine by a failed check while it resumed": {151, 3911},
+	} {
+		for _, seed := range seeds {
+			if _, err := live(seed, ""); err != nil {
+				t.Errorf("%s: seed %d: %v", fault, seed, err)
+			}
+		}
+	}
+}
+
 func TestASeedTakesOneCourse(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(10) {
