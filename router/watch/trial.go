@@ -20,7 +20,7 @@ type untried struct {
 	newest canary.Change
 	passed version
 	ahead  map[Subscriber]version // those that are not later than passed do not count
-	listed bool                   // it came with a snapshot and has no passed version, so first lists wait for it
+	listed bool                   // it has no passed version, and is from a snapshot or a wait; first lists wait for it
 	held   bool                   // a status has counted it as missing, so a new status is due when it passes
 	denied bool
 }
@@ -183,9 +183,7 @@ func (r *Region) Obey(orders []canary.Order) {
 	for _, o := range orders {
 		switch it, k, u := r.find(o.Change); {
 		case it != nil && (o.Kind == canary.Wait || o.Kind == canary.Resume):
-			it.waits, it.waitsSince = o.Kind == canary.Wait, o.Since
-			r.startTicks(it)
-			r.queueStatus(it, it.subscribers)
+			r.setWaits(it, o.Kind == canary.Wait, o.Since)
 		case u == nil:
 		case o.Kind == canary.Pass:
 			r.pass(it, k, u, o.Change)
@@ -200,6 +198,17 @@ func (r *Region) Obey(orders []canary.Order) {
 			}
 		}
 	}
+}
+
+// setWaits begins or ends an app's wait. Machines that are still missing after a wait may be old,
+// and subscribers may have them from another router, so first lists wait for them.
+func (r *Region) setWaits(it *interest, waits bool, since time.Duration) {
+	for _, u := range it.allUntried() {
+		u.listed = u.listed || !waits && u.passed.machine == packed.None
+	}
+	it.waits, it.waitsSince = waits, since
+	r.startTicks(it)
+	r.queueStatus(it, it.subscribers)
 }
 
 // find returns the machine of a change. The last result is nil if that version or a later one

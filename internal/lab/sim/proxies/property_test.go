@@ -131,6 +131,7 @@ func (w *world) checkNews() {
 				waits := slices.ContainsFunc(holds, func(h canary.Hold) bool { return h.Topic == row.Topic && !h.Denied })
 				switch {
 				case !slices.Contains(p.apps, string(row.App)) || p.has[row] == want:
+				case w.Now() < w.passedAt[row.Topic]+time.Second: // a pause has just ended, and the rows are on their way
 				case p.kind == inspects:
 					w.failf("news: %s asks for the newest rows, and has %v of %v", p.name, p.has[row], row)
 				case waits && p.age(string(row.App)) > 0:

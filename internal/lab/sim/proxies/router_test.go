@@ -204,13 +204,21 @@ func (c *conn) answer(batch uint64, failure string) {
 		}
 	}
 	c.askedAt, c.tries, c.failed = 0, nil, failure != ""
+	before := c.router.holds()
 	c.request(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Answer{Answer: &routerv1.BatchAnswer{Batch: batch, Failure: failure}}})
+	after := c.router.holds()
+	for _, h := range before { // a batch does not show the rows that the proxy has brought, but they pass too
+		if failure == "" && !slices.ContainsFunc(after, func(o canary.Hold) bool { return o.Topic == h.Topic }) {
+			w.passedAt[h.Topic] = w.Now()
+		}
+	}
 }
 
 func (c *conn) end() {
 	l := c.router
 	l.world.tracef("router %v: %s leaves", l.started, c.proxy.name)
 	c.open.End()
+	l.checkProtection() // it may have become late in this instant
 	l.conns = slices.DeleteFunc(l.conns, func(o *conn) bool { return o == c })
 	l.checkProtection()
 	c.client.Close()

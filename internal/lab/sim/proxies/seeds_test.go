@@ -49,6 +49,7 @@ func TestSeedsThatFoundAFault(t *testing.T) {
 	for fault, seeds := range map[string][]uint64{
 		"a proxy called an app empty between two trials":             {623, 2688, 3143, 3206, 3568, 3881},
 		"a canary lost a machine by a failed check while it resumed": {151, 3911},
+		"a list without a machine ended between two trials":          {14473},
 	} {
 		for _, seed := range seeds {
 			if _, err := live(seed, ""); err != nil {

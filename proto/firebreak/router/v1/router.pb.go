@@ -1818,7 +1818,7 @@ func (x *AppSynced) GetCoverage() []*v1.Coverage {
 type RegionStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Coverage      *v1.Coverage           `protobuf:"bytes,1,opt,name=coverage,proto3" json:"coverage,omitempty"`
-	Held          uint32                 `protobuf:"varint,2,opt,name=held,proto3" json:"held,omitempty"`   // machines of the app that a wait or a denial keeps out of the list
+	Held          uint32                 `protobuf:"varint,2,opt,name=held,proto3" json:"held,omitempty"`   // machines of the app that a trial or a denial keeps out of the list
 	Waits         bool                   `protobuf:"varint,3,opt,name=waits,proto3" json:"waits,omitempty"` // the region answers; its part is stale only because the router keeps changes back
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
