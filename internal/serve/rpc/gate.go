@@ -92,7 +92,7 @@ func (g *gate) caller(ctx context.Context) (caller, error) {
 func (g *gate) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (resp any, err error) {
 	g.calls.Add(1)
 	defer func() {
-		g.returned.Store(new(time.Now()))
+		g.busyFor.Store(int64(time.Since(g.created) + replyDrain))
 		g.calls.Add(-1)
 	}()
 	defer g.observe(info.FullMethod, time.Now(), &err)

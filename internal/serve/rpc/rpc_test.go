@@ -78,20 +78,14 @@ type handler struct {
 	caller chan identity.ID
 	local  chan bool
 	gone   chan error // receives the error with which a stream ended
-
-	once    sync.Once
-	started sync.WaitGroup // done when Publish runs
 }
 
 func newHandler() *handler {
-	h := &handler{caller: make(chan identity.ID, 1), local: make(chan bool, 1), gone: make(chan error, 1)}
-	h.started.Add(1)
-	return h
+	return &handler{caller: make(chan identity.ID, 1), local: make(chan bool, 1), gone: make(chan error, 1)}
 }
 
 func (h *handler) Publish(ctx context.Context, _ *regionpb.PublishRequest) (*regionpb.PublishResponse, error) {
 	id, _ := rpc.PeerID(ctx)
-	h.once.Do(h.started.Done)
 	h.caller <- id
 	h.local <- rpc.IsLocal(ctx)
 	return &regionpb.PublishResponse{}, nil

@@ -85,7 +85,10 @@ func NewServer(cfg ServerConfig) *Server {
 		}
 		listener, creds = "tcp", newIdentityTLS(cfg, served)
 	}
-	g := &gate{succeeded: cfg.Succeeded, local: cfg.Local, fleet: cfg.Fleet, log: cfg.Logger, metrics: newMetrics(cfg.Metrics, listener)}
+	g := &gate{
+		succeeded: cfg.Succeeded, local: cfg.Local, fleet: cfg.Fleet, log: cfg.Logger,
+		metrics: newMetrics(cfg.Metrics, listener), created: time.Now(),
+	}
 	g.stopping, g.stop = context.WithCancel(context.Background())
 	srv := grpc.NewServer(
 		grpc.Creds(creds),
@@ -172,17 +175,14 @@ type gate struct {
 	metrics   *metrics
 	succeeded func(caller identity.ID, request, response any) // nil for none
 
-	calls    atomic.Int64              // running calls, without streams
-	returned atomic.Pointer[time.Time] // when the last call returned; nil before the first
-	stopping context.Context           // done when the server stops
+	created  time.Time
+	calls    atomic.Int64    // running calls, without streams
+	busyFor  atomic.Int64    // nanoseconds from created until the last reply has had time to leave
+	stopping context.Context // done when the server stops
 	stop     context.CancelFunc
 }
 
 // idle reports whether no call runs, and the last reply has had time to leave.
 func (g *gate) idle() bool {
-	if g.calls.Load() > 0 {
-		return false
-	}
-	last := g.returned.Load()
-	return last == nil || time.Since(*last) >= replyDrain
+	return g.calls.Load() == 0 && time.Since(g.created) >= time.Duration(g.busyFor.Load())
 }
