@@ -112,6 +112,7 @@ func (c *Core) record(now instant.Instant, g *global, a *app) presence.Record {
 	}
 	r := presence.Record{Region: c.cfg.Region, App: a.name, Class: a.wanted, Rank: c.nextRank(now)}
 	if a.wanted == 0 {
+		a.firstOffer = min(a.firstOffer, r.Rank.Stamp) // the clock may have been corrected since
 		r.WithdrawnSince = int64(a.firstOffer)
 	}
 	a.sent = sentRecord{record: r, at: now.Mono, pending: true}

@@ -174,6 +174,9 @@ func (c *Core) handleRefusal(now instant.Instant, in Refused) {
 // refused, it pauses reporting, so that another gateway may try.
 func (c *Core) avoidGlobal(now instant.Instant, in Refused) {
 	c.globals[in.Global].avoidUntil = now.Mono + AvoidFor
+	if in.Global == c.ingress {
+		c.leaveIngress() // so that the refused records get new stamps
+	}
 	if !slices.Contains(c.refusals, in.Global) {
 		c.refusals = append(c.refusals, in.Global)
 	}

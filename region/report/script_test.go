@@ -25,6 +25,7 @@ var rewrite = flag.Bool("rewrite", false, "rewrite the answers in testdata")
 // the core; all others are its input.
 //
 //	at DURATION                       time passes until then, with ticks
+//	clock DURATION                    the wall clock is so far ahead from now on
 //	counts APP=N …                    the region's counts
 //	members [unfit] [alone] NODE …    candidates; also gateway=NODE for a further gateway, and evicted=NODE
 //	up G | down G                     a session begins or ends
@@ -65,10 +66,11 @@ var generation = presence.Generation{Number: 1, Bits: 0xfeed}
 type player struct {
 	core *report.Core
 	mono time.Duration
+	skew time.Duration // of the wall clock
 }
 
 func (p *player) now() instant.Instant {
-	return instant.Of(time.UnixMilli(wallAtStart), 0).Add(p.mono)
+	return instant.Of(time.UnixMilli(wallAtStart).Add(p.skew), 0).Add(p.mono)
 }
 
 func play(t *testing.T, script string) string {
@@ -85,22 +87,29 @@ func play(t *testing.T, script string) string {
 			continue
 		}
 		word := strings.Fields(line)
-		if word[0] == "at" {
-			to, err := time.ParseDuration(word[1])
-			if err != nil {
-				t.Fatal(err)
-			}
-			for p.mono < to {
+		switch word[0] {
+		case "at":
+			for to := duration(t, word[1]); p.mono < to; p.ready(&out) {
 				p.mono += 250 * time.Millisecond
 				p.core.Tick(p.now())
-				p.ready(&out)
 			}
-			continue
+		case "clock":
+			p.skew = duration(t, word[1])
+		default:
+			p.core.Step(p.now(), input(t, word))
+			p.ready(&out)
 		}
-		p.core.Step(p.now(), input(t, word))
-		p.ready(&out)
 	}
 	return out.String()
+}
+
+func duration(t *testing.T, text string) time.Duration {
+	t.Helper()
+	d, err := time.ParseDuration(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return d
 }
 
 // ready prints the messages that the core sends.

@@ -23,12 +23,21 @@ func (s *stamps) observe(g presence.Generation, stamp uint64) {
 	}
 }
 
+// maxAheadMs is how far the last stamp can be ahead of a clock that has not been set back.
+const maxAheadMs = 60_000
+
 // next returns a stamp that is above every stamp returned or seen before, and at least the
 // wall clock. Within one Tick it returns the same stamp, so that many records do not push
-// stamps ahead of the clock.
+// stamps ahead of the clock. It forgets the stamps that it returned while the clock was far ahead:
+// the global nodes have refused those, and would refuse every later one.
 func (s *stamps) next(now instant.Instant) uint64 {
-	if !s.drawn {
-		s.last, s.drawn = max(uint64(max(now.UnixMilli(), 1)), s.last+1, s.highest+1), true
+	if s.drawn {
+		return s.last
 	}
+	clock := uint64(max(now.UnixMilli(), 1))
+	if s.last > max(clock, s.highest)+maxAheadMs {
+		s.last = 0
+	}
+	s.last, s.drawn = max(clock, s.last+1, s.highest+1), true
 	return s.last
 }
