@@ -191,14 +191,17 @@ func (p *process) takeImages() {
 // replaceDisks replaces the disks of p, which is down: by an old copy, or by empty ones.
 func (p *process) replaceDisks(old bool) {
 	for _, r := range p.lanes {
+		before := r.history // an image may be from before a reseed
 		if old && r.image.disk != nil {
 			r.database = r.image
 			r.disk = r.image.disk.copy()
 		} else {
 			r.disk = p.fed.newDisk()
 		}
-		a := r.history.author(p.Name)
-		a.lost, a.replaced = true, true
+		for _, m := range []*history{before, r.history} {
+			a := m.author(p.Name)
+			a.lost, a.replaced = true, true
+		}
 	}
 }
 
