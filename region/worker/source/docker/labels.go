@@ -35,9 +35,11 @@ type labels struct {
 	check  check.Check
 }
 
-// ours accepts any case, so that "Firebreak.app" is reported instead of ignored.
+// ours reports whether a label is meant for Firebreak. It accepts any case, and a misspelt prefix
+// before a name that exists, so that "Firebreak.app" and "firebrake.app" are reported instead of ignored.
 func ours(key string) bool {
-	return len(key) >= len(prefix) && strings.EqualFold(key[:len(prefix)], prefix)
+	first, name, ok := strings.Cut(strings.ToLower(key), ".")
+	return ok && first+"." == prefix || slices.Contains(names, name) && spelling.Distance(first+".", prefix) <= 2
 }
 
 func labelled(all map[string]string) bool {
@@ -113,7 +115,10 @@ func (l *labels) set(name, raw string) (err error) {
 }
 
 func unknown(name string) error {
-	name = strings.TrimPrefix(strings.ToLower(name), prefix)
+	name = strings.ToLower(name)
+	if ours(name) { // the caller could not cut off its prefix
+		_, name, _ = strings.Cut(name, ".")
+	}
 	if near := spelling.Near(strings.NewReplacer("_", ".", "-", ".").Replace(name), names, 1); len(near) > 0 {
 		return fmt.Errorf("no such label: change it to %s%s", prefix, near[0])
 	}

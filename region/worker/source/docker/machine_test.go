@@ -83,6 +83,7 @@ func TestABadLabelIsNamedWithItsRemedy(t *testing.T) {
 		".app=":                            `firebreak.app="": want the name`,
 		".ap=web":                          "change it to firebreak.app",
 		"Firebreak.App=web":                "change it to firebreak.app",
+		"firebrake.app=web":                "change it to firebreak.app",
 		".check_interval=1s":               "change it to firebreak.check.interval",
 		".address=203.0.113.1":             `firebreak.address="203.0.113.1": no such label: want`,
 		".check=tcp .check.command=true":   `firebreak.check.command="true": no such label`,
@@ -109,6 +110,16 @@ func TestABadLabelIsNamedWithItsRemedy(t *testing.T) {
 		m := machineOf(t, Config{}, withLabels(strings.Split(".app=web "+labels, " ")...))
 		if got := fmt.Sprint(m.Err); m.ID != "a" || !strings.Contains(got, want) || len(got) > 600 {
 			t.Errorf("%.80q: machine %q has the error %q, want %q", labels, m.ID, got, want)
+		}
+	}
+}
+
+func TestOnlyLabelsThatResembleOursCount(t *testing.T) {
+	for key, want := range map[string]bool{
+		"firebrake.app": true, "firebreak.anything": true, "firebreak": false, "firebase.app": false, "firebrake.team": false,
+	} {
+		if got := (Config{}).considers(map[string]string{key: "x"}); got != want {
+			t.Errorf("a container with the label %s is considered: %v, want %v", key, got, want)
 		}
 	}
 }
