@@ -12,7 +12,7 @@ type claim struct {
 	title   string
 	command string
 	short   string // arguments that are appended to the command in its short form
-	timed   bool   // the command judges time
+	timed   bool   // the command measures time
 	output  [2]int // where the last output begins and ends in the page
 }
 
@@ -20,7 +20,7 @@ var (
 	heading = regexp.MustCompile(`(?m)^## (.+)$`)
 	blocks  = regexp.MustCompile("(?s)\n```sh\n(.*?)\n```\n(.*?)```text\n(.*?)```\n")
 	short   = regexp.MustCompile("The\\s+short\\s+form\\s+adds\\s+`([^`]+)`")
-	timed   = regexp.MustCompile(`It\s+(judges|measures)\s+time`)
+	timed   = regexp.MustCompile(`check\s+measures\s+time`)
 )
 
 // parse returns the claims of a page. Every section must be one.
