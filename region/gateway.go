@@ -23,7 +23,7 @@ func (n *Node) isStandby() bool {
 	}
 	err := checkDialable(n.grpcAddress())
 	if err != nil {
-		n.log.Warn("this node cannot take over as a gateway, which serves the region's data to routers", "err", err)
+		n.log.Warn("this standby cannot become a gateway", "err", err)
 	}
 	return err == nil
 }

@@ -117,7 +117,7 @@ func (s *service) askOneUnproven(ctx context.Context, app fleet.App, region flee
 	if count := got.rows.single(); count != nil {
 		a.Machines = int(count.GetInteger())
 	} else if got.part.State.Covered() || got.part.State == coverage.Stale {
-		a.Part.State, a.Part.Detail = coverage.Refused, "its answer is not a valid count"
+		a.Part.State, a.Part.Detail = coverage.Refused, "it did not return a valid number of machines"
 	}
 	if got.code != codes.Canceled {
 		c.cacheAnswer(app, a)

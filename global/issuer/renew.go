@@ -59,8 +59,13 @@ func (s *Issuer) issue(id identity.ID, host string, publicKey []byte, at *issuer
 
 // hostsOf checks the addresses of a process, and returns their hosts.
 func hostsOf(id identity.ID, at *issuerv1.Addresses) (hosts []string, err error) {
-	if at.GetGrpc() == "" && id.Role != identity.Client || (at.GetGossip() == "") != (id.Cluster() == "") {
-		return nil, fmt.Errorf("the request is missing a gRPC or gossip address that the role %v needs, or has a gossip address that this role does not use", id.Role)
+	switch gossips := id.Cluster() != ""; {
+	case at.GetGrpc() == "" && id.Role != identity.Client:
+		return nil, fmt.Errorf("the request has no gRPC address, which the role %v needs", id.Role)
+	case at.GetGossip() == "" && gossips:
+		return nil, fmt.Errorf("the request has no gossip address, which the role %v needs", id.Role)
+	case at.GetGossip() != "" && !gossips:
+		return nil, fmt.Errorf("the request has a gossip address, but the role %v does not gossip", id.Role)
 	}
 	for _, address := range []string{at.GetGrpc(), at.GetGossip()} {
 		if address == "" {

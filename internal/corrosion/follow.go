@@ -155,7 +155,7 @@ func Once(ctx context.Context, cfg Config) error {
 		refused, held = refused+len(m.refused), held+m.held()
 	}
 	if refused+held+len(l.problems) > 0 {
-		errs = append(errs, fmt.Errorf("the two sides still differ: rows refused %d, rows kept %d, problems with the schema %d",
+		errs = append(errs, fmt.Errorf("the two systems still differ: %d rows were refused, %d conflicting rows were not overwritten, and the schema has %d problems",
 			refused, held, len(l.problems)))
 	}
 	return errors.Join(errs...)

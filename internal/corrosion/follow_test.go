@@ -149,7 +149,7 @@ func TestRefusedRowsAreNamedAndStopNoOthers(t *testing.T) {
 		CREATE TABLE mine (worker TEXT NOT NULL, id TEXT NOT NULL, v TEXT, PRIMARY KEY (id, worker))`)
 	m.agent.Exec("INSERT INTO notes VALUES ('a', '1'), ('big', printf('%.70000c', 'x')), ('c', '3')")
 	m.agent.Exec("INSERT INTO mine VALUES ('w1', 'a', ''), ('w2', 'b', '')")
-	m.once().ends(1, "refuses the row id=big", "wrote 2 and deleted 0 in Firebreak; 1 refused", "id=b, worker=w2", "--where for that worker's rows", "rows refused 2")
+	m.once().ends(1, "refuses the row id=big", "wrote 2 and deleted 0 in Firebreak; 1 refused", "id=b, worker=w2", "--where for that worker's rows", " 2 rows were refused")
 	f := m.follow(where("mine: worker = 'w1'")).says("id=big", "mine: 1 rows")
 	m.agent.Exec("UPDATE notes SET v = '2' WHERE id = 'big'")
 	m.nodeHas("SELECT group_concat(v) FROM notes", "1,2,3")

@@ -57,7 +57,7 @@ func TestARowWrittenOnBothSidesWaitsForAPerson(t *testing.T) {
 		m.once().ends(0)
 		m.agent.Exec("UPDATE hosts SET region = 'corrosion'")
 		m.node.Exec("UPDATE hosts SET region = 'firebreak'")
-		m.once().ends(1, "let Corrosion win with --once --overwrite", "rows kept 2")
+		m.once().ends(1, "let Corrosion win with --once --overwrite", " 2 conflicting rows")
 		m.once(back).ends(1, "let Firebreak win with --once --overwrite")
 		m.once(direction, overwrite, where("hosts: id = 'h1'")).ends(0)
 		m.nodeHas(hostList, "h1:"+winner+" h2:firebreak")

@@ -12,7 +12,7 @@ import (
 )
 
 var (
-	errKey    = errors.New("the key is not a valid machine key")
+	errKey    = errors.New("the primary key of a machine must be a worker and an id")
 	errTooOld = errors.New("too many changes since the watch's resume position: sending a snapshot instead")
 )
 

@@ -173,7 +173,7 @@ func TestSourcesAndPeopleKeepTheirOwnMachines(t *testing.T) {
 		s.start(one.Source(), two.Source())
 		two.set(web("a", 81), web("b", 82))
 		s.has("a started, b started, hand started")
-		s.reports("two: machine is left out: a: source one also has a machine with this id")
+		s.reports("two: machine is not published: a: source one also has a machine with this id")
 		one.set()
 		s.has("a started, b started, hand started")
 		s.reports("")

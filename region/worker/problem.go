@@ -26,7 +26,7 @@ type ProblemKind string
 // The kinds of problems.
 const (
 	SourceFails ProblemKind = "source is unavailable"
-	LeftOut     ProblemKind = "machine is left out"
+	LeftOut     ProblemKind = "machine is not published"
 	Missing     ProblemKind = "keeping machines that the source no longer lists"
 	Unsteady    ProblemKind = "machines keep changing, so their writes are delayed"
 )

@@ -80,7 +80,7 @@ func FromEntry(e *globalv1.DirectoryEntry) (Entry, error) {
 		gen := fromGeneration(g.GetGeneration())
 		out.Generation, out.Removed, out.DrainedUntil = &gen, g.GetRemoved(), g.GetDrainedUntilUnixMs()
 	default:
-		err = fmt.Errorf("want exactly one of presence, record and generation")
+		err = fmt.Errorf("want exactly one of the fields 'presence', 'record' and 'generation'")
 	}
 	if err != nil {
 		return Entry{}, fmt.Errorf("directory entry of %s: %w", out.Region, err)

@@ -153,7 +153,7 @@ func (c *Client) applyDenials() error {
 	}
 	for _, app := range slices.Sorted(maps.Keys(c.denied)) {
 		if !slices.Contains(denied, string(app)) {
-			return fmt.Errorf("app %q is allowed again: %w", app, ErrWatchAgain)
+			return fmt.Errorf("the control file no longer denies app %q: %w", app, ErrWatchAgain)
 		}
 	}
 	for _, name := range denied {

@@ -209,7 +209,7 @@ has not applied it yet.`,
 			if err != nil {
 				return err
 			}
-			return printAuthorityChange(&e.printer, r, "authority %s is removed; %d processes that have joined reject it",
+			return printAuthorityChange(&e.printer, r, "authority %s is removed; %d processes that joined with a token no longer trust it",
 				"the old CA is still trusted by %s: remove it from their ca.pem", "These clients need a certificate from a CA that is still trusted.")
 		},
 	}, &cfg)

@@ -171,7 +171,7 @@ func printDecisions(p *printer, a canary.Answer) error {
 		case r.Older:
 			rows = append(rows, []string{r.String(), "nothing: it " + r.Warning()})
 		case r.Done == "":
-			rows = append(rows, []string{r.String(), "nothing: it has no such hold"})
+			rows = append(rows, []string{r.String(), "nothing: it holds back no such change"})
 		default:
 			for _, h := range r.Holds {
 				rows = append(rows, []string{r.String(), string(r.Done) + " " + h.RowText()})

@@ -66,7 +66,7 @@ func TestADecisionPrintsWhatEachRouterDid(t *testing.T) {
 	flags := f.entry(holding(), f.peer("r2", holding(holdOf("w1", "m1"))), f.peer("r3", &fakeRouter{}))
 	for verb, done := range map[string]string{"deny": "denied", "release": "released"} {
 		got := run(t, "", words("canary "+verb+" iad/w1", flags...)...)
-		if got.code != 0 || !row(got.out, "r1", "nothing: it has no such hold") ||
+		if got.code != 0 || !row(got.out, "r1", "nothing: it holds back no such change") ||
 			!row(got.out, "r2", done+` machine "m1" of app web on iad/w1`) ||
 			!row(got.out, "r3", "nothing: it runs an older release") {
 			t.Errorf("%s: %v", verb, got)

@@ -61,7 +61,7 @@ func TestFollowPrintsItsProgressAndObeysItsFlags(t *testing.T) {
 		t.Errorf("the node's files would drop what the follower has added:\n%s", plan)
 	}
 	m.agent.Exec("DELETE FROM hosts")
-	m.run(1, "--from", words("--once -o ndjson"), `{"event":"held","table":"hosts"`, "rows kept 1")
+	m.run(1, "--from", words("--once -o ndjson"), `{"event":"held","table":"hosts"`, " 1 conflicting rows")
 	m.run(0, "--from", words("--once --allow-shrink"), "deleted 1 in Firebreak")
 	m.node.Exec("INSERT INTO hosts (id) VALUES ('h5')")
 	m.run(0, "--to", words("--once"), "wrote 1 and deleted 0 in Corrosion")

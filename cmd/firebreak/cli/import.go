@@ -51,7 +51,7 @@ func withImporter(e *env, im *load.Importer, c *cobra.Command) *cobra.Command {
 }
 
 func printImported(p *printer, r load.Result, took time.Duration) error {
-	what := fmt.Sprintf("%d rows written, %d of them changed something", r.Written, r.Changed)
+	what := fmt.Sprintf("%d rows written, %d of them new or different", r.Written, r.Changed)
 	if r.DryRun {
 		what = "nothing was written"
 	}

@@ -13,7 +13,7 @@ func TestImportPrintsItsCountsAndObeysItsFlags(t *testing.T) {
 		says          string // on standard output or standard error
 		holds         string // the columns i, r and t afterwards
 	}{
-		{"csv --columns id,i,t --null NULL --null -", "a,-,NULL\n", 0, "types: 1 rows read, 1 rows written, 1 of them changed something, 0 refused, in ", "[null,null,null]"},
+		{"csv --columns id,i,t --null NULL --null -", "a,-,NULL\n", 0, "types: 1 rows read, 1 rows written, 1 of them new or different, 0 refused, in ", "[null,null,null]"},
 		{"csv --decimal ,", "id;r\na;1.250\n", 0, "", "[null,1250.0,null]"},
 		{"csv --separator ; --columns id,t", "a;b,c\n", 0, "", `[null,null,"b,c"]`},
 		{`csv --separator \t --literal-quotes`, "id\tt\na\t\"A\"\n", 0, "", `[null,null,"\"A\""]`},

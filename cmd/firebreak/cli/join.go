@@ -24,14 +24,7 @@ type joinAnswer struct {
 	Roles []join.Result `json:"roles"`
 }
 
-func joinCommand(e *env) *cobra.Command {
-	var flags cmdflag.Host
-	var sources join.Sources
-	var file string
-	var timeout time.Duration
-	c := e.withOutputFlag(&cobra.Command{
-		Use: "join [TOKEN]", Short: "Join this host to a fleet",
-		Long: `Join this host to a fleet, in the role of a token from 'firebreak token create'.
+const joinHelp = `Join this host to a fleet, in the role of a token from 'firebreak token create'.
 Pass the token as the argument, in --token-file, or in $FIREBREAK_TOKEN; - reads
 standard input. Other users of the host can see an argument.
 
@@ -84,7 +77,16 @@ Exit codes:
     1  a port is in use, or the process is not ready in time
     2  the token is malformed, or does not match this host's configuration
     5  no global node answered
-    6  the token or the name was rejected`,
+    6  the token or the name was rejected`
+
+func joinCommand(e *env) *cobra.Command {
+	var flags cmdflag.Host
+	var sources join.Sources
+	var file string
+	var timeout time.Duration
+	c := e.withOutputFlag(&cobra.Command{
+		Use: "join [TOKEN]", Short: "Join this host to a fleet",
+		Long:        joinHelp,
 		Annotations: jsonhelp.Section(rolesJSON),
 		Example: `  firebreak join --token-file /run/secrets/firebreak-token
   firebreak join - --name w7 --address 198.51.100.7

@@ -122,7 +122,7 @@ func TestTheAuthorityIsReplacedAfterAGlobalNodeWasStolen(t *testing.T) {
 	refused := f.ends(exit.Failed, "authority remove "+old+" --dir "+next+" --force", "your own certificate")
 	f.does(commandAfter(t, refused.err, "first run: "))
 	for range 2 {
-		f.ends(0, "authority remove "+old+" --dir "+next, "4 processes that have joined reject it")
+		f.ends(0, "authority remove "+old+" --dir "+next, "4 processes that joined with a token no longer trust it")
 	}
 	f.ends(0, "authority status", "4 of 4", "issues, your certificate", "for 1m0s")
 	for _, path := range []string{f.operator.CA, w1.files().CA, edge.files().CA} {

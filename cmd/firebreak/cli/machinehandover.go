@@ -170,7 +170,7 @@ Exit codes:
 			}
 			line := d.ID + " is destroyed"
 			if len(d.Stops) > 0 {
-				line += "; its copy stops on " + strings.Join(d.Stops, " and ")
+				line += "; it is being stopped on " + strings.Join(d.Stops, " and ")
 			}
 			return cmp.Or(e.print(d, e.line("%s", printable.Text(line))), d.Err())
 		},

@@ -87,7 +87,7 @@ func TestAMachineMovesByWhatTheCommandsSay(t *testing.T) {
 	w1.says("publish m-7 --app web --address 10.0.0.7", 0) // someone starts it as a new machine
 	everywhere("get m-7 -o json", 0, `"contested":true`, "to keep another copy instead, stop this one, and run on its worker: firebreak machine withdraw m-7")
 	everywhere("destroy m-7", 1, "--all destroys them all")
-	everywhere("destroy m-7 --all", 0, "m-7 is destroyed; its copy stops on", "iad/w1", "ams/w9")
+	everywhere("destroy m-7 --all", 0, "m-7 is destroyed; it is being stopped on", "iad/w1", "ams/w9")
 	everywhere("destroy m-7", 0, "m-7 is destroyed")
 	everywhere("destroy m-8", 3)
 	w9.says("takeover m-7 --app web", 1, "use another id")

@@ -74,7 +74,7 @@ var nodeRows = []Row{
 		Text: []string{"The host's UDP buffer is only {size}, and has dropped packets from other nodes."},
 		Steps: []Step{
 			{Text: "Run 'sysctl -w net.core.rmem_max={bytes} net.core.wmem_max={bytes}', and restart the node."},
-			{Text: "To keep the setting, copy deploy/systemd/firebreak-sysctl.conf into /etc/sysctl.d."},
+			{Text: "To keep the two settings after a reboot, write them into a file in /etc/sysctl.d. The Firebreak package installs such a file."},
 		},
 	},
 	{

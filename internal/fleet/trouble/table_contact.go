@@ -53,6 +53,7 @@ var leaveStep = Step{Text: "If the process is permanently gone", Command: firebr
 
 var takeOutSteps = []Step{
 	leaveStep,
+	{Text: "If a new host should take the place of {member}, create its join token with --replace.", Destroys: true},
 	{Text: "If its host is permanently gone", Command: firebreak("worker", "evict", "{evict}", "--node", "{node?}", "--socket", "{socket?}"), Destroys: true},
 	{Text: "If this global node never joined the other global nodes", Command: firebreak("global", "forget", "{unlisted}"), Destroys: true},
 	{Text: "If the process is permanently gone, remove {configured} from the configuration of {observer}."},

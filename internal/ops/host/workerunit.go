@@ -68,7 +68,7 @@ func isOpenToAll(dir string) bool {
 
 // dropIn returns the text of the unit's drop-in, or "" if it needs none.
 func (a socketAccess) dropIn() string {
-	const head = "# 'firebreak join' writes this file, so that the role can open the socket of Docker or Podman.\n" +
+	const head = "# 'firebreak join' writes this file, so that the worker daemon can open Docker's or Podman's socket.\n" +
 		"[Service]\n"
 	switch {
 	case a.override:

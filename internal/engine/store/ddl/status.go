@@ -108,7 +108,7 @@ func (k *Schema) publishStatus() {
 		s.Pending = append(s.Pending, step)
 	}
 	if k.db.Unfinished() > 0 {
-		s.Pending = append(s.Pending, Pending{Act: "take up what was withheld"})
+		s.Pending = append(s.Pending, Pending{Act: "apply withheld rows"})
 	}
 	k.status.Store(&s)
 	k.publishedAt, k.unpublished = time.Now(), false
