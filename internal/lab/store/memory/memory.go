@@ -302,7 +302,9 @@ func (s *Store) Close() error {
 }
 
 // Crash ends the store like a power failure: the disk loses what was not synced.
-func (s *Store) Crash() { s.end(func(d *Disk) { d.now = d.synced }) }
+func (s *Store) Crash() {
+	s.end(func(d *Disk) { *d = *(&Disk{now: d.synced}).Copy() }) // a copy of the disk may still have the lost entries
+}
 
 func (s *Store) end(how func(*Disk)) {
 	s.mu.Lock()
