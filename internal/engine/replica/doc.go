@@ -54,9 +54,10 @@
 // A sync delivers what pushes did not. A node syncs from one peer at a time: when the peer
 // connects, when there is a gap in its changesets, and when it has had something for 2 s that
 // has not arrived here. To detect the last case, each node sends a digest of what it has
-// received to a random peer about every 3 s. If many peers connect together, the node syncs
-// from 8 without a pause and then from one every 3 s. It skips those that are known to have
-// nothing new.
+// received to a random peer about every 3 s. If that peer finds that the sender is behind, it
+// sends its own next digest back, so a node need not wait until chance picks it. If many peers
+// connect together, the node syncs from 8 without a pause and then from one every 3 s. It skips
+// those that are known to have nothing new.
 //
 // The peer answers from one snapshot, in pages of 256 KiB:
 //

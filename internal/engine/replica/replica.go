@@ -31,6 +31,7 @@ type Core struct {
 	peers  []*peer // connected peers, by name
 
 	gossip time.Duration // when to send the next digest
+	lags   record.Node   // a peer that was seen to be behind; it gets the next digest
 	repair time.Duration // when to compare rows next
 	fresh  time.Duration // when to ask the next fresh peer, at the earliest
 	asking bool          // a sync is in progress
@@ -120,17 +121,20 @@ func (c *Core) Heard(n record.Node, digest [16]byte) {
 
 // Listed handles what a peer has received. If this node does not have the same within two
 // seconds, it asks for it. A peer that was not asked since it connected is asked at once, or not
-// at all if it has nothing new.
+// at all if it has nothing new. A peer that only lacks changesets gets the next digest.
 func (c *Core) Listed(now time.Duration, n record.Node, have record.Received) {
 	p := c.peer(n)
 	if p == nil || p.due > 0 {
 		return
 	}
-	switch behind := c.have().Behind(have); {
+	mine := c.have()
+	switch behind := mine.Behind(have); {
 	case behind && p.fresh:
 		p.expected = expected{have, max(now, 1)}
 	case behind:
 		p.expected = expected{have, now + patience}
+	case have.Behind(mine):
+		c.lags = n
 	}
 	p.fresh = false
 }
@@ -175,7 +179,10 @@ func (c *Core) Tick(now time.Duration) {
 	}
 	if now >= c.gossip {
 		c.gossip = now + c.random.jitter(gossipEvery)
-		c.out.Tell = c.any()
+		if c.out.Tell = c.any(); c.peer(c.lags) != nil {
+			c.out.Tell = c.lags
+		}
+		c.lags = ""
 	}
 	if now >= c.repair {
 		c.repair = now + c.random.jitter(repairEvery)

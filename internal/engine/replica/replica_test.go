@@ -196,3 +196,21 @@ func TestWhatIsNotTakenIsNotFetchedAllTheTime(t *testing.T) {
 		t.Errorf("fetched %d times in a minute", syncs)
 	}
 }
+
+func TestAPeerThatIsBehindGetsTheNextDigestOnly(t *testing.T) {
+	n := newNode(manyPeers()...)
+	n.syncs(time.Hour)
+	n.have.Nodes["a"] = at(5, 1)
+	n.Listed(n.now, "p042", record.Received{})
+	var told []record.Node
+	for len(told) < 2 {
+		n.now = n.Wake()
+		n.Tick(n.now)
+		if to := n.Ready().Tell; to != "" {
+			told = append(told, to)
+		}
+	}
+	if told[0] != "p042" || told[1] == "p042" {
+		t.Errorf("the next digests go to %v, want p042 and then a random peer", told)
+	}
+}
