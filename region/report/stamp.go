@@ -24,7 +24,7 @@ func (s *stamps) observe(g presence.Generation, stamp uint64) {
 }
 
 // maxAheadMs is how far the last stamp can be ahead of a clock that has not been set back.
-const maxAheadMs = 60_000
+const maxAheadMs = 5000
 
 // next returns a stamp that is above every stamp returned or seen before, and at least the
 // wall clock. Within one Tick it returns the same stamp, so that many records do not push
