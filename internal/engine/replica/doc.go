@@ -171,6 +171,7 @@
 //     they arrive. So does a node after three interrupted syncs in a row, until one completes.
 //   - A row that a node withholds is missing from its transaction on that node.
 //   - A repair delivers rows individually.
+//   - An eviction removes the owned rows of a node's transactions, and keeps their shared rows.
 //   - A node that starts with an old or empty disk recovers its owned rows and its shared rows
 //     at different times, and may pass them on that way.
 //   - Subscriptions and watches report rows one by one, and do not mark where a transaction

@@ -15,7 +15,8 @@ func (o Options) inParts() bool { return o.Seed%3 == 0 || o.Mutant != "" }
 
 // transactionsAreWhole checks that a replica with one shared row of a transaction has all other
 // rows of it, or later versions. BEFORE checks the same from the owned rows. It allows the known
-// limits: answers in parts, repairs, and the owned rows of a node that has lost its disk.
+// limits: answers in parts, repairs, and the owned rows of a node that has lost its disk or
+// was evicted.
 func transactionsAreWhole(v *view) error {
 	m, f := v.replica.history, v.replica.fed
 	if f.opts.inParts() && f.opts.Mutant != pageByPage || m.damaged || f.counts().Repairs > 0 {
@@ -27,7 +28,7 @@ func transactionsAreWhole(v *view) error {
 		for i, r := range c.Records {
 			switch has := v.shared[place{r.Table, r.Key}]; {
 			case r.Kind == record.Owned:
-				if v.have.At(n).Before(at) && !m.author(n).lost {
+				if of := v.have.At(n); of.Before(at) && !of.Evicted() && !m.author(n).lost {
 					missing = &c.Records[i]
 				}
 			case has.at == at:
