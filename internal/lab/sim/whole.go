@@ -28,7 +28,7 @@ func transactionsAreWhole(v *view) error {
 		for i, r := range c.Records {
 			switch has := v.shared[place{r.Table, r.Key}]; {
 			case r.Kind == record.Owned:
-				if of := v.have.At(n); of.Before(at) && !of.Evicted() && !m.author(n).lost {
+				if v.have.At(n).Before(at) && !v.countsAsEvicted(at) && !m.author(n).lost {
 					missing = &c.Records[i]
 				}
 			case has.at == at:
@@ -42,4 +42,12 @@ func transactionsAreWhole(v *view) error {
 		}
 	}
 	return nil
+}
+
+// countsAsEvicted reports whether the writer of a changeset was evicted here, or at the peer whose
+// vector this replica has taken. That peer has then forgotten the writer.
+func (v *view) countsAsEvicted(at record.Position) bool {
+	_, listed := v.have.Nodes[at.Incarnation.Node]
+	forgotten := !listed && record.Sequence(at.Incarnation.Boot) < v.have.Shared[record.Incarnation{}]
+	return forgotten || v.have.At(at.Incarnation.Node).Evicted()
 }
