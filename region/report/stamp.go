@@ -41,3 +41,18 @@ func (s *stamps) next(now instant.Instant) uint64 {
 	s.last, s.drawn = max(clock, s.last+1, s.highest+1), true
 	return s.last
 }
+
+// recountStamps forgets the stamps of records that no global node has any more. A global node whose
+// clock was ahead may have accepted one from the future, and then lost its disk.
+func (c *Core) recountStamps() {
+	c.stamps.highest = 0
+	for i := range c.globals {
+		g := &c.globals[i]
+		for _, r := range g.presence { // in any order
+			c.stamps.observe(r.Rank.Generation, r.Rank.Stamp)
+		}
+		if g.region != nil {
+			c.stamps.observe(g.region.Rank.Generation, g.region.Rank.Stamp)
+		}
+	}
+}
