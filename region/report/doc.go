@@ -53,7 +53,7 @@
 // Each gateway has a session with every global node, and sends its records to one of them.
 // Takeover is 10 s by default. Of two records, the one with the higher (generation, stamp,
 // reporter) wins. A stamp is at least the reporter's Unix time in milliseconds, and is higher than
-// every stamp that the reporter has seen from its region.
+// every stamp that the global nodes show of its region.
 //
 // After one gateway has handed over to another, both count as confirmed for 15 s, so no class is
 // lowered in that time. A changed list of gateways is still sent immediately.
@@ -69,8 +69,8 @@
 //   - LOST means that a higher-ranked record exists. The reporter derives its record again, with
 //     a stamp above the winner's.
 //   - NODE means another generation, a stamp more than 500 ms in the future, or a bad disk. The
-//     reporter switches to another global node. After two such refusals it pauses for 30 s, and
-//     the pause doubles up to 8 minutes.
+//     reporter switches to another global node, and draws new stamps. After two such refusals it
+//     pauses for 30 s, and the pause doubles up to 8 minutes.
 //   - RECORD means an invalid name, size or class. The reporter skips that record for a minute.
 //
 // # Confirmations

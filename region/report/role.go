@@ -176,7 +176,7 @@ func (c *Core) avoidGlobal(now instant.Instant, in Refused) {
 	c.globals[in.Global].avoidUntil = now.Mono + AvoidFor
 	if in.Global == c.ingress {
 		c.leaveIngress() // so that the refused records get new stamps
-		c.recountStamps()
+		c.restartStamps()
 	}
 	if !slices.Contains(c.refusals, in.Global) {
 		c.refusals = append(c.refusals, in.Global)

@@ -23,29 +23,21 @@ func (s *stamps) observe(g presence.Generation, stamp uint64) {
 	}
 }
 
-// maxAheadMs is how far the last stamp can be ahead of a clock that has not been set back.
-const maxAheadMs = 5000
-
-// next returns a stamp that is above every stamp returned or seen before, and at least the
-// wall clock. Within one Tick it returns the same stamp, so that many records do not push
-// stamps ahead of the clock. It forgets the stamps that it returned while the clock was far ahead:
-// the global nodes have refused those, and would refuse every later one.
+// next returns a stamp that is above every stamp returned or seen since the last restartStamps,
+// and at least the wall clock. Within one Tick it returns the same stamp, so that many records do
+// not push stamps ahead of the clock.
 func (s *stamps) next(now instant.Instant) uint64 {
-	if s.drawn {
-		return s.last
+	if !s.drawn {
+		s.last, s.drawn = max(uint64(max(now.UnixMilli(), 1)), s.last+1, s.highest+1), true
 	}
-	clock := uint64(max(now.UnixMilli(), 1))
-	if s.last > max(clock, s.highest)+maxAheadMs {
-		s.last = 0
-	}
-	s.last, s.drawn = max(clock, s.last+1, s.highest+1), true
 	return s.last
 }
 
-// recountStamps forgets the stamps of records that no global node has any more. A global node whose
-// clock was ahead may have accepted one from the future, and then lost its disk.
-func (c *Core) recountStamps() {
-	c.stamps.highest = 0
+// restartStamps forgets all stamps but those of the records that the global nodes hold now. Call it
+// after a refusal: the others may be from a clock that was ahead, here or at a global node that has
+// since lost its disk. Every stamp above them would be refused, even once the clocks are right.
+func (c *Core) restartStamps() {
+	c.stamps = stamps{generation: c.cfg.Generation}
 	for i := range c.globals {
 		g := &c.globals[i]
 		for _, r := range g.presence { // in any order
@@ -54,5 +46,8 @@ func (c *Core) recountStamps() {
 		if g.region != nil {
 			c.stamps.observe(g.region.Rank.Generation, g.region.Rank.Stamp)
 		}
+	}
+	for _, a := range c.sortedApps {
+		a.wantedAbove = min(a.wantedAbove, c.stamps.highest)
 	}
 }
