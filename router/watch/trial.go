@@ -20,7 +20,7 @@ type untried struct {
 	newest canary.Change
 	passed version
 	ahead  map[Subscriber]version // those that are not later than passed do not count
-	listed bool                   // it has no passed version, and is from a snapshot or a wait; first lists wait for it
+	listed bool                   // it has no passed version, and is from a snapshot or a long wait; first lists wait for it
 	held   bool                   // a status has counted it as missing, so a new status is due when it passes
 	denied bool
 }
@@ -183,7 +183,9 @@ func (r *Region) Obey(orders []canary.Order) {
 	for _, o := range orders {
 		switch it, k, u := r.find(o.Change); {
 		case it != nil && (o.Kind == canary.Wait || o.Kind == canary.Resume):
-			r.setWaits(it, o.Kind == canary.Wait, o.Since)
+			it.waits, it.waitsSince = o.Kind == canary.Wait, o.Since
+			r.startTicks(it)
+			r.queueStatus(it, it.subscribers)
 		case u == nil:
 		case o.Kind == canary.Pass:
 			r.pass(it, k, u, o.Change)
@@ -198,17 +200,6 @@ func (r *Region) Obey(orders []canary.Order) {
 			}
 		}
 	}
-}
-
-// setWaits begins or ends an app's wait. Machines that are still missing after a wait may be old,
-// and subscribers may have them from another router, so first lists wait for them.
-func (r *Region) setWaits(it *interest, waits bool, since time.Duration) {
-	for _, u := range it.allUntried() {
-		u.listed = u.listed || !waits && u.passed.machine == packed.None
-	}
-	it.waits, it.waitsSince = waits, since
-	r.startTicks(it)
-	r.queueStatus(it, it.subscribers)
 }
 
 // find returns the machine of a change. The last result is nil if that version or a later one
@@ -260,7 +251,9 @@ func (r *Region) announce(it *interest) {
 func (r *Region) takeBack(it *interest, k Key, u *untried, sub Subscriber) {
 	if has := u.of(sub); has != u.passed && !has.brought {
 		delete(u.ahead, sub)
-		r.touch(it, sub).add(k, changed)
+		d := r.touch(it, sub)
+		d.add(k, changed)
+		d.status = d.status || u.passed.machine == packed.None // the machine counts as held again
 		it.spoilCatchup(sub)
 	}
 }
@@ -327,24 +320,28 @@ func (r *Region) missing(it *interest, sub Subscriber) (keys []Key) {
 	return keys
 }
 
-// statusFor returns the app's status as a subscriber gets it, and marks the missing machines as
-// held. missing is the subscriber's result of r.missing.
+// statusFor returns the app's status as a subscriber gets it. missing is the subscriber's result of
+// r.missing; statusFor marks those machines as held. After a long wait it marks them as listed too,
+// because subscribers may have them from another router by then.
 func (r *Region) statusFor(it *interest, sub Subscriber, missing []Key, now instant.Instant) Event {
 	e := Event{App: it.app, Kind: Status, Part: r.part(it, now), Pending: r.pending(it), Held: len(missing)}
 	role, listed, denied := r.outboxes[sub].role, false, false
+	age := now.Mono - it.waitsSince
+	waitedLong := it.waits && age >= canary.TroubleAfter
 	for _, k := range missing {
 		u := it.untriedOf(k)
-		u.held, listed, denied = true, listed || u.listed && !u.denied, denied || u.denied
+		u.held, u.listed = true, u.listed || waitedLong
+		listed, denied = listed || u.listed && !u.denied, denied || u.denied
 	}
 	listed = listed && slices.Contains(it.unsynced, sub)
 	stale := func(age time.Duration, detail string) {
 		e.Part = coverage.Part{Region: r.name, State: coverage.Stale, Age: age, Detail: detail}
 	}
-	switch age := now.Mono - it.waitsSince; {
+	switch {
 	case e.Part.State != coverage.Live:
 	case it.waits && role != Exposed:
 		stale(age, "its changes wait for a canary (one proxy that tries them first): see 'firebreak canary list'")
-		e.Waits = !listed || age >= canary.TroubleAfter // a proxy should not start with a part of the list, if it can wait
+		e.Waits = !listed || waitedLong // a proxy should not start with a part of the list, if it can wait
 	case listed || !slices.Contains(it.subscribers, sub): // or it catches up
 		stale(-1, "its machines are still being sent")
 		e.Pending = true

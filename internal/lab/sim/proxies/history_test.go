@@ -465,6 +465,23 @@ var histories = map[string]func(*testing.T){
 		h.want("proxies without x", h.names(func(p *proxy) bool { return p.has[x] == nil && !p.tried[x] }), []string(nil))
 	},
 
+	"after a failed check, a canary knows that the app's only machine is held": func(t *testing.T) {
+		h := begin(t, 3, fails)
+		h.set(rowOf(0, "other", "a", "of-a"), nil)
+		h.after(time.Second).write(x, true)
+		h.want("the app is complete and empty", h.after(100 * ms).p(1).views["a"].Complete, false)
+	},
+	"a new proxy gets a list although slow canaries always have a new machine": func(t *testing.T) {
+		h := begin(t, 3, hangs)
+		for _, p := range h.proxies {
+			p.reloadTime, p.patience = 6*time.Second, canary.MaxPatience
+			p.restart(0)
+		}
+		h.every(time.Second, 60, func(i int) { h.write(rowOf(0, "w1", "a", fmt.Sprint("m", i)), false) })
+		late := h.after(20*time.Second).join("late", unchecked, ms)
+		h.after(16 * time.Second)
+		h.want("it has a first list", late.views["a"].WasCovered, true)
+	},
 	"a failed check takes no machine that a proxy has brought": func(t *testing.T) {
 		h := begin(t, 3, fails)
 		h.routers[0].crash(time.Second)

@@ -50,6 +50,7 @@ type conn struct {
 	failed  bool           // its last answer was a failure
 	askedAt time.Duration  // 0 if it owes no answer
 	tries   []canary.Topic // of the batch that it owes
+	values  []*value       // of that batch; nil for the end of a machine
 }
 
 func (r *router) start() {
@@ -203,11 +204,14 @@ func (c *conn) answer(batch uint64, failure string) {
 			w.passedAt[t] = w.Now()
 		}
 	}
-	c.askedAt, c.tries, c.failed = 0, nil, failure != ""
-	before := c.router.holds()
+	before := slices.DeleteFunc(c.router.holds(), func(h canary.Hold) bool {
+		isNewest := func(v *value) bool { return v != nil && v.row.Topic == h.Topic && w.newest[v.row] == v }
+		return slices.Contains(c.tries, h.Topic) && !slices.ContainsFunc(c.values, isNewest) // an outdated answer must end no trial
+	})
+	c.askedAt, c.tries, c.values, c.failed = 0, nil, nil, failure != ""
 	c.request(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Answer{Answer: &routerv1.BatchAnswer{Batch: batch, Failure: failure}}})
 	after := c.router.holds()
-	for _, h := range before { // a batch does not show the rows that the proxy has brought, but they pass too
+	for _, h := range before { // an answer for the newest rows ends a trial, however late it is
 		if failure == "" && !slices.ContainsFunc(after, func(o canary.Hold) bool { return o.Topic == h.Topic }) {
 			w.passedAt[h.Topic] = w.Now()
 		}
@@ -248,6 +252,7 @@ func (c *conn) step() {
 	for _, m := range msgs {
 		if m.GetOnTrial() {
 			c.tries = append(c.tries, canary.Topic{Region: fleet.Region(m.GetRegion()), App: fleet.App(m.GetApp())})
+			c.values = append(c.values, w.valueOf(m.GetMachine()))
 			w.tracef("router %v: %s tries %v of %s", c.router.started, c.proxy.name, w.valueOf(m.GetMachine()), m.GetApp())
 		}
 		if m.GetBatchEnd() != nil {
