@@ -81,5 +81,5 @@ func (s *session) checkNotEvicted() error {
 	if !s.lane.gateways.isEvicted(gatewayStart{s.reporter, s.boot}) {
 		return nil
 	}
-	return status.Errorf(codes.FailedPrecondition, "node %s was evicted from region %s and has not reached its peers since: check its UDP port if it should rejoin, or stop it", s.reporter, s.lane.region)
+	return status.Errorf(codes.FailedPrecondition, "node %s was evicted from region %s and has not reached its peers since: if it should rejoin, check its UDP port; otherwise stop it", s.reporter, s.lane.region)
 }

@@ -30,7 +30,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		reports: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "firebreak_global_reports_total", Help: "Reports of which apps a region runs, by outcome: written, stands (already stored), held (delayed by the guard against mass removals) or refused."}, []string{"outcome"}),
 		confirmed:   counter("firebreak_global_confirmations_total", "Confirmations accepted from regions. A confirmation says that a region's reported apps are still current."),
-		badConfirm:  counter("firebreak_global_confirmations_refused_total", "Confirmations that a region's reported apps are current, rejected because they belong to another connection or generation (restore from backup)."),
+		badConfirm:  counter("firebreak_global_confirmations_refused_total", "Confirmations of a region's reported apps that were rejected because they belong to another connection or generation (restore from backup)."),
 		unknownLane: counter("firebreak_global_unknown_lane_total", "Replication messages dropped because their region is not yet in this node's list of regions."),
 		entries:     counter("firebreak_global_entries_total", "Directory entries (which regions run an app) sent to routers."),
 	}

@@ -129,7 +129,7 @@ func (s *operatorService) checkClosed(l *lane) error {
 	switch {
 	case heard && silent < silentBeforeRemoval:
 		return status.Errorf(codes.FailedPrecondition,
-			"region %s reported %v ago: if it is only down, start its nodes. "+
+			"region %s reported %v ago, too recently to be removed: if it is only down, start its nodes. "+
 				"Once a region is removed, routers no longer find its apps, even if it comes back. If it is closed permanently, run: %s",
 			l.region, silent.Round(time.Second), force)
 	case !heard && up < silentBeforeRemoval:

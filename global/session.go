@@ -119,7 +119,7 @@ func (s *reportService) admit(ctx context.Context, caller identity.ID, hello *gl
 	var g presence.Generation
 	l.withDirectory(func(c *directory.Core) { g, _ = c.Generation() })
 	if got != g {
-		return nil, "", status.Errorf(codes.FailedPrecondition, "region %s was reseeded (restored from a backup) and is in generation %v, but this node is in %v: "+
+		return nil, "", status.Errorf(codes.FailedPrecondition, "region %s was reseeded (restored from a backup) and is in generation %v, but the connecting region node is in %v: "+
 			"set generation = \"%[2]v\" in the configuration files of the region's nodes. Then restart them. "+
 			"If a node's data is from before the restore, start it with an empty disk", l.region, g, got)
 	}

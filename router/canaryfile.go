@@ -20,7 +20,7 @@ func openCanaryFile(cfg Config, m *metrics, h *hub.Hub) *statefile.Saver {
 	file := lastGoodFile(cfg, m, canariesName, "cannot save the list of canaries (proxies that try changes first)")
 	known, err := readCanaries(file.Path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		cfg.Logger.Error("cannot read the list of canaries (proxies that try changes first): until they reconnect, changes go to all proxies immediately", "path", file.Path, "err", err)
+		cfg.Logger.Error("cannot read the list of canaries (proxies that try changes first): until the canaries reconnect, changes go to all proxies immediately", "path", file.Path, "err", err)
 	}
 	h.Canaries(func(core *canary.Core) { core.Expect(known) })
 	content := func(bool) []byte {

@@ -51,7 +51,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		saves:     counters("firebreak_router_last_good_saves_total", "Writes of the last-good files (state saved for restarts), by result.", "result"),
 		falls:     counter("firebreak_router_canary_falls_total", "Times that a proxy tried changes first (as the canary) and then failed its check, answered late, or disconnected."),
 		transit: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "firebreak_router_transit_seconds", Help: "Time from the commit of a machine's change on its worker until a proxy routes by it, by region and by tier (the part of that path).",
+			Name: "firebreak_router_transit_seconds", Help: "Time from a worker's commit of a machine change until a proxy uses it, by region and tier: region, router, edge or total.",
 			Buckets: prometheus.ExponentialBuckets(0.00025, 2, 16),
 		}, []string{"region", "tier"}),
 	}

@@ -78,7 +78,7 @@ func (c *comparer) countUnselected(ctx context.Context, p pair, out *Comparison)
 		}
 		if n := int(rows[0][1].Int); n > 0 {
 			c.add(&out.Problems, t.db, Problem{p.name.Agent, fmt.Sprintf(
-				"--where is NULL for %d rows in %v, so neither the filter nor its negation selects them: fill in their NULL columns, "+
+				"the condition of --where is NULL for %d rows in %v, so neither the filter nor its negation selects them: fill in their NULL columns, "+
 					"or add IS NULL or IS NOT NULL to --where", n, t.db), n})
 		}
 	}

@@ -55,7 +55,7 @@ func (m *mirror) sweep(ctx context.Context) (changed int, err error) {
 		}
 	}
 	if spared > 0 && m.spared == 0 {
-		m.reportf("held", "%v is missing %d of the %d rows that %v has. They are not deleted, because "+
+		m.reportf("held", "%v is missing %d of the %d rows that %v has. They are not deleted from %[4]v, because "+
 			"%[1]v may have lost them. To delete them, run this command with --once --allow-shrink",
 			m.from.db, spared, d.targetRows, m.to.db)
 	}

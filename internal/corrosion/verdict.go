@@ -74,6 +74,6 @@ func (p pair) whyKept(r rowPair) string {
 	case r.source.digest == r.agreed.row && !r.agreed.sending:
 		return fmt.Sprintf("it was %s there. Run with %s to copy that change to %v, or with --once --overwrite to undo it%s", what, opposite, source, onlyThisRow)
 	}
-	return fmt.Sprintf("it may be newer than the row in %v. Make the two rows equal, or let %[1]v win with --once --overwrite. Use those flags with %s to let %v win instead%s",
+	return fmt.Sprintf("it may be newer than the row in %v. Make the two rows equal, or let %[1]v win with --once --overwrite. Alternatively, run with %s --once --overwrite to let %v win%s",
 		source, opposite, target, onlyThisRow)
 }

@@ -44,7 +44,7 @@ func (p pair) knownVersions(ctx context.Context) (versions, error) {
 	return readVersions(ctx, p.node().db, sqlOf("SELECT actor, version FROM _followed_versions WHERE name = ?", record.Of(p.name.Node)))
 }
 
-var errBehind = errors.New("the agent is missing transactions that Corrosion had before. It may have a new disk, or be another agent. " +
+var errBehind = errors.New("the agent is missing transactions that Corrosion had before. It may have a new disk, or a different agent may be answering. " +
 	"Nothing is copied until it has caught up. If the transactions are permanently lost, " +
 	"run this command with --once --allow-shrink. If you have also copied rows with --to, then also run this command with --once --overwrite")
 

@@ -107,7 +107,7 @@ func checkName(what, s string, limit int, inner string) error {
 		if strings.IndexByte(inner, c) >= 0 && i > 0 && i < len(s)-1 {
 			continue
 		}
-		return fmt.Errorf("%s name %q: want lower-case letters and digits, and %q only between them", what, s, inner)
+		return fmt.Errorf("%s name %q: want lower-case letters and digits, with %q allowed, but not at the start or end", what, s, inner)
 	}
 	return nil
 }

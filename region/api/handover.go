@@ -60,7 +60,7 @@ func takeOverAdvice(t ledger.TakenOver, above uint64) string {
 	start := fleet.Command("machine", "takeover", string(t.Own.ID), "--state", "started")
 	switch {
 	case t.OnlyRow && above == 0 && t.Own.Epoch <= 2:
-		return epoch + fmt.Sprintf("no other copy of the machine is known in region %s. If one runs in another region, start the move there; that prints the command to run here. On that copy's worker, run: %s", t.Own.Location.Region, fleet.Command("machine", "move", string(t.Own.ID), "--to", t.Own.Location.String()))
+		return epoch + fmt.Sprintf("no other copy of the machine is known in region %s. If one runs in another region, start the move there, then run here the command that it prints. To start the move, run on that copy's worker: %s", t.Own.Location.Region, fleet.Command("machine", "move", string(t.Own.ID), "--to", t.Own.Location.String()))
 	case t.Own.State == claim.Started && len(t.Others) == 0:
 		return epoch + "this copy serves traffic"
 	case t.Own.State == claim.Started:

@@ -73,7 +73,7 @@ func Judge(r Round) Verdict {
 		return Verdict{Reason: "this node has not found any other node of the region through its configured seeds yet"}
 	}
 	slices.Sort(missing)
-	return Verdict{Missing: missing[0], Reason: fmt.Sprintf("caught up with only %d of %d other known nodes, of which %d are caught up themselves; missing: %s",
+	return Verdict{Missing: missing[0], Reason: fmt.Sprintf("caught up with only %d of %d other known nodes (%d of those are caught up themselves); not caught up with: %s",
 		caught, len(r.Known), vouched-1, firstNames(missing, 5))}
 }
 

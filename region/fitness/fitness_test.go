@@ -40,7 +40,7 @@ func TestJudge(t *testing.T) {
 
 func TestUnfitNamesWhoIsMissing(t *testing.T) {
 	got := fitness.Judge(fitness.Round{Known: []record.Node{"g", "b", "c", "d", "e", "f"}})
-	if want := "caught up with only 0 of 6 other known nodes, of which 0 are caught up themselves; missing: b, c, d, e, f and 1 more"; got.Reason != want {
+	if want := "caught up with only 0 of 6 other known nodes (0 of those are caught up themselves); not caught up with: b, c, d, e, f and 1 more"; got.Reason != want {
 		t.Errorf("because = %q, want %q", got.Reason, want)
 	}
 }

@@ -104,7 +104,7 @@ func (l *Ledger) endMachine(tx store.Tx, id fleet.MachineID, why claim.EndReason
 type ShrinkError struct{ Ends, Claims int }
 
 func (e *ShrinkError) Error() string {
-	return fmt.Sprintf("the list would withdraw %d of the %d machines of this worker: if that is intended, pass allow_shrink (--allow-shrink). It is required for an empty list, and to withdraw more than half of the machines when that is more than %d", e.Ends, e.Claims, fleet.UncheckedEnds)
+	return fmt.Sprintf("the list would withdraw %d of the %d machines of this worker: if that is intended, pass allow_shrink (--allow-shrink). The option is required if the list is empty, or if it withdraws both more than half of the machines and more than %d machines", e.Ends, e.Claims, fleet.UncheckedEnds)
 }
 
 // LostAddressError refuses a list that has no addresses for running machines that have
@@ -112,7 +112,7 @@ func (e *ShrinkError) Error() string {
 type LostAddressError struct{ IDs []fleet.MachineID }
 
 func (e *LostAddressError) Error() string {
-	return fmt.Sprintf("machine %q is running with an address, but the list gives it none (machines affected: %d), so it would get no traffic. Add its addresses, or pass allow_shrink (--allow-shrink). "+
+	return fmt.Sprintf("machine %q is running and would get no traffic, because the list omits its addresses (machines affected: %d). Add its addresses, or pass allow_shrink (--allow-shrink). "+
 		"If every machine that this node lists for the worker is still running, confirm them: %s", e.IDs[0], len(e.IDs), fleet.Command("machine", "confirm"))
 }
 

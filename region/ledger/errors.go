@@ -57,7 +57,7 @@ func (l *Ledger) noCopyError(id fleet.MachineID, above uint64) error {
 	}
 	text := fmt.Sprintf("worker %q has no copy of the machine: boot one, then run: %s --app APP --address IP --port PORT", l.cfg.Worker, command)
 	if above == 0 {
-		text += fmt.Sprintf("; if the machine runs in another region, start the move there first; that prints the command to run here. On the machine's current worker, run: %s", fleet.Command("machine", "move", string(id), "--to", l.self.String()))
+		text += fmt.Sprintf("; if the machine runs in another region, start the move there first, then run here the command that it prints. To start the move, run on the machine's current worker: %s", fleet.Command("machine", "move", string(id), "--to", l.self.String()))
 	}
 	return &HandoverError{id, text}
 }
@@ -70,6 +70,6 @@ func contestedError(id fleet.MachineID, rows []claim.Row) error {
 		}
 		text += " " + r.Location.String()
 	}
-	return &HandoverError{id, fmt.Sprintf("%s, so two machines may share this id: on the worker of the one to keep, run: %s; or, to destroy them all, run: %s",
+	return &HandoverError{id, fmt.Sprintf("%s, so two machines may share this id: to keep one, run on its worker: %s; or, to destroy them all, run: %s",
 		text, fleet.Command("machine", "takeover", string(id)), fleet.Command("machine", "destroy", string(id), "--all"))}
 }

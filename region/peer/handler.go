@@ -34,7 +34,7 @@ type Handler struct {
 func NewHandler(cfg HandlerConfig) *Handler {
 	return &Handler{cfg: cfg, strayFrames: promauto.With(cfg.Metrics).NewCounter(prometheus.CounterOpts{
 		Name: "firebreak_region_stray_frames_total",
-		Help: "Replication messages dropped because they are for a database (lane) that region nodes do not have.",
+		Help: "Replication messages dropped because they are for a database that region nodes do not have.",
 	})}
 }
 

@@ -85,7 +85,7 @@ func New(cfg Config) *Prober {
 		}),
 		propagation: promauto.With(cfg.Metrics).NewHistogram(prometheus.HistogramOpts{
 			Name:    "firebreak_region_propagation_seconds",
-			Help:    "Time from another node's write of a probe row until it arrives at this node, measured with the clocks of both.",
+			Help:    "Time for another node's probe row to reach this node, measured with the clocks of both nodes.",
 			Buckets: prometheus.ExponentialBuckets(0.001, 2, 14),
 		}),
 		failed:  make(chan struct{}, 1),

@@ -20,9 +20,9 @@ var (
 	freeDesc = prometheus.NewDesc("firebreak_region_disk_free_bytes",
 		"Free space on the disk of the database; 0 if unknown.", nil, nil)
 	endedDesc = prometheus.NewDesc("firebreak_region_machines_ended_at_once",
-		"Machines of this worker that a single call withdrew, counted while most of them have not been published again. "+
-			"'firebreak status' names the call and how to restore them. "+
-			"Returns to 0 after an hour, or once the withdrawal is confirmed.", nil, nil)
+		"Machines of this worker that a single call withdrew; 0 once most are published again. "+
+			"'firebreak status' shows the call and how to undo it. "+
+			"Also 0 after an hour, or once the withdrawal is confirmed.", nil, nil)
 	changesDesc = prometheus.NewDesc("firebreak_region_changes_total",
 		"Transactions (changesets) from the whole region that have become visible on this node since it started.", nil, nil)
 )

@@ -96,7 +96,7 @@ func Open(cfg Config) (*Tracker, error) {
 		path: filepath.Join(cfg.Data, "unconfirmed.json"),
 		gauge: promauto.With(cfg.Metrics).NewGauge(prometheus.GaugeOpts{
 			Name: "firebreak_region_unconfirmed_machines",
-			Help: "Machines of this worker whose rows changed without its daemon, so they may no longer run. The daemon must publish its full list again (reconcile).",
+			Help: "Machines of this worker that may no longer run, because its disk lost data or it was evicted while down. Its daemon must publish its full list again (reconcile).",
 		}),
 		rowsChanged: make(chan struct{}, 1), saveWanted: make(chan struct{}, 1), evictions: make(chan struct{}, 1),
 		ids: map[fleet.MachineID]bool{}, changeCount: 1, markedCount: 1,

@@ -25,7 +25,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	}
 	return &metrics{
 		sessions:  gauge("firebreak_watch_sessions", "Open watch streams."),
-		interests: gauge("firebreak_watch_interests", "Apps, tables and keys that open watch streams subscribe to."),
+		interests: gauge("firebreak_watch_interests", "Apps, tables and keys that are currently watched."),
 		events:    counter("firebreak_watch_events_total", "Events sent to watchers."),
 		snapshots: counter("firebreak_watch_snapshots_total", "Snapshots started for watchers that could not resume where they had stopped."),
 		resumes:   counter("firebreak_watch_resumes_total", "Watches that resumed where they had stopped, without a snapshot."),

@@ -101,7 +101,7 @@ func (at place) addresses(s *sourceState, m *Machine) (out []string, err error) 
 		}
 	}
 	if len(out) == 0 && len(given) > 0 {
-		return nil, fmt.Errorf("other hosts cannot reach its address %s: publish its port on %s, or let it listen there",
+		return nil, fmt.Errorf("other hosts cannot reach its address %s: publish its port on %s, or make the machine listen on that address",
 			given[0], cmp.Or(at.address, "an address of this host"))
 	}
 	return out, nil

@@ -24,7 +24,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 			Name: "firebreak_catalog_last_good_saves_total", Help: "Writes of the last-good file (routes saved for restarts), by result.",
 		}, []string{"result"}),
 		checks: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "firebreak_catalog_checks_total", Help: "Self-checks that a router requested to test changes on this proxy first (as the canary), by result.",
+			Name: "firebreak_catalog_checks_total", Help: "Self-checks that this proxy ran for a router after trying changes first (as the canary), by result.",
 		}, []string{"result"}),
 	}
 	if reg != nil {

@@ -213,7 +213,7 @@ func (t *Transport) machines(ctx context.Context, app string, service endpoint.S
 	case len(view.Endpoints) > 0 && service.Tag != "":
 		return nil, fmt.Errorf("%w: none has the tag %q and the service %q", ErrUnavailable, service.Tag, t.Service)
 	case len(view.Endpoints) > 0:
-		return nil, fmt.Errorf("%w: none has an address and the service %q; they have %q", ErrUnavailable, t.Service, endpoint.Services(view.Candidates))
+		return nil, fmt.Errorf("%w: none has an address and the service %q; the machines have the services %q", ErrUnavailable, t.Service, endpoint.Services(view.Candidates))
 	case view.Idle > 0:
 		return nil, fmt.Errorf("%w: all %d machines are starting or stopping, have no address, or have weight 0", ErrUnavailable, view.Idle)
 	case !view.Complete:

@@ -48,7 +48,7 @@ func (h *handler) cached(fn func(ctx context.Context, r *http.Request) (any, err
 	}
 }
 
-var errBusy = status.Errorf(codes.ResourceExhausted, "rate limit reached (%d HTTP requests a second that query regions): try again in a second", askRate)
+var errBusy = status.Errorf(codes.ResourceExhausted, "rate limit reached for HTTP requests that query regions (%d a second): try again in a second", askRate)
 
 // computeAnswer calls fn for all waiting clients. It goes on if the first client
 // disconnects.

@@ -43,9 +43,9 @@ func restoreCommand() *cobra.Command {
 		Use: "restore --dir DIR --node NODE --to FILE", Short: "Restore a database as of a point in time",
 		Long: `Restore a database as of a point in time to a new file, and check it. The file
 does not contain the identity of its old node. To use the file, stop that node
-(or the one that --as names), and install it as node.db in the data directory.
-The node then fetches all later writes from its peers. To roll back the data of
-a running region, use 'firebreak region reseed' instead.
+(or the one that --as names), and install the file as node.db in the data
+directory. The node then fetches all later writes from its peers. To roll back
+the data of a running region, use 'firebreak region reseed' instead.
 
 If the checkpoints do not include that time, nothing is written. The error names
 the damaged or missing file, and the last earlier time that can be restored.`,

@@ -30,10 +30,10 @@ directories:
     firebreak tls renew YOUR-CERTIFICATE --dir NEW
     firebreak authority remove OLD --dir NEW
 
-Processes that joined with a token follow automatically. For certificates from
-'tls issue' (operators, Prometheus, Go proxies), append the new ca.pem to their
-CA file and renew them yourself. A host that is off during these steps must join
-again.
+Processes that joined with a token follow automatically. For each client with a
+certificate from 'tls issue' (operators, Prometheus, Go proxies), append the new
+ca.pem to its CA file, and renew its certificate yourself. A host that is off
+during these steps must join again.
 
 If a global node was stolen, revoke it first. Until the last step, the thief can
 issue certificates that the fleet accepts, so block the thief's access to the
@@ -158,9 +158,9 @@ certificates. It then waits until every process that joined with a token has
 renewed its certificate. It refuses while a process does not trust that CA, or
 does not answer. Revoked processes do not count.
 
-This also enables issuing in a fleet whose certificates were issued manually, or
-whose global nodes have lost their disks. The fleet then trusts the CAs in your
-own CA file and in DIR.
+You can also use this command to let the global nodes issue certificates, if all
+certificates so far were issued manually, or if the global nodes have lost their
+disks. The fleet then trusts the CAs in your own CA file and in DIR.
 
 An earlier issuing key stays valid as long as its CA is trusted. Existing join
 tokens stop working, so create new ones.
@@ -197,8 +197,8 @@ new list of trusted CAs. The command waits until no process that joined with a
 token trusts OLD, and removes OLD from your own CA file.
 
 The command refuses while you or a process may still have a certificate from
-OLD. It cannot see the certificate of a Go proxy or of an older release: renew
-those, and then add --force.
+OLD. It cannot see the certificates of Go proxies, or of processes that run an
+older release. Renew those certificates, and then add --force.
 
 Exits with 1 if it refuses, and with 4 if the list is stored, but some process
 has not applied it yet.`,

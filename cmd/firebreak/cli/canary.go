@@ -27,14 +27,15 @@ router holds back that app's changes in that region, and retries automatically.
 The rows that those two proxies received are listed as "holds".
 
 Meanwhile, proxies keep the machines that they have: they miss new ones, and
-still try those that have stopped. To end the wait, fix or withdraw the bad
-machine and restart the proxies that crashed or hung. To end it sooner, approve
-the change with 'canary release', or reject it with 'canary deny'. A router
-forgets holds and denials when it restarts, so fix or withdraw a bad row before
-you restart one.
+still try those that have stopped. To end a hold, fix or withdraw the bad
+machine and restart the proxies that crashed or hung. To end the hold sooner,
+approve the change with 'canary release', or reject it with 'canary deny'. A
+router forgets holds and denials when it restarts, so fix or withdraw a bad row
+before you restart a router.
 
 Each router has its own holds, so these commands query the routers that you
-give, and all routers that those know. docs/reference/canary.md has the rules.`,
+name, and all other routers that they know of. docs/reference/canary.md has the
+rules.`,
 	}
 	deny := &cobra.Command{
 		Use: "deny REGION/WORKER", Short: "Block a held machine change, and send the other changes to the proxies",
@@ -64,10 +65,11 @@ To release a change that 'canary deny' has blocked, name it with --machine.`,
 func canaryListCommand(e *env) *cobra.Command {
 	return e.withTargetFlags(&cobra.Command{
 		Use: "list", Short: "List held-back changes, and the proxies that try changes first", Args: cobra.NoArgs,
-		Long: `List the machine changes that each router holds back (holds), and its proxies in
-the order in which they are chosen to try a change first (as canaries). A proxy
-is "ready", "late" (it did not answer in time) or "failed" (its own check
-fails). A proxy without a check is never a canary.
+		Long: `List the machine changes that each router holds back (holds), and the router's
+proxies. The proxies are listed in the order in which the router picks them as
+the canary, the proxy that tries a change first. A proxy is "ready", "late" (it
+did not answer in time) or "failed" (its own check fails). A proxy without a
+check is never a canary.
 
 Exits with 4 if some routers did not answer.`,
 		Annotations: jsonhelp.Section(canaryRoutersJSON, canaryProxiesJSON, holdJSON),

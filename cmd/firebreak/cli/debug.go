@@ -52,5 +52,5 @@ version | version of the command
 at_unix_ms | when the archive was written
 missing | the files that could not be collected:
   of | name of the process
-  file, why |
+  file, why | name of the file, and why it could not be collected
 `

@@ -21,9 +21,9 @@ regions and nodes. "!" marks problems.
 
 Each router keeps its own history for a week, also across restarts. Without
 --since, the last 1,000 events are shown. A note on standard error says if the
-history begins later than --since, or is missing events because it was full. The
-table omits a change of a node or region if an alarm says the same; --json
-prints both.
+history begins later than --since, or is missing events because it was full. If
+an alarm already reports the state change of a node or region, the table shows
+only the alarm; --json prints both events.
 
 --follow prints new events until you interrupt it. If the router fails, it
 continues with another one.`,
@@ -85,7 +85,7 @@ verb | the action. Each value is listed with the commands that cause it:
  | discard: withheld discard
  | reseed: region reseed
  | schema: any change of a region's schema through the API
- | destroy: machine destroy with an operator's certificate; on a socket or over HTTP it counts as a daemon's write
+ | destroy: machine destroy, if run with an operator's certificate. On a socket or over HTTP, it counts as a daemon's write, not as an action
  | forget: edge, router or global forget, leave
  | token: token create; the key 'text' has the token's id, never its secret
  | revoke: revoke, leave, token revoke, token create --replace

@@ -26,13 +26,13 @@ func execCommand(e *env) *cobra.Command {
 none. Separate them with semicolons. Each statement consumes as many of the
 arguments as it has parameters, in order.
 
-An argument is null, a number, {"blob":"hex"}, "quoted text", or plain text. It
-is a number only if it would be printed the same way: 3.20 is text, which the
-type of a column may convert to a number. In a calculation, convert it yourself
-with CAST(? AS REAL).
+An argument is null, a number, {"blob":"hex"}, "quoted text", or plain text. A
+number must be in its canonical form: 3.2 is a number, but 3.20 is text. A
+numeric column may convert such text to a number. In a calculation, convert the
+text yourself with CAST(? AS REAL).
 
-A transaction may write 100,000 rows. Other nodes apply up to 1,000 rows and 1
-MiB atomically, and a larger transaction in parts.
+A transaction may write up to 100,000 rows. Other nodes apply it atomically if
+it has at most 1,000 rows and 1 MiB. They apply a larger transaction in parts.
 
 The command prints the number of rows that each statement changed, the rows of
 RETURNING, and the changesets that were written, which 'firebreak wait' accepts.`,

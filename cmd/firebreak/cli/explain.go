@@ -24,8 +24,8 @@ func explainCommand(e *env) *cobra.Command {
 		Short: "Explain which machines of an app get traffic, and why",
 		Long: `Explain which machines of an app get traffic, and why. The output shows what
 each region answered, whether each machine is routable or why not, how old this
-information is, and the next command for each problem. It also lists changes of
-the app that the queried router holds back from its proxies.
+information is, and the next command for each problem. If the queried router
+holds back changes of the app from its proxies, the output lists them too.
 
 Machines are listed in the order in which a proxy near that router tries them
 for the service http, or for --service. APP+TAG explains the traffic for the
@@ -110,7 +110,7 @@ regions | one object for each region:
   region |
   machines, routable | number of machines, and of routable ones
   at_least | the region had at least this many machines when it last reported
-  because, age_ms | the explanation, and the age of the region's data
+  because, age_ms | the region's state in words, and the age of its data
 machines | machines as described below, which also have:
   traffic | true if proxies list the machine for this service
   because, age_ms | why the machine does or does not get traffic, and for how long

@@ -28,40 +28,42 @@ import (
 const followHelp = `Copy the rows of a Corrosion agent to a region (--from), or the region's rows to
 the agent (--to), and follow their changes until Ctrl-C. Both directions can run
 at the same time. For one region, point every instance of this command at the
-same node and the same agent. The command needs both sides when it starts, and
-then survives a restart of either.
+same node and the same agent. The node and the agent must both be reachable when
+the command starts. After that, either may restart.
 
-The node remembers each row as both sides last agreed on it, and the command
-overwrites or deletes only that version. A row that someone else has written at
-the target is kept and reported as "held"; --once --overwrite lets the source
-win.
+For each row, the node remembers the last version that was equal on both sides.
+The command overwrites or deletes a row at the target only if the row still has
+that version. If someone else has changed the row there, it is kept and reported
+as "held". To replace it with the source's row, use --once --overwrite.
 
 --from also creates the tables, columns and indexes that the region is missing,
 and never drops any. For --to, Corrosion's schema files must define the tables.
 
 Changes come from the source's stream. After each connection and then
 periodically, a sweep compares all rows and repairs what the stream has missed.
-A sweep deletes nothing if the source's table is empty, or is missing more than
-ten rows and a tenth of the target's rows; --once --allow-shrink overrides that.
+A sweep deletes nothing if the source's table is empty. It also deletes nothing
+if the deletions would exceed both ten rows and a tenth of the target's rows.
+--once --allow-shrink turns off these two checks.
 
 A sweep first saves each row that it deletes or overwrites to --undo-file, as a
 line of JSON. Changes from the stream are not saved. At 64 MiB the file is
 renamed to FILE.1, and 16 files are kept. If the file cannot be written, sweeps
 fail.
 
---restore writes such lines back to the target: with --to those with
-"side":"corrosion", with --from those with "side":"firebreak". Of several lines
-for a row, the last one from a sweep counts. A restore saves the rows that it
-changes with "by":"restore"; to undo it, restore only those lines.
+--restore writes the rows of an undo file back to the target. With --to, it uses
+the lines that have "side":"corrosion"; with --from, the lines that have
+"side":"firebreak". If a row has several lines, it uses the last line that a
+sweep saved. A restore also saves the rows that it changes, in lines that have
+"by":"restore". To undo a restore, restore only those lines.
 
 --compare writes nothing. It exits with 0 if everything that it compared is
 equal, with 5 if an agent does not answer, and with 1 if it finds:
 
     - a row that differs for longer than --grace
-    - a table, column or row of Corrosion that Firebreak rejects or is missing
+    - a Corrosion table, column or row that Firebreak rejects or does not have
     - rows for which the --where condition is NULL
-    - with --to: a row that was written at the node outside of --where, and
-      that Corrosion is missing
+    - with --to: a row that was written at the node, does not match --where,
+      and is missing from Corrosion
 
 A row that becomes equal within --grace counts as "in flight". Lines with "not
 compared" list rows that keep changing on both sides, data outside of --where

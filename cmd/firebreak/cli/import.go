@@ -20,11 +20,11 @@ MiB, so the import is not atomic. Rows that already have the same values are not
 written again, so you can simply repeat an interrupted import.
 
 The file is read twice. The first pass reports every row that the table cannot
-accept, with its line, column and reason. If there are more than --max-refused,
-nothing is written. The second pass writes the other rows. The node may reject
-more of them: because of a CHECK or a STRICT table, or because another worker
-owns the row. So --max-refused 0 stops at the first rejected row, and rows that
-were written before it stay.
+accept, with its line, column and reason. If it finds more such rows than
+--max-refused, nothing is written. The second pass writes the other rows. The
+node may still reject some of these, because of a CHECK or a STRICT table, or
+because another worker owns the row. Even with --max-refused 0, an import can
+therefore stop partway; the rows that it has already written stay.
 
 Exits with 1 if some rows were rejected, or if the import stopped early.`
 
@@ -117,14 +117,15 @@ func importCSV(e *env) *cobra.Command {
 		Long: `Import comma-separated values (RFC 4180) in the order of the file; - is standard
 input. The file may be compressed with gzip, and may be in UTF-16. Its first
 line names the columns, unless you give --columns. The separator (comma, tab,
-semicolon or bar) is detected from the names or the number of columns.
+semicolon or bar) is detected from the column names, or from the number of
+columns.
 
-The type of its column decides how each field is read. In numeric columns, true
-and false are 1 and 0, and numbers may have thousands separators. t and f, and
-Excel's words in other languages, are 1 and 0 if the column has only such words.
-\N is NULL. An empty field is also NULL, except in a NOT NULL column, where it
-is the empty text. "" is always the empty text. x'00ff' is a blob.
-'firebreak sql -o csv' uses the same format.
+Each field is read according to the type of its column. In numeric columns, true
+and false are 1 and 0, and numbers may have thousands separators. If a column
+contains only words for true and false, then t and f are also 1 and 0, as are
+Excel's translations, such as WAHR and FALSCH. \N is NULL. An empty field is
+also NULL, except in a NOT NULL column, where it is the empty text. "" is always
+the empty text. x'00ff' is a blob. 'firebreak sql -o csv' uses the same format.
 
 An ambiguous file (1.200 may mean 1200) is rejected before anything is written.
 The error names the flag that resolves it.

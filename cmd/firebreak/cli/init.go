@@ -24,17 +24,18 @@ func initCommand(e *env) *cobra.Command {
 		Long: `Create a new fleet, with this host as its first host. init creates the
 certificate authority (CA) in /etc/firebreak/authority, an operator certificate
 that is valid for a year, and a context with the fleet's name. It starts a
-global node and a router, with --region also a region node, and waits until they
-are ready. Without systemd, or with --dir, it prints the commands that start
-them.
+global node and a router. With --region, it also starts a region node. It then
+waits until they are ready. Without systemd, or with --dir, it prints the
+commands that start them.
 
 With --region, the flags --files, --docker, --consul and --nomad work as for
 'firebreak join'.
 
 Running init again finishes any remaining steps, and otherwise changes nothing.
 
-If all global hosts are lost, run it with the fleet's --authority and without
---region. If a global node remains, add others with 'firebreak join' instead.`,
+If all global hosts are lost, run init without --region, and pass the fleet's CA
+directory as --authority. If a global node remains, add more global nodes with
+'firebreak join' instead.`,
 		Annotations: jsonhelp.Section(initJSON, rolesJSON),
 		Example: `  firebreak init --fleet acme
   firebreak init --fleet acme --region iad --dir acme --address 127.0.0.1`,

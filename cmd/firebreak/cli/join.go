@@ -24,9 +24,10 @@ type joinAnswer struct {
 	Roles []join.Result `json:"roles"`
 }
 
-const joinHelp = `Join this host to a fleet, in the role of a token from 'firebreak token create'.
-Pass the token as the argument, in --token-file, or in $FIREBREAK_TOKEN; - reads
-standard input. Other users of the host can see an argument.
+const joinHelp = `Join this host to a fleet with a token from 'firebreak token create'. The token
+determines the host's role. Pass the token as the argument, in --token-file, or
+in $FIREBREAK_TOKEN; - reads standard input. Other users of the host can see a
+token that you pass as the argument.
 
 join gets a certificate, writes /etc/firebreak/ROLE.toml, starts the systemd
 unit, and waits until the process is ready. Without systemd, or with --dir, it
@@ -39,15 +40,15 @@ it, and otherwise a warning. After --timeout join fails, but the process keeps
 trying.
 
 Running join again changes nothing, needs no token, and repeats the checks. If
-the certificate has expired or was revoked, the host joins again with a new
-token, and keeps its configuration and data. A ROLE.toml that you wrote stays
-unchanged: only the certificate is replaced, and the old one is restored if the
-process does not become ready.
+the certificate has expired or was revoked, run join with a new token; the host
+keeps its configuration and data. If you wrote ROLE.toml yourself, join leaves
+it unchanged and replaces only the certificate. It restores the old certificate
+if the process does not become ready.
 
 --files, --docker, --consul and --nomad also enable the worker daemon, which
-publishes what runs on this host. They need a token for a region, or none if the
-host already has a region node. Each of them also enables --files. Without a
-value, a flag uses the first of these:
+publishes what runs on this host. These flags need a token for a region, unless
+the host already has a region node. Each of them also enables --files. If you
+give a flag without a value, it takes the first value that it finds here:
 
     --files   worker.toml, /etc/firebreak/services
     --docker  $DOCKER_HOST, worker.toml, /var/run/docker.sock,
@@ -68,9 +69,10 @@ accepts any address. join copies these tokens and certificates to
 The TLS variables are ignored for http:// and unix:// addresses. sudo passes
 variables on only with -E.
 
-join sets the keys of the sources in /etc/firebreak/worker.toml, keeps its other
-lines, restarts the daemon, and reports whether each source answers. For
---docker it also gives the daemon's unit access to the socket.
+join writes the settings of these sources to /etc/firebreak/worker.toml, and
+keeps the file's other lines. It then restarts the daemon, and reports whether
+each source answers. For --docker it also gives the daemon's unit access to the
+socket.
 
 Exit codes:
 

@@ -23,31 +23,32 @@ func leaveCommand(e *env) *cobra.Command {
 	c := e.withTargetFlags(&cobra.Command{
 		Use: "leave [NAME]", Short: "Remove this host or another from the fleet",
 		Long: `Remove a host from the fleet, whether it is dead or still running. NAME is as
-for 'firebreak revoke'. The command drains a worker that answers, revokes the
-certificate, and then evicts the worker or global node, or forgets the router or
-edge. It revokes nothing until all checks have passed. If it stops halfway, run
-it again.
+for 'firebreak revoke'. If the host is a worker that answers, the command first
+drains it. The command revokes the host's certificate. It then evicts a worker
+or global node, or forgets a router or edge. It revokes nothing until all checks
+have passed. If it stops halfway, run it again.
 
 The command refuses to remove:
 
     - a worker that has machines. --wait drains it and waits while you move
-      them; --allow-shrink removes them too, so that they get no traffic
+      the machines; --allow-shrink removes the machines along with the worker,
+      so that they get no traffic
     - the last gateway of a region, the last router or the last global node,
       unless you add --force
 
-Without NAME, this host leaves with every role that has joined, or only with
---role. That needs no operator certificate. It also stops and disables the
-systemd unit, and deletes the configuration file and the keys, including a
-global node's issuing key. The data stays; a later join renames its directory to
-ROLE.left-TIME and starts empty. With --force, the host leaves even if the fleet
-does not answer or rejects its certificate.
+Without NAME, the command removes this host: all of its roles, or only the one
+that --role names. That needs no operator certificate. The command also stops
+and disables the systemd unit, and deletes the configuration file and the keys,
+including a global node's issuing key. The data stays; a later join renames its
+directory to ROLE.left-TIME and starts empty. With --force, the host leaves even
+if the fleet does not answer or rejects its certificate.
 
-With global/NAME, the issuing key stays on that host: erase its disk, or replace
-the certificate authority.
+If you remove a global node by name (global/NAME), the issuing key stays on its
+host: erase that host's disk, or replace the certificate authority.
 
 The worker daemon stops and leaves with its node; its service files stay. --role
-worker disables only the daemon, and with --allow-shrink withdraws the machines
-of its sources.
+worker disables only the daemon. Add --allow-shrink to also withdraw the
+machines that the daemon has published from its sources.
 
 For a process that did not join with a token, use 'worker evict',
 'router forget' or 'edge forget' instead.

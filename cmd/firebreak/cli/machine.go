@@ -215,10 +215,11 @@ func reconcileCommand(e *env) *cobra.Command {
 func confirmCommand(e *env) *cobra.Command {
 	return e.withNodeFlags(&cobra.Command{
 		Use: "confirm", Short: "Confirm that a worker's listed machines are running", Args: cobra.NoArgs,
-		Long: `Confirm that the machines that the node lists for its worker are running, and no
-others. After a restart, a node waits for its worker's full list of machines
-before it allows moves and takeovers. This command ends that wait, and writes
-nothing. Use it on a worker without a daemon; a daemon sends its own list.
+		Long: `Confirm that the node's list of its worker's machines is correct: all of them
+are running, and none is missing. After a restart, a node waits for its worker's
+full list of machines before it allows moves and takeovers. This command ends
+that wait, and writes nothing. Use it on a worker without a daemon; a daemon
+sends its own list.
 
 The command prints the machines. If one of them is not running, remove it with
 'firebreak machine withdraw ID'.`,
@@ -275,12 +276,19 @@ hidden | ids of machines that another worker took over: stop them on this worker
 
 const machineJSON = `
 A machine (docs/reference/tables.md describes the values):
-worker, id, app, state, why, addresses, image, resources, metadata, health |
+worker, id, app, state, addresses, image, resources, metadata, health |
+why | why it ended: withdrawn, destroyed, failed or moved
 services | a list of:
   name, port, protocol |
 weight, tags | the same values as in 'metadata'
-region, epoch, grant, moved_to, health_since_unix_ms |
-current, routable, suspect, draining, contested, unconfirmed |
+region, moved_to, health_since_unix_ms, routable |
+epoch | a counter that rises with each takeover
+grant | always 0
+current | true if it counts as one of its app's machines
+suspect | true if it is listed last, because its node is dead or restarting, or its worker is being drained
+draining | true if its worker is being drained
+contested | true if it is started on more than one worker
+unconfirmed | true if its daemon has not confirmed it since a restart or an eviction
 why_not | the reasons why it gets no traffic
 source | where the worker daemon found the machine, such as Docker or Consul
 result, output | the last result of its health check, and what the check printed

@@ -24,17 +24,18 @@ func takeoverCommand(e *env) *cobra.Command {
 	c := e.withNodeFlags(&cobra.Command{
 		Use:   "takeover ID | takeover ID --app APP | takeover -f FILE",
 		Short: "Make this worker's copy of a machine the active one",
-		Long: `Make this worker's copy of a machine the active one as soon as it is started,
-whichever worker ran the machine before. The old worker is not contacted, so it
-may be dead. The old copy serves until the new one is started; then the old
-worker's daemon is told to stop it. If the old worker is dead, take over first
-and evict it afterwards.
+		Long: `Make this worker's copy of a machine the active one, whichever worker ran the
+machine before. This takes effect as soon as the copy is started. The old worker
+is not contacted, so it may be dead. The old copy serves until the new one is
+started; then the old worker's daemon is told to stop it. If the old worker is
+dead, take over first and evict it afterwards.
 
 The flags and FILE describe the new copy, as for 'machine publish'. Without
-them, or with only --state, the existing copy on this worker is used. That
-resolves a contested machine, and reverses an unfinished takeover or move. A
-machine from another region needs --above: 'machine move' on the old worker
-prints the complete command. The same command brings a moved machine back.
+them, or with only --state, the existing copy on this worker is used. Use that
+form if several workers claim the machine (it is contested), or to reverse an
+unfinished takeover or move. A machine from another region needs --above:
+'machine move' on the old worker prints the complete command. The same command
+brings a moved machine back.
 
 The command refuses if the machine was destroyed, if this worker's copy is being
 stopped, or if the node has restarted and the worker has not listed its machines

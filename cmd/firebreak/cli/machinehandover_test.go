@@ -85,7 +85,7 @@ func TestAMachineMovesByWhatTheCommandsSay(t *testing.T) {
 	comesTo(t, func(o outcome) bool { return !strings.Contains(o.out, "iad/w1 has") }, words("machine get m-7", at...)...)
 
 	w1.says("publish m-7 --app web --address 10.0.0.7", 0) // someone starts it as a new machine
-	everywhere("get m-7 -o json", 0, `"contested":true`, "to keep another copy instead, stop this one, and run on its worker: firebreak machine withdraw m-7")
+	everywhere("get m-7 -o json", 0, `"contested":true`, "to keep another copy instead, stop this one, and run on this copy's worker: firebreak machine withdraw m-7")
 	everywhere("destroy m-7", 1, "--all destroys them all")
 	everywhere("destroy m-7 --all", 0, "m-7 is destroyed; it is being stopped on", "iad/w1", "ams/w9")
 	everywhere("destroy m-7", 0, "m-7 is destroyed")

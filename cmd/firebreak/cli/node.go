@@ -107,6 +107,7 @@ sound | true if no damage was found
 rows, withheld, writers | how many rows, withheld records and writers were checked
 damage | one object for each damaged row:
   lane | on a global node: the region that the row belongs to
-  table, key, what |
+  table, key | the row's table and primary key
+  what | what is wrong with the row
 more | number of damaged rows that are not listed
 `

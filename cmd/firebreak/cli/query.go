@@ -23,9 +23,9 @@ func queryCommand(e *env) *cobra.Command {
 queries one region, and --app the regions that run an app. With --node or
 --socket, only that region node answers.
 
-Rows that arrive are always printed. Exits with 4 if some region gave no
-complete, current answer, so that rows may be missing; with --policy any or
-quorum, only if too few regions gave one.`,
+Rows that arrive are always printed. Exits with 4 if rows may be missing,
+because some region did not give a complete, current answer. With --policy any
+or quorum, it exits with 4 only if too few regions gave such an answer.`,
 		Annotations: jsonhelp.Section(queryJSON, coverageJSON, queryLinesJSON),
 		Example: `  firebreak query "SELECT app, count(*) AS n FROM fleet_current GROUP BY app" \
     --reduce "SELECT app, sum(n) AS machines FROM rows GROUP BY app ORDER BY machines DESC"

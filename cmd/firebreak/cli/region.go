@@ -152,7 +152,7 @@ are also applied immediately, for the duration of --for.`,
 	}, func(ctx context.Context, conn *client.Conn, region string) (string, map[string]any, error) {
 		request := &globalpb.ReleaseRegionRequest{Region: region, ForMs: last.Milliseconds()}
 		r, err := conn.Operator().ReleaseRegion(ctx, request)
-		said := fmt.Sprintf("region %s is released from the brake (the guard against mass removals of apps) %s; %d held withdrawals will be applied within 15 seconds",
+		said := fmt.Sprintf("region %s is released from the brake (the guard against mass removals of apps) %s; %d delayed app removals will be applied within 15 seconds",
 			region, untilText(r.GetUntilUnixMs()), r.GetHeld())
 		return said, map[string]any{"held": r.GetHeld(), "released_until_unix_ms": r.GetUntilUnixMs()}, err
 	})

@@ -134,7 +134,7 @@ func TestTheAlarmOfTheBrakeNamesTheCommandThatEndsIt(t *testing.T) {
 	if command == nil {
 		t.Fatalf("status names no command: %+v", status)
 	}
-	if got := run(t, "", words(command[1], at...)...); !ok(got) || !strings.Contains(got.out, "30 held withdrawals will be applied") {
+	if got := run(t, "", words(command[1], at...)...); !ok(got) || !strings.Contains(got.out, "30 delayed app removals will be applied") {
 		t.Fatalf("%s: %+v", command[0], got)
 	}
 	eventually(t, "all withdrawals stand after the release", func() bool { return r.apps(60, 0, time.Now()) == 60 })
@@ -236,6 +236,6 @@ func TestARegionInAnOldGenerationSaysWhichOneCounts(t *testing.T) {
 	const now = "2-00000000000000ff"
 	comesTo(t, ok, words("region add iad --generation "+now+" --node "+g.GRPC, f.as(identity.Operator)...)...)
 	w := f.worker("iad", "w1", g.GRPC)
-	remedy := `this node is in 1-0000000000000007: set generation = "` + now + `" in the configuration files`
+	remedy := `the connecting region node is in 1-0000000000000007: set generation = "` + now + `" in the configuration files`
 	comesTo(t, func(o outcome) bool { return strings.Contains(o.out, remedy) }, words("status --socket "+w.socket)...)
 }

@@ -35,21 +35,20 @@ func regionReseedCommand(e *env) *cobra.Command {
 	c := e.withTargetFlags(&cobra.Command{
 		Use:   "reseed REGION --from ADDRESS --of NODE",
 		Short: "Restore a region from a checkpoint of one of its nodes",
-		Long: `Restore a region from a checkpoint of one of its nodes. --from is the location
-of the checkpoints as the region's nodes reach it: the value of their
-checkpoint.dir.
+		Long: `Restore a region from a checkpoint of one of its nodes. Set --from to the value
+of checkpoint.dir in the configuration of the region's nodes.
 
 Without --generation, this is a dry run: one node restores the checkpoint next
-to its database, and the command prints what would be lost, and the command that
+to its database. The output shows what would be lost, and the command that
 performs the reseed.
 
 With --generation, every node restores the checkpoint, a few at a time. Then all
 nodes restart in that new generation of the region. If the checkpoints are in a
 directory on each host, nodes without this checkpoint start empty and fetch the
 data from the others. Workers publish their machines again. Until they have,
-other regions keep what they know about the region. A node that missed the
-reseed is rejected, and reports that: --join lets it start empty and fetch the
-data from its peers.
+other regions keep what they know about the region. If a node missed the reseed,
+it is rejected and reports this. Pass its address to --join: the node then
+starts empty and fetches the data from its peers.
 
 --undo returns to the data from before the last reseed, and --undo=GENERATION to
 the data of that generation. Nodes that do not have it start empty and fetch it

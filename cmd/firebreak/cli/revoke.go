@@ -15,9 +15,10 @@ func revokeCommand(e *env) *cobra.Command {
 	c := e.withTargetFlags(&cobra.Command{
 		Use: "revoke NAME", Short: "Revoke a certificate, so that the fleet rejects it",
 		Long: `Revoke a certificate. Within seconds, every process that has joined and can
-reach a global node closes its connections to the certificate's owner, and
-rejects it from then on, also after a restart. Processes that did not join with
-a token, such as Go proxies, receive no revocations.
+reach a global node closes its connections to the certificate's owner. These
+processes reject the certificate from then on, even after they restart.
+Processes that did not join with a token, such as Go proxies, receive no
+revocations.
 
 NAME is the name of a host that has joined. If several hosts have that name,
 write REGION/NAME, global/NAME, router/NAME or edge/NAME; if a region is named
@@ -83,7 +84,7 @@ func noteRemains(p *printer, r admission.Revoked) {
 }
 
 const revokeJSON = `
-name, identity | the owner of the revoked certificate: its name with region or role, and its identity
+name, identity | the owner of the revoked certificate: its name with region or role, and the URI that identifies it in certificates
 already | true if the certificate had been revoked before
 hand_made | true if every manually issued certificate for this name is now rejected, permanently
 known | false if the fleet has no record of NAME, so NAME may be misspelled

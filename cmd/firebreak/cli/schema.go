@@ -63,12 +63,12 @@ drop, put the same definition back into the files: the values return, except
 those of a local table.
 
 With --regions, the files are loaded in one region after another, through a
-router. Nothing is changed unless the plan is the same in every region. Before
-the next region begins, the schema must be in effect on every node, and the
-region must have no restarts, alarms or withheld rows for the duration of
---soak. Any problem stops the rollout; the same command resumes it. If the
-nodes' configuration names schema files, replace those first, because each
-restart loads them.
+router. Nothing is changed unless the plan is the same in every region. The
+rollout moves on to the next region once the schema is in effect on every node
+of the current region, and that region has had no restarts, alarms or withheld
+rows for the duration of --soak. Any problem stops the rollout; the same command
+resumes it. If the nodes' configuration names schema files, replace those files
+first, because a node loads them again whenever it restarts.
 
 Exits with 2 if the files are rejected, and nothing was changed. Exits with 4 if
 the rollout stopped: one line per region says what is in effect, and which
@@ -176,9 +176,12 @@ func printRollout(p *printer, result rollout.Result) error {
 const schemaPlanJSON = `
 hash | identifies the plan
 steps | one object for each step:
-  act, table, name, sql, rows |
+  act | the kind of step, such as "create table" or "add column"
+  table, name | the table, and the column or index
+  sql | the SQL of the step
+  rows | number of rows that the step must process
   pause_us | how long the step blocks writes
-  due_unix_ms, why | only for the pending steps of 'schema status'
+  due_unix_ms, why | only for the pending steps of 'schema status': when the step is due on the node, and why it last failed
 notes |
 `
 
@@ -186,7 +189,8 @@ const rolloutJSON = `
 With --regions:
 complete | true if the rollout has finished
 regions | one object for each region:
-  region, steps, why |
+  region, steps |
+  why | why the rollout stopped in this region
   state | "waits", "unchanged", "in effect" or "stopped"
   nodes | the nodes on which the schema is in effect
   silent | the nodes that are alive, but that this host cannot reach

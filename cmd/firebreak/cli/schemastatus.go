@@ -117,9 +117,12 @@ nodes | one object for each node:
   effect | a hash of the tables that are in effect on the node
   skewed | true if the node has pending steps, or its schema differs from the first node of its region
   pending | steps that are not applied yet:
-    act, table, name, sql, rows, pause_us, due_unix_ms, why |
+    act, table, name, sql, rows, pause_us | as in 'firebreak schema plan'
+    due_unix_ms, why | when the step is due on this node, and why it last failed
   idle | parts of the schema that are defined, but not in effect:
-    what, table, name, why |
+    what | the kind of part: table, column, generated, check or index
+    table, name |
+    why | why the part is not in effect
   hidden | the names under which the rows of dropped tables are kept
   withheld | number of withheld records
   refused | why the node has rejected its schema files
@@ -130,6 +133,9 @@ differences | one object for each table that differs:
 
 const schemaHistoryJSON = `
 changes | the last change of each part of the schema:
-  what, table, name, number, sql, who, node, at_unix_ms |
+  what | the kind of part, such as table, column or index
+  table, name, sql, at_unix_ms |
+  number | a counter that rises with each change of the part
+  who, node | the author of the change, and the node that wrote it
   there | false if the part was dropped
 `

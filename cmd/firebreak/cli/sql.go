@@ -34,7 +34,8 @@ statements as one. .help lists the dot-commands; -o sets the initial output
 mode.
 
 In a terminal, the shell continues after an error. A script stops at its first
-error, or with --keep-going runs to its end, and then exits with 1.`,
+error, unless you pass --keep-going. In both cases, a script that had an error
+exits with 1.`,
 		Annotations: jsonhelp.Section(sqlJSON, pointsJSON),
 		Example:     `  firebreak sql --node iad/iad-1 "SELECT * FROM fleet_machines LIMIT 5"`,
 		Args:        cobra.MaximumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,

@@ -24,11 +24,11 @@ func statusCommand(e *env) *cobra.Command {
 	return e.withTargetFlags(&cobra.Command{
 		Use:   "status",
 		Short: "Show what needs attention, and the state of every process",
-		Long: `Show the alarms, and the state of every process of the fleet as a router knows
-it (--router, or the dev fleet), or what one node knows (--node, --socket). Each
-alarm says what is wrong and how to fix it. During an upgrade, the output also
-shows which processes run which version, and which features wait for the older
-ones.
+		Long: `Show the alarms and the state of every process. With --router or the dev fleet,
+the command shows the whole fleet as a router knows it. With --node or --socket,
+it shows what that node knows. Each alarm says what is wrong and how to fix it.
+During an upgrade, the output also shows which processes run which version, and
+which features stay off until the older processes are upgraded.
 
 Every process that was ever part of the fleet is expected to run until you
 remove it: see 'leave', 'worker evict', 'edge forget' and 'router forget'.
@@ -211,26 +211,38 @@ runway | the first certificate expiry among the processes that answer and renew 
 
 const processJSON = `
 A process:
-role, region, name, address, state, version, protocol, alarms |
+role, region, name, address, state, version, alarms |
+protocol | the newest protocol version that the process speaks
 answers, error | whether the process answers; if not, the error
 ready, because | whether the process is ready; if not, the reason
 certificate_ends_unix_ms | when its certificate expires
 joined | true if the process joined with a token
 switches | the kill switches that its control file sets:
-  freeze_egress, deny_node, source, error |
+  freeze_egress, deny_node |
+  source | path of the control file
+  error | why the last change of that file was not applied
 
 Region nodes and global nodes add:
-boot, bits | identify this start of the node
+boot, bits | a counter that rises with each start of the node, and a random number; together they identify this start
 members | the nodes of its cluster:
-  node, state, connected, address, behind, gateway, state_age_ms, version, protocol |
-rows, withheld |
-gaps | number of changesets that it is missing
-checkpoints | present if it makes checkpoints:
-  to, complete_unix_ms, restored_unix_ms |
+  node, state, connected, address, state_age_ms, version, protocol |
+  behind | number of changesets that the member has and this node is missing
+  gateway | the member's gRPC address, if it is a gateway
+rows |
+withheld | number of records that the node has received but cannot apply
+gaps | number of changesets that the node is missing
+checkpoints | present if the node makes checkpoints:
+  to | where they are stored
+  complete_unix_ms | time up to which all writes are saved; 0 before the first checkpoint
+  restored_unix_ms | when a restore test last passed; 0 if never
   survives | the largest loss that the checkpoints survive: "nothing", "disk" or "host"
 
 Region nodes add:
-generation, draining, machines, own_machines, gateway, reporter, propagation_p50_ms, propagation_p99_ms |
+machines, gateway, propagation_p50_ms, propagation_p99_ms |
+generation | changes when the region is restored from a backup
+draining | the region's workers that are being drained
+own_machines | number of machines on the node's own worker
+reporter | true if the node reports the region's apps to the global nodes
 root | a hash that is equal on nodes that have received the same data
 
 Global nodes add:
@@ -239,7 +251,10 @@ lanes | the node's directory data, one object for each region:
 regions | the same list as routers have (below)
 
 Routers add:
-global_node, directory_age_ms, from_last_good, edges, watches |
+global_node | the global node that the router gets the directory from
+directory_age_ms, watches |
+from_last_good | true if the router started from its saved directory, and no global node has confirmed it since
+edges | number of (app, region) pairs in the directory, not of edge processes
 regions | one object for each region:
   region, locality, apps, gateways, coverage |
 

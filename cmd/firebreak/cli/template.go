@@ -25,8 +25,9 @@ func templateCommand(e *env) *cobra.Command {
 		Long: `Render the template FROM into the file TO whenever machines or rows change, and
 run the shell command RELOAD after each change of the file, until you interrupt
 it. If TO is -, the text is printed. After any failure, the old file stays.
-Files with the same RELOAD, or with a --check without {}, change together. An
-edge process does the same from a configuration file, and also keeps its data
+Files that have the same RELOAD are replaced together. If the --check command
+has no {}, all files are replaced together. An edge process also renders
+templates, but reads its settings from a configuration file and keeps its data
 across a restart.
 
 With --once, the command exits with 4 if current data from some region is

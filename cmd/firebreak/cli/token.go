@@ -38,8 +38,8 @@ By default, a token for a region or for edges admits any number of hosts for 24
 hours. A token for a router admits one host. A token for a global node admits
 one host for an hour, because that host gets the key that issues certificates.
 
-Use --replace for a host that replaces another: it revokes the hosts that have
-joined with that name, and creates a token for that name only.
+Use --replace NAME if a new host replaces an old one. The command revokes the
+hosts that have joined as NAME, and creates a token for that name only.
 
 Exits with 1 if the global nodes have no key for issuing certificates, or if
 --replace needs --force. Exits with 3 if no host has joined with the name to

@@ -89,7 +89,7 @@ steps | how to fix it:
   destroys | true if the step cannot be undone
 effects | the alarms that this one causes, at most 50
 follows | in an entry of 'effects': the id of the alarm that causes it
-what | 'text' and 'steps' as one paragraph
+what | the alarm's 'text' and 'steps' as one paragraph
 commands | the commands that destroy nothing, as shell lines
 danger | the end of the paragraph in 'what': the steps that cannot be undone
 `

@@ -37,9 +37,10 @@ func waitCommand(e *env) *cobra.Command {
 	c := e.withNodeFlags(&cobra.Command{
 		Use:   "wait POINT...",
 		Short: "Wait until writes have reached a node or a region",
-		Long: `Wait until writes have reached a node, or all live nodes of its region. POINT is
-node/boot/bits@version, as commands that write print it, or ACTOR_ID:VERSION, as
-transactions under /v1 return it.
+		Long: `Wait until writes have reached a node, or all live nodes of its region. POINT
+identifies a write. Commands such as 'firebreak exec' print it in the form
+node/boot/bits@version. For a transaction under /v1, use ACTOR_ID:VERSION from
+the response.
 
 Exits with 0 if the writes have arrived. Exits with 1 if they have not arrived
 within --timeout, and prints which nodes are missing which writes.`,

@@ -130,7 +130,7 @@ event | the type of event. Each type is listed with the keys that it has:
  | synced (region): all machines of the region were sent
  | status (region, coverage): the region's coverage (whether and how it answers) has changed
  | list (complete): whether the list of regions is current
- | app_synced (complete, coverage): every region's machines were sent, or the region is marked as not covered
+ | app_synced (complete, coverage): each region has either sent all its machines or been marked as not covered
 app, region, worker, id, complete |
 machine | a machine, as described below
 ended | true if the machine's worker has removed it

@@ -152,7 +152,8 @@ func showWithheld(ctx context.Context, p *printer, conn *client.Conn, hash strin
 
 const withheldRecordJSON = `
 A record:
-node, table, key, hash, detail, since_unix_ms, bytes |
+node, table, key, detail, since_unix_ms, bytes |
+hash | hash of the record's content, which identifies the record
 lane | on a global node: the region that the record belongs to
 point | id of the changeset that contained the record
 reason | schema, constraint, clock, panic, crash or owner: see docs/reference/replication.md

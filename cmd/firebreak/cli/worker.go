@@ -32,13 +32,14 @@ are complete again. Rows that it wrote to shared tables stay. To evict a global
 node, send the command to another global node.
 
 The command does not revoke the worker's certificate. For a host that joined
-with a token, 'firebreak leave' does both. Take over the worker's machines
-before you evict it.
+with a token, 'firebreak leave' evicts the worker and revokes its certificate.
+Take over the worker's machines before you evict it.
 
-The command refuses while the worker's node runs, even if that node reaches no
-peer and answers only at its gRPC address: stop it, or open its UDP port. If
-your nodes use different gRPC ports, evict through a router, which knows every
-address. If the error says to try again, repeat the command after a few seconds.
+The command refuses while the worker's node runs. A node that reaches no peer
+still counts as running if it answers at its gRPC address. Stop such a node, or
+open its UDP port so that it can rejoin. If your nodes use different gRPC ports,
+evict through a router, which knows every address. If the error says to try
+again, repeat the command after a few seconds.
 
 If an evicted worker comes back later, its rows return as unconfirmed, and its
 daemon is asked which machines run.
@@ -65,9 +66,9 @@ func workerDrainCommand(e *env) *cobra.Command {
 	cfg := worker.DrainConfig{Report: remainingPrinter(&e.printer)}
 	c := e.withNodeFlags(&cobra.Command{
 		Use: "drain", Short: "Send new traffic to other workers first", Args: cobra.NoArgs,
-		Long: `List the machines of the node's worker last in every answer, so that new traffic
-goes to other workers. A machine that is the last one of its app continues to
-serve.
+		Long: `Drain the node's worker: every answer then lists its machines last, so that new
+traffic goes to other workers. If an app has no other machine, its machine on
+this worker continues to serve.
 
 Then hand each machine over: run 'firebreak machine takeover' on another worker,
 or publish a new machine there and withdraw this one. --wait prints how many
@@ -80,7 +81,7 @@ Exits with 1 if machines are left after --wait.`,
 		RunE:        func(c *cobra.Command, _ []string) error { return worker.Drain(c.Context(), e.client, cfg) },
 	})
 	cmdflag.Positive(c.Flags(), &cfg.Wait, "wait", 0,
-		"print the number of remaining machines until there are none, at most for this long")
+		"wait up to this long until the worker has no machines, and print how many remain")
 	return c
 }
 

@@ -28,12 +28,12 @@ func checkCommand() *cobra.Command {
 		Use: "check FILE", Short: "Check a configuration file",
 		Long: `Check a configuration file, and report all its errors. On the node's own host,
 the command also reads the certificate, key, CA, token and control files, and
-compares the names in them. It also parses the templates of an edge, and the
-service files of the worker daemon.
+checks that the names in the certificate match the configuration. It also parses
+the templates of an edge, and the service files of the worker daemon.
 
 Without --role, a file named ROLE.toml has that role, and the role of any other
-file is detected from its keys. For worker.toml, the keys take precedence over
-the name.`,
+file is detected from its keys. The exception is worker.toml: if its keys fit
+another role better, it has that role.`,
 		Example: "  firebreak config check region.toml",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {

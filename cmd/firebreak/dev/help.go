@@ -11,11 +11,14 @@ Other commands, such as 'firebreak status', find the dev fleet automatically. If
 you set --data, give them the same directory with --dev DIR or $FIREBREAK_DEV.
 
 Self-check:
-  With --exit-after or --trace-until, dev stops the traffic, waits for the fleet
-  to settle, and checks that all nodes of each region have the same rows, that
-  the directory, routers and edges show what the workers published last, and
-  that no fault affected another region. It exits with 0, or lists the
-  differences and exits with 1.
+  With --exit-after or --trace-until, dev stops the traffic and waits for the
+  fleet to settle. Then it checks that:
+
+    - all nodes of each region have the same rows
+    - the directory, routers and edges show what the workers published last
+    - no fault affected another region
+
+  It exits with 0, or lists the differences and exits with 1.
 
 Faults:
   'firebreak dev ctl' injects faults. To repeat a run, list them in a --script
@@ -27,16 +30,18 @@ Faults:
 
   The built-in edges have a deliberate bug. 'dev ctl poison-edge region iad'
   publishes a machine that hangs every edge that receives it; add "crash" to
-  crash them instead. With canaries each router loses two edges. If they
-  crashed, it tries one more after 10 seconds, and doubles that pause each time.
-  With --no-canary all edges are lost. 'dev ctl heal' withdraws the machine and
-  restarts the lost edges with an empty catalog. The proxy of --edge does not
-  have the bug: if it receives the machine first, all edges then receive it.
+  crash them instead. A router tries each change on one edge (the canary) first,
+  so each router loses only two edges. If those crashed, the router tries one
+  more edge after 10 seconds, and doubles that pause each time. With --no-canary
+  all edges are lost. 'dev ctl heal' withdraws the machine and restarts the lost
+  edges with an empty catalog. The proxy of --edge does not have the bug. If it
+  is the canary, it survives, and the router sends the machine to all edges.
 
 Latency:
-  --latency wan puts the regions 10 to 80 ms apart, one way. A file has lines
-  of REGION REGION DELAY [LOSS], such as "iad nrt 80ms 1%". A line applies to
-  both directions, * matches any region, and the first matching line wins.
+  --latency wan puts the regions 10 to 80 ms apart, one way. --latency FILE
+  reads lines of REGION REGION DELAY [LOSS], such as "iad nrt 80ms 1%". A line
+  applies to both directions, * matches any region, and the first matching line
+  wins.
 
 Traces:
   --trace replays your own fleet from a CSV file with one row per machine:
@@ -81,11 +86,13 @@ JSON output:
   duration_s      seconds since the start
   trace_time      seconds of the trace that were replayed; null without one
   cpu_s, rss_bytes, goroutines  totals over all processes
-  seed, version, versions       random seed; this binary; nodes by version
+  seed, version, versions       the random seed, this binary's version, and the
+                                nodes by version
 
   Request counts:
 
-  requests         sent, each to an app with a machine that has run for 2 s
+  requests         requests sent; an app gets requests only if one of its
+                   machines has run for at least 2 s
   errors           requests that no machine answered
   lost_edge        errors at an edge that had hung or crashed
   excused          unanswered requests while the host was too busy to run dev
@@ -93,10 +100,12 @@ JSON output:
   wrong_machine    answers from a machine other than the chosen one
   stopped_machine  attempts on a machine that had stopped over 2 s earlier
 
-  A fault is measured until the first fault that follows its heal:
+  Each fault is measured from its start until it has been healed and another
+  fault begins, or the run ends. Its object has these keys:
 
   fault, began_s, healed_s  the command, and when it began and was healed
-  scope              regions that may be affected, or globals, routers, edges
+  scope              what the fault may affect: names of regions, or the words
+                     globals, routers and edges
   touched            regions that were affected
   ok, detail         ok is false if a region outside every scope was affected
   rows_written       rows of the faulted workers, summed over all nodes
@@ -105,8 +114,9 @@ JSON output:
   edges_lost         edges that had hung or crashed when the fault was healed
   regions            by region: rows changed and bytes sent, and the counts that
                      mark it as affected: unasked_rows (written by no worker
-                     daemon), unexplained_bytes (more than rows and time
-                     explain), restarts, apply_errors, withheld, request_errors
+                     daemon), unexplained_bytes (bytes beyond those expected for
+                     the changed rows and the elapsed time), restarts,
+                     apply_errors, withheld, request_errors
 
   A failed request counts against a region only if the app had a machine there
   before the fault. request_errors do not count during poison-edge, because a
@@ -120,8 +130,9 @@ With poison-edge, the flat cluster also runs without canaries. The bad machine
 hangs the edges that receive it; with --fault 'poison-edge crash' they crash.
 
 JSON output:
-  fault, regions, workers (per region), seed, duration_s and version, and these
-  keys under both two_levels and flat:
+  The object has fault, regions, workers (per region), seed, duration_s and
+  version. It also has one object for each run: two_levels (separate regions)
+  and flat. Both have these keys:
 
   nodes                          region nodes
   nodes_touched                  nodes that applied rows of the faulted workers
@@ -147,21 +158,22 @@ was more than 15 seconds out of date, no row was lost, and no deleted row came
 back. Otherwise it is 1.
 
 JSON output:
-  ok and checks: [{name, ok, detail}], and these keys under both up (the
-  upgrade) and back (the rollback):
+  The object has ok and checks: [{name, ok, detail}]. It also has the objects up
+  (the upgrade) and back (the rollback). Both have these keys:
 
   from, to           the two versions
   restarts           number of processes restarted
   duration_s         time to restart all of them
   longest_restart_s  from the stop signal until the process is ready
-  requests           through the edges, each to an app with a machine that has
-                     run for 5 s: sent, failed, wrong_machine, and excused
-                     (unanswered while the host was too busy to run dev)
+  requests           requests through the edges: sent, failed, wrong_machine,
+                     and excused (unanswered while the host was too busy to run
+                     dev). An app gets requests only if one of its machines has
+                     run for at least 5 s
   answers            writes and queries at region nodes and routers: calls,
                      failed, partial (not marked complete), and oldest_s (age of
                      the oldest acknowledged write missing from an answer)
   rows               live (should exist), lost (live but missing), deleted, and
                      returned (deleted but visible). A wrong row counts once per
-                     node, and back includes the rows of up
-  unknown_messages   messages of an unknown type that nodes running the "from"
-                     version received`
+                     node. The counts under "back" include the rows from "up"
+  unknown_messages   messages of an unknown type, received by nodes that run
+                     the "from" version`

@@ -48,10 +48,10 @@ func CommandWithClock(version string, now func() time.Time) *cobra.Command {
 		Use:   "run --role ROLE -c FILE | --join [TOKEN]",
 		Short: "Run a region node, global node, router, edge or worker daemon",
 		Long: `Run a region node, a global node, a router, an edge or the worker daemon. On
-SIGTERM or SIGINT, the process finishes running requests and exits with 0. On
-SIGHUP, it immediately rereads its certificate and schema files, which it
-otherwise does periodically, and checks its configuration file. It logs the
-results, and the changed keys that need a restart.
+SIGTERM or SIGINT, the process finishes its current requests and exits with 0.
+It rereads its certificate and schema files periodically, and immediately on
+SIGHUP. On SIGHUP, it also checks its configuration file. It logs the results,
+and the changed keys that need a restart.
 
 While the certificate, key, CA, token or control file is missing or invalid, the
 process waits. Its log, systemd and /readyz say which file it waits for.
@@ -61,16 +61,16 @@ region node. It has no certificate, and waits while the node is down. Stopping
 it changes no machine.
 
 With --join, the process first joins a fleet as 'firebreak join' does, and keeps
-all files below --dir. Use this in a container. The token is the argument, or in
-$FIREBREAK_TOKEN, or in --join-file; other users of the host can see an
-argument. The log says "joined and ready", or which port is blocked. After a
-reseed, the process restarts automatically. At a later start with the same
-directory:
+all files below --dir. Use this in a container. Give the token as an argument,
+in $FIREBREAK_TOKEN, or with --join-file. Other users of the host can see a
+token that is given as an argument. The log says "joined and ready", or which
+port is blocked. After a reseed, the process restarts automatically. At a later
+start with the same directory:
 
     - it needs neither a token nor a global node
     - if its certificate has expired or was revoked, it joins again with the
       token, if that is still valid, and keeps its data
-    - it keeps its first name, even if the hostname has changed
+    - it keeps its original name, even if the hostname has changed
     - if it has lost its detected IP address, or --address differs, it saves
       the new address and renews its certificate
 
@@ -119,7 +119,7 @@ other code, the supervisor should restart the process:
 	cmdflag.OptionalRole(c, &role)
 	joining.add(c)
 	c.Flags().StringVarP(&file, "config", "c", "", "the role's configuration file")
-	c.Flags().BoolVar(&shortLived, "short-lived", false, "for an edge on a temporary host: the fleet forgets it when it stops, or is unreachable for ten minutes")
+	c.Flags().BoolVar(&shortLived, "short-lived", false, "for an edge on a temporary host: the fleet forgets the edge once it stops or has been unreachable for ten minutes")
 	c.Flags().IntVar(&links, linksFlag, noLinks, "file descriptor of the socket on which dev sends simulated network faults")
 	c.Flags().StringVar(&bug, bugFlag, "", "for 'firebreak dev': while this file exists, a region node crashes on the bad rows that dev injects")
 	for _, flag := range []string{linksFlag, bugFlag} {

@@ -34,7 +34,7 @@ func checkConstant(ctx context.Context, db *sqlite.DB, sql string, args []record
 		now = now || sqltext.TellsNow(text)
 	}
 	if now {
-		return refused("the time of day changes without any write, so a query with 'now', or a date function without a time such as unixepoch(), cannot be watched; pass the time as a parameter, or select the column and compare it in the client")
+		return refused("the time of day changes without any write, so a query that uses 'now' or a date function with no time argument, such as unixepoch(), cannot be watched; pass the time as a parameter, or select the column and compare it in the client")
 	}
 	return nil
 }

@@ -75,9 +75,9 @@ var features = []struct {
 }{
 	{3, "region", "the 'follow' and 'machine confirm' commands, paginated machine lists, and gossip.probe_interval"},
 	{3, "region", "protection against a machine list that reuses the addresses of running machines"},
-	{3, "global", "gossip.probe_interval, and protection against removing a region that reported within a day"},
+	{3, "global", "gossip.probe_interval, and protection against removing a region that reported in the last 24 hours"},
 	{3, "router", "canaries for all proxies, edges that watch all apps, and the settings 'routers' and 'no_canary'"},
-	{3, "", "lookup results that are marked stale while half of a region's nodes are unreachable"},
+	{3, "", "marking lookup results as stale while half of a region's nodes are unreachable"},
 	{4, "", "the 'join', 'leave', 'revoke' and 'authority' commands"},
 }
 

@@ -66,12 +66,12 @@ var nodeRows = []Row{
 	},
 	{
 		Cause: VersionsApart, Kind: Other, Severity: Critical, Title: "Incompatible versions",
-		Text:  []string{"The Firebreak version on {nodes} is incompatible with the version on this node.", "The two groups of nodes do not replicate to each other, so each shows outdated rows of the other."},
+		Text:  []string{"The Firebreak version on {nodes} is incompatible with the version on this node.", "The two groups of nodes do not replicate to each other, so each group has outdated copies of the other group's rows."},
 		Steps: []Step{{Text: "Install the same version on all nodes, and restart them one by one (docs/guides/upgrade.md)."}},
 	},
 	{
 		Cause: BufferSmall, Kind: Other, Severity: Notice, Title: "UDP buffer too small",
-		Text: []string{"The host's UDP buffer is only {size}, and has dropped packets from other nodes."},
+		Text: []string{"The host's UDP buffer is only {size}, so the host has dropped packets from other nodes."},
 		Steps: []Step{
 			{Text: "Run 'sysctl -w net.core.rmem_max={bytes} net.core.wmem_max={bytes}', and restart the node."},
 			{Text: "To keep the two settings after a reboot, write them into a file in /etc/sysctl.d. The Firebreak package installs such a file."},
@@ -139,7 +139,7 @@ var nodeRows = []Row{
 	{
 		Cause: GlobalMetNoPeer, Kind: Alone, Severity: Warning, Alert: "FirebreakNodeAlone", Title: "Global node isolated",
 		Text:        []string{"The global node has not reached any other global node since it started.", "It answers from its own disk, which may be out of date."},
-		Steps:       []Step{{Text: "Start the other global nodes. If they are running, check the key 'seeds' in the configuration file, and that UDP traffic passes between their hosts."}},
+		Steps:       []Step{{Text: "Start the other global nodes. If they are running, check the key 'seeds' in the configuration file. Also check that UDP traffic passes between their hosts."}},
 		FollowsNear: []Kind{NodeSilent},
 	},
 }

@@ -17,7 +17,7 @@ var listHolds = []Step{{Text: "To see the changes that are held back", Command: 
 var appRows = []Row{
 	{
 		Cause: AppWithdrawalHeld, Kind: Reports, Severity: Warning, Alert: "FirebreakWithdrawalsHeld", Title: "Withdrawal held",
-		Text:  []string{"Region {region} withdrew this app from the global directory together with most of its other apps, which may be a mistake.", "The guard against mass removals (the brake) is holding these withdrawals back, so the apps stay listed."},
+		Text:  []string{"Region {region} withdrew this app and most of its other apps from the global directory. This may be a mistake.", "The guard against mass removals (the brake) is holding these withdrawals back, so the apps stay listed."},
 		Steps: []Step{{Text: "If the apps are really gone", Command: firebreak("region", "release", "{region}"), Destroys: true}},
 	},
 	{
@@ -47,7 +47,7 @@ var appRows = []Row{
 	},
 	{
 		Cause: AppHasNoPort, Kind: Machines, Severity: Warning, Title: "No machine has a port",
-		Text:  []string{"No machine of the app has a port, so clients can find the machines only through DNS A and AAAA records.", "Proxies that need the service http respond with 503."},
+		Text:  []string{"No machine of the app has a port, so clients can find the machines only through DNS A and AAAA records.", "Proxies that need the service 'http' respond with 503."},
 		Steps: []Step{{Text: "Publish the machines with that service."}},
 	},
 	{

@@ -45,7 +45,7 @@ const (
 // one has the name of the process.
 var downText = []string{
 	"The machines of worker {worker} get traffic only if no other machine is available.",
-	"Global node {global} is not receiving reports from regions or serving routers.",
+	"Global node {global} neither receives reports from regions nor serves routers.",
 	"Edges that used router {router} switch to another router, if they know one.",
 }
 
@@ -53,7 +53,7 @@ var leaveStep = Step{Text: "If the process is permanently gone", Command: firebr
 
 var takeOutSteps = []Step{
 	leaveStep,
-	{Text: "If a new host should take the place of {member}, create its join token with --replace.", Destroys: true},
+	{Text: "To replace {member} with a new host, create the new host's join token with --replace.", Destroys: true},
 	{Text: "If its host is permanently gone", Command: firebreak("worker", "evict", "{evict}", "--node", "{node?}", "--socket", "{socket?}"), Destroys: true},
 	{Text: "If this global node never joined the other global nodes", Command: firebreak("global", "forget", "{unlisted}"), Destroys: true},
 	{Text: "If the process is permanently gone, remove {configured} from the configuration of {observer}."},
@@ -76,7 +76,7 @@ var contactRows = []Row{
 	downRow(NodeDown, "Process not running", "The process is not running: its host refuses connections to {address}.", "Start the process. If it does not start, check its log."),
 	downRow(NodeQuiet, "Process not answering", "The process does not answer {observer}: it has exited, is hung, or is cut off from the network.",
 		"Check its host and network, and start the process if it is down."),
-	downRow(NodeRevoked, "Revoked process still running", "The process at {address} has a revoked certificate, so all processes that joined the fleet with a token reject it.",
+	downRow(NodeRevoked, "Revoked process still running", "The process at {address} has a revoked certificate, so it is rejected by every process that joined the fleet with a token.",
 		"Stop the process. To keep its host in the fleet, join the host again with a new token."),
 	{
 		Cause: NodeMute, Kind: NodeSilent, Severity: Warning, Title: "No status from process",
@@ -87,7 +87,7 @@ var contactRows = []Row{
 		Cause: NodesDown, Kind: NodeSilent, Severity: Warning, Alert: "FirebreakNodeDown", Title: "Several nodes down",
 		Text: []string{
 			"{down} of {all} nodes are {state}.", "Their machines in {region} get traffic only if no other machine is available.",
-			"In {stale}, no node that answers routers (gateway) has up-to-date data, so answers about the region are marked as stale.",
+			"In {stale}, no gateway (a node that answers routers) has up-to-date data, so answers about the region are marked as stale.",
 		},
 		Steps:       []Step{{Text: "Start the nodes. If they are running, check the network between their hosts."}},
 		FollowsNear: []Kind{Reseed},

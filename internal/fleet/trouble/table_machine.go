@@ -111,13 +111,13 @@ var machineRows = []Row{
 	},
 	{
 		Cause: MoreCopies, Kind: Contested, Severity: Warning, Alert: "FirebreakMachinesContested", Title: "More machines run twice",
-		Text:    []string{"Further machines in region {region} ({count}) are each running on several workers, and are not listed here."},
+		Text:    []string{"More machines in region {region} are each running on several workers ({count} more). They are not listed here."},
 		Steps:   []Step{{Text: "To see all such machines, each marked as contested or taken over", Command: firebreak("machine", "list"), Host: "{place}"}},
 		Subject: []string{"region"},
 	},
 	{
 		Cause: MoreInRegions, Kind: Contested, Severity: Warning, Alert: "FirebreakMachinesInSeveralRegions", Title: "More machines run in several regions",
-		Text:  []string{"Further machines ({count}) are each running in several regions, and are not listed here."},
+		Text:  []string{"More machines are each running in several regions ({count} more). They are not listed here."},
 		Steps: []Step{{Text: "Fix the listed alarms first; the remaining ones then appear."}},
 	},
 	{

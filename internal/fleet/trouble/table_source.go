@@ -24,7 +24,7 @@ var sourceRows = []Row{
 		Cause: SourceUnasked, Kind: Source, Severity: Warning, Title: "Source failing",
 		Text: []string{
 			"Worker {worker} cannot read machines from its source {source}: {detail}.",
-			"The source's known machines stay published, but new ones get no traffic.",
+			"Machines already read from the source stay published, but new ones get no traffic.",
 		},
 		Steps:   []Step{{Text: "Fix the source. The worker daemon retries automatically."}},
 		Subject: []string{"source"},
@@ -37,7 +37,7 @@ var sourceRows = []Row{
 	},
 	{
 		Cause: MoreLeftOut, Kind: LeftOut, Severity: Warning, Title: "More machines not published",
-		Text:  []string{"Worker {worker} cannot publish further machines that are not listed here ({count} more)."},
+		Text:  []string{"Worker {worker} has more machines that it cannot publish ({count} more). They are not listed here."},
 		Steps: []Step{{Text: "See the worker daemon's log, which names each machine."}},
 	},
 	{

@@ -100,7 +100,7 @@ func (f *File) readHeader(names, head []string) error {
 	if len(names) > 0 && found == 0 {
 		for i, line := range head[1:] {
 			if _, n := bestSeparator(line, names); n >= min(2, len(names)) {
-				return fmt.Errorf("line %d does not name the columns, line %d does: remove the lines above it", f.skip+1, f.skip+i+2)
+				return fmt.Errorf("line %d does not name the columns, line %d does: remove the lines above that header line", f.skip+1, f.skip+i+2)
 			}
 		}
 		return fmt.Errorf("line %d %w: %.80q has none of %s", f.skip+1, ErrNoNames, head[0], strings.Join(names, ", "))

@@ -66,7 +66,7 @@ func (a *Authority) Renew(path string, ttl time.Duration) (ID, Files, error) {
 	}
 	if _, err := os.Stat(files.Key); errors.Is(err, fs.ErrNotExist) {
 		return ID{}, files, fmt.Errorf(
-			"%s: its key is not in %s, where 'firebreak tls issue' puts it: issue the certificate again in that directory", path, files.Key)
+			"%s: the certificate's key file %s does not exist: run 'firebreak tls issue' again to write both files to that directory", path, files.Key)
 	}
 	certs, err := ReadCerts(path)
 	if err != nil {

@@ -52,7 +52,7 @@ func (c change) distrust(fingerprint string) error {
 	return c.editCA(func(all []*x509.Certificate) []*x509.Certificate {
 		isOld := func(a *x509.Certificate) bool { return identity.Fingerprint(a) == fingerprint }
 		if path := c.caller.Files().CA; isOld(all[0]) && isOwnFile(path) {
-			c.Note("your CA file %s is the old CA's own ca.pem and was not changed, so you still trust the old CA: use the new CA's ca.pem as your CA file", path)
+			c.Note("your CA file %s is the old CA's own ca.pem, so this command did not change it. You still trust the old CA: use the new CA's ca.pem as your CA file", path)
 			return all
 		}
 		return slices.DeleteFunc(all, isOld)

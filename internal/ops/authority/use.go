@@ -60,8 +60,8 @@ func (c change) newKey(ttl time.Duration) (_ *issuerpb.SetAuthorityRequest, fing
 			return nil, "", err
 		}
 	} else if !c.issuer.lists(root) {
-		return nil, "", fmt.Errorf("the fleet does not trust the CA in %s yet. Replace OLD with the current CA's "+
-			"directory, and first run: %s",
+		return nil, "", fmt.Errorf("the fleet does not trust the CA in %s yet. With the current CA's directory "+
+			"in place of OLD, first run: %s",
 			c.Dir, fleet.Command("authority", "add", c.Dir, "--dir", "OLD"))
 	}
 	key, err := c.signer.NewIssuer(time.Now())

@@ -63,7 +63,7 @@ func (h *first) globalFile(ctx context.Context) (f config.File, text []byte, err
 	}
 	if source, err := identity.Load(f.Shared().TLS.Files()); err == nil && !member.HasJoined(source) {
 		return nil, nil, exit.Usagef("%s belongs to a fleet that was set up by hand, but 'firebreak init' creates a new fleet: "+
-			"to let the existing fleet issue certificates instead, run 'firebreak authority use'", path)
+			"to keep the existing fleet and let it issue certificates, run 'firebreak authority use'", path)
 	}
 	c := f.Shared()
 	for _, v := range [][3]string{

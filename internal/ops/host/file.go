@@ -77,7 +77,7 @@ func (l Layout) Draft(p Plan) ([]byte, config.File, error) {
 		t.line(`apps = ["*"]`)
 		t.table("dns", "listen", hostPort(local, port+53))
 		t.table("xds", "listen", hostPort(local, port+1))
-		t.line("\n# For a Prometheus on another host. Older releases refuse to start if [metrics] is set.")
+		t.line("\n# Uncomment to let a Prometheus on another host scrape this edge. Older releases refuse to start if [metrics] is set.")
 		t.line("# [metrics]\n# listen = %q", hostPort(p.Address.bind(), port+3))
 		t.line("# advertise = %q", hostPort(p.Address.Host, port+3))
 	}

@@ -55,7 +55,7 @@ func (cfg Config) checkSame(f config.File) error {
 	t, c, path := cfg.Token, f.Shared(), cfg.Layout.ConfigFile(cfg.Token.Role)
 	remedy := "To move the host, first run: " + cfg.leaveCommand()
 	if isHandMade(f) {
-		remedy = "To move the host, first stop the process, and move that file and " + c.Data + " away"
+		remedy = "To move the host, first stop the process. Then move that file and " + c.Data + " out of the way"
 	}
 	for _, v := range []struct{ what, want, has, otherwise string }{
 		{"the token is for fleet", t.Fleet, c.Fleet, "use a token of that fleet"},

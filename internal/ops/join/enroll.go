@@ -110,7 +110,7 @@ func (cfg Config) Plan(ctx context.Context) (p host.Plan, f config.File, err err
 	}
 	movedTo, err := host.ClaimData(f.Shared().Data, t.Identity(p.Name))
 	if movedTo != "" {
-		cfg.Note("moved the data from before this host left the fleet to " + movedTo)
+		cfg.Note("this host left the fleet earlier; moved its old data to " + movedTo)
 	}
 	return p, f, err
 }

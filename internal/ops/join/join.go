@@ -125,7 +125,7 @@ func (cfg Config) roles(ctx context.Context) ([]config.Role, error) {
 	case cfg.Sources.Any() && role == config.RoleRegion:
 		return []config.Role{role, config.RoleWorker}, CheckWorker(ctx, cfg)
 	case cfg.Sources.Any():
-		return nil, exit.Usagef("the token is for the role %s, and sources need a region node: "+
+		return nil, exit.Usagef("the token is for the role %s, but machine sources need a region node: "+
 			"leave out --files, --docker, --consul and --nomad, or use a region's token", role)
 	case role != "":
 		return []config.Role{role}, nil

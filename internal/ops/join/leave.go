@@ -110,7 +110,7 @@ func (cfg LeaveConfig) leavers() (all []*leaver, _ error) {
 		_, noHostKey := os.Stat(member.HostKeyFile(l.files)) // without one, unusable files may be hand-made
 		if isHandMade(f) || noHostKey != nil && !cfg.Layout.OriginOf(role).Drafted && !host.HasLeft(f.Shared().Data) {
 			return nil, exit.Usagef("%s did not join with a token, so it cannot revoke itself: an operator must run '%s'. "+
-				"To choose another role of this host, use --role", l.path(), l.byOperator())
+				"To remove a different process on this host, use --role", l.path(), l.byOperator())
 		}
 		all = append(all, l)
 	}

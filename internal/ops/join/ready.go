@@ -90,7 +90,7 @@ func checkPeers[P peer](ctx context.Context, w WaitConfig, peers []P, caughtUp b
 		return nil, errors.New("it has not caught up with its peers: " + because)
 	}
 	if len(unmet) > 0 {
-		return nil, doubt{fmt.Errorf("this node cannot reach %s, which its peers see as alive: "+
+		return nil, doubt{fmt.Errorf("this node cannot reach %s, which this node's peers see as alive: "+
 			"open UDP port %s between them, both ways", trouble.Abbreviate(unmet), port)}
 	}
 	return nil, nil
@@ -110,7 +110,7 @@ func (w WaitConfig) whyAlone(ctx context.Context) error {
 			"each needs the other's CA in its tls.ca", errs[i])
 	}
 	return fmt.Errorf("no peer answers at %s: start one, "+
-		"or open UDP port %s between them and this host (%s), both ways", strings.Join(seeds, ", "), port, own.GetGossip())
+		"or open UDP port %s between the peers and this host (%s), both ways", strings.Join(seeds, ", "), port, own.GetGossip())
 }
 
 func (w WaitConfig) routerFollows(ctx context.Context) ([]string, error) {

@@ -44,8 +44,8 @@ func seedsByHand(ctx context.Context, f config.File, answer *issuerv1.JoinRespon
 	if len(found) > 0 || errors.Join(errs...) == nil {
 		return network.Without(found, own.GetGossip()), nil
 	}
-	return nil, fmt.Errorf("no gateway of region %s answers, and this node would start a second cluster in the region:\n%s\n"+
-		"Make a gateway reachable, and join again. If these hosts are permanently gone, an operator must first run "+
+	return nil, fmt.Errorf("no gateway of region %s answers, so joining now would start a second cluster in the region:\n%s\n"+
+		"Make a gateway reachable, and join again. If the gateways' hosts are permanently gone, an operator must first run "+
 		"'firebreak revoke %[1]s/NAME --force' for each",
 		regionOf(f), strings.Join(unreached("gateway", gateways, errs), "\n"))
 }

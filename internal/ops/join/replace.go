@@ -113,8 +113,8 @@ func (cfg Config) checkSharedAuthorities(ca, next string) error {
 		chain, err := identity.ReadCerts(f.Shared().TLS.Cert)
 		if err == nil && (signed.Trust{Authorities: authorities}).Certifies(chain) != nil {
 			return exit.Usagef("the %s process also uses %s, "+
-				"but the fleet does not trust the CA of its certificate: "+
-				"make a copy of that CA file. In %s, set tls.ca to the path of the copy. Then join again", role, ca, cfg.Layout.ConfigFile(role))
+				"but the fleet does not trust the CA of that process's certificate. "+
+				"Make a copy of that CA file. In %s, set tls.ca to the path of the copy. Then join again", role, ca, cfg.Layout.ConfigFile(role))
 		}
 	}
 	return nil

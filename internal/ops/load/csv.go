@@ -115,7 +115,7 @@ func (c *CSV) detect() error {
 	spaced.note(c, "%d text fields keep their leading or trailing spaces, the first in %s")
 	numbers.note(c, "%d fields are stored as numbers, because their column accepts any type, the first in %s: "+
 		"quote the fields that should be text")
-	words.note(c, "%d text fields are "+word+" or similar, the first in %s: with --null "+word+" it is stored as NULL")
+	words.note(c, "%d text fields are "+word+" or similar, the first in %s: add --null "+word+" to store that value as NULL")
 	c.escape = nulls.n > 0 && !others
 	if c.escape {
 		escapes.note(c, `%d text fields have PostgreSQL or MySQL escapes, the first in %s: `+
@@ -210,9 +210,9 @@ func (c *CSV) value(i int, f csvfile.Field) (record.Value, error) {
 		v, err := parseNumber(f.Text, k, c.format.Decimal)
 		switch {
 		case k == integer && sqlvalue.Shortened(f.Text):
-			err = fmt.Errorf("%q %w, or write the number with a lower-case e if it is exact", f.Text, errShortened)
+			err = fmt.Errorf("%q %w. If the number is exact, write it with a lower-case e instead", f.Text, errShortened)
 		case errors.Is(err, errNoNumber) && word:
-			err = fmt.Errorf("%.40q %w, and its column has values other than true and false: correct those values, or write true as 1 and false as 0", f.Text, err)
+			err = fmt.Errorf("%.40q %w. The words true and false are accepted only in a column with no other values: correct the other values, or write true as 1 and false as 0", f.Text, err)
 		case errors.Is(err, errNoNumber):
 			err = fmt.Errorf("%.40q %w: correct it, or use --null %.40q if it means NULL", f.Text, err, f.Text)
 		case err != nil:
@@ -228,7 +228,7 @@ func (c *CSV) value(i int, f csvfile.Field) (record.Value, error) {
 	case f.Text == "" && c.format.Null == nil && (!contains(c.table.Required, column) || contains(c.table.Key, column)):
 		return record.Value{}, nil
 	case sqlvalue.Shortened(f.Text):
-		return record.Value{}, fmt.Errorf("%q %w, or quote it if it is text", f.Text, errShortened)
+		return record.Value{}, fmt.Errorf("%q %w. If the value is text, quote it instead", f.Text, errShortened)
 	case c.escape:
 		f.Text = unescape.Replace(f.Text)
 	}

@@ -36,7 +36,7 @@ func TestFieldsBecomeWhatTheirColumnsSay(t *testing.T) {
 		"a PostgreSQL COPY":       {"id\ti\tt\na\t\\N\tC:\\\\temp\nb\t5\ttwo\\nlines\\\\n\n", detected, `null,null,"C:\\temp" 5,null,"two\nlines\\n"`, "2 text fields have PostgreSQL or MySQL escapes, the first in line 2, column t"},
 		"backslashes":             {"id\ti\tt\na\t5\tC:\\new\n", detected, `5,null,"C:\\new"`, "1 text fields keep their backslashes"},
 		"paths of Windows":        {"id\ti\tt\na\t\\N\tC:\\new\nb\t5\tC:\\Users\n", detected, `null,null,"C:\\new" 5,null,"C:\\Users"`, ""},
-		"NULL without --null":     {"id,i,t\na,4,None\nb,5,NULL\n", detected, `4,null,"None" 5,null,"NULL"`, "2 text fields are None or similar, the first in line 2, column t: with --null None it is stored as NULL"},
+		"NULL without --null":     {"id,i,t\na,4,None\nb,5,NULL\n", detected, `4,null,"None" 5,null,"NULL"`, "2 text fields are None or similar, the first in line 2, column t: add --null None to store that value as NULL"},
 		"large numbers":           {"id,i,r,t\na,1e+05,1.23457E+11,\"1.23457E+11\"\n", detected, `100000,1.23457e+11,"1.23457E+11"`, ""},
 		"spaces around a key":     {"id,i\na ,4\n", detected, `4,null,null`, "keep their leading or trailing spaces, the first in line 2, column id"},
 	} {
@@ -127,7 +127,7 @@ func TestNumbersAreNotGuessed(t *testing.T) {
 		{"ndjson", `{"id":"a","r":"1,125"}`, `column r: "1,125" may have a thousands separator or a decimal mark: write a JSON number`},
 		{"ndjson", `{"id":"a","r":"1,5"}`, `column r: "1,5" is not a number: write a JSON number`},
 		{"ndjson", `{"id":"a","i":"1.200"}`, `column i: "1.200" may have a thousands separator`},
-		{"csv", "id,i\na,t\na,5\n", `line 2: refused: column i: "t" is not a number, and its column has values other than true and false`},
+		{"csv", "id,i\na,t\na,5\n", `line 2: refused: column i: "t" is not a number. The words true and false are accepted only in a column with no other values`},
 	} {
 		if got := n.maxRefused(0).text(c.kind, "types", c.text, detected); got.code != 1 || !strings.Contains(got.err, c.want) {
 			t.Errorf("%s: %v", c.text, got)

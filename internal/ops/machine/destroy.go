@@ -61,7 +61,7 @@ func destroyEverywhere(ctx context.Context, c *client.Client, id string, all boo
 	}
 	claims, errs := claimsIn(ctx, c, regions, id)
 	if !all && slices.ContainsFunc(judge(claims), func(v claim.Verdict) bool { return v.Contested }) {
-		return out, exit.With(exit.Failed, fmt.Errorf("machine %q runs on several workers, and may be different machines "+
+		return out, exit.With(exit.Failed, fmt.Errorf("machine %q runs on several workers, and these may be different machines "+
 			"with the same id: 'firebreak machine get %s' shows them; --all destroys them all", id, id))
 	}
 	known := len(claims) > 0

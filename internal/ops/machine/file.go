@@ -93,7 +93,7 @@ func parseMachines(in io.Reader) (out List, err error) {
 		seen[key] = n
 		size += proto.Size(m)
 		if len(out.Machines) >= maxMachines || size > maxBytes {
-			return out, fmt.Errorf("line %d: over the limit of %d machines and %d bytes", n, maxMachines, maxBytes)
+			return out, fmt.Errorf("line %d: over the limit of %d machines or %d bytes", n, maxMachines, maxBytes)
 		}
 		out.Machines = append(out.Machines, m)
 	}

@@ -56,13 +56,13 @@ func sentence(v claim.Verdict, all []claim.Verdict, idle string) string {
 	case !r.IsClaim():
 		return say(": its copy of the machine was removed (%v)", r.EndReason)
 	case v.Contested && contestedAbroad:
-		return say(" runs a copy, epoch %d; to keep another copy instead, stop this one, and run on its worker: %s", r.Epoch, withdraw)
+		return say(" runs a copy, epoch %d; to keep another copy instead, stop this one, and run on this copy's worker: %s", r.Epoch, withdraw)
 	case v.Contested:
 		return say(" runs a copy, epoch %d; to keep it and stop the others, run on that worker: %s", r.Epoch, takeover)
 	case !v.Current && v.HiddenBy.Location.Region != r.Location.Region && v.HiddenBy.Location.Region != "":
 		return say(" has an old copy: stop it, and run on that worker: %s", withdraw)
 	case !v.Current:
-		return say(" has an old copy, which its daemon should stop; if it does not, stop it, and run on that worker: %s", withdraw)
+		return say(" has an old copy, which its daemon should stop; if the copy keeps running, stop it yourself, and run on that worker: %s", withdraw)
 	case v.Runs() && idle != "":
 		return say(" runs the machine, epoch %d, but gets no traffic: %s", r.Epoch, idle)
 	case v.Runs() && r.MovedTo != "":

@@ -18,7 +18,7 @@ func TestTheStoryNamesTheNextCommandForEachCopy(t *testing.T) {
 	}
 	const (
 		takeover = " runs a copy, epoch 1; to keep it and stop the others, run on that worker: firebreak machine takeover m"
-		withdraw = " runs a copy, epoch 1; to keep another copy instead, stop this one, and run on its worker: firebreak machine withdraw m"
+		withdraw = " runs a copy, epoch 1; to keep another copy instead, stop this one, and run on this copy's worker: firebreak machine withdraw m"
 	)
 	for name, tt := range map[string]struct {
 		claims       []regionClaim

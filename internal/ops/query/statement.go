@@ -85,7 +85,7 @@ func parseTransaction(text string, args []string) ([]Statement, error) {
 	for i, sql := range stmts {
 		n := len(sqltext.Parameters(sql))
 		if n > len(values) {
-			return nil, fmt.Errorf("statement %d needs %d arguments, but only %d of the %d given are left", i+1, n, len(values), len(args))
+			return nil, fmt.Errorf("statement %d needs %d arguments, but only %d of the %d given are left for it", i+1, n, len(values), len(args))
 		}
 		out, values = append(out, Statement{sql, values[:n:n]}), values[n:]
 	}

@@ -165,7 +165,7 @@ func (r *reseed) undoTarget(left []node) (presence.Generation, error) {
 	}
 	if r.interrupted(left) {
 		return back, exit.With(exit.Usage, errors.New("an earlier undo was interrupted after it had reverted some nodes: "+
-			"to finish it, run the command that it printed, which gives --undo the generation to go back to"))
+			"to finish it, run the command that it printed. That command passes the target generation to --undo"))
 	}
 	for _, n := range left {
 		if n.aside.Number > back.Number {

@@ -64,7 +64,7 @@ func (r *Region) Advice() string {
 		text += "; to continue: " + r.Next[0]
 	}
 	if r.loaded && len(r.Next) > 0 {
-		text += "; to roll back, put the previous schema files in a directory, and run this with its path in place of FORMER: " + r.Next[len(r.Next)-1]
+		text += "; to roll back, put the previous schema files in a directory, and run this command with that directory in place of FORMER: " + r.Next[len(r.Next)-1]
 	}
 	if len(r.Silent) > 0 {
 		text += "; alive but unreachable: " + trouble.Abbreviate(r.Silent)

@@ -105,7 +105,7 @@ func (r *rollout) run(ctx context.Context) (*Region, error) {
 			first = g
 		case g.hash != first.hash:
 			return g, fmt.Errorf("the files would make different changes here than in region %s, so nothing was changed: "+
-				"'firebreak schema plan %s --node %s' shows them", first.Region, r.Dir, g.node.Flag())
+				"'firebreak schema plan %s --node %s' shows the changes for this region", first.Region, r.Dir, g.node.Flag())
 		}
 	}
 	for _, g := range r.regions {

@@ -48,7 +48,7 @@ func (s *Service) EvictWorker(ctx context.Context, r *adminv1.EvictWorkerRequest
 	itself := identity.Named(r.GetWorker(), identity.SameCluster(s.info.Fleet, s.info.Cluster))
 	if who.Cluster() != "" && itself(who) != nil {
 		return nil, status.Errorf(codes.PermissionDenied,
-			"%v may evict only itself, and must send that request to a node of its own cluster: use an operator's certificate", who)
+			"%v may evict only itself, and must send that request to a node of its own cluster: for any other eviction, use an operator's certificate", who)
 	}
 	if s.evict == nil {
 		return nil, status.Error(codes.FailedPrecondition, "a worker can be evicted only by a node of its region")

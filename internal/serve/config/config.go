@@ -107,7 +107,7 @@ type Region struct {
 	Durability string     `toml:"durability" doc:"fsync: acknowledged writes survive power loss; os: they survive only a process crash"`
 	Socket     string     `toml:"socket" doc:"unix socket for the worker daemon; empty disables it"`
 	Globals    []string   `toml:"globals" doc:"gRPC host:port of the global nodes"`
-	Gateway    *bool      `toml:"gateway" doc:"answer routers and report to global nodes; set on two to four nodes per region. If unset, the certificate's role decides"`
+	Gateway    *bool      `toml:"gateway" doc:"whether this node answers routers and reports to global nodes; set on two to four nodes per region. If unset, the certificate's role decides"`
 	Schema     string     `toml:"schema" doc:"schema file, or directory of *.sql files"`
 	Gossip     Gossip     `toml:"gossip"`
 	GRPC       GRPC       `toml:"grpc"`
@@ -146,7 +146,7 @@ type Global struct {
 type Router struct {
 	Common
 	Globals  []string `toml:"globals" doc:"gRPC host:port of the global nodes"`
-	Routers  []string `toml:"routers" doc:"gRPC host:port of other routers to expect from the start; the rest are discovered"`
+	Routers  []string `toml:"routers" doc:"gRPC host:port of other routers that this router expects at startup; the rest are discovered"`
 	NoCanary bool     `toml:"no_canary" doc:"send each change to all proxies immediately, without trying it on one proxy (the canary) first"`
 	GRPC     GRPC     `toml:"grpc"`
 	HTTP     Page     `toml:"http"`

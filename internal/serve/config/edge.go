@@ -16,7 +16,7 @@ import (
 type Edge struct {
 	Common
 	Routers    []string   `toml:"routers" doc:"gRPC host:port of the routers"`
-	Apps       []string   `toml:"apps" doc:"apps to list in templates and for Envoy, or \"*\" for all; other apps are watched from their first lookup"`
+	Apps       []string   `toml:"apps" doc:"apps to list in templates and for Envoy, or \"*\" for all; the edge starts watching any other app at its first lookup"`
 	Partial    bool       `toml:"partial" doc:"at startup, write output files and serve Envoy clusters even if a region is unreachable"`
 	ShortLived bool       `toml:"short_lived" doc:"for containers and autoscaled hosts: the fleet forgets this edge when it stops, or is unreachable for ten minutes"`
 	Socket     string     `toml:"socket" doc:"unix socket of the local region node, for SQL in templates"`
@@ -44,7 +44,7 @@ type XDS struct {
 // Metrics configures the listener at which a Prometheus on another host reads an edge.
 type Metrics struct {
 	Listen    string `toml:"listen" doc:"host:port for /metrics, /livez and /readyz over mutual TLS; empty disables it"`
-	Advertise string `toml:"advertise" doc:"host:port for Prometheus; the edge's certificate must name this host; defaults to 'listen', with 0.0.0.0 replaced by the address that reaches the router"`
+	Advertise string `toml:"advertise" doc:"host:port for Prometheus; the edge's certificate must name this host. Defaults to 'listen', with 0.0.0.0 replaced by the local address used to reach the router"`
 }
 
 // Template configures one file of an edge.

@@ -93,8 +93,8 @@ func heading(role Role) string {
 		return `# The worker daemon of Firebreak: firebreak run --role worker -c FILE
 #
 # It publishes what runs on this host to the local region node, and needs no
-# certificate. 'firebreak join --files', --docker, --consul or --nomad writes this
-# file, and gives the daemon's systemd unit access to what it reads.
+# certificate. With --files, --docker, --consul or --nomad, 'firebreak join' writes
+# this file, and gives the daemon's systemd unit access to those sources.
 `
 	}
 	host, _, _ := strings.Cut(mutualTLSOf(sample(role)).Advertise, ":")

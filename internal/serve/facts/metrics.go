@@ -19,7 +19,7 @@ var (
 	fsyncDesc = prometheus.NewDesc("firebreak_disk_fsync_seconds",
 		"Duration of the last test write or of a database's last fsync, whichever is longer. A write or fsync that is still running counts with its time so far.", nil, nil)
 	crashesDesc = prometheus.NewDesc("firebreak_recent_crashes",
-		"Starts of this process in the last ten minutes that followed a crash or kill, not a clean stop. The files .running and .crashes in the data directory record them.", nil, nil)
+		"Times that this process restarted after a crash or kill in the last ten minutes. The files .running and .crashes in the data directory record them.", nil, nil)
 )
 
 // Describe implements [prometheus.Collector].

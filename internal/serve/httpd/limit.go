@@ -12,7 +12,7 @@ import (
 
 func newRefused(reg prometheus.Registerer) *prometheus.CounterVec {
 	return promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
-		Name: "firebreak_http_refused_total", Help: "HTTP connections closed, and requests answered with 503, because a limit was reached, by the kind of limit: connection, request or body.",
+		Name: "firebreak_http_refused_total", Help: "HTTP connections and requests refused at a limit, by limit: connection, request or body. Connections are closed; requests get a 503.",
 	}, []string{"what"})
 }
 

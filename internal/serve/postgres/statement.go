@@ -121,7 +121,7 @@ func refusal(verb string) error {
 	case "TRUNCATE":
 		return unsupported.WithHint("Use DELETE FROM.")
 	case "DECLARE", "FETCH", "MOVE":
-		return unsupported.WithHint("Run the SELECT without a cursor. The server keeps its rows until you have read them.")
+		return unsupported.WithHint("Run the SELECT without a cursor. The server keeps the result's rows until you have read them.")
 	case "PREPARE", "EXECUTE":
 		return unsupported.WithHint("Use the prepared statements of the driver.")
 	case "ANALYZE", "CALL", "CHECKPOINT", "CLUSTER", "DO", "GRANT", "LOCK", "MERGE", "REFRESH", "REINDEX", "REVOKE", "TABLE", "VACUUM":

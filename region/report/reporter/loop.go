@@ -178,7 +178,7 @@ func (r *Reporter) publishState(core *report.Core) {
 	r.confirms.Store(core.Confirms(r.now()))
 	active := core.Active(r.now())
 	if r.active.Swap(active) != active {
-		r.cfg.Logger.Info("the node (gateway) that reports the region's apps to the global nodes has changed", "active", active)
+		r.cfg.Logger.Info("this gateway has started or stopped reporting the region's apps to the global nodes", "active", active)
 		r.metrics.active.Set(0)
 		if active {
 			r.metrics.active.Set(1)

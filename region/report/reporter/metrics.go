@@ -31,7 +31,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		unconfirmed: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "firebreak_report_unconfirmed_total", Help: "Times this node could not confirm to a global node that its region's reported apps are current, because it had not caught up."}),
 		delayed: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "firebreak_report_delayed_seconds_total", Help: "Time that reports of this region's apps waited because the region exceeded its write rate limit on a global node."}),
+			Name: "firebreak_report_delayed_seconds_total", Help: "Total delay of this region's app reports, caused by the region exceeding its write rate limit on a global node."}),
 	}
 	if reg != nil {
 		reg.MustRegister(m.sessions, m.active, m.braked, m.sent, m.refused, m.dropped, m.unconfirmed, m.delayed)

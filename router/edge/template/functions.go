@@ -184,7 +184,7 @@ func (p *pass) badName(name any, err error) error {
 		return err
 	}
 	if raw(name) != "" {
-		p.hint("an app name that the template computed cannot be looked up, so it has no endpoints: %.200s", err)
+		p.hint("the template computed an app name that cannot be looked up, so that app has no endpoints: %.200s", err)
 	}
 	return nil
 }

@@ -57,7 +57,7 @@ func (p *pass) sql(ctx context.Context, statement string, args []any) ([]Row, er
 		req.Args, key = append(req.Args, toValue(arg)), key+fmt.Sprintf(" %T %q", arg, raw(arg))
 	}
 	if p.queries[key] = true; len(p.queries) > maxQueries {
-		return nil, fmt.Errorf("more than %d different statements or arguments: use a JOIN instead of one statement per row", maxQueries)
+		return nil, fmt.Errorf("more than %d different queries (each set of arguments counts as one): use a JOIN instead of one statement per row", maxQueries)
 	}
 	if in.queries[key] == nil {
 		in.queries[key] = startQuery(ctx, in.cfg, req, in.rowsChanged)

@@ -144,7 +144,7 @@ func (s *Server) serve(stream stream, standardType string) error {
 	}
 	s.mu.Unlock()
 	if full {
-		return status.Errorf(codes.ResourceExhausted, "more than %d xDS streams: use ADS, which needs one for each proxy", maxStreams)
+		return status.Errorf(codes.ResourceExhausted, "more than %d xDS streams: use ADS, which needs only one stream per proxy", maxStreams)
 	}
 	s.metrics.streams.Inc()
 	defer func() {

@@ -107,7 +107,7 @@ func checkFlow(f mesh.Flow) error {
 		return fmt.Errorf("unknown frame class %d", byte(f.Class))
 	}
 	if len(f.Lane) > maxLane {
-		return fmt.Errorf("database (lane) name of %d bytes is over the limit of %d", len(f.Lane), maxLane)
+		return fmt.Errorf("database name of %d bytes is over the limit of %d", len(f.Lane), maxLane)
 	}
 	return nil
 }

@@ -83,7 +83,7 @@ type metrics struct {
 const eventsHelp = "Replication events, by event. " +
 	"Changesets (transactions): written (on this node), arrived (pushed by peers), taken (arrived and applied), duplicate (already known), " +
 	"early (arrived before an earlier one), push_dropped and queue_dropped (the send or receive queue was full; a sync delivers them later). " +
-	"Messages: malformed (unreadable or rejected), foreign (with another node's changeset), unknown (from a later release). " +
+	"Messages: malformed (unreadable or rejected), foreign (with a changeset that the sender did not write), unknown (from a later release). " +
 	"Others: disconnected (peers dropped after ten malformed or foreign messages), listing (syncs of more than one page), " +
 	"collected (tombstones removed), damaged and repaired (rows differed from a peer's: check the disk of the node that the log names). " +
 	"The remaining events are always 0."
@@ -101,7 +101,7 @@ func newMetrics(r *Runner) *metrics {
 			{desc("gap_versions", "Transactions (changesets) that arrived out of order and are waiting for earlier ones."), func(s Stats) float64 { return float64(s.Early) }},
 			{desc("queue_deliveries", "Transactions (changesets) from peers that are waiting to be applied."), func(s Stats) float64 { return float64(s.Waiting) }},
 			{desc("queue_bytes", "Approximate size in bytes of the transactions (changesets) from peers that are waiting to be applied."), func(s Stats) float64 { return float64(s.WaitingBytes) }},
-			{desc("behind_versions", "Transactions (changesets) that this node was missing at the last comparison with the peer furthest ahead. Above 0 for minutes means that syncs are failing."), behind},
+			{desc("behind_versions", "Transactions (changesets) by which this node lagged its most advanced peer at the last comparison. If it stays above 0 for minutes, syncs are failing."), behind},
 			{desc("closing_waiting_nodes", "Always 0; kept for compatibility with earlier releases."), never},
 			{desc("owed_peers", "Always 0; kept for compatibility with earlier releases."), never},
 		},

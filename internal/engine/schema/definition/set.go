@@ -122,7 +122,7 @@ func (s *Set) Assemble() Schema {
 		switch top := PartsOf(d.Table)[0]; {
 		case d.Dropped:
 		case taken:
-			out.Idle = append(out.Idle, Idle{top, d.Table.Name, "two nodes defined this table differently, and the other definition is in effect; copy that one into the schema files, or use another name. The definition that is not in effect: " + top.SQL, true})
+			out.Idle = append(out.Idle, Idle{top, d.Table.Name, "two nodes defined this table differently, and the other definition is in effect; copy the definition in effect into the schema files, or use another table name. The definition that is not in effect: " + top.SQL, true})
 		case n == schema.MaxTables:
 			out.Idle = append(out.Idle, Idle{top, d.Table.Name, fmt.Sprintf("table limit reached (%d)", schema.MaxTables), false})
 		default:

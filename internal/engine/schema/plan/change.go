@@ -121,7 +121,7 @@ func (c *change) checkNew(x schema.Column) {
 // otherOptions refuses a change of the key, the CHECKs or the options of a
 // table.
 func (d *differ) otherOptions(now, is schema.Table) {
-	const do = "create a new table, or remove the table in one schema load and add it back in the next. Rows that satisfy the new definition are then restored. The others are withheld (kept, but hidden from queries)"
+	const do = "create a new table, or remove the table in one schema load and add it back in the next. When the table is added back, rows that satisfy the new definition are restored. The other rows are withheld (kept, but hidden from queries)"
 	switch {
 	case !slices.Equal(now.Checks, is.Checks):
 		d.refuse(schema.RuleCheckChange, is.Name, do, "a CHECK cannot be added, dropped or changed on an existing table, because rows of other nodes might violate it")

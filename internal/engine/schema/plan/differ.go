@@ -40,7 +40,7 @@ func (d *differ) define(def definition.Definition, steps ...Step) {
 
 // Advice in notes and refusals.
 const (
-	forceAdvice    = "to apply the files anyway, run 'firebreak schema apply DIR --node HOST:PORT'; to keep the current schema, change the files"
+	forceAdvice    = "to apply the files anyway, run 'firebreak schema apply DIR --node HOST:PORT'; to keep the current schema, change the files to match it"
 	recreateAdvice = "remove it in one schema load and add it back in the next"
 )
 
@@ -53,7 +53,7 @@ func (d *differ) table(was, is *schema.Table) {
 	case is == nil:
 		d.drop(*was)
 	case is.Kind == record.Ranked:
-		d.refuse(schema.RuleRanked, is.Name, "mark it `owned by COLUMN`, or remove the comment for a shared table", "ranked tables are reserved for Firebreak itself")
+		d.refuse(schema.RuleRanked, is.Name, "mark it `owned by COLUMN`, or remove the comment to make it a shared table", "ranked tables are reserved for Firebreak itself")
 	case was == nil && is.Kind == 0:
 		d.plan.Steps = append(d.plan.Steps, Step{Act: CreateLocal, Table: is.Name, SQL: is.Local[0], Local: *is})
 	case was != nil && was.Kind != is.Kind && (was.Kind == 0 || is.Kind == 0):
@@ -170,12 +170,12 @@ func (d *differ) noteRenames() {
 			switch {
 			case was.Act == DropColumn && is.Act == AddColumn && was.Table == is.Table:
 				t := schema.Quote(is.Table)
-				d.note(is.Table, "column %s is dropped and %s is added without its values; to rename a column, load the files with both columns, run UPDATE %s SET %s = %s, then load them without %s",
+				d.note(is.Table, "column %s is dropped and %s is added, but the values are not copied; to rename a column, load the files with both columns, run UPDATE %s SET %s = %s, then load them without %s",
 					was.Name, is.Name, t, schema.Quote(is.Name), schema.Quote(was.Name), was.Name)
 			case was.Act == DropTable && is.Act == CreateTable:
 				old, new := find(d.Loaded, was.Table), find(d.Files, is.Table)
 				if old != nil && new != nil && slices.Equal(old.Names(), new.Names()) {
-					d.note(is.Table, "it has the same columns as the dropped table %s but does not get its rows; to rename a table, load the files with both tables, run INSERT INTO %s SELECT * FROM %s, then load them without %s",
+					d.note(is.Table, "it has the same columns as the dropped table %s but does not get that table's rows; to rename a table, load the files with both tables, run INSERT INTO %s SELECT * FROM %s, then load them without %s",
 						was.Table, schema.Quote(is.Table), schema.Quote(was.Table), was.Table)
 				}
 			}

@@ -249,7 +249,7 @@ func (r *reader) checkOther(s statement) {
 	case s.is("CREATE", "VIEW"):
 		s.refuseStatement("", schema.RuleView, "put its SELECT into your queries", "CREATE VIEW is not supported")
 	case s.is("CREATE", "TRIGGER"):
-		s.refuseStatement("", schema.RuleTrigger, "it would run only on the writing node; make its writes in the same transaction instead", "CREATE TRIGGER is not supported")
+		s.refuseStatement("", schema.RuleTrigger, "a trigger would run only on the writing node; add its statements to your own transactions instead", "CREATE TRIGGER is not supported")
 	default:
 		s.refuseStatement("", schema.RuleStatement, "use only CREATE TABLE, CREATE INDEX, DROP TABLE IF EXISTS and DROP INDEX IF EXISTS; to add a column, edit its CREATE TABLE; write rows through the API once the schema is loaded",
 			"%.40s is not allowed in a schema file", schema.Upper(sqltext.Text(s.tokens[:min(2, len(s.tokens))])))

@@ -41,7 +41,7 @@ func (t *table) mark() {
 	case len(t.marks) > 1:
 		t.refuse(t.marks[1].Pos, t.Name, schema.RuleMark, "keep one", "has %d `-- firebreak:` comments", len(t.marks))
 	case m == nil:
-		t.refuse(t.marks[0].Pos, t.Name, schema.RuleMark, "write `owned by COLUMN`, `local`, or nothing for a shared table", "comment %q is not understood", "firebreak: "+said)
+		t.refuse(t.marks[0].Pos, t.Name, schema.RuleMark, "write `owned by COLUMN` or `local`; for a shared table, remove the comment", "comment %q is not understood", "firebreak: "+said)
 	case m[1] != "":
 		t.Kind, t.Local = 0, []string{t.sql}
 	case m[2] != "":
@@ -100,7 +100,7 @@ func (t *table) complete() {
 // unsupported lists constraints that replication does not support.
 var unsupported = map[string]schema.Refusal{
 	"REFERENCES":    {Rule: schema.RuleForeignKey, Remedy: "a child row may arrive before its parent; remove the constraint and use a join"},
-	"AUTOINCREMENT": {Rule: schema.RuleChosenKey, Remedy: "two nodes would choose the same key; declare the key NOT NULL and give it in every INSERT, for example a UUID, or the node name and a counter"},
+	"AUTOINCREMENT": {Rule: schema.RuleChosenKey, Remedy: "two nodes would choose the same key; declare the key NOT NULL and give it in every INSERT (for example a UUID, or the node name plus a counter)"},
 	"ON CONFLICT":   {Rule: schema.RuleConflict, Remedy: "handle conflicts in each statement instead, with INSERT OR REPLACE or INSERT OR IGNORE"},
 }
 
@@ -139,7 +139,7 @@ func (t *table) constraints(ts []sqltext.Token, c *column) {
 				return !slices.ContainsFunc(in, func(x sqltext.Token) bool { return schema.Lower(x.Ident()) == name })
 			}
 			if !lacks("collate") || slices.ContainsFunc(t.columns, func(c *column) bool { return c.place > 0 && lacks(c.Name) }) {
-				t.refuse(ts[i].Pos, t.Name, schema.RuleUnique, "two nodes could insert the same value at the same time; remove UNIQUE, include the whole primary key in it, or make these columns the primary key", "UNIQUE beyond the primary key is not supported")
+				t.refuse(ts[i].Pos, t.Name, schema.RuleUnique, "two nodes could insert the same value at the same time; remove UNIQUE, include the whole primary key in it, or make these columns the primary key", "UNIQUE is supported only if it includes the whole primary key")
 			}
 		case "ON":
 			word += " " + schema.Upper(next)

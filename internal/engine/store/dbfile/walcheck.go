@@ -46,7 +46,7 @@ func checkLog(path string) (lost int, err error) {
 	case !same && index.movedTry == index.moved:
 		return int(index.frames - index.moved), nil
 	case !same || have < max(index.moved, index.movedTry):
-		return 0, fmt.Errorf("%w: the write-ahead log has %d pages, but %d were being copied into the database file", ErrDamaged, have, max(index.moved, index.movedTry))
+		return 0, fmt.Errorf("%w: the write-ahead log has only %d pages, but a checkpoint had begun to copy %d pages from it into the database file", ErrDamaged, have, max(index.moved, index.movedTry))
 	}
 	return int(max(have, index.frames) - have), nil
 }

@@ -32,7 +32,7 @@ func (f *File) BeginWrite() error {
 		}
 		switch {
 		case len(names) > 0:
-			return fmt.Errorf("%s holds the write lock of %s, which only this node may write to: stop that process: %w", strings.Join(names, ", "), f.cfg.Path, err)
+			return fmt.Errorf("%s holds the write lock of %s, but only this node may write to that file: stop that process: %w", strings.Join(names, ", "), f.cfg.Path, err)
 		case try == lockTries:
 			return fmt.Errorf("the write lock of %s is still held: `fuser -v %s-shm` lists the programs that have it open: %w", f.cfg.Path, f.cfg.Path, err)
 		}

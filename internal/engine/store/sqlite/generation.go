@@ -17,7 +17,7 @@ func (db *DB) Generation() (g string, err error) {
 		return err
 	})
 	if err != nil {
-		return "", fmt.Errorf("generation of the database: %w", err)
+		return "", fmt.Errorf("read the generation of the database: %w", err)
 	}
 	return g, nil
 }
@@ -33,7 +33,7 @@ func generationIn(c *dbfile.Conn) (string, error) {
 // SetGeneration saves the generation of the region that this database belongs to.
 func (db *DB) SetGeneration(g string) error {
 	if err := db.writer.write(mode{durable: true}, func(w *work) error { return w.c.Exec(sqlKeep, keptGeneration, []byte(g)) }); err != nil {
-		return fmt.Errorf("generation of the database: %w", err)
+		return fmt.Errorf("save the generation of the database: %w", err)
 	}
 	return nil
 }

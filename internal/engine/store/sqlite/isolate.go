@@ -77,7 +77,7 @@ func (w *work) mergeAlone(r *rowWrite) error {
 	hash := w.db.merger.hasher.Hash(r.Record, r.from.at)
 	crashes := w.db.merger.suspects.crashes[hash]
 	if crashes >= maxCrashes {
-		r.refusal = refusal{store.ReasonCrash, fmt.Sprintf("the process crashed %d times while applying this record on its own", crashes)}
+		r.refusal = refusal{store.ReasonCrash, fmt.Sprintf("the process crashed %d times while applying only this record", crashes)}
 		return w.attempt(r)
 	}
 	w.db.merger.intents.addAlone(hash)

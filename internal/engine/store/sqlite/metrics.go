@@ -53,8 +53,8 @@ func newMetrics(reg prometheus.Registerer, db *DB) *metrics {
 		local:       prometheus.NewCounterVec(prometheus.CounterOpts(name("local_writes_total", "Write transactions made on this node, by outcome.")), []string{"outcome"}),
 		deliveries:  prometheus.NewCounterVec(prometheus.CounterOpts(name("deliveries_total", "Transactions (changesets) that peers pushed, by outcome.")), []string{"outcome"}),
 		commits:     histogram("local_commit_seconds", "Duration of one group commit of local writes, excluding the fsync.", upTo2s),
-		writes:      histogram("write_seconds", "Duration of one local write, including the wait for the write lock and the fsync, excluding any delay by the write rate limit.", upTo30s),
-		fsyncs:      histogram("fsync_seconds", "Duration of one fsync of the write-ahead log, recorded when it returns.", upTo30s),
+		writes:      histogram("write_seconds", "Duration of one local write, including the fsync and the wait for the write lock, but not delays from the write rate limit.", upTo30s),
+		fsyncs:      histogram("fsync_seconds", "Duration of one fsync of the write-ahead log, recorded when the fsync returns.", upTo30s),
 		slices:      histogram("apply_slice_seconds", "Duration of applying one batch of changes from peers, including the commit.", upTo2s),
 		checkpoints: prometheus.NewCounter(prometheus.CounterOpts(name("wal_checkpoints_total", "SQLite checkpoints of the write-ahead log (not the checkpoints used for backups)."))),
 		queries:     prometheus.NewCounterVec(prometheus.CounterOpts(name("queries_total", "Read-only statements, by outcome.")), []string{"outcome"}),
@@ -85,7 +85,7 @@ func newMetrics(reg prometheus.Registerer, db *DB) *metrics {
 		gauge("withheld_records", "Withheld records: received from peers but not applied to their table.", func() float64 { return float64(db.withheld().all()) }),
 		gauge("wal_bytes", "Size of the write-ahead log in bytes.", func() float64 { return float64(db.file.Log.Size()) }),
 		gauge("log_readers", "Readers that prevent a large write-ahead log from being reset.", func() float64 { return float64(len(db.file.Log.Pinned())) }),
-		gauge("apply_paused", "1 while changes from peers are not applied because the write-ahead log is too large, usually because a program keeps a read transaction open.", func() float64 {
+		gauge("apply_paused", "1 while the write-ahead log is so large that the node does not apply changes from peers. The usual cause is a long-running read transaction.", func() float64 {
 			if !db.file.Log.Paused() {
 				return 0
 			}

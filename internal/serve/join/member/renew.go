@@ -231,7 +231,7 @@ func checkRenewed(source *identity.Source, chain []*x509.Certificate, key *ident
 	case newKey.NotBefore.Before(oldKey.NotBefore):
 		return errors.New("the new certificate was signed by an earlier issuing key (intermediate CA) than the one that signed the current certificate")
 	case sameKey && leaf.NotAfter.Before(old[0].NotAfter):
-		return fmt.Errorf("the new certificate would expire at %v, before the one in use", leaf.NotAfter.UTC())
+		return fmt.Errorf("the new certificate would expire at %v, earlier than the one in use", leaf.NotAfter.UTC())
 	}
 	return nil
 }

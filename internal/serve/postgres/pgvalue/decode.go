@@ -104,7 +104,7 @@ func (t Type) IsTime() bool {
 // ErrTimeForInteger refuses a time in the place of an integer. It would be text, which SQLite sorts
 // after every number.
 var ErrTimeForInteger = sqlstate.TypeMismatch.Errorf("got a timestamp where an integer is expected").
-	WithHint("Give a number. The built-in tables have Unix milliseconds, such as unixepoch('2026-01-31') * 1000.")
+	WithHint("The built-in tables store times as Unix milliseconds. Give a number, such as unixepoch('2026-01-31') * 1000.")
 
 // parseTime reads a time in the forms of ISO 8601 that drivers write. One without a zone is in UTC.
 func parseTime(s string) (time.Time, bool) {

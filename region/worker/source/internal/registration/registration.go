@@ -163,7 +163,7 @@ func apply(m *worker.Machine, enable *bool, setting, value string) (want string)
 	case setting != "service" && setting != "protocol":
 		return "one of the keys " + prefix + "app, -service, -protocol, -weight and -enable"
 	case len(m.Services) == 0:
-		return "a port in the registration too"
+		return "a port in the registration, because this key needs one"
 	case setting == "service":
 		m.Services[0].Name = value
 	default:
