@@ -17,7 +17,7 @@ import (
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
 
-var errSessionOver = errors.New("the region's report session with this global node is closed")
+var errSessionOver = errors.New("the connection over which the region reports its apps to this global node is closed")
 
 // streamEnd returns err, or `done` if the stream ended without an error.
 func streamEnd(err, done error) error {

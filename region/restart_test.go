@@ -276,7 +276,7 @@ func TestNodeThatCameBackAloneIsStaleUntilAllAreBack(t *testing.T) {
 	}
 	w1, w2 := c.start("w1"), c.start("w2")
 	eventually(t, "w1 and w2 have met, and miss w3", func() bool {
-		return strings.HasSuffix(w1.status().GetUnfitBecause(), "missing: w3") && strings.HasSuffix(w2.status().GetUnfitBecause(), "missing: w3")
+		return strings.HasSuffix(w1.status().GetUnfitBecause(), "not caught up with: w3") && strings.HasSuffix(w2.status().GetUnfitBecause(), "not caught up with: w3")
 	})
 	stale(w1) // two of three nodes, but none was fit since its start, so both may have old data
 	stale(w2)

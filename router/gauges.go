@@ -30,7 +30,7 @@ var (
 	troublesDesc = prometheus.NewDesc("firebreak_router_troubles",
 		"Active alarms of the whole fleet, as in 'firebreak status', by kind and region. The region is empty for global nodes and routers.", []string{"kind", "region"}, nil)
 	sinceDesc = prometheus.NewDesc("firebreak_router_trouble_since_seconds",
-		"Start of each alarm and of each of its effects, in Unix time. The label 'place' is the first region or process that it affects. The label 'follows' is the kind of an effect's root cause; it is empty for a root cause. At most 200 series, root causes first.",
+		"Start of each alarm and of each of its effects, in Unix time. The label 'place' names one of the affected regions or processes. The label 'follows' is the kind of an effect's root cause; it is empty for a root cause. At most 200 series, root causes first.",
 		[]string{"kind", "cause", "severity", "region", "place", "title", "follows"}, nil)
 	canariesDesc = prometheus.NewDesc("firebreak_router_canaries",
 		"Proxies that are ready to try this router's changes first (as the canary). Proxies that share a certificate count as one.", nil, nil)

@@ -64,7 +64,7 @@ func TestWhatOnlyCorrosionDoesIsRefusedWithARemedy(t *testing.T) {
 	s.answers("/v1/subscriptions", `"SELECT id FROM machines WHERE port > unixepoch()"`, 400, "unixepoch(), cannot be watched; pass the time as a parameter")
 	s.stream(h2, "POST", "/v1/subscriptions", `["SELECT id FROM machines WHERE port > ?", [1800000000]]`).expect(`{"columns":["id"]}`)
 
-	s.answers("/v1/transactions", `["CREATE TABLE l (v CHECK (corro_json_contains('{}', v)))"]`, 500, "call it in the query")
+	s.answers("/v1/transactions", `["CREATE TABLE l (v CHECK (corro_json_contains('{}', v)))"]`, 500, "call it in your queries")
 	s.write(`["CREATE TABLE l AS SELECT corro_json_contains('{}', '{}')"]`)
 }
 

@@ -52,7 +52,7 @@ func (h *handler) query(w http.ResponseWriter, r *http.Request) {
 	}))
 	if out == nil {
 		if err == nil {
-			err = status.Error(codes.Internal, "the query returned no response")
+			err = status.Error(codes.Internal, "internal error: the query ended without a result")
 		}
 		httpapi.Fail(w, err)
 		return

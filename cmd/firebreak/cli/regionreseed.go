@@ -70,7 +70,7 @@ Exits with 4 if some nodes were not reached.`,
 				if err != nil {
 					return err
 				}
-				return e.print(result, e.line("region %s: the node at %s restarts in generation %s",
+				return e.print(result, e.line("region %s: the node at %s is restarting, with the generation id %s",
 					result.Region, flags.join, result.Generation))
 			case flags.next == "":
 				plan, err := reseed.Preview(c.Context(), e.client, cfg)

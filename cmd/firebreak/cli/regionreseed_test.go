@@ -67,7 +67,7 @@ func TestReseedChecksItsFlagsAndPrintsTheNextStep(t *testing.T) {
 		{ofA + "--at 2026-11-25T13:00:00Z", 0, "--from '/copies' --of a --at 2026-11-25T13:00:00.000Z --generation 3-"},
 		{ofA + "--generation " + next, 0, `generation = "` + next + `"`},
 		{"--undo", 0, "firebreak region reseed iad --undo=1-0000000000000005 --generation 3-"},
-		{"--join " + n.address, 0, "restarts in generation 2-0000000000000007"},
+		{"--join " + n.address, 0, "is restarting, with the generation id 2-0000000000000007"},
 		{"--from /copies --of z", 3, "no checkpoints"},
 		{"--undo=1-0000000000000006", 3, "--undo without a value finds the previous generation"},
 		{"", 2, "give either --from and --of (with an optional --at), or --undo"},

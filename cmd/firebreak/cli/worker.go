@@ -47,7 +47,7 @@ daemon is asked which machines run.
 Exits with 1 if the worker's node runs, or if it has machines and --allow-shrink
 is missing. Exits with 3 if the worker is unknown.`,
 		Annotations: jsonhelp.Section(evictJSON),
-		Example:     `  firebreak worker evict iad-3 --allow-shrink --node iad/iad-1`,
+		Example:     `  firebreak worker evict iad/iad-3 --allow-shrink`,
 		Args:        cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
 			w, err := worker.Evict(c.Context(), e.client, args[0], shrink)

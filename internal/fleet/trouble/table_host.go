@@ -32,7 +32,7 @@ var renewSteps = []Step{
 	{Text: "This is the CA certificate {authority}. Replace the fleet's certificate authority. To see how", Command: firebreak("authority", "--help")},
 	{Text: "Start {global}: a global node replaces its expired certificate itself. If its log says that the replacement failed, the node must join again."},
 	{Text: "Create a join token for {group}", Command: firebreak("token", "create", "--region", "{token_region?}", "--role", "{token_role?}")},
-	{Text: "On the process's host, run the join command that 'firebreak token create' prints. This replaces {issued}; the process keeps its name and data."},
+	{Text: "On the process's host, run the join command that is printed with the new token. This replaces {issued}; the process keeps its name and data."},
 }
 
 var hostRows = []Row{

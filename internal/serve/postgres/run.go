@@ -164,7 +164,7 @@ func (s *session) reduce(ctx context.Context, sql string, out *Result) error {
 	out.warnings = all.warnings
 	st, err := translateReduce(sql, all.columns)
 	if err == nil && all.rows > reduce.MaxRows {
-		err = sqlstate.OverLimit.Errorf("the regions returned %d rows, over the limit of %d", all.rows, reduce.MaxRows).WithHint("Filter or group the rows in the query that the regions run.")
+		err = sqlstate.OverLimit.Errorf("the regions returned %d rows, over the limit of %d", all.rows, reduce.MaxRows).WithHint("Add a WHERE or GROUP BY to your SELECT, so that the regions return fewer rows.")
 	}
 	if err == nil {
 		err = all.finish()

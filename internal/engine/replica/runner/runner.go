@@ -431,7 +431,7 @@ func (r *Runner) forget(ctx context.Context) {
 			err = r.cfg.Store.ForgetNodes(ctx, maxEnded, met...)
 		}
 		if err != nil && ctx.Err() == nil {
-			r.cfg.Logger.Warn("cannot remove old tombstones and entries of evicted nodes", "err", err)
+			r.cfg.Logger.Warn("cannot clean up old tombstones, or the replication state of evicted nodes", "err", err)
 		}
 	}
 }

@@ -60,7 +60,7 @@ func TestSchemaFilesCannotDependOnAddedFunctions(t *testing.T) {
 		" CHECK (corro_json_contains('{}', v)))", ", g AS (SOUNDEX(v)))", "); CREATE INDEX i ON t (soundex(v))",
 		"); CREATE INDEX i ON t (v) WHERE corro_json_contains('{}', v)",
 	} {
-		if _, err := sqlfile.ParseSQL(table + rest); err == nil || !strings.Contains(err.Error(), "call it in the query") {
+		if _, err := sqlfile.ParseSQL(table + rest); err == nil || !strings.Contains(err.Error(), "call it in your queries") {
 			t.Errorf("%s: %v", rest, err)
 		}
 	}
