@@ -15,7 +15,8 @@ const settled = 30 * time.Second
 // checkSent holds two properties of a router without liars among its proxies.
 //
 // Tried: a bad row is only ever sent on trial, unless no proxy could try it.
-// Two: it goes to two proxies, and then to one more after each pause. Failed checks shorten the pause.
+// Two: it goes to two proxies, and then to one more after each pause. Failed checks shorten the
+// pause only for a proxy that has tried the app before.
 func (c *conn) checkSent(m *routerv1.WatchResponse) {
 	w, v := c.router.world, c.router.world.valueOf(m.GetMachine())
 	if v == nil || v.spell == nil || v.spell.excused || w.liars || c.proxy.kind == inspects {
@@ -36,7 +37,7 @@ func (c *conn) checkSent(m *routerv1.WatchResponse) {
 	}
 	w.reached["a bad row is tried again"]++
 	pause := 2 * time.Second
-	if w.failedAt[v.row.Topic] >= before[0].at {
+	if w.failedAt[v.row.Topic] >= before[0].at && c.router.tried[triedBy{v.row.Topic, c.proxy.name}] {
 		pause = 500 * ms
 	}
 	if w.Now() < before[n-1].at+pause-ms && !w.restartedSince(v.row.Topic, before[0].at) {
@@ -131,9 +132,9 @@ func (w *world) checkNews() {
 				waits := slices.ContainsFunc(holds, func(h canary.Hold) bool { return h.Topic == row.Topic && !h.Denied })
 				switch {
 				case !slices.Contains(p.apps, string(row.App)) || p.has[row] == want:
-				case w.Now() < w.passedAt[row.Topic]+time.Second: // a pause has just ended, and the rows are on their way
 				case p.kind == inspects:
 					w.failf("news: %s asks for the newest rows, and has %v of %v", p.name, p.has[row], row)
+				case w.Now() < w.passedAt[row.Topic]+time.Second: // a pause has just ended, and the rows are on their way
 				case waits && p.age(string(row.App)) > 0:
 					w.reached["a proxy knows that an app waits"]++
 				case slices.ContainsFunc(holds, func(h canary.Hold) bool { return h.Row == row && h.Denied }):

@@ -33,6 +33,13 @@ type routerLife struct {
 	feeds       map[fleet.Region]*hub.Feed
 	streams     map[fleet.Region]*stream
 	conns       []*conn
+	tried       map[triedBy]bool // in earlier batches
+}
+
+// triedBy is an app of which a proxy has had rows on trial.
+type triedBy struct {
+	topic canary.Topic
+	proxy string
 }
 
 // conn is the watch of one proxy.
@@ -60,7 +67,7 @@ func (r *router) start() {
 	w := r.world
 	l := &routerLife{
 		world: w, life: &kernel.Life{}, timer: &kernel.Life{}, started: w.Now(),
-		feeds: map[fleet.Region]*hub.Feed{}, streams: map[fleet.Region]*stream{},
+		feeds: map[fleet.Region]*hub.Feed{}, streams: map[fleet.Region]*stream{}, tried: map[triedBy]bool{},
 	}
 	r.now = l
 	l.hub = hub.New(hub.Config{
@@ -259,6 +266,9 @@ func (c *conn) step() {
 			c.askedAt = w.Now()
 		}
 		c.checkSent(m)
+	}
+	for _, t := range c.tries {
+		c.router.tried[triedBy{t, c.proxy.name}] = true
 	}
 	if len(msgs) > 0 {
 		w.After(c.proxy.delay, c.life, func() { c.proxy.receive(msgs) })
