@@ -39,7 +39,12 @@ type labels struct {
 // before a name that exists, so that "Firebreak.app" and "firebrake.app" are reported instead of ignored.
 func ours(key string) bool {
 	first, name, ok := strings.Cut(strings.ToLower(key), ".")
-	return ok && first+"." == prefix || slices.Contains(names, name) && spelling.Distance(first+".", prefix) <= 2
+	const maxTypos = 2
+	first += "."
+	if !ok || len(first) > len(prefix)+maxTypos { // a key may have megabytes
+		return false
+	}
+	return first == prefix || slices.Contains(names, name) && spelling.Distance(first, prefix) <= maxTypos
 }
 
 func labelled(all map[string]string) bool {
