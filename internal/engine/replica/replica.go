@@ -179,7 +179,8 @@ func (c *Core) Tick(now time.Duration) {
 	}
 	if now >= c.gossip {
 		c.gossip = now + c.random.jitter(gossipEvery)
-		if c.out.Tell = c.any(); c.peer(c.lags) != nil {
+		c.out.Tell = c.any()
+		if c.peer(c.lags) != nil {
 			c.out.Tell = c.lags
 		}
 		c.lags = ""

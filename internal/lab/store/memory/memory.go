@@ -303,7 +303,10 @@ func (s *Store) Close() error {
 
 // Crash ends the store like a power failure: the disk loses what was not synced.
 func (s *Store) Crash() {
-	s.end(func(d *Disk) { *d = *(&Disk{now: d.synced}).Copy() }) // a copy of the disk may still have the lost entries
+	s.end(func(d *Disk) {
+		d.now = d.synced
+		*d = *d.Copy() // so that new entries do not overwrite the lost ones, which an image may still have
+	})
 }
 
 func (s *Store) end(how func(*Disk)) {
