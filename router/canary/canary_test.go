@@ -95,6 +95,7 @@ func TestChangesGoToProxiesByTheRules(t *testing.T) {
 		{"a failed check takes the change back", "change fail:a 20ms", "a b take-back"},
 		{"after two failed checks, one tries again soon", "change fail:a 20ms fail:b 520ms", "a b take-back take-back a"},
 		{"but not at once", "change fail:a 20ms fail:b 450ms", "a b take-back take-back"},
+		{"failed checks do not hurry the third", "change fail:a 20ms fail:b 20ms leave:a leave:b 9s", "a b take-back take-back wait"},
 		{"two that hang keep it from the third", "change 1m", "a b wait"},
 		{"after two that are gone the third waits", "change leave:a 20ms leave:b 9s", "a b wait"},
 		{"for ten seconds", "change leave:a 20ms leave:b 11s", "a b wait c"},

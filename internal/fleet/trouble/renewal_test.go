@@ -117,3 +117,19 @@ func TestRemediesOfAJoinedProcessAreATokenAndLeave(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAStoppedProcessThatHasJoinedCanBeReplacedByToken(t *testing.T) {
+	valid := renewing(90*day, day, day)
+	for _, hasJoined := range []bool{true, false} {
+		p, named := stopped(joined(trouble.RoleRouter, "", "r2", valid)), false
+		p.Joined = hasJoined
+		for _, line := range linesOf(joined(trouble.RoleGlobal, "", "g1", valid), p) {
+			for _, s := range line.Steps {
+				named = named || strings.Contains(s.Text, "router/r2") && strings.Contains(s.Text, "--replace")
+			}
+		}
+		if named != hasJoined {
+			t.Errorf("joined %v: a step names --replace: %v", hasJoined, named)
+		}
+	}
+}
