@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -96,10 +97,12 @@ func TestConsulOutagesWriteNoRow(t *testing.T) {
 	register(3)
 	w.awaitMachines(3)
 
-	t.Log("The agent restarts without its data, and answers that nothing runs.")
+	t.Log("The agent restarts without its data. The daemon is paused meanwhile, so none of its requests fails.")
+	w.must(w.role.Signal(syscall.SIGSTOP))
 	agent.Stop()
 	w.must(os.RemoveAll(agent.Data))
 	agent.Start()
+	w.must(w.role.Signal(syscall.SIGCONT))
 	w.awaitStatus("source consul", "no longer lists")
 	if got := w.writes() - before; got != 1 || len(w.machines()) != 3 {
 		t.Errorf("%d writes, want one for the new machine; the machines are %v", got, w.machines())

@@ -7,6 +7,7 @@ package consul
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 
 	"github.com/firebreak-dev/firebreak/region/worker"
@@ -34,6 +35,7 @@ type source struct {
 
 	// Owned by list.
 	last      snapshot
+	drops     uint64 // the agent's Drops before last was read
 	judge     judge
 	converter registration.Converter
 }
@@ -48,11 +50,21 @@ func New(cfg Config) (worker.Source, error) {
 	return worker.Source{Name: "consul", List: s.list, Watch: s.watch, Local: true}, nil
 }
 
+// errRestarted reports a restart during which no request failed. The daemon guards against a mass
+// removal only after an error.
+var errRestarted = errors.New("the Consul agent closed a connection and now lists fewer services or checks: " +
+	"check the agent's log for a restart")
+
 func (s *source) list(ctx context.Context) ([]worker.Machine, error) {
+	drops := s.agent.Drops()
 	self, err := s.self(ctx)
 	var now snapshot
 	if err == nil {
 		now, err = s.readSettled(ctx)
+	}
+	dropped := s.agent.Drops() != s.drops
+	if err == nil && dropped && !now.has(s.last) && !s.failed.Load() {
+		err = errRestarted
 	}
 	if err != nil {
 		s.failed.Store(true)
@@ -61,8 +73,8 @@ func (s *source) list(ctx context.Context) ([]worker.Machine, error) {
 	if !now.has(s.last) {
 		s.shrank.Store(true)
 	}
-	s.last = now
-	s.judge.observe(now.checks, s.failed.Swap(false), self.DebugConfig.DiscardCheckOutput)
+	s.last, s.drops = now, drops
+	s.judge.observe(now.checks, s.failed.Swap(false) || dropped, self.DebugConfig.DiscardCheckOutput)
 	return s.converter.Machines(ctx, s.registrations(now)), nil
 }
 

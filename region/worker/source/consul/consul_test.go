@@ -3,12 +3,14 @@ package consul
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -108,6 +110,53 @@ func TestTheRemovalOfAllServicesIsBelievedInTheEnd(t *testing.T) {
 	source := scripted(t, ab, ab, ab, nil)
 	if before, after := failing(t, source), failing(t, source); before != "ab" || after != "" {
 		t.Errorf("the machines are %q, and then %q", before, after)
+	}
+}
+
+// restartable returns a source, and a function that restarts its agent with other services. Each
+// service has a script check with the given status, and without output.
+func restartable(t *testing.T) (_ worker.Source, restart func(status string, ids ...string)) {
+	var answer atomic.Value
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_ = json.NewEncoder(w).Encode(answer.Load())
+	}))
+	t.Cleanup(server.Close)
+	source, err := New(Config{Address: server.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return source, func(status string, ids ...string) {
+		next := map[string]any{}
+		for _, id := range ids {
+			next[id] = map[string]string{"Service": id, "ServiceID": id, "CheckID": id, "Type": "script", "Status": status}
+		}
+		answer.Store(next)
+		server.CloseClientConnections()
+	}
+}
+
+func TestARestartBetweenTwoRequestsIsNoticed(t *testing.T) {
+	source, restart := restartable(t)
+	for i, step := range []struct {
+		status string
+		ids    []string
+		err    error
+		want   []worker.Health
+	}{
+		{"passing", []string{"a", "b"}, nil, []worker.Health{worker.Passing, worker.Passing}},
+		{"critical", []string{"a", "b"}, nil, []worker.Health{worker.Pending, worker.Pending}},
+		{"passing", []string{"a"}, errRestarted, nil},
+		{"passing", []string{"a"}, nil, []worker.Health{worker.Passing}}, // one error is enough
+	} {
+		restart(step.status, step.ids...)
+		machines, err := source.List(t.Context())
+		var got []worker.Health
+		for _, m := range machines {
+			got = append(got, m.Health)
+		}
+		if !errors.Is(err, step.err) || !slices.Equal(got, step.want) {
+			t.Errorf("step %d: got %v, %v; want %v, %v", i, got, err, step.want, step.err)
+		}
 	}
 }
 

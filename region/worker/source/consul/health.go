@@ -37,7 +37,7 @@ type judge struct {
 	back     time.Time       // when it came back
 }
 
-// observe takes each list of checks. wasAway says that the agent could not be asked before it.
+// observe takes each list of checks. wasAway says that the agent may have restarted before it.
 func (j *judge) observe(checks map[string]check, wasAway, noOutput bool) {
 	if wasAway {
 		j.back = time.Now()

@@ -14,6 +14,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -46,6 +47,7 @@ type Client struct {
 	program Program
 	address address
 	http    *http.Transport // used directly, so that no redirect can send the token elsewhere
+	drops   atomic.Uint64
 }
 
 // New returns a client. It reads no file and opens no connection.
@@ -59,8 +61,8 @@ func New(program Program, cfg Config) (*Client, error) {
 	}
 	c := &Client{cfg: cfg, program: program, address: address}
 	c.http = &http.Transport{
-		DialContext:         c.dial,
-		DialTLSContext:      c.dialTLS,
+		DialContext:         c.countDrops(c.dial),
+		DialTLSContext:      c.countDrops(c.dialTLS),
 		DisableCompression:  true,
 		MaxIdleConnsPerHost: Parallel,
 		IdleConnTimeout:     time.Minute,

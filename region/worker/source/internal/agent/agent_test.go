@@ -42,6 +42,21 @@ func write(t *testing.T, path, text string) string {
 	return path
 }
 
+func TestOnlyAConnectionThatTheAgentClosesIsADrop(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer server.Close()
+	c := newClient(t, Config{Address: server.URL})
+	for i, step := range []struct {
+		before  func()
+		dropped bool
+	}{{func() {}, false}, {c.http.CloseIdleConnections, false}, {server.CloseClientConnections, true}} {
+		step.before()
+		if _, err := c.Read(t.Context(), "/"); err != nil || (c.Drops() > 0) != step.dropped {
+			t.Errorf("step %d: %d drops, error %v", i, c.Drops(), err)
+		}
+	}
+}
+
 var addresses = map[string]string{ // empty means refused
 	"127.0.0.1:8500":            "http://127.0.0.1:8500",
 	" localhost\n":              "http://localhost:8500",
