@@ -47,10 +47,19 @@ const probePath = "/v1/services?namespace=firebreak-acl-probe"
 
 type source struct {
 	agent   *agent.Client
-	watched atomic.Pointer[[]registration.Registration] // the view of watch; nil while it has none
+	watched atomic.Pointer[watched] // nil while watch has no view
 
 	converter registration.Converter // owned by list
 }
+
+// watched is the view of watch.
+type watched struct {
+	path          string // of the allocations
+	registrations []registration.Registration
+}
+
+// errNewNode reports a restart during which no request failed. After it, the daemon starts a new watch.
+var errNewNode = errors.New("the Nomad agent has restarted with a new node ID: check that it keeps its data directory")
 
 // New returns the source. It does not ask the agent yet.
 func New(cfg Config) (worker.Source, error) {
@@ -67,8 +76,11 @@ func (s *source) list(ctx context.Context) ([]worker.Machine, error) {
 	if err != nil {
 		return nil, err
 	}
-	if watched := s.watched.Load(); watched != nil {
-		return s.converter.Machines(ctx, *watched), nil
+	if w := s.watched.Load(); w != nil {
+		if w.path != path {
+			return nil, errNewNode
+		}
+		return s.converter.Machines(ctx, w.registrations), nil
 	}
 	body, err := s.agent.Read(ctx, path)
 	if err != nil {
@@ -121,7 +133,7 @@ func (s *source) watch(ctx context.Context, changed func()) error {
 		updates := make(chan []allocation)
 		group, ctx := errgroup.WithContext(ctx)
 		group.Go(func() error { return s.follow(ctx, path, updates) })
-		group.Go(func() error { return s.keepView(ctx, updates, changed) })
+		group.Go(func() error { return s.keepView(ctx, path, updates, changed) })
 		err = group.Wait()
 	}
 	if ctx.Err() != nil {
@@ -146,7 +158,7 @@ func (s *source) follow(ctx context.Context, path string, updates chan<- []alloc
 }
 
 // keepView applies updates to a view, refreshes it when that is due, and publishes its changes.
-func (s *source) keepView(ctx context.Context, updates <-chan []allocation, changed func()) error {
+func (s *source) keepView(ctx context.Context, path string, updates <-chan []allocation, changed func()) error {
 	v := view{agent: s.agent}
 	var due <-chan time.Time
 	for {
@@ -164,7 +176,7 @@ func (s *source) keepView(ctx context.Context, updates <-chan []allocation, chan
 			return err
 		}
 		if updated || differs {
-			s.watched.Store(new(v.registrations()))
+			s.watched.Store(&watched{path, v.registrations()})
 			changed()
 		}
 		due = time.After(v.pause(time.Now()))

@@ -1,7 +1,9 @@
 package nomad
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -61,6 +63,34 @@ func summary(t *testing.T, e *entry) string {
 		lines = append(lines, fmt.Sprintf("%s %s %s %s%s: %s", m.ID, m.App, m.Image, state, m.Boot, m.Result))
 	}
 	return strings.Join(lines, "; ")
+}
+
+func TestTheViewOfAFormerNodeIsNotListed(t *testing.T) {
+	var node atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/agent/self" {
+			fmt.Fprintf(w, `{"stats": {"client": {"node_id": "n%d"}}}`, node.Load())
+		} else {
+			fmt.Fprint(w, "[]")
+		}
+	}))
+	defer server.Close()
+	source, err := New(Config{Address: server.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var before, after error
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	_ = source.Watch(ctx, func() {
+		_, before = source.List(ctx)
+		node.Add(1)
+		_, after = source.List(ctx)
+		cancel()
+	})
+	if before != nil || !errors.Is(after, errNewNode) {
+		t.Errorf("the error is %v before the restart, and %v after it", before, after)
+	}
 }
 
 func TestAnAllocationIsDescribed(t *testing.T) {
