@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/link"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
@@ -153,9 +154,19 @@ func (f *Fleet) launchChild(ctx context.Context, r *run) error {
 		if r.err == nil {
 			r.err = errUnasked
 		}
+		if cmd.ProcessState.ExitCode() > 0 {
+			r.err = fmt.Errorf("%w: %s", r.err, lastLine(log.Name()))
+		}
 		r.err = fmt.Errorf("%w (its log is %s)", r.err, log.Name())
 	}()
 	return nil
+}
+
+// lastLine returns the last line of a log, where a node that fails gives the cause.
+func lastLine(path string) string {
+	data, _ := os.ReadFile(path) // without a log, the exit code must do
+	text := strings.TrimSpace(string(data))
+	return printable.Clip(text[strings.LastIndexByte(text, '\n')+1:], 500)
 }
 
 // socketPair returns the two ends of a socket: one for this process, and one for a child. The

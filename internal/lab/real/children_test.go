@@ -159,6 +159,18 @@ func TestAChildThatDiesIsReportedAndTheOthersGoOn(t *testing.T) {
 	}
 }
 
+func TestTheErrorOfAChildThatFailsHasItsLastLine(t *testing.T) {
+	f := open(t, script(t, `echo starting; echo "address already in use" >&2; exit 1`))
+	n := f.plan.In("ams")[0]
+	if err := f.Start(t.Context(), n); err != nil {
+		t.Fatal(err)
+	}
+	const want = "exit status 1: address already in use (its log is"
+	if err := f.WaitReady(t.Context(), n); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("the error is %v, want %q", err, want)
+	}
+}
+
 // TestChildrenDieWithAProcessThatIsKilled runs itself as the parent, kills it,
 // and looks for its children.
 func TestChildrenDieWithAProcessThatIsKilled(t *testing.T) {

@@ -59,6 +59,21 @@ func TestPortsAreHeldUntilTheirNodeTakesThemAndKeptWhenFree(t *testing.T) {
 	}
 }
 
+func TestNoOtherFleetTakesThePortOfANodeThatStarts(t *testing.T) {
+	p := plan(t)
+	ours, theirs := newPorts(), newPorts()
+	defer ours.releaseAll()
+	defer theirs.releaseAll()
+	if err := ours.assign(p.Nodes, true); err != nil {
+		t.Fatal(err)
+	}
+	n := p.Of(lab.Region)[0]
+	ours.release(n)
+	if got, err := theirs.take("tcp", n.GRPC); err != nil || got == n.GRPC {
+		t.Errorf("another fleet got %s (%v); the node has %s", got, err, n.GRPC)
+	}
+}
+
 func TestSeedsAreOtherNodesOfTheSameCluster(t *testing.T) {
 	p := plan(t)
 	held := newPorts()

@@ -22,11 +22,13 @@ const (
 
 const loopback = "127.0.0.1"
 
-// ports holds listeners on the ports of nodes that are not started yet.
+// ports reserves the ports of a fleet. A listener holds each port until its node starts. A claim
+// keeps other fleets away from the port while the node starts or is down.
 type ports struct {
-	mu   sync.Mutex
-	held map[string]io.Closer // by "udp:port", "tcp:port"
-	next int
+	mu     sync.Mutex
+	held   map[string]io.Closer // the listeners, by "udp:address" or "tcp:address"
+	claims []io.Closer
+	next   int
 }
 
 func newPorts() *ports {
@@ -89,17 +91,26 @@ func (p *ports) take(network, former string) (string, error) {
 	return "", fmt.Errorf("no free %s port: %w", network, err)
 }
 
-func (p *ports) hold(network, addr string) (err error) {
+func (p *ports) hold(network, addr string) error {
+	// A claim is an abstract socket. Like a port, it belongs to the network namespace, and ends
+	// with its process.
+	key := network + ":" + addr
+	claim, err := net.Listen("unix", "@firebreak-lab/"+key)
+	if err != nil {
+		return err
+	}
 	var c io.Closer
 	if network == "udp" {
 		c, err = net.ListenPacket(network, addr)
 	} else {
 		c, err = net.Listen(network, addr)
 	}
-	if err == nil {
-		p.held[network+":"+addr] = c
+	if err != nil {
+		claim.Close()
+		return err
 	}
-	return err
+	p.held[key], p.claims = c, append(p.claims, claim)
+	return nil
 }
 
 // FreeAddress returns host:port on 127.0.0.1 where nobody listens for TCP: preferred if that
@@ -110,7 +121,7 @@ func FreeAddress(preferred string) (string, error) {
 	return p.take("tcp", preferred)
 }
 
-// release frees a node's ports, just before the node opens them.
+// release closes the listeners on a node's ports, just before the node opens them.
 func (p *ports) release(n lab.Node) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -129,4 +140,8 @@ func (p *ports) releaseAll() {
 		c.Close()
 		delete(p.held, key)
 	}
+	for _, c := range p.claims {
+		c.Close()
+	}
+	p.claims = nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 )
@@ -42,7 +43,7 @@ func start(t *testing.T) *world {
 	var err error
 	w.binary, err = real.Build(t.Context(), "cmd/firebreak")
 	must(t, err)
-	w.readOnly, err = real.FreeAddress("")
+	w.readOnly, err = loopback.Free()
 	must(t, err)
 	schema, err := filepath.Abs("testdata/schema.sql")
 	must(t, err)
