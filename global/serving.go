@@ -66,10 +66,10 @@ func (g *servingGate) setState(s servingState) {
 	g.state.Store(&s)
 	switch {
 	case s.serving && !old.serving:
-		g.log.Info("serving routers", "alone", s.alone)
+		g.log.Info("this global node now answers routers", "alone", s.alone)
 		g.gauge.Set(1)
 	case old.serving && !s.serving:
-		g.log.Error("not serving routers", "err", s.because)
+		g.log.Error("this global node has stopped answering routers", "err", s.because)
 		g.gauge.Set(0)
 	}
 }

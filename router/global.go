@@ -226,7 +226,7 @@ func (s *globalSession) begin(snap *globalv1.DirectorySnapshot) error {
 	if s.directory.beginSnapshot(s.source) {
 		s.log.Warn("the router's copy of the directory is too old to update incrementally: replacing it", "peer", s.source, "limit", directory.MaxAge)
 	}
-	s.log.Info("following global node", "peer", s.source, "address", s.target)
+	s.log.Info("receiving the directory from a global node", "peer", s.source, "address", s.target)
 	return nil
 }
 

@@ -39,7 +39,7 @@ func readLastGood(dir, fleetName string, now instant.Instant, log *slog.Logger) 
 	}
 	f, refused, err := directory.ReadFile(data, fleetName, now)
 	if err != nil {
-		log.Error("last-good file refused: starting without it", "path", path, "err", err)
+		log.Error("cannot use the last-good file (the saved global directory): starting without it", "path", path, "err", err)
 		return directory.File{}
 	}
 	for _, err := range refused {
@@ -49,7 +49,7 @@ func readLastGood(dir, fleetName string, now instant.Instant, log *slog.Logger) 
 	if f.Heard == 0 || age > directory.MaxAge {
 		log.Warn("last-good file (the saved global directory) is too old to update incrementally: serving it as stale until a global node replaces it", "path", path, "age", age)
 	}
-	log.Info("starting from last-good file", "path", path, "regions", len(f.Regions), "age", age)
+	log.Info("starting from the last-good file (the saved global directory)", "path", path, "regions", len(f.Regions), "age", age)
 	return f
 }
 

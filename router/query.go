@@ -82,7 +82,7 @@ func checkQuery(req *routerv1.QueryRequest) (plan.Policy, error) {
 		return plan.Policy{Kind: plan.Any}, nil
 	case routerv1.Policy_POLICY_QUORUM:
 		if req.GetQuorum() < 1 || req.GetQuorum() > 1<<16 {
-			return plan.Policy{}, status.Errorf(codes.InvalidArgument, "invalid quorum of %d regions", req.GetQuorum())
+			return plan.Policy{}, status.Errorf(codes.InvalidArgument, "quorum of %d regions: want 1 to 65536", req.GetQuorum())
 		}
 		return plan.Policy{Kind: plan.Quorum, Quorum: int(req.GetQuorum())}, nil
 	}
@@ -116,7 +116,7 @@ func (s *service) planQuery(req *routerv1.QueryRequest) (plan.Plan, time.Duratio
 			wanted[i] = fleet.Region(r)
 		}
 		if len(wanted) == 0 {
-			return plan.Plan{}, 0, status.Error(codes.InvalidArgument, "the list of regions is empty")
+			return plan.Plan{}, 0, status.Error(codes.InvalidArgument, "the request's list of regions is empty: name at least one region")
 		}
 		return plan.ForRegions(wanted, known), 0, nil
 	}

@@ -100,7 +100,7 @@ func (s *Issuer) takeTurn(ctx context.Context) (release func(), err error) {
 	case s.turn <- struct{}{}:
 		return func() { <-s.turn }, nil
 	case <-ctx.Done():
-		return nil, status.Error(codes.Unavailable, "the issuer is busy: try again")
+		return nil, status.Error(codes.Unavailable, "this global node is busy with other certificate requests: try again")
 	}
 }
 

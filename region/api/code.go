@@ -89,7 +89,7 @@ func grpcCode(err error) codes.Code {
 		return codes.Unavailable
 	case errors.As(err, &behind), errors.Is(err, context.DeadlineExceeded):
 		return codes.DeadlineExceeded
-	case errors.Is(err, store.ErrClosed), errors.Is(err, store.ErrFenced), errors.Is(err, hlc.ErrExhausted):
+	case errors.Is(err, store.ErrClosed), errors.Is(err, hlc.ErrExhausted):
 		return codes.Unavailable
 	}
 	return codes.Internal

@@ -65,7 +65,7 @@ func (ch *checker) finish(err error) *routerv1.BatchAnswer {
 	c.core.EndCheck(err == nil)
 	if err != nil {
 		c.metrics.checks.WithLabelValues("failed").Inc()
-		c.cfg.Logger.Warn("the proxy's check failed", "err", err)
+		c.cfg.Logger.Warn("the proxy's own health check (Alive) failed", "err", err)
 		text := cmp.Or(err.Error(), "no reason given")
 		return &routerv1.BatchAnswer{Batch: ch.batch, Failure: strings.ToValidUTF8(text[:min(len(text), maxFailure)], "?")}
 	}

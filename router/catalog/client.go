@@ -238,7 +238,7 @@ func (c *Client) drive(ctx context.Context, requests chan<- []*routerv1.WatchReq
 				c.setErr(nil)
 				c.setStale(time.Time{})
 				c.answered = true
-				c.cfg.Logger.Info("following a router", "client", c.cfg.Client)
+				c.cfg.Logger.Info("receiving machines from a router", "client", c.cfg.Client)
 			}
 			c.step(r, msg, messages)
 		case <-save.C:

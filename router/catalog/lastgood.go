@@ -34,7 +34,7 @@ func (c *Client) load() {
 		if current, err = c.core.Load(data, c.cfg.Fleet, time.Now()); err == nil {
 			c.setStale(current)
 			c.install()
-			c.cfg.Logger.Info("starting from last-good file", "path", path, "age", time.Since(current), "apps", c.table.len())
+			c.cfg.Logger.Info("starting from the last-good file (saved routes)", "path", path, "age", time.Since(current), "apps", c.table.len())
 			return
 		}
 	}

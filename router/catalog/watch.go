@@ -16,7 +16,7 @@ var ErrTooManyApps = errors.New("too many apps are watched")
 // up before that, with the machines they had. An invalid name is logged and left out.
 func (c *Client) Watch(app string) {
 	if err := fleet.App(app).Check(); err != nil {
-		c.cfg.Logger.Error("app not watched", "app", app, "err", err)
+		c.cfg.Logger.Error("cannot watch an app, so its machines stay unknown", "app", app, "err", err)
 		return
 	}
 	c.wanted.watch(app)

@@ -114,7 +114,7 @@ func sectionSum(s section) uint64 {
 }
 
 // ErrFile means that no part of the file could be used.
-var ErrFile = errors.New("last-good file refused")
+var ErrFile = errors.New("the file of the saved directory is unusable")
 
 // ReadFile reads the last-good file of a fleet. refused has an error for each region whose
 // section is damaged; the other regions are in f. If the header is damaged or the file

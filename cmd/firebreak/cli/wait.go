@@ -77,7 +77,7 @@ within --timeout, and prints which nodes are missing which writes.`,
 				if err := printWait(&e.printer, r); err != nil || r.GetReached() {
 					return err
 				}
-				return exit.With(exit.Failed, errors.New("the writes did not arrive within --timeout"))
+				return exit.With(exit.Failed, errors.New("the writes did not arrive in time: raise --timeout, or see 'firebreak status'"))
 			})
 		},
 	})
@@ -112,7 +112,7 @@ func printWait(p *printer, r *regionpb.WaitResponse) error {
 func parsePoint(s string) (*clusterpb.Point, error) {
 	writer, version, ok := strings.Cut(s, "@")
 	if !ok {
-		return nil, fmt.Errorf("point %q: want node/boot/bits@version", s)
+		return nil, fmt.Errorf("point %q: want node/boot/bits@version: copy it from the key 'points' in the JSON output of a write", s)
 	}
 	w, err := record.ParseIncarnation(writer)
 	if err != nil {

@@ -219,16 +219,16 @@ func logChecks(ctx context.Context, cfg join.Config, f config.File, log *slog.Lo
 	defer cancel()
 	warnings, err := join.Wait(limited, join.WaitConfig{
 		Layout: cfg.Layout, Role: cfg.Token.Role, File: f,
-		Note: func(text string) { log.Warn("not ready yet", "why", text) },
+		Note: func(text string) { log.Warn("this process is not ready yet", "why", text) },
 	})
 	if ctx.Err() != nil {
 		return
 	}
 	for _, w := range warnings {
-		log.Warn("port check", "warning", w)
+		log.Warn("could not confirm that this host's ports are open", "warning", w)
 	}
 	if err != nil {
-		log.Error("not ready: the process keeps trying", "err", err)
+		log.Error("this process has joined the fleet, but is not ready: it keeps trying", "err", err)
 		return
 	}
 	log.Info("joined and ready")

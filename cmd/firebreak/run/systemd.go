@@ -46,7 +46,7 @@ func heartbeat(ctx context.Context, log *slog.Logger) error {
 	defer notify(log, daemon.SdNotifyStopping)
 	every, err := daemon.SdWatchdogEnabled(false)
 	if err != nil {
-		log.Warn("systemd watchdog is off", "err", err)
+		log.Warn("cannot read the settings of systemd's watchdog: sending it no heartbeats", "err", err)
 	}
 	if every <= 0 {
 		<-ctx.Done()

@@ -27,7 +27,6 @@ var (
 	ErrClosed   = errors.New("store is closed")
 	ErrResync   = errors.New("the change feed cannot resume from this position: read a new snapshot")
 	ErrTooLarge = errors.New("over the limit")
-	ErrFenced   = errors.New("writes are fenced")
 	// ErrOvertaken refuses a write to a ranked row that would rank at or below the
 	// record that is there: it would never be seen.
 	ErrOvertaken = errors.New("the write would have no effect")

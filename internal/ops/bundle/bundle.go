@@ -50,7 +50,7 @@ func (s Summary) Err() error {
 	case s.Processes == 0:
 		return exit.With(exit.Unanswered, errors.New("no process answered"))
 	case len(s.Failed) > 0:
-		return exit.With(exit.Partial, errors.New("the bundle is incomplete"))
+		return exit.With(exit.Partial, errors.New("the bundle was written, but some files could not be collected"))
 	}
 	return nil
 }

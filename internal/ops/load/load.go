@@ -258,7 +258,7 @@ func (l *loader) refuse(place string, err error) error {
 	l.counts.Refused++
 	l.Refused(place, err)
 	if l.counts.Refused > l.MaxRefused {
-		return fmt.Errorf("%w: more than %d", ErrTooManyRefused, l.MaxRefused)
+		return fmt.Errorf("%w: more than %d (--max-refused)", ErrTooManyRefused, l.MaxRefused)
 	}
 	return nil
 }

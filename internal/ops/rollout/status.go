@@ -48,10 +48,10 @@ type Idle struct {
 func (c Comparison) Err() error {
 	if slices.ContainsFunc(c.Nodes, func(n NodeStatus) bool { return n.Skewed || n.Refused != "" || len(n.Idle) > 0 }) {
 		return exit.With(exit.Partial,
-			errors.New("the schema differs between these nodes, or is not fully in effect"))
+			errors.New("these nodes have different schemas, or a node has not applied all of its schema"))
 	}
 	if c.incomplete {
-		return exit.With(exit.Partial, errors.New("some nodes did not answer"))
+		return exit.With(exit.Partial, errors.New("some nodes did not answer, so their schema was not compared"))
 	}
 	return nil
 }

@@ -55,7 +55,7 @@ func Take(ctx context.Context, c *client.Client) (Survey, error) {
 	return s, nil
 }
 
-var errNoFleet = errors.New("the router's release is too old to report the state of the fleet")
+var errNoFleet = errors.New("the router's release is too old to report the state of the fleet: upgrade the router")
 
 // askRouter returns what the first router that answers knows of the fleet.
 func askRouter(ctx context.Context, c *client.Client) (Survey, error) {
@@ -140,7 +140,7 @@ func (s Survey) Err() error {
 	answers := slices.ContainsFunc(s.Processes, func(p Process) bool { return p.Answers })
 	switch {
 	case !answers && s.denied:
-		return exit.With(exit.Denied, errors.New("no process answered"))
+		return exit.With(exit.Denied, errors.New("permission denied: check your certificate, or your access to the socket"))
 	case !answers:
 		return exit.With(exit.Unanswered, errors.New("no process answered"))
 	case len(places) > 0:

@@ -21,7 +21,7 @@ func TestErrHasTheExitCodeOfStatus(t *testing.T) {
 	}{
 		{Survey{Processes: []Process{well}}, nil},
 		{Survey{Processes: []Process{stopped}}, exit.With(exit.Unanswered, errors.New("no process answered"))},
-		{Survey{denied: true}, exit.With(exit.Denied, errors.New("no process answered"))},
+		{Survey{denied: true}, exit.With(exit.Denied, errors.New("permission denied: check your certificate, or your access to the socket"))},
 		{Survey{Processes: []Process{well, stopped}, Troubles: troubles}, attention("region iad")},
 		// A router of the previous release has no trouble for these.
 		{Survey{Processes: []Process{well, stopped}}, attention("iad/w2")},

@@ -68,7 +68,7 @@ func countUntilEmpty(ctx context.Context, n regionpb.RegionServiceClient, cfg Dr
 		case last == 0 || cfg.Wait == 0:
 			return nil
 		case time.Now().After(until):
-			return exit.With(exit.Failed, errors.New("timed out with machines still on the worker"))
+			return exit.With(exit.Failed, errors.New("the worker is draining, but still has machines: move or stop them, or raise --wait"))
 		}
 		if err := backoff.Wait(ctx, drainEvery); err != nil {
 			return err

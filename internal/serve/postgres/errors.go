@@ -62,7 +62,7 @@ func errorOf(err error) *sqlstate.Error {
 		return sqlstate.Canceled.Errorf("the statement was canceled")
 	case errors.As(err, &idle):
 		return sqlstate.TransactionTimeout.Errorf("%s", text).WithHint("Send BEGIN … COMMIT in one query, as psql -c does. If the transaction needs more time, split it into smaller ones.")
-	case errors.As(err, &waiting), errors.Is(err, store.ErrClosed), errors.Is(err, store.ErrFenced):
+	case errors.As(err, &waiting), errors.Is(err, store.ErrClosed):
 		return sqlstate.NotReady.Errorf("%s", text)
 	case errors.As(err, &limit) && limit.What == "time", errors.Is(err, context.DeadlineExceeded):
 		return sqlstate.Canceled.Errorf("the statement took too long").WithHint("SET statement_timeout allows up to %.0f s.", maxTimeout.Seconds())

@@ -68,7 +68,7 @@ func (g *gate) admit(ctx context.Context, method string) (context.Context, error
 	}
 	if !access.Allowed(role, method) {
 		g.metrics.denied.Inc()
-		g.log.Warn("call refused", "peer", c.id.String(), "role", access.RoleName(role), "method", method)
+		g.log.Warn("refused a gRPC call that the caller's role may not make", "peer", c.id.String(), "role", access.RoleName(role), "method", method)
 		return nil, status.Errorf(codes.PermissionDenied, "role %s may not call %s", access.RoleName(role), method)
 	}
 	return context.WithValue(ctx, callerKey{}, c), nil

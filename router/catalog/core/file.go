@@ -18,7 +18,7 @@ import (
 const magic = "firebreak catalog 1\n"
 
 // ErrFile means that a file cannot be used.
-var ErrFile = errors.New("last-good file refused")
+var ErrFile = errors.New("the file of saved routes is unusable")
 
 // Append appends the content as a last-good file. It leaves out apps that some regions have
 // not answered for yet: their machines would look like all of them. It also leaves out apps

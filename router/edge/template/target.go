@@ -119,7 +119,7 @@ func (t *target) updateAlarm(now time.Time) {
 	a := trouble.NewAlarm(cause, trouble.Args{"template": t.From, "file": file, "detail": err.Error()})
 	t.metrics.failing.Set(1)
 	if before := t.alarm.Swap(&a); before == nil || trouble.WithoutDigits(before.Text) != trouble.WithoutDigits(a.Text) {
-		t.cfg.Logger.Error("template needs attention", "from", t.From, "to", t.To, "err", a.Text)
+		t.cfg.Logger.Error("template cannot keep its output file fully up to date", "from", t.From, "to", t.To, "err", a.Text)
 	}
 }
 

@@ -124,7 +124,7 @@ func (r *receiver) readUni(ctx context.Context, l *link, s *quicgo.ReceiveStream
 	}
 	if isProtocolError(err) {
 		r.metrics.unknown.WithLabelValues("malformed").Inc()
-		r.log.Warn("peer violated the protocol", "peer", l.node, "err", err)
+		r.log.Warn("closing the connection to a peer that sent a malformed message", "peer", l.node, "err", err)
 		l.close(closeMalformed, err.Error())
 	}
 }

@@ -136,7 +136,7 @@ func (f *File) Fail(err error) error {
 		if errors.Is(err, ErrDamaged) {
 			f.noteDamage(err)
 		}
-		f.cfg.Logger.Error("database failed", "path", f.cfg.Path, "err", err)
+		f.cfg.Logger.Error("the database has failed, and accepts no more writes", "path", f.cfg.Path, "err", err)
 		close(f.broke)
 	}
 	return err

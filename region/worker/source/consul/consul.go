@@ -52,8 +52,8 @@ func New(cfg Config) (worker.Source, error) {
 
 // errRestarted reports a restart during which no request failed. The daemon guards against a mass
 // removal only after an error.
-var errRestarted = errors.New("the Consul agent closed a connection and now lists fewer services or checks: " +
-	"check the agent's log for a restart")
+var errRestarted = errors.New("the Consul agent seems to have restarted, and has lost services or checks: " +
+	"register them again if they should exist")
 
 func (s *source) list(ctx context.Context) ([]worker.Machine, error) {
 	drops := s.agent.Drops()
