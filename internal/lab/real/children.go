@@ -155,7 +155,7 @@ func (f *Fleet) launchChild(ctx context.Context, r *run) error {
 			r.err = errUnasked
 		}
 		if cmd.ProcessState.ExitCode() > 0 {
-			r.err = fmt.Errorf("%w: %s", r.err, lastLine(log.Name()))
+			r.err = fmt.Errorf("%w; last log line: %s", r.err, lastLine(log.Name()))
 		}
 		r.err = fmt.Errorf("%w (its log is %s)", r.err, log.Name())
 	}()

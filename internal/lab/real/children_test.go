@@ -165,7 +165,7 @@ func TestTheErrorOfAChildThatFailsHasItsLastLine(t *testing.T) {
 	if err := f.Start(t.Context(), n); err != nil {
 		t.Fatal(err)
 	}
-	const want = "exit status 1: address already in use (its log is"
+	const want = "exit status 1; last log line: address already in use (its log is"
 	if err := f.WaitReady(t.Context(), n); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("the error is %v, want %q", err, want)
 	}

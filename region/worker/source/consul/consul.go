@@ -30,12 +30,14 @@ var program = agent.Program{
 
 type source struct {
 	agent  *agent.Client
-	failed atomic.Bool // the agent could not be asked since the last list, so it may have restarted
+	failed atomic.Bool // the daemon has seen an error since the last list, so the agent may have restarted
 	shrank atomic.Bool // a list lacked something; if a slow reload was the cause, the poll may see no change
+
+	watched bool // watch has run before; owned by watch
 
 	// Owned by list.
 	last      snapshot
-	drops     uint64 // the agent's Drops before last was read
+	mark      agent.Mark // just before last was read; zero before the first list
 	judge     judge
 	converter registration.Converter
 }
@@ -56,14 +58,14 @@ var errRestarted = errors.New("the Consul agent seems to have restarted, and has
 	"register them again if they should exist")
 
 func (s *source) list(ctx context.Context) ([]worker.Machine, error) {
-	drops := s.agent.Drops()
 	self, err := s.self(ctx)
+	mark := s.agent.Mark()
 	var now snapshot
 	if err == nil {
 		now, err = s.readSettled(ctx)
 	}
-	dropped := s.agent.Drops() != s.drops
-	if err == nil && dropped && !now.has(s.last) && !s.failed.Load() {
+	reconnected := s.mark != 0 && !s.agent.ConnectedSince(s.mark)
+	if err == nil && reconnected && !now.has(s.last) && !s.failed.Load() {
 		err = errRestarted
 	}
 	if err != nil {
@@ -73,8 +75,10 @@ func (s *source) list(ctx context.Context) ([]worker.Machine, error) {
 	if !now.has(s.last) {
 		s.shrank.Store(true)
 	}
-	s.last, s.drops = now, drops
-	s.judge.observe(now.checks, s.failed.Swap(false) || dropped, self.DebugConfig.DiscardCheckOutput)
+	s.last, s.mark = now, mark
+	// A reconnect does not extend the grace, or frequent ones would hide a failing check forever.
+	wasAway := s.failed.Swap(false) || reconnected && len(s.judge.waiting) == 0
+	s.judge.observe(now.checks, wasAway, self.DebugConfig.DiscardCheckOutput)
 	return s.converter.Machines(ctx, s.registrations(now)), nil
 }
 

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/region/worker"
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/agent"
 )
 
 // The tests with the real Consul are in cmd/firebreak/e2e/sources. These here need an exact order.
@@ -44,14 +45,24 @@ func scripted(t *testing.T, states ...state) worker.Source {
 	})
 }
 
+// serve returns a source whose agent never restarts. It ignores reconnects, because net/http may
+// replace a connection on a busy host.
 func serve(t *testing.T, handler http.HandlerFunc) worker.Source {
+	s, _ := open(t, handler)
+	return worker.Source{Watch: s.watch, List: func(ctx context.Context) ([]worker.Machine, error) {
+		s.mark = 0
+		return s.list(ctx)
+	}}
+}
+
+func open(t *testing.T, handler http.HandlerFunc) (*source, *httptest.Server) {
 	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
-	source, err := New(Config{Address: server.URL})
+	client, err := agent.New(program, agent.Config{Address: server.URL})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return source
+	return &source{agent: client}, server
 }
 
 // failing lists the source, and returns the ids. All machines must fail.
@@ -115,17 +126,12 @@ func TestTheRemovalOfAllServicesIsBelievedInTheEnd(t *testing.T) {
 
 // restartable returns a source, and a function that restarts its agent with other services. Each
 // service has a script check with the given status, and without output.
-func restartable(t *testing.T) (_ worker.Source, restart func(status string, ids ...string)) {
+func restartable(t *testing.T) (_ *source, restart func(status string, ids ...string)) {
 	var answer atomic.Value
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	s, server := open(t, func(w http.ResponseWriter, _ *http.Request) {
 		_ = json.NewEncoder(w).Encode(answer.Load())
-	}))
-	t.Cleanup(server.Close)
-	source, err := New(Config{Address: server.URL})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return source, func(status string, ids ...string) {
+	})
+	return s, func(status string, ids ...string) {
 		next := map[string]any{}
 		for _, id := range ids {
 			next[id] = map[string]string{"Service": id, "ServiceID": id, "CheckID": id, "Type": "script", "Status": status}
@@ -149,13 +155,44 @@ func TestARestartBetweenTwoRequestsIsNoticed(t *testing.T) {
 		{"passing", []string{"a"}, nil, []worker.Health{worker.Passing}}, // one error is enough
 	} {
 		restart(step.status, step.ids...)
-		machines, err := source.List(t.Context())
+		machines, err := source.list(t.Context())
 		var got []worker.Health
 		for _, m := range machines {
 			got = append(got, m.Health)
 		}
 		if !errors.Is(err, step.err) || !slices.Equal(got, step.want) {
 			t.Errorf("step %d: got %v, %v; want %v, %v", i, got, err, step.want, step.err)
+		}
+	}
+}
+
+func TestReconnectsDoNotExtendTheGraceOfACheck(t *testing.T) {
+	source, restart := restartable(t)
+	health := func(status string) worker.Health {
+		restart(status, "a")
+		machines, err := source.list(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return machines[0].Health
+	}
+	health("passing")
+	during := health("critical")
+	source.judge.back = source.judge.back.Add(-grace)
+	if after := health("critical"); during != worker.Pending || after != worker.Failing {
+		t.Errorf("the machine is %v during the grace, and %v after it", during, after)
+	}
+}
+
+func TestARestartThatEndedTheWatchIsNotReportedAgain(t *testing.T) {
+	source, restart := restartable(t)
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	for _, ids := range [][]string{{"a", "b"}, {"a"}} {
+		restart("passing", ids...)
+		_ = source.watch(ended, func() {})
+		if machines, err := source.list(t.Context()); err != nil || len(machines) != len(ids) {
+			t.Errorf("%v: got %d machines, %v", ids, len(machines), err)
 		}
 	}
 }

@@ -17,6 +17,10 @@ const pollEvery = 500 * time.Millisecond
 
 // watch reports changes until the agent cannot be asked.
 func (s *source) watch(ctx context.Context, changed func()) error {
+	if s.watched { // the daemon watches again only after an error
+		s.failed.Store(true)
+	}
+	s.watched = true
 	self, err := s.self(ctx)
 	if err == nil {
 		node := url.PathEscape(self.Config.NodeName)
@@ -29,7 +33,6 @@ func (s *source) watch(ctx context.Context, changed func()) error {
 	if ctx.Err() != nil {
 		return nil
 	}
-	s.failed.Store(true)
 	return err
 }
 

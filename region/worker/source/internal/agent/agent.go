@@ -14,7 +14,6 @@ import (
 	"io"
 	"net/http"
 	"strings"
-	"sync/atomic"
 	"time"
 )
 
@@ -47,7 +46,7 @@ type Client struct {
 	program Program
 	address address
 	http    *http.Transport // used directly, so that no redirect can send the token elsewhere
-	drops   atomic.Uint64
+	conns   connections
 }
 
 // New returns a client. It reads no file and opens no connection.
@@ -61,8 +60,8 @@ func New(program Program, cfg Config) (*Client, error) {
 	}
 	c := &Client{cfg: cfg, program: program, address: address}
 	c.http = &http.Transport{
-		DialContext:         c.countDrops(c.dial),
-		DialTLSContext:      c.countDrops(c.dialTLS),
+		DialContext:         c.conns.track(c.dial),
+		DialTLSContext:      c.conns.track(c.dialTLS),
 		DisableCompression:  true,
 		MaxIdleConnsPerHost: Parallel,
 		IdleConnTimeout:     time.Minute,

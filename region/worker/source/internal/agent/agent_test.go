@@ -42,18 +42,25 @@ func write(t *testing.T, path, text string) string {
 	return path
 }
 
-func TestOnlyAConnectionThatTheAgentClosesIsADrop(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-	defer server.Close()
-	c := newClient(t, Config{Address: server.URL})
-	for i, step := range []struct {
-		before  func()
-		dropped bool
-	}{{func() {}, false}, {c.http.CloseIdleConnections, false}, {server.CloseClientConnections, true}} {
-		step.before()
-		if _, err := c.Read(t.Context(), "/"); err != nil || (c.Drops() > 0) != step.dropped {
-			t.Errorf("step %d: %d drops, error %v", i, c.Drops(), err)
+func TestAClientIsConnectedWhileOneEarlierConnectionIsOpen(t *testing.T) {
+	c := serve(t, Config{}, http.NotFound)
+	dial := func() io.Closer {
+		conn, err := c.http.DialContext(t.Context(), "", "")
+		if err != nil {
+			t.Fatal(err)
 		}
+		return conn
+	}
+	first, second := dial(), dial()
+	mark := c.Mark()
+	defer dial().Close()
+	first.Close()
+	if !c.ConnectedSince(mark) {
+		t.Error("not connected, although the second connection is open")
+	}
+	second.Close()
+	if c.ConnectedSince(mark) {
+		t.Error("connected, although only a later connection is open")
 	}
 }
 
