@@ -178,7 +178,7 @@ func (s *globalSession) handleSafely(resp *globalv1.WatchResponse) (answered boo
 	defer func() {
 		if p := recover(); p != nil {
 			s.log.Error("panic while reading the directory", "peer", s.source, "panic", p)
-			err = fmt.Errorf("cannot read the message: %v", p)
+			err = fmt.Errorf("panic while reading a message from the global node: %v", p)
 		}
 	}()
 	return s.handle(resp)

@@ -76,7 +76,7 @@ type schemaFiles struct {
 }
 
 // errPending is the reason why a node that is new in its region is not ready.
-var errPending = errors.New("the node loads its schema files only after it has received the region's schema")
+var errPending = errors.New("the node is waiting for the region's schema from its peers, and will then load its schema files")
 
 // reloadResult is the result of a requested check of the files.
 type reloadResult struct {

@@ -97,7 +97,7 @@ Exits with 4 if some nodes were not reached.`,
 		"return to the region's data from before the last restore (reseed), or to the data with the given generation id")
 	f.Lookup("undo").NoOptDefVal = lastGeneration
 	f.StringVar(&flags.join, "join", "",
-		"address of a node that missed the region's last restore (reseed); it restarts empty, and fetches the data from its peers")
+		"wipe the node at this address, and let it copy the data from its peers; use it for a node that missed the reseed")
 	f.Uint64Var(&flags.budget, "budget", 10_000,
 		"limit on the total size of the restores that run at the same time, in megabytes; at least one restore always runs")
 	return c

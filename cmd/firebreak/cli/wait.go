@@ -120,7 +120,7 @@ func parsePoint(s string) (*clusterpb.Point, error) {
 	}
 	v, err := strconv.ParseUint(version, 10, 64)
 	if err != nil || v == 0 {
-		return nil, fmt.Errorf("point %q: version %q is not a positive integer", s, version)
+		return nil, fmt.Errorf("point %q: the version %q after @ is not a positive integer: copy the point from the JSON output of a write", s, version)
 	}
 	return &clusterpb.Point{Node: string(w.Node), Boot: w.Boot, Bits: w.Bits, Version: v}, nil
 }

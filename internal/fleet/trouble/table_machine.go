@@ -88,7 +88,7 @@ var machineRows = []Row{
 		Subject: []string{"machine"},
 	},
 	{
-		Cause: MoveUnfinished, Kind: Contested, Severity: Warning, Title: "Move not finished",
+		Cause: MoveUnfinished, Kind: Contested, Severity: Warning, Title: "Machine move not finished",
 		Text: []string{`Machine "{machine}" began to move from worker {worker} to {to} over 10 minutes ago, but its old copy is still running.`},
 		Steps: []Step{
 			{Text: "Check whether the machine is running on its new worker", Command: firebreak("machine", "get", "{machine}")},

@@ -90,7 +90,7 @@ func (im *Importer) load(ctx context.Context, t Table, src Source) error {
 		}
 		return exit.With(exit.Code(err), err)
 	case counts.Refused > 0:
-		return exit.With(exit.Failed, fmt.Errorf("%s: %d of %d rows: %w", t.Name, counts.Refused, counts.Rows, errRefused))
+		return exit.With(exit.Failed, fmt.Errorf("table %s: %w (%d of %d)", t.Name, errRefused, counts.Refused, counts.Rows))
 	}
 	return nil
 }
