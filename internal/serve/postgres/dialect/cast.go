@@ -61,7 +61,7 @@ func (x *translation) cast(i int) error {
 	case name != "" && x.is(i, "AS"):
 		x.replace(i, "AS "+name)
 	case len(x.edits[whole.from].before) > maxDepth:
-		return sqlstate.OverLimit.Errorf("one value has too many casts (::): remove some")
+		return sqlstate.OverLimit.Errorf("one value has more casts (::) than the limit allows: remove some")
 	case name != "" && whole.from < i:
 		x.edits[whole.from].before += "CAST("
 		x.replace(i, " AS "+name+")")
