@@ -45,14 +45,23 @@ func scripted(t *testing.T, states ...state) worker.Source {
 	})
 }
 
-// serve returns a source whose agent never restarts. It ignores reconnects, because net/http may
-// replace a connection on a busy host.
+// serve returns a source whose agent never restarts. A blocking query keeps one connection open,
+// because net/http may replace the others on a busy host.
 func serve(t *testing.T, handler http.HandlerFunc) worker.Source {
-	s, _ := open(t, handler)
-	return worker.Source{Watch: s.watch, List: func(ctx context.Context) ([]worker.Machine, error) {
-		s.mark = 0
-		return s.list(ctx)
-	}}
+	blocks := make(chan struct{})
+	s, _ := open(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/block" {
+			handler(w, r)
+		} else if r.URL.Query().Has("index") {
+			close(blocks)
+			<-r.Context().Done()
+		}
+	})
+	var query sync.WaitGroup
+	t.Cleanup(query.Wait)
+	query.Go(func() { _ = s.agent.Follow(t.Context(), "/block", func([]byte) error { return nil }) })
+	<-blocks
+	return worker.Source{List: s.list, Watch: s.watch}
 }
 
 func open(t *testing.T, handler http.HandlerFunc) (*source, *httptest.Server) {
