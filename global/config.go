@@ -21,7 +21,7 @@ type Config struct {
 	Fleet    string
 	Node     fleet.Worker
 	Locality string           // empty for none
-	Data     string           // directory of this node, with one database per lane and the list of known peers; created if missing
+	Data     string           // directory of this node, with one database per shard and the list of known peers; created if missing
 	Identity *identity.Source // certificate with role global; required
 
 	Gossip          string            // UDP host:port to bind; port 0 for any
@@ -40,7 +40,7 @@ type Config struct {
 	Network      network.Network // nil means the host's network
 	Control      string          // path of the file with the operator's switches; empty for none
 	Durability   sqlite.Durability
-	Budget       sqlite.Budget        // write limit of each writer of a lane; zero means 5,000 records a second with bursts of 100,000
+	Budget       sqlite.Budget        // write limit of each writer of a shard; zero means 5,000 records a second with bursts of 100,000
 	BrakeObserve bool                 // the brake holds no mass withdrawals back, and only shows what it would hold
 	BrakeAge     time.Duration        // the brake ignores apps that were in their region for a shorter time; zero means presence.MinBrakeAge
 	Logger       *slog.Logger         // nil discards

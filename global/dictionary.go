@@ -9,8 +9,8 @@ import (
 //go:embed dictionary1.bin
 var dictionary1 []byte
 
-// dictionaries returns the compression dictionaries for frames of the lanes. They
-// contain typical changesets; the tables have the same ids in every lane. To change a
+// dictionaries returns the compression dictionaries for frames of the shards. They
+// contain typical changesets; the tables have the same ids in every shard. To change a
 // dictionary, append one with a new number; keep the earlier ones while a version that
 // uses them may be in the cluster.
 func dictionaries() []replica.Dictionary {

@@ -47,7 +47,7 @@ func TestDictionariesAreNeverChanged(t *testing.T) {
 func TestDictionaryHoldsTheIDsOfThePresence(t *testing.T) {
 	all := dictionaries()
 	newest := all[len(all)-1].Bytes
-	table := laneTables("ams")[0]
+	table := shardTables("ams")[0]
 	ids := []record.ColumnID{record.ColumnID(table.ID)}
 	for _, c := range table.Columns {
 		if c.Name != "arrived" && c.Name != "held" { // few reports contain these columns
@@ -68,10 +68,10 @@ func TestReportsArePackedToTwoThirds(t *testing.T) {
 		t.Fatal(err)
 	}
 	row := presenceRow(presence.Record{Region: "ams", App: "shop-front", Class: 5, Rank: presence.Rank{
-		Generation: presence.Generation{Number: 3, Bits: 0x77aa}, Stamp: 1_791_234_567_890, Reporter: "worker-17",
+		Generation: presence.Generation{Number: 3, Bits: 0x77aa}, Timestamp: 1_791_234_567_890, Reporter: "worker-17",
 	}})
 	w := record.Incarnation{Node: "g2", Boot: 1_791_000_000, Bits: 0x1234567}
-	plain := replica.NewPush(changesetOf(t, laneTables("ams")[0], row, w, 4711))
+	plain := replica.NewPush(changesetOf(t, shardTables("ams")[0], row, w, 4711))
 	packed := packing.Push(plain)
 	if 3*len(packed) > 2*len(plain) {
 		t.Errorf("%d bytes are packed to %d", len(plain), len(packed))
@@ -96,15 +96,15 @@ func changesetOf(t *testing.T, table schema.Table, row store.Row, w record.Incar
 func sample(t *testing.T) (out []byte) {
 	const region = fleet.Region("reg")
 	w := record.Incarnation{Node: "g0", Boot: 1_780_000_000}
-	rank := presence.Rank{Generation: presence.Generation{Number: 1, Bits: 0xdeadbeef}, Stamp: 1_780_000_000_000, Reporter: "host-0000"}
+	rank := presence.Rank{Generation: presence.Generation{Number: 1, Bits: 0xdeadbeef}, Timestamp: 1_780_000_000_000, Reporter: "host-0000"}
 	r, err := regionRow(presence.Region{Name: region, Rank: rank})
 	if err != nil {
 		t.Fatal(err)
 	}
-	tables := laneTables(region)
+	tables := shardTables(region)
 	out = record.AppendChangeset(out, changesetOf(t, tables[1], r, w, 1))
 	for _, p := range []presence.Record{
-		{App: fleet.App(strings.Repeat("app-", 3)), WithdrawnSince: int64(rank.Stamp)},
+		{App: fleet.App(strings.Repeat("app-", 3)), WithdrawnSince: int64(rank.Timestamp)},
 		{App: "app-00000", Class: 2},
 		{App: "app-00000", Class: 1},
 	} {

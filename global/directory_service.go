@@ -19,7 +19,7 @@ type directoryService struct {
 	globalv1.UnimplementedDirectoryServiceServer
 	fleet        string
 	self         string // the name of this node
-	lanes        *lanes
+	shards       *shards
 	followers    *followers
 	checkServing func() error
 	frozen       func() bool // reports whether an operator has frozen this node's egress
@@ -43,7 +43,7 @@ func (s *directoryService) Lookup(_ context.Context, in *globalv1.LookupRequest)
 		return nil, err
 	}
 	out := &globalv1.LookupResponse{}
-	for _, l := range s.lanes.sorted() {
+	for _, l := range s.shards.sorted() {
 		l.withDirectory(func(c *directory.Core) {
 			if class := c.Class(app); class > 0 && !c.Removed() {
 				now := s.now()
@@ -63,8 +63,8 @@ func (s *directoryService) ListRegions(context.Context, *globalv1.ListRegionsReq
 		return nil, err
 	}
 	out := &globalv1.ListRegionsResponse{}
-	for _, l := range s.lanes.sorted() {
-		if s.lanes.listed(l.region) == nil {
+	for _, l := range s.shards.sorted() {
+		if s.shards.listed(l.region) == nil {
 			continue
 		}
 		info := &globalv1.RegionInfo{Region: string(l.region)}

@@ -78,8 +78,8 @@ func (s *gatewaySet) isEvicted(g gatewayStart) bool {
 
 // checkNotEvicted returns the error that ends the session of an evicted gateway.
 func (s *session) checkNotEvicted() error {
-	if !s.lane.gateways.isEvicted(gatewayStart{s.reporter, s.boot}) {
+	if !s.shard.gateways.isEvicted(gatewayStart{s.reporter, s.boot}) {
 		return nil
 	}
-	return status.Errorf(codes.FailedPrecondition, "node %s was evicted from region %s and has not reached its peers since: if it should rejoin, check its UDP port; otherwise stop it", s.reporter, s.lane.region)
+	return status.Errorf(codes.FailedPrecondition, "node %s was evicted from region %s and has not reached its peers since: if it should rejoin, check its UDP port; otherwise stop it", s.reporter, s.shard.region)
 }

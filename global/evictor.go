@@ -14,7 +14,7 @@ import (
 // evictor records that global nodes will not come back, so that status no longer lists them.
 type evictor struct {
 	self     record.Node
-	lanes    *lanes
+	shards   *shards
 	members  func() []mesh.Peer
 	responds func(context.Context, mesh.Peer) bool // reports whether a node answers at its gRPC address
 }
@@ -36,18 +36,18 @@ func (e evictor) evict(ctx context.Context, node, who string, _ bool) (boot uint
 	if name == e.self {
 		return 0, 0, fmt.Errorf("global node %q: %w: it is running and cannot evict itself; send the request to another global node", node, admin.ErrInUse)
 	}
-	if !known || e.lanes.isEvicted(name, boot) {
+	if !known || e.shards.isEvicted(name, boot) {
 		return 0, 0, fmt.Errorf("%w among the global nodes: %q", admin.ErrNoWorker, node)
 	}
 	if err := e.checkSilent(ctx, peer); err != nil {
 		return 0, 0, fmt.Errorf("global node %q: %w: %w", node, admin.ErrInUse, err)
 	}
 	row := store.Row{record.Of(node), record.Of(int64(boot)), record.Of(who)}
-	_, err = e.lanes.list.store.Update(ctx, func(tx store.Tx) error { return tx.Put(tableEvicted, row) })
+	_, err = e.shards.list.store.Update(ctx, func(tx store.Tx) error { return tx.Put(tableEvicted, row) })
 	if err != nil {
 		return 0, 0, fmt.Errorf("evict global node %q: %w", node, err)
 	}
-	return boot, 0, e.lanes.applyEviction(row)
+	return boot, 0, e.shards.applyEviction(row)
 }
 
 // silenceTimeout is how long a node that is about to be evicted may take to answer.

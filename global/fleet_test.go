@@ -199,13 +199,13 @@ func (g *gateway) presence(records ...presence.Record) {
 	g.send(&globalv1.ReportRequest{Part: &globalv1.ReportRequest_Presence{Presence: batch}})
 }
 
-func (g *gateway) record(app string, class presence.Class, stamp int64) presence.Record {
+func (g *gateway) record(app string, class presence.Class, timestamp int64) presence.Record {
 	r := presence.Record{
 		Region: g.region, App: fleet.App(app), Class: class,
-		Rank: presence.Rank{Generation: generation, Stamp: uint64(stamp), Reporter: g.name},
+		Rank: presence.Rank{Generation: generation, Timestamp: uint64(timestamp), Reporter: g.name},
 	}
 	if class == 0 {
-		r.WithdrawnSince = stamp
+		r.WithdrawnSince = timestamp
 	}
 	return r
 }

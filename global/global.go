@@ -2,12 +2,12 @@
 // regions that run each app. Gateways report for their own region only, global nodes
 // replicate the reports among themselves, and routers and operators read them.
 //
-// The data of each region is isolated in a lane, which has its own database file,
+// The data of each region is isolated in a shard, which has its own database file,
 // replication, queue, lock and write budget. A faulty or busy region therefore affects
-// no other region. The list of regions is a lane too. Its name is empty, its file is
-// global.db, and only operators write it. When the list first names a region, its lane
-// is opened. Frames for a lane that is not open are dropped; once it is open, it
-// synchronizes with the peers. One more lane has the rows of package issuer.
+// no other region. The list of regions is a shard too. Its name is empty, its file is
+// global.db, and only operators write it. When the list first names a region, its shard
+// is opened. Frames for a shard that is not open are dropped; once it is open, it
+// synchronizes with the peers. One more shard has the rows of package issuer.
 //
 // Confirmations are kept in memory only. They arrive again within seconds after a
 // restart.
@@ -45,7 +45,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
 	"github.com/firebreak-dev/firebreak/internal/serve/facts"
-	"github.com/firebreak-dev/firebreak/internal/serve/join/door"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/joinendpoint"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	"github.com/firebreak-dev/firebreak/internal/serve/watchdog"
 	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
@@ -53,13 +53,13 @@ import (
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
 
-// loopTimeout is how long the loop of a lane may make no progress before the watchdog
+// loopTimeout is how long the loop of a shard may make no progress before the watchdog
 // reports it. Writes may wait for a slow disk.
 const loopTimeout = 30 * time.Second
 
-// laneCache limits each cache of a lane's store, in bytes. Reads are answered from the
-// directories in memory, and a node has up to 64 lanes.
-const laneCache = 64 << 10
+// shardCache limits each cache of a shard's store, in bytes. Reads are answered from the
+// directories in memory, and a node has up to 64 shards.
+const shardCache = 64 << 10
 
 // Node is one global node. It builds, wires, runs and closes its parts, none of which has a
 // pointer to it. Safe for concurrent use.
@@ -70,15 +70,15 @@ type Node struct {
 	metrics      *metrics
 	control      *control.Control
 	watchdog     *watchdog.Watchdog
-	list         *laneStore // the list of regions
-	lanes        *lanes
+	list         *shardStore // the list of regions
+	shards       *shards
 	peers        *peers
 	serving      *servingGate
 	issuer       *issuer.Issuer
 	facts        *facts.Monitor
 	actions      *action.Journal
 	mesh         *quic.Mesh
-	packing      *replica.Packing // shared by all lanes
+	packing      *replica.Packing // shared by all shards
 	grpcListener net.Listener
 	admin        *admin.Server          // nil if no address is configured
 	checkpoints  *checkpoint.Supervisor // checkpoints of the list of regions; nil if none are configured
@@ -92,7 +92,7 @@ type Node struct {
 // Addresses tells where a node listens and where its databases are.
 type Addresses struct {
 	Gossip, GRPC, Admin string
-	DB                  string // directory with one database file per lane
+	DB                  string // directory with one database file per shard
 	Boot, Bits          uint64 // identify this start of the node, in the list of regions
 }
 
@@ -147,13 +147,13 @@ func (n *Node) open(ctx context.Context) (err error) {
 		_ = conn.Close() // closes it a second time, unless the mesh refused its configuration
 		return err
 	}
-	if n.list, err = n.openReplication("", db, listMesh{laneMesh{n.mesh, ""}, n.mesh}); err != nil {
+	if n.list, err = n.openReplication("", db, listMesh{shardMesh{n.mesh, ""}, n.mesh}); err != nil {
 		return err
 	}
 	if err := n.openCheckpoints(db); err != nil {
 		return err
 	}
-	n.lanes = newLanes(n.list, func(r fleet.Region) (*lane, error) { return n.openLane(ctx, r) })
+	n.shards = newShards(n.list, func(r fleet.Region) (*shard, error) { return n.openShard(ctx, r) })
 	n.actions = action.Open(action.Config{Dir: cfg.Data, Node: string(cfg.Node), Logger: cfg.Logger})
 	n.facts, err = facts.New(facts.Config{
 		Identity: cfg.Identity, Data: cfg.Data, Address: cmp.Or(cfg.GRPCAdvertise, cfg.GRPC), Gossip: n.mesh.Addr,
@@ -163,7 +163,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 		return err
 	}
 	n.serving = &servingGate{
-		seeded: len(cfg.Seeds) > 0, lanes: n.lanes, members: n.mesh.Peers, disk: n.facts.Disk,
+		seeded: len(cfg.Seeds) > 0, shards: n.shards, members: n.mesh.Peers, disk: n.facts.Disk,
 		gauge: n.metrics.serving, log: cfg.Logger,
 	}
 	if err := n.openIssuer(ctx); err != nil {
@@ -181,7 +181,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	return err
 }
 
-// openCheckpoints sets up checkpoints of the list of regions. Other lanes need none, because
+// openCheckpoints sets up checkpoints of the list of regions. Other shards need none, because
 // regions report their content again.
 func (n *Node) openCheckpoints(db *sqlite.DB) error {
 	if n.cfg.CheckpointDir == "" {
@@ -199,20 +199,20 @@ func (n *Node) openCheckpoints(db *sqlite.DB) error {
 	return err
 }
 
-func (n *Node) dbPath(laneName string) string {
-	if laneName == issuerLane {
-		return filepath.Join(n.cfg.Data, issuerLane, "issuer.db")
+func (n *Node) dbPath(shardName string) string {
+	if shardName == issuerShard {
+		return filepath.Join(n.cfg.Data, issuerShard, "issuer.db")
 	}
-	return filepath.Join(n.cfg.Data, cmp.Or(laneName, "global")+".db")
+	return filepath.Join(n.cfg.Data, cmp.Or(shardName, "global")+".db")
 }
 
-// openStore opens the database of a lane.
-func (n *Node) openStore(ctx context.Context, laneName string, tables []schema.Table) (*sqlite.DB, error) {
-	loop := n.watchdog.Loop("store "+laneName, loopTimeout)
+// openStore opens the database of a shard.
+func (n *Node) openStore(ctx context.Context, shardName string, tables []schema.Table) (*sqlite.DB, error) {
+	loop := n.watchdog.Loop("store "+shardName, loopTimeout)
 	db, err := sqlite.Open(ctx, sqlite.Config{
-		Path: n.dbPath(laneName), Fleet: n.cfg.Fleet, Cluster: "global", Lane: laneName,
+		Path: n.dbPath(shardName), Fleet: n.cfg.Fleet, Cluster: "global", Shard: shardName,
 		Node: record.Node(n.cfg.Node), Tables: tables, Durability: n.cfg.Durability, Budget: n.cfg.Budget,
-		Cache: laneCache, SetAside: true, Program: n.cfg.Version, Progress: loop.Mark,
+		Cache: shardCache, SetAside: true, Program: n.cfg.Version, Progress: loop.Mark,
 		Logger: n.cfg.Logger, Metrics: n.cfg.Registry,
 	})
 	if err != nil {
@@ -225,39 +225,39 @@ func (n *Node) openStore(ctx context.Context, laneName string, tables []schema.T
 	return db, nil
 }
 
-func (n *Node) openReplication(laneName string, db store.Store, via runner.Sender) (*laneStore, error) {
-	loop := n.watchdog.Loop("replica "+laneName, loopTimeout)
+func (n *Node) openReplication(shardName string, db store.Store, via runner.Sender) (*shardStore, error) {
+	loop := n.watchdog.Loop("replica "+shardName, loopTimeout)
 	r, err := runner.New(runner.Config{
-		Node: record.Node(n.cfg.Node), Lane: laneName, Store: db, Mesh: via, Packing: n.packing,
-		Fit:    func() bool { return n.serving.isFit() }, // n.serving is built after the list's replication
+		Node: record.Node(n.cfg.Node), Shard: shardName, Store: db, Mesh: via, Packing: n.packing,
+		Ready:  func() bool { return n.serving.isReady() }, // n.serving is built after the list's replication
 		Freeze: n.control.FreezeEgress, Seed: n.start.UnixNano(),
 		Logger: n.cfg.Logger, Metrics: n.cfg.Registry, Progress: loop.Mark,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("replicate database %q: %w", laneName, err)
+		return nil, fmt.Errorf("replicate database %q: %w", shardName, err)
 	}
-	return newLaneStore(laneName, db, r, n.peers, loop, n.cfg.Logger), nil
+	return newShardStore(shardName, db, r, n.peers, loop, n.cfg.Logger), nil
 }
 
-// openLane opens the lane of a region. If that fails, it returns a failed lane together
+// openShard opens the shard of a region. If that fails, it returns a failed shard together
 // with the error, so that other regions are served.
-func (n *Node) openLane(ctx context.Context, region fleet.Region) (*lane, error) {
+func (n *Node) openShard(ctx context.Context, region fleet.Region) (*shard, error) {
 	core := directory.New(directory.Config{Fleet: n.cfg.Fleet, Region: region, Observe: n.cfg.BrakeObserve, Age: n.cfg.BrakeAge})
 	n.metrics.regions.Inc()
-	led, err := n.openLaneStore(ctx, string(region), laneTables(region))
+	led, err := n.openShardStore(ctx, string(region), shardTables(region))
 	if err != nil {
 		n.cfg.Logger.Error("cannot open the database of a region", "region", string(region), "err", err)
-		return failedLane(region, core, err), err
+		return failedShard(region, core, err), err
 	}
-	return newLane(region, led, core, n.now, n.watchdog.Loop("lane "+string(region), loopTimeout)), nil
+	return newShard(region, led, core, n.now, n.watchdog.Loop("lane "+string(region), loopTimeout)), nil
 }
 
-func (n *Node) openLaneStore(ctx context.Context, name string, tables []schema.Table) (*laneStore, error) {
+func (n *Node) openShardStore(ctx context.Context, name string, tables []schema.Table) (*shardStore, error) {
 	db, err := n.openStore(context.WithoutCancel(ctx), name, tables)
 	if err != nil {
 		return nil, err
 	}
-	return n.openReplication(name, db, laneMesh{n.mesh, name})
+	return n.openReplication(name, db, shardMesh{n.mesh, name})
 }
 
 // now returns the current time for the directories.
@@ -282,11 +282,11 @@ func (n *Node) Addresses() Addresses {
 func (n *Node) Run(ctx context.Context) error {
 	defer n.closeStores()
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return n.mesh.Run(ctx, &laneRouter{n.lanes, n.peers, &n.facts.Peers, n.metrics}) })
+	group.Go(func() error { return n.mesh.Run(ctx, &shardRouter{n.shards, n.peers, &n.facts.Peers, n.metrics}) })
 	group.Go(func() error { return n.list.run(ctx) })
-	group.Go(func() error { return n.lanes.issuer.run(ctx) })
+	group.Go(func() error { return n.shards.issuer.run(ctx) })
 	group.Go(func() error { return n.issuer.Run(ctx) })
-	group.Go(func() error { return n.runLanes(ctx) })
+	group.Go(func() error { return n.runShards(ctx) })
 	group.Go(func() error { return n.serving.run(ctx) })
 	group.Go(func() error { return n.facts.Run(ctx) })
 	group.Go(func() error { return n.cfg.Identity.Run(ctx) })
@@ -306,18 +306,18 @@ func (n *Node) Run(ctx context.Context) error {
 	return nil
 }
 
-// runLanes runs each lane as soon as it is open. If a lane fails, only its region is
-// affected, unless its database is damaged: then runLanes returns the error, because
+// runShards runs each shard as soon as it is open. If a shard fails, only its region is
+// affected, unless its database is damaged: then runShards returns the error, because
 // the process must restart before it may read the disk again.
-func (n *Node) runLanes(ctx context.Context) error {
+func (n *Node) runShards(ctx context.Context) error {
 	var group sync.WaitGroup
 	defer group.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	disk := make(chan error, 1) // capacity 1: one error suffices to end the node
-	running := map[*lane]bool{}
+	running := map[*shard]bool{}
 	for {
-		for _, l := range n.lanes.sorted() {
+		for _, l := range n.shards.sorted() {
 			if !running[l] && l.failure() == nil {
 				running[l] = true
 				group.Go(func() {
@@ -336,7 +336,7 @@ func (n *Node) runLanes(ctx context.Context) error {
 			return nil
 		case err := <-disk:
 			return err
-		case <-n.lanes.opened:
+		case <-n.shards.opened:
 		}
 	}
 }
@@ -344,20 +344,20 @@ func (n *Node) runLanes(ctx context.Context) error {
 func (n *Node) server() *rpc.Server {
 	srv := rpc.NewServer(rpc.ServerConfig{
 		Identity: n.cfg.Identity, Fleet: n.cfg.Fleet, Callers: &n.facts.Callers, Succeeded: n.actions.Record,
-		Door: door.NewServer(n.issuer.Join, n.cfg.Registry), Logger: n.cfg.Logger, Metrics: n.cfg.Registry,
+		JoinEndpoint: joinendpoint.NewServer(n.issuer.Join, n.cfg.Registry), Logger: n.cfg.Logger, Metrics: n.cfg.Registry,
 		HTTP: admin.Public(admin.Config{Ready: n.serving.check, Alarms: n.facts.Alarms, Registry: n.cfg.Registry}),
 	})
 	globalv1.RegisterReportServiceServer(srv, &reportService{
-		lanes: n.lanes, now: n.now, frozen: n.control.FreezeEgress, metrics: n.metrics,
+		shards: n.shards, now: n.now, frozen: n.control.FreezeEgress, metrics: n.metrics,
 	})
 	globalv1.RegisterDirectoryServiceServer(srv, &directoryService{
-		fleet: n.cfg.Fleet, self: string(n.cfg.Node), lanes: n.lanes, followers: &n.followers,
+		fleet: n.cfg.Fleet, self: string(n.cfg.Node), shards: n.shards, followers: &n.followers,
 		checkServing: n.serving.check, frozen: n.control.FreezeEgress, now: n.now, status: n.status, metrics: n.metrics,
 	})
 	globalv1.RegisterOperatorServiceServer(srv, n.operator())
 	issuerv1.RegisterIssuerServiceServer(srv, n.issuer)
 	evictions := evictor{
-		self: record.Node(n.cfg.Node), lanes: n.lanes, members: n.mesh.Peers,
+		self: record.Node(n.cfg.Node), shards: n.shards, members: n.mesh.Peers,
 		responds: func(ctx context.Context, p mesh.Peer) bool {
 			expect := identity.Named(string(p.Node), identity.HasRole(n.cfg.Fleet, identity.Global))
 			return rpc.Answers(ctx, n.cfg.Network, p.Gateway, n.cfg.Identity, expect)
@@ -366,22 +366,22 @@ func (n *Node) server() *rpc.Server {
 	adminv1.RegisterAdminServiceServer(srv, admin.NewService(admin.Info{
 		Version: n.cfg.Version, Role: "global", Fleet: n.cfg.Fleet, Cluster: "global", Node: string(n.cfg.Node), Started: n.start,
 		Registry: n.cfg.Registry, Files: n.cfg.SupportFiles,
-	}, n.control).WithStores(n.adminLanes).WithWorkers(evictions.evict))
+	}, n.control).WithStores(n.adminShards).WithWorkers(evictions.evict))
 	return srv
 }
 
 func (n *Node) operator() *operatorService {
-	return &operatorService{lanes: n.lanes, checkServing: n.serving.check, now: n.now}
+	return &operatorService{shards: n.shards, checkServing: n.serving.check, now: n.now}
 }
 
-// adminLanes returns the databases of the regions and of their list for the admin service.
-func (n *Node) adminLanes() []admin.Lane {
+// adminShards returns the databases of the regions and of their list for the admin service.
+func (n *Node) adminShards() []admin.Shard {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	var out []admin.Lane
+	var out []admin.Shard
 	for _, db := range n.stores {
-		if db.Lane() != issuerLane {
-			out = append(out, admin.Lane{Name: db.Lane(), Records: db})
+		if db.Shard() != issuerShard {
+			out = append(out, admin.Shard{Name: db.Shard(), Records: db})
 		}
 	}
 	return out
@@ -424,13 +424,13 @@ func (n *Node) closeStores() {
 }
 
 // listMesh is the mesh for the replication of the list of regions. The incarnation of
-// this lane is the one that the node announces to its peers.
+// this shard is the one that the node announces to its peers.
 type listMesh struct {
-	laneMesh
+	shardMesh
 	announce interface{ SetIncarnation(boot, bits uint64) }
 }
 
 // SetIncarnation is called when the database of the list gets a new incarnation.
 func (m listMesh) SetIncarnation(boot, bits uint64) { m.announce.SetIncarnation(boot, bits) }
 
-var _ mesh.Mesh = laneMesh{}
+var _ mesh.Mesh = shardMesh{}

@@ -14,7 +14,7 @@ import (
 
 // The database file of one region contains the data of another one. The other regions
 // are served, the region is listed as existing, and an alarm names the file.
-func TestABrokenLaneCostsItsRegionAlone(t *testing.T) {
+func TestABrokenShardCostsItsRegionAlone(t *testing.T) {
 	w := newWorld(t)
 	g1 := w.start("g1")
 	w.addRegion(g1, "iad")
@@ -66,9 +66,9 @@ func TestABrokenLaneCostsItsRegionAlone(t *testing.T) {
 	}
 }
 
-// If the file of a lane contains garbage, the lane starts empty and the region's report
+// If the file of a shard contains garbage, the shard starts empty and the region's report
 // fills it again. The damaged file is kept.
-func TestADamagedLaneIsSetAsideAndFilledAgain(t *testing.T) {
+func TestADamagedShardIsSetAsideAndFilledAgain(t *testing.T) {
 	w := newWorld(t)
 	g1 := w.start("g1")
 	w.addRegion(g1, "iad")

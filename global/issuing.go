@@ -20,10 +20,10 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 )
 
-// The rows of the issuer have a lane of their own. No region can have its name. It has the issuing
+// The rows of the issuer have a shard of their own. No region can have its name. It has the issuing
 // key, so it is in no checkpoint and no answer, and only this user may enter its directory.
 const (
-	issuerLane  = "_issuer"
+	issuerShard = "_issuer"
 	tableIssuer = "fleet_issuer"
 )
 
@@ -36,42 +36,42 @@ func issuerTables() []schema.Table {
 	}.WithIDs()}
 }
 
-// hasIssuer reports whether a peer runs a release with the issuer's lane.
+// hasIssuer reports whether a peer runs a release with the issuer's shard.
 func hasIssuer(p mesh.Peer) bool { return release.Of(p.Protocol) >= release.Issuer }
 
-// openIssuer opens the issuer and its lane.
+// openIssuer opens the issuer and its shard.
 func (n *Node) openIssuer(ctx context.Context) error {
-	if err := os.MkdirAll(filepath.Dir(n.dbPath(issuerLane)), 0o700); err != nil {
+	if err := os.MkdirAll(filepath.Dir(n.dbPath(issuerShard)), 0o700); err != nil {
 		return fmt.Errorf("data directory: %w", err)
 	}
-	lane, err := n.openLaneStore(ctx, issuerLane, issuerTables())
+	shard, err := n.openShardStore(ctx, issuerShard, issuerTables())
 	if err != nil {
 		return fmt.Errorf("issuer: %w", err)
 	}
 	n.issuer = issuer.New(issuer.Config{
 		Identity: n.cfg.Identity, Ready: n.serving.check, Logger: n.cfg.Logger,
-		Put: func(ctx context.Context, rows ...issuer.Row) error { return putIssuerRows(ctx, lane, rows) },
+		Put: func(ctx context.Context, rows ...issuer.Row) error { return putIssuerRows(ctx, shard, rows) },
 		Directory: issuerDirectory{
 			self:  issuer.Process{Name: string(n.cfg.Node), GRPC: n.Addresses().GRPC, Gossip: n.mesh.Addr()},
 			peers: n.mesh.Peers, evicted: n.evictedNodes, followers: &n.followers, operator: n.operator(),
 		},
 	})
-	lane.speaks, lane.onBatch = hasIssuer, func() {}
-	lane.onRow = func(_ string, row store.Row, rank record.Rank) error {
+	shard.speaks, shard.onBatch = hasIssuer, func() {}
+	shard.onRow = func(_ string, row store.Row, rank record.Rank) error {
 		if err := rowWidth(row, 4); err != nil {
 			return err
 		}
 		return n.issuer.Apply(issuer.Row{Kind: row[0].Data, Key: row[1].Data, Written: row[2].Int,
 			Data: []byte(row[3].Data)}, string(rank))
 	}
-	n.lanes.issuer = lane
+	n.shards.issuer = shard
 	return nil
 }
 
 // putIssuerRows implements issuer.Config.Put.
-func putIssuerRows(ctx context.Context, lane *laneStore, rows []issuer.Row) error {
+func putIssuerRows(ctx context.Context, shard *shardStore, rows []issuer.Row) error {
 	stored := make([]store.Row, len(rows))
-	commit, err := lane.store.Update(ctx, func(tx store.Tx) error {
+	commit, err := shard.store.Update(ctx, func(tx store.Tx) error {
 		for i, r := range rows {
 			had, ok, err := tx.Get(tableIssuer, record.Of(r.Kind), record.Of(r.Key))
 			if err != nil {
@@ -93,7 +93,7 @@ func putIssuerRows(ctx context.Context, lane *laneStore, rows []issuer.Row) erro
 		return err
 	}
 	for _, row := range stored {
-		lane.applyRow(tableIssuer, row, commit.Point)
+		shard.applyRow(tableIssuer, row, commit.Point)
 	}
 	return nil
 }
@@ -124,7 +124,7 @@ func (d issuerDirectory) Routers() (out []issuer.Process) {
 }
 
 func (d issuerDirectory) Region(name string) (out issuer.Region) {
-	l := d.operator.lanes.get(fleet.Region(name))
+	l := d.operator.shards.get(fleet.Region(name))
 	if l == nil {
 		return out
 	}

@@ -3,15 +3,15 @@ package global
 import "github.com/prometheus/client_golang/prometheus"
 
 type metrics struct {
-	regions     prometheus.Gauge
-	serving     prometheus.Gauge
-	sessions    prometheus.Gauge
-	watches     prometheus.Gauge
-	reports     *prometheus.CounterVec // by outcome
-	confirmed   prometheus.Counter
-	badConfirm  prometheus.Counter
-	unknownLane prometheus.Counter
-	entries     prometheus.Counter
+	regions      prometheus.Gauge
+	serving      prometheus.Gauge
+	sessions     prometheus.Gauge
+	watches      prometheus.Gauge
+	reports      *prometheus.CounterVec // by outcome
+	confirmed    prometheus.Counter
+	badConfirm   prometheus.Counter
+	unknownShard prometheus.Counter
+	entries      prometheus.Counter
 }
 
 // newMetrics registers the metrics with reg. If reg is nil, they stay unregistered.
@@ -29,13 +29,13 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		watches:  gauge("firebreak_global_watches", "Routers that stream directory changes from this global node."),
 		reports: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "firebreak_global_reports_total", Help: "Reports of which apps a region runs, by outcome: written, stands (already stored), held (delayed by the guard against mass removals) or refused."}, []string{"outcome"}),
-		confirmed:   counter("firebreak_global_confirmations_total", "Confirmations accepted from regions. A confirmation says that a region's reported apps are still current."),
-		badConfirm:  counter("firebreak_global_confirmations_refused_total", "Confirmations of a region's reported apps that were rejected because they belong to another connection or generation (restore from backup)."),
-		unknownLane: counter("firebreak_global_unknown_lane_total", "Replication messages dropped because their region is not yet in this node's list of regions."),
-		entries:     counter("firebreak_global_entries_total", "Directory entries (which regions run an app) sent to routers."),
+		confirmed:    counter("firebreak_global_confirmations_total", "Confirmations accepted from regions. A confirmation says that a region's reported apps are still current."),
+		badConfirm:   counter("firebreak_global_confirmations_refused_total", "Confirmations of a region's reported apps that were rejected because they belong to another connection or generation (restore from backup)."),
+		unknownShard: counter("firebreak_global_unknown_lane_total", "Replication messages dropped because their region is not yet in this node's list of regions."),
+		entries:      counter("firebreak_global_entries_total", "Directory entries (which regions run an app) sent to routers."),
 	}
 	if reg != nil {
-		reg.MustRegister(m.regions, m.serving, m.sessions, m.watches, m.reports, m.confirmed, m.badConfirm, m.unknownLane, m.entries)
+		reg.MustRegister(m.regions, m.serving, m.sessions, m.watches, m.reports, m.confirmed, m.badConfirm, m.unknownShard, m.entries)
 	}
 	return m
 }

@@ -26,7 +26,7 @@ const defaultRelease = time.Hour
 // operatorService implements globalv1.OperatorServiceServer.
 type operatorService struct {
 	globalv1.UnimplementedOperatorServiceServer
-	lanes        *lanes
+	shards       *shards
 	checkServing func() error
 	now          func() instant.Instant
 }
@@ -51,7 +51,7 @@ func (s *operatorService) AddRegion(
 	if err := s.checkServing(); err != nil {
 		return nil, err
 	}
-	s.lanes.adoptsRegions.Store(false)
+	s.shards.adoptsRegions.Store(false)
 	return s.list(ctx, region, g)
 }
 
@@ -59,15 +59,15 @@ func (s *operatorService) AddRegion(
 func (s *operatorService) list(
 	ctx context.Context, region fleet.Region, g presence.Generation,
 ) (*globalv1.AddRegionResponse, error) {
-	g, existed, err := s.lanes.addRegion(ctx, region, g)
+	g, existed, err := s.shards.addRegion(ctx, region, g)
 	if err != nil {
 		return nil, status.Errorf(codes.Unavailable, "write the list of regions: %v", err)
 	}
-	if err := s.lanes.waitOpen(ctx, region); err != nil {
+	if err := s.shards.waitOpen(ctx, region); err != nil {
 		return nil, status.Errorf(codes.Unavailable, "the region was added to the list, but this global node has not opened its database yet: %v", err)
 	}
-	if s.lanes.listed(region) == nil { // it was removed before; undo that
-		if err := writeOverride(ctx, s.lanes.list, tableRemovals, region, 0); err != nil {
+	if s.shards.listed(region) == nil { // it was removed before; undo that
+		if err := writeOverride(ctx, s.shards.list, tableRemovals, region, 0); err != nil {
 			return nil, err
 		}
 	}
@@ -79,7 +79,7 @@ func (s *operatorService) list(
 func (s *operatorService) RaiseGeneration(
 	ctx context.Context, in *globalv1.RaiseGenerationRequest,
 ) (*globalv1.RaiseGenerationResponse, error) {
-	l, err := s.lane(ctx, in.GetRegion())
+	l, err := s.shard(ctx, in.GetRegion())
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +87,7 @@ func (s *operatorService) RaiseGeneration(
 	if g.Number > 1<<32 {
 		return nil, status.Errorf(codes.InvalidArgument, "generation number %d is above 2^32", g.Number)
 	}
-	if err := s.lanes.raiseGeneration(ctx, l.region, g); err != nil {
+	if err := s.shards.raiseGeneration(ctx, l.region, g); err != nil {
 		return nil, err
 	}
 	return &globalv1.RaiseGenerationResponse{}, nil
@@ -97,7 +97,7 @@ func (s *operatorService) RaiseGeneration(
 func (s *operatorService) RemoveRegion(
 	ctx context.Context, in *globalv1.RemoveRegionRequest,
 ) (*globalv1.RemoveRegionResponse, error) {
-	l, err := s.lane(ctx, in.GetRegion())
+	l, err := s.shard(ctx, in.GetRegion())
 	if err != nil {
 		return nil, err
 	}
@@ -108,10 +108,10 @@ func (s *operatorService) RemoveRegion(
 	if err := s.checkClosed(l); err != nil && !in.GetForce() {
 		return nil, err
 	}
-	s.lanes.adoptsRegions.Store(false)
+	s.shards.adoptsRegions.Store(false)
 	out := &globalv1.RemoveRegionResponse{}
 	l.withDirectory(func(c *directory.Core) { out.Apps = uint64(c.Present()) })
-	return out, writeOverride(ctx, s.lanes.list, tableRemovals, l.region, math.MaxInt64)
+	return out, writeOverride(ctx, s.shards.list, tableRemovals, l.region, math.MaxInt64)
 }
 
 // silentBeforeRemoval is how long a region must not have reported before it can be
@@ -120,7 +120,7 @@ func (s *operatorService) RemoveRegion(
 const silentBeforeRemoval = 24 * time.Hour
 
 // checkClosed returns an error if the region may only be down.
-func (s *operatorService) checkClosed(l *lane) error {
+func (s *operatorService) checkClosed(l *shard) error {
 	var silent time.Duration
 	var heard bool
 	l.withDirectory(func(c *directory.Core) { silent, heard = c.Age(s.now()) })
@@ -145,7 +145,7 @@ func (s *operatorService) checkClosed(l *lane) error {
 func (s *operatorService) ReleaseRegion(
 	ctx context.Context, in *globalv1.ReleaseRegionRequest,
 ) (*globalv1.ReleaseRegionResponse, error) {
-	l, err := s.lane(ctx, in.GetRegion())
+	l, err := s.shard(ctx, in.GetRegion())
 	if err != nil {
 		return nil, err
 	}
@@ -155,14 +155,14 @@ func (s *operatorService) ReleaseRegion(
 	}
 	out := &globalv1.ReleaseRegionResponse{UntilUnixMs: until}
 	l.withDirectory(func(c *directory.Core) { out.Held = uint64(len(c.BrakedApps())) })
-	return out, writeOverride(ctx, l.laneStore, tableReleases, l.region, until)
+	return out, writeOverride(ctx, l.shardStore, tableReleases, l.region, until)
 }
 
 // DrainRegion implements globalv1.OperatorServiceServer.
 func (s *operatorService) DrainRegion(
 	ctx context.Context, in *globalv1.DrainRegionRequest,
 ) (*globalv1.DrainRegionResponse, error) {
-	l, err := s.lane(ctx, in.GetRegion())
+	l, err := s.shard(ctx, in.GetRegion())
 	if err != nil {
 		return nil, err
 	}
@@ -175,7 +175,7 @@ func (s *operatorService) DrainRegion(
 	}
 	out := &globalv1.DrainRegionResponse{}
 	l.withDirectory(func(c *directory.Core) { out.Apps = uint64(c.Present()) })
-	return out, writeOverride(ctx, l.laneStore, tableDrains, l.region, until)
+	return out, writeOverride(ctx, l.shardStore, tableDrains, l.region, until)
 }
 
 // untilAfter returns the time `ms` milliseconds from now in Unix milliseconds. If ms is
@@ -190,9 +190,9 @@ func untilAfter(ms, otherwise int64) (int64, error) {
 	return time.Now().UnixMilli() + ms, nil
 }
 
-// lane returns the lane of a region, or an error if the region is not in the list or
+// shard returns the shard of a region, or an error if the region is not in the list or
 // cannot be served.
-func (s *operatorService) lane(ctx context.Context, name string) (*lane, error) {
+func (s *operatorService) shard(ctx context.Context, name string) (*shard, error) {
 	region := fleet.Region(name)
 	if err := region.Check(); err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
@@ -200,7 +200,7 @@ func (s *operatorService) lane(ctx context.Context, name string) (*lane, error) 
 	if err := s.checkServing(); err != nil {
 		return nil, err
 	}
-	l := s.lanes.listed(region)
+	l := s.shards.listed(region)
 	if l == nil {
 		return nil, status.Errorf(codes.NotFound, "region %q is not in the list of regions: see 'firebreak region list'", name)
 	}
@@ -212,7 +212,7 @@ func (s *operatorService) lane(ctx context.Context, name string) (*lane, error) 
 
 // writeOverride stores an operator's order about a region, which replaces the previous
 // one. It returns once this node applies it.
-func writeOverride(ctx context.Context, l *laneStore, table string, region fleet.Region, until int64) error {
+func writeOverride(ctx context.Context, l *shardStore, table string, region fleet.Region, until int64) error {
 	who, _ := rpc.PeerID(ctx)
 	var row store.Row
 	commit, err := l.store.Update(ctx, func(tx store.Tx) error {

@@ -77,16 +77,16 @@ func TestBadReportsAreRefusedWithTheReasonAndTheRestIsTaken(t *testing.T) {
 		code   globalv1.RefusalCode
 		says   string
 	}{
-		"a dotted app":             {bad(func(r *presence.Record) { r.App = "we.b" }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "we.b"},
-		"a long app":               {bad(func(r *presence.Record) { r.App = fleet.App(strings.Repeat("a", 64)) }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "63"},
-		"a record over its size":   {bad(func(r *presence.Record) { r.App = fleet.App(strings.Repeat("a", 300)) }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "256"},
-		"a class beyond all":       {bad(func(r *presence.Record) { r.Class = 99 }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "class"},
-		"another reporter":         {bad(func(r *presence.Record) { r.Rank.Reporter = "iad-2" }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "iad-2"},
-		"the maximum stamp":        {bad(func(r *presence.Record) { r.Rank.Stamp = math.MaxInt64 }), globalv1.RefusalCode_REFUSAL_CODE_NODE, "in the future"},
-		"a stamp beyond integers":  {bad(func(r *presence.Record) { r.Rank.Stamp = math.MaxUint64 }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "stamp"},
-		"a stamp a second ahead":   {bad(func(r *presence.Record) { r.Rank.Stamp += 60_000 }), globalv1.RefusalCode_REFUSAL_CODE_NODE, "in the future"},
-		"the maximum generation":   {bad(func(r *presence.Record) { r.Rank.Generation.Number = math.MaxInt64 }), globalv1.RefusalCode_REFUSAL_CODE_NODE, "generation"},
-		"a withdrawal without age": {bad(func(r *presence.Record) { r.Class = 0 }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "withdrawal time"},
+		"a dotted app":                {bad(func(r *presence.Record) { r.App = "we.b" }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "we.b"},
+		"a long app":                  {bad(func(r *presence.Record) { r.App = fleet.App(strings.Repeat("a", 64)) }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "63"},
+		"a record over its size":      {bad(func(r *presence.Record) { r.App = fleet.App(strings.Repeat("a", 300)) }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "256"},
+		"a class beyond all":          {bad(func(r *presence.Record) { r.Class = 99 }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "class"},
+		"another reporter":            {bad(func(r *presence.Record) { r.Rank.Reporter = "iad-2" }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "iad-2"},
+		"the maximum timestamp":       {bad(func(r *presence.Record) { r.Rank.Timestamp = math.MaxInt64 }), globalv1.RefusalCode_REFUSAL_CODE_NODE, "in the future"},
+		"a timestamp beyond integers": {bad(func(r *presence.Record) { r.Rank.Timestamp = math.MaxUint64 }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "stamp"},
+		"a timestamp a second ahead":  {bad(func(r *presence.Record) { r.Rank.Timestamp += 60_000 }), globalv1.RefusalCode_REFUSAL_CODE_NODE, "in the future"},
+		"the maximum generation":      {bad(func(r *presence.Record) { r.Rank.Generation.Number = math.MaxInt64 }), globalv1.RefusalCode_REFUSAL_CODE_NODE, "generation"},
+		"a withdrawal without age":    {bad(func(r *presence.Record) { r.Class = 0 }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "withdrawal time"},
 	} {
 		g.presence(c.record, g.record("good", 1, now))
 		got := g.refused()
@@ -102,7 +102,7 @@ func TestBadReportsAreRefusedWithTheReasonAndTheRestIsTaken(t *testing.T) {
 	}
 }
 
-func TestALosingReportIsAnsweredWithTheWinningStamp(t *testing.T) {
+func TestALosingReportIsAnsweredWithTheWinningTimestamp(t *testing.T) {
 	w := newWorld(t)
 	g1 := w.start("g1")
 	w.addRegion(g1, "iad")
@@ -114,7 +114,7 @@ func TestALosingReportIsAnsweredWithTheWinningStamp(t *testing.T) {
 	}
 	b.presence(b.record("web", 2, now-1))
 	if got := b.refused(); got.GetCode() != globalv1.RefusalCode_REFUSAL_CODE_LOST || got.GetWinningStamp() != uint64(now) {
-		t.Errorf("refused with %v, want LOST to stamp %d", got, now)
+		t.Errorf("refused with %v, want LOST to timestamp %d", got, now)
 	}
 	b.accepted()
 	b.presence(b.record("web", 2, now+1))
@@ -131,19 +131,19 @@ func TestRepeatedReportWritesNothing(t *testing.T) {
 	g := w.report(g1, "iad", "iad-1", nil)
 	g.presence(g.record("web", 3, nowMs()))
 	g.accepted()
-	before := laneRoot(w, g1, "iad")
+	before := shardRoot(w, g1, "iad")
 	for i := range 5 {
 		g.presence(g.record("web", 3, nowMs()+int64(i)))
 		if got := g.accepted(); got != 1 {
 			t.Fatalf("%d accepted, want 1", got)
 		}
 	}
-	if after := laneRoot(w, g1, "iad"); after != before {
-		t.Error("the same class under new stamps changed the store")
+	if after := shardRoot(w, g1, "iad"); after != before {
+		t.Error("the same class under new timestamps changed the store")
 	}
 }
 
-func laneRoot(w *world, n *running, region string) string {
+func shardRoot(w *world, n *running, region string) string {
 	w.t.Helper()
 	out, err := globalv1.NewDirectoryServiceClient(w.operator(n)).Status(w.t.Context(), &globalv1.StatusRequest{})
 	if err != nil {
@@ -154,7 +154,7 @@ func laneRoot(w *world, n *running, region string) string {
 			return l.GetRoot()
 		}
 	}
-	w.t.Fatalf("no lane of %s", region)
+	w.t.Fatalf("no shard of %s", region)
 	return ""
 }
 

@@ -22,7 +22,7 @@ func presenceRow(r presence.Record) store.Row {
 
 func rankValues(r presence.Rank) []record.Value {
 	return []record.Value{
-		record.Of(int64(r.Generation.Number)), record.Of(int64(r.Generation.Bits)), record.Of(int64(r.Stamp)), record.Of(string(r.Reporter)),
+		record.Of(int64(r.Generation.Number)), record.Of(int64(r.Generation.Bits)), record.Of(int64(r.Timestamp)), record.Of(string(r.Reporter)),
 	}
 }
 
@@ -30,7 +30,7 @@ func rankValues(r presence.Rank) []record.Value {
 func rankOf(v []record.Value) presence.Rank {
 	return presence.Rank{
 		Generation: presence.Generation{Number: uint64(v[0].Int), Bits: uint64(v[1].Int)},
-		Stamp:      uint64(v[2].Int), Reporter: fleet.Worker(v[3].Data),
+		Timestamp:  uint64(v[2].Int), Reporter: fleet.Worker(v[3].Data),
 	}
 }
 

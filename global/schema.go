@@ -28,10 +28,10 @@ func integer(name string) schema.Column {
 	return schema.Column{Name: name, Type: "INTEGER", NotNull: true, Default: record.Of(0)}
 }
 
-// laneTables returns the tables of a region's lane. Every global node checks their
+// shardTables returns the tables of a region's shard. Every global node checks their
 // constraints, so rows of other regions and invalid reports are withheld everywhere,
 // even if one global node is faulty.
-func laneTables(region fleet.Region) []schema.Table {
+func shardTables(region fleet.Region) []schema.Table {
 	subject := fmt.Sprintf("region = '%s'", region)
 	rank := []string{"generation_number", "generation_bits", "stamp", "reporter"}
 	ranks := []schema.Column{integer("generation_number"), integer("generation_bits"), integer("stamp"), text("reporter")}

@@ -18,12 +18,12 @@ var (
 	longName   = strings.Repeat("n", fleet.MaxNodeName)
 	longRegion = fleet.Region(strings.Repeat("r", fleet.MaxRegionName))
 	topRank    = presence.Rank{
-		Generation: presence.Generation{Number: 1 << 40, Bits: 1 << 63}, Stamp: 1 << 60, Reporter: fleet.Worker(longName),
+		Generation: presence.Generation{Number: 1 << 40, Bits: 1 << 63}, Timestamp: 1 << 60, Reporter: fleet.Worker(longName),
 	}
 )
 
 func TestTheLargestReportsStayUnderTheirCaps(t *testing.T) {
-	tables := laneTables(longRegion)
+	tables := shardTables(longRegion)
 	size := func(table int, row store.Row) int {
 		rec, err := tables[table].Record(row, "")
 		if err != nil {
@@ -65,7 +65,7 @@ func TestTheLargestReportsStayUnderTheirCaps(t *testing.T) {
 
 func TestAGlobalNodeKeepsOnlyTheseKindsOfRecord(t *testing.T) {
 	want := map[string]bool{tablePresence: true, tableRegions: true, tableDrains: true, tableReleases: true, tableGenerations: true, tableRemovals: true, tableEvicted: true}
-	for _, tbl := range append(laneTables("iad"), ListTables()...) {
+	for _, tbl := range append(shardTables("iad"), ListTables()...) {
 		if !want[tbl.Name] || tbl.Kind != record.Ranked {
 			t.Errorf("table %s of kind %v", tbl.Name, tbl.Kind)
 		}
@@ -73,20 +73,20 @@ func TestAGlobalNodeKeepsOnlyTheseKindsOfRecord(t *testing.T) {
 }
 
 // The tables themselves check what other global nodes send, so a faulty one does no
-// harm. For example, a row of another region in a lane is withheld.
+// harm. For example, a row of another region in a shard is withheld.
 func TestBadRowsOfAPeerAreWithheldAndTheRestIsShown(t *testing.T) {
 	ctx := t.Context()
 	db, err := sqlite.Open(ctx, sqlite.Config{
-		Path: filepath.Join(t.TempDir(), "iad.db"), Fleet: "test", Cluster: "global", Lane: "iad", Node: "g1",
-		Tables: laneTables("iad"), Durability: sqlite.OS,
+		Path: filepath.Join(t.TempDir(), "iad.db"), Fleet: "test", Cluster: "global", Shard: "iad", Node: "g1",
+		Tables: shardTables("iad"), Durability: sqlite.OS,
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = db.Close() })
-	rank := presence.Rank{Generation: presence.Generation{Number: 1}, Stamp: 10, Reporter: "n"}
+	rank := presence.Rank{Generation: presence.Generation{Number: 1}, Timestamp: 10, Reporter: "n"}
 	top := rank
-	top.Generation.Number, top.Stamp = 1<<62, 1<<62
+	top.Generation.Number, top.Timestamp = 1<<62, 1<<62
 	rows := map[string]store.Row{
 		"good":          presenceRow(presence.Record{Region: "iad", App: "good", Class: 1, Rank: rank}),
 		"foreign":       presenceRow(presence.Record{Region: "ams", App: "foreign", Class: 1, Rank: top}),
@@ -99,7 +99,7 @@ func TestBadRowsOfAPeerAreWithheldAndTheRestIsShown(t *testing.T) {
 	version := record.Sequence(0)
 	for name, row := range rows {
 		version++
-		if got := withheldBy(ctx, t, db, laneTables("iad")[0], row, record.Position{Incarnation: w, Sequence: version}); got != (name != "good") {
+		if got := withheldBy(ctx, t, db, shardTables("iad")[0], row, record.Position{Incarnation: w, Sequence: version}); got != (name != "good") {
 			t.Errorf("%s: withheld %v", name, got)
 		}
 	}
@@ -132,11 +132,11 @@ func withheldBy(ctx context.Context, t *testing.T, db store.Store, table schema.
 	return out[0].Withheld == 1
 }
 
-func TestQuestionsFindTheirLane(t *testing.T) {
-	for _, lane := range []string{"", "iad"} {
-		got, q, err := splitQuestion(joinQuestion(lane, []byte("what")))
-		if got != lane || string(q) != "what" || err != nil {
-			t.Errorf("lane %q came out as %q, %q, %v", lane, got, q, err)
+func TestQuestionsFindTheirShard(t *testing.T) {
+	for _, shard := range []string{"", "iad"} {
+		got, q, err := splitQuestion(joinQuestion(shard, []byte("what")))
+		if got != shard || string(q) != "what" || err != nil {
+			t.Errorf("shard %q came out as %q, %q, %v", shard, got, q, err)
 		}
 	}
 	for _, bad := range []string{"", "\x02", "\x02\x05iad", "\x01\x00x"} {

@@ -36,7 +36,7 @@ type servingState struct {
 type servingGate struct {
 	// Set before the first call, then constant.
 	seeded  bool // seeds are configured, so there should be other global nodes
-	lanes   *lanes
+	shards  *shards
 	members func() []mesh.Peer
 	disk    func() *clusterv1.Disk
 	gauge   prometheus.Gauge
@@ -75,7 +75,7 @@ func (g *servingGate) setState(s servingState) {
 }
 
 // run decides whether this node serves routers, until ctx ends. A node that cannot
-// write cannot keep its directory up to date. If a peer is fit, the node stops serving so that
+// write cannot keep its directory up to date. If a peer is ready, the node stops serving so that
 // routers follow that peer, and catches up before it serves again. Otherwise it goes on: global
 // nodes have the same data, so their disks may fill together, and routers need one of them.
 func (g *servingGate) run(ctx context.Context) error {
@@ -83,7 +83,7 @@ func (g *servingGate) run(ctx context.Context) error {
 	if !g.waitCaughtUp(ctx, begin) {
 		return nil
 	}
-	g.lanes.adoptsRegions.Store(len(g.lanes.sorted()) == 0)
+	g.shards.adoptsRegions.Store(len(g.shards.sorted()) == 0)
 	alone := len(g.alivePeers()) == 0 && g.seeded
 	for {
 		alone = alone && len(g.alivePeers()) == 0
@@ -93,22 +93,22 @@ func (g *servingGate) run(ctx context.Context) error {
 			return nil
 		case <-beat.Next(time.Second):
 		}
-		if g.checkWritable() != nil && g.hasFitPeer(ctx) && !g.waitCaughtUp(ctx, begin) {
+		if g.checkWritable() != nil && g.hasReadyPeer(ctx) && !g.waitCaughtUp(ctx, begin) {
 			return nil
 		}
 	}
 }
 
-// isFit reports whether this node serves and can write. A node is unfit before it asks for a fit
+// isReady reports whether this node serves and can write. A node is unready before it asks for a ready
 // peer, so two nodes never stop serving in favour of each other.
-func (g *servingGate) isFit() bool { return g.check() == nil && g.checkWritable() == nil }
+func (g *servingGate) isReady() bool { return g.check() == nil && g.checkWritable() == nil }
 
-// hasFitPeer asks the live peers whether one of them is fit.
-func (g *servingGate) hasFitPeer(ctx context.Context) bool {
+// hasReadyPeer asks the live peers whether one of them is ready.
+func (g *servingGate) hasReadyPeer(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
-	for _, r := range g.lanes.list.runner.Survey(ctx, g.alivePeers()) {
-		if r.Err == nil && r.Fit {
+	for _, r := range g.shards.list.runner.Survey(ctx, g.alivePeers()) {
+		if r.Err == nil && r.Ready {
 			return true
 		}
 	}
@@ -122,7 +122,7 @@ func (g *servingGate) checkWritable() error {
 	return nil
 }
 
-// waitCaughtUp waits until this node has received, in every lane, what its live peers
+// waitCaughtUp waits until this node has received, in every shard, what its live peers
 // had. Otherwise routers would first read old data from its disk. If peers are
 // configured and none is met within servesAloneAfter of begin, the node serves nevertheless and
 // raises an alarm. waitCaughtUp returns false if ctx ends.
@@ -150,10 +150,10 @@ func (g *servingGate) catchUp(ctx context.Context, late bool) error {
 	if len(alive) == 0 && g.seeded && !late {
 		return fmt.Errorf("it has not reached any other global node yet")
 	}
-	if err := waitFor(ctx, g.lanes.list.loaded); err != nil {
+	if err := waitFor(ctx, g.shards.list.loaded); err != nil {
 		return fmt.Errorf("read the list of regions: %w", err)
 	}
-	if err := g.lanes.list.waitCaughtUp(ctx, alive); err != nil {
+	if err := g.shards.list.waitCaughtUp(ctx, alive); err != nil {
 		return err
 	}
 	if err := g.listApplied(ctx); err != nil {
@@ -162,9 +162,9 @@ func (g *servingGate) catchUp(ctx context.Context, late bool) error {
 	if err := g.issuerCaughtUp(ctx); err != nil {
 		return err
 	}
-	for _, l := range g.lanes.sorted() {
+	for _, l := range g.shards.sorted() {
 		if l.failure() != nil {
-			continue // it raises an alarm; the other lanes are served
+			continue // it raises an alarm; the other shards are served
 		}
 		if err := l.ready(ctx); err != nil {
 			return fmt.Errorf("read region %s: %w", l.region, err)
@@ -184,16 +184,16 @@ func (g *servingGate) issuerCaughtUp(ctx context.Context) error {
 			peers = append(peers, p.Node)
 		}
 	}
-	if err := g.lanes.issuer.waitCaughtUp(ctx, peers); err != nil {
+	if err := g.shards.issuer.waitCaughtUp(ctx, peers); err != nil {
 		return err
 	}
-	_, err := g.lanes.issuer.load(ctx) // its feed may lag
+	_, err := g.shards.issuer.load(ctx) // its feed may lag
 	return err
 }
 
-// listApplied returns an error unless every region in the stored list has a lane.
+// listApplied returns an error unless every region in the stored list has a shard.
 func (g *servingGate) listApplied(ctx context.Context) error {
-	snap, err := g.lanes.list.store.Snapshot(ctx)
+	snap, err := g.shards.list.store.Snapshot(ctx)
 	if err != nil {
 		return err
 	}
@@ -203,7 +203,7 @@ func (g *servingGate) listApplied(ctx context.Context) error {
 		if err != nil {
 			return nil // following the list skips invalid rows too
 		}
-		if g.lanes.get(region) == nil {
+		if g.shards.get(region) == nil {
 			return fmt.Errorf("the database of region %s is not open yet", region)
 		}
 		return nil

@@ -36,7 +36,7 @@ const (
 // reportService implements globalv1.ReportServiceServer for gateways.
 type reportService struct {
 	globalv1.UnimplementedReportServiceServer
-	lanes   *lanes
+	shards  *shards
 	now     func() instant.Instant
 	frozen  func() bool
 	metrics *metrics
@@ -62,7 +62,7 @@ func (s *reportService) Report(stream globalv1.ReportService_ReportServer) error
 	s.metrics.sessions.Inc()
 	defer s.metrics.sessions.Dec()
 	session := &session{
-		service: s, lane: l, reporter: reporter, boot: first.GetHello().GetBoot(), stream: stream,
+		service: s, shard: l, reporter: reporter, boot: first.GetHello().GetBoot(), stream: stream,
 		answers: make(chan *globalv1.ReportResponse, answerQueue), lastToken: randomToken(),
 	}
 	if err := session.checkNotEvicted(); err != nil {
@@ -91,7 +91,7 @@ func (s *reportService) Report(stream globalv1.ReportService_ReportServer) error
 
 // admit checks the first message of a session. A gateway may report only for the region
 // in its certificate, under its own name, and in the region's current generation.
-func (s *reportService) admit(ctx context.Context, caller identity.ID, hello *globalv1.ReportHello) (*lane, fleet.Worker, error) {
+func (s *reportService) admit(ctx context.Context, caller identity.ID, hello *globalv1.ReportHello) (*shard, fleet.Worker, error) {
 	if hello == nil {
 		return nil, "", status.Error(codes.InvalidArgument, "the first message of a report session must be a hello")
 	}
@@ -102,16 +102,16 @@ func (s *reportService) admit(ctx context.Context, caller identity.ID, hello *gl
 		return nil, "", status.Error(codes.Unavailable, "this node's outgoing traffic is frozen by a kill switch in its control file")
 	}
 	got := wire.DecodeGeneration(hello.GetGeneration())
-	if err := s.lanes.adoptRegion(ctx, fleet.Region(hello.GetRegion()), got); err != nil {
+	if err := s.shards.adoptRegion(ctx, fleet.Region(hello.GetRegion()), got); err != nil {
 		return nil, "", status.Errorf(codes.Unavailable, "add region %s to the list of regions: %v", hello.GetRegion(), err)
 	}
-	l := s.lanes.listed(fleet.Region(hello.GetRegion()))
+	l := s.shards.listed(fleet.Region(hello.GetRegion()))
 	if l == nil {
-		s.lanes.unlisted.record(fleet.Region(hello.GetRegion()), unlistedReport{time.Now(), got, s.lanes.get(fleet.Region(hello.GetRegion())) != nil})
+		s.shards.unlisted.record(fleet.Region(hello.GetRegion()), unlistedReport{time.Now(), got, s.shards.get(fleet.Region(hello.GetRegion())) != nil})
 		return nil, "", notListedError(fleet.Region(hello.GetRegion()), got)
 	}
-	s.lanes.unlisted.forget(l.region)
-	if err := l.ready(ctx); errors.Is(err, errLaneEnded) {
+	s.shards.unlisted.forget(l.region)
+	if err := l.ready(ctx); errors.Is(err, errShardEnded) {
 		return nil, "", status.Error(codes.Unavailable, err.Error())
 	} else if err != nil {
 		return nil, "", err
@@ -129,7 +129,7 @@ func (s *reportService) admit(ctx context.Context, caller identity.ID, hello *gl
 // session is the report session of one gateway.
 type session struct {
 	service  *reportService
-	lane     *lane
+	shard    *shard
 	reporter fleet.Worker
 	boot     uint64 // of the reporter
 	stream   globalv1.ReportService_ReportServer
@@ -170,7 +170,7 @@ func (s *session) receive(ctx context.Context) error {
 			return status.Errorf(codes.ResourceExhausted, "message of %d bytes is over the limit of %d", size, budgetBurst)
 		}
 		came := time.Now()
-		if err := s.lane.budget.WaitN(ctx, size); err != nil {
+		if err := s.shard.budget.WaitN(ctx, size); err != nil {
 			return err
 		}
 		s.delayed = time.Since(came)
@@ -185,7 +185,7 @@ func (s *session) receive(ctx context.Context) error {
 		case *globalv1.ReportRequest_Confirmation:
 			s.confirm(p.Confirmation)
 		case *globalv1.ReportRequest_Evicted:
-			s.lane.gateways.evict(p.Evicted.GetGateways())
+			s.shard.gateways.evict(p.Evicted.GetGateways())
 		case *globalv1.ReportRequest_Hello:
 			return status.Error(codes.InvalidArgument, "the session has already received a hello")
 		}
@@ -208,7 +208,7 @@ func (s *session) submitPresence(ctx context.Context, batch []*globalv1.Presence
 			}
 			continue
 		}
-		o.presence = append(o.presence, wire.DecodeRecord(s.lane.region, m))
+		o.presence = append(o.presence, wire.DecodeRecord(s.shard.region, m))
 	}
 	return s.submit(ctx, o)
 }
@@ -230,7 +230,7 @@ func (s *session) submitRegion(ctx context.Context, m *globalv1.RegionRecord) er
 // submit has a report judged and queues the answers: one for each refusal, then the
 // number of accepted records.
 func (s *session) submit(ctx context.Context, o submission) error {
-	a := s.lane.submit(ctx, o)
+	a := s.shard.submit(ctx, o)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -263,20 +263,20 @@ func (s *session) confirm(m *globalv1.Confirmation) {
 	age, ok := s.ageOf(m.GetToken(), now.Mono)
 	digest, whole := presence.ParseDigest(m.GetDigest())
 	good := ok && whole && m.GetAlgorithm() == presence.DigestAlgorithm &&
-		m.GetRegion() == string(s.lane.region) && m.GetReporter() == string(s.reporter)
+		m.GetRegion() == string(s.shard.region) && m.GetReporter() == string(s.reporter)
 	if good {
 		in := directory.Confirmation{
 			Generation: wire.DecodeGeneration(m.GetGeneration()), Reporter: s.reporter, Boot: m.GetBoot(), Digest: digest,
 			Offered: m.GetOfferedWithdrawals(), Withheld: m.GetWithheld(), Alone: m.GetAlone(), Age: age,
 		}
-		s.lane.withDirectory(func(c *directory.Core) { good = c.Confirm(now, in) == nil })
+		s.shard.withDirectory(func(c *directory.Core) { good = c.Confirm(now, in) == nil })
 	}
 	if !good {
 		s.service.metrics.badConfirm.Inc()
 		return
 	}
 	s.service.metrics.confirmed.Inc()
-	s.lane.readers.sendAll()
+	s.shard.readers.sendAll()
 }
 
 // ageOf returns how long ago a token was sent. It returns false for an unknown token.

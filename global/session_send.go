@@ -31,8 +31,8 @@ func streamEnd(err, done error) error {
 // answers. No other goroutine sends on the stream.
 func (s *session) send(ctx context.Context) error {
 	b := newWakeSignal()
-	s.lane.readers.add(b)
-	defer s.lane.readers.remove(b)
+	s.shard.readers.add(b)
+	defer s.shard.readers.remove(b)
 	ticker := time.NewTicker(tokenInterval)
 	defer ticker.Stop()
 	if err := s.sendOwnRows(); err != nil {
@@ -66,15 +66,15 @@ func (s *session) sendToken() error {
 	if s.service.frozen() {
 		return status.Error(codes.Unavailable, "this node's outgoing traffic is frozen by a kill switch in its control file")
 	}
-	token := &globalv1.Token{Token: s.newToken(), Gateways: s.lane.gateways.others(s.reporter)}
+	token := &globalv1.Token{Token: s.newToken(), Gateways: s.shard.gateways.others(s.reporter)}
 	return s.stream.Send(&globalv1.ReportResponse{Part: &globalv1.ReportResponse_Token{Token: token}})
 }
 
 // sendOwnRows sends the region's records that have changed since the last call; the
 // first call sends all.
 func (s *session) sendOwnRows() error {
-	if err := s.lane.failure(); err != nil {
-		return status.Error(codes.Unavailable, errLaneEnded.Error())
+	if err := s.shard.failure(); err != nil {
+		return status.Error(codes.Unavailable, errShardEnded.Error())
 	}
 	for {
 		part, more := s.nextPart()
@@ -92,7 +92,7 @@ func (s *session) sendOwnRows() error {
 
 // nextPart returns the next message, or nil if nothing has changed.
 func (s *session) nextPart() (nextPart *globalv1.OwnReport, more bool) {
-	s.lane.withDirectory(func(c *directory.Core) {
+	s.shard.withDirectory(func(c *directory.Core) {
 		entries := c.ChangesSince(s.seq, ownPartSize)
 		more = len(entries) == ownPartSize
 		if len(entries) == 0 && s.sentAll && s.toldConfirmed == c.ConfirmedVersion() {

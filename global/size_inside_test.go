@@ -18,16 +18,16 @@ func liveBytes() int {
 	return int(m.HeapAlloc)
 }
 
-// Each record has a stamp and a changeset of its own, as when apps come one by one. The ranks are
+// Each record has a timestamp and a changeset of its own, as when apps come one by one. The ranks are
 // those of the store, so the test also fails if presence.EntryRank expects another layout.
 func TestAPairTakesLittleMemory(t *testing.T) {
 	const pairs = 15_625
-	table := laneTables("iad")[0]
+	table := shardTables("iad")[0]
 	before, c := liveBytes(), directory.New(directory.Config{Fleet: "test", Region: "iad"})
 	for i := range uint64(pairs) {
 		r := presence.Record{
 			Region: "iad", App: fleet.App(fmt.Sprintf("customer-%010d", i)), Class: 1,
-			Rank: presence.Rank{Generation: presence.Generation{Number: 1, Bits: 7}, Stamp: i*0x0101010101 + 1, Reporter: "worker-1"},
+			Rank: presence.Rank{Generation: presence.Generation{Number: 1, Bits: 7}, Timestamp: i*0x0101010101 + 1, Reporter: "worker-1"},
 		}
 		at := record.Position{Incarnation: record.Incarnation{Node: "global-1", Boot: 1}, Sequence: record.Sequence(i + 1)}
 		rank, err := table.Rank(presenceRow(r), at)

@@ -14,9 +14,9 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
-	"github.com/firebreak-dev/firebreak/internal/serve/alarm"
+	"github.com/firebreak-dev/firebreak/internal/serve/finding"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
 
@@ -24,7 +24,7 @@ import (
 func (n *Node) status(ctx context.Context) *globalv1.StatusResponse {
 	state, w := n.serving.current(), n.list.store.Incarnation()
 	facts := n.facts.Facts(n.alarms())
-	alarms := trouble.AlarmsOf(facts)
+	alarms := alarm.FindingsOf(facts)
 	out := &globalv1.StatusResponse{
 		Fleet: n.cfg.Fleet, Node: string(n.cfg.Node), Boot: w.Boot, Bits: w.Bits,
 		Version: n.cfg.Version, Protocol: uint32(release.Newest),
@@ -37,7 +37,7 @@ func (n *Node) status(ctx context.Context) *globalv1.StatusResponse {
 	peers := n.mesh.Peers()
 	out.Evicted = n.evictedNodes(peers)
 	for _, p := range peers {
-		if n.lanes.isEvicted(p.Node, p.Boot) && p.State != mesh.Alive {
+		if n.shards.isEvicted(p.Node, p.Boot) && p.State != mesh.Alive {
 			continue
 		}
 		out.Members = append(out.Members, &globalv1.Member{
@@ -45,8 +45,8 @@ func (n *Node) status(ctx context.Context) *globalv1.StatusResponse {
 			Address: p.Address, Grpc: p.Gateway, Version: p.Version, Protocol: p.Protocol,
 		})
 	}
-	out.Lanes = append(out.Lanes, laneStatus(ctx, n.list, 0))
-	for _, l := range n.lanes.sorted() {
+	out.Lanes = append(out.Lanes, shardStatus(ctx, n.list, 0))
+	for _, l := range n.shards.sorted() {
 		rows := 0
 		removed := false
 		l.withDirectory(func(c *directory.Core) {
@@ -56,7 +56,7 @@ func (n *Node) status(ctx context.Context) *globalv1.StatusResponse {
 			}
 		})
 		if !removed {
-			out.Lanes = append(out.Lanes, laneStatus(ctx, l.laneStore, rows))
+			out.Lanes = append(out.Lanes, shardStatus(ctx, l.shardStore, rows))
 		}
 	}
 	out.Alarms, out.AlarmKinds = alarms.Texts(), alarms.Kinds()
@@ -65,7 +65,7 @@ func (n *Node) status(ctx context.Context) *globalv1.StatusResponse {
 
 // evictedNodes returns the global nodes that were evicted and have not come back, sorted.
 func (n *Node) evictedNodes(peers []mesh.Peer) (out []string) {
-	evicted := n.lanes.evictions()
+	evicted := n.shards.evictions()
 	delete(evicted, record.Node(n.cfg.Node))
 	for _, p := range peers {
 		if p.Boot > evicted[p.Node] || p.State == mesh.Alive {
@@ -83,13 +83,13 @@ func (n *Node) evictedNodes(peers []mesh.Peer) (out []string) {
 const unheardGrace = 15 * time.Second
 
 // alarms lists the problems that need an operator, as far as this node sees them.
-func (n *Node) alarms() (out trouble.Alarms) {
-	out = slices.Concat(out, alarm.OfMesh(n.mesh), n.control.Alarms(), n.lanes.unlisted.alarms(time.Now()))
+func (n *Node) alarms() (out alarm.Findings) {
+	out = slices.Concat(out, finding.OfMesh(n.mesh), n.control.Alarms(), n.shards.unlisted.alarms(time.Now()))
 	if n.checkpoints != nil {
-		out = append(out, alarm.OfCheckpoints(n.checkpoints.Status())...)
+		out = append(out, finding.OfCheckpoints(n.checkpoints.Status())...)
 	}
 	regions, heard := 0, false
-	for _, l := range n.lanes.sorted() {
+	for _, l := range n.shards.sorted() {
 		l.withDirectory(func(c *directory.Core) {
 			if !c.Removed() {
 				_, ever := c.Age(n.now())
@@ -99,14 +99,14 @@ func (n *Node) alarms() (out trouble.Alarms) {
 		})
 	}
 	if regions > 0 && !heard && time.Since(n.start) > unheardGrace {
-		out.Raise(trouble.GlobalNotListed, trouble.Args{"address": n.Addresses().GRPC})
+		out.Raise(alarm.GlobalNotListed, alarm.Args{"address": n.Addresses().GRPC})
 	}
-	failures := n.lanes.failures()
+	failures := n.shards.failures()
 	for _, region := range slices.Sorted(maps.Keys(failures)) {
-		out.Raise(trouble.LaneFailed, trouble.Args{"region": string(region), "detail": fmt.Sprint(failures[region])})
+		out.Raise(alarm.ShardFailed, alarm.Args{"region": string(region), "detail": fmt.Sprint(failures[region])})
 	}
 	if n.serving.current().alone {
-		out.Raise(trouble.GlobalMetNoPeer, nil)
+		out.Raise(alarm.GlobalMetNoPeer, nil)
 	}
 	return out
 }
@@ -116,21 +116,21 @@ func (n *Node) alarmsGauge() prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "firebreak_global_alarms",
 		Help: "Active alarms of this global node. 'firebreak status' lists them and how to fix them.",
-	}, func() float64 { return float64(len(trouble.AlarmsOf(n.facts.Facts(n.alarms())))) })
+	}, func() float64 { return float64(len(alarm.FindingsOf(n.facts.Facts(n.alarms())))) })
 }
 
-func laneStatus(ctx context.Context, l *laneStore, rows int) *globalv1.LaneStatus {
+func shardStatus(ctx context.Context, l *shardStore, rows int) *globalv1.LaneStatus {
 	if l.runner == nil {
-		return &globalv1.LaneStatus{Region: l.lane} // the lane failed to open; there is an alarm for it
+		return &globalv1.LaneStatus{Region: l.shard} // the shard failed to open; there is an alarm for it
 	}
 	root := l.store.Received().Digest()
 	return &globalv1.LaneStatus{
-		Region: l.lane, Root: hex.EncodeToString(root[:]), Rows: uint64(rows),
+		Region: l.shard, Root: hex.EncodeToString(root[:]), Rows: uint64(rows),
 		Gaps: l.runner.Stats().MostBehind(), Withheld: uint64(len(withheld(ctx, l.store))),
 	}
 }
 
-// withheld lists the records of a lane that were received but are not shown.
+// withheld lists the records of a shard that were received but are not shown.
 func withheld(ctx context.Context, db store.Store) []store.Withheld {
 	snap, err := db.Snapshot(ctx)
 	if err != nil {

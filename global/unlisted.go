@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 )
 
@@ -54,7 +54,7 @@ func (s *unlistedRegions) forget(region fleet.Region) {
 
 // alarms returns one alarm per region. The texts are equal at all global nodes, so that
 // the fleet shows each only once.
-func (s *unlistedRegions) alarms(now time.Time) (out trouble.Alarms) {
+func (s *unlistedRegions) alarms(now time.Time) (out alarm.Findings) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, region := range slices.Sorted(maps.Keys(s.last)) {
@@ -63,9 +63,9 @@ func (s *unlistedRegions) alarms(now time.Time) (out trouble.Alarms) {
 		case now.Sub(one.at) > unlistedFor:
 			delete(s.last, region)
 		case one.removed:
-			out.Raise(trouble.RemovedRegionRuns, trouble.Args{"region": string(region)})
+			out.Raise(alarm.RemovedRegionRuns, alarm.Args{"region": string(region)})
 		default:
-			out.Raise(trouble.RegionNotListed, trouble.Args{"region": string(region), "generation": one.generation.String()})
+			out.Raise(alarm.RegionNotListed, alarm.Args{"region": string(region), "generation": one.generation.String()})
 		}
 	}
 	return out
@@ -75,7 +75,7 @@ func (s *unlistedRegions) alarms(now time.Time) (out trouble.Alarms) {
 // in the detail; those of the previous release show the message.
 func notListedError(region fleet.Region, g presence.Generation) error {
 	s := status.Newf(codes.FailedPrecondition, "region %s is not in the list of regions; to add it: %s", region, fleet.Command("region", "add", string(region), "--generation", g.String()))
-	if detailed, err := s.WithDetails(&clusterv1.Alarm{Cause: string(trouble.RegionNotListed)}); err == nil {
+	if detailed, err := s.WithDetails(&clusterv1.Alarm{Cause: string(alarm.RegionNotListed)}); err == nil {
 		s = detailed
 	}
 	return s.Err()

@@ -19,16 +19,16 @@ func TestADatabaseOfAnEarlierVersionOpensAsItIs(t *testing.T) {
 	open := func(tables []schema.Table) *sqlite.DB {
 		t.Helper()
 		db, err := sqlite.Open(t.Context(), sqlite.Config{
-			Path: path, Fleet: "test", Cluster: "global", Lane: "iad", Node: "g1", Tables: tables, Durability: sqlite.OS,
+			Path: path, Fleet: "test", Cluster: "global", Shard: "iad", Node: "g1", Tables: tables, Durability: sqlite.OS,
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return db
 	}
-	early := laneTables("iad")
+	early := shardTables("iad")
 	early[0].Columns = slices.DeleteFunc(slices.Clone(early[0].Columns), func(c schema.Column) bool { return c.Name == "arrived" || c.Name == "held" })
-	r := presence.Record{Region: "iad", App: "web", Class: 3, Rank: presence.Rank{Generation: presence.Generation{Number: 1}, Stamp: 10, Reporter: "n"}}
+	r := presence.Record{Region: "iad", App: "web", Class: 3, Rank: presence.Rank{Generation: presence.Generation{Number: 1}, Timestamp: 10, Reporter: "n"}}
 	db := open(early)
 	_, err := db.Update(t.Context(), func(tx store.Tx) error { return tx.Put(tablePresence, presenceRow(r)[:8]) })
 	if err != nil {
@@ -37,7 +37,7 @@ func TestADatabaseOfAnEarlierVersionOpensAsItIs(t *testing.T) {
 	if err := db.Close(); err != nil {
 		t.Fatal(err)
 	}
-	db = open(laneTables("iad"))
+	db = open(shardTables("iad"))
 	defer func() { _ = db.Close() }()
 	snap, err := db.Snapshot(t.Context())
 	if err != nil {

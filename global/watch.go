@@ -84,8 +84,8 @@ func (w *watch) receive() {
 
 func (w *watch) run() error {
 	b := newWakeSignal()
-	w.service.lanes.watch(b)
-	defer w.service.lanes.unwatch(b)
+	w.service.shards.watch(b)
+	defer w.service.shards.unwatch(b)
 	snapshot := &globalv1.DirectorySnapshot{Fleet: w.service.fleet, Node: w.service.self}
 	if err := w.stream.Send(&globalv1.WatchResponse{Part: &globalv1.WatchResponse_Snapshot{Snapshot: snapshot}}); err != nil {
 		return err
@@ -126,7 +126,7 @@ func (w *watch) run() error {
 // whether there are more. When there are none for the first time, it tells the router
 // that it has the whole directory.
 func (w *watch) sendEntries() (more bool, err error) {
-	for _, l := range w.service.lanes.sorted() {
+	for _, l := range w.service.shards.sorted() {
 		var entries []directory.Entry
 		l.withDirectory(func(c *directory.Core) { entries = c.ChangesSince(w.seqs[l.region], entriesPerRegion) })
 		if len(entries) == 0 {
@@ -186,7 +186,7 @@ func entryMessage(region fleet.Region, e directory.Entry) *globalv1.DirectoryEnt
 // sendConfirmations answers a token with the latest confirmations of all regions.
 func (w *watch) sendConfirmations(token uint64) error {
 	out := &globalv1.Confirmations{Token: token}
-	for _, l := range w.service.lanes.sorted() {
+	for _, l := range w.service.shards.sorted() {
 		l.withDirectory(func(c *directory.Core) {
 			for _, a := range c.Confirmations(w.service.now()) {
 				out.Confirmations = append(out.Confirmations, &globalv1.Confirmation{

@@ -147,11 +147,11 @@ func TestAStuckRouterHoldsUpNobody(t *testing.T) {
 	r.until(synced)
 	g := w.report(g1, "iad", "iad-1", nil)
 	classes := []presence.Class{1, 2, 3}
-	stamp := nowMs() - 100_000
+	timestamp := nowMs() - 100_000
 	for round := range 15 {
 		var records []presence.Record
 		for i := range 400 {
-			records = append(records, g.record(fmt.Sprintf("%s-%050d", "app", i), classes[round%3], stamp+int64(round)))
+			records = append(records, g.record(fmt.Sprintf("%s-%050d", "app", i), classes[round%3], timestamp+int64(round)))
 		}
 		g.presence(records...)
 		if got := g.accepted(); got != 400 {

@@ -53,7 +53,7 @@ func (n *Node) assemble(start *reseed.Start) error {
 	if err := n.openUnconfirmed(); err != nil {
 		return err
 	}
-	n.massEnds = massend.Open(massend.Config{
+	n.bulkRemovals = massend.Open(massend.Config{
 		Self: cfg.self(), Data: cfg.Data, Index: n.hub, Now: cfg.Now, Logger: n.log,
 	})
 	if err := n.openRunner(); err != nil {
@@ -161,7 +161,7 @@ func (n *Node) assembleMembership(start *reseed.Start, statuses *status.Peers) {
 		Connected: n.members.ConnectedCount, LaterGeneration: n.mesh.LaterGeneration,
 		Now: cfg.Now, Logger: n.log,
 	}, start)
-	n.fitness = fitness.New(fitness.Config{
+	n.readiness = fitness.New(fitness.Config{
 		Region: cfg.Region, Gateway: cfg.Gateway, Seedless: len(cfg.Seeds) == 0,
 		Started: n.started, AlarmsEarlier: cfg.AlarmsEarlier,
 		Source: source, Connected: n.members.Connected, Slowdown: n.mesh.Slowdown, Unsettled: n.reseeder.UnsettledReason,

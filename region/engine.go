@@ -55,7 +55,7 @@ func (n *Node) openSchema(ctx context.Context) (err error) {
 			}
 			return n.mesh.OtherVersions()
 		},
-		WaitJoined:  func(ctx context.Context) error { return n.fitness.WaitJoined(ctx) },
+		WaitJoined:  func(ctx context.Context) error { return n.readiness.WaitJoined(ctx) },
 		OnFirstLoad: n.coverageChanged.Fire, Logger: n.log,
 	})
 	return err
@@ -120,7 +120,7 @@ func (n *Node) openRunner() error {
 	n.runner, err = runner.New(runner.Config{
 		GiveUp: giveUp,
 		Node:   n.db.Incarnation().Node, Store: n.db, Mesh: n.mesh, Packing: packing, Start: len(n.cfg.Seeds) > 0,
-		Fit:     func() bool { return n.fitness.FitSinceStart() },
+		Ready:   func() bool { return n.readiness.FitSinceStart() },
 		OnTaken: n.unconfirmed.NoteForeignChange, Freeze: n.control.FreezeEgress, Slowdown: n.mesh.Slowdown, Seed: n.jitterSeed(),
 		Logger: n.log, Metrics: n.cfg.Registry, Progress: n.watchdog.Loop("replica", loopTimeout).Mark,
 	})

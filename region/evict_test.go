@@ -83,7 +83,7 @@ func TestEvictedWorkerIsGoneAndMayComeBack(t *testing.T) {
 	}
 }
 
-// The last node of a region is fit even if its seeds no longer run, and after a
+// The last node of a region is ready even if its seeds no longer run, and after a
 // restart.
 func TestLastNodeAnswersForItsRegionOnceTheOthersAreEvicted(t *testing.T) {
 	t.Parallel()

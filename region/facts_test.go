@@ -50,5 +50,5 @@ func TestARefusedWriteIsInTheFactsAtOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.publish(mach("m2", "web"))
-	eventually(t, "the trouble ends", func() bool { return n.status().GetFacts().GetDisk().GetWriteError() == "" })
+	eventually(t, "the alarm ends", func() bool { return n.status().GetFacts().GetDisk().GetWriteError() == "" })
 }

@@ -32,7 +32,7 @@ func (n *Node) isStandby() bool {
 func (n *Node) standBy(ctx context.Context) error {
 	s := &standby.Standby{
 		Self: n.cfg.Node, Workers: n.hub.Workers, Peers: n.mesh.Peers,
-		Fit: n.fitness.IsFit, CatchUp: n.fitness.WaitFitOrAlone,
+		Fit: n.readiness.IsFit, CatchUp: n.readiness.WaitFitOrAlone,
 	}
 	if err := s.Wait(ctx); err != nil {
 		return err
@@ -40,7 +40,7 @@ func (n *Node) standBy(ctx context.Context) error {
 	n.log.Info("this standby is now a gateway: it serves routers and reports to the global nodes", "address", n.grpcAddress())
 	n.gateway.Store(true)
 	n.mesh.SetGateway(n.grpcAddress())
-	n.fitness.SetGateway()
+	n.readiness.SetGateway()
 	if err := n.assembleReporter(); err != nil {
 		return err
 	}

@@ -310,11 +310,11 @@ func (n *node) status() *regionv1.StatusResponse {
 	return st
 }
 
-// together waits until every node is fit and connected to every other one.
+// together waits until every node is ready and connected to every other one.
 func (c *cluster) together() {
 	c.t.Helper()
 	for _, n := range c.nodes {
-		eventually(c.t, n.name+" is fit and has met everybody", func() bool {
+		eventually(c.t, n.name+" is ready and has met everybody", func() bool {
 			st := n.status()
 			met := 0
 			for _, m := range st.GetMembers() {

@@ -25,7 +25,7 @@ func (n *Node) openHTTP(service *api.Server, actions *action.Journal) (err error
 		Token: n.cfg.HTTPToken, Endpoint: n.cfg.HTTPEndpoint, Logger: n.log,
 	})
 	own := jsonapi.New(jsonapi.Config{
-		API: recordedAPI{service, actions}, Watches: service.Watches, Refused: n.massEnds.ListRefused,
+		API: recordedAPI{service, actions}, Watches: service.Watches, Refused: n.bulkRemovals.ListRefused,
 		Token: n.cfg.HTTPToken, Logger: n.log,
 	})
 	mux := http.NewServeMux()

@@ -13,7 +13,7 @@
 // declares what it needs of the others:
 //
 //   - Rows: table defines the built-in tables; machine validates input; ledger writes the
-//     worker's own rows; roster indexes machines in memory; schemafile loads the users' tables.
+//     worker's own rows; machineindex indexes machines in memory; schemafile loads the users' tables.
 //   - Clients: read and watch answer readers; barrier waits for writes; api serves gRPC, and
 //     jsonapi and compat serve HTTP.
 //   - The worker's daemon: unconfirmed asks it for its list; handover tells it what to stop;
@@ -105,24 +105,24 @@ type Node struct {
 	liveQueries *live.Engine
 
 	// Services. They stop first.
-	servers     servers
-	schemaFiles *schemafile.Follower
-	probes      *probe.Prober
-	facts       *facts.Monitor
-	unconfirmed *unconfirmed.Tracker
-	peers       *peer.Client
-	members     *member.Tracker
-	reseeder    *reseed.Reseeder
-	fitness     *fitness.Monitor
-	clock       *clock.Monitor
-	sweeper     *ledger.Sweeper
-	workerRow   *workerRow
-	handovers   *driver.Driver
-	daemons     *daemon.Registry
-	massEnds    *massend.Recorder
-	outages     *outage.Monitor
-	status      *status.Service
-	checkpoints *checkpoint.Supervisor // nil without a checkpoint storage
+	servers      servers
+	schemaFiles  *schemafile.Follower
+	probes       *probe.Prober
+	facts        *facts.Monitor
+	unconfirmed  *unconfirmed.Tracker
+	peers        *peer.Client
+	members      *member.Tracker
+	reseeder     *reseed.Reseeder
+	readiness    *fitness.Monitor
+	clock        *clock.Monitor
+	sweeper      *ledger.Sweeper
+	workerRow    *workerRow
+	handovers    *driver.Driver
+	daemons      *daemon.Registry
+	bulkRemovals *massend.Recorder
+	outages      *outage.Monitor
+	status       *status.Service
+	checkpoints  *checkpoint.Supervisor // nil without a checkpoint storage
 
 	// A standby sets these two when it takes over.
 	gateway  atomic.Bool

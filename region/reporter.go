@@ -42,8 +42,8 @@ func (n *Node) assembleReporter() error {
 		Dial: func(addr string) (*grpc.ClientConn, error) {
 			return rpc.DialVia(cfg.Network, addr, cfg.Identity, identity.HasRole(cfg.Fleet, identity.Global))
 		},
-		View:  reporterView{cfg.Node, n.hub, n.fitness},
-		Alone: n.fitness.IsAlone, Freeze: n.control.FreezeEgress, Seed: n.jitterSeed(),
+		View:  reporterView{cfg.Node, n.hub, n.readiness},
+		Alone: n.readiness.IsAlone, Freeze: n.control.FreezeEgress, Seed: n.jitterSeed(),
 		Progress: n.watchdog.Loop("reporter", loopTimeout).Mark, Logger: n.log, Metrics: cfg.Registry,
 	})
 	if err != nil {
@@ -55,23 +55,23 @@ func (n *Node) assembleReporter() error {
 
 // reporterView implements reporter.View.
 type reporterView struct {
-	self    fleet.Worker
-	hub     *watch.Hub
-	fitness *fitness.Monitor
+	self      fleet.Worker
+	hub       *watch.Hub
+	readiness *fitness.Monitor
 }
 
 func (v reporterView) Counts() (map[fleet.App]int, <-chan struct{}) { return v.hub.Counts() }
 
-func (v reporterView) Fit() bool { return v.fitness.IsFit() }
+func (v reporterView) Fit() bool { return v.readiness.IsFit() }
 
-// Candidates returns the live gateways that reported that they are fit, including this
+// Candidates returns the live gateways that reported that they are ready, including this
 // node.
 func (v reporterView) Candidates() []fleet.Worker {
 	var out []fleet.Worker
-	if v.fitness.IsFit() {
+	if v.readiness.IsFit() {
 		out = append(out, v.self)
 	}
-	for _, node := range v.fitness.FitGateways() {
+	for _, node := range v.readiness.FitGateways() {
 		out = append(out, fleet.Worker(node))
 	}
 	return out
@@ -89,9 +89,9 @@ func (v reporterView) Gateways() []presence.Gateway {
 	return out
 }
 
-func (v reporterView) Withheld() uint64 { return uint64(v.fitness.Withheld()) }
+func (v reporterView) Withheld() uint64 { return uint64(v.readiness.Withheld()) }
 
-func (v reporterView) WaitCaughtUp(ctx context.Context) error { return v.fitness.WaitFitOrAlone(ctx) }
+func (v reporterView) WaitCaughtUp(ctx context.Context) error { return v.readiness.WaitFitOrAlone(ctx) }
 
 // schemaHash returns a hash of table and column ids. It is equal on nodes with equal
 // tables.

@@ -115,7 +115,7 @@ func TestEmptyDiskThatIsItsOwnSeedBeginsAlone(t *testing.T) {
 	cfg.Seeds = []string{cfg.Gossip}
 	n := c.startWith("w2", cfg)
 	n.publish(mach("m2", "web"))
-	eventually(t, "it is fit", func() bool { return n.status().GetFit() })
+	eventually(t, "it is ready", func() bool { return n.status().GetFit() })
 }
 
 // Without seeds there is no peer to wait for.
@@ -218,7 +218,7 @@ func TestStoppedNodeMakesItsMachinesSuspectAndWritesNothing(t *testing.T) {
 		return len(got) == 1 && got[0].GetSuspect() && got[0].GetRoutable()
 	})
 	if st := n.status(); st.GetRows() != rows || !st.GetFit() {
-		t.Errorf("status = %v rows, fit %v; want %d rows as before, and fit", st.GetRows(), st.GetFit(), rows)
+		t.Errorf("status = %v rows, ready %v; want %d rows as before, and ready", st.GetRows(), st.GetFit(), rows)
 	}
 	c.start("w1")
 	eventually(t, "m1 is not suspect", func() bool { return !n.list("web")[0].GetSuspect() })
@@ -271,14 +271,14 @@ func TestNodeThatCameBackAloneIsStaleUntilAllAreBack(t *testing.T) {
 		t.Helper()
 		_, end, err := n.query(`SELECT count(*) FROM fleet_current`)
 		if st := n.status(); err != nil || end.GetCoverage().GetState() != clusterv1.CoverageState_COVERAGE_STATE_STALE || st.GetFit() {
-			t.Errorf("%s: coverage %v, fit %v, %v; want stale", n.name, end.GetCoverage(), st.GetFit(), err)
+			t.Errorf("%s: coverage %v, ready %v, %v; want stale", n.name, end.GetCoverage(), st.GetFit(), err)
 		}
 	}
 	w1, w2 := c.start("w1"), c.start("w2")
 	eventually(t, "w1 and w2 have met, and miss w3", func() bool {
 		return strings.HasSuffix(w1.status().GetUnfitBecause(), "not caught up with: w3") && strings.HasSuffix(w2.status().GetUnfitBecause(), "not caught up with: w3")
 	})
-	stale(w1) // two of three nodes, but none was fit since its start, so both may have old data
+	stale(w1) // two of three nodes, but none was ready since its start, so both may have old data
 	stale(w2)
 	if got := w1.list("web"); len(got) != 1 {
 		t.Errorf("machines = %v: stale, and not empty", got)

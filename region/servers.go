@@ -47,15 +47,15 @@ func (s *servers) listen(cfg Config) (err error) {
 // newAPI returns the gRPC service, which also serves the JSON API.
 func (n *Node) newAPI(rows *ledger.Ledger, reader *read.Reader, waits *barrier.Barrier) *api.Server {
 	service := &api.Server{
-		Worker: n.cfg.Node, Ledger: rows, Reader: reader, Hub: n.hub, ListEvents: n.massEnds,
+		Worker: n.cfg.Node, Ledger: rows, Reader: reader, Hub: n.hub, ListEvents: n.bulkRemovals,
 		SQL: n.db, Write: n.db, Live: n.liveQueries, Schemas: n.schemaFiles.Database(),
 		Barrier: waits, Reseeds: n.reseeder,
-		Coverage: n.fitness.Coverage, Describe: n.status.Status,
+		Coverage: n.readiness.Coverage, Describe: n.status.Status,
 		Daemons: n.daemons, Instruct: n.handovers.Instruct, AskForList: n.handovers.AskForList,
 	}
 	service.Watches = &watch.Server{
 		Hub: n.hub, Reader: reader, WaitAfter: service.WaitAfter,
-		Coverage: n.fitness.Coverage, MustReconcile: n.unconfirmed.MustReconcile, StatusChanged: &n.coverageChanged,
+		Coverage: n.readiness.Coverage, MustReconcile: n.unconfirmed.MustReconcile, StatusChanged: &n.coverageChanged,
 	}
 	return service
 }
@@ -66,7 +66,7 @@ func (n *Node) assembleGRPC(service *api.Server, evictor *evict.Evictor, actions
 	info := admin.NewService(admin.Info{
 		Version: cfg.Version, Role: "region", Fleet: cfg.Fleet, Cluster: cfg.cluster(), Node: string(cfg.Node),
 		Started: time.Now(), Registry: cfg.Registry, Files: cfg.SupportFiles,
-	}, n.control).WithStores(func() []admin.Lane { return []admin.Lane{{Records: n.db}} }).
+	}, n.control).WithStores(func() []admin.Shard { return []admin.Shard{{Records: n.db}} }).
 		WithClock(n.db.Incarnation).WithWorkers(evictor.Evict)
 	newServer := func(c rpc.ServerConfig) *rpc.Server {
 		c.Succeeded, c.Logger, c.Metrics = actions.Record, n.log, cfg.Registry

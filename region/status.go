@@ -6,9 +6,9 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
-	"github.com/firebreak-dev/firebreak/internal/serve/alarm"
+	"github.com/firebreak-dev/firebreak/internal/serve/finding"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/probe"
@@ -27,7 +27,7 @@ func (n *Node) assembleStatus(peers *status.Peers) error {
 			Grpc: n.grpcAddress(), StartedUnixMs: n.started.UnixMilli(),
 		},
 		DB: n.db, Index: n.hub, Facts: n.facts, Peers: peers,
-		Describe: n.describe, Members: n.members.List, Alarms: n.alarms, MassEnded: n.massEnds.Ended,
+		Describe: n.describe, Members: n.members.List, Alarms: n.alarms, MassEnded: n.bulkRemovals.Ended,
 	})
 	if err := cfg.Registry.Register(n.status); err != nil {
 		return fmt.Errorf("metrics: %w", err)
@@ -37,7 +37,7 @@ func (n *Node) assembleStatus(peers *status.Peers) error {
 
 // describe collects the fields of a status from the parts.
 func (n *Node) describe(out *regionv1.StatusResponse) {
-	out.Fit, out.UnfitBecause = n.fitness.IsFit(), n.fitness.UnfitReason()
+	out.Fit, out.UnfitBecause = n.readiness.IsFit(), n.readiness.UnfitReason()
 	out.Gateway = n.gateway.Load()
 	out.CertificateEndsUnixMs = n.cfg.Identity.NotAfter().UnixMilli()
 	out.ClockApartMs = n.clock.Offset().Milliseconds()
@@ -54,34 +54,34 @@ func (n *Node) describe(out *regionv1.StatusResponse) {
 }
 
 // alarms collects the problems that need an operator, in the order in which status shows them.
-func (n *Node) alarms(stats sqlite.Stats) trouble.Alarms {
-	out := status.StoreAlarms(n.cfg.Region, stats, n.fitness.Withheld())
+func (n *Node) alarms(stats sqlite.Stats) alarm.Findings {
+	out := status.StoreAlarms(n.cfg.Region, stats, n.readiness.Withheld())
 	if n.checkpoints != nil {
-		out = append(out, alarm.OfCheckpoints(n.checkpoints.Status())...)
+		out = append(out, finding.OfCheckpoints(n.checkpoints.Status())...)
 	}
 	return slices.Concat(
-		out, n.clock.Alarms(), alarm.OfMesh(n.mesh), n.control.Alarms(), n.schemaFiles.Alarms(),
+		out, n.clock.Alarms(), finding.OfMesh(n.mesh), n.control.Alarms(), n.schemaFiles.Alarms(),
 		n.reseeder.Alarms(), n.regionAlarms(),
-		n.unconfirmed.Alarms(), n.outages.Alarms(), n.massEnds.Alarms(), n.handovers.Alarms(), n.daemons.Alarms(),
+		n.unconfirmed.Alarms(), n.outages.Alarms(), n.bulkRemovals.Alarms(), n.handovers.Alarms(), n.daemons.Alarms(),
 	)
 }
 
 // regionAlarms returns the alarms about the node's peers and the region's reports.
-func (n *Node) regionAlarms() (out trouble.Alarms) {
+func (n *Node) regionAlarms() (out alarm.Findings) {
 	region, missed := string(n.cfg.Region), n.reseeder.Missed()
 	isGateway := func(p mesh.Peer) bool { return p.Gateway != "" }
 	globals := n.cfg.LearnedGlobals.Or(n.cfg.Globals).Current()
 	if len(globals) > 0 && !n.gateway.Load() && !missed && !slices.ContainsFunc(n.mesh.Peers(), isGateway) {
-		out.Raise(trouble.NoGateway, trouble.Args{"region": region})
+		out.Raise(alarm.NoGateway, alarm.Args{"region": region})
 	}
 	if n.runner.Waits() {
-		out.Raise(trouble.EmptyDiskAlone, nil)
+		out.Raise(alarm.EmptyDiskAlone, nil)
 	}
 	if missed {
 		return out // the region has gone on without this node, which explains the rest
 	}
-	if gone := n.fitness.MissingNode(); gone != "" {
-		out.Raise(trouble.RowsMissed, trouble.Args{"region": region, "worker": gone})
+	if gone := n.readiness.MissingNode(); gone != "" {
+		out.Raise(alarm.RowsMissed, alarm.Args{"region": region, "worker": gone})
 	}
 	if r := n.reporter.Load(); r != nil {
 		out = append(out, r.Alarms()...)

@@ -164,16 +164,16 @@ func TestTheAlarmsOfAnEdgeAreBoundedAndUnderItsOwnName(t *testing.T) {
 		alarms = append(alarms, catalog.Alarm{Text: fmt.Sprint(i, "\xff", strings.Repeat("x", 5000))})
 	}
 	c.SetReport(catalog.Report{Alarms: alarms})
-	var troubles []*routerv1.Trouble
+	var raised []*routerv1.Trouble
 	reported := func() bool {
 		fleet, _ := client.Fleet(t.Context(), &routerv1.FleetRequest{})
-		troubles = slices.DeleteFunc(fleet.GetTroubles(), func(t *routerv1.Trouble) bool { return !slices.Contains(t.GetWhere(), "edge-7") })
-		return len(troubles) > 0
+		raised = slices.DeleteFunc(fleet.GetTroubles(), func(t *routerv1.Trouble) bool { return !slices.Contains(t.GetWhere(), "edge-7") })
+		return len(raised) > 0
 	}
 	eventually(t, "the alarms", reported)
-	if len(troubles) != 2 || troubles[0].GetKind() != "template" || troubles[0].GetWhat() != "bad file" || troubles[1].GetKind() != "alarm" ||
-		len(troubles[1].GetCommands()) > 0 || len(troubles[1].GetEffects()) != 14 || len(troubles[1].GetEffects()[0].GetWhat()) > 1024 {
-		t.Errorf("%d troubles: %v", len(troubles), troubles)
+	if len(raised) != 2 || raised[0].GetKind() != "template" || raised[0].GetWhat() != "bad file" || raised[1].GetKind() != "alarm" ||
+		len(raised[1].GetCommands()) > 0 || len(raised[1].GetEffects()) != 14 || len(raised[1].GetEffects()[0].GetWhat()) > 1024 {
+		t.Errorf("%d alarms: %v", len(raised), raised)
 	}
 	stop()
 	eventually(t, "the alarms end with the watch", func() bool { return !reported() })

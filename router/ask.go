@@ -206,7 +206,7 @@ func (c *regionClient) readAnswer(ctx context.Context, g gateway, req *regionv1.
 
 // askStatus asks a gateway of the region for a status, and then makes the call more, unless
 // that is nil. The answer's message is the response of more, or the status without it. The
-// answer of a gateway that is not fit is stale.
+// answer of a gateway that is not ready is stale.
 func (c *regionClient) askStatus(ctx context.Context, req *regionv1.StatusRequest, more func(context.Context, regionv1.RegionServiceClient) (any, error)) answer {
 	return c.ask(ctx, func(ctx context.Context, g gateway) (a answer, err error) {
 		defer c.recoverPanic(&err)

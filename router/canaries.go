@@ -36,7 +36,7 @@ func (s *service) logCanaryEvent(e canary.Event) {
 }
 
 // canaryCounts returns the number of proxies that can be canaries now, and of waits that are alarms.
-func (s *service) canaryCounts() (ready, troubles int) {
+func (s *service) canaryCounts() (ready, raised int) {
 	s.hub.Canaries(func(core *canary.Core) {
 		for _, p := range core.Proxies() {
 			if p.State == canary.Ready && p.Checks && !core.Off() {
@@ -44,5 +44,5 @@ func (s *service) canaryCounts() (ready, troubles int) {
 			}
 		}
 	})
-	return ready, len(s.troubledApps())
+	return ready, len(s.appsWithAlarms())
 }

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
@@ -194,7 +194,7 @@ func watchError(err error) error {
 }
 
 // appLimitAlarms returns an alarm if a client that watches all apps does not get all.
-func (s *service) appLimitAlarms() (out trouble.Alarms) {
+func (s *service) appLimitAlarms() (out alarm.Findings) {
 	limit, regions := s.hub.TooManyApps()
 	var names []string
 	for _, region := range regions {
@@ -202,9 +202,9 @@ func (s *service) appLimitAlarms() (out trouble.Alarms) {
 	}
 	switch {
 	case len(names) > 0:
-		out.Raise(trouble.RegionOverAppLimit, trouble.Args{"limit": strconv.Itoa(limit), "regions": trouble.JoinNames(names)})
+		out.Raise(alarm.RegionOverAppLimit, alarm.Args{"limit": strconv.Itoa(limit), "regions": alarm.JoinNames(names)})
 	case limit > 0:
-		out.Raise(trouble.FleetOverAppLimit, trouble.Args{"limit": strconv.Itoa(limit)})
+		out.Raise(alarm.FleetOverAppLimit, alarm.Args{"limit": strconv.Itoa(limit)})
 	}
 	return out
 }

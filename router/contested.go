@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/watch"
 )
@@ -96,13 +96,13 @@ func (c *machineClaims) locations() (out []string) {
 }
 
 // alarms returns an alarm for each contested machine.
-func (c *contestFinder) alarms(clients *regions) (out trouble.Alarms) {
+func (c *contestFinder) alarms(clients *regions) (out alarm.Findings) {
 	all := c.list(clients)
 	for _, one := range all[:min(len(all), maxNamedContests)] {
-		out.Raise(trouble.MachineInRegions, trouble.Args{"machine": one.id, "workers": trouble.JoinNames(one.locations), "worker": one.locations[0], "other": one.locations[1]})
+		out.Raise(alarm.MachineInRegions, alarm.Args{"machine": one.id, "workers": alarm.JoinNames(one.locations), "worker": one.locations[0], "other": one.locations[1]})
 	}
 	if more := len(all) - len(out); more > 0 {
-		out.Raise(trouble.MoreInRegions, trouble.Args{"count": strconv.Itoa(more)})
+		out.Raise(alarm.MoreInRegions, alarm.Args{"count": strconv.Itoa(more)})
 	}
 	return out
 }

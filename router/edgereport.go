@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
@@ -31,7 +31,7 @@ const (
 
 // edgeKinds are the kinds of alarms that a client may report. With other kinds it could
 // raise the alerts of regions.
-var edgeKinds = []trouble.Kind{trouble.Template, trouble.XDS, trouble.Certificate, trouble.BadCertificate}
+var edgeKinds = []alarm.Kind{alarm.Template, alarm.XDS, alarm.Certificate, alarm.BadCertificate}
 
 // edgeReports has what each connected client last said of itself. Safe for concurrent use.
 type edgeReports struct {
@@ -110,10 +110,10 @@ func boundedReport(ctx context.Context, r *routerv1.EdgeReport) *routerv1.EdgeRe
 	if from, ok := peer.FromContext(ctx); ok {
 		out.Metrics = health.WithHost(out.Metrics, from.Addr.String())
 	}
-	alarms := boundedAlarms(trouble.ParseAlarms(r.GetAlarms(), r.GetAlarmKinds()))
+	alarms := boundedAlarms(alarm.ParseFindings(r.GetAlarms(), r.GetAlarmKinds()))
 	if facts := r.GetFacts(); facts != nil {
 		out.Facts, out.ClockAheadMs = boundedFacts(facts), facts.GetClockUnixMs()-time.Now().UnixMilli()
-		alarms = trouble.AlarmsOf(out.Facts)
+		alarms = alarm.FindingsOf(out.Facts)
 	}
 	out.Alarms, out.AlarmKinds = alarms.Texts(), alarms.Kinds()
 	return out
@@ -123,7 +123,7 @@ func boundedReport(ctx context.Context, r *routerv1.EdgeReport) *routerv1.EdgeRe
 func boundedFacts(f *clusterv1.Facts) *clusterv1.Facts {
 	out := &clusterv1.Facts{
 		ClockUnixMs: f.GetClockUnixMs(), StartedUnixMs: f.GetStartedUnixMs(), Crashes: f.GetCrashes(),
-		Alarms: boundedAlarms(trouble.AlarmsFromProto(f.GetAlarms()[:min(len(f.GetAlarms()), maxEdgeAlarms)])).Proto(),
+		Alarms: boundedAlarms(alarm.FindingsFromProto(f.GetAlarms()[:min(len(f.GetAlarms()), maxEdgeAlarms)])).Proto(),
 	}
 	if d := f.GetDisk(); d != nil {
 		out.Disk = &clusterv1.Disk{
@@ -148,15 +148,15 @@ func boundedFacts(f *clusterv1.Facts) *clusterv1.Facts {
 
 // boundedAlarms returns a client's alarms within the limits. One of a kind that no edge has keeps
 // only its text.
-func boundedAlarms(all trouble.Alarms) (out trouble.Alarms) {
+func boundedAlarms(all alarm.Findings) (out alarm.Findings) {
 	for _, a := range all[:min(len(all), maxEdgeAlarms)] {
 		switch {
 		case !slices.Contains(edgeKinds, a.Kind):
-			out.Add(trouble.Other, printable.Clip(a.Text, maxAlarmBytes))
+			out.Add(alarm.Other, printable.Clip(a.Text, maxAlarmBytes))
 		case a.Cause == "" || len(a.Args) > maxAlarmArgs:
 			out.Add(a.Kind, printable.Clip(a.Text, maxAlarmBytes))
 		default:
-			args := trouble.Args{}
+			args := alarm.Args{}
 			for name, value := range a.Args {
 				args[printable.Clip(name, maxVersionBytes)] = printable.Clip(value, maxAlarmBytes)
 			}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
@@ -27,7 +27,7 @@ var (
 		"Machines of watched apps that run in several regions under one id. 'firebreak status' lists them, where they run, and how to keep one.", nil, nil)
 	alarmsDesc = prometheus.NewDesc("firebreak_router_alarms",
 		"Active alarms of this router itself. 'firebreak status' lists them and how to fix them.", nil, nil)
-	troublesDesc = prometheus.NewDesc("firebreak_router_troubles",
+	fleetAlarmsDesc = prometheus.NewDesc("firebreak_router_troubles",
 		"Active alarms of the whole fleet, as in 'firebreak status', by kind and region. The region is empty for global nodes and routers.", []string{"kind", "region"}, nil)
 	sinceDesc = prometheus.NewDesc("firebreak_router_trouble_since_seconds",
 		"Start of each alarm and of each of its effects, in Unix time. The label 'place' names one of the affected regions or processes. The label 'follows' is the kind of an effect's root cause; it is empty for a root cause. At most 200 series, root causes first.",
@@ -47,7 +47,7 @@ func (g gauges) Describe(ch chan<- *prometheus.Desc) {
 	ch <- regionAgeDesc
 	ch <- contestedDesc
 	ch <- alarmsDesc
-	ch <- troublesDesc
+	ch <- fleetAlarmsDesc
 	ch <- sinceDesc
 	ch <- canariesDesc
 	ch <- holdsDesc
@@ -66,10 +66,10 @@ func (g gauges) Collect(ch chan<- prometheus.Metric) {
 	gauge(holdsDesc, float64(holds))
 	gauge(alarmsDesc, float64(len(g.s.status().GetAlarms())))
 	if p := g.last(); p != nil {
-		for key, n := range troublesBy(p.Fleet.Alarms) {
-			gauge(troublesDesc, float64(n), key[0], key[1])
+		for key, n := range alarmsBy(p.Fleet.Alarms) {
+			gauge(fleetAlarmsDesc, float64(n), key[0], key[1])
 		}
-		for labels, since := range troubleSeries(p.Fleet.Alarms) {
+		for labels, since := range alarmSeries(p.Fleet.Alarms) {
 			gauge(sinceDesc, float64(since)/1000, labels[:]...)
 		}
 	}
@@ -90,8 +90,8 @@ func (g gauges) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// troublesBy counts the alarms by kind and region.
-func troublesBy(all []trouble.Trouble) map[[2]string]int {
+// alarmsBy counts the alarms by kind and region.
+func alarmsBy(all []alarm.Alarm) map[[2]string]int {
 	out := map[[2]string]int{}
 	for _, t := range all {
 		regions := map[string]bool{}
@@ -112,18 +112,18 @@ func troublesBy(all []trouble.Trouble) map[[2]string]int {
 	return out
 }
 
-// maxTroubleSeries limits the series of sinceDesc.
-const maxTroubleSeries = 200
+// maxAlarmSeries limits the series of sinceDesc.
+const maxAlarmSeries = 200
 
-// troubleSeries returns the begin of each alarm in Unix milliseconds, by the labels of sinceDesc.
-func troubleSeries(roots []trouble.Trouble) map[[7]string]int64 {
+// alarmSeries returns the begin of each alarm in Unix milliseconds, by the labels of sinceDesc.
+func alarmSeries(roots []alarm.Alarm) map[[7]string]int64 {
 	out := map[[7]string]int64{}
-	add := func(t trouble.Trouble, follows trouble.Kind) {
+	add := func(t alarm.Alarm, follows alarm.Kind) {
 		labels := [7]string{string(t.Kind), string(t.Cause), string(t.Severity), t.Region, t.Where[0], t.Title, string(follows)}
 		for i := range labels {
 			labels[i] = printable.Clip(labels[i], maxNameBytes)
 		}
-		if _, had := out[labels]; !had && len(out) < maxTroubleSeries {
+		if _, had := out[labels]; !had && len(out) < maxAlarmSeries {
 			out[labels] = t.SinceMS
 		}
 	}

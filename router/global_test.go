@@ -20,14 +20,14 @@ type global struct {
 	addr  string
 	stop  func()
 
-	mu      sync.Mutex
-	hidden  map[string]bool // regions that do not confirm
-	removed string          // a region that an operator removed
-	classes map[[2]string]uint32
-	braked  map[string]bool // apps whose withdrawal the brake holds
-	blank   bool            // its disk was lost
-	stamp   uint64
-	moved   chan struct{}
+	mu        sync.Mutex
+	hidden    map[string]bool // regions that do not confirm
+	removed   string          // a region that an operator removed
+	classes   map[[2]string]uint32
+	braked    map[string]bool // apps whose withdrawal the brake holds
+	blank     bool            // its disk was lost
+	timestamp uint64
+	moved     chan struct{}
 }
 
 // report adds a region's state of an app to the directory.
@@ -43,7 +43,7 @@ func (g *global) change(fn func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	fn()
-	g.stamp++
+	g.timestamp++
 	close(g.moved)
 	g.moved = make(chan struct{})
 }
@@ -56,7 +56,7 @@ func (g *global) entries() []*globalv1.DirectoryEntry {
 	if g.blank {
 		return nil
 	}
-	rank := []byte(fmt.Sprintf("%020d", g.stamp+1))
+	rank := []byte(fmt.Sprintf("%020d", g.timestamp+1))
 	var out []*globalv1.DirectoryEntry
 	for _, name := range slices.Sorted(maps.Keys(g.world.regions)) {
 		removed := name == g.removed

@@ -150,7 +150,7 @@ type region struct {
 	mu        sync.Mutex
 	apps      map[string][]*regionv1.Machine
 	gateways  []*globalv1.Gateway
-	mode      string // "", "hang", "refuse", "unfit", "cut", "bad row"
+	mode      string // "", "hang", "refuse", "unready", "cut", "bad row"
 	asked     int
 	described int
 	alarms    []string
@@ -217,7 +217,7 @@ func (r *region) look() (mode string, moved <-chan struct{}) {
 }
 
 func (r *region) coverage() *clusterv1.Coverage {
-	if r.mode == "unfit" {
+	if r.mode == "unready" {
 		return &clusterv1.Coverage{Region: r.name, State: clusterv1.CoverageState_COVERAGE_STATE_STALE, AgeMs: 1000}
 	}
 	return &clusterv1.Coverage{Region: "a lie", State: clusterv1.CoverageState_COVERAGE_STATE_LIVE}
@@ -256,7 +256,7 @@ func (r *region) Query(req *regionv1.QueryRequest, stream regionv1.RegionService
 		return status.Error(codes.InvalidArgument, "query: no such column: region")
 	case "bad SQL":
 		return status.Error(codes.InvalidArgument, "syntax error")
-	case "bad SQL, not fit":
+	case "bad SQL, not ready":
 		return status.Error(codes.FailedPrecondition, "syntax error")
 	case "bad row":
 		rows = append(rows, &clusterv1.Row{})
@@ -283,7 +283,7 @@ func (r *region) Status(ctx context.Context, req *regionv1.StatusRequest) (*regi
 		return nil, status.Errorf(codes.NotFound, "no node %q", req.GetNode())
 	}
 	return &regionv1.StatusResponse{
-		Region: r.name, Node: r.name + "-w1", Fit: r.mode != "unfit", UnfitBecause: r.mode, Machines: uint64(machines), Changes: uint64(10 * r.described), Gateway: true,
+		Region: r.name, Node: r.name + "-w1", Fit: r.mode != "unready", UnfitBecause: r.mode, Machines: uint64(machines), Changes: uint64(10 * r.described), Gateway: true,
 		PropagationP50Ms: 1, PropagationP99Ms: 2, Alarms: r.alarms, Members: []*regionv1.Member{{Node: r.name + "-w2", State: "dead", StateAgeMs: 5000}},
 	}, nil
 }

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/canary"
@@ -89,8 +89,8 @@ func (s *service) resolveHold(ctx context.Context, decision string, req holdRequ
 	return s.holdProtos(holds), nil
 }
 
-// troubledApps returns the holds of each wait that has become an alarm.
-func (s *service) troubledApps() (apps [][]canary.Hold) {
+// appsWithAlarms returns the holds of each wait that has become an alarm.
+func (s *service) appsWithAlarms() (apps [][]canary.Hold) {
 	var holds []canary.Hold
 	s.hub.Canaries(func(core *canary.Core) { holds = core.Holds() })
 	for _, h := range holds {
@@ -105,8 +105,8 @@ func (s *service) troubledApps() (apps [][]canary.Hold) {
 	return apps
 }
 
-func (s *service) holdAlarms() (alarms trouble.Alarms) {
-	apps := s.troubledApps()
+func (s *service) holdAlarms() (alarms alarm.Findings) {
+	apps := s.appsWithAlarms()
 	for _, holds := range apps[:min(len(apps), maxHoldAlarms)] {
 		alarms = append(alarms, holdAlarm(holds, s.start.Add(holds[0].Since)))
 	}
@@ -115,13 +115,13 @@ func (s *service) holdAlarms() (alarms trouble.Alarms) {
 
 // holdAlarm describes the wait of one app. It offers to deny a machine only if there is no other
 // that the proxies got.
-func holdAlarm(holds []canary.Hold, since time.Time) trouble.Alarm {
+func holdAlarm(holds []canary.Hold, since time.Time) alarm.Finding {
 	h := holds[0]
-	args := trouble.Args{"app": string(h.App), "region": string(h.Region), "date": since.UTC().Format("January 2, 15:04 UTC"), "proxies": trouble.JoinNames(h.Proxies)}
+	args := alarm.Args{"app": string(h.App), "region": string(h.Region), "date": since.UTC().Format("January 2, 15:04 UTC"), "proxies": alarm.JoinNames(h.Proxies)}
 	if len(holds) > 1 {
 		args["count"] = strconv.Itoa(len(holds))
-		return trouble.NewAlarm(trouble.MachinesHeld, args)
+		return alarm.NewFinding(alarm.MachinesHeld, args)
 	}
 	args["machine"], args["worker"] = string(h.ID), string(h.Worker)
-	return trouble.NewAlarm(trouble.MachineHeld, args)
+	return alarm.NewFinding(alarm.MachineHeld, args)
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/router/canary"
 )
 
@@ -16,8 +16,8 @@ func holdOf(id fleet.MachineID) canary.Hold {
 	return canary.Hold{Change: canary.Change{Row: row}, Proxies: []string{"p1", "p2"}}
 }
 
-func commandsOf(a trouble.Alarm) (out []string) {
-	for _, s := range trouble.New(a.Cause, []string{"r1"}, a.Args).Steps {
+func commandsOf(a alarm.Finding) (out []string) {
+	for _, s := range alarm.New(a.Cause, []string{"r1"}, a.Args).Steps {
 		if s.Line() != "" {
 			out = append(out, s.Line())
 		}

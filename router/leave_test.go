@@ -58,7 +58,7 @@ func (m member) as(caller *identity.Source) routerv1.RouterServiceClient {
 	return routerv1.NewRouterServiceClient(conn)
 }
 
-// awaitRoster waits until a router expects these processes, all of them alive, and has no trouble.
+// awaitRoster waits until a router expects these processes, all of them alive, and has no alarm.
 func awaitRoster(t *testing.T, r routerv1.RouterServiceClient, want string) {
 	t.Helper()
 	fleettest.Eventually(t, "the roster is "+want, func() bool {
@@ -113,7 +113,7 @@ func TestAProcessMayForgetOnlyItself(t *testing.T) {
 }
 
 // The router's first list has only an address at which nothing answers.
-func TestRoutersAndEdgesFollowTheirListsAndLeaveNoTrouble(t *testing.T) {
+func TestRoutersAndEdgesFollowTheirListsAndLeaveNoAlarm(t *testing.T) {
 	t.Parallel()
 	f := fleettest.New(t)
 	g1 := f.Source(identity.ID{Role: identity.Global, Name: "g1"})

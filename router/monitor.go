@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -57,10 +57,10 @@ func newMonitor(s *service, changes *history.Log, ask func(context.Context, heal
 	l := &monitor{service: s, changes: changes, roundWanted: make(chan struct{}, 1), updated: make(chan struct{}), startedAt: time.Now()}
 	var seeds []health.Target
 	for _, address := range s.cfg.globals() {
-		seeds = append(seeds, health.Target{Role: trouble.RoleGlobal, Address: address})
+		seeds = append(seeds, health.Target{Role: alarm.RoleGlobal, Address: address})
 	}
 	for _, address := range s.cfg.Routers {
-		seeds = append(seeds, health.Target{Role: trouble.RoleRouter, Address: address})
+		seeds = append(seeds, health.Target{Role: alarm.RoleRouter, Address: address})
 	}
 	l.collector = health.New(health.Config{Seeds: seeds, Ask: ask, Self: s.status, AskRegion: l.askRegion, OnlyApps: s.directory.exclusiveApps})
 	l.roster = openRoster(s.cfg, l.collector, changes)
@@ -199,7 +199,7 @@ func (l *monitor) round(ctx context.Context, whole bool) {
 	defer starved()
 	asking, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
-	l.collector.SetSeeds(trouble.RoleGlobal, l.service.cfg.globals())
+	l.collector.SetSeeds(alarm.RoleGlobal, l.service.cfg.globals())
 	l.collector.Round(asking, whole)
 	if ctx.Err() != nil {
 		return // the router is stopping

@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 	"github.com/firebreak-dev/firebreak/internal/lab/certtest"
@@ -43,7 +43,7 @@ func TestEachIsAskedFourTimesAMinuteUnlessSomebodyLooks(t *testing.T) {
 		s.cfg.Globals, s.cfg.Data = []string{"g1:1"}, t.TempDir()
 		l := newMonitor(s, history.New(history.Config{}), func(context.Context, health.Target, health.Request) health.Answer {
 			asked.Add(1)
-			return health.Answer{Reach: trouble.Closed}
+			return health.Answer{Reach: alarm.Closed}
 		})
 		go func() { _ = l.run(t.Context()) }()
 		time.Sleep(time.Hour)

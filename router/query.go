@@ -32,7 +32,7 @@ func (s *service) Query(req *routerv1.QueryRequest, stream routerv1.RouterServic
 	return s.query(stream.Context(), req, stream.Send)
 }
 
-// query is Query for any door. It calls send with each message of the answer.
+// query is Query for any protocol. It calls send with each message of the answer.
 func (s *service) query(caller context.Context, req *routerv1.QueryRequest, send func(*routerv1.QueryResponse) error) error {
 	policy, err := checkQuery(req)
 	if err != nil {
@@ -201,7 +201,7 @@ func (u *queryResult) add(a answer) error {
 	} else {
 		a.rows = encodedRows{}
 	}
-	if a.code == codes.InvalidArgument || a.code == codes.FailedPrecondition { // the latter from a gateway that is not fit
+	if a.code == codes.InvalidArgument || a.code == codes.FailedPrecondition { // the latter from a gateway that is not ready
 		u.invalid = append(u.invalid, a)
 	}
 	if u.reduce != "" && len(u.rows)+a.rows.count > reduce.MaxRows {

@@ -129,28 +129,28 @@ func (c *regionClient) closeUnlisted(list []presence.Gateway) {
 	}
 }
 
-// otherGatewayFit reports whether any gateway except the one at address says that it is
-// fit.
-func (c *regionClient) otherGatewayFit(ctx context.Context, address string) bool {
+// otherGatewayReady reports whether any gateway except the one at address says that it is
+// ready.
+func (c *regionClient) otherGatewayReady(ctx context.Context, address string) bool {
 	list, err := c.gateways()
 	if err != nil {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, switchTimeout)
 	defer cancel()
-	fit := make(chan bool, len(list))
+	ready := make(chan bool, len(list))
 	for _, g := range list {
 		go func() {
 			if g.address == address {
-				fit <- false
+				ready <- false
 				return
 			}
 			st, err := regionv1.NewRegionServiceClient(g.conn).Status(ctx, &regionv1.StatusRequest{})
-			fit <- err == nil && st.GetFit()
+			ready <- err == nil && st.GetFit()
 		}()
 	}
 	for range list {
-		if <-fit {
+		if <-ready {
 			return true
 		}
 	}

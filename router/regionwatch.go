@@ -29,8 +29,8 @@ const (
 	checkEvery      = time.Second      // between two checks of a stream
 	connectPatience = 2 * time.Second  // for opening a stream; then clients get the last known machines
 	idleTimeout     = 10 * time.Second // a stream without a watched app is closed after this time
-	unfitPatience   = 5 * time.Second  // of a gateway that is not fit, before another one is looked for
-	switchEvery     = 30 * time.Second // between two searches for a fit gateway
+	unreadyPatience = 5 * time.Second  // of a gateway that is not ready, before another one is looked for
+	switchEvery     = 30 * time.Second // between two searches for a ready gateway
 	switchTimeout   = 2 * time.Second  // for the other gateways' answers to that search
 )
 
@@ -165,9 +165,9 @@ func (h *regionWatch) waitToRetry(ctx context.Context, d time.Duration) error {
 func lostReason(err error) string { return fmt.Sprintf("its watch was lost: %v", err) }
 
 var (
-	errIdle   = errors.New("nothing is watched")
-	errSilent = errors.New("the gateway stopped answering")
-	errUnfit  = errors.New("the gateway has not caught up with its region's data, but another gateway has")
+	errIdle    = errors.New("nothing is watched")
+	errSilent  = errors.New("the gateway stopped answering")
+	errUnready = errors.New("the gateway has not caught up with its region's data, but another gateway has")
 )
 
 // runStream opens one stream to one gateway and serves it until it ends.
@@ -203,15 +203,15 @@ func (h *regionWatch) runStream(ctx context.Context) (err error) {
 	h.client.metrics.streams.WithLabelValues(string(h.name)).Inc()
 	h.feed.Update(func(core *watch.Region) { core.Connected(position.GatewayHash(gw.node), h.client.now()) })
 	g, gctx := errgroup.WithContext(ctx)
-	leaveUnfit := func() {
+	leaveUnready := func() {
 		g.Go(func() error {
-			if h.client.otherGatewayFit(gctx, gw.address) {
-				cancel(errUnfit)
+			if h.client.otherGatewayReady(gctx, gw.address) {
+				cancel(errUnready)
 			}
 			return nil
 		})
 	}
-	g.Go(func() error { return h.send(gctx, stream, cancel, begun, leaveUnfit) })
+	g.Go(func() error { return h.send(gctx, stream, cancel, begun, leaveUnready) })
 	g.Go(func() error {
 		err := h.receive(stream)
 		cancel(err)
@@ -223,9 +223,9 @@ func (h *regionWatch) runStream(ctx context.Context) (err error) {
 type watchStream = grpc.BidiStreamingClient[regionv1.WatchRequest, regionv1.WatchResponse]
 
 // send sends the core's requests and checks the stream every second. If the gateway is not
-// fit, it calls leaveUnfit, which ends the stream if another gateway is fit. If there is
-// none, an unfit gateway is better than no stream.
-func (h *regionWatch) send(ctx context.Context, stream watchStream, cancel context.CancelCauseFunc, begun instant.Instant, leaveUnfit func()) error {
+// ready, it calls leaveUnready, which ends the stream if another gateway is ready. If there is
+// none, an unready gateway is better than no stream.
+func (h *regionWatch) send(ctx context.Context, stream watchStream, cancel context.CancelCauseFunc, begun instant.Instant, leaveUnready func()) error {
 	t := time.NewTicker(checkEvery)
 	defer t.Stop()
 	idle := h.client.now()
@@ -247,8 +247,8 @@ func (h *regionWatch) send(ctx context.Context, stream watchStream, cancel conte
 			idle = h.client.now()
 		}
 		switch err := h.checkStream(begun, idle); {
-		case errors.Is(err, errUnfit):
-			leaveUnfit()
+		case errors.Is(err, errUnready):
+			leaveUnready()
 		case err != nil:
 			cancel(err)
 			return err
@@ -260,15 +260,15 @@ func (h *regionWatch) send(ctx context.Context, stream watchStream, cancel conte
 // bring all those lists again, so one that still delivers them is kept for this long.
 const backlogPatience = 5 * time.Minute
 
-// checkStream returns why the stream should end, or nil. errUnfit means that the caller
-// should first look for a fit gateway.
+// checkStream returns why the stream should end, or nil. errUnready means that the caller
+// should first look for a ready gateway.
 func (h *regionWatch) checkStream(begun, idle instant.Instant) error {
 	now := h.client.now()
 	var silent time.Duration
-	var spoke, fit bool
+	var spoke, ready bool
 	h.feed.Read(func(core *watch.Region) {
 		silent, spoke = core.SinceStatus(now)
-		fit = core.Live()
+		ready = core.Live()
 	})
 	if !spoke {
 		silent = now.Since(begun)
@@ -280,9 +280,9 @@ func (h *regionWatch) checkStream(begun, idle instant.Instant) error {
 		return errIdle
 	case silent > backlogPatience || silent > coverage.MaxAge && now.Mono-time.Duration(h.heardAt.Load()) > coverage.MaxAge:
 		return errSilent
-	case spoke && !fit && now.Since(begun) > unfitPatience && now.Since(h.switchedAt) > switchEvery && len(h.client.record().Gateways) > 1:
+	case spoke && !ready && now.Since(begun) > unreadyPatience && now.Since(h.switchedAt) > switchEvery && len(h.client.record().Gateways) > 1:
 		h.switchedAt = now
-		return errUnfit
+		return errUnready
 	}
 	return nil
 }

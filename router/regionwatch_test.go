@@ -112,7 +112,7 @@ func TestAStreamOpensIfTheLastAppWasRemovedAndAddedAgain(t *testing.T) {
 }
 
 // A region may list its second gateway only after the watch has begun.
-func TestAWatchLeavesAnUnfitGatewayOnceThereIsAnother(t *testing.T) {
+func TestAWatchLeavesAnUnreadyGatewayOnceThereIsAnother(t *testing.T) {
 	rec := presence.Region{Gateways: make([]presence.Gateway, 1)}
 	now := instant.Instant{UnixNano: int64(time.Hour), Mono: time.Hour}
 	h := watchOf(newRegionClient(&regionClient{
@@ -120,7 +120,7 @@ func TestAWatchLeavesAnUnfitGatewayOnceThereIsAnother(t *testing.T) {
 		now: func() instant.Instant { return now }, record: func() presence.Region { return rec },
 	}))
 	begun := now
-	now = now.Add(unfitPatience + time.Second)
+	now = now.Add(unreadyPatience + time.Second)
 	h.feed.Update(func(core *watch.Region) {
 		core.Connected(1, begun)
 		stale := &clusterv1.Coverage{State: clusterv1.CoverageState_COVERAGE_STATE_STALE}
@@ -132,8 +132,8 @@ func TestAWatchLeavesAnUnfitGatewayOnceThereIsAnother(t *testing.T) {
 		t.Errorf("with one gateway: %v", err)
 	}
 	rec.Gateways = make([]presence.Gateway, 2)
-	if err := h.checkStream(begun, now); !errors.Is(err, errUnfit) {
-		t.Errorf("with another one: %v, want %v", err, errUnfit)
+	if err := h.checkStream(begun, now); !errors.Is(err, errUnready) {
+		t.Errorf("with another one: %v, want %v", err, errUnready)
 	}
 }
 
@@ -161,19 +161,19 @@ func TestAStreamWhoseStatusIsLateIsKeptWhileItDelivers(t *testing.T) {
 // described is a gateway with a given status.
 type described struct {
 	regionv1.UnimplementedRegionServiceServer
-	fit bool
+	ready bool
 }
 
 func (d described) Status(context.Context, *regionv1.StatusRequest) (*regionv1.StatusResponse, error) {
-	return &regionv1.StatusResponse{Fit: d.fit}, nil
+	return &regionv1.StatusResponse{Fit: d.ready}, nil
 }
 
-// In a region of two hosts, the other gateway is often dead when one is not fit.
-func TestAnUnfitGatewayIsLeftForAFitOneOnly(t *testing.T) {
+// In a region of two hosts, the other gateway is often dead when one is not ready.
+func TestAnUnreadyGatewayIsLeftForAReadyOneOnly(t *testing.T) {
 	alive := map[string]*bufconn.Listener{}
-	for name, fit := range map[string]bool{"watched": true, "unfit": false, "fit": true} {
+	for name, ready := range map[string]bool{"watched": true, "unready": false, "ready": true} {
 		lis, srv := bufconn.Listen(1<<16), grpc.NewServer()
-		regionv1.RegisterRegionServiceServer(srv, described{fit: fit})
+		regionv1.RegisterRegionServiceServer(srv, described{ready: ready})
 		go func() { _ = srv.Serve(lis) }()
 		t.Cleanup(srv.Stop)
 		alive[name] = lis
@@ -197,9 +197,9 @@ func TestAnUnfitGatewayIsLeftForAFitOneOnly(t *testing.T) {
 	for _, g := range []struct {
 		name string
 		want bool
-	}{{"watched", false}, {"dead", false}, {"unfit", false}, {"fit", true}} {
+	}{{"watched", false}, {"dead", false}, {"unready", false}, {"ready", true}} {
 		rec.Gateways = append(rec.Gateways, presence.Gateway{Node: fleet.Worker(g.name), Address: g.name})
-		if got := c.otherGatewayFit(t.Context(), "watched"); got != g.want {
+		if got := c.otherGatewayReady(t.Context(), "watched"); got != g.want {
 			t.Errorf("with one more, %s: %v", g.name, got)
 		}
 	}

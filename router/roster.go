@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/statefile"
 	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
@@ -106,7 +106,7 @@ func (s *service) Forget(ctx context.Context, req *routerv1.ForgetRequest) (*rou
 // mayForget reports whether the caller is an operator, or the process that the request names.
 func mayForget(caller identity.ID, req *routerv1.ForgetRequest) bool {
 	role, listed := map[identity.Role]string{
-		identity.Client: trouble.RoleEdge, identity.Router: trouble.RoleRouter, identity.Global: trouble.RoleGlobal,
+		identity.Client: alarm.RoleEdge, identity.Router: alarm.RoleRouter, identity.Global: alarm.RoleGlobal,
 	}[caller.Role]
 	return caller.Role == identity.Operator || listed && role == req.GetRole() && caller.Name == req.GetName()
 }

@@ -38,9 +38,9 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/statefile"
 	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
@@ -210,7 +210,7 @@ func (r *Router) assemble(m *metrics) {
 
 // askProcess asks a process at its address, unless the control file denies it.
 func (r *Router) askProcess(ctx context.Context, t health.Target, req health.Request) health.Answer {
-	if t.Role == trouble.RoleRegion && r.control.DenyNode(record.Node(t.Name)) {
+	if t.Role == alarm.RoleRegion && r.control.DenyNode(record.Node(t.Name)) {
 		return health.Answer{}
 	}
 	return health.Dialer{Network: r.cfg.Network, Identity: r.cfg.Identity, Timeout: askTimeout}.Ask(ctx, t, req)

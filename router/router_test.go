@@ -181,11 +181,11 @@ func TestUnconfirmedRegionIsAskedAndOthersAreNot(t *testing.T) {
 }
 
 func TestFailingRegionCostsItsOwnPartOnly(t *testing.T) {
-	w := newWorld(t, "ams", "dead", "hang", "iad", "refuse", "cut", "odd", "unfit")
+	w := newWorld(t, "ams", "dead", "hang", "iad", "refuse", "cut", "odd", "unready")
 	for _, r := range w.regions {
 		r.set("web", 2)
 	}
-	for name, mode := range map[string]string{"hang": "hang", "refuse": "refuse", "cut": "cut", "odd": "bad row", "unfit": "unfit"} {
+	for name, mode := range map[string]string{"hang": "hang", "refuse": "refuse", "cut": "cut", "odd": "bad row", "unready": "unready"} {
 		w.regions[name].change(func() { w.regions[name].mode = mode })
 	}
 	w.regions["dead"].stop()
@@ -196,7 +196,7 @@ func TestFailingRegionCostsItsOwnPartOnly(t *testing.T) {
 	})
 	want := map[string]string{
 		"ams": "live", "iad": "live", "dead": "unreachable", "hang": "timeout",
-		"refuse": "refused", "cut": "refused", "odd": "refused", "unfit": "stale",
+		"refuse": "refused", "cut": "refused", "odd": "refused", "unready": "stale",
 	}
 	const limit = 5 * time.Second
 	var got result
@@ -220,7 +220,7 @@ func TestFailingRegionCostsItsOwnPartOnly(t *testing.T) {
 	if got.end.GetComplete() || got.end.GetSatisfied() {
 		t.Error("complete or satisfied with failing regions")
 	}
-	for name, n := range map[string]int{"ams": 1, "iad": 1, "unfit": 1, "cut": 0, "odd": 0, "refuse": 0} {
+	for name, n := range map[string]int{"ams": 1, "iad": 1, "unready": 1, "cut": 0, "odd": 0, "refuse": 0} {
 		if got.rows[name] != n {
 			t.Errorf("%s: %d rows, want %d", name, got.rows[name], n)
 		}
@@ -265,9 +265,9 @@ func TestSecondGatewayTakesOver(t *testing.T) {
 	}
 }
 
-func TestAnErrorInTheSQLStaysOneWithGatewaysThatAreDownOrNotFit(t *testing.T) {
+func TestAnErrorInTheSQLStaysOneWithGatewaysThatAreDownOrNotReady(t *testing.T) {
 	w := newWorld(t, "ams", "iad")
-	for name, mode := range map[string]string{"ams": "bad SQL", "iad": "bad SQL, not fit"} {
+	for name, mode := range map[string]string{"ams": "bad SQL", "iad": "bad SQL, not ready"} {
 		r := w.regions[name]
 		r.change(func() { r.mode = mode })
 		w.global.report(name, "web")

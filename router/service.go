@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
 	"github.com/firebreak-dev/firebreak/internal/serve/facts"
@@ -90,7 +90,7 @@ func (s *service) status() *routerv1.StatusResponse {
 	}
 	resp.Facts = s.facts.Facts(slices.Concat(s.control.Alarms(), s.directoryAlarms(), s.contests.alarms(s.regions), s.holdAlarms(), s.appLimitAlarms()))
 	resp.Facts.Callers = withoutRenewed(resp.Facts.Callers, resp.EdgeReports)
-	alarms := trouble.AlarmsOf(resp.Facts)
+	alarms := alarm.FindingsOf(resp.Facts)
 	resp.Alarms, resp.AlarmKinds = alarms.Texts(), alarms.Kinds()
 	return resp
 }
@@ -123,13 +123,13 @@ func (s *service) Fleet(ctx context.Context, req *routerv1.FleetRequest) (*route
 
 // directoryAlarms returns alarms about regions and apps that this router knows but the
 // global node it follows does not.
-func (s *service) directoryAlarms() (alarms trouble.Alarms) {
+func (s *service) directoryAlarms() (alarms alarm.Findings) {
 	unlisted := s.directory.unlistedRegions()
 	for _, region := range slices.Sorted(maps.Keys(unlisted)) {
-		alarms.Raise(trouble.GlobalLacksRegion, trouble.Args{"region": string(region), "generation": unlisted[region].String()})
+		alarms.Raise(alarm.GlobalLacksRegion, alarm.Args{"region": string(region), "generation": unlisted[region].String()})
 	}
 	if n := s.directory.missingApps(); n > 0 && len(unlisted) == 0 {
-		alarms.Raise(trouble.GlobalLacksApps, trouble.Args{"count": strconv.Itoa(n)})
+		alarms.Raise(alarm.GlobalLacksApps, alarm.Args{"count": strconv.Itoa(n)})
 	}
 	return alarms
 }

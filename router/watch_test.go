@@ -292,7 +292,7 @@ func TestWatchFindsWhatTheDirectoryLacks(t *testing.T) {
 	}
 }
 
-func TestUnfitGatewayTakesNothingAway(t *testing.T) {
+func TestUnreadyGatewayTakesNothingAway(t *testing.T) {
 	w := newWorld(t, "iad")
 	r := w.regions["iad"]
 	r.set("web", 2)
@@ -301,17 +301,17 @@ func TestUnfitGatewayTakesNothingAway(t *testing.T) {
 	ready(t, c, 1)
 	got := watch(t, c, "web")
 	eventually(t, "its machines", func() bool { return len(got.known()) == 2 })
-	r.stop() // it restarts with an empty disk and is not fit
+	r.stop() // it restarts with an empty disk and is not ready
 	eventually(t, "stale", func() bool { return got.stands("web@iad") == "stale" })
-	empty := &region{name: "iad", apps: map[string][]*regionv1.Machine{}, moved: make(chan struct{}), mode: "unfit"}
+	empty := &region{name: "iad", apps: map[string][]*regionv1.Machine{}, moved: make(chan struct{}), mode: "unready"}
 	w.serveRegion(empty, r.addr)
 	eventually(t, "it is watched again", func() bool { return empty.interests("web") > 0 })
 	if diff := cmp.Diff([]string{"iad/web-0", "iad/web-1"}, got.known()); diff != "" {
-		t.Errorf("an unfit gateway's empty answer was believed: %s", diff)
+		t.Errorf("an unready gateway's empty answer was believed: %s", diff)
 	}
 	empty.set("web", 1)
-	empty.change(func() { empty.mode = "" }) // it is fit, so its answers can remove machines
-	eventually(t, "a fit gateway's word", func() bool { return got.stands("web@iad") == "live" && len(got.known()) == 1 })
+	empty.change(func() { empty.mode = "" }) // it is ready, so its answers can remove machines
+	eventually(t, "a ready gateway's word", func() bool { return got.stands("web@iad") == "live" && len(got.known()) == 1 })
 }
 
 // Claims of one machine in two regions are both shown as contested until one of them names

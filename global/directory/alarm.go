@@ -4,8 +4,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 )
 
 // These constants control the alarms about the number of a region's apps.
@@ -17,19 +17,19 @@ const (
 )
 
 // Alarms returns the problems of the region that need an operator.
-func (c *Core) Alarms(now instant.Instant) (out trouble.Alarms) {
+func (c *Core) Alarms(now instant.Instant) (out alarm.Findings) {
 	region := string(c.cfg.Region)
 	lost, base, losing := c.counts.brake(now.UnixMilli()).LossAlarm(now.UnixMilli())
 	switch {
 	case c.braked > 0:
-		out.Raise(trouble.WithdrawalsHeld, trouble.Args{"region": region, "count": strconv.Itoa(c.braked)})
+		out.Raise(alarm.WithdrawalsHeld, alarm.Args{"region": region, "count": strconv.Itoa(c.braked)})
 	case c.wouldHold > 0 && now.Mono-c.letThroughAt < letThroughAlarmFor:
-		out.Raise(trouble.WithdrawalsLetThrough, trouble.Args{"region": region, "count": strconv.Itoa(c.wouldHold)})
+		out.Raise(alarm.WithdrawalsLetThrough, alarm.Args{"region": region, "count": strconv.Itoa(c.wouldHold)})
 	case losing && !c.Released(now):
-		out.Raise(trouble.AppsLost, trouble.Args{"region": region, "count": strconv.Itoa(lost), "total": strconv.Itoa(base), "age": c.cfg.Age.String()})
+		out.Raise(alarm.AppsLost, alarm.Args{"region": region, "count": strconv.Itoa(lost), "total": strconv.Itoa(base), "age": c.cfg.Age.String()})
 	}
 	if before := c.counts.present(now.UnixMilli() - growthWindow.Milliseconds()); before > 0 && c.present >= max(growthFactor*before, before+minGrowth) {
-		out.Raise(trouble.AppsGrew, trouble.Args{"region": region, "before": strconv.Itoa(before), "count": strconv.Itoa(c.present)})
+		out.Raise(alarm.AppsGrew, alarm.Args{"region": region, "before": strconv.Itoa(before), "count": strconv.Itoa(c.present)})
 	}
 	return out
 }

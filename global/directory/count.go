@@ -16,7 +16,7 @@ const minute = 60 * 1000 // minute is a minute in milliseconds.
 type appCounts struct {
 	minAge    int64               // apps count for the brake after they were in the region for this many milliseconds
 	arrived   map[int64]int       // number of present apps by minute of arrival
-	withdrawn map[fleet.App]int64 // withdrawn apps that count for the brake, with the stamp of the first withdrawal report
+	withdrawn map[fleet.App]int64 // withdrawn apps that count for the brake, with the timestamp of the first withdrawal report
 }
 
 // add counts a row.

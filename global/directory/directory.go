@@ -13,7 +13,7 @@ import (
 // These are the times and limits of a directory.
 const (
 	ConfirmedFor = 10 * time.Second // a reporter counts as confirmed for this long after the token of its last confirmation was sent
-	Drift        = 500              // milliseconds that a stamp may be ahead of this node's wall clock
+	Drift        = 500              // milliseconds that a timestamp may be ahead of this node's wall clock
 	maxReporters = 16               // number of reporters whose confirmations are kept
 	forgetEvery  = time.Hour
 )
@@ -31,15 +31,15 @@ type Core struct {
 	cfg    Config
 	hasher *presence.Hasher
 
-	rows       map[fleet.App]*row
-	present    int // number of apps with a class above 0
-	counts     appCounts
-	record     rankedValue[presence.Region]
-	generation rankedValue[presence.Generation]
-	overrides  [3]Override // indexed by OverrideKind
-	maxStamp   uint64      // highest stamp seen in the region's current generation
-	seq        uint64
-	changes    []change // sorted by seq; only the last change of a key is current, the others are stale
+	rows         map[fleet.App]*row
+	present      int // number of apps with a class above 0
+	counts       appCounts
+	record       rankedValue[presence.Region]
+	generation   rankedValue[presence.Generation]
+	overrides    [3]Override // indexed by OverrideKind
+	maxTimestamp uint64      // highest timestamp seen in the region's current generation
+	seq          uint64
+	changes      []change // sorted by seq; only the last change of a key is current, the others are stale
 
 	confirmations    []confirmation // sorted by reporter
 	confirmed        []fleet.Worker // reporters that were confirmed at the last Tick
@@ -110,7 +110,7 @@ func (c *Core) Put(r presence.Record, rank string) {
 	if have.isBraked() {
 		c.braked++
 	}
-	c.observeStamp(r.Rank)
+	c.observeTimestamp(r.Rank)
 	have.seq = c.append(have)
 }
 
@@ -119,7 +119,7 @@ func (c *Core) PutRegion(r presence.Region, rank string) {
 	if r.Name != c.cfg.Region || c.record.seq > 0 && rank <= c.record.rank {
 		return
 	}
-	c.observeStamp(r.Rank)
+	c.observeTimestamp(r.Rank)
 	c.record = rankedValue[presence.Region]{r, rank, c.append(nil)}
 }
 
@@ -132,17 +132,17 @@ func (c *Core) PutGeneration(g presence.Generation, rank string) {
 		c.confirmations = nil
 	}
 	c.generation = rankedValue[presence.Generation]{g, rank, c.append(nil)}
-	c.maxStamp = 0
-	c.observeStamp(c.record.value.Rank)
+	c.maxTimestamp = 0
+	c.observeTimestamp(c.record.value.Rank)
 	for _, w := range c.rowsByChange() {
-		c.observeStamp(w.record().Rank)
+		c.observeTimestamp(w.record().Rank)
 	}
 	c.bumpConfirmedVersion()
 }
 
-func (c *Core) observeStamp(r presence.Rank) {
+func (c *Core) observeTimestamp(r presence.Rank) {
 	if c.generation.seq > 0 && r.Generation == c.generation.value {
-		c.maxStamp = max(c.maxStamp, r.Stamp)
+		c.maxTimestamp = max(c.maxTimestamp, r.Timestamp)
 	}
 }
 

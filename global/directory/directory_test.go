@@ -28,13 +28,13 @@ func newCore(observe bool) *directory.Core {
 	return c
 }
 
-func rec(app string, class presence.Class, stamp int64) presence.Record {
+func rec(app string, class presence.Class, timestamp int64) presence.Record {
 	r := presence.Record{
 		Region: "iad", App: fleet.App(app), Class: class,
-		Rank: presence.Rank{Generation: generation, Stamp: uint64(stamp), Reporter: "iad-1"},
+		Rank: presence.Rank{Generation: generation, Timestamp: uint64(timestamp), Reporter: "iad-1"},
 	}
 	if class == 0 {
-		r.WithdrawnSince = stamp
+		r.WithdrawnSince = timestamp
 	}
 	return r
 }
@@ -42,7 +42,7 @@ func rec(app string, class presence.Class, stamp int64) presence.Record {
 // rankText returns a rank that is ordered like the ranks of the store, for a single
 // reporter.
 func rankText(r presence.Record) string {
-	return fmt.Sprintf("%020d/%020d", r.Rank.Generation.Number, r.Rank.Stamp)
+	return fmt.Sprintf("%020d/%020d", r.Rank.Generation.Number, r.Rank.Timestamp)
 }
 
 // store stores the records of a verdict and applies them, as the node does.
@@ -59,9 +59,9 @@ func fill(c *directory.Core, n int) {
 	}
 }
 
-func withdrawals(n int, since int64, stamp int64) (out []presence.Record) {
+func withdrawals(n int, since int64, timestamp int64) (out []presence.Record) {
 	for i := range n {
-		r := rec(fmt.Sprintf("app-%d", i), 0, stamp)
+		r := rec(fmt.Sprintf("app-%d", i), 0, timestamp)
 		r.WithdrawnSince = since
 		out = append(out, r)
 	}
@@ -157,7 +157,7 @@ func TestHeldWithdrawalsDoNotErodeOverDaysAndNodes(t *testing.T) {
 	}
 }
 
-// A new reporter does not know the stamp of the first withdrawal report, but the global
+// A new reporter does not know the timestamp of the first withdrawal report, but the global
 // node does.
 func TestAFirstOfferOutlivesItsReporter(t *testing.T) {
 	c := newCore(false)
@@ -166,7 +166,7 @@ func TestAFirstOfferOutlivesItsReporter(t *testing.T) {
 	for d := time.Duration(0); d < 26*time.Hour; d += 55 * time.Second { // the withdrawal is reported again and again
 		c.Tick(at(d))
 		now := at(d)
-		store(c, c.Judge(now, "iad-1", withdrawals(60, now.UnixMilli(), now.UnixMilli()))) // each time with a new stamp as the first one
+		store(c, c.Judge(now, "iad-1", withdrawals(60, now.UnixMilli(), now.UnixMilli()))) // each time with a new timestamp as the first one
 	}
 	if c.Present() != 30 {
 		t.Errorf("%d present a day later, want the 30 that were held", c.Present())
@@ -296,18 +296,18 @@ func TestGrowthIsNeverHeld(t *testing.T) {
 	}
 }
 
-func TestStampsMayBeHalfASecondAheadOrOneAboveTheHighest(t *testing.T) {
+func TestTimestampsMayBeHalfASecondAheadOrOneAboveTheHighest(t *testing.T) {
 	c := newCore(false)
-	for stamp, want := range map[int64]bool{wall + 500: true, wall + 501: false} {
-		if got := len(c.Judge(at(0), "iad-1", []presence.Record{rec("web", 1, stamp)}).Write) == 1; got != want {
-			t.Errorf("stamp %+d ms: taken %v, want %v", stamp-wall, got, want)
+	for timestamp, want := range map[int64]bool{wall + 500: true, wall + 501: false} {
+		if got := len(c.Judge(at(0), "iad-1", []presence.Record{rec("web", 1, timestamp)}).Write) == 1; got != want {
+			t.Errorf("timestamp %+d ms: taken %v, want %v", timestamp-wall, got, want)
 		}
 	}
 	far := rec("far", 1, wall+1_000_000) // written when some wall clock was ahead
 	c.Put(far, rankText(far))
-	for stamp, want := range map[int64]bool{wall + 1_000_001: true, wall + 1_000_002: false} {
-		if got := len(c.Judge(at(0), "iad-1", []presence.Record{rec("web", 1, stamp)}).Write) == 1; got != want {
-			t.Errorf("stamp %d: taken %v, want %v", stamp, got, want)
+	for timestamp, want := range map[int64]bool{wall + 1_000_001: true, wall + 1_000_002: false} {
+		if got := len(c.Judge(at(0), "iad-1", []presence.Record{rec("web", 1, timestamp)}).Write) == 1; got != want {
+			t.Errorf("timestamp %d: taken %v, want %v", timestamp, got, want)
 		}
 	}
 }

@@ -62,6 +62,6 @@
 //	fleet_generations  region       number, bits
 //	fleet_evicted      node         boot, who
 //
-// RANK stands for generation_number, generation_bits, stamp and reporter. The last three tables
+// RANK stands for generation_number, generation_bits, timestamp and reporter. The last three tables
 // are in global.db.
 package directory

@@ -14,7 +14,7 @@ type Code uint8
 
 // The codes correspond to those of package report.
 const (
-	Lost      Code = iota + 1 // another report has a higher stamp: compute the report again with a stamp above it
+	Lost      Code = iota + 1 // another report has a higher timestamp: compute the report again with a timestamp above it
 	BadNode                   // this global node refuses the report; another may accept it
 	BadRecord                 // every global node refuses this record
 )
@@ -52,7 +52,7 @@ func (v *Verdict) refuse(app fleet.App, code Code, winning uint64, format string
 }
 
 // Judge judges presence records that a reporter sent. Records with unchanged content
-// need no write, whatever their stamp is.
+// need no write, whatever their timestamp is.
 func (c *Core) Judge(now instant.Instant, reporter fleet.Worker, offers []presence.Record) Verdict {
 	var v Verdict
 	var down []presence.Record
@@ -71,7 +71,7 @@ func (c *Core) Judge(now instant.Instant, reporter fleet.Worker, offers []presen
 			v.refuse(r.App, BadRecord, 0, "%v", err)
 			continue
 		}
-		r.BrakedSince, r.Arrived = 0, int64(r.Rank.Stamp) // set by global nodes, not by reporters
+		r.BrakedSince, r.Arrived = 0, int64(r.Rank.Timestamp) // set by global nodes, not by reporters
 		have := c.rows[r.App].record()
 		if !c.judgeRank(now, &v, r.App, reporter, r.Rank) || c.needsNoWrite(&v, r, have) {
 			continue
@@ -102,15 +102,15 @@ func (c *Core) needsNoWrite(v *Verdict, r presence.Record, have *presence.Record
 		v.Unchanged++
 		return true
 	case r.Rank.Compare(have.Rank) <= 0:
-		v.refuse(r.App, Lost, have.Rank.Stamp, "superseded by the report with timestamp %d from %s", have.Rank.Stamp, have.Rank.Reporter)
+		v.refuse(r.App, Lost, have.Rank.Timestamp, "superseded by the report with timestamp %d from %s", have.Rank.Timestamp, have.Rank.Reporter)
 		return true
 	}
 	return false
 }
 
-// judgeRank refuses a record if its reporter, generation or stamp is not permitted.
+// judgeRank refuses a record if its reporter, generation or timestamp is not permitted.
 func (c *Core) judgeRank(now instant.Instant, v *Verdict, app fleet.App, reporter fleet.Worker, r presence.Rank) bool {
-	top := max(uint64(max(now.UnixMilli(), 0))+Drift, c.maxStamp+1)
+	top := max(uint64(max(now.UnixMilli(), 0))+Drift, c.maxTimestamp+1)
 	switch g, known := c.Generation(); {
 	case r.Reporter != reporter:
 		v.refuse(app, BadRecord, 0, "the record says that node %q reported it, but the session belongs to %q", r.Reporter, reporter)
@@ -118,8 +118,8 @@ func (c *Core) judgeRank(now instant.Instant, v *Verdict, app fleet.App, reporte
 		v.refuse(app, BadNode, 0, "region %q is unknown to this global node", c.cfg.Region)
 	case r.Generation != g:
 		v.refuse(app, BadNode, 0, "the report has generation %v, but the region is in generation %v (each restore from a backup starts a new generation)", r.Generation, g)
-	case r.Stamp > top:
-		v.refuse(app, BadNode, 0, "the report's timestamp %d is in the future (the limit is %d): check the clocks", r.Stamp, top)
+	case r.Timestamp > top:
+		v.refuse(app, BadNode, 0, "the report's timestamp %d is in the future (the limit is %d): check the clocks", r.Timestamp, top)
 	default:
 		return true
 	}
@@ -145,7 +145,7 @@ func (c *Core) JudgeRegion(now instant.Instant, reporter fleet.Worker, r presenc
 	case ok && have.SameContent(r) && have.Rank.Generation == r.Rank.Generation:
 		v.Unchanged++
 	case ok && r.Rank.Compare(have.Rank) <= 0:
-		v.refuse("", Lost, have.Rank.Stamp, "superseded by the report with timestamp %d from %s", have.Rank.Stamp, have.Rank.Reporter)
+		v.refuse("", Lost, have.Rank.Timestamp, "superseded by the report with timestamp %d from %s", have.Rank.Timestamp, have.Rank.Reporter)
 	default:
 		v.Region = &r
 	}

@@ -11,14 +11,14 @@ import (
 // row is the presence record of one app. A node has a million rows, so what they have in common
 // is stored once.
 type row struct {
-	app     fleet.App
-	seq     uint64 // of its last change; 0 once it is forgotten
-	rank    presence.EntryRank
-	origin  unique.Handle[origin]
-	stamp   uint64
-	arrived int64
-	since   int64 // WithdrawnSince in class 0, otherwise BrakedSince
-	class   presence.Class
+	app       fleet.App
+	seq       uint64 // of its last change; 0 once it is forgotten
+	rank      presence.EntryRank
+	origin    unique.Handle[origin]
+	timestamp uint64
+	arrived   int64
+	since     int64 // WithdrawnSince in class 0, otherwise BrakedSince
+	class     presence.Class
 }
 
 // origin says which gateway has reported a record.
@@ -31,7 +31,7 @@ type origin struct {
 // set replaces the content by that of a record of the same app.
 func (w *row) set(r presence.Record, rank string) {
 	w.rank, w.origin = presence.NewEntryRank(rank), unique.Make(origin{r.Region, r.Rank.Generation, r.Rank.Reporter})
-	w.class, w.stamp, w.arrived, w.since = r.Class, r.Rank.Stamp, r.Arrived, cmp.Or(r.WithdrawnSince, r.BrakedSince)
+	w.class, w.timestamp, w.arrived, w.since = r.Class, r.Rank.Timestamp, r.Arrived, cmp.Or(r.WithdrawnSince, r.BrakedSince)
 }
 
 // record returns the content. It returns nil for a nil row.
@@ -42,7 +42,7 @@ func (w *row) record() *presence.Record {
 	o := w.origin.Value()
 	r := &presence.Record{
 		Region: o.region, App: w.app, Class: w.class, Arrived: w.arrived,
-		Rank: presence.Rank{Generation: o.generation, Stamp: w.stamp, Reporter: o.reporter},
+		Rank: presence.Rank{Generation: o.generation, Timestamp: w.timestamp, Reporter: o.reporter},
 	}
 	if w.class == 0 {
 		r.WithdrawnSince = w.since

@@ -81,8 +81,8 @@
 // # Storage
 //
 // The issuing key, the list of CAs, tokens, members and revocations are rows of one replicated
-// lane, _issuer. The lane is not in any checkpoint. It keeps up to three small rows for each host
-// that has ever joined. Global nodes of protocol 3 do not have the lane, and peers do not request
-// it from them. A member that is missing from the lane is added again at its next call.
+// shard, _issuer. The shard is not in any checkpoint. It keeps up to three small rows for each host
+// that has ever joined. Global nodes of protocol 3 do not have the shard, and peers do not request
+// it from them. A member that is missing from the shard is added again at its next call.
 // docs/runbooks/global-gone.md says how to restore the rest.
 package issuer

@@ -49,7 +49,7 @@ type Region struct {
 // Process is a global node, a router or a gateway.
 type Process struct{ Name, GRPC, Gossip string }
 
-// Issuer implements issuerv1.IssuerServiceServer, and answers the door. Safe for concurrent use.
+// Issuer implements issuerv1.IssuerServiceServer, and answers the join endpoint. Safe for concurrent use.
 type Issuer struct {
 	issuerv1.UnimplementedIssuerServiceServer
 	cfg      Config

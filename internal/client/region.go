@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -76,7 +76,7 @@ func (c *Client) Globals(ctx context.Context) (globals []Endpoint, err error) {
 	for _, n := range fleet.Nodes {
 		switch at := (Endpoint{Role: Global, Name: n.Name, Address: n.GRPC}); {
 		case n.Role != Global || n.GRPC == "" || n.Revoked:
-		case n.State == trouble.Alive:
+		case n.State == alarm.Alive:
 			globals = append(globals, at)
 		default:
 			silent = append(silent, at)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 )
@@ -15,9 +15,9 @@ import (
 // The roles of processes, as in dev.json.
 const (
 	AnyRole = ""
-	Region  = trouble.RoleRegion
-	Global  = trouble.RoleGlobal
-	Router  = trouble.RoleRouter
+	Region  = alarm.RoleRegion
+	Global  = alarm.RoleGlobal
+	Router  = alarm.RoleRouter
 )
 
 // Endpoint is a process that can be asked. Only Address is always known.

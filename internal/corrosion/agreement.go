@@ -26,9 +26,9 @@ type agreement struct {
 	sending bool
 	sent    digest
 
-	// Stamp is the time of the record in Unix nanoseconds. A follower replaces only the
+	// Timestamp is the time of the record in Unix nanoseconds. A follower replaces only the
 	// record that it has read, so several followers can run at once.
-	stamp int64
+	timestamp int64
 }
 
 // has reports whether a row is the agreed one, or the one on its way to Corrosion.
@@ -36,7 +36,7 @@ func (a agreement) has(d digest) bool { return d == a.row || a.sending && d == a
 
 // next returns a record that replaces a.
 func (a agreement) next(row digest) agreement {
-	return agreement{row: row, stamp: max(a.stamp+1, time.Now().UnixNano())}
+	return agreement{row: row, timestamp: max(a.timestamp+1, time.Now().UnixNano())}
 }
 
 // tombstoneTime is how long the record of a deleted row stays. It outlasts every batch that has
@@ -44,7 +44,7 @@ func (a agreement) next(row digest) agreement {
 const tombstoneTime = time.Hour
 
 func (a agreement) expired() bool {
-	return a.row == 0 && !a.sending && time.Since(time.Unix(0, a.stamp)) > tombstoneTime
+	return a.row == 0 && !a.sending && time.Since(time.Unix(0, a.timestamp)) > tombstoneTime
 }
 
 // agreedPrefix begins the names of the local tables that hold agreements.
@@ -102,7 +102,7 @@ func (t *agreements) some(ctx context.Context, keys []key) (map[key]agreement, e
 
 // holds returns the condition that a is the current record of a row.
 func (t *agreements) holds(k key, a agreement) statement {
-	return sqlOf("coalesce((SELECT stamp FROM "+t.name()+" WHERE key = ?), 0) = ?", k.blob(), record.Int(a.stamp))
+	return sqlOf("coalesce((SELECT stamp FROM "+t.name()+" WHERE key = ?), 0) = ?", k.blob(), record.Int(a.timestamp))
 }
 
 // replace returns the statement that replaces the record old. It ends in a condition.
@@ -111,13 +111,13 @@ func (t *agreements) replace(k key, old, next agreement) statement {
 	if next.sending {
 		sent = record.Int(int64(next.sent))
 	}
-	s := sqlOf("REPLACE INTO "+t.name()+" SELECT ?, ?, ?, ? WHERE ", k.blob(), record.Int(int64(next.row)), sent, record.Int(next.stamp))
+	s := sqlOf("REPLACE INTO "+t.name()+" SELECT ?, ?, ?, ? WHERE ", k.blob(), record.Int(int64(next.row)), sent, record.Int(next.timestamp))
 	s.join(t.holds(k, old))
 	return s
 }
 
 func (t *agreements) forget(k key, a agreement) statement {
-	return sqlOf("DELETE FROM "+t.name()+" WHERE key = ? AND stamp = ?", k.blob(), record.Int(a.stamp))
+	return sqlOf("DELETE FROM "+t.name()+" WHERE key = ? AND stamp = ?", k.blob(), record.Int(a.timestamp))
 }
 
 // hasher computes digests from the columns that both sides store. It leaves out values that

@@ -210,7 +210,7 @@ func (r *repairer) copyToAgent(ctx context.Context, writes []write, rows []rowPa
 		if results[row.key] = sent[row.key]; sent[row.key] == applied {
 			next = agreement{row: a.sent}
 		}
-		next.stamp = a.next(0).stamp
+		next.timestamp = a.next(0).timestamp
 		writes = append(writes, r.recording(row.key, a, next))
 	}
 	if _, err := r.send(ctx, &r.agreed.table, writes); err != nil {

@@ -86,16 +86,16 @@ func (m *mirror) checkAgent(ctx context.Context) error {
 
 // keptRow is a row of the target that a sweep has not replaced.
 type keptRow struct {
-	stamp int64 // of its agreement
-	named bool
+	timestamp int64 // of its agreement
+	named     bool
 }
 
 // keep names a kept row once. A follower in the opposite direction may be about to copy it. So
 // after the first sweep, keep waits until two sweeps have found the same agreement.
 func (m *mirror) keep(row rowPair) keptRow {
 	before, seen := m.kept[row.key]
-	seen = seen && before.stamp == row.agreed.stamp
-	now := keptRow{row.agreed.stamp, seen || !m.swept}
+	seen = seen && before.timestamp == row.agreed.timestamp
+	now := keptRow{row.agreed.timestamp, seen || !m.swept}
 	if now.named && !(seen && before.named) {
 		m.nameRow("held", "keeps", row.key, m.whyKept(row))
 	}

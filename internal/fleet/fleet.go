@@ -1,7 +1,7 @@
 // Package fleet defines the product's names (regions, workers, apps, machines) and their
 // limits. Its subpackages hold the pure rules that every tier shares: claim (which rows of
 // a machine count), endpoint (which machines get traffic), presence (what a region reports),
-// coverage (how each region contributed to an answer) and trouble (what an operator has to
+// coverage (how each region contributed to an answer) and alarm (what an operator has to
 // repair). It does not import the engine.
 package fleet
 

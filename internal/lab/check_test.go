@@ -103,7 +103,7 @@ func TestADirectoryMustHaveTheClassOfEveryAppAndFreshRegions(t *testing.T) {
 		{"unknown region", func(_ *Look, d *Directory) { delete(d.Confirmed, "ams") }, []string{"region ams is not listed"}},
 		{"old", func(_ *Look, d *Directory) { d.Confirmed["iad"] = 16 * time.Second }, []string{"region iad was last confirmed 16000 ms ago"}},
 		{"never", func(_ *Look, d *Directory) { d.Confirmed["iad"] = -time.Millisecond }, []string{"region iad was last confirmed -1 ms ago"}},
-		{"withheld", func(_ *Look, d *Directory) { d.Lanes = map[fleet.Region]View{"iad": {Withheld: 1}} }, []string{"lane iad: 1 records are withheld"}},
+		{"withheld", func(_ *Look, d *Directory) { d.Shards = map[fleet.Region]View{"iad": {Withheld: 1}} }, []string{"shard iad: 1 records are withheld"}},
 	} {
 		l := newLook(t)
 		d := Directory{
@@ -115,12 +115,12 @@ func TestADirectoryMustHaveTheClassOfEveryAppAndFreshRegions(t *testing.T) {
 	}
 }
 
-func TestLanesOfAllGlobalNodesMustBeEqual(t *testing.T) {
+func TestShardsOfAllGlobalNodesMustBeEqual(t *testing.T) {
 	node := func(name fleet.Worker, root string) seen[Node, Directory] {
-		return seen[Node, Directory]{of: Node{Role: Global, Name: name}, view: Directory{Lanes: map[fleet.Region]View{"iad": {Root: root}}}}
+		return seen[Node, Directory]{of: Node{Role: Global, Name: name}, view: Directory{Shards: map[fleet.Region]View{"iad": {Root: root}}}}
 	}
-	expect(t, "equal", lanesEqual([]seen[Node, Directory]{node("g1", "aa"), node("g2", "aa")}))
-	expect(t, "unequal", lanesEqual([]seen[Node, Directory]{node("g1", "aa"), node("g2", "bb")}), "global/g2: lane iad has root hash bb, but another node has aa")
+	expect(t, "equal", shardsEqual([]seen[Node, Directory]{node("g1", "aa"), node("g2", "aa")}))
+	expect(t, "unequal", shardsEqual([]seen[Node, Directory]{node("g1", "aa"), node("g2", "bb")}), "global/g2: shard iad has root hash bb, but another node has aa")
 }
 
 func TestALookupMustFindTheRegionsOfTheTruth(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 // fresh is the greatest age of a region's last confirmation.
 const fresh = 15 * time.Second
 
-// directories compares the directory of every global node with the truth, and the lanes of
+// directories compares the directory of every global node with the truth, and the shards of
 // all global nodes with each other.
 func (l *Look) directories(ctx context.Context) []Check {
 	all := ask(ctx, l.World.Plan().Of(Global), l.World.Directory)
@@ -47,7 +47,7 @@ func (l *Look) directories(ctx context.Context) []Check {
 		}
 		checks = append(checks, NewCheck("directory "+string(d.of.Name), differs, good))
 	}
-	return append(checks, lanesEqual(all))
+	return append(checks, shardsEqual(all))
 }
 
 func (l *Look) directoryDiffers(d Directory) (differs []string) {
@@ -75,31 +75,31 @@ func (l *Look) directoryDiffers(d Directory) (differs []string) {
 			differs = append(differs, fmt.Sprintf("region %s was last confirmed %d ms ago", r, age.Milliseconds()))
 		}
 	}
-	for _, r := range slices.Sorted(maps.Keys(d.Lanes)) {
-		if lane := d.Lanes[r]; lane.Withheld > 0 || lane.Gaps > 0 {
-			differs = append(differs, fmt.Sprintf("lane %s: %d records are withheld, %d changesets are missing", r, lane.Withheld, lane.Gaps))
+	for _, r := range slices.Sorted(maps.Keys(d.Shards)) {
+		if shard := d.Shards[r]; shard.Withheld > 0 || shard.Gaps > 0 {
+			differs = append(differs, fmt.Sprintf("shard %s: %d records are withheld, %d changesets are missing", r, shard.Withheld, shard.Gaps))
 		}
 	}
 	return differs
 }
 
-// lanesEqual checks that all global nodes have the same records.
-func lanesEqual(all []seen[Node, Directory]) Check {
+// shardsEqual checks that all global nodes have the same records.
+func shardsEqual(all []seen[Node, Directory]) Check {
 	var differs []string
 	roots := map[fleet.Region]string{}
 	for _, d := range all {
 		if d.err != nil {
 			differs = append(differs, fmt.Sprintf("%v: %v", d.of, d.err))
 		}
-		for r, lane := range d.view.Lanes {
+		for r, shard := range d.view.Shards {
 			want, ok := roots[r]
-			if ok && want != lane.Root {
-				differs = append(differs, fmt.Sprintf("%v: lane %s has root hash %s, but another node has %s", d.of, r, lane.Root, want))
+			if ok && want != shard.Root {
+				differs = append(differs, fmt.Sprintf("%v: shard %s has root hash %s, but another node has %s", d.of, r, shard.Root, want))
 			}
-			roots[r] = lane.Root
+			roots[r] = shard.Root
 		}
 	}
-	return NewCheck("directory equal", differs, fmt.Sprintf("%d global nodes agree on %d lanes", len(all), len(roots)))
+	return NewCheck("directory equal", differs, fmt.Sprintf("%d global nodes agree on %d shards", len(all), len(roots)))
 }
 
 // unknownApp has no machine. A router may say so only in a complete answer.

@@ -120,7 +120,7 @@ type Directory struct {
 	Classes   map[Listing]presence.Class     // how many machines, about
 	Braked    map[Listing]bool               // withdrawals that the brake holds
 	Confirmed map[fleet.Region]time.Duration // age of each region's last confirmation; negative if there was none
-	Lanes     map[fleet.Region]View          // without machines
+	Shards    map[fleet.Region]View          // without machines
 }
 
 // Found is the answer to a lookup.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/region/roster"
+	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
 )
 
 // These limits apply to one message of an answer.
@@ -94,14 +94,14 @@ func matchesRequest(m *regionv1.Machine, req *regionv1.ListMachinesRequest) bool
 // listPage sends machines after a cursor, up to a limit, and then the cursor of the
 // next page if there is one. A cursor has the form ID/WORKER; the machine and the
 // worker may be gone by now.
-func (s *Server) listPage(keys []roster.Key, req *regionv1.ListMachinesRequest, stream regionv1.RegionService_ListMachinesServer) error {
+func (s *Server) listPage(keys []machineindex.Key, req *regionv1.ListMachinesRequest, stream regionv1.RegionService_ListMachinesServer) error {
 	if from := req.GetFrom(); from != "" {
 		i := strings.LastIndex(from, "/")
 		if i < 0 {
 			return invalid("%q is not a valid page cursor: pass the field 'after' of the previous response", from)
 		}
-		place := roster.Key{ID: fleet.MachineID(from[:i]), Worker: fleet.Worker(from[i+1:])}
-		at, found := slices.BinarySearchFunc(keys, place, roster.Key.Compare)
+		place := machineindex.Key{ID: fleet.MachineID(from[:i]), Worker: fleet.Worker(from[i+1:])}
+		at, found := slices.BinarySearchFunc(keys, place, machineindex.Key.Compare)
 		if found {
 			at++
 		}

@@ -85,14 +85,14 @@ func (s *Server) Reconcile(stream regionv1.RegionService_ReconcileServer) error 
 	if err != nil {
 		return grpcError(err)
 	}
-	s.reportMassEnd(stream.Context(), "a reconcile with allow_shrink", r.Written.MassEnd)
+	s.reportBulkRemoval(stream.Context(), "a reconcile with allow_shrink", r.Written.MassEnd)
 	return stream.SendAndClose(&regionv1.ReconcileResponse{
 		Written: writtenProto(r.Written), Ended: idStrings(r.Ended), Destroyed: idStrings(r.Destroyed),
 	})
 }
 
-// reportMassEnd notifies ListEvents if a call ended most of the worker's machines.
-func (s *Server) reportMassEnd(ctx context.Context, what string, loss ledger.MassEnd) {
+// reportBulkRemoval notifies ListEvents if a call ended most of the worker's machines.
+func (s *Server) reportBulkRemoval(ctx context.Context, what string, loss ledger.MassEnd) {
 	if len(loss.Ended) == 0 {
 		return
 	}
@@ -177,7 +177,7 @@ func (s *Server) Withdraw(ctx context.Context, req *regionv1.WithdrawRequest) (*
 		return nil, grpcError(err)
 	}
 	if !req.GetMissing() { // then an operator has answered an alarm about these machines
-		s.reportMassEnd(ctx, "one withdrawal", w.MassEnd)
+		s.reportBulkRemoval(ctx, "one withdrawal", w.MassEnd)
 	}
 	return &regionv1.WithdrawResponse{Written: writtenProto(w), Unknown: idStrings(unknown)}, nil
 }

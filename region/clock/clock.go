@@ -17,7 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/hlc"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 )
 
 const (
@@ -130,15 +130,15 @@ func (m *Monitor) Offset() time.Duration {
 }
 
 // Alarms returns the alarm for a wrong clock.
-func (m *Monitor) Alarms() (out trouble.Alarms) {
+func (m *Monitor) Alarms() (out alarm.Findings) {
 	v := m.verdict.Load()
 	if v == nil || v.Agrees {
 		return nil
 	}
-	cause := trouble.ClockWrong
+	cause := alarm.ClockWrong
 	if v.Peers < hlc.MinPeers {
-		cause = trouble.ClocksDiffer
+		cause = alarm.ClocksDiffer
 	}
-	out.Raise(cause, trouble.Args{"offset": describeOffset(v.Difference()), "peers": strconv.Itoa(v.Peers)})
+	out.Raise(cause, alarm.Args{"offset": describeOffset(v.Difference()), "peers": strconv.Itoa(v.Peers)})
 	return out
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/hlc"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/region/clock"
 )
 
@@ -104,7 +104,7 @@ func TestAMinorityOfWrongPeersIsNoAlarm(t *testing.T) {
 // If only two clocks differ, it is unknown which one is wrong.
 func TestWithFewPeersTheWrongClockIsUnknown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		if a := watched(t, 0, year).Alarms(); len(a) != 1 || a[0].Cause != trouble.ClocksDiffer {
+		if a := watched(t, 0, year).Alarms(); len(a) != 1 || a[0].Cause != alarm.ClocksDiffer {
 			t.Errorf("alarms %q", a)
 		}
 	})

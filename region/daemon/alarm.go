@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -14,38 +14,38 @@ import (
 const maxShown = 5
 
 // Alarms returns the problems of the daemon, or the alarm that it is gone.
-func (r *Registry) Alarms() (out trouble.Alarms) {
+func (r *Registry) Alarms() (out alarm.Findings) {
 	r.mu.Lock()
 	problems, orphans := r.problems, r.orphans
 	r.mu.Unlock()
-	raise := func(cause trouble.Cause, args trouble.Args) {
+	raise := func(cause alarm.Cause, args alarm.Args) {
 		args["region"], args["worker"] = string(r.cfg.Self.Region), string(r.cfg.Self.Worker)
 		out.Raise(cause, args)
 	}
 	if orphans > 0 {
-		raise(trouble.DaemonGone, trouble.Args{"count": strconv.Itoa(orphans)})
+		raise(alarm.DaemonGone, alarm.Args{"count": strconv.Itoa(orphans)})
 	}
-	count := map[trouble.Cause]int{}
+	count := map[alarm.Cause]int{}
 	for _, p := range problems {
 		cause, known := causes[p.GetKind()]
 		if count[cause]++; !known || count[cause] > maxShown {
 			continue
 		}
-		raise(cause, trouble.Args{
+		raise(cause, alarm.Args{
 			"source":   fmt.Sprintf("%.60s", cmp.Or(p.GetSource(), "daemon")),
-			"machines": fmt.Sprintf("%.600s", trouble.NameFew("machine", slices.Values(p.GetMachines()))),
+			"machines": fmt.Sprintf("%.600s", alarm.NameFew("machine", slices.Values(p.GetMachines()))),
 			"detail":   fmt.Sprintf("%.600s", cmp.Or(p.GetDetail(), "no reason was given")),
 		})
 	}
-	if more := count[trouble.MachineLeftOut] - maxShown; more > 0 {
-		raise(trouble.MoreLeftOut, trouble.Args{"count": strconv.Itoa(more)})
+	if more := count[alarm.MachineLeftOut] - maxShown; more > 0 {
+		raise(alarm.MoreLeftOut, alarm.Args{"count": strconv.Itoa(more)})
 	}
 	return out
 }
 
-var causes = map[regionv1.ProblemKind]trouble.Cause{
-	regionv1.ProblemKind_PROBLEM_KIND_SOURCE_FAILS: trouble.SourceUnasked,
-	regionv1.ProblemKind_PROBLEM_KIND_LEFT_OUT:     trouble.MachineLeftOut,
-	regionv1.ProblemKind_PROBLEM_KIND_MISSING:      trouble.MachinesMissing,
-	regionv1.ProblemKind_PROBLEM_KIND_UNSTEADY:     trouble.MachinesUnsteady,
+var causes = map[regionv1.ProblemKind]alarm.Cause{
+	regionv1.ProblemKind_PROBLEM_KIND_SOURCE_FAILS: alarm.SourceUnasked,
+	regionv1.ProblemKind_PROBLEM_KIND_LEFT_OUT:     alarm.MachineLeftOut,
+	regionv1.ProblemKind_PROBLEM_KIND_MISSING:      alarm.MachinesMissing,
+	regionv1.ProblemKind_PROBLEM_KIND_UNSTEADY:     alarm.MachinesUnsteady,
 }

@@ -73,7 +73,7 @@ func TestProblemsAreBoundedAndEndWithTheirDaemon(t *testing.T) {
 	}
 }
 
-func TestDaemonThatIsGoneIsATroubleWhileItsMachinesStay(t *testing.T) {
+func TestDaemonThatIsGoneIsAnAlarmWhileItsMachinesStay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var sourced atomic.Int64
 		r := newRegistry(&sourced)

@@ -1,12 +1,12 @@
 // Package fitness decides whether a node knows enough of its region to speak for it;
-// then it is "fit". A node that restarts with an empty or old disk would otherwise
-// report that the region has no machines. Until it is fit, its answers are marked as
+// then it is "ready". A node that restarts with an empty or old disk would otherwise
+// report that the region has no machines. Until it is ready, its answers are marked as
 // stale.
 //
-// A node is fit if it has caught up since its start with more than half of the known
-// nodes, including itself. Only peers count that were fit since their own start. It is
-// also fit if it has caught up with all known nodes. The last node of a region, whose
-// other nodes were evicted, is fit alone. No node is fit while a record is withheld
+// A node is ready if it has caught up since its start with more than half of the known
+// nodes, including itself. Only peers count that were ready since their own start. It is
+// also ready if it has caught up with all known nodes. The last node of a region, whose
+// other nodes were evicted, is ready alone. No node is ready while a record is withheld
 // that could be a machine.
 //
 // Consequence: if all nodes of a region restart, its answers are stale until the last
@@ -27,7 +27,7 @@ import (
 // Answer tells how a known node took part in a round.
 type Answer struct {
 	CaughtUp bool // this node has received everything that the other one had
-	Fit      bool // the other node has been fit since its own start
+	Fit      bool // the other node has been ready since its own start
 }
 
 // Round is an attempt to catch up with every known node.
@@ -42,11 +42,11 @@ type Round struct {
 // Verdict is the result of a round.
 type Verdict struct {
 	Fit     bool
-	Reason  string // why the node is not fit; empty if it is
+	Reason  string // why the node is not ready; empty if it is
 	Missing string // the first node with which this one has not caught up
 }
 
-// Judge decides whether a round makes the node fit.
+// Judge decides whether a round makes the node ready.
 func Judge(r Round) Verdict {
 	if r.Withheld > 0 {
 		return Verdict{Reason: fmt.Sprintf("%d machine records are withheld (received but not applied)", r.Withheld)}

@@ -21,24 +21,24 @@ func TestJudge(t *testing.T) {
 		{"alone without seeds", fitness.Round{Seedless: true}, true},
 		{"alone with seeds: whoever has the rows may not have been met", fitness.Round{}, false},
 		{"alone with seeds, after all others were evicted", fitness.Round{LastNode: true}, true},
-		{"a majority that is fit", fitness.Round{Known: four, Answers: answers{"b": vouching, "c": vouching}}, true},
+		{"a majority that is ready", fitness.Round{Known: four, Answers: answers{"b": vouching, "c": vouching}}, true},
 		{"half is no majority", fitness.Round{Known: []record.Node{"b", "c", "d"}, Answers: answers{"b": vouching}}, false},
 		{"a majority that restarted with this node vouches for nothing", fitness.Round{Known: four, Answers: answers{"b": caught, "c": caught, "d": caught}}, false},
-		{"a peer that is fit and was not caught up with does not count", fitness.Round{Known: four, Answers: answers{"b": vouching, "c": {Fit: true}}}, false},
-		{"all known nodes, none fit", fitness.Round{Known: four, Answers: answers{"b": caught, "c": caught, "d": caught, "e": caught}}, true},
+		{"a peer that is ready and was not caught up with does not count", fitness.Round{Known: four, Answers: answers{"b": vouching, "c": {Fit: true}}}, false},
+		{"all known nodes, none ready", fitness.Round{Known: four, Answers: answers{"b": caught, "c": caught, "d": caught, "e": caught}}, true},
 		{"without seeds, still all known nodes", fitness.Round{Known: []record.Node{"b"}, Seedless: true}, false},
 		{"a withheld machine", fitness.Round{Known: []record.Node{"b"}, Answers: answers{"b": vouching}, Withheld: 1}, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got := fitness.Judge(tt.r)
 			if got.Fit != tt.want || got.Fit == (got.Reason != "") {
-				t.Errorf("verdict = %+v, want fit %v, and a reason exactly if not", got, tt.want)
+				t.Errorf("verdict = %+v, want ready %v, and a reason exactly if not", got, tt.want)
 			}
 		})
 	}
 }
 
-func TestUnfitNamesWhoIsMissing(t *testing.T) {
+func TestUnreadyNamesWhoIsMissing(t *testing.T) {
 	got := fitness.Judge(fitness.Round{Known: []record.Node{"g", "b", "c", "d", "e", "f"}})
 	if want := "caught up with only 0 of 6 other known nodes (0 of those are caught up themselves); not caught up with: b, c, d, e, f and 1 more"; got.Reason != want {
 		t.Errorf("because = %q, want %q", got.Reason, want)

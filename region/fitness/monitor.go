@@ -22,14 +22,14 @@ import (
 // asks most known nodes. That would be most of the work of an idle region, so most rounds
 // ask a single peer. Only the gateways of a small region always run full rounds.
 const (
-	firstRoundInterval   = 250 * time.Millisecond // until the node is fit for the first time
+	firstRoundInterval   = 250 * time.Millisecond // until the node is ready for the first time
 	firstRoundPerPeer    = 15 * time.Millisecond  // the same, per known node
 	gatewayRoundInterval = time.Second
 	nodeRoundInterval    = 5 * time.Second
 	fullRoundInterval    = time.Minute     // longest time between two full rounds, at least
 	fullRoundPerPeer     = time.Second     // the same, per known node
 	catchUpTimeout       = 3 * time.Second // limit for receiving what the answers list
-	maxMissedRounds      = 4               // a node stays fit for this many rounds without success
+	maxMissedRounds      = 4               // a node stays ready for this many rounds without success
 	missingNodeGrace     = time.Minute     // after a start, before missing nodes raise an alarm
 )
 
@@ -68,7 +68,7 @@ type Config struct {
 type Monitor struct {
 	// Set by New, then constant.
 	cfg         Config
-	fitGauge    prometheus.Gauge
+	readyGauge  prometheus.Gauge
 	rounds      *prometheus.CounterVec
 	roundWanted chan struct{} // capacity 1; requests a full round now
 
@@ -76,20 +76,20 @@ type Monitor struct {
 	roundEnded watch.Broadcast // fired after each full round
 	tally      tally           // owned by Run
 
-	// Only Run writes these. fitAt <= lastGoodAt, and both are zero until everFit.
-	mu          sync.Mutex
-	everFit     bool          // was fit at least once since its start
-	lastRound   round         // the last full round that ended
-	fitAt       time.Time     // age of the oldest answer in the last full round that found the node fit
-	lastGoodAt  time.Time     // when the node last asked, in a round of any kind that found it fit
-	fitGateways []record.Node // the other live gateways that were fit when they were last asked
+	// Only Run writes these. readyAt <= lastGoodAt, and both are zero until everReady.
+	mu            sync.Mutex
+	everReady     bool          // was ready at least once since its start
+	lastRound     round         // the last full round that ended
+	readyAt       time.Time     // age of the oldest answer in the last full round that found the node ready
+	lastGoodAt    time.Time     // when the node last asked, in a round of any kind that found it ready
+	readyGateways []record.Node // the other live gateways that were ready when they were last asked
 }
 
 // New returns a monitor. Call Run to start it.
 func New(cfg Config) *Monitor {
 	m := &Monitor{
 		cfg: cfg,
-		fitGauge: promauto.With(cfg.Metrics).NewGauge(prometheus.GaugeOpts{
+		readyGauge: promauto.With(cfg.Metrics).NewGauge(prometheus.GaugeOpts{
 			Name: "firebreak_region_fit",
 			Help: "1 while this node has caught up with the writes of its region's other nodes.",
 		}),
@@ -140,7 +140,7 @@ func (m *Monitor) Run(ctx context.Context) error {
 // nextPeriod returns the pause before the next round.
 func (m *Monitor) nextPeriod() time.Duration {
 	m.mu.Lock()
-	ever, last := m.everFit, m.lastRound
+	ever, last := m.everReady, m.lastRound
 	m.mu.Unlock()
 	switch {
 	case !ever:
@@ -151,8 +151,8 @@ func (m *Monitor) nextPeriod() time.Duration {
 	return m.basePeriod()
 }
 
-// basePeriod returns the pause between rounds once the node was fit. Nodes that are no
-// gateways pause twice as long while they are fit.
+// basePeriod returns the pause between rounds once the node was ready. Nodes that are no
+// gateways pause twice as long while they are ready.
 func (m *Monitor) basePeriod() time.Duration {
 	if m.gateway.Load() {
 		return gatewayRoundInterval

@@ -58,7 +58,7 @@ func (o *others) CatchUp(ctx context.Context, nodes []record.Node) (Progress, er
 	for _, n := range nodes[silent:] {
 		found.answers[n] = Answer{CaughtUp: true, Fit: true}
 		if slices.Contains(o.Gateways(), n) {
-			found.fitGateways = append(found.fitGateways, n)
+			found.readyGateways = append(found.readyGateways, n)
 		}
 	}
 	return found, fails
@@ -92,7 +92,7 @@ func startAmong(t *testing.T, o *others) *others {
 
 // In a region of any size, a node that gets no more answers stops speaking for the
 // region within 22 seconds.
-func TestNodeWithoutAnswersStopsBeingFit(t *testing.T) {
+func TestNodeWithoutAnswersStopsBeingReady(t *testing.T) {
 	for what, happens := range map[string]func(*others){
 		"cut off":          func(o *others) { o.silent = o.nodes },
 		"store stuck":      func(o *others) { o.stuck = true },
@@ -106,7 +106,7 @@ func TestNodeWithoutAnswersStopsBeingFit(t *testing.T) {
 					time.Sleep(6*time.Minute + time.Second)
 					synctest.Wait()
 					if !o.IsFit() {
-						t.Fatalf("not fit at rest: %s", o.UnfitReason())
+						t.Fatalf("not ready at rest: %s", o.UnfitReason())
 					}
 					o.with(func() { happens(o) })
 					time.Sleep(maxMissedRounds*nodeRoundInterval + peer.AskTimeout)
@@ -165,12 +165,12 @@ func TestGatewayOfALargeRegionKnowsTheOthersWithFewQuestions(t *testing.T) {
 			}
 		})
 		if got := o.FitGateways(); !slices.Equal(got, o.Gateways()) {
-			t.Errorf("the fit gateways are %v, want %v", got, o.Gateways())
+			t.Errorf("the ready gateways are %v, want %v", got, o.Gateways())
 		}
 		o.with(func() { o.silent = o.nodes })
 		time.Sleep(maxMissedRounds*gatewayRoundInterval + peer.AskTimeout)
 		if o.IsFit() || len(o.FitGateways()) > 0 {
-			t.Errorf("cut off: fit is %v, and the fit gateways are %v", o.IsFit(), o.FitGateways())
+			t.Errorf("cut off: ready is %v, and the ready gateways are %v", o.IsFit(), o.FitGateways())
 		}
 	})
 }
@@ -227,8 +227,8 @@ func TestANodeThatStaysAwayNeedsAPerson(t *testing.T) {
 	if got := f.MissingNode(); got != "w3" {
 		t.Errorf("%q is missed, want w3", got)
 	}
-	f.everFit = true
+	f.everReady = true
 	if f.MissingNode() != "" {
-		t.Error("a node that has been fit misses somebody")
+		t.Error("a node that has been ready misses somebody")
 	}
 }

@@ -87,7 +87,7 @@ func startCrowd(t *testing.T, nodes int) *crowd {
 	return c
 }
 
-func (c *crowd) unfit() (n int) {
+func (c *crowd) unready() (n int) {
 	for _, m := range c.monitors {
 		if !m.IsFit() {
 			n++
@@ -97,22 +97,22 @@ func (c *crowd) unfit() (n int) {
 }
 
 // If every node asked all others at once, that would be 16 s of work, of which 2 s count.
-func TestOverloadedRegionBecomesFitAndAgainAfterAStall(t *testing.T) {
+func TestOverloadedRegionBecomesReadyAndAgainAfterAStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const nodes = 128
 		c := startCrowd(t, nodes)
 		time.Sleep(time.Minute)
-		if n := c.unfit(); n > 0 {
-			t.Fatalf("%d nodes are not fit a minute after the start", n)
+		if n := c.unready(); n > 0 {
+			t.Fatalf("%d nodes are not ready a minute after the start", n)
 		}
 		c.occupy(30*time.Second, 0)
 		time.Sleep(29 * time.Second)
-		if n := c.unfit(); n < nodes {
-			t.Fatalf("only %d nodes are unfit during the stall: the test shows nothing", n)
+		if n := c.unready(); n < nodes {
+			t.Fatalf("only %d nodes are unready during the stall: the test shows nothing", n)
 		}
 		time.Sleep(time.Minute)
-		if n := c.unfit(); n > 0 {
-			t.Errorf("%d nodes are not fit a minute after the stall", n)
+		if n := c.unready(); n > 0 {
+			t.Errorf("%d nodes are not ready a minute after the stall", n)
 		}
 	})
 }

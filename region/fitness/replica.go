@@ -75,7 +75,7 @@ func (r *Replica) IsLastNode(ctx context.Context) (bool, error) {
 // Progress tells what a round of questions to peers has shown.
 type Progress struct {
 	answers        map[record.Node]Answer
-	fitGateways    []record.Node // live gateways that reported that they are fit
+	readyGateways  []record.Node // live gateways that reported that they are ready
 	withheld       int           // records of any table that this node withholds
 	withheldClaims int           // withheld records that may be claims; see countWithheld
 }
@@ -89,7 +89,7 @@ func (r *Replica) CatchUp(ctx context.Context, nodes []record.Node) (found Progr
 	}
 	for _, p := range r.Peers() {
 		if found.answers[p.Node].Fit && p.IsAlive() && p.Gateway != "" {
-			found.fitGateways = append(found.fitGateways, p.Node)
+			found.readyGateways = append(found.readyGateways, p.Node)
 		}
 	}
 	found.withheld, found.withheldClaims, err = r.countWithheld(ctx)
@@ -110,7 +110,7 @@ func (r *Replica) waitForReports(ctx context.Context, reports []runner.Report) (
 		if err != nil && !errors.Is(err, context.DeadlineExceeded) {
 			return nil, err
 		}
-		out[report.Node] = Answer{Fit: report.Fit, CaughtUp: err == nil}
+		out[report.Node] = Answer{Fit: report.Ready, CaughtUp: err == nil}
 	}
 	return out, r.Index.CatchUp(ctx)
 }

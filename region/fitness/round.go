@@ -15,7 +15,7 @@ type round struct {
 	known           int       // number of known nodes except this one
 	verdict         Verdict
 	withheld        int  // withheld records of any table
-	onlyUnreachable bool // the node would be fit if more nodes answered
+	onlyUnreachable bool // the node would be ready if more nodes answered
 }
 
 // catchUp asks a single peer if that suffices and a full round was not requested;
@@ -40,12 +40,12 @@ func (m *Monitor) catchUp(ctx context.Context, requested bool) error {
 	return m.fullRound(ctx, began, known, requested || small)
 }
 
-// askAtOnce asks nodes that include all other gateways, and stores which of those are fit.
+// askAtOnce asks nodes that include all other gateways, and stores which of those are ready.
 func (m *Monitor) askAtOnce(ctx context.Context, nodes []record.Node) (Progress, error) {
 	found, err := m.cfg.Source.CatchUp(ctx, nodes)
 	if err == nil {
 		m.mu.Lock()
-		m.fitGateways = found.fitGateways
+		m.readyGateways = found.readyGateways
 		m.mu.Unlock()
 	}
 	return found, err
@@ -53,9 +53,9 @@ func (m *Monitor) askAtOnce(ctx context.Context, nodes []record.Node) (Progress,
 
 // checkOnePeer asks one random peer whether anything has changed since the last full
 // round. It returns false if a full round is needed. That is the case if something has
-// changed, or if the last full round was too long ago or found the node unfit; also if half
+// changed, or if the last full round was too long ago or found the node unready; also if half
 // of the known nodes or more are disconnected, so that a node in a cut-off minority does not
-// stay fit.
+// stay ready.
 func (m *Monitor) checkOnePeer(ctx context.Context, known []record.Node) (same bool, err error) {
 	began := time.Now()
 	m.mu.Lock()
@@ -137,10 +137,10 @@ func (m *Monitor) fullRound(ctx context.Context, began time.Time, known []record
 func (m *Monitor) recordRound(r round) {
 	m.mu.Lock()
 	changed := m.lastRound.verdict != r.verdict || m.lastRound.withheld != r.withheld
-	first := r.verdict.Fit && !m.everFit
+	first := r.verdict.Fit && !m.everReady
 	m.lastRound = r
 	if r.verdict.Fit {
-		m.everFit, m.fitAt, m.lastGoodAt = true, r.oldest, r.newest
+		m.everReady, m.readyAt, m.lastGoodAt = true, r.oldest, r.newest
 	}
 	m.mu.Unlock()
 	m.roundEnded.Fire()
@@ -152,9 +152,9 @@ func (m *Monitor) recordRound(r round) {
 		outcome = "fit"
 	}
 	m.rounds.WithLabelValues(outcome).Inc()
-	m.fitGauge.Set(0)
+	m.readyGauge.Set(0)
 	if m.IsFit() {
-		m.fitGauge.Set(1)
+		m.readyGauge.Set(1)
 	}
 	if first {
 		m.cfg.Logger.Info("caught up with the region after starting")

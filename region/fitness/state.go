@@ -18,19 +18,19 @@ func (m *Monitor) Withheld() int {
 	return m.lastRound.withheld
 }
 
-// FitSinceStart reports whether this node has been fit at least once since its start.
+// FitSinceStart reports whether this node has been ready at least once since its start.
 // Peers ask for it.
 func (m *Monitor) FitSinceStart() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.everFit
+	return m.everReady
 }
 
 // IsFit reports whether this node may speak for its region now.
 func (m *Monitor) IsFit() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.everFit && m.holds(m.lastGoodAt)
+	return m.everReady && m.holds(m.lastGoodAt)
 }
 
 // holds reports whether the outcome of a round that began at the given time still counts.
@@ -38,24 +38,24 @@ func (m *Monitor) holds(began time.Time) bool {
 	return time.Since(began) <= maxMissedRounds*m.basePeriod()+peer.AskTimeout && m.cfg.SchemaPending() == nil
 }
 
-// FitGateways returns the other live gateways that are fit. Only a gateway keeps the list
+// FitGateways returns the other live gateways that are ready. Only a gateway keeps the list
 // current. The caller must not modify it.
 func (m *Monitor) FitGateways() []record.Node {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.fitGateways
+	return m.readyGateways
 }
 
-// IsAlone reports whether this node was fit since its start and is unfit now only
+// IsAlone reports whether this node was ready since its start and is unready now only
 // because too many nodes do not answer. They may be dead or cut off: this node cannot
 // tell. It still has everything that the region had replicated before.
 func (m *Monitor) IsAlone() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.everFit && m.lastRound.onlyUnreachable && m.holds(m.lastRound.began)
+	return m.everReady && m.lastRound.onlyUnreachable && m.holds(m.lastRound.began)
 }
 
-// UnfitReason returns why the node is not fit; empty if it is.
+// UnfitReason returns why the node is not ready; empty if it is.
 func (m *Monitor) UnfitReason() string {
 	if m.IsFit() {
 		return ""
@@ -71,19 +71,19 @@ func (m *Monitor) UnfitReason() string {
 	return "the last attempts to catch up did not finish"
 }
 
-// MissingNode names a node without which this one has not become fit within
+// MissingNode names a node without which this one has not become ready within
 // missingNodeGrace after its start; empty if there is none.
 func (m *Monitor) MissingNode() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.everFit || time.Since(m.cfg.Started)+m.cfg.AlarmsEarlier < missingNodeGrace {
+	if m.everReady || time.Since(m.cfg.Started)+m.cfg.AlarmsEarlier < missingNodeGrace {
 		return ""
 	}
 	return m.lastRound.verdict.Missing
 }
 
 // WaitFitOrAlone waits for a round that began after the call. It returns an error if that
-// round found the node unfit, unless IsAlone holds.
+// round found the node unready, unless IsAlone holds.
 func (m *Monitor) WaitFitOrAlone(ctx context.Context) error {
 	last, err := m.nextRound(ctx)
 	if err == nil && !last.verdict.Fit && !m.IsAlone() {
@@ -120,9 +120,9 @@ func (m *Monitor) WaitJoined(ctx context.Context) error {
 	for {
 		done := m.roundEnded.Wait()
 		m.mu.Lock()
-		fit, last := m.everFit, m.lastRound
+		ready, last := m.everReady, m.lastRound
 		m.mu.Unlock()
-		if fit || last.known == 0 && last.began.Sub(began) >= meetSeedsTimeout {
+		if ready || last.known == 0 && last.began.Sub(began) >= meetSeedsTimeout {
 			return ctx.Err()
 		}
 		select {
@@ -134,14 +134,14 @@ func (m *Monitor) WaitJoined(ctx context.Context) error {
 }
 
 // Coverage tells how current this node's answers are. They are live as of the start of
-// the last good round while the node is fit, and stale with an age otherwise.
+// the last good round while the node is ready, and stale with an age otherwise.
 func (m *Monitor) Coverage() *clusterv1.Coverage {
-	fitNow := m.IsFit()
+	readyNow := m.IsFit()
 	m.mu.Lock()
-	at, last := m.fitAt, m.lastRound
+	at, last := m.readyAt, m.lastRound
 	m.mu.Unlock()
 	out := &clusterv1.Coverage{Region: string(m.cfg.Region), Withheld: uint64(last.withheld)}
-	if fitNow {
+	if readyNow {
 		out.State, out.AsOfUnixMs = clusterv1.CoverageState_COVERAGE_STATE_LIVE, at.UnixMilli()
 		return out
 	}

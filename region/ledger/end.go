@@ -37,7 +37,7 @@ func (l *Ledger) Withdraw(ctx context.Context, ids []fleet.MachineID, why claim.
 	if unknown, err = l.endMachines(ctx, ids, why, &out); err != nil {
 		return out, unknown, err
 	}
-	out.MassEnd = massEndOf(had, ids)
+	out.MassEnd = bulkRemovalOf(had, ids)
 	l.cfg.OnConfirmed(ids)
 	l.mu.Lock()
 	l.stopRequired = slices.DeleteFunc(l.stopRequired, func(id fleet.MachineID) bool { return slices.Contains(ids, id) })
@@ -119,18 +119,18 @@ func (e *LostAddressError) Error() string {
 // MassEnd describes a call that ended most machines of a worker. Machines that were
 // stopping do not count.
 type MassEnd struct {
-	Ended []table.Machine // as they were before, sorted by id; empty if the call was no mass end
+	Ended []table.Machine // as they were before, sorted by id; empty if the call was no bulk removal
 	Total int             // machines that the worker had before
 }
 
-func massEndOf(had map[fleet.MachineID]table.Machine, ids []fleet.MachineID) MassEnd {
+func bulkRemovalOf(had map[fleet.MachineID]table.Machine, ids []fleet.MachineID) MassEnd {
 	var ended []table.Machine
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 		if m, ok := had[id]; ok && m.State != claim.Stopping {
 			ended = append(ended, m)
 		}
 	}
-	if !fleet.IsMassEnd(len(ended), len(had)) {
+	if !fleet.IsBulkRemoval(len(ended), len(had)) {
 		return MassEnd{}
 	}
 	return MassEnd{ended, len(had)}
@@ -171,7 +171,7 @@ func (l *Ledger) Reconcile(ctx context.Context, list []machine.Input, allowShrin
 	for _, in := range list {
 		delete(ends, in.Machine.ID)
 	}
-	if n := len(ends); !allowShrink && n > 0 && (len(list) == 0 || fleet.IsMassEnd(n, len(had))) {
+	if n := len(ends); !allowShrink && n > 0 && (len(list) == 0 || fleet.IsBulkRemoval(n, len(had))) {
 		return out, &ShrinkError{Ends: n, Claims: len(had)}
 	}
 	if err = l.publishParts(ctx, list, &out.Written); err != nil {
@@ -181,7 +181,7 @@ func (l *Ledger) Reconcile(ctx context.Context, list []machine.Input, allowShrin
 	if _, err = l.endMachines(ctx, out.Ended, claim.Withdrawn, &out.Written); err != nil {
 		return out, err
 	}
-	out.Written.MassEnd = massEndOf(had, out.Ended)
+	out.Written.MassEnd = bulkRemovalOf(had, out.Ended)
 	l.mu.Lock()
 	l.stopRequired = out.Destroyed
 	l.mu.Unlock()

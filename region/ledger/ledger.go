@@ -24,14 +24,14 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
-	"github.com/firebreak-dev/firebreak/region/roster"
+	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
 // Index finds the rows of a machine in memory.
 type Index interface {
 	// MachineKeys returns the keys of all rows of one machine.
-	MachineKeys(id fleet.MachineID) []roster.Key
+	MachineKeys(id fleet.MachineID) []machineindex.Key
 	// MachineRows returns the rows of one machine.
 	MachineRows(id fleet.MachineID) []claim.Row
 	// Ends returns all ended machines of a worker.
@@ -168,7 +168,7 @@ type machineRows struct {
 func (l *Ledger) readMachine(tx store.Tx, id fleet.MachineID) (machineRows, error) {
 	var f machineRows
 	keys := l.cfg.Index.MachineKeys(id)
-	keys = append(keys, roster.Key{Worker: l.cfg.Worker, ID: id})
+	keys = append(keys, machineindex.Key{Worker: l.cfg.Worker, ID: id})
 	for i, k := range keys {
 		if k.Worker == l.cfg.Worker && i < len(keys)-1 {
 			continue // already appended as the last key

@@ -37,7 +37,7 @@ const saveInterval = 10 * time.Minute
 // they received the end.
 const unreachableTimeout = 10 * time.Minute
 
-// removalsPerRound limits the rows that one round deletes, so that a mass end is spread
+// removalsPerRound limits the rows that one round deletes, so that a bulk removal is spread
 // over several rounds.
 const removalsPerRound = record.MaxRecords
 

@@ -23,9 +23,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/region/ledger"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
@@ -50,19 +50,19 @@ type Config struct {
 type Recorder struct {
 	// Set by Open, then constant.
 	cfg          Config
-	path         string // file with the last mass end, as JSON
+	path         string // file with the last bulk removal, as JSON
 	machinesFile string // file with the ended machines, one JSON object a line
 
 	saving sync.Mutex // held while the files are written; taken before mu
 
 	mu          sync.Mutex // guards the fields below
 	refusedList error      // error of the last full list; nil if it was accepted
-	last        massEnd
+	last        bulkRemoval
 }
 
-// massEnd describes a call that ended most machines of this worker; the zero value
+// bulkRemoval describes a call that ended most machines of this worker; the zero value
 // means none.
-type massEnd struct {
+type bulkRemoval struct {
 	At           time.Time `json:"at"`
 	Ended        int       `json:"ended"`
 	Total        int       `json:"of"` // machines that the worker had before
@@ -70,11 +70,11 @@ type massEnd struct {
 	CanRepublish bool      `json:"again"` // machinesFile has the ended machines
 }
 
-// An alarm shows a mass end for massEndShownFor. The history of changes keeps it
+// An alarm shows a bulk removal for bulkRemovalShownFor. The history of changes keeps it
 // longer.
-const massEndShownFor = time.Hour
+const bulkRemovalShownFor = time.Hour
 
-// Open reads the last mass end. If its file is unreadable, Open logs that and assumes none.
+// Open reads the last bulk removal. If its file is unreadable, Open logs that and assumes none.
 func Open(cfg Config) *Recorder {
 	r := &Recorder{
 		cfg: cfg, path: filepath.Join(cfg.Data, "ended.json"), machinesFile: filepath.Join(cfg.Data, "ended.ndjson"),
@@ -96,12 +96,12 @@ func Open(cfg Config) *Recorder {
 func (r *Recorder) ListAccepted(confirmed bool) {
 	r.mu.Lock()
 	r.refusedList = nil
-	over := confirmed && r.last != (massEnd{})
+	over := confirmed && r.last != (bulkRemoval{})
 	r.mu.Unlock()
 	if over {
 		r.saving.Lock()
 		defer r.saving.Unlock()
-		r.save(massEnd{})
+		r.save(bulkRemoval{})
 	}
 }
 
@@ -122,24 +122,24 @@ func (r *Recorder) MassEnded(by string, loss ledger.MassEnd) {
 	r.saving.Lock()
 	defer r.saving.Unlock()
 	before := r.current()
-	mass := massEnd{At: r.cfg.Now(), Ended: len(loss.Ended), Total: max(loss.Total, before.Total), By: by}
+	removal := bulkRemoval{At: r.cfg.Now(), Ended: len(loss.Ended), Total: max(loss.Total, before.Total), By: by}
 	rows, err := encodeMachines(loss.Ended)
 	if before.CanRepublish && err == nil {
 		var away []byte
 		away, err = r.stillEnded(loss.Ended)
-		mass.Ended += bytes.Count(away, []byte("\n"))
+		removal.Ended += bytes.Count(away, []byte("\n"))
 		rows = append(away, rows...)
 	}
-	r.setLast(mass) // before the files are written, in case the disk hangs
+	r.setLast(removal) // before the files are written, in case the disk hangs
 	if err == nil {
 		err = renameio.WriteFile(r.machinesFile, rows, 0o600)
 	}
 	sourced := func(m table.Machine) bool { return trait.Of(m.Metadata).Source != "" }
-	mass.CanRepublish = err == nil && !slices.ContainsFunc(loss.Ended, sourced) // their daemon would end them again
+	removal.CanRepublish = err == nil && !slices.ContainsFunc(loss.Ended, sourced) // their daemon would end them again
 	if err != nil {
 		r.cfg.Logger.Error("cannot save the list of withdrawn machines", "err", err)
 	}
-	r.save(mass)
+	r.save(removal)
 	r.cfg.Logger.Warn("one call withdrew most machines of this worker", "ended", len(loss.Ended), "of", loss.Total, "by", by)
 }
 
@@ -166,16 +166,16 @@ func (r *Recorder) stillEnded(now []table.Machine) (out []byte, err error) {
 	return out, err
 }
 
-func (r *Recorder) setLast(mass massEnd) {
+func (r *Recorder) setLast(removal bulkRemoval) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.last = mass
+	r.last = removal
 }
 
-// save stores a mass end in memory and in its file.
-func (r *Recorder) save(mass massEnd) {
-	r.setLast(mass)
-	b, err := json.Marshal(mass)
+// save stores a bulk removal in memory and in its file.
+func (r *Recorder) save(removal bulkRemoval) {
+	r.setLast(removal)
+	b, err := json.Marshal(removal)
 	if err == nil {
 		err = renameio.WriteFile(r.path, b, 0o600)
 	}
@@ -212,54 +212,54 @@ func encodeMachines(machines []table.Machine) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// current returns the last mass end, or zero if it is over: after an hour, after a
+// current returns the last bulk removal, or zero if it is over: after an hour, after a
 // person confirmed it, or once the worker has about as many machines as before.
-func (r *Recorder) current() massEnd {
+func (r *Recorder) current() bulkRemoval {
 	r.mu.Lock()
-	mass := r.last
+	removal := r.last
 	r.mu.Unlock()
-	if mass.Ended == 0 || r.cfg.Now().Sub(mass.At) > massEndShownFor ||
-		!fleet.IsMassEnd(mass.Total-r.cfg.Index.ClaimsOf(r.cfg.Self.Worker), mass.Total) {
-		return massEnd{}
+	if removal.Ended == 0 || r.cfg.Now().Sub(removal.At) > bulkRemovalShownFor ||
+		!fleet.IsBulkRemoval(removal.Total-r.cfg.Index.ClaimsOf(r.cfg.Self.Worker), removal.Total) {
+		return bulkRemoval{}
 	}
-	return mass
+	return removal
 }
 
-// Ended returns the number of machines of the current mass end; 0 if there is none.
+// Ended returns the number of machines of the current bulk removal; 0 if there is none.
 func (r *Recorder) Ended() int { return r.current().Ended }
 
-// Alarms returns the alarms about the last mass end and the last refused list.
-func (r *Recorder) Alarms() (out trouble.Alarms) {
+// Alarms returns the alarms about the last bulk removal and the last refused list.
+func (r *Recorder) Alarms() (out alarm.Findings) {
 	r.mu.Lock()
 	refused := r.refusedList
 	r.mu.Unlock()
-	raise := func(cause trouble.Cause, args trouble.Args) {
+	raise := func(cause alarm.Cause, args alarm.Args) {
 		args["region"], args["worker"] = string(r.cfg.Self.Region), string(r.cfg.Self.Worker)
 		out.Raise(cause, args)
 	}
 	if refused != nil {
 		raise(describeRefusal(refused))
 	}
-	if mass := r.current(); mass.Ended > 0 {
-		args := trouble.Args{
-			"count": strconv.Itoa(mass.Ended), "total": strconv.Itoa(mass.Total),
-			"date": mass.At.UTC().Format("January 2 at 15:04 UTC"), "call": mass.By,
+	if removal := r.current(); removal.Ended > 0 {
+		args := alarm.Args{
+			"count": strconv.Itoa(removal.Ended), "total": strconv.Itoa(removal.Total),
+			"date": removal.At.UTC().Format("January 2 at 15:04 UTC"), "call": removal.By,
 		}
-		if mass.CanRepublish {
+		if removal.CanRepublish {
 			args["file"] = r.machinesFile
 		}
-		raise(trouble.MachinesEnded, args)
+		raise(alarm.MachinesEnded, args)
 	}
 	return out
 }
 
 // describeRefusal returns the alarm for the error of a full list.
-func describeRefusal(err error) (trouble.Cause, trouble.Args) {
+func describeRefusal(err error) (alarm.Cause, alarm.Args) {
 	if e, ok := errors.AsType[*ledger.ShrinkError](err); ok {
-		return trouble.ListShrinks, trouble.Args{"count": strconv.Itoa(e.Ends), "total": strconv.Itoa(e.Claims)}
+		return alarm.ListShrinks, alarm.Args{"count": strconv.Itoa(e.Ends), "total": strconv.Itoa(e.Claims)}
 	}
 	if e, ok := errors.AsType[*ledger.LostAddressError](err); ok {
-		return trouble.ListLacksAddresses, trouble.Args{"machines": trouble.NameFew("machine", slices.Values(e.IDs))}
+		return alarm.ListLacksAddresses, alarm.Args{"machines": alarm.NameFew("machine", slices.Values(e.IDs))}
 	}
-	return trouble.ListInvalid, trouble.Args{"detail": fmt.Sprintf("%.600s", status.Convert(err).Message())}
+	return alarm.ListInvalid, alarm.Args{"detail": fmt.Sprintf("%.600s", status.Convert(err).Message())}
 }

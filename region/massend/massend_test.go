@@ -39,7 +39,7 @@ func loss(id fleet.MachineID) ledger.MassEnd {
 
 var noon = time.Date(2030, 1, 1, 12, 0, 0, 0, time.UTC)
 
-func TestAMassEndOutlastsARestartUntilItIsOver(t *testing.T) {
+func TestABulkRemovalOutlastsARestartUntilItIsOver(t *testing.T) {
 	for name, c := range map[string]struct {
 		then  func(*worker, *massend.Recorder)
 		ended int

@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/beat"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/region/roster"
+	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
 )
 
 const (
@@ -32,16 +32,16 @@ const (
 // Index is the part of the node's index that a Monitor uses.
 type Index interface {
 	TakeChangedApps(most int) []fleet.App
-	ClaimsFor(app fleet.App) []roster.Key
+	ClaimsFor(app fleet.App) []machineindex.Key
 }
 
 // Config configures a Monitor. All fields except AlarmsEarlier are required.
 type Config struct {
 	Region        fleet.Region
 	Index         Index
-	Machines      func(context.Context, []roster.Key) ([]*regionv1.Machine, error) // reads machines from the store
-	Now           func() time.Time                                                 // wall clock
-	AlarmsEarlier time.Duration                                                    // shortens the time before alarms, for tests
+	Machines      func(context.Context, []machineindex.Key) ([]*regionv1.Machine, error) // reads machines from the store
+	Now           func() time.Time                                                       // wall clock
+	AlarmsEarlier time.Duration                                                          // shortens the time before alarms, for tests
 }
 
 // Monitor tracks the apps without traffic. Safe for concurrent use.
@@ -136,13 +136,13 @@ func (m *Monitor) checkApp(ctx context.Context, app fleet.App) (outage, error) {
 }
 
 // Alarms names the apps that have been without traffic for too long, grouped by reason.
-func (m *Monitor) Alarms() trouble.Alarms {
+func (m *Monitor) Alarms() alarm.Findings {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return outageAlarms(m.cfg.Region, m.apps, m.cfg.Now().Add(m.cfg.AlarmsEarlier))
 }
 
-func outageAlarms(region fleet.Region, all map[fleet.App]outage, now time.Time) (out trouble.Alarms) {
+func outageAlarms(region fleet.Region, all map[fleet.App]outage, now time.Time) (out alarm.Findings) {
 	why := map[string][]fleet.App{}
 	for app, s := range all {
 		if age := now.Sub(s.since); age >= startingAlarmAfter || age >= outageAlarmAfter && !s.starting {
@@ -153,11 +153,11 @@ func outageAlarms(region fleet.Region, all map[fleet.App]outage, now time.Time) 
 		apps := slices.Sorted(slices.Values(why[reason]))
 		if len(out) == maxOutageAlarms {
 			more := strconv.Itoa(len(why) - maxOutageAlarms)
-			out.Raise(trouble.MoreUnroutable, trouble.Args{"region": string(region), "count": more})
+			out.Raise(alarm.MoreUnroutable, alarm.Args{"region": string(region), "count": more})
 			return out
 		}
-		named := trouble.NameFew("app", slices.Values(apps))
-		out.Raise(trouble.AppsUnroutable, trouble.Args{
+		named := alarm.NameFew("app", slices.Values(apps))
+		out.Raise(alarm.AppsUnroutable, alarm.Args{
 			"apps": named, "region": string(region), "reason": reason, "app": string(apps[0]),
 		})
 	}

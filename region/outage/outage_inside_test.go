@@ -12,7 +12,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/region/roster"
+	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
 )
 
 func TestAppsWithoutTrafficAreAlarmsByReason(t *testing.T) {
@@ -45,7 +45,7 @@ func TestAppsWithoutTrafficAreAlarmsByReason(t *testing.T) {
 // oneRead is an index whose apps have their machines in one read.
 type oneRead struct{ Index }
 
-func (oneRead) ClaimsFor(fleet.App) []roster.Key { return make([]roster.Key, 1) }
+func (oneRead) ClaimsFor(fleet.App) []machineindex.Key { return make([]machineindex.Key, 1) }
 
 func TestAMachineOfWeight0NeitherCausesNorHidesAnOutage(t *testing.T) {
 	const weightless = `{"firebreak": {"weight": 0}}`
@@ -56,7 +56,7 @@ func TestAMachineOfWeight0NeitherCausesNorHidesAnOutage(t *testing.T) {
 		"":      {failing(weightless)},
 		"fails": {{Current: true, Routable: true, Metadata: weightless}, failing("")},
 	} {
-		read := func(context.Context, []roster.Key) ([]*regionv1.Machine, error) { return machines, nil }
+		read := func(context.Context, []machineindex.Key) ([]*regionv1.Machine, error) { return machines, nil }
 		if got, _ := New(Config{Index: oneRead{}, Machines: read}).checkApp(t.Context(), "web"); got.reason != want {
 			t.Errorf("got %q, want %q", got.reason, want)
 		}
@@ -68,12 +68,12 @@ type claims int
 
 func (claims) TakeChangedApps(int) []fleet.App { return nil }
 
-func (n claims) ClaimsFor(fleet.App) []roster.Key { return make([]roster.Key, n) }
+func (n claims) ClaimsFor(fleet.App) []machineindex.Key { return make([]machineindex.Key, n) }
 
 func TestMachinesAreReadUntilOneGetsTraffic(t *testing.T) {
 	for routable, want := range map[bool]int{true: 1, false: 40} {
 		read := 0
-		m := New(Config{Index: claims(40), Machines: func(_ context.Context, keys []roster.Key) ([]*regionv1.Machine, error) {
+		m := New(Config{Index: claims(40), Machines: func(_ context.Context, keys []machineindex.Key) ([]*regionv1.Machine, error) {
 			read += len(keys)
 			return slices.Repeat([]*regionv1.Machine{{Routable: routable}}, len(keys)), nil
 		}})

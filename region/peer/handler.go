@@ -40,7 +40,7 @@ func NewHandler(cfg HandlerConfig) *Handler {
 
 // Frame implements [mesh.Handler].
 func (h *Handler) Frame(from mesh.Peer, flow mesh.Flow, frame []byte) {
-	if flow.Lane != "" {
+	if flow.Shard != "" {
 		h.strayFrames.Inc()
 		return
 	}

@@ -15,20 +15,20 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
 	"github.com/firebreak-dev/firebreak/region/machine"
-	"github.com/firebreak-dev/firebreak/region/roster"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
 // Index finds the rows of a machine and has the state that is in no row.
 type Index interface {
 	// MachineKeys returns the keys of all rows of one machine.
-	MachineKeys(id fleet.MachineID) []roster.Key
+	MachineKeys(id fleet.MachineID) []machineindex.Key
 	// Suspect reports whether a worker's node is dead or restarting.
 	Suspect(w fleet.Worker) bool
 	// Unconfirmed reports whether a row waits for a confirmation of the worker's
 	// daemon.
-	Unconfirmed(k roster.Key) bool
+	Unconfirmed(k machineindex.Key) bool
 }
 
 // Reader reads machines and rows. Safe for concurrent use.
@@ -40,7 +40,7 @@ type Reader struct {
 
 // Machines returns a machine for each key, or nil if there is no such row. All are read
 // from one new snapshot.
-func (r *Reader) Machines(ctx context.Context, keys []roster.Key) ([]*regionv1.Machine, error) {
+func (r *Reader) Machines(ctx context.Context, keys []machineindex.Key) ([]*regionv1.Machine, error) {
 	snap, err := r.Store.Snapshot(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("read machines: %w", err)
@@ -129,7 +129,7 @@ type machineRows struct {
 	verdicts map[fleet.Worker]claim.Verdict
 }
 
-func (v *snapshotReader) machineProto(k roster.Key) (*regionv1.Machine, error) {
+func (v *snapshotReader) machineProto(k machineindex.Key) (*regionv1.Machine, error) {
 	all, err := v.readRows(k)
 	if err != nil {
 		return nil, err
@@ -155,7 +155,7 @@ func (v *snapshotReader) machineProto(k roster.Key) (*regionv1.Machine, error) {
 }
 
 // readRows reads all rows of k's machine id and judges them.
-func (v *snapshotReader) readRows(k roster.Key) (*machineRows, error) {
+func (v *snapshotReader) readRows(k machineindex.Key) (*machineRows, error) {
 	keys := v.Index.MachineKeys(k.ID)
 	if !slices.Contains(keys, k) {
 		keys = append(keys, k)

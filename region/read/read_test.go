@@ -10,19 +10,19 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
 	"github.com/firebreak-dev/firebreak/region/read"
-	"github.com/firebreak-dev/firebreak/region/roster"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
 // index has the machine m1 on both workers. The node of w2 is down.
 type index struct{}
 
-var keys = []roster.Key{{Worker: "w1", ID: "m1"}, {Worker: "w2", ID: "m1"}}
+var keys = []machineindex.Key{{Worker: "w1", ID: "m1"}, {Worker: "w2", ID: "m1"}}
 
-func (index) MachineKeys(fleet.MachineID) []roster.Key { return keys }
-func (index) Suspect(w fleet.Worker) bool              { return w == "w2" }
-func (index) Unconfirmed(k roster.Key) bool            { return k.Worker == "w1" }
+func (index) MachineKeys(fleet.MachineID) []machineindex.Key { return keys }
+func (index) Suspect(w fleet.Worker) bool                    { return w == "w2" }
+func (index) Unconfirmed(k machineindex.Key) bool            { return k.Worker == "w1" }
 
 // rows is a store with one snapshot, which has the rows of each table.
 type rows struct {
@@ -64,12 +64,12 @@ func newReader() *read.Reader {
 
 func TestAMachineIsJudgedBesideItsOtherClaims(t *testing.T) {
 	type facts struct{ Found, Current, Draining, Suspect, Unconfirmed bool }
-	for key, want := range map[roster.Key]facts{
+	for key, want := range map[machineindex.Key]facts{
 		keys[0]:                  {Found: true, Draining: true, Suspect: true, Unconfirmed: true},
 		keys[1]:                  {Found: true, Current: true, Suspect: true},
 		{Worker: "w3", ID: "m1"}: {},
 	} {
-		machines, err := newReader().Machines(t.Context(), []roster.Key{key})
+		machines, err := newReader().Machines(t.Context(), []machineindex.Key{key})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -27,7 +27,7 @@ const brakedWall = 1_700_000_000_000
 func brakedRow(app fleet.App, class presence.Class, since, braked int64) presence.Record {
 	return presence.Record{
 		Region: "iad", App: app, Class: class, WithdrawnSince: since, BrakedSince: braked,
-		Rank: presence.Rank{Generation: presence.Generation{Number: 1}, Stamp: brakedWall - 1, Reporter: "n1"},
+		Rank: presence.Rank{Generation: presence.Generation{Number: 1}, Timestamp: brakedWall - 1, Reporter: "n1"},
 	}
 }
 

@@ -31,10 +31,10 @@ type Core struct {
 
 	// The role of this node.
 	tookOver        bool // took over as reporter, and no better placed gateway has replaced it
-	alone           bool // no gateway is fit, and this node may confirm in their place
+	alone           bool // no gateway is ready, and this node may confirm in their place
 	noReporterSince time.Duration
 	noReporter      bool // no connected global node shows another confirmed reporter, since noReporterSince
-	stamps          stamps
+	timestamps      timestamps
 	refusals        []int         // global nodes that refused reports since the last accepted one
 	pauses          int           // pauses in a row; each is twice as long as the one before
 	pausedUntil     time.Duration // this node reports nothing before this time
@@ -52,9 +52,9 @@ type app struct {
 	round        uint64 // value of Core.round when the app was last counted
 	wanted       presence.Class
 	wantedSince  time.Duration // when wanted last changed
-	wantedAbove  uint64        // the highest stamp that was seen when wanted last changed
+	wantedAbove  uint64        // the highest timestamp that was seen when wanted last changed
 	differsSince time.Duration // since when wanted differs from the record at the ingress; -1 while it does not
-	firstOffer   uint64        // stamp of the first report of its withdrawal; 0 if none was sent
+	firstOffer   uint64        // timestamp of the first report of its withdrawal; 0 if none was sent
 	notBefore    time.Duration // report nothing before this time
 	sent         sentRecord
 }
@@ -86,12 +86,12 @@ type global struct {
 // New returns a Core without any state.
 func New(cfg Config) *Core {
 	return &Core{
-		cfg:     cfg,
-		stamps:  stamps{generation: cfg.Generation},
-		hasher:  presence.NewHasher(cfg.Fleet, cfg.Region),
-		apps:    map[fleet.App]*app{},
-		globals: make([]global, cfg.Globals),
-		ingress: -1,
+		cfg:        cfg,
+		timestamps: timestamps{generation: cfg.Generation},
+		hasher:     presence.NewHasher(cfg.Fleet, cfg.Region),
+		apps:       map[fleet.App]*app{},
+		globals:    make([]global, cfg.Globals),
+		ingress:    -1,
 	}
 }
 
@@ -144,7 +144,7 @@ func (c *Core) Tick(now instant.Instant) {
 	if mode == silent || !c.countsKnown || !c.chooseIngress(now) {
 		return
 	}
-	c.stamps.drawn = false
+	c.timestamps.drawn = false
 	c.sendDifferences(now, mode)
 }
 
@@ -188,7 +188,7 @@ func (c *Core) setListed(in Listed) {
 }
 
 // restartHolds restarts the hold time of every change. It is called when the node
-// becomes fit: rows that were missing until then may still be on their way.
+// becomes ready: rows that were missing until then may still be on their way.
 func (c *Core) restartHolds(now instant.Instant) {
 	for _, a := range c.sortedApps {
 		a.wantedSince = now.Mono
@@ -211,7 +211,7 @@ func (c *Core) setCounts(now instant.Instant, counts Counts) {
 			a.count = 0
 		}
 		if want := presence.ClassOf(a.count); want != a.wanted {
-			a.wanted, a.wantedSince, a.wantedAbove = want, now.Mono, c.stamps.highest
+			a.wanted, a.wantedSince, a.wantedAbove = want, now.Mono, c.timestamps.highest
 			c.settled = false
 		}
 	}
@@ -259,11 +259,11 @@ func (c *Core) setGlobalRows(now instant.Instant, in GlobalRows) {
 		}
 		rows[r.App] = r
 		c.app(now, r.App)
-		c.stamps.observe(r.Rank.Generation, r.Rank.Stamp)
+		c.timestamps.observe(r.Rank.Generation, r.Rank.Timestamp)
 	}
 	if in.Region != nil && in.Region.Check() == nil && in.Region.Name == c.cfg.Region {
 		*rec = in.Region
-		c.stamps.observe(in.Region.Rank.Generation, in.Region.Rank.Stamp)
+		c.timestamps.observe(in.Region.Rank.Generation, in.Region.Rank.Timestamp)
 	}
 	if !in.Last {
 		return

@@ -36,18 +36,18 @@ func (c *Core) sendDifferences(now instant.Instant, m mode) {
 	})
 	for _, a := range down {
 		if a.firstOffer == 0 {
-			a.firstOffer = c.stamps.next(now)
+			a.firstOffer = c.timestamps.next(now)
 		}
 	}
 	c.sendPresence(now, g, append(up, down...))
 }
 
 // overruled reports whether another node has reported an app since its class last changed
-// here. A node that is not fit must not answer that with its own class: a fit reporter would
+// here. A node that is not ready must not answer that with its own class: a ready reporter would
 // lower it again at once, and the two would go on without a pause.
 func (c *Core) overruled(g *global, a *app) bool {
 	rank := g.presence[a.name].Rank
-	return rank.Generation == c.cfg.Generation && rank.Reporter != c.cfg.Node && rank.Stamp > a.wantedAbove
+	return rank.Generation == c.cfg.Generation && rank.Reporter != c.cfg.Node && rank.Timestamp > a.wantedAbove
 }
 
 // storedClass returns the class of an app at global node g, and whether the record there
@@ -104,15 +104,15 @@ func (c *Core) sendPresence(now instant.Instant, g *global, apps []*app) {
 }
 
 // record returns the record to send for an app. It repeats the last one if the class is
-// the same and its stamp still wins, and otherwise creates one with a new stamp.
+// the same and its timestamp still wins, and otherwise creates one with a new timestamp.
 func (c *Core) record(now instant.Instant, g *global, a *app) presence.Record {
-	if s := &a.sent; s.pending && s.record.Class == a.wanted && s.record.Rank.Stamp > g.presence[a.name].Rank.Stamp {
+	if s := &a.sent; s.pending && s.record.Class == a.wanted && s.record.Rank.Timestamp > g.presence[a.name].Rank.Timestamp {
 		s.at = now.Mono
 		return s.record
 	}
 	r := presence.Record{Region: c.cfg.Region, App: a.name, Class: a.wanted, Rank: c.nextRank(now)}
 	if a.wanted == 0 {
-		a.firstOffer = min(a.firstOffer, r.Rank.Stamp) // the clock may have been corrected since
+		a.firstOffer = min(a.firstOffer, r.Rank.Timestamp) // the clock may have been corrected since
 		r.WithdrawnSince = int64(a.firstOffer)
 	}
 	a.sent = sentRecord{record: r, at: now.Mono, pending: true}
@@ -121,7 +121,7 @@ func (c *Core) record(now instant.Instant, g *global, a *app) presence.Record {
 }
 
 func (c *Core) nextRank(now instant.Instant) presence.Rank {
-	return presence.Rank{Generation: c.cfg.Generation, Stamp: c.stamps.next(now), Reporter: c.cfg.Node}
+	return presence.Rank{Generation: c.cfg.Generation, Timestamp: c.timestamps.next(now), Reporter: c.cfg.Node}
 }
 
 // enqueue adds a message that g will answer.
@@ -153,7 +153,7 @@ func (c *Core) sendRegion(now instant.Instant, g *global, sure bool) {
 // mayCorrectGateways reports whether g has an outdated list of gateways that this node may replace
 // although other reporters are confirmed. A reporter stays confirmed for a while after it has handed
 // over to a new gateway or was evicted, and the region is not covered until the list is right. A
-// reporter that this node knows will not undo that: it has the same rows, or is not fit.
+// reporter that this node knows will not undo that: it has the same rows, or is not ready.
 func (c *Core) mayCorrectGateways(g *global) bool {
 	known := slices.Concat(c.gateways(), c.members.Candidates, c.members.Evicted)
 	isStranger := func(w fleet.Worker) bool { return !slices.Contains(known, w) }

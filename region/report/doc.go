@@ -7,23 +7,23 @@
 // therefore sends only what is missing. Updates that change no app's class send
 // nothing. Sending a record twice, or from two nodes, is harmless.
 //
-// A node is "fit" if it has caught up with its region. Core guarantees:
+// A node is "ready" if it has caught up with its region. Core guarantees:
 //
 //   - The first machine of an app is reported immediately; every other change after it has
 //     lasted for Hold.
-//   - A node that is not fit never lowers or withdraws a class, nor does any node while
+//   - A node that is not ready never lowers or withdraws a class, nor does any node while
 //     two reporters of the region are confirmed.
 //   - While another reporter is confirmed, the region's record is replaced only to correct
 //     its gateways, and only if that reporter is a gateway that this node knows, or evicted.
-//   - A withdrawal keeps the stamp of its first report until the global node accepts
+//   - A withdrawal keeps the timestamp of its first report until the global node accepts
 //     it. Withdrawals are sent in the order in which the brake judges them.
-//   - The gateway with the highest rendezvous hash among the live fit ones reports. The
+//   - The gateway with the highest rendezvous hash among the live ready ones reports. The
 //     next one takes over after the global nodes have shown no confirmed reporter for
 //     Takeover.
-//   - While no gateway is fit, one that was fit before continues. It raises classes but
+//   - While no gateway is ready, one that was ready before continues. It raises classes but
 //     never lowers them, and marks its confirmations with Alone. Without a reporter,
 //     every answer of the whole fleet would be partial.
-//   - While another reporter is confirmed, a node that is not fit does not raise a class
+//   - While another reporter is confirmed, a node that is not ready does not raise a class
 //     that another node has reported since the class last changed here.
 //   - The digest of a confirmation includes every app that has a claim, even if the
 //     global node lacks it.
@@ -51,9 +51,9 @@
 // # Which gateway reports
 //
 // Each gateway has a session with every global node, and sends its records to one of them.
-// Takeover is 10 s by default. Of two records, the one with the higher (generation, stamp,
-// reporter) wins. A stamp is at least the reporter's Unix time in milliseconds, and is higher than
-// every stamp that the global nodes show of its region.
+// Takeover is 10 s by default. Of two records, the one with the higher (generation, timestamp,
+// reporter) wins. A timestamp is at least the reporter's Unix time in milliseconds, and is higher than
+// every timestamp that the global nodes show of its region.
 //
 // After one gateway has handed over to another, both count as confirmed for 15 s, so no class is
 // lowered in that time. A changed list of gateways is still sent immediately.
@@ -67,9 +67,9 @@
 // # Refusals
 //
 //   - LOST means that a higher-ranked record exists. The reporter derives its record again, with
-//     a stamp above the winner's.
-//   - NODE means another generation, a stamp more than 500 ms in the future, or a bad disk. The
-//     reporter switches to another global node, and draws new stamps. After two such refusals it
+//     a timestamp above the winner's.
+//   - NODE means another generation, a timestamp more than 500 ms in the future, or a bad disk. The
+//     reporter switches to another global node, and draws new timestamps. After two such refusals it
 //     pauses for 30 s, and the pause doubles up to 8 minutes.
 //   - RECORD means an invalid name, size or class. The reporter skips that record for a minute.
 //

@@ -17,7 +17,7 @@ import (
 )
 
 // history simulates a region with three gateways and two global nodes, using only their
-// cores, with restarts, lost sessions, unfit nodes and slow replication.
+// cores, with restarts, lost sessions, unready nodes and slow replication.
 type history struct {
 	t    *testing.T
 	seed uint64
@@ -35,12 +35,12 @@ type history struct {
 }
 
 type gateway struct {
-	name fleet.Worker
-	core *report.Core
-	fit  bool
-	up   []bool
-	seq  []uint64
-	told []uint64
+	name  fleet.Worker
+	core  *report.Core
+	ready bool
+	up    []bool
+	seq   []uint64
+	told  []uint64
 }
 
 var historyApps = []fleet.App{"a", "b", "c", "d", "e", "f", "g", "h"}
@@ -53,7 +53,7 @@ func newHistory(t *testing.T, seed uint64) *history {
 		h.globals = append(h.globals, c)
 	}
 	for i := range 3 {
-		g := &gateway{name: fleet.Worker(fmt.Sprintf("n%d", i)), fit: true}
+		g := &gateway{name: fleet.Worker(fmt.Sprintf("n%d", i)), ready: true}
 		h.gateways = append(h.gateways, g)
 		h.restart(g)
 	}
@@ -99,7 +99,7 @@ func (h *history) fault() {
 	case 0:
 		h.restart(g)
 	case 1:
-		g.fit = !g.fit
+		g.ready = !g.ready
 	case 2:
 		i := h.rand.IntN(len(h.globals))
 		g.up[i] = false
@@ -119,19 +119,19 @@ func (h *history) fault() {
 func (h *history) drive(g *gateway) {
 	var candidates []fleet.Worker
 	for _, o := range h.gateways {
-		if o.fit {
+		if o.ready {
 			candidates = append(candidates, o.name)
 		}
 	}
 	s := self()
 	counts := report.Counts{}
 	for _, app := range historyApps {
-		if n := h.counts[app]; n > 0 && (g.fit || app < "d") { // an unfit gateway lacks rows
+		if n := h.counts[app]; n > 0 && (g.ready || app < "d") { // an unready gateway lacks rows
 			counts = append(counts, report.Count{App: app, Claims: n})
 		}
 	}
-	members := report.Members{Fit: g.fit, Candidates: candidates, Gateways: s.Gateways, Locality: s.Locality, SchemaHash: s.SchemaHash}
-	if g.fit { // a gateway that becomes fit first gets the rows; one that is no longer fit first learns of that
+	members := report.Members{Fit: g.ready, Candidates: candidates, Gateways: s.Gateways, Locality: s.Locality, SchemaHash: s.SchemaHash}
+	if g.ready { // a gateway that becomes ready first gets the rows; one that is no longer ready first learns of that
 		g.core.Step(h.now(), counts)
 		g.core.Step(h.now(), members)
 	} else {
@@ -219,19 +219,19 @@ func (h *history) everywhere(ingress int, put func(*directory.Core, uint64)) {
 func rankBytes(r presence.Rank, tail uint64) string {
 	b := binary.BigEndian.AppendUint64(nil, r.Generation.Number)
 	b = binary.BigEndian.AppendUint64(b, r.Generation.Bits)
-	b = binary.BigEndian.AppendUint64(b, r.Stamp)
+	b = binary.BigEndian.AppendUint64(b, r.Timestamp)
 	return string(b) + string(r.Reporter) + string(binary.BigEndian.AppendUint64([]byte{0}, tail))
 }
 
-// checkWithdrawals fails the test if a node withdraws an app while it is not fit, or
+// checkWithdrawals fails the test if a node withdraws an app while it is not ready, or
 // while the region has the app or had it within the hold time.
 func (h *history) checkWithdrawals(g *gateway, records []presence.Record) {
 	for _, r := range records {
 		if r.Class > 0 {
 			continue
 		}
-		if !g.fit {
-			h.fatalf("%s is not fit and withdraws %s", g.name, r.App)
+		if !g.ready {
+			h.fatalf("%s is not ready and withdraws %s", g.name, r.App)
 		}
 		if h.counts[r.App] > 0 {
 			h.fatalf("%s withdraws %s, of which there are %d", g.name, r.App, h.counts[r.App])
@@ -272,7 +272,7 @@ func (h *history) confirm(c *directory.Core, in report.Confirmation) {
 func (h *history) settle() {
 	h.quiet = true
 	for _, g := range h.gateways {
-		g.fit = true
+		g.ready = true
 	}
 	for range 4 * 90 {
 		h.step()
@@ -306,7 +306,7 @@ func (h *history) settle() {
 }
 
 // Reports depend only on the region's rows and on the records of the global nodes.
-// After any sequence of restarts, lost sessions and unfit nodes the result is therefore
+// After any sequence of restarts, lost sessions and unready nodes the result is therefore
 // correct.
 func TestHistoriesEndWithTheTruthAndOneReporter(t *testing.T) {
 	histories := 150

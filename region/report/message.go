@@ -21,9 +21,9 @@ type Counts []Count
 
 // Members describes the gateways of the region.
 type Members struct {
-	Fit        bool           // this node is fit
-	Alone      bool           // this node was fit, and is not only because too many nodes do not answer
-	Candidates []fleet.Worker // live gateways that are fit
+	Fit        bool           // this node is ready
+	Alone      bool           // this node was ready, and is not only because too many nodes do not answer
+	Candidates []fleet.Worker // live gateways that are ready
 	Gateways   []presence.Gateway
 	Evicted    []fleet.Worker // those of Core.Reporters that were evicted
 	Locality   string
@@ -76,7 +76,7 @@ type Code uint8
 
 // The codes tell how to react to a refusal.
 const (
-	Lost      Code = iota + 1 // another report has a higher stamp
+	Lost      Code = iota + 1 // another report has a higher timestamp
 	BadNode                   // this global node refuses the report; another may accept it
 	BadRecord                 // every global node refuses this record
 )
@@ -121,5 +121,5 @@ type Confirmation struct {
 	Offered    int // withdrawals that were sent and that the global node does not show yet
 	Withheld   uint64
 	AgeMs      int64
-	Alone      bool // no gateway is fit; unreachable nodes may run apps that are missing here
+	Alone      bool // no gateway is ready; unreachable nodes may run apps that are missing here
 }

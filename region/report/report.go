@@ -24,7 +24,7 @@ const (
 	maxUnanswered  = 4                // messages that the ingress may leave unanswered
 	answerTimeout  = 30 * time.Second // without an answer for this long, another ingress is chosen
 	forgetEvery    = time.Hour
-	retryAfterLost = 100 * time.Millisecond // pause before a report is repeated that lost to a higher stamp
+	retryAfterLost = 100 * time.Millisecond // pause before a report is repeated that lost to a higher timestamp
 )
 
 // Config configures a Core.

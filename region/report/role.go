@@ -15,7 +15,7 @@ type mode int
 
 const (
 	silent    mode = iota // nothing
-	raiseOnly             // only new apps and higher classes: no gateway of the region is fit, and new apps must be findable nevertheless
+	raiseOnly             // only new apps and higher classes: no gateway of the region is ready, and new apps must be findable nevertheless
 	reporting             // everything
 )
 
@@ -153,7 +153,7 @@ func (c *Core) handleRefusal(now instant.Instant, in Refused) {
 	}
 	switch a := c.apps[in.App]; in.Code {
 	case Lost:
-		c.stamps.observe(c.cfg.Generation, in.WinningStamp)
+		c.timestamps.observe(c.cfg.Generation, in.WinningStamp)
 		if a != nil {
 			a.sent, a.notBefore = sentRecord{}, now.Mono+retryAfterLost
 		}
@@ -175,8 +175,8 @@ func (c *Core) handleRefusal(now instant.Instant, in Refused) {
 func (c *Core) avoidGlobal(now instant.Instant, in Refused) {
 	c.globals[in.Global].avoidUntil = now.Mono + AvoidFor
 	if in.Global == c.ingress {
-		c.leaveIngress() // so that the refused records get new stamps
-		c.restartStamps()
+		c.leaveIngress() // so that the refused records get new timestamps
+		c.restartTimestamps()
 	}
 	if !slices.Contains(c.refusals, in.Global) {
 		c.refusals = append(c.refusals, in.Global)

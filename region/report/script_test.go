@@ -27,13 +27,13 @@ var rewrite = flag.Bool("rewrite", false, "rewrite the answers in testdata")
 //	at DURATION                       time passes until then, with ticks
 //	clock DURATION                    the wall clock is so far ahead from now on
 //	counts APP=N …                    the region's counts
-//	members [unfit] [alone] NODE …    candidates; also gateway=NODE for a further gateway, and evicted=NODE
+//	members [unready] [alone] NODE …    candidates; also gateway=NODE for a further gateway, and evicted=NODE
 //	up G | down G                     a session begins or ends
-//	own G [APP=CLASS@STAMP[/NODE] …] [confirmed=NODE,…]   everything that a global node holds
+//	own G [APP=CLASS@TIMESTAMP[/NODE] …] [confirmed=NODE,…]   everything that a global node holds
 //	shows G …                         a change of it
 //	token G N
 //	accepted G N
-//	lost G APP STAMP | badnode G REASON | badrecord G APP REASON
+//	lost G APP TIMESTAMP | badnode G REASON | badrecord G APP REASON
 func TestScripts(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
@@ -124,10 +124,10 @@ func (p *player) ready(out *strings.Builder) {
 				fmt.Fprint(out, ", alone")
 			}
 		case m.Region != nil:
-			fmt.Fprintf(out, " region stamp %d", m.Region.Rank.Stamp)
+			fmt.Fprintf(out, " region timestamp %d", m.Region.Rank.Timestamp)
 		}
 		for _, r := range m.Presence {
-			fmt.Fprintf(out, " %s=%d@%d", r.App, r.Class, r.Rank.Stamp)
+			fmt.Fprintf(out, " %s=%d@%d", r.App, r.Class, r.Rank.Timestamp)
 			if r.Class == 0 {
 				fmt.Fprintf(out, " since %d", r.WithdrawnSince)
 			}
@@ -187,7 +187,7 @@ func input(t *testing.T, word []string) report.Input {
 			case "evicted":
 				m.Evicted = append(m.Evicted, fleet.Worker(node))
 				continue
-			case "unfit":
+			case "unready":
 				m.Fit = false
 				continue
 			case "alone":
@@ -225,7 +225,7 @@ func own(t *testing.T, word []string, number func(string) int) report.GlobalRows
 	t.Helper()
 	in := report.GlobalRows{Global: number(word[1]), Full: word[0] == "own", Last: true}
 	rec := self()
-	rec.Rank = presence.Rank{Generation: generation, Stamp: 1, Reporter: "n1"}
+	rec.Rank = presence.Rank{Generation: generation, Timestamp: 1, Reporter: "n1"}
 	in.Region = &rec
 	for _, w := range word[2:] {
 		if list, ok := strings.CutPrefix(w, "confirmed="); ok {
@@ -239,13 +239,13 @@ func own(t *testing.T, word []string, number func(string) int) report.GlobalRows
 		if by == "" {
 			by = "n1"
 		}
-		class, stamp, _ := strings.Cut(what, "@")
+		class, timestamp, _ := strings.Cut(what, "@")
 		r := presence.Record{
 			Region: "iad", App: fleet.App(app), Class: presence.Class(number(class)),
-			Rank: presence.Rank{Generation: generation, Stamp: uint64(number(stamp)), Reporter: fleet.Worker(by)},
+			Rank: presence.Rank{Generation: generation, Timestamp: uint64(number(timestamp)), Reporter: fleet.Worker(by)},
 		}
 		if r.Class == 0 {
-			r.WithdrawnSince = int64(r.Rank.Stamp)
+			r.WithdrawnSince = int64(r.Rank.Timestamp)
 		}
 		in.Presence = append(in.Presence, r)
 	}

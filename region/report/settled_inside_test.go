@@ -11,7 +11,7 @@ import (
 // A gateway ticks eight times a second, and a region may have tens of thousands of apps.
 func TestATickReadsNoAppWhileAllAreReported(t *testing.T) {
 	var now instant.Instant
-	rank := presence.Rank{Generation: presence.Generation{Number: 1}, Stamp: 1, Reporter: "n1"}
+	rank := presence.Rank{Generation: presence.Generation{Number: 1}, Timestamp: 1, Reporter: "n1"}
 	c := New(Config{Fleet: "test", Region: "iad", Node: "n1", Generation: rank.Generation, Globals: 1})
 	c.Step(now, Members{Fit: true, Candidates: []fleet.Worker{"n1"}})
 	c.Step(now, Counts{{App: "web", Claims: 1}})

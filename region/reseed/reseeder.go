@@ -14,8 +14,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/table"
@@ -229,22 +229,22 @@ func (r *Reseeder) UnsettledReason(ctx context.Context, known int) string {
 func (r *Reseeder) Missed() bool { return r.cfg.Connected() == 0 && r.cfg.LaterGeneration().Number > 0 }
 
 // Alarms tells what a person must do after a reseed: one thing at a time.
-func (r *Reseeder) Alarms() (out trouble.Alarms) {
+func (r *Reseeder) Alarms() (out alarm.Findings) {
 	missed, listed := r.Missed(), r.cfg.Listed()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	args := trouble.Args{"region": string(r.cfg.Self.Region), "generation": r.generation.String()}
+	args := alarm.Args{"region": string(r.cfg.Self.Region), "generation": r.generation.String()}
 	unsettled := r.state != (State{}) && !r.state.Settled
 	switch {
 	case r.databaseOutdated || missed:
 		args["address"] = r.cfg.Address
-		out.Raise(trouble.ReseedMissed, args)
+		out.Raise(alarm.ReseedMissed, args)
 	case unsettled && !listed:
-		out.Raise(trouble.ReseedSettling, args)
+		out.Raise(alarm.ReseedSettling, args)
 	case unsettled:
-		out.Raise(trouble.ReseedWaits, args)
+		out.Raise(alarm.ReseedWaits, args)
 	case r.configOutdated:
-		out.Raise(trouble.ReseedUnwritten, args)
+		out.Raise(alarm.ReseedUnwritten, args)
 	}
 	return out
 }

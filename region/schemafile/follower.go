@@ -18,7 +18,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/beat"
 )
 
@@ -252,10 +252,10 @@ func (f *Follower) Refused() string {
 }
 
 // Alarms returns an alarm with the first reason why the files are not loaded.
-func (f *Follower) Alarms() (out trouble.Alarms) {
+func (f *Follower) Alarms() (out alarm.Findings) {
 	if first, _, _ := strings.Cut(f.Refused(), "\n"); first != "" {
 		detail := strings.TrimSuffix(first, ": "+f.last.Load().remedy)
-		out.Raise(trouble.SchemaNotLoaded, trouble.Args{"dir": f.cfg.Dir, "detail": detail})
+		out.Raise(alarm.SchemaNotLoaded, alarm.Args{"dir": f.cfg.Dir, "detail": detail})
 	}
 	return out
 }

@@ -55,7 +55,7 @@ type View struct {
 
 // Core has the rule. The zero value is ready. Not safe for concurrent use.
 type Core struct {
-	waiting bool          // every view since `since` was fit and had too few gateways
+	waiting bool          // every view since `since` was ready and had too few gateways
 	since   time.Duration // on the clock of Due
 }
 

@@ -18,7 +18,7 @@ func view(text string) (v standby.View) {
 		has := func(flag string) bool { return strings.Contains(flags, flag) }
 		n := standby.Node{Name: fleet.Worker(name), Gateway: has("gateway"), Alive: !has("dead"), Draining: has("draining")}
 		if i == 0 {
-			v.Self, v.Fit = n, !has("unfit")
+			v.Self, v.Fit = n, !has("unready")
 		} else {
 			v.Others = append(v.Others, n)
 		}
@@ -43,8 +43,8 @@ func TestAStandbyWaitsForItsTurn(t *testing.T) {
 		"three gateways":            {views{0: "a z:gateway" + two}, never},
 		"a dead gateway counts":     {views{0: "a z:gateway,dead" + two}, never},
 		"until it is evicted":       {views{0: "a z:gateway,dead" + two, 30: "a" + two}, 40},
-		"not fit":                   {views{0: "a:unfit" + two}, never},
-		"fit again":                 {views{0: "a" + two, 8: "a:unfit" + two, 9: "a" + two}, 19},
+		"not ready":                 {views{0: "a:unready" + two}, never},
+		"ready again":               {views{0: "a" + two, 8: "a:unready" + two, 9: "a" + two}, 19},
 		"another was first":         {views{0: "b a" + two, 11: "b a:gateway" + two}, never},
 		"a second one is needed":    {views{0: "b a x:gateway", 11: "b a:gateway x:gateway"}, 11},
 		"a second loss begins anew": {views{0: "b a" + two, 11: "b a:gateway" + two, 20: "b" + two}, 30},

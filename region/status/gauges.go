@@ -3,8 +3,8 @@ package status
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 )
 
 var (
@@ -41,7 +41,7 @@ func (s *Service) Collect(ch chan<- prometheus.Metric) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 	}
 	if stats := s.cfg.DB.Stats(); stats.Err == nil {
-		gauge(alarmsDesc, float64(len(trouble.AlarmsOf(s.cfg.Facts.Facts(s.cfg.Alarms(stats))))))
+		gauge(alarmsDesc, float64(len(alarm.FindingsOf(s.cfg.Facts.Facts(s.cfg.Alarms(stats))))))
 	}
 	states := s.cfg.Index.States()
 	for state := claim.Starting; state <= claim.Ended; state++ {

@@ -14,7 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/serve/facts"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/watch"
@@ -33,8 +33,8 @@ type Config struct {
 	// Members lists the other nodes of the region.
 	Members func(context.Context) []*regionv1.Member
 	// Alarms lists the problems that need an operator.
-	Alarms func(sqlite.Stats) trouble.Alarms
-	// MassEnded returns the number of machines of the current mass end; 0 if there is none.
+	Alarms func(sqlite.Stats) alarm.Findings
+	// MassEnded returns the number of machines of the current bulk removal; 0 if there is none.
 	MassEnded func() int
 }
 
@@ -88,12 +88,12 @@ func (s *Service) own(ctx context.Context, withMembers bool) (*regionv1.StatusRe
 	}
 
 	out.Facts = s.cfg.Facts.Facts(s.cfg.Alarms(stats))
-	alarms := trouble.AlarmsOf(out.Facts)
+	alarms := alarm.FindingsOf(out.Facts)
 	out.Alarms, out.AlarmKinds = alarms.Texts(), alarms.Kinds()
 	out.DiskFreeBytes = out.Facts.GetDisk().GetFreeBytes()
 
 	// Fitness is read before the index, so that the counts of a node that says that it is
-	// fit include what made it fit.
+	// ready include what made it ready.
 	s.cfg.Describe(out)
 	if withMembers {
 		out.Members = s.cfg.Members(ctx)
@@ -110,21 +110,21 @@ func (s *Service) own(ctx context.Context, withMembers bool) (*regionv1.StatusRe
 
 // StoreAlarms returns the alarms about a node's database. `withheld` is the number of
 // records that it withholds.
-func StoreAlarms(region fleet.Region, stats sqlite.Stats, withheld int) (out trouble.Alarms) {
+func StoreAlarms(region fleet.Region, stats sqlite.Stats, withheld int) (out alarm.Findings) {
 	if len(stats.Pinned) > 0 {
 		size := fmt.Sprintf("%.1f MB", float64(stats.WALBytes)/1e6)
-		out.Raise(trouble.LogPinned, trouble.Args{"size": size, "readers": strings.Join(stats.Pinned, "; ")})
+		out.Raise(alarm.LogPinned, alarm.Args{"size": size, "readers": strings.Join(stats.Pinned, "; ")})
 	}
 	if stats.Paused {
-		out.Raise(trouble.LogTooLong, nil)
+		out.Raise(alarm.LogTooLong, nil)
 	}
 	if withheld == 1 {
-		out.Raise(trouble.RecordsWithheld, trouble.Args{"records": "1 record"})
+		out.Raise(alarm.RecordsWithheld, alarm.Args{"records": "1 record"})
 	} else if withheld > 1 {
-		out.Raise(trouble.RecordsWithheld, trouble.Args{"records": fmt.Sprintf("%d records", withheld)})
+		out.Raise(alarm.RecordsWithheld, alarm.Args{"records": fmt.Sprintf("%d records", withheld)})
 	}
 	for _, node := range stats.OverWithheld {
-		out.Raise(trouble.WithheldFull, trouble.Args{"region": string(region), "worker": string(node)})
+		out.Raise(alarm.WithheldFull, alarm.Args{"region": string(region), "worker": string(node)})
 	}
 	return out
 }

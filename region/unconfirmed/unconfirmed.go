@@ -26,19 +26,19 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
+	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
 	"github.com/firebreak-dev/firebreak/region/read"
-	"github.com/firebreak-dev/firebreak/region/roster"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
 // Index is the part of the node's index that a Tracker uses.
 type Index interface {
 	CatchUp(ctx context.Context) error
-	Keys(app fleet.App, w fleet.Worker) []roster.Key
-	SetUnconfirmed(map[roster.Key]bool)
+	Keys(app fleet.App, w fleet.Worker) []machineindex.Key
+	SetUnconfirmed(map[machineindex.Key]bool)
 }
 
 // Store is a store that tells when its node may write.
@@ -306,9 +306,9 @@ func (t *Tracker) publish() []byte {
 	}
 	waits := len(t.ids)
 	t.mu.Unlock()
-	keys := map[roster.Key]bool{}
+	keys := map[machineindex.Key]bool{}
 	for _, id := range f.Unconfirmed {
-		keys[roster.Key{Worker: t.cfg.Self.Worker, ID: id}] = true
+		keys[machineindex.Key{Worker: t.cfg.Self.Worker, ID: id}] = true
 	}
 	t.cfg.Index.SetUnconfirmed(keys)
 	t.gauge.Set(float64(waits))
@@ -344,19 +344,19 @@ func (t *Tracker) MustReconcile() bool {
 }
 
 // Alarms tells why the daemon must reconcile.
-func (t *Tracker) Alarms() (out trouble.Alarms) {
+func (t *Tracker) Alarms() (out alarm.Findings) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.ids) == 0 {
 		return nil
 	}
-	cause := trouble.UnconfirmedAfterLoss
+	cause := alarm.UnconfirmedAfterLoss
 	if t.evictedBoot > t.listedBoot {
-		cause = trouble.UnconfirmedAfterEviction
+		cause = alarm.UnconfirmedAfterEviction
 	}
-	out.Raise(cause, trouble.Args{
+	out.Raise(cause, alarm.Args{
 		"region": string(t.cfg.Self.Region), "worker": string(t.cfg.Self.Worker),
-		"machines": trouble.NameFew("machine", maps.Keys(t.ids)),
+		"machines": alarm.NameFew("machine", maps.Keys(t.ids)),
 	})
 	return out
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
-	"github.com/firebreak-dev/firebreak/region/roster"
+	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
 	"github.com/firebreak-dev/firebreak/region/table"
 	"github.com/firebreak-dev/firebreak/region/watch"
 )
@@ -136,7 +136,7 @@ func TestAFullListConfirmsMachinesAfterEarlierEvictions(t *testing.T) {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		if evict(2); !asks() || !hub.Unconfirmed(roster.Key{Worker: "w1", ID: "m1"}) {
+		if evict(2); !asks() || !hub.Unconfirmed(machineindex.Key{Worker: "w1", ID: "m1"}) {
 			t.Error("does not ask after an eviction")
 		}
 		list(func() { evict(3); asks() })

@@ -6,11 +6,11 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/region/roster"
+	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
-// applyChange updates the roster with one change of the feed and queues it for the
+// applyChange updates the index with one change of the feed and queues it for the
 // sessions that watch it. It reports whether the number of claims of an app changed.
 // h.mu must be held.
 func (h *Hub) applyChange(seq uint64, c store.Change, now time.Time, wake wakeups) bool {
@@ -24,7 +24,7 @@ func (h *Hub) applyChange(seq uint64, c store.Change, now time.Time, wake wakeup
 	case table.Health:
 		if k, err := machineKey(c.Key); err == nil {
 			h.queueMachine(k, wake)
-			if app, ok := h.roster.AppOf(k); ok {
+			if app, ok := h.machineIndex.AppOf(k); ok {
 				h.changedApps[app] = true
 				h.lastChanges.noteWrite(app)
 			}
@@ -41,13 +41,13 @@ func (h *Hub) applyMachine(m *pastChange, c store.Change, now time.Time, wake wa
 	if err != nil {
 		return false
 	}
-	m.appBefore, _ = h.roster.AppOf(k)
-	m.appKnown = true // the roster had every row before this change
-	var t roster.Effect
+	m.appBefore, _ = h.machineIndex.AppOf(k)
+	m.appKnown = true // the index had every row before this change
+	var t machineindex.Effect
 	if c.New == nil {
-		t = h.roster.Delete(k)
+		t = h.machineIndex.Delete(k)
 	} else if row, err := table.ClaimOf(h.cfg.Region, c.New); err == nil {
-		t = h.roster.Set(row)
+		t = h.machineIndex.Set(row)
 	}
 	h.endTimes.add(t.EndedApps, now)
 	if t.Handover {
@@ -67,7 +67,7 @@ func (h *Hub) applyMachine(m *pastChange, c store.Change, now time.Time, wake wa
 // updateHandover records whether a hand-over of a machine is open, and since when.
 func (h *Hub) updateHandover(id fleet.MachineID, now time.Time) {
 	h.handoversDirty = true
-	if !h.roster.HandoverOpen(id) {
+	if !h.machineIndex.HandoverOpen(id) {
 		delete(h.handoverSince, id)
 	} else if h.handoverSince[id].IsZero() {
 		h.handoverSince[id] = now
@@ -92,7 +92,7 @@ func (h *Hub) applyWorker(c store.Change, wake wakeups) {
 	}
 }
 
-func (h *Hub) queueEffect(t roster.Effect, wake wakeups) {
+func (h *Hub) queueEffect(t machineindex.Effect, wake wakeups) {
 	for _, app := range t.Apps {
 		h.lastChanges.note(app, h.position.Sequence)
 	}
@@ -105,29 +105,29 @@ func (h *Hub) queueEffect(t roster.Effect, wake wakeups) {
 	}
 }
 
-func (h *Hub) queueMachine(k roster.Key, wake wakeups) {
-	if app, ok := h.roster.AppOf(k); ok {
-		h.queueEffect(roster.Effect{Keys: []roster.Key{k}, Apps: []fleet.App{app}}, wake)
+func (h *Hub) queueMachine(k machineindex.Key, wake wakeups) {
+	if app, ok := h.machineIndex.AppOf(k); ok {
+		h.queueEffect(machineindex.Effect{Keys: []machineindex.Key{k}, Apps: []fleet.App{app}}, wake)
 	}
 }
 
 func (h *Hub) queueWorker(w fleet.Worker, wake wakeups) {
-	for _, k := range h.roster.WorkerKeys(w) {
+	for _, k := range h.machineIndex.WorkerKeys(w) {
 		h.queueMachine(k, wake)
 	}
 }
 
 // machineKey decodes a key of fleet_machines or fleet_health.
-func machineKey(k record.Key) (roster.Key, error) {
+func machineKey(k record.Key) (machineindex.Key, error) {
 	cols, err := k.Columns()
 	if err != nil || len(cols) != 2 {
-		return roster.Key{}, errKey
+		return machineindex.Key{}, errKey
 	}
-	return roster.Key{Worker: fleet.Worker(cols[0].Data), ID: fleet.MachineID(cols[1].Data)}, nil
+	return machineindex.Key{Worker: fleet.Worker(cols[0].Data), ID: fleet.MachineID(cols[1].Data)}, nil
 }
 
 // rowKey encodes a key of fleet_machines or fleet_health.
-func rowKey(k roster.Key) record.Key {
+func rowKey(k machineindex.Key) record.Key {
 	out, err := record.EncodeKey(record.Of(string(k.Worker)), record.Of(string(k.ID)))
 	if err != nil {
 		panic(err) // text is always a key

@@ -11,7 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/region/roster"
+	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
 )
 
 // sendPending sends one round of changes, and then one round of the backlog. Rounds are
@@ -152,14 +152,14 @@ func machineEvents(in *interest, b batch, answers []machineAnswer) []*regionv1.W
 
 // machineAnswer is a machine as readers see it, with a hash of its content.
 type machineAnswer struct {
-	key     roster.Key
+	key     machineindex.Key
 	machine *regionv1.Machine // nil if there is no row
 	hash    uint64
 }
 
 // readMachines reads machines from one snapshot.
 func (s *Server) readMachines(ctx context.Context, keys []record.Key) ([]machineAnswer, error) {
-	out, names := make([]machineAnswer, len(keys)), make([]roster.Key, len(keys))
+	out, names := make([]machineAnswer, len(keys)), make([]machineindex.Key, len(keys))
 	for i, k := range keys {
 		var err error
 		if names[i], err = machineKey(k); err != nil {

@@ -1,5 +1,5 @@
 // Package watch streams changes to clients. A Hub follows the feed of the store,
-// maintains the roster, and queues changed keys for each interest. A session serves one
+// maintains the index, and queues changed keys for each interest. A session serves one
 // client's stream: it reads the current rows of the queued keys and sends them.
 //
 // Guarantees: After an event, the client has the state that the node had at the event's
@@ -29,7 +29,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
-	"github.com/firebreak-dev/firebreak/region/roster"
+	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
@@ -50,7 +50,7 @@ type Hub struct {
 	// Set by New, then constant.
 	cfg         Config
 	metrics     *metrics
-	ready       chan struct{} // closed once the roster is loaded
+	ready       chan struct{} // closed once the index is loaded
 	historyLock chan struct{} // capacity 1; held while the history is extended from the store
 
 	positionChanged Broadcast // fired when position changes
@@ -81,7 +81,7 @@ func New(cfg Config) (*Hub, error) {
 	}
 	h := &Hub{
 		index: index{
-			started: time.Now(), roster: roster.New(), workers: map[fleet.Worker]table.Worker{}, suspects: map[fleet.Worker]bool{}, unconfirmed: map[roster.Key]bool{},
+			started: time.Now(), machineIndex: machineindex.New(), workers: map[fleet.Worker]table.Worker{}, suspects: map[fleet.Worker]bool{}, unconfirmed: map[machineindex.Key]bool{},
 			handoverSince: map[fleet.MachineID]time.Time{}, changedApps: map[fleet.App]bool{},
 		},
 		cfg: cfg, metrics: newMetrics(cfg.Metrics), ready: make(chan struct{}), historyLock: make(chan struct{}, 1), interests: newInterests(),
@@ -120,14 +120,14 @@ func (h *Hub) Run(ctx context.Context) error {
 // Ready returns a channel that is closed once the hub has read all rows.
 func (h *Hub) Ready() <-chan struct{} { return h.ready }
 
-// load reads all rows that the roster needs. Every watch restarts with a snapshot.
+// load reads all rows that the index needs. Every watch restarts with a snapshot.
 func (h *Hub) load(ctx context.Context) error {
 	snap, err := h.cfg.Store.Snapshot(ctx)
 	if err != nil {
 		return err
 	}
 	defer snap.Close()
-	r, workers := roster.New(), map[fleet.Worker]table.Worker{}
+	r, workers := machineindex.New(), map[fleet.Worker]table.Worker{}
 	scan := func(name string, take func(store.Row) error) {
 		if err == nil {
 			err = snap.Scan(name, nil, func(row store.Row, _ record.Position, _ int64) error {
@@ -152,10 +152,10 @@ func (h *Hub) load(ctx context.Context) error {
 		return err
 	}
 	h.mu.Lock()
-	for _, app := range slices.Concat(h.roster.Apps(), r.Apps()) { // including apps whose rows are gone
+	for _, app := range slices.Concat(h.machineIndex.Apps(), r.Apps()) { // including apps whose rows are gone
 		h.changedApps[app] = true
 	}
-	h.roster, h.workers, h.position = r, workers, snap.Position()
+	h.machineIndex, h.workers, h.position = r, workers, snap.Position()
 	open, was := r.OpenHandovers(), h.handoverSince
 	h.handoverSince = map[fleet.MachineID]time.Time{}
 	for id := range open {
@@ -294,12 +294,12 @@ func (h *Hub) setSuspect(w fleet.Worker, suspect bool) {
 }
 
 // SetUnconfirmed sets the rows that the worker's daemon has not confirmed.
-func (h *Hub) SetUnconfirmed(now map[roster.Key]bool) {
+func (h *Hub) SetUnconfirmed(now map[machineindex.Key]bool) {
 	wake := wakeups{}
 	h.mu.Lock()
 	was := h.unconfirmed
 	h.unconfirmed = maps.Clone(now)
-	for _, keys := range []map[roster.Key]bool{was, now} {
+	for _, keys := range []map[machineindex.Key]bool{was, now} {
 		for k := range keys {
 			if was[k] != now[k] {
 				h.queueMachine(k, wake)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
-	"github.com/firebreak-dev/firebreak/region/roster"
+	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
@@ -21,10 +21,10 @@ type index struct {
 	handoversChanged Broadcast // fired when a hand-over begins, changes or ends
 
 	mu             sync.Mutex // guards the fields below
-	roster         *roster.Roster
+	machineIndex   *machineindex.Index
 	workers        map[fleet.Worker]table.Worker
 	suspects       map[fleet.Worker]bool // workers whose nodes are dead or restarting
-	unconfirmed    map[roster.Key]bool
+	unconfirmed    map[machineindex.Key]bool
 	endTimes       endTimes
 	handoverSince  map[fleet.MachineID]time.Time // open hand-overs, with the time when this node first saw each
 	handoversDirty bool                          // a hand-over has changed since handoversChanged was fired
@@ -32,32 +32,32 @@ type index struct {
 }
 
 // MachineKeys returns the keys of all rows of one machine.
-func (x *index) MachineKeys(id fleet.MachineID) []roster.Key {
+func (x *index) MachineKeys(id fleet.MachineID) []machineindex.Key {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.roster.MachineKeys(id)
+	return x.machineIndex.MachineKeys(id)
 }
 
 // MachineRows returns the rows of one machine.
 func (x *index) MachineRows(id fleet.MachineID) []claim.Row {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.roster.MachineRows(id)
+	return x.machineIndex.MachineRows(id)
 }
 
 // Keys returns the keys of all rows of an app, of a worker, or of an app on a worker.
 // If both arguments are empty, it returns all keys.
-func (x *index) Keys(app fleet.App, w fleet.Worker) []roster.Key {
+func (x *index) Keys(app fleet.App, w fleet.Worker) []machineindex.Key {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	switch {
 	case app != "":
-		keys := x.roster.AppKeys(app)
-		return slices.DeleteFunc(keys, func(k roster.Key) bool { return w != "" && k.Worker != w })
+		keys := x.machineIndex.AppKeys(app)
+		return slices.DeleteFunc(keys, func(k machineindex.Key) bool { return w != "" && k.Worker != w })
 	case w != "":
-		return x.roster.WorkerKeys(w)
+		return x.machineIndex.WorkerKeys(w)
 	}
-	return x.roster.AllKeys()
+	return x.machineIndex.AllKeys()
 }
 
 // TakeChangedApps returns up to `most` apps whose machines or health have changed since
@@ -76,24 +76,24 @@ func (x *index) TakeChangedApps(most int) (out []fleet.App) {
 }
 
 // ClaimsFor returns the keys of an app's claims.
-func (x *index) ClaimsFor(app fleet.App) []roster.Key {
+func (x *index) ClaimsFor(app fleet.App) []machineindex.Key {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return slices.DeleteFunc(x.roster.AppKeys(app), func(k roster.Key) bool { return !x.roster.IsClaim(k) })
+	return slices.DeleteFunc(x.machineIndex.AppKeys(app), func(k machineindex.Key) bool { return !x.machineIndex.IsClaim(k) })
 }
 
 // Owners returns the workers that have rows of machines.
 func (x *index) Owners() []fleet.Worker {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.roster.Workers()
+	return x.machineIndex.Workers()
 }
 
 // Ends returns all ended machines of a worker.
 func (x *index) Ends(w fleet.Worker) []fleet.MachineID {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.roster.Ends(w)
+	return x.machineIndex.Ends(w)
 }
 
 // RemovableEnds returns the ended machines of a worker whose rows may be deleted once
@@ -101,28 +101,28 @@ func (x *index) Ends(w fleet.Worker) []fleet.MachineID {
 func (x *index) RemovableEnds(w fleet.Worker) []fleet.MachineID {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.roster.RemovableEnds(w)
+	return x.machineIndex.RemovableEnds(w)
 }
 
 // Claims returns the number of claims.
 func (x *index) Claims() int {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.roster.Claims()
+	return x.machineIndex.Claims()
 }
 
 // ClaimsOf returns the number of machines that a worker claims.
 func (x *index) ClaimsOf(w fleet.Worker) int {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.roster.ClaimsOf(w)
+	return x.machineIndex.ClaimsOf(w)
 }
 
 // States returns the number of machine rows in each state.
 func (x *index) States() map[claim.State]int {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.roster.States()
+	return x.machineIndex.States()
 }
 
 // Handover is a machine with several copies, or one that is about to move to another
@@ -155,7 +155,7 @@ func (x *index) Handovers() (map[fleet.MachineID]Handover, <-chan struct{}) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	out := map[fleet.MachineID]Handover{}
-	for id, verdicts := range x.roster.OpenHandovers() {
+	for id, verdicts := range x.machineIndex.OpenHandovers() {
 		out[id] = Handover{verdicts, x.handoverSince[id]}
 	}
 	return out, changed
@@ -167,7 +167,7 @@ func (x *index) Counts() (map[fleet.App]int, <-chan struct{}) {
 	changed := x.countsChanged.Wait()
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.roster.Counts(), changed
+	return x.machineIndex.Counts(), changed
 }
 
 // Workers returns the rows of fleet_workers, sorted by name.
@@ -189,7 +189,7 @@ func (x *index) Suspect(w fleet.Worker) bool {
 }
 
 // Unconfirmed reports whether a row waits for a confirmation of the worker's daemon.
-func (x *index) Unconfirmed(k roster.Key) bool {
+func (x *index) Unconfirmed(k machineindex.Key) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.unconfirmed[k]

@@ -230,7 +230,7 @@ func (h *Hub) queueApp(s *Subscription) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var keys []record.Key
-	for _, k := range h.roster.AppKeys(s.target.App) {
+	for _, k := range h.machineIndex.AppKeys(s.target.App) {
 		keys = append(keys, rowKey(k))
 	}
 	s.queue.restart(keys, queueLimit)
@@ -240,8 +240,8 @@ func (h *Hub) queueApp(s *Subscription) {
 // machines.
 func (h *Hub) appClaims(app fleet.App) []record.Key {
 	var out []record.Key
-	for _, k := range h.roster.AppKeys(app) {
-		if h.roster.IsClaim(k) {
+	for _, k := range h.machineIndex.AppKeys(app) {
+		if h.machineIndex.IsClaim(k) {
 			out = append(out, rowKey(k))
 		}
 	}

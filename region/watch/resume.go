@@ -7,7 +7,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/region/roster"
+	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
@@ -63,9 +63,9 @@ func (h *Hub) unchangedMachines(app fleet.App, p Position) (known []record.Key, 
 func (h *Hub) changedMachines(app fleet.App, p Position) (keys, known []record.Key, err error) {
 	now := h.appClaims(app)
 	known = slices.Clone(now)
-	note := func(ks ...roster.Key) {
+	note := func(ks ...machineindex.Key) {
 		for _, k := range ks {
-			if a, ok := h.roster.AppOf(k); ok && a == app {
+			if a, ok := h.machineIndex.AppOf(k); ok && a == app {
 				keys = append(keys, rowKey(k))
 			}
 		}
@@ -79,17 +79,17 @@ func (h *Hub) changedMachines(app fleet.App, p Position) (keys, known []record.K
 			note(k)
 			continue
 		}
-		note(h.roster.MachineKeys(k.ID)...)
+		note(h.machineIndex.MachineKeys(k.ID)...)
 		if m.appKnown && m.appBefore == app {
 			keys, known = append(keys, m.key), append(known, m.key)
-		} else if a, _ := h.roster.AppOf(k); !m.appKnown && a == app && h.roster.IsClaim(k) {
+		} else if a, _ := h.machineIndex.AppOf(k); !m.appKnown && a == app && h.machineIndex.IsClaim(k) {
 			unexplained--
 		}
 	}
 	if unexplained > 0 && sumKeys(now) != p.Known {
 		return nil, nil, errMembers
 	}
-	for _, k := range h.roster.AppKeys(app) {
+	for _, k := range h.machineIndex.AppKeys(app) {
 		if index.workers[k.Worker] > p.Feed.Sequence {
 			note(k)
 		}
@@ -140,7 +140,7 @@ func (h *Hub) indexHistory() *historyIndex {
 			x.appUnknown = append(x.appUnknown, x.count)
 		}
 		x.add(m.appBefore)
-		for _, row := range h.roster.MachineRows(k.ID) {
+		for _, row := range h.machineIndex.MachineRows(k.ID) {
 			x.add(row.App)
 		}
 	}

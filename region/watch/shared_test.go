@@ -16,8 +16,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
 	"github.com/firebreak-dev/firebreak/region/read"
-	"github.com/firebreak-dev/firebreak/region/roster"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
@@ -95,7 +95,7 @@ func (n *node) happen(r *rand.Rand, apps []string) {
 	case 0:
 		n.hub.SetSuspects(map[fleet.Worker]bool{worker: r.IntN(2) == 0})
 	case 1:
-		n.hub.SetUnconfirmed(map[roster.Key]bool{{Worker: worker, ID: fleet.MachineID(id)}: r.IntN(2) == 0})
+		n.hub.SetUnconfirmed(map[machineindex.Key]bool{{Worker: worker, ID: fleet.MachineID(id)}: r.IntN(2) == 0})
 	case 2:
 		n.write(func(tx store.Tx) error {
 			return tx.Put(table.Health, table.HealthRow{Worker: worker, ID: fleet.MachineID(id), Status: claim.Failing, Since: r.Int64N(5)}.Row())

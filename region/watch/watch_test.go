@@ -19,7 +19,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/region/roster"
+	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
 	"github.com/firebreak-dev/firebreak/region/table"
 	"github.com/firebreak-dev/firebreak/region/watch"
 )
@@ -85,7 +85,7 @@ func TestSuspectContestedAndUnconfirmedAreToldAgain(t *testing.T) {
 	want(t, got, "+m1 suspect")
 	n.hub.SetSuspects(nil)
 	c.until(says("+m1"))
-	n.hub.SetUnconfirmed(map[roster.Key]bool{{Worker: "w1", ID: "m1"}: true})
+	n.hub.SetUnconfirmed(map[machineindex.Key]bool{{Worker: "w1", ID: "m1"}: true})
 	got, _ = c.until(says("+m1 unconfirmed"))
 	want(t, got, "+m1 unconfirmed")
 	n.hub.SetUnconfirmed(nil)

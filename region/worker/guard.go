@@ -26,7 +26,7 @@ type portCheck struct {
 // stay, and their ports are checked.
 func (h *host) endOrHold(s *sourceState, gone []*entry, own int, now time.Time) {
 	empty := !slices.ContainsFunc(s.list, func(m Machine) bool { return m.Err == nil })
-	suspicious := s.interrupted && !s.Trusted && (empty || fleet.IsMassEnd(len(gone), own))
+	suspicious := s.interrupted && !s.Trusted && (empty || fleet.IsBulkRemoval(len(gone), own))
 	for _, e := range gone {
 		row := h.rows[e.id]
 		if !suspicious || row.GetState() != started || e.lost != nil {

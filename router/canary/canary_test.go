@@ -120,7 +120,7 @@ func TestChangesGoToProxiesByTheRules(t *testing.T) {
 	}
 }
 
-func TestAWaitBecomesATroubleAfterFifteenSeconds(t *testing.T) {
+func TestAWaitBecomesAnAlarmAfterFifteenSeconds(t *testing.T) {
 	b := newBench()
 	b.do("change")
 	for _, step := range []string{"14s", "3s"} {

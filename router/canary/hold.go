@@ -33,11 +33,11 @@ func (c *Core) reviewWait(t *topic) {
 		c.beginWait(t)
 	}
 	at := t.since + TroubleAfter
-	if !t.isHeld() || tr.trouble || !c.isDue(at) {
+	if !t.isHeld() || tr.alarmed || !c.isDue(at) {
 		return
 	}
 	if c.provenAt >= at || !c.hasOthers(tr) {
-		tr.trouble = true
+		tr.alarmed = true
 		c.events = append(c.events, Event{Began: &t.holds()[0]})
 		return
 	}
@@ -72,16 +72,16 @@ func (c *Core) endWait(t *topic) {
 		c.order(Order{Kind: Resume, Change: Change{Row: Row{Topic: t.Topic}}})
 	}
 	t.waits = false
-	if t.trial != nil && t.trial.trouble {
+	if t.trial != nil && t.trial.alarmed {
 		c.events = append(c.events, Event{Ended: &t.holds()[0]})
-		t.trial.trouble = false
+		t.trial.alarmed = false
 	}
 }
 
 // holds describes the suspects of a topic's trial.
 func (t *topic) holds() (out []Hold) {
 	for _, ch := range t.trial.suspects {
-		out = append(out, Hold{Change: ch, Proxies: t.trial.names, Rows: len(t.rows), Since: t.since, Trouble: t.trial.trouble})
+		out = append(out, Hold{Change: ch, Proxies: t.trial.names, Rows: len(t.rows), Since: t.since, Trouble: t.trial.alarmed})
 	}
 	return out
 }

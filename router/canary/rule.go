@@ -31,7 +31,7 @@ type trial struct {
 	triedAt  time.Duration
 	aloneAt  time.Duration // since when no proxy is left to try; never while one is
 	overdue  bool          // at some time, every proxy that had its rows was late or gone
-	trouble  bool
+	alarmed  bool
 
 	due time.Duration       // since when it needs a further proxy; never if it needs none
 	may func(*watcher) bool // which proxy that may be

@@ -17,7 +17,7 @@ func appendRecord(b []byte, r presence.Region) []byte {
 	b = varint.AppendString(b, r.Locality)
 	b = binary.BigEndian.AppendUint64(b, r.SchemaHash)
 	b = appendGeneration(b, r.Rank.Generation)
-	b = binary.AppendUvarint(b, r.Rank.Stamp)
+	b = binary.AppendUvarint(b, r.Rank.Timestamp)
 	b = varint.AppendString(b, string(r.Rank.Reporter))
 	b = binary.AppendUvarint(b, uint64(len(r.Gateways)))
 	for _, g := range r.Gateways {
@@ -36,7 +36,7 @@ func (d *decoder) generation() presence.Generation {
 func (d *decoder) record(name fleet.Region) presence.Region {
 	out := presence.Region{
 		Name: name, Locality: d.String(), SchemaHash: d.Uint64(),
-		Rank: presence.Rank{Generation: d.generation(), Stamp: d.Uvarint(), Reporter: fleet.Worker(d.String())},
+		Rank: presence.Rank{Generation: d.generation(), Timestamp: d.Uvarint(), Reporter: fleet.Worker(d.String())},
 	}
 	n := d.Uvarint()
 	if n > presence.MaxGateways {

@@ -120,7 +120,7 @@ func fromPresence(region fleet.Region, p *globalv1.Presence) (*presence.Record, 
 	out := &presence.Record{
 		Region: region, App: fleet.App(p.GetApp()),
 		Class: presence.Class(min(p.GetClass(), 255)), WithdrawnSince: p.GetSinceUnixMs(),
-		Rank: presence.Rank{Generation: fromGeneration(p.GetGeneration()), Stamp: p.GetStamp(), Reporter: fleet.Worker(p.GetReporter())},
+		Rank: presence.Rank{Generation: fromGeneration(p.GetGeneration()), Timestamp: p.GetStamp(), Reporter: fleet.Worker(p.GetReporter())},
 	}
 	return out, out.Check()
 }
@@ -128,7 +128,7 @@ func fromPresence(region fleet.Region, p *globalv1.Presence) (*presence.Record, 
 func fromRecord(region fleet.Region, r *globalv1.RegionRecord) (*presence.Region, error) {
 	out := &presence.Region{
 		Name: region, Locality: r.GetLocality(), SchemaHash: r.GetSchemaHash(),
-		Rank: presence.Rank{Generation: fromGeneration(r.GetGeneration()), Stamp: r.GetStamp(), Reporter: fleet.Worker(r.GetReporter())},
+		Rank: presence.Rank{Generation: fromGeneration(r.GetGeneration()), Timestamp: r.GetStamp(), Reporter: fleet.Worker(r.GetReporter())},
 	}
 	for _, g := range r.GetGateways() {
 		out.Gateways = append(out.Gateways, presence.Gateway{Node: fleet.Worker(g.GetNode()), Address: g.GetAddress()})

@@ -22,7 +22,7 @@ func full(name fleet.Region) *directory.Region {
 	r.Merge(directory.Entry{Region: name, Rank: "1", Generation: &g}, at(0))
 	r.Merge(directory.Entry{Region: name, Rank: "2", Record: &presence.Region{
 		Name: name, Locality: "eu", SchemaHash: 9, Gateways: []presence.Gateway{{Node: "w1", Address: "10.0.0.1:7000"}},
-		Rank: presence.Rank{Generation: gen, Stamp: 5, Reporter: "w1"},
+		Rank: presence.Rank{Generation: gen, Timestamp: 5, Reporter: "w1"},
 	}}, at(0))
 	r.Merge(entry("web", 3, 1), at(0))
 	r.Merge(entry("gone", 0, 2), at(0))

@@ -14,7 +14,7 @@ func liveBytes() int {
 	return int(m.HeapAlloc)
 }
 
-// Each rank has a stamp and a sequence of its own, as when apps come one by one.
+// Each rank has a timestamp and a sequence of its own, as when apps come one by one.
 func TestAPairTakesLittleMemory(t *testing.T) {
 	const pairs = 15_625
 	before, r := liveBytes(), newRegion()

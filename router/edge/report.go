@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/beat"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/template"
@@ -38,14 +38,14 @@ func (e *Edge) report(ctx context.Context) error {
 }
 
 func (e *Edge) currentReport() catalog.Report {
-	raised := slices.DeleteFunc(e.alarms(), func(a trouble.Alarm) bool {
-		return a.Cause == trouble.EdgeHasNoRouter // it is over once a router gets the report
+	raised := slices.DeleteFunc(e.alarms(), func(a alarm.Finding) bool {
+		return a.Cause == alarm.EdgeHasNoRouter // it is over once a router gets the report
 	})
 	r := catalog.Report{
 		Version: e.cfg.Version, NotReady: e.Ready() != nil, CertificateEnds: e.cfg.Identity.NotAfter(),
 		Permanent: !e.cfg.ShortLived, MapAge: e.mapAge(), Metrics: e.scrapeAddress(), Facts: e.facts.Facts(raised[:min(len(raised), maxAlarms)]),
 	}
-	for _, a := range trouble.AlarmsOf(r.Facts) {
+	for _, a := range alarm.FindingsOf(r.Facts) {
 		r.Alarms = append(r.Alarms, catalog.Alarm{Kind: string(a.Kind), Text: a.Text})
 	}
 	return r

@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
 
@@ -39,19 +39,19 @@ func (e *Edge) alive(ctx context.Context) error {
 }
 
 // alarms returns what needs a person.
-func (e *Edge) alarms() (out trouble.Alarms) {
+func (e *Edge) alarms() (out alarm.Findings) {
 	out = append(out, e.templates.Alarms()...)
 	if e.xds != nil {
 		out = append(out, e.xds.Alarms()...)
 	}
 	if err := e.catalog.Err(); err != nil {
-		out.Raise(trouble.EdgeHasNoRouter, trouble.Args{"detail": err.Error()})
+		out.Raise(alarm.EdgeHasNoRouter, alarm.Args{"detail": err.Error()})
 	}
 	return out
 }
 
 // allAlarms adds the alarms about the disk, the crashes and the certificate.
-func (e *Edge) allAlarms() trouble.Alarms { return trouble.AlarmsOf(e.facts.Facts(e.alarms())) }
+func (e *Edge) allAlarms() alarm.Findings { return alarm.FindingsOf(e.facts.Facts(e.alarms())) }
 
 // gauges are the metrics that are computed when Prometheus reads them.
 type gauges struct{ e *Edge }

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
@@ -43,7 +43,7 @@ func (d Dialer) Ask(ctx context.Context, t Target, r Request) Answer {
 	err := d.ask(ctx, t, r, &a)
 	a.Reach, a.Error = classify(err)
 	switch {
-	case a.Reach != trouble.NoAnswer || ctx.Err() == nil && status.Code(err) != codes.DeadlineExceeded:
+	case a.Reach != alarm.NoAnswer || ctx.Err() == nil && status.Code(err) != codes.DeadlineExceeded:
 	case time.Since(begun) < d.Timeout/2:
 		return Answer{}
 	default:
@@ -77,7 +77,7 @@ func (d Dialer) ask(ctx context.Context, t Target, r Request, a *Answer) error {
 // connect opens a connection, and puts into a who is at its other end.
 func (d Dialer) connect(ctx context.Context, t Target, a *Answer) (net.Conn, error) {
 	if t.Socket {
-		a.From.Role = trouble.RoleRegion
+		a.From.Role = alarm.RoleRegion
 		return (&net.Dialer{}).DialContext(ctx, "unix", t.Address)
 	}
 	conn, err := network.OrHost(d.Network).Dial(ctx, t.Address)
@@ -108,24 +108,24 @@ func (d Dialer) connect(ctx context.Context, t Target, a *Answer) (net.Conn, err
 func TargetOf(id identity.ID) (Target, error) {
 	switch id.Role {
 	case identity.Node, identity.Gateway:
-		return Target{Role: trouble.RoleRegion, Region: id.Region, Name: id.Name}, nil
+		return Target{Role: alarm.RoleRegion, Region: id.Region, Name: id.Name}, nil
 	case identity.Global:
-		return Target{Role: trouble.RoleGlobal, Name: id.Name}, nil
+		return Target{Role: alarm.RoleGlobal, Name: id.Name}, nil
 	case identity.Router:
-		return Target{Role: trouble.RoleRouter, Name: id.Name}, nil
+		return Target{Role: alarm.RoleRouter, Name: id.Name}, nil
 	}
 	return Target{}, errors.New("the process at this address is not a Firebreak node or router")
 }
 
 func askStatus(ctx context.Context, conn *grpc.ClientConn, r Request, a *Answer) (err error) {
 	switch a.From.Role {
-	case trouble.RoleGlobal:
+	case alarm.RoleGlobal:
 		directory := globalv1.NewDirectoryServiceClient(conn)
 		if a.Status, err = directory.Status(ctx, &globalv1.StatusRequest{}); err == nil && r == WithRegions {
 			list, _ := directory.ListRegions(ctx, &globalv1.ListRegionsRequest{}) // a node that does not serve refuses this
 			a.Regions = list.GetRegions()
 		}
-	case trouble.RoleRouter:
+	case alarm.RoleRouter:
 		a.Status, err = routerv1.NewRouterServiceClient(conn).Status(ctx, &routerv1.StatusRequest{})
 	default:
 		var s *regionv1.StatusResponse
@@ -162,20 +162,20 @@ func (c *watchedConn) Write(b []byte) (int, error) {
 }
 
 // classify returns what an error shows, and its text without the address.
-func classify(err error) (trouble.Reach, string) {
+func classify(err error) (alarm.Reach, string) {
 	if err == nil {
-		return trouble.Answered, ""
+		return alarm.Answered, ""
 	}
 	if errors.Is(err, identity.ErrRevoked) {
-		return trouble.Revoked, "its certificate was revoked"
+		return alarm.Revoked, "its certificate was revoked"
 	}
 	refused, plain := rpc.Explain(err)
 	text := status.Convert(plain).Message()
 	switch code := status.Code(err); {
 	case refused, code == codes.PermissionDenied, code == codes.Unauthenticated:
-		return trouble.Denied, text
+		return alarm.Denied, text
 	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, fs.ErrNotExist):
-		return trouble.Closed, text
+		return alarm.Closed, text
 	}
-	return trouble.NoAnswer, text
+	return alarm.NoAnswer, text
 }

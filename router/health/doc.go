@@ -1,4 +1,4 @@
-// Package health collects the input of package trouble: the roster of a fleet, and the facts that
+// Package health collects the input of package alarm: the roster of a fleet, and the facts that
 // each process reports. A router runs the [Collector] continuously. It saves the roster and the current
 // alarms in roster.json in its data directory, so a restart clears no alarm.
 //

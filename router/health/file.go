@@ -8,34 +8,34 @@ import (
 	"slices"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 )
 
-// maxKeptTroubles limits the troubles of one region or role in the file.
-const maxKeptTroubles = 1000
+// maxKeptAlarms limits the alarms of one region or role in the file.
+const maxKeptAlarms = 1000
 
-// file is the roster on disk. It has the troubles too, so that a restart ends none.
+// file is the roster on disk. It has the alarms too, so that a restart ends none.
 type file struct {
-	Processes []keptProcess     `json:"processes"`
-	Regions   []keptRegion      `json:"regions"`
-	Troubles  []trouble.Trouble `json:"troubles"`
+	Processes []keptProcess `json:"processes"`
+	Regions   []keptRegion  `json:"regions"`
+	Alarms    []alarm.Alarm `json:"troubles"`
 }
 
 type keptProcess struct {
-	Role            string        `json:"role"`
-	Region          string        `json:"region,omitempty"`
-	Name            string        `json:"name"`
-	Address         string        `json:"address,omitempty"`
-	Gateway         bool          `json:"gateway,omitempty"`
-	ShortLived      bool          `json:"short_lived,omitempty"`
-	Router          string        `json:"router,omitempty"`
-	Reached         bool          `json:"reached,omitempty"`
-	Reach           trouble.Reach `json:"reach,omitempty"`
-	CertificateEnds int64         `json:"certificate_ends_unix_ms,omitempty"`
-	Joined          bool          `json:"joined,omitempty"`
-	Answered        int64         `json:"answered_unix_ms"`
-	Seen            int64         `json:"seen_unix_ms,omitempty"`
-	Left            int64         `json:"left_unix_ms,omitempty"`
+	Role            string      `json:"role"`
+	Region          string      `json:"region,omitempty"`
+	Name            string      `json:"name"`
+	Address         string      `json:"address,omitempty"`
+	Gateway         bool        `json:"gateway,omitempty"`
+	ShortLived      bool        `json:"short_lived,omitempty"`
+	Router          string      `json:"router,omitempty"`
+	Reached         bool        `json:"reached,omitempty"`
+	Reach           alarm.Reach `json:"reach,omitempty"`
+	CertificateEnds int64       `json:"certificate_ends_unix_ms,omitempty"`
+	Joined          bool        `json:"joined,omitempty"`
+	Answered        int64       `json:"answered_unix_ms"`
+	Seen            int64       `json:"seen_unix_ms,omitempty"`
+	Left            int64       `json:"left_unix_ms,omitempty"`
 }
 
 type keptRegion struct {
@@ -74,9 +74,9 @@ func (c *Collector) Encode() (data []byte, changes string) {
 		stable = append(stable, fmt.Sprint(name, r.Known, r.Listed))
 	}
 	count := map[string]int{}
-	for _, t := range c.troubles {
-		if count[t.Role+t.Region]++; count[t.Role+t.Region] <= maxKeptTroubles {
-			f.Troubles, stable = append(f.Troubles, t), append(stable, t.ID+string(t.Cause))
+	for _, t := range c.alarms {
+		if count[t.Role+t.Region]++; count[t.Role+t.Region] <= maxKeptAlarms {
+			f.Alarms, stable = append(f.Troubles, t), append(stable, t.ID+string(t.Cause))
 		}
 	}
 	slices.Sort(stable)
@@ -102,7 +102,7 @@ func (c *Collector) Decode(data []byte) error {
 		p.Reached, p.Reach, p.CertificateEnds, p.Joined = p.Reached || kept.Reached, kept.Reach, kept.CertificateEnds, kept.Joined
 		p.answeredAt, p.seenAt, p.leftAt = c.orNow(kept.Answered), fromUnixMS(kept.Seen), fromUnixMS(kept.Left)
 	}
-	c.troubles = slices.DeleteFunc(f.Troubles, func(t trouble.Trouble) bool { return len(t.Where) == 0 })
+	c.alarms = slices.DeleteFunc(f.Alarms, func(t alarm.Alarm) bool { return len(t.Where) == 0 })
 	return nil
 }
 
@@ -131,7 +131,7 @@ func (c *Collector) DecodeMembers(data []byte) error {
 	for region, nodes := range old.Regions {
 		f.Regions = append(f.Regions, keptRegion{Name: region, Known: true, Listed: true})
 		for name, m := range nodes {
-			f.Processes = append(f.Processes, keptProcess{Role: trouble.RoleRegion, Region: region, Name: name, Address: m.GRPC, Gateway: m.Gateway, CertificateEnds: m.CertificateEnds})
+			f.Processes = append(f.Processes, keptProcess{Role: alarm.RoleRegion, Region: region, Name: name, Address: m.GRPC, Gateway: m.Gateway, CertificateEnds: m.CertificateEnds})
 		}
 	}
 	for _, seed := range c.cfg.Seeds {

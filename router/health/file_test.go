@@ -21,7 +21,7 @@ func TestTheRosterKeepsItsBytes(t *testing.T) {
 		`{"role":"region","region":"iad","name":"w1","answered_unix_ms":1800000001000,"seen_unix_ms":1800000001000},` +
 		`{"role":"router","name":"r1","answered_unix_ms":1800000001000,"seen_unix_ms":1800000001000}],` +
 		`"regions":[{"name":"iad","known":true,"listed":true,"answered_unix_ms":1800000001000}],` +
-		`"troubles":[{"id":"region iad:contact",` // the rest is the JSON of troubles
+		`"troubles":[{"id":"region iad:contact",` // the rest is the JSON of alarms
 	if got, _ := r.Encode(); !strings.HasPrefix(string(got), want) {
 		t.Errorf("got %s", got)
 	}

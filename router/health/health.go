@@ -7,8 +7,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -37,7 +37,7 @@ const (
 
 // Answer is the outcome of a request.
 type Answer struct {
-	Reach trouble.Reach // NotTried if there was too little time to tell
+	Reach alarm.Reach // NotTried if there was too little time to tell
 	Error string
 	From  Target // the process at that address, as its certificate says
 
@@ -61,7 +61,7 @@ type Config struct {
 	OnlyApps  func() map[string]int                                                                              // by region: its apps that run in no other
 
 	// A command sets this: its own name and facts.
-	Observer trouble.Process
+	Observer alarm.Process
 }
 
 // Collector keeps the roster. Safe for concurrent use, except that one goroutine calls Round.
@@ -77,7 +77,7 @@ type Collector struct {
 	seeds      []Target // Config.Seeds, as SetSeeds has changed them
 	regions    map[string]*Region
 	directory  *routerv1.StatusResponse // of the router whose list of regions counts; nil for none
-	troubles   []trouble.Trouble        // of the last round
+	alarms     []alarm.Alarm            // of the last round
 }
 
 // New returns a collector whose roster has the seeds.
@@ -146,7 +146,7 @@ func (c *Collector) hearSelf() {
 	}
 	s, now := c.cfg.Self(), c.cfg.Now()
 	c.locked(func() {
-		p := c.enter(key{trouble.RoleRouter, "", s.GetNode()})
+		p := c.enter(key{alarm.RoleRouter, "", s.GetNode()})
 		p.self = true
 		c.hearRouter(p, s, span{now, now})
 	})

@@ -12,8 +12,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -71,12 +71,12 @@ func (r *router) status() *routerv1.StatusResponse {
 func (r *router) ask(_ context.Context, t health.Target, _ health.Request) health.Answer {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.asked++; t.Role != trouble.RoleRouter {
-		return health.Answer{Reach: trouble.NoAnswer}
+	if r.asked++; t.Role != alarm.RoleRouter {
+		return health.Answer{Reach: alarm.NoAnswer}
 	}
 	s := r.peer.status()
 	s.Roster = r.peer.Shared()
-	return health.Answer{Reach: trouble.Answered, From: health.Target{Role: t.Role, Name: r.peer.name}, Status: s}
+	return health.Answer{Reach: alarm.Answered, From: health.Target{Role: t.Role, Name: r.peer.name}, Status: s}
 }
 
 func (r *router) askRegion(_ context.Context, region string, _ bool) (*regionv1.StatusResponse, coverage.Part) {
@@ -97,7 +97,7 @@ func (r *router) round() *health.View {
 func (r *router) finds(want string) {
 	r.t.Helper()
 	var got []string
-	for _, t := range trouble.Lines(r.round().Troubles) {
+	for _, t := range alarm.Lines(r.round().Troubles) {
 		got = append(got, fmt.Sprint(t.Cause, " ", strings.Join(t.Where, " ")))
 	}
 	if strings.Join(got, "; ") != want {
@@ -106,12 +106,12 @@ func (r *router) finds(want string) {
 }
 
 // gateway returns the status of w1, whose members are given as "name state".
-func gateway(fit bool, members ...string) func() *regionv1.StatusResponse {
+func gateway(ready bool, members ...string) func() *regionv1.StatusResponse {
 	return func() *regionv1.StatusResponse {
-		s := &regionv1.StatusResponse{Node: "w1", Fit: fit, Gateway: true}
+		s := &regionv1.StatusResponse{Node: "w1", Fit: ready, Gateway: true}
 		for _, m := range members {
 			name, state, _ := strings.Cut(m, " ")
-			if s.Members = append(s.Members, &regionv1.Member{Node: name, State: state}); state == trouble.Alive {
+			if s.Members = append(s.Members, &regionv1.Member{Node: name, State: state}); state == alarm.Alive {
 				s.Nodes = append(s.Nodes, &regionv1.StatusResponse{Node: name, Fit: true, Grpc: name + ":1"})
 			}
 		}
@@ -119,7 +119,7 @@ func gateway(fit bool, members ...string) func() *regionv1.StatusResponse {
 	}
 }
 
-func TestAStoppedNodeIsATroubleUntilItIsEvicted(t *testing.T) {
+func TestAStoppedNodeIsAnAlarmUntilItIsEvicted(t *testing.T) {
 	r := newRouter(t, "r1")
 	r.regions["iad"] = gateway(true, "w2 alive", "w3 stopped")
 	r.finds("stopped iad/w3")
@@ -130,7 +130,7 @@ func TestAStoppedNodeIsATroubleUntilItIsEvicted(t *testing.T) {
 	r.finds("")
 }
 
-func TestANodeThatIsNotFitTakesOutOnlyWhatItHasListed(t *testing.T) {
+func TestANodeThatIsNotReadyTakesOutOnlyWhatItHasListed(t *testing.T) {
 	r := newRouter(t, "r1")
 	r.regions["iad"] = gateway(false, "w2 dead", "w3 dead")
 	r.finds("several-down iad/w2 iad/w3")
@@ -151,7 +151,7 @@ func TestSeveralNodesAreDownOnlyWhileSeveralAre(t *testing.T) {
 	}
 }
 
-func TestABriefLapseOfConfirmationsIsNoTrouble(t *testing.T) {
+func TestABriefLapseOfConfirmationsIsNoAlarm(t *testing.T) {
 	r := newRouter(t, "r1")
 	r.regions["iad"], r.lapse = gateway(true), 17*time.Second
 	r.finds("")
@@ -188,22 +188,22 @@ func TestAShortLivedEdgeLeavesByItsGoodbyeOrAfterTenMinutes(t *testing.T) {
 func TestRoutersShareTheirEdgesAndWhatWasForgotten(t *testing.T) {
 	r1, r2 := newRouter(t, "r1"), newRouter(t, "r2")
 	r1.peer, r2.peer, r2.now = r2, r1, r2.now.Add(-3*time.Second) // clocks differ
-	r1.start(health.Target{Role: trouble.RoleRouter, Address: "r2:1"})
-	r2.start(health.Target{Role: trouble.RoleRouter, Address: "r1:1"})
+	r1.start(health.Target{Role: alarm.RoleRouter, Address: "r2:1"})
+	r2.start(health.Target{Role: alarm.RoleRouter, Address: "r1:1"})
 	edge := &routerv1.EdgeReport{Name: "e1", Permanent: true}
 	r1.edges = []*routerv1.EdgeReport{edge}
 	r1.finds("")
-	if err := r1.Forget(trouble.RoleEdge, "e1"); !errors.Is(err, health.ErrRuns) {
+	if err := r1.Forget(alarm.RoleEdge, "e1"); !errors.Is(err, health.ErrRuns) {
 		t.Errorf("an edge that runs: %v", err)
 	}
 	r1.edges = nil
 	r2.finds("edge-gone e1")
-	if err := r2.Forget(trouble.RoleEdge, "e1"); err != nil {
+	if err := r2.Forget(alarm.RoleEdge, "e1"); err != nil {
 		t.Fatal(err)
 	}
 	r1.finds("")
 	r2.finds("")
-	if err := r1.Forget(trouble.RoleEdge, "e1"); !errors.Is(err, health.ErrUnknown) {
+	if err := r1.Forget(alarm.RoleEdge, "e1"); !errors.Is(err, health.ErrUnknown) {
 		t.Errorf("an edge that was forgotten: %v", err)
 	}
 	r2.Departed("r2", edge, false) // it was back for a moment
@@ -213,7 +213,7 @@ func TestRoutersShareTheirEdgesAndWhatWasForgotten(t *testing.T) {
 func TestAGoodbyeAtAnotherRouterIsNotLost(t *testing.T) {
 	r1, r2 := newRouter(t, "r1"), newRouter(t, "r2")
 	r1.peer, r1.now = r2, r1.now.Add(2*time.Second) // the time that r1's round takes
-	r1.start(health.Target{Role: trouble.RoleRouter, Address: "r2:1"})
+	r1.start(health.Target{Role: alarm.RoleRouter, Address: "r2:1"})
 	proxy := &routerv1.EdgeReport{Name: "proxy"}
 	r2.edges = []*routerv1.EdgeReport{proxy}
 	r1.finds("")
@@ -235,7 +235,7 @@ func TestAGlobalNodeThatNobodyKnowsCanBeForgotten(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.finds("silent g1")
-	if err := r.Forget(trouble.RoleGlobal, "g1"); err != nil {
+	if err := r.Forget(alarm.RoleGlobal, "g1"); err != nil {
 		t.Fatal(err)
 	}
 	r.restart()
@@ -244,7 +244,7 @@ func TestAGlobalNodeThatNobodyKnowsCanBeForgotten(t *testing.T) {
 
 func TestANodeOffersNoCommandAgainstAnotherRegion(t *testing.T) {
 	r := newRouter(t, "r1")
-	for _, row := range trouble.Table() {
+	for _, row := range alarm.Table() {
 		args := map[string]string{"region": "iad", "remove": "iad", "evict": "iad/w1", "worker": "w1", "other": "iad/w1", "machine": "m1", "silent": "w1"}
 		r.regions["bad"] = func() *regionv1.StatusResponse {
 			s := gateway(true)()
@@ -261,7 +261,7 @@ func TestANodeOffersNoCommandAgainstAnotherRegion(t *testing.T) {
 	}
 }
 
-func TestARenewedCallerIsNoTroubleWhereItHasNotCalledYet(t *testing.T) {
+func TestARenewedCallerIsNoAlarmWhereItHasNotCalledYet(t *testing.T) {
 	r := newRouter(t, "r1")
 	calledBy := func(c *clusterv1.Caller) func() *regionv1.StatusResponse {
 		return func() *regionv1.StatusResponse {
@@ -291,7 +291,7 @@ func TestACallerHasTimeToCallARestartedRouter(t *testing.T) {
 
 func TestTheMembersOfThePreviousReleaseAreExpected(t *testing.T) {
 	r := newRouter(t, "r1")
-	r.start(health.Target{Role: trouble.RoleGlobal, Address: "10.0.0.9:7501"})
+	r.start(health.Target{Role: alarm.RoleGlobal, Address: "10.0.0.9:7501"})
 	err := r.DecodeMembers([]byte(`{"regions":{"iad":{"w1":{"grpc":"w1:1","gateway":true},"w2":{}}},"others":{"10.0.0.9:7501":{"name":"g1"}}}`))
 	if err != nil {
 		t.Fatal(err)
@@ -309,10 +309,10 @@ func TestABadRegionFillsNothingAndSpeaksForNoOther(t *testing.T) {
 	r.regions["bad"] = func() *regionv1.StatusResponse {
 		round++
 		s := &regionv1.StatusResponse{Region: "iad", Node: "w1", Bits: uint64(round), Version: strings.Repeat("v", 3<<20)}
-		s.Members = []*regionv1.Member{{Node: strings.Repeat("n", 1<<20), State: trouble.Dead}}
+		s.Members = []*regionv1.Member{{Node: strings.Repeat("n", 1<<20), State: alarm.Dead}}
 		for i := range 1500 {
 			name := fmt.Sprint(round, "-", i)
-			s.Members = append(s.Members, &regionv1.Member{Node: name, State: trouble.Dead, Gateway: name + ":1"})
+			s.Members = append(s.Members, &regionv1.Member{Node: name, State: alarm.Dead, Gateway: name + ":1"})
 			s.Alarms = append(s.Alarms, strings.Repeat(name, 500))
 		}
 		return s
@@ -321,7 +321,7 @@ func TestABadRegionFillsNothingAndSpeaksForNoOther(t *testing.T) {
 	r.round()
 	r.asked = 0
 	v := r.round()
-	lines := trouble.Lines(v.Troubles)
+	lines := alarm.Lines(v.Troubles)
 	if len(v.Processes) > health.MaxNodes+3 || r.asked > 200 || len(lines) > 4 {
 		t.Errorf("%d processes, %d calls, %d lines", len(v.Processes), r.asked, len(lines))
 	}
@@ -350,7 +350,7 @@ func FuzzDecode(f *testing.F) {
 			return
 		}
 		r.Collector.Judge(true)
-		trouble.Lines(r.Judge(false).Troubles)
+		alarm.Lines(r.Judge(false).Troubles)
 		r.restart()
 	})
 }
@@ -361,10 +361,10 @@ func TestALearnedAddressIsExpectedUntilItLeavesTheList(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, step := range []struct{ list, want string }{{"g1:1 g2:1", "g1 g2:1"}, {"g1:1", "g1"}, {"", "g1"}} {
-		r.SetSeeds(trouble.RoleGlobal, strings.Fields(step.list))
+		r.SetSeeds(alarm.RoleGlobal, strings.Fields(step.list))
 		var got []string
 		for _, p := range r.round().Processes {
-			if p.Role == trouble.RoleGlobal {
+			if p.Role == alarm.RoleGlobal {
 				got = append(got, p.Name)
 			}
 		}

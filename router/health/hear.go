@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -32,11 +32,11 @@ func (c *Collector) hearAll(calls []*call) {
 // hearProcess takes the answer of a process that was asked at its address.
 func (c *Collector) hearProcess(one *call) {
 	p := one.process
-	if one.Reach == trouble.NotTried {
+	if one.Reach == alarm.NotTried {
 		return
 	}
 	p.Asked, p.triedAt, p.Reach, p.Error = true, one.span.to, one.Reach, one.Error
-	if one.Reach != trouble.Answered {
+	if one.Reach != alarm.Answered {
 		if !one.CertificateEnds.IsZero() {
 			p.CertificateEnds = one.CertificateEnds.UnixMilli()
 		}
@@ -68,12 +68,12 @@ func (c *Collector) hearOther(asked *Process, from key) *Process {
 	if asked.Name == asked.Address {
 		return c.nameSeed(from, asked.Address)
 	}
-	asked.Reach, asked.Error = trouble.NoAnswer, trouble.NodePath(from.region, from.name)+" answers at this address instead"
+	asked.Reach, asked.Error = alarm.NoAnswer, alarm.NodePath(from.region, from.name)+" answers at this address instead"
 	if !asked.Seed || from.role != asked.Role || from.region != asked.Region {
 		return nil
 	}
 	p := c.enter(from)
-	p.Address, p.Seed, p.Reach, p.Asked, p.askedIn, p.askedFor = asked.Address, true, trouble.Answered, true, c.round, asked.askedFor
+	p.Address, p.Seed, p.Reach, p.Asked, p.askedIn, p.askedFor = asked.Address, true, alarm.Answered, true, c.round, asked.askedFor
 	asked.Seed = false
 	return p
 }
@@ -89,18 +89,18 @@ type anyStatus interface {
 
 // answered records that a process has answered within a span of time.
 func (c *Collector) answered(p *Process, s anyStatus, in span, ready bool, because string) {
-	p.Report = trouble.Report{Ready: ready, Because: shorten(because), Version: shorten(s.GetVersion()), Facts: s.GetFacts()}
+	p.Report = alarm.Report{Ready: ready, Because: shorten(because), Version: shorten(s.GetVersion()), Facts: s.GetFacts()}
 	if facts := s.GetFacts(); facts != nil {
-		p.Report.Alarms, p.Report.ClockAhead = trouble.AlarmsOf(facts), in.clockAhead(facts.GetClockUnixMs())
+		p.Report.Alarms, p.Report.ClockAhead = alarm.FindingsOf(facts), in.clockAhead(facts.GetClockUnixMs())
 	} else {
-		p.Report.Alarms = trouble.ParseAlarms(s.GetAlarms(), s.GetAlarmKinds())
+		p.Report.Alarms = alarm.ParseFindings(s.GetAlarms(), s.GetAlarmKinds())
 	}
 	p.CertificateEnds = s.GetCertificateEndsUnixMs()
 	if c := s.GetFacts().GetCertificate(); c != nil { // a router with many edges passes on some without their facts
 		p.Joined = c.GetIssuingKey() != ""
 	}
 	p.Answers, p.Asked, p.known, p.answeredIn, p.answeredAt = true, true, true, c.round, in.to
-	if p.Role != trouble.RoleEdge {
+	if p.Role != alarm.RoleEdge {
 		p.see(in.to)
 	}
 }
@@ -130,8 +130,8 @@ func (c *Collector) hearGlobal(p *Process, s *globalv1.StatusResponse, one *call
 		if c.cfg.Narrow {
 			break
 		}
-		router := c.nameSeed(key{trouble.RoleRouter, "", f.GetName()}, f.GetAddress())
-		if router.Peers = trouble.Alive; !router.Seed && !router.self {
+		router := c.nameSeed(key{alarm.RoleRouter, "", f.GetName()}, f.GetAddress())
+		if router.Peers = alarm.Alive; !router.Seed && !router.self {
 			router.Address = cmp.Or(f.GetAddress(), router.Address)
 		}
 		router.see(one.span.to)
@@ -145,7 +145,7 @@ func (c *Collector) hearGlobal(p *Process, s *globalv1.StatusResponse, one *call
 
 func countAlive[M interface{ GetState() string }](members []M) (n int) {
 	for _, m := range members {
-		if m.GetState() == trouble.Alive {
+		if m.GetState() == alarm.Alive {
 			n++
 		}
 	}
@@ -156,16 +156,16 @@ func countAlive[M interface{ GetState() string }](members []M) (n int) {
 func (c *Collector) applyGlobalView() {
 	for _, m := range c.globalView.GetMembers() {
 		address := WithHost(m.GetGrpc(), m.GetAddress())
-		p := c.nameSeed(key{trouble.RoleGlobal, "", m.GetNode()}, address)
+		p := c.nameSeed(key{alarm.RoleGlobal, "", m.GetNode()}, address)
 		if p.Peers = m.GetState(); !p.Seed {
 			p.Address = cmp.Or(address, p.Address)
 		}
-		if p.Peers == trouble.Alive {
+		if p.Peers == alarm.Alive {
 			p.see(c.cfg.Now())
 		}
 	}
 	for _, name := range c.globalView.GetEvicted() {
-		if p := c.processes[key{trouble.RoleGlobal, "", name}]; p != nil && p.expected() && !p.Answers {
+		if p := c.processes[key{alarm.RoleGlobal, "", name}]; p != nil && p.expected() && !p.Answers {
 			p.leave(c.cfg.Now())
 		}
 	}
@@ -178,7 +178,7 @@ func (c *Collector) nameLastGlobal() {
 	var unnamed, unplaced []*Process
 	for _, p := range c.processes {
 		switch {
-		case p.Role != trouble.RoleGlobal || p.Answers || !p.expected():
+		case p.Role != alarm.RoleGlobal || p.Answers || !p.expected():
 		case p.Name == p.Address:
 			unnamed = append(unnamed, p)
 		case !p.Seed:
@@ -199,7 +199,7 @@ func (c *Collector) hearRouter(p *Process, s *routerv1.StatusResponse, in span) 
 			p.Report.Because = "the fleet has no region yet; 'firebreak token create --region NAME' adds one"
 		}
 	}
-	p.Report.Alarms = slices.DeleteFunc(p.Report.Alarms, func(a trouble.Alarm) bool { return a.Kind == trouble.NodeUnready })
+	p.Report.Alarms = slices.DeleteFunc(p.Report.Alarms, func(a alarm.Finding) bool { return a.Kind == alarm.NodeUnready })
 	c.merge(s.GetRoster())
 	for _, report := range slices.Backward(s.GetEdgeReports()) { // of edges that share a certificate, one with alarms counts
 		if edge := c.hearEdge(p.Name, report); edge != nil {
@@ -223,7 +223,7 @@ func IsCurrent(s *routerv1.StatusResponse) bool {
 
 // hearEdge takes the report of an edge that follows a router. It returns nil if the roster is full.
 func (c *Collector) hearEdge(router string, report *routerv1.EdgeReport) *Process {
-	k := key{trouble.RoleEdge, "", report.GetName()}
+	k := key{alarm.RoleEdge, "", report.GetName()}
 	if c.processes[k] == nil && c.edges >= MaxEdges {
 		return nil
 	}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 )
 
 // A node that answers through its gateway gets a handshake at its own address now and then. The
@@ -27,7 +27,7 @@ func (c *Collector) begin(whole bool) {
 		r.this = regionRound{whole: whole}
 	}
 	for _, p := range c.processes {
-		if p.Role != trouble.RoleRegion {
+		if p.Role != alarm.RoleRegion {
 			p.Answers, p.Peers, p.PeersAge = false, "", 0
 		}
 	}
@@ -60,8 +60,8 @@ func (c *Collector) due() (calls []*call) {
 		calls = append(calls, c.call(p, Handshake))
 	}
 	isDue := func(p *Process) bool {
-		isWanted := p.Seed || !c.cfg.Narrow || p.Role == trouble.RoleGlobal && !p.Heard()
-		return c.regions[p.Region] == nil && p.Role != trouble.RoleEdge && !p.self && isWanted && c.mayAsk(p, Status)
+		isWanted := p.Seed || !c.cfg.Narrow || p.Role == alarm.RoleGlobal && !p.Heard()
+		return c.regions[p.Region] == nil && p.Role != alarm.RoleEdge && !p.self && isWanted && c.mayAsk(p, Status)
 	}
 	for _, p := range c.sorted(isDue) {
 		calls = append(calls, c.call(p, statusOr(WithRegions, c.cfg.Self == nil)))
@@ -106,7 +106,7 @@ func (c *Collector) dueNodes(r *Region) (calls []*call, checks []*Process) {
 // isDoubted reports whether a node has to say itself that it runs.
 func (c *Collector) isDoubted(r *Region, p *Process) bool {
 	switch {
-	case p.answeredIn == c.round && p.Peers != trouble.Dead:
+	case p.answeredIn == c.round && p.Peers != alarm.Dead:
 		return p.Reach.Failed() && p.Reachable()
 	case p.Seed:
 		return true
@@ -115,7 +115,7 @@ func (c *Collector) isDoubted(r *Region, p *Process) bool {
 	case r.this.done || c.cfg.AskRegion == nil: // it could have answered through a gateway by now
 		return p.answeredIn != c.round
 	}
-	return !p.Answers || p.Peers == trouble.Dead || p.Reach.Failed() && p.Reachable() // doubted in the last round: ask it together with its region
+	return !p.Answers || p.Peers == alarm.Dead || p.Reach.Failed() && p.Reachable() // doubted in the last round: ask it together with its region
 }
 
 // longestUntried sorts processes by the time of the last attempt.
@@ -125,7 +125,7 @@ func longestUntried(all []*Process) {
 
 // mayAsk reports whether a request can tell more of a process than this round knows.
 func (c *Collector) mayAsk(p *Process, r Request) bool {
-	return (p.askedIn != c.round || p.askedFor < r && p.Reach == trouble.Answered) && (p.Socket || isDialable(p.Address))
+	return (p.askedIn != c.round || p.askedFor < r && p.Reach == alarm.Answered) && (p.Socket || isDialable(p.Address))
 }
 
 func (c *Collector) call(p *Process, r Request) *call {

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
@@ -21,7 +21,7 @@ const maxAddress = 260
 
 // Region is a region of the roster.
 type Region struct {
-	trouble.Region
+	alarm.Region
 	Info   *routerv1.RegionInfo     // as the router has it; nil if no router tells
 	Part   coverage.Part            // how the last answer covered it
 	Status *regionv1.StatusResponse // of the node that last told of its peers; nil if none has
@@ -53,7 +53,7 @@ type sample struct {
 func (c *Collector) region(name string) *Region {
 	r := c.regions[name]
 	if r == nil {
-		r = &Region{Region: trouble.Region{Name: name}, Rate: -1, nodes: map[string]*Process{}, answeredAt: c.cfg.Now(), this: regionRound{whole: true}}
+		r = &Region{Region: alarm.Region{Name: name}, Rate: -1, nodes: map[string]*Process{}, answeredAt: c.cfg.Now(), this: regionRound{whole: true}}
 		c.regions[name] = r
 	}
 	return r
@@ -69,7 +69,7 @@ func (c *Collector) hearDirectory(s *routerv1.StatusResponse) {
 		r.hearCoverage(coverage.FromProto(info.GetCoverage()), IsCurrent(s), c.cfg.Now())
 		for _, address := range info.GetGateways() {
 			if !r.Listed && r.nodeAt(address) == nil {
-				p := c.enter(key{trouble.RoleRegion, r.Name, address})
+				p := c.enter(key{alarm.RoleRegion, r.Name, address})
 				p.Address, p.Gateway = address, true
 			}
 		}
@@ -95,24 +95,24 @@ func (r *Region) nodeAt(address string) *Process {
 
 // hearCoverage takes how a router's directory covers the region.
 func (r *Region) hearCoverage(p coverage.Part, current bool, now time.Time) {
-	r.Reports, r.ReportAge, r.Detail = trouble.ReportsUnknown, max(0, p.Age), ""
+	r.Reports, r.ReportAge, r.Detail = alarm.ReportsUnknown, max(0, p.Age), ""
 	if !p.AsOf.IsZero() {
 		r.ReportAge = max(0, now.Sub(p.AsOf))
 	}
 	switch {
 	case p.State.Covered():
-		r.Reports = trouble.ReportsArrive
+		r.Reports = alarm.ReportsArrive
 	case current || p.State == coverage.Fenced:
-		r.Reports, r.Detail = trouble.ReportsMissing, p.Detail
+		r.Reports, r.Detail = alarm.ReportsMissing, p.Detail
 	}
 }
 
 // hearConfirmation takes the age of the region's last report at a global node; negative for none.
 func (r *Region) hearConfirmation(ageMS int64) {
 	if age := time.Duration(ageMS) * time.Millisecond; age >= 0 && age <= coverage.MaxAge {
-		r.Reports, r.ReportAge = trouble.ReportsArrive, age
-	} else if r.Reports != trouble.ReportsArrive {
-		r.Reports, r.ReportAge = trouble.ReportsMissing, max(0, age)
+		r.Reports, r.ReportAge = alarm.ReportsArrive, age
+	} else if r.Reports != alarm.ReportsArrive {
+		r.Reports, r.ReportAge = alarm.ReportsMissing, max(0, age)
 	}
 }
 
@@ -138,7 +138,7 @@ func (r *Region) isAsListed(s *regionv1.StatusResponse) bool {
 	self := r.nodes[s.GetNode()]
 	differs := func(m *regionv1.Member) bool {
 		p := r.nodes[m.GetNode()]
-		return p == nil || cmp.Or(p.Peers, trouble.Alive) != m.GetState()
+		return p == nil || cmp.Or(p.Peers, alarm.Alive) != m.GetState()
 	}
 	return self != nil && self.Answers && self.Report.Ready == s.GetFit() && len(s.GetMembers()) == len(r.nodes)-1 && !slices.ContainsFunc(s.GetMembers(), differs)
 }
@@ -191,21 +191,21 @@ func (c *Collector) enterNode(r *Region, name, address string) *Process {
 	if len(address) > maxAddress {
 		address = ""
 	}
-	p := c.enter(key{trouble.RoleRegion, r.Name, name})
+	p := c.enter(key{alarm.RoleRegion, r.Name, name})
 	if unnamed := r.nodes[address]; unnamed != nil && unnamed != p {
 		p.Address, p.Seed, p.Reached = address, p.Seed || unnamed.Seed, p.Reached || unnamed.Reached
 		p.Reach, p.Error, p.Asked, p.askedIn, p.askedFor = unnamed.Reach, unnamed.Error, unnamed.Asked, unnamed.askedIn, unnamed.askedFor
 		c.remove(unnamed)
 	}
 	if address != "" && address != p.Address && !p.Seed {
-		p.Address, p.triedAt, p.Reach, p.Error, p.askedIn = address, time.Time{}, trouble.NotTried, "", 0
+		p.Address, p.triedAt, p.Reach, p.Error, p.askedIn = address, time.Time{}, alarm.NotTried, "", 0
 	}
 	return p
 }
 
 // applyView takes the states of a region's nodes from the best view of this round, and takes out
 // the nodes that were evicted. A node counts as evicted if the view lacks it although the viewing node
-// is fit, or has listed it earlier in the same run.
+// is ready, or has listed it earlier in the same run.
 func (c *Collector) applyView(r *Region) {
 	view := r.this.view
 	if view == nil {

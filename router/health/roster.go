@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
@@ -30,7 +30,7 @@ type key struct{ role, region, name string }
 
 // Process is a process of the roster.
 type Process struct {
-	trouble.Process
+	alarm.Process
 	Status  proto.Message          // the last StatusResponse or EdgeReport; nil if there was none
 	Regions []*globalv1.RegionInfo // of a global node that was asked for them
 	Seed    bool                   // the configuration or the command line names it
@@ -70,11 +70,11 @@ func latest(times ...time.Time) time.Time {
 func (c *Collector) enter(k key) *Process {
 	p := c.processes[k]
 	if p == nil {
-		p = &Process{Process: trouble.Process{Role: k.role, Region: k.region, Name: k.name}, answeredAt: c.cfg.Now()}
+		p = &Process{Process: alarm.Process{Role: k.role, Region: k.region, Name: k.name}, answeredAt: c.cfg.Now()}
 		c.processes[k] = p
-		if k.role == trouble.RoleRegion && k.region != "" {
+		if k.role == alarm.RoleRegion && k.region != "" {
 			c.region(k.region).nodes[k.name] = p
-		} else if k.role == trouble.RoleEdge {
+		} else if k.role == alarm.RoleEdge {
 			c.edges++
 		}
 	}
@@ -82,11 +82,11 @@ func (c *Collector) enter(k key) *Process {
 }
 
 func (c *Collector) remove(p *Process) {
-	if p.Role == trouble.RoleEdge {
+	if p.Role == alarm.RoleEdge {
 		c.edges--
 	}
 	delete(c.processes, p.key())
-	if r := c.regions[p.Region]; r != nil && p.Role == trouble.RoleRegion {
+	if r := c.regions[p.Region]; r != nil && p.Role == alarm.RoleRegion {
 		delete(r.nodes, p.Name)
 	}
 }
@@ -109,7 +109,7 @@ func (c *Collector) nameSeed(k key, address string) *Process {
 // sorted returns the processes that are expected and pass a test: by role and region, and then by
 // name.
 func (c *Collector) sorted(keep func(*Process) bool) (all []*Process) {
-	roles := []string{trouble.RoleRegion, trouble.RoleGlobal, trouble.RoleRouter, trouble.RoleEdge}
+	roles := []string{alarm.RoleRegion, alarm.RoleGlobal, alarm.RoleRouter, alarm.RoleEdge}
 	for _, p := range c.processes { // in any order
 		if p.expected() && keep(p) {
 			all = append(all, p)
@@ -147,7 +147,7 @@ func (c *Collector) Forget(role, name string) error {
 	switch {
 	case p == nil || !p.expected() || !isShared(role):
 		return ErrUnknown
-	case p.wasHeard, !slices.ContainsFunc(c.troubles, func(t trouble.Trouble) bool { return t.SaysGone(p.Process) }):
+	case p.wasHeard, !slices.ContainsFunc(c.alarms, func(t alarm.Alarm) bool { return t.SaysGone(p.Process) }):
 		return ErrRuns
 	}
 	p.leave(c.cfg.Now())
@@ -157,7 +157,7 @@ func (c *Collector) Forget(role, name string) error {
 // isShared reports whether routers tell each other of the processes of a role. Region nodes are listed
 // by their region.
 func isShared(role string) bool {
-	return role == trouble.RoleEdge || role == trouble.RoleRouter || role == trouble.RoleGlobal
+	return role == alarm.RoleEdge || role == alarm.RoleRouter || role == alarm.RoleGlobal
 }
 
 // Shared returns the part of the roster that other routers get.
@@ -183,13 +183,13 @@ func (c *Collector) merge(entries []*routerv1.RosterEntry) {
 		}
 		k, seen := key{e.GetRole(), "", e.GetName()}, fromUnixMS(e.GetSeenUnixMs())
 		p := c.enter(k)
-		if k.role != trouble.RoleEdge {
+		if k.role != alarm.RoleEdge {
 			p = c.nameSeed(k, e.GetAddress())
 			p.Address = cmp.Or(p.Address, e.GetAddress())
 		}
 		if seen.After(p.seenAt) && !p.Answers {
 			p.CertificateEnds, p.Joined = e.GetCertificateEndsUnixMs(), p.Joined || e.GetJoined()
-			if p.Role == trouble.RoleEdge {
+			if p.Role == alarm.RoleEdge {
 				p.answeredAt, p.Address, p.ShortLived, p.Router = seen, e.GetAddress(), e.GetShortLived(), e.GetRouter()
 			}
 		}
@@ -203,7 +203,7 @@ func (c *Collector) merge(entries []*routerv1.RosterEntry) {
 func (c *Collector) Departed(router string, report *routerv1.EdgeReport, goodbye bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if p := c.processes[key{trouble.RoleEdge, "", report.GetName()}]; p != nil && p.Answers && p.Router != router {
+	if p := c.processes[key{alarm.RoleEdge, "", report.GetName()}]; p != nil && p.Answers && p.Router != router {
 		return // it follows another router already
 	}
 	if p := c.hearEdge(router, report); p != nil {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
@@ -15,7 +15,7 @@ type View struct {
 	Router    *routerv1.StatusResponse // of the router whose list of regions counts; nil if none answers
 	Processes []Process                // by role and region, and then by name
 	Regions   []Region                 // by name
-	Troubles  []trouble.Trouble        // as trouble.Find returns them
+	Troubles  []alarm.Alarm            // as alarm.Find returns them
 }
 
 // Judge compares the roster with what the last round has found. starved says that this process has
@@ -28,7 +28,7 @@ func (c *Collector) Judge(starved bool) *View {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	v := &View{At: c.cfg.Now(), Router: c.directory}
-	f := trouble.Fleet{Now: v.At, Observer: c.cfg.Observer, Starved: starved}
+	f := alarm.Fleet{Now: v.At, Observer: c.cfg.Observer, Starved: starved}
 	c.expire(v.At)
 	for _, name := range slices.Sorted(maps.Keys(c.regions)) {
 		r := c.regions[name]
@@ -46,8 +46,8 @@ func (c *Collector) Judge(starved bool) *View {
 		}
 		v.Processes, f.Processes = append(v.Processes, *p), append(f.Processes, p.Process)
 	}
-	c.troubles = trouble.Find(f, c.troubles)
-	v.Troubles = c.troubles
+	c.alarms = alarm.Find(f, c.alarms)
+	v.Troubles = c.alarms
 	return v
 }
 

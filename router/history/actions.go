@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
@@ -79,7 +79,7 @@ func (s *state) newActions(n overview.Node, offered []*clusterv1.Action, nowMS i
 		return nil
 	}
 	offered = offered[max(0, len(offered)-maxOffered):]
-	process := clean(trouble.NodePath(n.Region, n.Name), maxName)
+	process := clean(alarm.NodePath(n.Region, n.Name), maxName)
 	last := s.cursors[n.Region][process]
 	if last > nowMS+atOnce.Milliseconds() && offered[len(offered)-1].GetAtUnixMs() < last {
 		last = 0 // its clock was ahead, and it has lost its list since

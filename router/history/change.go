@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 )
 
 // Change is one change in the fleet. The doc tags of this package's types appear in the router's
@@ -24,11 +24,11 @@ type Change struct {
 
 	Apps []string `json:"apps,omitempty" doc:"if 'what' is apps: the names of the apps, up to 1 MiB"`
 
-	ID       string           `json:"id,omitempty" doc:"for an alarm: its ID, which stays the same while it lasts"`
-	Kind     trouble.Kind     `json:"kind,omitempty" doc:"for an alarm: its kind, as in docs/reference/alarms.md"`
-	Severity trouble.Severity `json:"severity,omitempty" doc:"for an alarm: critical, warning or notice"`
-	Title    string           `json:"title,omitempty" doc:"for an alarm: its title"`
-	Where    []string         `json:"where,omitempty" doc:"for an alarm: the first 64 regions or processes that it affects"`
+	ID       string         `json:"id,omitempty" doc:"for an alarm: its ID, which stays the same while it lasts"`
+	Kind     alarm.Kind     `json:"kind,omitempty" doc:"for an alarm: its kind, as in docs/reference/alarms.md"`
+	Severity alarm.Severity `json:"severity,omitempty" doc:"for an alarm: critical, warning or notice"`
+	Title    string         `json:"title,omitempty" doc:"for an alarm: its title"`
+	Where    []string       `json:"where,omitempty" doc:"for an alarm: the first 64 regions or processes that it affects"`
 
 	Who  string `json:"who,omitempty" doc:"for an action: the name in the caller's certificate; local on a node's unix socket, and http on its JSON API"`
 	Verb string `json:"verb,omitempty" doc:"for an action: evict, drain, undrain, add, remove, release, deny, discard, reseed, schema, destroy, forget, token, revoke or authority"`
@@ -45,7 +45,7 @@ func (c Change) String() string {
 	case "region":
 		return "region " + c.Region + " " + c.Text
 	case "node":
-		return "node " + trouble.NodePath(c.Region, c.Name) + " " + c.Text
+		return "node " + alarm.NodePath(c.Region, c.Name) + " " + c.Text
 	case "apps":
 		return c.Text
 	case "action":
@@ -76,7 +76,7 @@ func (c Change) Each() []Change {
 // Key returns a key that is equal for the same change as recorded by different routers.
 // Numbers and times are left out, because each router has its own.
 func (c Change) Key() string {
-	text := trouble.WithoutDigits(c.Text)
+	text := alarm.WithoutDigits(c.Text)
 	switch {
 	case c.What == "region": // the reason is as each router sees it
 		text, _, _ = strings.Cut(text, ":")

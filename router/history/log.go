@@ -85,14 +85,14 @@ func (l *Log) Add(c Change) {
 	l.commit(record{Change: &c})
 }
 
-// Observe records what is new in a summary of the fleet: actions, troubles, states of nodes,
+// Observe records what is new in a summary of the fleet: actions, alarms, states of nodes,
 // and figures.
 func (l *Log) Observe(f *overview.Fleet) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()
 	l.observeActions(f, now.UnixMilli())
-	l.observeTroubles(f, now)
+	l.observeAlarms(f, now)
 	l.observeNodes(f, now.UnixMilli())
 	l.observeFigures(f, now.UnixMilli())
 }

@@ -3,6 +3,7 @@ package history
 import "cmp"
 
 // class names the changes that share one budget.
+// Its names are part of the file format.
 type class string
 
 // classes has the class of each value of Change.What. It is constant.

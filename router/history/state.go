@@ -15,14 +15,14 @@ const Retention = 7 * 24 * time.Hour
 // record is one update of the state, and one line of the file. Its parts apply together or not
 // at all. Nothing modifies a record after it was applied.
 type record struct {
-	Header  *header      `json:"header,omitempty"`
-	Change  *Change      `json:"change,omitempty"`
-	Point   *Point       `json:"point,omitempty"`
-	Opened  *openTrouble `json:"opened,omitempty"`
-	Closed  string       `json:"closed,omitempty"` // ID of a trouble
-	Cursor  *cursor      `json:"cursor,omitempty"`
-	AliveMS int64        `json:"alive_unix_ms,omitempty"` // the router ran at this time
-	Number  uint64       `json:"number,omitempty"`        // of the last change, which may have expired
+	Header  *header    `json:"header,omitempty"`
+	Change  *Change    `json:"change,omitempty"`
+	Point   *Point     `json:"point,omitempty"`
+	Opened  *openAlarm `json:"opened,omitempty"`
+	Closed  string     `json:"closed,omitempty"` // ID of an alarm
+	Cursor  *cursor    `json:"cursor,omitempty"`
+	AliveMS int64      `json:"alive_unix_ms,omitempty"` // the router ran at this time
+	Number  uint64     `json:"number,omitempty"`        // of the last change, which may have expired
 }
 
 // header is the part of the state that does not follow from the records that are kept.
@@ -38,14 +38,14 @@ type state struct {
 	AliveMS int64  // the router's last sign of life
 
 	pools   map[class]*pool
-	points  []Point                 // the oldest first
-	open    map[string]*openTrouble // by ID
+	points  []Point               // the oldest first
+	open    map[string]*openAlarm // by ID
 	cursors cursors
 	actions []*Change // the last maxRecentActions actions, the oldest first
 }
 
 func newState() *state {
-	s := &state{header: header{DroppedMS: map[class]int64{}}, pools: map[class]*pool{}, open: map[string]*openTrouble{}, cursors: cursors{}}
+	s := &state{header: header{DroppedMS: map[class]int64{}}, pools: map[class]*pool{}, open: map[string]*openAlarm{}, cursors: cursors{}}
 	for c, budget := range budgets {
 		s.pools[c] = &pool{budget: budget, shares: map[string]*share{}}
 	}

@@ -81,7 +81,7 @@ func (r *router) receive(messages ...*regionv1.WatchResponse) {
 	})
 }
 
-// connect begins the stream of a fit gateway, which lists the machines of the first app.
+// connect begins the stream of a ready gateway, which lists the machines of the first app.
 func (r *router) connect(machines ...*regionv1.Machine) {
 	r.feed.Update(func(core *watch.Region) { core.Connected(1, r.now) })
 	live := &regionv1.WatchStatus{Coverage: &clusterv1.Coverage{State: clusterv1.CoverageState_COVERAGE_STATE_LIVE}}

@@ -95,7 +95,7 @@ func (l *large) receive(region fleet.Region, messages ...*regionv1.WatchResponse
 	l.read()
 }
 
-// connect begins the stream of a fit gateway in each region.
+// connect begins the stream of a ready gateway in each region.
 func (l *large) connect(maxInterests uint32) {
 	live := &regionv1.WatchStatus{Coverage: &clusterv1.Coverage{State: clusterv1.CoverageState_COVERAGE_STATE_LIVE}, MaxInterests: maxInterests}
 	for _, region := range l.regions {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -23,10 +23,10 @@ type Runway struct {
 // runwayOf counts the processes that answer and have joined; nil if there are none. A global node that
 // is down has no deadline, because it replaces an expired certificate itself.
 func runwayOf(v *health.View) *Runway {
-	var first trouble.Process
+	var first alarm.Process
 	globalDown := true
 	for _, p := range v.Processes {
-		globalDown = globalDown && !(p.Role == trouble.RoleGlobal && p.Answers)
+		globalDown = globalDown && !(p.Role == alarm.RoleGlobal && p.Answers)
 		counts := p.Joined && p.Answers && p.CertificateEnds > v.At.UnixMilli()
 		if counts && (first.Name == "" || p.CertificateEnds < first.CertificateEnds) {
 			first = p.Process

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/router/health"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
@@ -13,7 +13,7 @@ func TestTheRunwayEndsWithTheFirstRunningProcessThatRenews(t *testing.T) {
 	now := time.Date(2030, 5, 1, 0, 0, 0, 0, time.UTC)
 	process := func(role, name string, days int, joined, answers bool) health.Process {
 		ends := now.AddDate(0, 0, days).UnixMilli()
-		return health.Process{Process: trouble.Process{Role: role, Name: name, CertificateEnds: ends, Joined: joined, Answers: answers}}
+		return health.Process{Process: alarm.Process{Role: role, Name: name, CertificateEnds: ends, Joined: joined, Answers: answers}}
 	}
 	v := &health.View{At: now, Processes: []health.Process{process("global", "by-hand", 1, false, true)}}
 	if r := overview.Summarize(v, "").Runway; r != nil {

@@ -8,8 +8,8 @@ package overview
 import (
 	"google.golang.org/protobuf/proto"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
@@ -24,9 +24,9 @@ type Fleet struct {
 	Nodes    []Node            `json:"nodes"`
 	Edges    []Edge            `json:"edges"`
 	Runway   *Runway           `json:"runway,omitempty"` // nil if no process renews its certificate
-	Alarms   []trouble.Trouble `json:"alarms"`           // as trouble.Lines arranges them
+	Alarms   []alarm.Alarm     `json:"alarms"`           // as alarm.Lines arranges them
 
-	Troubles []trouble.Trouble `json:"-"` // the same, one for each place
+	Troubles []alarm.Alarm `json:"-"` // the same, one for each place
 }
 
 // Router describes the router that built the summary.
@@ -92,7 +92,7 @@ type Node struct {
 	GRPC            string `json:"grpc"`    // host:port that clients dial; empty if unknown
 
 	Status proto.Message `json:"-"` // its last status message; nil if there was none
-	Reach  trouble.Reach `json:"-"` // of the last call to its own address
+	Reach  alarm.Reach   `json:"-"` // of the last call to its own address
 }
 
 // Edge is one edge, or one catalog inside a proxy.

@@ -6,21 +6,21 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
 // Parts of a message's 4 MiB. Each region gets an equal share, so that none can make the answer too
-// large. Beyond its share, a region's nodes have only a short status, and its troubles lack effects
+// large. Beyond its share, a region's nodes have only a short status, and its alarms lack effects
 // or are left out.
 const (
-	maxStatusBytes  = 2 << 20
-	maxTroubleBytes = 1 << 20
+	maxStatusBytes = 2 << 20
+	maxAlarmBytes  = 1 << 20
 )
 
-// Proto returns the processes, each with its last status, and the troubles as a protobuf message.
+// Proto returns the processes, each with its last status, and the alarms as a protobuf message.
 // Edges are among the processes on request, and else in the status of their router. The statuses
 // lack their facts, so that the answer about a large fleet fits into one message.
 func (f *Fleet) Proto(req *routerv1.FleetRequest) *routerv1.FleetResponse {
@@ -28,7 +28,7 @@ func (f *Fleet) Proto(req *routerv1.FleetRequest) *routerv1.FleetResponse {
 		return f.certificates()
 	}
 	out := &routerv1.FleetResponse{Complete: f.Complete, Runway: f.Runway.proto()}
-	out.Troubles = withinShares(troublesToProto(f.Alarms), maxTroubleBytes/(len(f.Regions)+1))
+	out.Troubles = withinShares(alarmsToProto(f.Alarms), maxAlarmBytes/(len(f.Regions)+1))
 	used := map[string]int{} // by region
 	for _, n := range f.Nodes {
 		p := n.proto()
@@ -77,12 +77,12 @@ func (n Node) proto() *routerv1.Process {
 
 func (e Edge) proto() *routerv1.Process {
 	return &routerv1.Process{
-		Role: trouble.RoleEdge, Name: e.Name, Address: e.Metrics, State: e.State, StateAgeMs: e.StateAgeMS,
+		Role: alarm.RoleEdge, Name: e.Name, Address: e.Metrics, State: e.State, StateAgeMs: e.StateAgeMS,
 		Because: e.Reason, Joined: e.Joined,
 	}
 }
 
-// withinShares returns the troubles that fit into so many bytes for each region. Roots come before
+// withinShares returns the alarms that fit into so many bytes for each region. Roots come before
 // effects, and the first root of a region always stays.
 func withinShares(all []*routerv1.Trouble, share int) (out []*routerv1.Trouble) {
 	used := map[string]int{}
@@ -106,12 +106,12 @@ func withinShares(all []*routerv1.Trouble, share int) (out []*routerv1.Trouble) 
 	return out
 }
 
-func troublesToProto(all []trouble.Trouble) (out []*routerv1.Trouble) {
+func alarmsToProto(all []alarm.Alarm) (out []*routerv1.Trouble) {
 	for _, t := range all {
 		m := &routerv1.Trouble{
 			Id: t.ID, Kind: string(t.Kind), Cause: string(t.Cause), Severity: string(t.Severity), Args: t.Args,
 			Where: t.Where, Role: t.Role, Region: t.Region, SinceUnixMs: t.SinceMS, Stale: t.Stale, Title: t.Title, Text: t.Text,
-			What: t.What, Commands: t.Commands, Danger: t.Danger, Follows: t.Follows, Effects: troublesToProto(t.Effects),
+			What: t.What, Commands: t.Commands, Danger: t.Danger, Follows: t.Follows, Effects: alarmsToProto(t.Effects),
 		}
 		for _, s := range t.Steps {
 			m.Steps = append(m.Steps, &routerv1.Step{Text: s.Text, Command: s.Command, Host: s.Host, Destroys: s.Destroys})
@@ -121,20 +121,20 @@ func troublesToProto(all []trouble.Trouble) (out []*routerv1.Trouble) {
 	return out
 }
 
-// TroublesFromProto reads the troubles in a router's answer.
-func TroublesFromProto(all []*routerv1.Trouble, now time.Time) (out []trouble.Trouble) {
+// TroublesFromProto reads the alarms in a router's answer.
+func TroublesFromProto(all []*routerv1.Trouble, now time.Time) (out []alarm.Alarm) {
 	for _, m := range all {
-		t := trouble.Trouble{
-			ID: m.GetId(), Kind: trouble.Kind(m.GetKind()), Cause: trouble.Cause(m.GetCause()), Severity: trouble.Severity(m.GetSeverity()), Args: m.GetArgs(),
+		t := alarm.Alarm{
+			ID: m.GetId(), Kind: alarm.Kind(m.GetKind()), Cause: alarm.Cause(m.GetCause()), Severity: alarm.Severity(m.GetSeverity()), Args: m.GetArgs(),
 			Where: m.GetWhere(), Role: m.GetRole(), Region: m.GetRegion(), SinceMS: m.GetSinceUnixMs(), Stale: m.GetStale(), Title: m.GetTitle(), Text: m.GetText(),
-			What: m.GetWhat(), Commands: append([]string{}, m.GetCommands()...), Danger: m.GetDanger(), Steps: []trouble.Step{},
+			What: m.GetWhat(), Commands: append([]string{}, m.GetCommands()...), Danger: m.GetDanger(), Steps: []alarm.Step{},
 			Follows: m.GetFollows(), Effects: TroublesFromProto(m.GetEffects(), now),
 		}
 		if t.SinceMS > 0 {
 			t.AgeMS = max(1, now.UnixMilli()-t.SinceMS)
 		}
 		for _, s := range m.GetSteps() {
-			t.Steps = append(t.Steps, trouble.Step{Text: s.GetText(), Command: s.GetCommand(), Host: s.GetHost(), Destroys: s.GetDestroys()})
+			t.Steps = append(t.Steps, alarm.Step{Text: s.GetText(), Command: s.GetCommand(), Host: s.GetHost(), Destroys: s.GetDestroys()})
 		}
 		out = append(out, t)
 	}

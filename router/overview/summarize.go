@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/health"
@@ -21,14 +21,14 @@ func Summarize(v *health.View, address string) *Fleet {
 	f := &Fleet{
 		Name: router.GetFleet(), AtMS: v.At.UnixMilli(), Regions: []Region{}, Nodes: []Node{}, Edges: []Edge{},
 		Router: Router{router.GetNode(), router.GetVersion(), router.GetGlobalNode(), router.GetDirectoryAgeMs(), router.GetWatches()},
-		Alarms: trouble.Lines(v.Troubles), Troubles: v.Troubles, Runway: runwayOf(v),
+		Alarms: alarm.Lines(v.Troubles), Troubles: v.Troubles, Runway: runwayOf(v),
 	}
 	reasons := reasonsOf(v.Troubles)
 	for _, p := range v.Processes {
-		if p.Role == trouble.RoleRouter && p.Name == router.GetNode() {
+		if p.Role == alarm.RoleRouter && p.Name == router.GetNode() {
 			p.Address = cmp.Or(address, p.Address)
 		}
-		if reason := reasons[p.Role+" "+p.Path()]; p.Role == trouble.RoleEdge {
+		if reason := reasons[p.Role+" "+p.Path()]; p.Role == alarm.RoleEdge {
 			f.Edges = append(f.Edges, edgeOf(p, reason))
 		} else {
 			f.Nodes = append(f.Nodes, nodeOf(p, reason))
@@ -42,8 +42,8 @@ func Summarize(v *health.View, address string) *Fleet {
 	return f
 }
 
-// reasonsOf returns the text of each process's first trouble, by its role and path.
-func reasonsOf(all []trouble.Trouble) map[string]string {
+// reasonsOf returns the text of each process's first alarm, by its role and path.
+func reasonsOf(all []alarm.Alarm) map[string]string {
 	out := map[string]string{}
 	for _, t := range slices.Backward(all) {
 		if len(t.Where) == 1 {
@@ -57,12 +57,12 @@ func nodeOf(p health.Process, reason string) Node {
 	n := Node{
 		Role: p.Role, Region: p.Region, Name: p.Name, State: stateOf(p.Process), Reason: reason, Gateway: p.Gateway,
 		Version: p.Report.Version, CertificateEnds: p.CertificateEnds, GRPC: p.Address, Status: p.Status,
-		Joined: p.Joined, Revoked: p.Reach == trouble.Revoked && !p.Answers, Reach: p.Reach,
+		Joined: p.Joined, Revoked: p.Reach == alarm.Revoked && !p.Answers, Reach: p.Reach,
 	}
-	if n.State == trouble.Alive || n.State == trouble.Suspected {
+	if n.State == alarm.Alive || n.State == alarm.Suspected {
 		n.Ready, n.Because, n.Alarms = p.Report.Ready, p.Report.Because, len(p.Report.Alarms)
 	}
-	if n.State != trouble.Alive { // it would change in every snapshot
+	if n.State != alarm.Alive { // it would change in every snapshot
 		n.StateAgeMS = cmp.Or(p.PeersAge, p.Quiet).Milliseconds()
 	}
 	if s, ok := p.Status.(*regionv1.StatusResponse); ok {
@@ -71,14 +71,14 @@ func nodeOf(p health.Process, reason string) Node {
 	return n
 }
 
-func stateOf(p trouble.Process) string {
+func stateOf(p alarm.Process) string {
 	switch {
 	case p.Answers:
-		return trouble.Alive
-	case p.Role != trouble.RoleRegion || p.Peers == "":
+		return alarm.Alive
+	case p.Role != alarm.RoleRegion || p.Peers == "":
 		return unreachable
-	case p.Heard() && p.Reach == trouble.Closed && p.Reachable(): // its peers need some seconds longer to be sure
-		return trouble.Dead
+	case p.Heard() && p.Reach == alarm.Closed && p.Reachable(): // its peers need some seconds longer to be sure
+		return alarm.Dead
 	}
 	return p.Peers
 }
@@ -102,7 +102,7 @@ func coverageOf(r health.Region) coverage.Part {
 	case coverage.Unreachable, coverage.Timeout: // the error text changes with each attempt
 		p.Detail = "none of its gateways answers this router"
 	}
-	if p.State.Covered() && r.Reports == trouble.ReportsMissing {
+	if p.State.Covered() && r.Reports == alarm.ReportsMissing {
 		p = coverage.FromProto(r.Info.GetCoverage())
 		p.Withheld = r.Part.Withheld
 		p.Detail = cmp.Or(p.Detail, "it answers, but none of its gateways reports to the global nodes, so other regions cannot find its apps")
@@ -127,9 +127,9 @@ func regionOf(r health.Region, part coverage.Part, nodes []Node) Region {
 	for _, n := range nodes {
 		switch {
 		case n.Region != r.Name:
-		case n.State == trouble.Alive:
+		case n.State == alarm.Alive:
 			out.NodesUp++
-		case n.State == trouble.Suspected || n.State == "restarting":
+		case n.State == alarm.Suspected || n.State == "restarting":
 			out.NodesDoubt++
 		default:
 			out.NodesDown++

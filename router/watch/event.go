@@ -8,7 +8,7 @@
 //   - A region is asked only for apps that somebody watches.
 //   - When a region is lost, its machines stay and are marked stale. A machine is
 //     removed only on the region's own word: its owner ended it, a complete
-//     snapshot of a fit gateway lacks it, or the directory proves that the region
+//     snapshot of a ready gateway lacks it, or the directory proves that the region
 //     withdrew the app.
 //   - If a region does not answer, new subscribers get the machines that were last
 //     known of the app, marked stale.

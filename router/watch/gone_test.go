@@ -45,11 +45,11 @@ func afterSnapshot(r *Region, h func(...*regionv1.WatchResponse)) bool {
 	return r.interests["web"].machines.len() > 0
 }
 
-func TestAMachineThatAnUnfitGatewayLostIsJudgedOnceItIsFit(t *testing.T) {
+func TestAMachineThatAnUnreadyGatewayLostIsJudgedOnceItIsReady(t *testing.T) {
 	r, h := setup(t)
 	was := r.interests["web"].id
 	if h(status(stale)); r.interests["web"].machines.len() != 1 {
-		t.Fatal("the word of an unfit gateway took a machine away")
+		t.Fatal("the word of an unready gateway took a machine away")
 	}
 	h(status(live))
 	if r.interests["web"].id == was || afterSnapshot(r, h) {
@@ -57,10 +57,10 @@ func TestAMachineThatAnUnfitGatewayLostIsJudgedOnceItIsFit(t *testing.T) {
 	}
 }
 
-func TestAMachineThatAnUnfitGatewayLostIsJudgedByTheNextOneAfterAResume(t *testing.T) {
+func TestAMachineThatAnUnreadyGatewayLostIsJudgedByTheNextOneAfterAResume(t *testing.T) {
 	r, h := setup(t)
 	was := r.interests["web"].id
-	r.Lost("unfit", instant.Instant{Mono: 2 * time.Second, UnixNano: 2})
+	r.Lost("unready", instant.Instant{Mono: 2 * time.Second, UnixNano: 2})
 	r.Connected(1, instant.Instant{Mono: time.Second, UnixNano: 1})
 	h(status(live), &regionv1.WatchResponse{Position: []byte("p3"), Event: &regionv1.WatchResponse_Synced{}}) // resumed
 	if r.interests["web"].id == was || afterSnapshot(r, h) {

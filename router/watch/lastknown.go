@@ -146,7 +146,7 @@ func (r *Region) restoreLastKnown(it *interest) {
 		*it.machines.insert(k.compareEntry) = entry{machine: m} // in no snapshot
 	}
 	if len(l.Machines) > 0 {
-		it.everComplete, it.confirmedAt, it.fit = true, l.At, false
+		it.everComplete, it.confirmedAt, it.ready = true, l.At, false
 		it.clearPosition()
 	}
 }

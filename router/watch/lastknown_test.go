@@ -23,7 +23,7 @@ func left(t *testing.T) *watch.Region {
 	r := watch.NewRegion("iad")
 	r.Add(1, "web", at(0))
 	r.Connected(1, at(0))
-	feed(t, r, fit, begin(1), machine(1, "a", 1), synced(1))
+	feed(t, r, ready, begin(1), machine(1, "a", 1), synced(1))
 	r.Leave(1)
 	return r
 }
@@ -61,7 +61,7 @@ func TestALostRegionIsToldAsItWasLast(t *testing.T) {
 		{"all nodes restarted with empty disks", func(r *watch.Region) *watch.Region {
 			r.Connected(2, at(0))
 			r.Add(2, "web", at(0))
-			feed(t, r, unfit, begin(2), synced(2))
+			feed(t, r, unready, begin(2), synced(2))
 			return r
 		}},
 	} {
@@ -79,7 +79,7 @@ func TestALostRegionIsToldAsItWasLast(t *testing.T) {
 			for _, req := range r.TakeRequests() {
 				id = max(id, req.GetAdd().GetId())
 			}
-			feed(t, r, fit, begin(id), machine(id, "b", 1), synced(id))
+			feed(t, r, ready, begin(id), machine(id, "b", 1), synced(id))
 			r.Add(4, "web", at(0))
 			if state, ids := reads(r, 4); state != coverage.Live || !slices.Equal(ids, []string{"b"}) {
 				t.Errorf("once it answers: %v with %v", state, ids)
@@ -128,9 +128,9 @@ func TestTheOldestAreForgottenFirst(t *testing.T) {
 	}
 }
 
-// A gateway that is not fit also sends machines. They arrive before its status says that
+// A gateway that is not ready also sends machines. They arrive before its status says that
 // they may be incomplete.
-func TestAnUnfitGatewayIsHeardOut(t *testing.T) {
+func TestAnUnreadyGatewayIsHeardOut(t *testing.T) {
 	r := watch.NewRegion("iad")
 	r.Add(1, "web", at(0))
 	r.Connected(1, at(0))
@@ -143,7 +143,7 @@ func TestAnUnfitGatewayIsHeardOut(t *testing.T) {
 		}
 		return out
 	}
-	feed(t, r, unfit, begin(1))
+	feed(t, r, unready, begin(1))
 	first := pending()
 	feed(t, r, machine(1, "a", 1), synced(1))
 	if diff := cmp.Diff([][]bool{{true}, {false}}, [][]bool{first, pending()}); diff != "" {
@@ -162,7 +162,7 @@ func TestLastKnownMachinesNeedNoTrialInAnyOrder(t *testing.T) {
 		r.Add(1, "web", at(0))
 		r.Connected(1, at(0))
 		r.TakeNotes()
-		feed(t, r, fit, begin(1), machine(1, "a", 1), machine(1, "b", 1), machine(1, "c", 1), synced(1))
+		feed(t, r, ready, begin(1), machine(1, "a", 1), machine(1, "b", 1), machine(1, "c", 1), synced(1))
 		return r.TakeNotes(), r
 	}
 	_, before := notes(nil)

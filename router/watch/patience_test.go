@@ -78,7 +78,7 @@ func TestAppIsAnnouncedOnceItsMachinesHaveCome(t *testing.T) {
 		w := &watched{watch.NewSession(), watch.NewRegion("iad"), 1}
 		w.r.Connected(1, at(0))
 		w.begin(at(0))
-		feed(t, w.r, fit, begin(1))
+		feed(t, w.r, ready, begin(1))
 		now := time.Duration(0)
 		for i := range 10 {
 			now += time.Second
@@ -107,7 +107,7 @@ func TestHeldWithdrawalShowsInAWatch(t *testing.T) {
 	w := &watched{watch.NewSession(), watch.NewRegion("iad"), 1}
 	w.r.Connected(1, at(0))
 	w.begin(at(0))
-	feed(t, w.r, fit, begin(1), synced(1))
+	feed(t, w.r, ready, begin(1), synced(1))
 	if _, done := w.told(at(0)); !done.GetComplete() {
 		t.Fatalf("told %v, want complete", done)
 	}

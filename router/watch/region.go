@@ -29,7 +29,7 @@ type Region struct {
 	lostReason    string        // why the last stream failed; empty if none has failed since an app is watched
 	gatewayStatus coverage.Part // the gateway's last status of itself
 	statusAt      instant.Instant
-	fitAt         instant.Instant // of the last status that said that the gateway is fit
+	readyAt       instant.Instant // of the last status that said that the gateway is ready
 	hasStatus     bool
 	maxInterests  int
 
@@ -78,14 +78,14 @@ type interest struct {
 	toldState    coverage.State // state that subscribers were last told
 	toldPending  bool           // Pending that subscribers were last told
 	synced       bool           // the snapshot or the resumed stream is complete
-	fit          bool           // the gateway was fit when the snapshot began
-	complete     bool           // machines are exactly those that a fit gateway has
+	ready        bool           // the gateway was ready when the snapshot began
+	complete     bool           // machines are exactly those that a ready gateway has
 	everComplete bool           // complete was true once
 }
 
 type entry struct {
 	machine packed.Machine
-	round   uint64 // the last snapshot that contained it; 0 if an unfit gateway said that it is gone
+	round   uint64 // the last snapshot that contained it; 0 if an unready gateway said that it is gone
 }
 
 // compareEntry is the place of k in interest.machines.

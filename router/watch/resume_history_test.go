@@ -29,7 +29,7 @@ type gateway struct {
 	name    string
 	log     *[]truth // the region's machines after each change
 	applied int
-	fit     bool
+	ready   bool
 }
 
 type truth map[string]uint64 // machine → epoch
@@ -53,7 +53,7 @@ func (s *stream) connect(g *gateway, now time.Duration) {
 }
 
 func (s *stream) status() {
-	s.down = append(s.down, map[bool]*regionv1.WatchResponse{true: fit, false: unfit}[s.gateway.fit])
+	s.down = append(s.down, map[bool]*regionv1.WatchResponse{true: ready, false: unready}[s.gateway.ready])
 }
 
 // serve makes the gateway process the router's requests and send changes.
@@ -213,7 +213,7 @@ func newHistory(seed uint64) *history {
 	for _, region := range places {
 		h.logs[region] = &[]truth{{}}
 		for i := range 2 {
-			h.gateways[region] = append(h.gateways[region], &gateway{name: fmt.Sprintf("%s-%d", region, i), log: h.logs[region], fit: true})
+			h.gateways[region] = append(h.gateways[region], &gateway{name: fmt.Sprintf("%s-%d", region, i), log: h.logs[region], ready: true})
 		}
 		for _, r := range h.routers {
 			r[region] = &stream{core: watch.NewRegion(region)}
@@ -268,7 +268,7 @@ func (h *history) step() {
 		}
 	case 3:
 		if h.rng.IntN(6) == 0 {
-			g.fit = !g.fit
+			g.ready = !g.ready
 			for _, router := range h.routers {
 				if router[region].gateway == g {
 					router[region].status()
@@ -292,7 +292,7 @@ func (h *history) step() {
 func (h *history) settle(clients ...*client) {
 	for _, region := range places {
 		for _, g := range h.gateways[region] {
-			g.applied, g.fit = len(*h.logs[region])-1, true
+			g.applied, g.ready = len(*h.logs[region])-1, true
 		}
 		for _, r := range h.routers {
 			if r[region].gateway == nil {

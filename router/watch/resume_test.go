@@ -32,7 +32,7 @@ func subscribed(t *testing.T) *watch.Region {
 	r := watch.NewRegion("iad")
 	r.Add(1, "web", at(0))
 	r.Connected(1, at(0))
-	feed(t, r, fit, begin(1), machine(1, "a", 1), machine(1, "b", 1), placed(synced(1), "p1"))
+	feed(t, r, ready, begin(1), machine(1, "a", 1), machine(1, "b", 1), placed(synced(1), "p1"))
 	r.TakeRequests()
 	return r
 }
@@ -118,7 +118,7 @@ func TestEveryWayToLoseAPositionEndsInAList(t *testing.T) {
 		r := subscribed(t)
 		r.Resume(2, from("p0"), at(0))
 		for _, now := range []time.Duration{14 * time.Second, 16 * time.Second} {
-			_ = r.Handle(fit, at(now))
+			_ = r.Handle(ready, at(now))
 			r.Tick(at(now))
 		}
 		if diff := cmp.Diff(list, kinds(r, 2, 16*time.Second)); diff != "" {
@@ -182,7 +182,7 @@ func TestAListDoesNotWaitBehindAppsThatHaveNoneYet(t *testing.T) {
 	}
 	r.Add(1, "web", at(0))
 	r.Connected(1, at(0))
-	feed(t, r, fit, begin(1001), machine(1001, "a", 1), synced(1001))
+	feed(t, r, ready, begin(1001), machine(1001, "a", 1), synced(1001))
 	events, _ := r.Drain(nil, 1, 4, at(0))
 	if len(events) != 4 || events[0].Kind != watch.Reset || events[1].Key.ID != "a" || events[3].Kind != watch.Synced {
 		t.Errorf("the first events are %+v", events)
@@ -198,7 +198,7 @@ func TestQuietPositionMovesOnNowAndThen(t *testing.T) {
 	told := 0
 	for i := range 60 {
 		now := time.Duration(i) * time.Second
-		_ = r.Handle(fit, at(now))
+		_ = r.Handle(ready, at(now))
 		_ = r.Handle(bookmark(1, "later"), at(now))
 		got := kinds(r, 1, now)
 		if len(got) > 0 {
@@ -260,7 +260,7 @@ func TestResumeOutlivesTheStreamThatItWasAskedOn(t *testing.T) {
 		t.Errorf("without a stream: %v", got)
 	}
 	r.Connected(1, at(time.Minute))
-	_ = r.Handle(fit, at(time.Minute))
+	_ = r.Handle(ready, at(time.Minute))
 	_ = r.Handle(placed(synced(1), "p1"), at(time.Minute))
 	id := uint64(0)
 	for _, req := range r.TakeRequests() {

@@ -51,7 +51,7 @@ func (r *Region) part(it *interest, now instant.Instant) coverage.Part {
 
 // pending reports whether the region's first answer about the app is still on its way: no
 // stream has been tried yet, or the stream has not sent all machines. A gateway that is not
-// fit also sends them.
+// ready also sends them.
 func (r *Region) pending(it *interest) bool {
 	if !r.connected {
 		return r.lostReason == ""

@@ -62,7 +62,7 @@ func (r *Region) Handle(msg *regionv1.WatchResponse, now instant.Instant) error 
 	if st := msg.GetStatus(); st != nil {
 		r.gatewayStatus, r.statusAt, r.hasStatus = coverage.FromProto(st.GetCoverage()), now, true
 		if r.Live() {
-			r.fitAt = now
+			r.readyAt = now
 		}
 		r.maxInterests = int(cmp.Or(st.GetMaxInterests(), olderMaxInterests))
 		r.Tick(now)
@@ -83,7 +83,7 @@ func (r *Region) Handle(msg *regionv1.WatchResponse, now instant.Instant) error 
 		it.round++
 		it.clearPosition()
 		r.markIncomplete(it)
-		it.fit, it.synced, it.fault = r.Live(), false, ""
+		it.ready, it.synced, it.fault = r.Live(), false, ""
 	case *regionv1.WatchResponse_Synced:
 		it.synced = true
 	case *regionv1.WatchResponse_Machine:
@@ -130,7 +130,7 @@ func (r *Region) upsert(it *interest, m *regionv1.Machine) error {
 	return nil
 }
 
-// gone removes a machine if its owner ended it, or if a fit gateway says that it no longer
+// gone removes a machine if its owner ended it, or if a ready gateway says that it no longer
 // belongs to the app.
 func (r *Region) gone(it *interest, g *regionv1.MachineGone) {
 	k := Key{fleet.Worker(g.GetWorker()), fleet.MachineID(g.GetId())}
@@ -141,25 +141,25 @@ func (r *Region) gone(it *interest, g *regionv1.MachineGone) {
 	case g.GetEnded() || r.Live():
 		r.change(it, k, packed.None, g.GetEnded())
 	default:
-		e.round = 0 // keep it until a snapshot of a fit gateway lacks it
+		e.round = 0 // keep it until a snapshot of a ready gateway lacks it
 		r.markIncomplete(it)
-		it.fit = false
+		it.ready = false
 	}
 }
 
-// Live reports whether the current gateway says that it is fit.
+// Live reports whether the current gateway says that it is ready.
 func (r *Region) Live() bool {
 	return r.connected && r.hasStatus && r.gatewayStatus.State == coverage.Live
 }
 
-// reconcile removes the machines that a complete snapshot of a fit gateway lacks, and
-// updates the subscribers' status. If the gateway was not fit when the snapshot began, it
+// reconcile removes the machines that a complete snapshot of a ready gateway lacks, and
+// updates the subscribers' status. If the gateway was not ready when the snapshot began, it
 // requests a new snapshot instead.
 func (r *Region) reconcile(it *interest, now instant.Instant) {
 	defer r.reportSnapshot(it)
 	if it.synced && !it.complete && r.Live() && it.fault == "" {
 		left := r.notInSnapshot(it)
-		if len(left) > 0 && !it.fit {
+		if len(left) > 0 && !it.ready {
 			r.restartInterest(it)
 			r.updateStatus(it, now)
 			r.advanceCatchups(it, now)

@@ -63,7 +63,7 @@ func (r *Region) startTicks(it *interest) {
 // confirmedAt returns when the app's machines were last confirmed as complete.
 func (r *Region) confirmedAt(it *interest) instant.Instant {
 	if it.complete {
-		return r.fitAt
+		return r.readyAt
 	}
 	return it.confirmedAt
 }

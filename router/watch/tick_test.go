@@ -26,7 +26,7 @@ func lastStatus(t *testing.T, r *watch.Region, sub watch.Subscriber, now time.Du
 
 func confirm(t *testing.T, r *watch.Region, now time.Duration) {
 	t.Helper()
-	if err := r.Handle(fit, at(now)); err != nil {
+	if err := r.Handle(ready, at(now)); err != nil {
 		t.Fatal(err)
 	}
 }

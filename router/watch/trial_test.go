@@ -15,7 +15,7 @@ func TestASnapshotIsOneTrial(t *testing.T) {
 	r.Add(1, "web", at(0))
 	r.Connected(1, at(0))
 	r.TakeNotes()
-	feed(t, r, fit, begin(1), machine(1, "m1", 1), machine(1, "m2", 1))
+	feed(t, r, ready, begin(1), machine(1, "m1", 1), machine(1, "m2", 1))
 	during := len(r.TakeNotes())
 	feed(t, r, synced(1))
 	if after := len(r.TakeNotes()); during != 0 || after != 2 {
@@ -42,7 +42,7 @@ func BenchmarkChange(b *testing.B) {
 				r.Add(sub, "web", at(0))
 			}
 			r.Connected(1, at(0))
-			_, _, _ = r.Handle(fit, at(0)), r.Handle(begin(1), at(0)), r.Handle(synced(1), at(0))
+			_, _, _ = r.Handle(ready, at(0)), r.Handle(begin(1), at(0)), r.Handle(synced(1), at(0))
 			b.ReportAllocs()
 			for i := uint64(0); b.Loop(); i++ {
 				_ = r.Handle(machine(1, fmt.Sprint("m", i%1000), i), at(0))

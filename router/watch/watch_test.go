@@ -30,8 +30,8 @@ func status(s clusterv1.CoverageState) *regionv1.WatchResponse {
 }
 
 var (
-	fit   = status(clusterv1.CoverageState_COVERAGE_STATE_LIVE)
-	unfit = status(clusterv1.CoverageState_COVERAGE_STATE_STALE)
+	ready   = status(clusterv1.CoverageState_COVERAGE_STATE_LIVE)
+	unready = status(clusterv1.CoverageState_COVERAGE_STATE_STALE)
 )
 
 func begin(id uint64) *regionv1.WatchResponse {
@@ -147,7 +147,7 @@ func TestEveryStreamAsksAgainFromWhereItStood(t *testing.T) {
 	r.TakeRequests()
 	m := machine(1, "a", 1)
 	m.Position = []byte("p1")
-	feed(t, r, begin(1), m, synced(1), fit)
+	feed(t, r, begin(1), m, synced(1), ready)
 	r.Lost("gone", at(0))
 	r.Connected(1, at(0))
 	reqs := r.TakeRequests()
@@ -155,7 +155,7 @@ func TestEveryStreamAsksAgainFromWhereItStood(t *testing.T) {
 		t.Errorf("%v", reqs)
 	}
 	var c reader
-	feed(t, r, fit, synced(1)) // resumed: no snapshot
+	feed(t, r, ready, synced(1)) // resumed: no snapshot
 	c.read(r, 1, all)
 	if diff := cmp.Diff(map[string]uint64{"a": 1}, c.machines); diff != "" {
 		t.Error(diff)
@@ -172,20 +172,20 @@ func TestWhoMayTakeAMachineAway(t *testing.T) {
 		want []string
 		reqs []string
 	}{
-		{"a complete snapshot of a fit gateway", []*regionv1.WatchResponse{fit, begin(1), machine(1, "b", 1), synced(1)}, []string{"b"}, nil},
-		{"a snapshot that is not complete", []*regionv1.WatchResponse{fit, begin(1), machine(1, "b", 1)}, []string{"a", "b"}, nil},
-		{"an unfit gateway", []*regionv1.WatchResponse{unfit, begin(1), synced(1)}, []string{"a"}, nil},
-		{"its becoming fit, before a new snapshot", []*regionv1.WatchResponse{unfit, begin(1), synced(1), fit}, []string{"a"}, []string{"remove 1", "add 2"}},
-		{"that snapshot", []*regionv1.WatchResponse{unfit, begin(1), synced(1), fit, begin(2), synced(2)}, []string{}, []string{"remove 1", "add 2"}},
-		{"its owner, by an unfit gateway", []*regionv1.WatchResponse{unfit, gone(1, "a", true)}, []string{}, nil},
-		{"an unfit gateway that lost sight of it", []*regionv1.WatchResponse{unfit, gone(1, "a", false)}, []string{"a"}, nil},
-		{"a fit one that says it is none of the app", []*regionv1.WatchResponse{fit, gone(1, "a", false)}, []string{}, nil},
+		{"a complete snapshot of a ready gateway", []*regionv1.WatchResponse{ready, begin(1), machine(1, "b", 1), synced(1)}, []string{"b"}, nil},
+		{"a snapshot that is not complete", []*regionv1.WatchResponse{ready, begin(1), machine(1, "b", 1)}, []string{"a", "b"}, nil},
+		{"an unready gateway", []*regionv1.WatchResponse{unready, begin(1), synced(1)}, []string{"a"}, nil},
+		{"its becoming ready, before a new snapshot", []*regionv1.WatchResponse{unready, begin(1), synced(1), ready}, []string{"a"}, []string{"remove 1", "add 2"}},
+		{"that snapshot", []*regionv1.WatchResponse{unready, begin(1), synced(1), ready, begin(2), synced(2)}, []string{}, []string{"remove 1", "add 2"}},
+		{"its owner, by an unready gateway", []*regionv1.WatchResponse{unready, gone(1, "a", true)}, []string{}, nil},
+		{"an unready gateway that lost sight of it", []*regionv1.WatchResponse{unready, gone(1, "a", false)}, []string{"a"}, nil},
+		{"a ready one that says it is none of the app", []*regionv1.WatchResponse{ready, gone(1, "a", false)}, []string{}, nil},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			r := watch.NewRegion("iad")
 			r.Add(1, "web", at(0))
 			r.Connected(1, at(0))
-			feed(t, r, fit, begin(1), machine(1, "a", 1), synced(1))
+			feed(t, r, ready, begin(1), machine(1, "a", 1), synced(1))
 			r.Lost("killed", at(0))
 			r.Connected(1, at(0))
 			r.TakeRequests()
@@ -206,7 +206,7 @@ func TestSlowSubscriberOwesOneEventPerMachine(t *testing.T) {
 	r := watch.NewRegion("iad")
 	r.Add(1, "web", at(0))
 	r.Connected(1, at(0))
-	feed(t, r, fit, begin(1), synced(1))
+	feed(t, r, ready, begin(1), synced(1))
 	var c reader
 	c.read(r, 1, all)
 	c.paid = 0
@@ -223,7 +223,7 @@ func TestIdenticalMachineIsNoEvent(t *testing.T) {
 	r := watch.NewRegion("iad")
 	r.Add(1, "web", at(0))
 	r.Connected(1, at(0))
-	feed(t, r, fit, begin(1), machine(1, "a", 1), synced(1))
+	feed(t, r, ready, begin(1), machine(1, "a", 1), synced(1))
 	var c reader
 	c.read(r, 1, all)
 	c.paid = 0
@@ -239,7 +239,7 @@ func TestMalformedMessageMarksItsApp(t *testing.T) {
 	r.Add(1, "web", at(0))
 	r.Add(1, "db", at(0))
 	r.Connected(1, at(0))
-	feed(t, r, fit, begin(1), machine(1, "a", 1), synced(1))
+	feed(t, r, ready, begin(1), machine(1, "a", 1), synced(1))
 	bad := machine(1, "b", 1)
 	bad.GetMachine().App = "db"
 	for _, m := range []*regionv1.WatchResponse{bad, machine(1, "", 1), {Interest: 1, Event: &regionv1.WatchResponse_Machine{}}} {
@@ -258,7 +258,7 @@ func TestMalformedMessageMarksItsApp(t *testing.T) {
 }
 
 // After any sequence of streams, snapshots, reads and changes, the subscribers have exactly
-// the region's machines once the gateway is fit, the snapshot is complete and all events
+// the region's machines once the gateway is ready, the snapshot is complete and all events
 // have been read.
 func TestReadersConvergeInRandomHistories(t *testing.T) {
 	for seed := range uint64(300) {
@@ -292,7 +292,7 @@ func TestReadersConvergeInRandomHistories(t *testing.T) {
 			case 0:
 				r.Connected(1, at(0))
 				connected = true
-				_ = r.Handle([]*regionv1.WatchResponse{fit, unfit}[rng.IntN(2)], at(0))
+				_ = r.Handle([]*regionv1.WatchResponse{ready, unready}[rng.IntN(2)], at(0))
 				answer()
 			case 1:
 				r.Lost("cut", at(0))
@@ -309,7 +309,7 @@ func TestReadersConvergeInRandomHistories(t *testing.T) {
 				}
 			case 5:
 				if connected {
-					_ = r.Handle([]*regionv1.WatchResponse{fit, unfit}[rng.IntN(2)], at(0))
+					_ = r.Handle([]*regionv1.WatchResponse{ready, unready}[rng.IntN(2)], at(0))
 					answer()
 				}
 			default:
@@ -319,7 +319,7 @@ func TestReadersConvergeInRandomHistories(t *testing.T) {
 		}
 		r.Lost("end", at(0))
 		r.Connected(1, at(0))
-		_ = r.Handle(fit, at(0))
+		_ = r.Handle(ready, at(0))
 		answer()
 		answer()
 		for sub, c := range readers {

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpapi"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/history"
@@ -32,7 +32,7 @@ type nodeList struct {
 }
 
 type alarmList struct {
-	Alarms []trouble.Trouble `json:"alarms"`
+	Alarms []alarm.Alarm `json:"alarms"`
 	covered
 }
 

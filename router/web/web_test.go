@@ -13,8 +13,8 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -64,7 +64,7 @@ func (r *router) Snapshot(ctx context.Context, after uint64) (*overview.Snapshot
 	}
 	v := &health.View{At: time.Now(), Router: &routerv1.StatusResponse{Node: "r1"}}
 	for _, name := range r.snapshots[after] {
-		v.Regions = append(v.Regions, health.Region{Region: trouble.Region{Name: name}, Part: coverage.Part{State: coverage.Live}})
+		v.Regions = append(v.Regions, health.Region{Region: alarm.Region{Name: name}, Part: coverage.Part{State: coverage.Live}})
 	}
 	return overview.NewSnapshot(overview.Summarize(v, ""), after+1, time.Now()), nil
 }

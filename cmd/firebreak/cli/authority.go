@@ -10,7 +10,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/printable"
@@ -111,11 +111,11 @@ func (e *env) withChangeFlags(c *cobra.Command, cfg *authority.Config) *cobra.Co
 func printAuthorityChange(p *printer, r authority.Result, done, behind, advice string) error {
 	err := p.print(r, p.line(done, r.Authority, r.Followed))
 	if len(r.Behind) > 0 {
-		p.note(behind, trouble.JoinNames(r.Behind))
+		p.note(behind, alarm.JoinNames(r.Behind))
 	}
 	whom := "clients with manually issued certificates, such as Prometheus and other operators"
 	if len(r.Unchecked) > 0 {
-		whom = trouble.JoinNames(r.Unchecked) + "; and " + whom
+		whom = alarm.JoinNames(r.Unchecked) + "; and " + whom
 	}
 	p.note("not checked: %s. %s", whom, advice)
 	return err

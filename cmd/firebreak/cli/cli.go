@@ -6,7 +6,7 @@
 // one request, and to a package below internal/ops otherwise. Each command has a file of its name.
 // All commands share these files:
 //   - cli, arguments, flags, completion, help: the command line
-//   - format, output, coverage, trouble: what is printed
+//   - format, output, coverage, alarm: what is printed
 //
 // The examples of commands have no addresses, because a context, a variable or a running
 // 'firebreak dev' provides them. Tests parse all examples and run most of them.

@@ -146,13 +146,13 @@ func TestAnotherGenerationThanARegionHasIsNotTaken(t *testing.T) {
 
 // A node that may lack machines cannot say that a machine does not exist: exit
 // code 4.
-func TestGetIsNotFoundOnlyFromAFitNode(t *testing.T) {
+func TestGetIsNotFoundOnlyFromAReadyNode(t *testing.T) {
 	f := newFleet(t)
 	me := f.as(identity.Client)
-	for fit, want := range map[bool]int{true: 3, false: 4} {
-		addr := f.ServeRegion(&fakeRegion{fit: fit})
+	for ready, want := range map[bool]int{true: 3, false: 4} {
+		addr := f.ServeRegion(&fakeRegion{ready: ready})
 		if got := run(t, "", words("machine get m1 --node "+addr, me...)...); got.code != want {
-			t.Errorf("fit %v: %v", fit, got)
+			t.Errorf("ready %v: %v", ready, got)
 		}
 	}
 	addr := f.ServeRegion(&fakeRegion{listed: []*regionpb.Machine{{Id: "m1", Worker: "w1", App: "web", Metadata: "{not json"}}})
@@ -163,7 +163,7 @@ func TestGetIsNotFoundOnlyFromAFitNode(t *testing.T) {
 
 func TestTableShowsControlCharactersAndObeysNone(t *testing.T) {
 	f := newFleet(t)
-	addr := f.ServeRegion(&fakeRegion{fit: true, listed: []*regionpb.Machine{{Id: "m1\x1b[2J", Worker: "w1\n", App: "web"}}})
+	addr := f.ServeRegion(&fakeRegion{ready: true, listed: []*regionpb.Machine{{Id: "m1\x1b[2J", Worker: "w1\n", App: "web"}}})
 	got := run(t, "", words("machine list --node "+addr, f.as(identity.Client)...)...)
 	if strings.ContainsAny(got.out, "\x1b") || strings.Count(got.out, "\n") != 2 {
 		t.Errorf("%q", got.out)
@@ -202,7 +202,7 @@ func TestStatusOfTheDevFleetCoversEveryNode(t *testing.T) {
 	f := newFleet(t)
 	op := f.Files(identity.ID{Fleet: "acme", Role: identity.Operator, Name: "dev"})
 	dev := devfile.Dev{Fleet: "acme", Operator: &devfile.Identity{Cert: op.Cert, Key: op.Key, CA: op.CA}, Nodes: []devfile.Node{
-		{Role: "region", Region: "iad", Name: "w1", GRPC: f.ServeRegion(&fakeRegion{fit: true})},
+		{Role: "region", Region: "iad", Name: "w1", GRPC: f.ServeRegion(&fakeRegion{ready: true})},
 		{Role: "router", Name: "r1", GRPC: f.ServeRouter(&fakeRouter{status: &routerpb.StatusResponse{Node: "r1", Ready: true}})},
 	}}
 	dir := t.TempDir()

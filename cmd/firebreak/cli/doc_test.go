@@ -12,9 +12,9 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/corrosion"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/ops/admission"
 	"github.com/firebreak-dev/firebreak/internal/ops/authority"
 	"github.com/firebreak-dev/firebreak/internal/ops/backup"
@@ -78,7 +78,7 @@ var results = map[string][]any{
 	"schema plan":        {rollout.Plan{}},
 	"schema status":      {rollout.Comparison{}},
 	"sql":                {shell.Result{}},
-	"status":             {survey.Process{}, trouble.Trouble{}, overview.Runway{}, release.Version{}, release.Wait{}},
+	"status":             {survey.Process{}, alarm.Alarm{}, overview.Runway{}, release.Version{}, release.Wait{}},
 	"token create":       {admission.Created{}},
 	"token list":         {admission.Token{}},
 	"token revoke":       {revokedToken{}},

@@ -13,7 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/router"
 )
 
-func TestEventsKeepTroublesAndActionsOverARestartOfTheRouter(t *testing.T) {
+func TestEventsKeepAlarmsAndActionsOverARestartOfTheRouter(t *testing.T) {
 	f := newFleet(t)
 	g, _ := f.Global("g1")
 	as, data := f.as(identity.Operator), t.TempDir()
@@ -42,7 +42,7 @@ func TestEventsKeepTroublesAndActionsOverARestartOfTheRouter(t *testing.T) {
 	comesTo(t, has(want...), words("events", flags...)...)
 
 	w2.says("publish m1 --app web --address 10.0.0.1", 0)
-	w2.says("reconcile -f -", exit.Failed) // an empty list is refused, which is a trouble
+	w2.says("reconcile -f -", exit.Failed) // an empty list is refused, which is an alarm
 	want = append(want, `! Machine list rejected`)
 	comesTo(t, has(want...), words("events", flags...)...)
 	w2.stop()

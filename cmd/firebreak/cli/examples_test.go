@@ -84,7 +84,7 @@ func argumentsOf(line string) []string {
 func TestExamplesWork(t *testing.T) {
 	f := newFleet(t)
 	op := f.Files(identity.ID{Fleet: "acme", Role: identity.Operator, Name: "dev"})
-	node := f.ServeRegion(&fakeRegion{fit: true, listed: []*regionpb.Machine{{Id: "m-7", Worker: "w1", App: "web"}}, wait: &regionpb.WaitResponse{Reached: true}})
+	node := f.ServeRegion(&fakeRegion{ready: true, listed: []*regionpb.Machine{{Id: "m-7", Worker: "w1", App: "web"}}, wait: &regionpb.WaitResponse{Reached: true}})
 	router := f.ServeRouter(&fakeRouter{
 		status: &routerpb.StatusResponse{Node: "r1", Ready: true},
 		lookup: &routerpb.LookupResponse{Regions: []*routerpb.Found{{Region: "iad", Class: 1}}, Complete: true, Coverage: []*clusterpb.Coverage{live}},

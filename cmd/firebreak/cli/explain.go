@@ -10,9 +10,9 @@ import (
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/ops/explain"
 	"github.com/firebreak-dev/firebreak/internal/ops/machine"
 )
@@ -79,7 +79,7 @@ func printExplanation(p *printer, a explain.Answer) error {
 		if m.AgeMS > 0 {
 			since = coverage.AgeText(m.AgeMS)
 		}
-		machines = append(machines, []string{m.ID, trouble.NodePath(m.Region, m.Worker), m.Because, since})
+		machines = append(machines, []string{m.ID, alarm.NodePath(m.Region, m.Worker), m.Because, since})
 		listed = append(listed, m.Machine)
 	}
 	directory := "no global node has answered since this router started"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
@@ -19,7 +19,7 @@ import (
 // rosterCommand returns the commands that change the roster for a role: edge, router or global.
 func rosterCommand(e *env, role, example string) *cobra.Command {
 	noun, note := role, ""
-	if role == trouble.RoleGlobal {
+	if role == alarm.RoleGlobal {
 		noun = "global node"
 		note = "\n\nUse this only for a global node that the other global nodes have never seen.\nOtherwise, use 'firebreak worker evict'."
 	}

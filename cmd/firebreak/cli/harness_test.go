@@ -126,7 +126,7 @@ type fakeRegion struct {
 	regionpb.UnimplementedRegionServiceServer
 	published *regionpb.PublishRequest
 	listed    []*regionpb.Machine
-	fit       bool
+	ready     bool
 	wait      *regionpb.WaitResponse
 	node      string // name of the node; empty means w1
 	members   []*regionpb.Member
@@ -168,7 +168,7 @@ func (r *fakeRegion) Wait(context.Context, *regionpb.WaitRequest) (*regionpb.Wai
 
 func (r *fakeRegion) Status(context.Context, *regionpb.StatusRequest) (*regionpb.StatusResponse, error) {
 	return &regionpb.StatusResponse{
-		Fleet: "acme", Region: "iad", Node: cmp.Or(r.node, "w1"), Fit: r.fit, UnfitBecause: "too few peers", Root: "00ff", Bits: 9,
+		Fleet: "acme", Region: "iad", Node: cmp.Or(r.node, "w1"), Fit: r.ready, UnfitBecause: "too few peers", Root: "00ff", Bits: 9,
 		Members: r.members, Alarms: r.alarms, Draining: r.draining, Grpc: r.grpc,
 	}, nil
 }

@@ -68,7 +68,7 @@ func TestAMachineMovesByWhatTheCommandsSay(t *testing.T) {
 			}
 		}
 	}
-	comesTo(t, func(o outcome) bool { return o.code == 3 }, words("machine get m-7", at...)...) // both nodes are fit
+	comesTo(t, func(o outcome) bool { return o.code == 3 }, words("machine get m-7", at...)...) // both nodes are ready
 
 	w1.says("publish m-7 --app web --address 10.0.0.7", 0)
 	w1.says("move m-7 --to iad/w2", 1, "firebreak machine takeover m-7 --app APP")

@@ -10,7 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	"github.com/firebreak-dev/firebreak/internal/ops/machine"
@@ -104,7 +104,7 @@ func printFound(p *printer, found machine.Found) error {
 func printMachineTable(p *printer, machines []machine.Machine) error {
 	var rows [][]string
 	for _, m := range machines {
-		place := trouble.NodePath(m.Region, m.Worker)
+		place := alarm.NodePath(m.Region, m.Worker)
 		rows = append(rows, []string{place, m.ID, m.App, m.State, m.Health, m.Serves(), m.Marks()})
 	}
 	heading := []string{"WORKER", "ID", "APP", "STATE", "HEALTH", "SERVES", "MARKS"}

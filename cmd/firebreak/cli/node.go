@@ -25,7 +25,7 @@ type verifyAnswer struct {
 }
 
 type damage struct {
-	Lane  string `json:"lane,omitempty"`
+	Shard string `json:"lane,omitempty"`
 	Table string `json:"table"`
 	Key   string `json:"key"`
 	What  string `json:"what"`
@@ -94,7 +94,7 @@ func printVerified(p *printer, v verifyAnswer) error {
 	}
 	var rows [][]string
 	for _, d := range v.Damage {
-		rows = append(rows, []string{d.Lane, d.Table, d.Key, d.What})
+		rows = append(rows, []string{d.Shard, d.Table, d.Key, d.What})
 	}
 	if v.More > 0 {
 		rows = append(rows, []string{"", "", "", fmt.Sprintf("and %d more", v.More)})

@@ -87,13 +87,13 @@ func (r *reporter) send(m *globalpb.ReportRequest) {
 
 // apps reports n apps with a class and a timestamp. It returns how many reports
 // were accepted.
-func (r *reporter) apps(n int, class uint32, stamp time.Time) uint64 {
+func (r *reporter) apps(n int, class uint32, timestamp time.Time) uint64 {
 	r.t.Helper()
 	batch := &globalpb.PresenceBatch{}
 	for i := range n {
-		p := &globalpb.Presence{App: fmt.Sprintf("app-%d", i), Class: class, Stamp: uint64(stamp.UnixMilli()), Reporter: "w1", Generation: r.g}
+		p := &globalpb.Presence{App: fmt.Sprintf("app-%d", i), Class: class, Stamp: uint64(timestamp.UnixMilli()), Reporter: "w1", Generation: r.g}
 		if class == 0 {
-			p.SinceUnixMs = stamp.UnixMilli()
+			p.SinceUnixMs = timestamp.UnixMilli()
 		}
 		batch.Presence = append(batch.Presence, p)
 	}

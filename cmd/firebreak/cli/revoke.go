@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/ops/admission"
 )
 
@@ -72,7 +72,7 @@ func noteRemains(p *printer, r admission.Revoked) {
 	}
 	if len(r.Unaware) > 0 {
 		p.note("these processes have manually issued certificates, so they receive no revocations and still accept the revoked one: %s",
-			trouble.JoinNames(r.Unaware))
+			alarm.JoinNames(r.Unaware))
 	}
 	if strings.HasPrefix(r.Name, "global/") {
 		p.note("the revoked node's host still has the fleet's issuing key, which signs certificates. If the host was stolen, or its disk is not erased, " +

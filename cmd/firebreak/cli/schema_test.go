@@ -87,7 +87,7 @@ func TestRolloutPrintsEachRegionAndHowToContinue(t *testing.T) {
 	again := "to continue: firebreak " + apply + " --regions iad --soak 1m\n"
 	if got.code != 4 || !strings.Contains(got.out, "iad     stopped") || !strings.HasSuffix(got.out, again) ||
 		!strings.HasPrefix(got.err, "firebreak: region iad: ") {
-		t.Errorf("a region in trouble: %v", got)
+		t.Errorf("a region in alarm: %v", got)
 	}
 	if got := run(t, "", words("schema history -o json --node "+node, as...)...); got.out != "{\"changes\":[]}\n" {
 		t.Errorf("the region has changed: %v", got)

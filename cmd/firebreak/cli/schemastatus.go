@@ -10,7 +10,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/ops/rollout"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -53,7 +53,7 @@ func printSchemaStatus(p *printer, all rollout.Comparison) error {
 	}
 	rows = nil
 	for _, d := range all.Differences {
-		rows = append(rows, []string{d.Region, d.Table, trouble.Abbreviate(d.Nodes), d.What})
+		rows = append(rows, []string{d.Region, d.Table, alarm.Abbreviate(d.Nodes), d.What})
 	}
 	fmt.Fprintln(p.out)
 	return p.table([]string{"REGION", "TABLE", "DIFFERS AT", "WHAT"}, rows)

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	"github.com/firebreak-dev/firebreak/internal/ops/survey"
@@ -63,18 +63,18 @@ func printStatus(p *printer, s survey.Survey) error {
 	asked := slices.DeleteFunc(slices.Clone(s.Processes), func(one survey.Process) bool { return one.Unasked })
 	document := struct {
 		Nodes     []survey.Process  `json:"nodes"`
-		Attention []trouble.Trouble `json:"attention"`
+		Attention []alarm.Alarm     `json:"attention"`
 		Versions  []release.Version `json:"versions"`
 		Waiting   []release.Wait    `json:"waiting"`
 		Runway    *overview.Runway  `json:"runway,omitempty"`
-	}{asked, append([]trouble.Trouble{}, s.Troubles...), versions, waits, s.Runway}
+	}{asked, append([]alarm.Alarm{}, s.Alarms...), versions, waits, s.Runway}
 	return p.printList(document, linesOf(asked), func() error {
 		urgent := s.Runway != nil && s.Runway.GlobalDown
 		if urgent {
 			fmt.Fprintf(p.out, "%s\n\n", printable.Line(s.Runway.Text(time.Now())))
 		}
-		if len(s.Troubles) > 0 {
-			if err := printTroubles(p, s.Troubles); err != nil {
+		if len(s.Alarms) > 0 {
+			if err := printAlarms(p, s.Alarms); err != nil {
 				return err
 			}
 			fmt.Fprintln(p.out)
@@ -104,10 +104,10 @@ func markDraining(rows [][]string, all []survey.Process) [][]string {
 	marked := map[string]bool{}
 	for _, s := range all {
 		for _, worker := range s.Draining {
-			if marked[trouble.NodePath(s.Region, worker)] {
+			if marked[alarm.NodePath(s.Region, worker)] {
 				continue
 			}
-			marked[trouble.NodePath(s.Region, worker)] = true
+			marked[alarm.NodePath(s.Region, worker)] = true
 			i := slices.IndexFunc(rows, func(row []string) bool {
 				return row[0] == "region" && row[1] == s.Region && row[2] == worker
 			})
@@ -133,7 +133,7 @@ func printCheckpoints(p *printer, all []survey.Process) error {
 	for _, s := range all {
 		if c := s.Checkpoints; c != nil {
 			rows = append(rows, []string{
-				trouble.NodePath(s.Region, s.Name), c.To, cmp.Or(c.Survives, "?"),
+				alarm.NodePath(s.Region, s.Name), c.To, cmp.Or(c.Survives, "?"),
 				ago(c.Complete, "none yet"), ago(c.Restored, "not tested yet; the first test runs within a day"),
 			})
 		}
@@ -179,7 +179,7 @@ func printVersions(p *printer, versions []release.Version, waits []release.Wait)
 		if v.Version != "" {
 			known++
 		}
-		rows = append(rows, []string{cmp.Or(v.Version, "?"), strconv.Itoa(len(v.Processes)), trouble.Abbreviate(v.Processes)})
+		rows = append(rows, []string{cmp.Or(v.Version, "?"), strconv.Itoa(len(v.Processes)), alarm.Abbreviate(v.Processes)})
 	}
 	if known < 2 && len(waits) == 0 {
 		return nil
@@ -190,7 +190,7 @@ func printVersions(p *printer, versions []release.Version, waits []release.Wait)
 	}
 	rows = nil
 	for _, w := range waits {
-		rows = append(rows, []string{trouble.Abbreviate(w.For), w.What})
+		rows = append(rows, []string{alarm.Abbreviate(w.For), w.What})
 	}
 	fmt.Fprintln(p.out)
 	return p.table([]string{"UPGRADE", "TO GET"}, rows)

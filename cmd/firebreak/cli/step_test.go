@@ -12,7 +12,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 )
 
@@ -46,10 +46,10 @@ var scenes = []struct {
 	{"grows", regionGainsApps},
 }
 
-// Each case causes troubles in a fleet of real nodes, reads their steps from status or explain,
+// Each case causes alarms in a fleet of real nodes, reads their steps from status or explain,
 // and runs each command as printed. The rows about contact and hosts, which are not in
-// trouble.AlarmRows, are covered by cmd/firebreak/e2e/health.
-func TestEveryCommandOfATroubleWorksAsPrinted(t *testing.T) {
+// alarm.FindingRows, are covered by cmd/firebreak/e2e/health.
+func TestEveryCommandOfAnAlarmWorksAsPrinted(t *testing.T) {
 	var shared stage
 	var played atomic.Int64
 	t.Run("shared", func(t *testing.T) {
@@ -77,7 +77,7 @@ func TestEveryCommandOfATroubleWorksAsPrinted(t *testing.T) {
 	if t.Failed() || played.Load() <= int64(len(scenes)) {
 		return // -run has chosen some cases
 	}
-	for _, r := range trouble.AlarmRows() {
+	for _, r := range alarm.FindingRows() {
 		for i, s := range r.Steps {
 			if _, ok := shared.ran.Load(stepID{r.Cause, i}); !ok && len(s.Command) > 0 {
 				t.Errorf("no case runs step %d of %s: %s", i, r.Cause, s.Line())
@@ -86,9 +86,9 @@ func TestEveryCommandOfATroubleWorksAsPrinted(t *testing.T) {
 	}
 }
 
-func TestNoCommandOfATroubleSkipsAGuard(t *testing.T) {
+func TestNoCommandOfAnAlarmSkipsAGuard(t *testing.T) {
 	harmless := []string{"--help", "--generation", "--join", "--region", "--role", "--dir", "--service", "--node", "--socket", "-f", "--missing"}
-	for _, r := range trouble.Table() {
+	for _, r := range alarm.Table() {
 		for _, s := range r.Steps {
 			for _, word := range s.Command {
 				if strings.HasPrefix(word, "-") && word != "--" && !slices.Contains(harmless, word) {
@@ -114,7 +114,7 @@ func schemaIsNotLoaded(s *scene) {
 	write(flagsTable)
 	w.start().listed()
 	write("CREATE TABLE broken (")
-	t := s.shows(trouble.SchemaNotLoaded)
+	t := s.shows(alarm.SchemaNotLoaded)
 	me, args := t.step(0)
 	me.sees(says("a.sql"), args...)
 	write(flagsTable)
@@ -130,9 +130,9 @@ func nodeIsMissedAndReturns(s *scene) {
 	w2.stop()
 	w1.stop()
 	w1.start()
-	s.shows(trouble.RowsMissed).isGuarded(1, "--allow-shrink").run(1, "evicted", "--allow-shrink").ends()
+	s.shows(alarm.RowsMissed).isGuarded(1, "--allow-shrink").run(1, "evicted", "--allow-shrink").ends()
 	w2.start()
-	s.shows(trouble.UnconfirmedAfterEviction).run(1, "").ends()
+	s.shows(alarm.UnconfirmedAfterEviction).run(1, "").ends()
 }
 
 func recordsAreWithheld(s *scene) {
@@ -147,12 +147,12 @@ func recordsAreWithheld(s *scene) {
 	w1.start().listed()
 	w2 := s.host("w2", w1).start().listed()
 	w2.does("publish withheld-m --app withheld --address 10.0.0.1")
-	s.shows(trouble.WithheldFull).tryPrints(0, "withheld-m")
+	s.shows(alarm.WithheldFull).tryPrints(0, "withheld-m")
 	w1.stop() // a node counts withheld records once a minute, and at its start
 	w1.start()
-	s.shows(trouble.RecordsWithheld).tryPrints(0, "withheld-m")
+	s.shows(alarm.RecordsWithheld).tryPrints(0, "withheld-m")
 	w2.stop()
-	s.shows(trouble.AppRowsWithheld, "explain", "withheld").tryPrints(0, "withheld-m")
+	s.shows(alarm.AppRowsWithheld, "explain", "withheld").tryPrints(0, "withheld-m")
 }
 
 func nodeMissesAReseed(s *scene) {
@@ -165,10 +165,10 @@ func nodeMissesAReseed(s *scene) {
 	w2.start().listed().stop()
 	w2.cfg.Seeds, w2.cfg.Generation = []string{w1.cfg.Gossip}, w1.cfg.Generation
 	w2.start()
-	s.shows(trouble.ReseedMissed, "status", "--socket", w2.socket).run(0, "")
+	s.shows(alarm.ReseedMissed, "status", "--socket", w2.socket).run(0, "")
 	<-w2.ended
 	w2.start()
-	s.shows(trouble.ReseedSettling).run(0, "").ends()
+	s.shows(alarm.ReseedSettling).run(0, "").ends()
 }
 
 func nodeLosesItsDisk(s *scene) {
@@ -180,7 +180,7 @@ func nodeLosesItsDisk(s *scene) {
 		s.t.Fatal(err)
 	}
 	w2.start()
-	s.shows(trouble.UnconfirmedAfterLoss).run(1, "").ends()
+	s.shows(alarm.UnconfirmedAfterLoss).run(1, "").ends()
 }
 
 // globalLosesItsDisk needs a fleet of its own.
@@ -196,8 +196,8 @@ func globalLosesItsDisk(t *testing.T, shared *stage) {
 		t.Fatal(err)
 	}
 	f.GlobalAt(g.GRPC, "g1")
-	s.shows(trouble.GlobalLacksRegion).run(0, firstGeneration).ends()
+	s.shows(alarm.GlobalLacksRegion).run(0, firstGeneration).ends()
 
-	// Explain finds this trouble only in the moments in which status does not know the cause yet.
-	seen{Trouble: trouble.New(trouble.AppNotCovered, []string{"region ams"}, trouble.Args{"region": "ams", "detail": "it is stale"}), scene: s}.tryPrints(0, "ams")
+	// Explain finds this alarm only in the moments in which status does not know the cause yet.
+	seen{Alarm: alarm.New(alarm.AppNotCovered, []string{"region ams"}, alarm.Args{"region": "ams", "detail": "it is stale"}), scene: s}.tryPrints(0, "ams")
 }

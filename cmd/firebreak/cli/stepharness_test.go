@@ -14,7 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	names "github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
@@ -23,13 +23,13 @@ import (
 
 const firstGeneration = "1-0000000000000007"
 
-// stepID names a step of the table of troubles.
+// stepID names a step of the table of alarms.
 type stepID struct {
-	cause trouble.Cause
+	cause alarm.Cause
 	index int
 }
 
-// scene is one case of TestEveryCommandOfATroubleWorksAsPrinted: a region of its own in a fleet
+// scene is one case of TestEveryCommandOfAnAlarmWorksAsPrinted: a region of its own in a fleet
 // that all cases share.
 type scene struct {
 	*fleet

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cli"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 )
 
@@ -18,8 +18,8 @@ func oldCopyRuns(s *scene) {
 	w1.stop()
 	w1.start()
 	w2.does("takeover handover-m --app handover --address 10.0.0.2")
-	s.shows(trouble.HandoverWaits).run(1, "").ends()
-	s.shows(trouble.OldCopyRuns).run(0, "").ends()
+	s.shows(alarm.HandoverWaits).run(1, "").ends()
+	s.shows(alarm.OldCopyRuns).run(0, "").ends()
 }
 
 func destroyedMachineRuns(s *scene) {
@@ -27,12 +27,12 @@ func destroyedMachineRuns(s *scene) {
 	w1.does("publish destroyed-m --app destroyed --address 10.0.0.1")
 	w2.has("destroyed-m")
 	w2.does("destroy destroyed-m")
-	s.shows(trouble.DestroyedCopyRuns).run(0, "").ends()
+	s.shows(alarm.DestroyedCopyRuns).run(0, "").ends()
 
 	w1.does("publish job0 --app destroyed --address 10.0.0.1")
 	w1.does("withdraw job0 --why destroyed")
 	w1.gets(answered, "reconcile -f "+s.machines(1, `{"id":"job#","app":"destroyed","state":"started","addresses":["10.0.0.1"]}`))
-	s.shows(trouble.DestroyedButListed).run(0, "").ends()
+	s.shows(alarm.DestroyedButListed).run(0, "").ends()
 }
 
 // contest publishes the machines of a file on two workers that do not hear each other.
@@ -48,9 +48,9 @@ func contest(w1, w2 *host, file string) {
 func machinesAreContested(s *scene) {
 	w1, w2 := s.two()
 	contest(w1, w2, s.machines(11, `{"id":"it's #","app":"contested","state":"started","addresses":["10.0.0.1"]}`))
-	s.shows(trouble.MoreCopies).run(0, "contested")
+	s.shows(alarm.MoreCopies).run(0, "contested")
 	for step := range 2 {
-		t := s.shows(trouble.MachineContested, "explain", "contested").run(step, "")
+		t := s.shows(alarm.MachineContested, "explain", "contested").run(step, "")
 		s.polls([]string{"machine", "get", t.Args["machine"], "-o", "json"}, func(o outcome) bool {
 			return strings.Contains(o.out, `"contested"`) && !regexp.MustCompile(`"contested": ?true`).MatchString(o.out)
 		})
@@ -63,14 +63,14 @@ func workerWithCopiesIsSilent(s *scene) {
 	w2.does("publish silent-dead --app silent --address 10.0.0.2")
 	w1.has("silent-dead")
 	contest(w1, w2, s.machines(1, `{"id":"silent-twice","app":"silent","state":"started","addresses":["10.0.0.3"]}`))
-	s.shows(trouble.MachineContested)
+	s.shows(alarm.MachineContested)
 	w1.does("takeover silent-old --app silent --address 10.0.0.4")
 	w1.does("destroy silent-dead")
 	w2.stop()
 	const hint = "worker evict"
-	old := s.showsWith(trouble.OldCopyRuns, hint, "status").isGuarded(1, "--allow-shrink")
-	dead := s.showsWith(trouble.DestroyedCopyRuns, hint, "status").isGuarded(1, "--allow-shrink")
-	s.showsWith(trouble.MachineContested, hint, "status").isGuarded(2, "--allow-shrink").run(2, "evicted", "--allow-shrink").ends()
+	old := s.showsWith(alarm.OldCopyRuns, hint, "status").isGuarded(1, "--allow-shrink")
+	dead := s.showsWith(alarm.DestroyedCopyRuns, hint, "status").isGuarded(1, "--allow-shrink")
+	s.showsWith(alarm.MachineContested, hint, "status").isGuarded(2, "--allow-shrink").run(2, "evicted", "--allow-shrink").ends()
 	old.ends()
 	dead.ends()
 }
@@ -80,7 +80,7 @@ func moveIsNotFinished(s *scene) {
 	w.does("publish move-m --app move --address 10.0.0.1")
 	for _, step := range []int{2, 1} {
 		w.does("move move-m --to elsewhere/w9")
-		s.shows(trouble.MoveUnfinished).tryPrints(0, "move/w1").run(step, "").ends()
+		s.shows(alarm.MoveUnfinished).tryPrints(0, "move/w1").run(step, "").ends()
 	}
 }
 
@@ -100,8 +100,8 @@ func machineRunsInTwoRegions(s *scene) {
 	for step := range 2 {
 		here.does("publish twin-m --app twin --address 10.0.0.1")
 		there.does("publish twin-m --app twin --address 10.0.0.2")
-		s.shows(trouble.MachineInRegions, "explain", "twin")
-		s.shows(trouble.MachineInRegions).run(step, "").ends()
+		s.shows(alarm.MachineInRegions, "explain", "twin")
+		s.shows(alarm.MachineInRegions).run(step, "").ends()
 		there.gets(answered, "withdraw twin-m")
 		here.gets(answered, "withdraw twin-m")
 	}
@@ -111,20 +111,20 @@ func listsAreRefused(s *scene) {
 	w := s.one()
 	w.does("reconcile -f " + s.machines(12, `{"id":"lists-#","app":"lists","state":"started","addresses":["10.0.0.1"]}`))
 	w.gets(refusedFor("--allow-shrink"), "reconcile -f -")
-	s.shows(trouble.ListShrinks).run(1, "12").ends()
+	s.shows(alarm.ListShrinks).run(1, "12").ends()
 	w.gets(refusedFor("--allow-shrink"), "reconcile -f "+s.machines(12, `{"id":"lists-#","app":"lists","state":"started"}`))
-	s.shows(trouble.ListLacksAddresses).run(1, "12").ends()
+	s.shows(alarm.ListLacksAddresses).run(1, "12").ends()
 	for _, step := range []int{1, 2} {
 		w.does("reconcile -f - --allow-shrink")
-		s.showsWith(trouble.MachinesEnded, "ended.ndjson", "status").run(step, "").ends()
+		s.showsWith(alarm.MachinesEnded, "ended.ndjson", "status").run(step, "").ends()
 	}
 }
 
 func appGetsNoTraffic(s *scene) {
 	w := s.one()
 	w.does("publish idle-m --app idle")
-	s.shows(trouble.AppsUnroutable).tryPrints(0, "idle-m")
-	s.shows(trouble.MachineIdle, "explain", "idle").tryPrints(0, "it has no address")
+	s.shows(alarm.AppsUnroutable).tryPrints(0, "idle-m")
+	s.shows(alarm.MachineIdle, "explain", "idle").tryPrints(0, "it has no address")
 	w.does("publish idle-m --app idle --address 10.0.0.1 --port dns=53/udp")
-	s.shows(trouble.AppLacksService, "explain", "idle").tryPrints(1, "1 of 1 machines")
+	s.shows(alarm.AppLacksService, "explain", "idle").tryPrints(1, "1 of 1 machines")
 }

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
@@ -19,19 +19,19 @@ import (
 
 func regionIsNotListed(s *scene) {
 	s.host("w1").start().listed()
-	s.shows(trouble.RegionNotListed).run(0, firstGeneration).ends()
+	s.shows(alarm.RegionNotListed).run(0, firstGeneration).ends()
 }
 
 func reportsAreRefused(s *scene) {
 	w := s.host("w1").start().listed()
-	s.shows(trouble.ReportsNotListed, "status", "--socket", w.socket).run(0, firstGeneration).ends()
+	s.shows(alarm.ReportsNotListed, "status", "--socket", w.socket).run(0, firstGeneration).ends()
 }
 
 func removedRegionRuns(s *scene) {
 	s.list()
 	s.me.acts(ok, "region", "remove", s.region, "--force")
 	s.host("w1").start().listed()
-	s.shows(trouble.RemovedRegionRuns).run(1, firstGeneration).ends()
+	s.shows(alarm.RemovedRegionRuns).run(1, firstGeneration).ends()
 }
 
 // hadApps makes the global node believe that the region has had app-0 and others for long. Then it
@@ -52,7 +52,7 @@ func (s *scene) hadApps(had, has int) {
 
 func brakeHoldsWithdrawals(s *scene) {
 	s.hadApps(60, 0)
-	t := s.shows(trouble.WithdrawalsHeld)
+	t := s.shows(alarm.WithdrawalsHeld)
 	var regions []struct {
 		Region string
 		Held   []string
@@ -67,7 +67,7 @@ func brakeHoldsWithdrawals(s *scene) {
 		}
 		return len(held) > 0
 	}, "region", "list", "-o", "json")
-	ofApp := s.shows(trouble.AppWithdrawalHeld, "explain", held[0])
+	ofApp := s.shows(alarm.AppWithdrawalHeld, "explain", held[0])
 	t.run(1, "is released")
 	ofApp.run(0, "is released").ends()
 	t.ends()
@@ -75,12 +75,12 @@ func brakeHoldsWithdrawals(s *scene) {
 
 func regionLosesApps(s *scene) {
 	s.hadApps(100, 75)
-	s.shows(trouble.AppsLost).run(1, "being drained").ends()
+	s.shows(alarm.AppsLost).run(1, "being drained").ends()
 }
 
 func regionGainsApps(s *scene) {
 	s.hadApps(5, 205)
-	s.shows(trouble.AppsGrew).tryPrints(0, "205")
+	s.shows(alarm.AppsGrew).tryPrints(0, "205")
 }
 
 // poison starts three proxies whose check fails on bad machines of the region's app,
@@ -123,19 +123,19 @@ func (s *scene) poison(n int) *host {
 
 func heldMachineIsDenied(s *scene) {
 	s.poison(1)
-	s.shows(trouble.AppChangesWait, "explain", s.region).tryPrints(0, "deny-bad0")
-	s.shows(trouble.MachineHeld).run(1, "denied").ends()
-	s.shows(trouble.MachineDenied, "explain", s.region).tryPrints(0, "denied")
+	s.shows(alarm.AppChangesWait, "explain", s.region).tryPrints(0, "deny-bad0")
+	s.shows(alarm.MachineHeld).run(1, "denied").ends()
+	s.shows(alarm.MachineDenied, "explain", s.region).tryPrints(0, "denied")
 }
 
 func heldMachineIsReleased(s *scene) {
 	s.poison(1)
-	s.shows(trouble.MachineHeld).run(2, "released").ends()
+	s.shows(alarm.MachineHeld).run(2, "released").ends()
 }
 
 func severalMachinesAreHeld(s *scene) {
 	w := s.poison(2)
-	s.shows(trouble.AppChangesWait, "explain", s.region)
+	s.shows(alarm.AppChangesWait, "explain", s.region)
 	w.does("publish several-bad0 --app several --address 10.0.2.1") // the first try may have had only this one; the next has both
-	s.shows(trouble.MachinesHeld).tryPrints(1, "several-bad1")
+	s.shows(alarm.MachinesHeld).tryPrints(1, "several-bad1")
 }

@@ -7,14 +7,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 )
 
-// find returns the trouble of a cause, also if it follows from another one. In a fleet-wide list
-// it looks at the scene's region only. answered is false if out has no list of troubles.
-func (s *scene) find(cause trouble.Cause, fleetWide bool, out string) (found *trouble.Trouble, answered bool) {
-	var told struct{ Attention []trouble.Trouble }
+// find returns the alarm of a cause, also if it follows from another one. In a fleet-wide list
+// it looks at the scene's region only. answered is false if out has no list of alarms.
+func (s *scene) find(cause alarm.Cause, fleetWide bool, out string) (found *alarm.Alarm, answered bool) {
+	var told struct{ Attention []alarm.Alarm }
 	if json.Unmarshal([]byte(out), &told) != nil {
 		return nil, false
 	}
@@ -31,15 +31,15 @@ func (s *scene) find(cause trouble.Cause, fleetWide bool, out string) (found *tr
 	return nil, true
 }
 
-// seen is a trouble, and the command that has printed it.
+// seen is an alarm, and the command that has printed it.
 type seen struct {
-	trouble.Trouble
+	alarm.Alarm
 	scene *scene
 	by    []string
 }
 
-// shows waits until a command prints a trouble. Without a command it runs status.
-func (s *scene) shows(cause trouble.Cause, command ...string) seen {
+// shows waits until a command prints an alarm. Without a command it runs status.
+func (s *scene) shows(cause alarm.Cause, command ...string) seen {
 	s.t.Helper()
 	if len(command) == 0 {
 		command = []string{"status"}
@@ -47,22 +47,22 @@ func (s *scene) shows(cause trouble.Cause, command ...string) seen {
 	return s.showsWith(cause, "", command...)
 }
 
-// showsWith also waits for a text in the trouble.
-func (s *scene) showsWith(cause trouble.Cause, text string, command ...string) seen {
+// showsWith also waits for a text in the alarm.
+func (s *scene) showsWith(cause alarm.Cause, text string, command ...string) seen {
 	s.t.Helper()
 	s.t.Log("waiting for", cause, text)
 	out := seen{scene: s, by: append(slices.Clone(command), "-o", "json")}
 	s.polls(out.by, func(o outcome) bool {
 		t, _ := s.find(cause, command[0] == "status", o.out)
 		if t != nil {
-			out.Trouble = *t
+			out.Alarm = *t
 		}
 		return t != nil && strings.Contains(t.What, text)
 	})
 	return out
 }
 
-// ends waits until the trouble is over.
+// ends waits until the alarm is over.
 func (t seen) ends() {
 	t.scene.t.Helper()
 	t.scene.t.Log("waiting for the end of", t.Cause)
@@ -80,15 +80,15 @@ func (s *scene) polls(args []string, want func(outcome) bool) {
 
 var argument = regexp.MustCompile(`\\\{[a-z_]+\\\}`)
 
-// step returns the arguments of the step that has an index in the trouble's row, as printed, and the
+// step returns the arguments of the step that has an index in the alarm's row, as printed, and the
 // person on the host that the step names.
 func (t seen) step(index int) (person, []string) {
 	s := t.scene
 	s.t.Helper()
-	rows := trouble.Table()
-	template := rows[slices.IndexFunc(rows, func(r trouble.Row) bool { return r.Cause == t.Cause })].Steps[index].Text
+	rows := alarm.Table()
+	template := rows[slices.IndexFunc(rows, func(r alarm.Row) bool { return r.Cause == t.Cause })].Steps[index].Text
 	pattern := regexp.MustCompile("^" + argument.ReplaceAllString(regexp.QuoteMeta(template), ".+") + "$")
-	i := slices.IndexFunc(t.Steps, func(s trouble.Step) bool { return pattern.MatchString(s.Text) })
+	i := slices.IndexFunc(t.Steps, func(s alarm.Step) bool { return pattern.MatchString(s.Text) })
 	if i < 0 {
 		s.t.Fatalf("%s lacks the step %q: %+v", t.Cause, template, t.Steps)
 	}

@@ -3,7 +3,7 @@ package cli_test
 import (
 	"context"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	sources "github.com/firebreak-dev/firebreak/region/worker"
 )
 
@@ -22,8 +22,8 @@ func daemonStopsAndItsSourceForgets(s *scene) {
 	stop := w.daemon(sources.Machine{ID: "source-m", App: "source", Addresses: []string{"127.0.0.1"}})
 	w.has("source-m")
 	stop()
-	gone := s.shows(trouble.DaemonGone).tryPrints(1, "source-m")
+	gone := s.shows(alarm.DaemonGone).tryPrints(1, "source-m")
 	w.daemon()
 	gone.ends()
-	s.shows(trouble.MachinesMissing).run(1, "1 changed").ends()
+	s.shows(alarm.MachinesMissing).run(1, "1 changed").ends()
 }

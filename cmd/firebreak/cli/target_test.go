@@ -133,7 +133,7 @@ func TestContextsNameFleets(t *testing.T) {
 }
 
 // Service users may have no home directory, or that of another user.
-func TestAHomeWithoutContextsIsNoTrouble(t *testing.T) {
+func TestAHomeWithoutContextsIsNoAlarm(t *testing.T) {
 	f := newFleet(t)
 	file := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {

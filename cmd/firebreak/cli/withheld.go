@@ -73,8 +73,8 @@ func printWithheld(p *printer, list withheld.Listing) error {
 	var rows [][]string
 	for _, w := range list.Records {
 		table := w.Table
-		if w.Lane != "" {
-			table = w.Lane + ": " + table
+		if w.Shard != "" {
+			table = w.Shard + ": " + table
 		}
 		reason := w.Reason
 		if w.Stub {

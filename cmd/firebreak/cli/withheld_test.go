@@ -51,7 +51,7 @@ func held(t *testing.T) (path string, flags []string) {
 		t.Fatal(err)
 	}
 	addr := f.Serve(identity.ID{Fleet: "acme", Role: identity.Node, Region: "iad", Name: "w1"}, func(s grpc.ServiceRegistrar) {
-		adminpb.RegisterAdminServiceServer(s, admin.NewService(admin.Info{}, switches).WithStores(func() []admin.Lane { return []admin.Lane{{Records: db}} }))
+		adminpb.RegisterAdminServiceServer(s, admin.NewService(admin.Info{}, switches).WithStores(func() []admin.Shard { return []admin.Shard{{Records: db}} }))
 	})
 	return path, append([]string{"--node", addr}, f.as(identity.Operator)...)
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cmdflag"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/ops/worker"
 )
 
@@ -107,7 +107,7 @@ func remainingPrinter(p *printer) func(worker.Remaining) error {
 			apps = append(apps, fmt.Sprintf("%s %d", app, r.Apps[app]))
 		}
 		if len(apps) > 0 {
-			line += ": " + trouble.Abbreviate(apps)
+			line += ": " + alarm.Abbreviate(apps)
 		}
 		return p.print(r, p.line("%s", line))
 	}

@@ -27,7 +27,7 @@ import (
 type drillResult struct {
 	At      time.Time `json:"at"`                // end of the drill
 	Sound   time.Time `json:"sound"`             // end of the last drill that found an intact checkpoint; zero if there is none
-	Trouble string    `json:"trouble,omitempty"` // what was wrong in the last drill; empty if nothing was
+	Failure string    `json:"trouble,omitempty"` // what was wrong in the last drill; empty if nothing was
 
 	Unread time.Time `json:"unread,omitzero"` // since when no checkpoint could be read; zero if the last attempt succeeded
 	Why    string    `json:"why,omitempty"`   // why no checkpoint could be read
@@ -68,9 +68,9 @@ func (s *Supervisor) runDrills(ctx context.Context) error {
 			wait = min(drillRetry, s.cfg.DrillEvery)
 			continue
 		}
-		last.At, last.Trouble, last.Unread, last.Why = time.Now(), "", time.Time{}, ""
+		last.At, last.Failure, last.Unread, last.Why = time.Now(), "", time.Time{}, ""
 		if err != nil {
-			last.Trouble = err.Error()
+			last.Failure = err.Error()
 			s.cfg.Logger.Error("restore test found a damaged checkpoint", "err", err)
 		} else {
 			last.Sound = last.At

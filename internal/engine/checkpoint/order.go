@@ -21,10 +21,11 @@ type Order struct {
 
 // ChildStatus is a child's status. The child writes it as one line of JSON to its
 // standard output about once a second, also during a long checkpoint.
+// Its JSON keys are fixed: during an upgrade, a node may start a child of another release.
 type ChildStatus struct {
 	Copied   uint64    // number of the last transaction in the chain; zero before the first checkpoint
 	Complete time.Time // everything written before this time is in the chain
-	Trouble  string    // why nothing was copied recently; empty if all is well
+	Failure  string    `json:"Trouble"` // why nothing was copied recently; empty if all is well
 	Kept     string    // why old checkpoints could not be removed; empty if they could
 	Survives string    // see address.Address.Survives
 }

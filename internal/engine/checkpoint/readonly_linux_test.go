@@ -40,9 +40,9 @@ func TestAReadOnlyDirectoryIsNamedWithTheRemedy(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- sup.Run(ctx) }()
-	eventually(t, "the trouble is told", func() bool { return sup.Trouble() != "" })
-	if text := sup.Trouble(); !strings.Contains(text, "ReadWritePaths="+dir) {
-		t.Errorf("trouble: %s", text)
+	eventually(t, "the failure is told", func() bool { return sup.Failure() != "" })
+	if text := sup.Failure(); !strings.Contains(text, "ReadWritePaths="+dir) {
+		t.Errorf("failure: %s", text)
 	}
 	stop()
 	if err := <-ended; err != nil {

@@ -89,7 +89,7 @@ func (c Config) withDefaults() Config {
 type Supervisor struct {
 	cfg        Config
 	metrics    *metrics
-	trouble    atomic.Pointer[string]
+	failure    atomic.Pointer[string]
 	lastDrill  atomic.Pointer[drillResult] // nil before Run
 	completeMS atomic.Int64                // everything written before this time is copied; Unix milliseconds
 	pid        atomic.Int64
@@ -117,7 +117,7 @@ type Status struct {
 	Survives string    // the largest loss that the checkpoints survive: see address.Address.Survives
 
 	// Problems for an operator to fix; each is empty if all is well.
-	Trouble string // see Supervisor.Trouble
+	Failure string // see Supervisor.Failure
 	Unread  string // since when no drill could read a checkpoint, and why
 	Unsound string // when a drill found a damaged checkpoint, and how it is damaged
 }
@@ -130,7 +130,7 @@ func (s Status) Proto() *clusterv1.Checkpoints {
 
 // Status returns the current status.
 func (s *Supervisor) Status() Status {
-	out := Status{To: s.cfg.To.Short(), Trouble: s.Trouble()}
+	out := Status{To: s.cfg.To.Short(), Failure: s.Failure()}
 	if ms := s.completeMS.Load(); ms > 0 {
 		out.Complete = time.UnixMilli(ms)
 	}
@@ -142,17 +142,17 @@ func (s *Supervisor) Status() Status {
 		if !d.Unread.IsZero() && time.Since(d.Unread) > s.cfg.Unread {
 			out.Unread = d.Unread.UTC().Format(time.DateOnly) + ": " + d.Why
 		}
-		if d.Trouble != "" {
-			out.Unsound = d.At.UTC().Format(time.DateOnly) + ": " + d.Trouble
+		if d.Failure != "" {
+			out.Unsound = d.At.UTC().Format(time.DateOnly) + ": " + d.Failure
 		}
 	}
 	return out
 }
 
-// Trouble says why there are no recent checkpoints, or why old ones are not removed.
+// Failure says why there are no recent checkpoints, or why old ones are not removed.
 // It returns "" if all is well.
-func (s *Supervisor) Trouble() string {
-	if t := s.trouble.Load(); t != nil {
+func (s *Supervisor) Failure() string {
+	if t := s.failure.Load(); t != nil {
 		return *t
 	}
 	return ""
@@ -187,7 +187,7 @@ func (s *Supervisor) superviseChildren(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return nil
 		}
-		s.setTrouble(fmt.Sprintf("checkpoints are failing: %v", err))
+		s.setFailure(fmt.Sprintf("checkpoints are failing: %v", err))
 		s.cfg.Logger.Warn("checkpoint process exited", "err", err, "after", time.Since(start).Round(time.Millisecond))
 		s.metrics.ended.WithLabelValues(endReason(err)).Inc()
 		s.restartLog(ctx)
@@ -303,14 +303,14 @@ func (s *Supervisor) monitorChild(ctx context.Context, lines <-chan ChildStatus)
 			if l.Copied > 0 {
 				limit, good = s.cfg.MaxLog, l.Complete
 			}
-			if late := time.Since(good).Round(time.Second); l.Trouble != "" {
-				s.setTrouble(fmt.Sprintf("checkpoints have been failing for %v: %s", late, l.Trouble))
+			if late := time.Since(good).Round(time.Second); l.Failure != "" {
+				s.setFailure(fmt.Sprintf("checkpoints have been failing for %v: %s", late, l.Failure))
 			} else if late > s.cfg.Late {
-				s.setTrouble(fmt.Sprintf("the checkpoints are %v behind: check why the storage %s is slow", late, s.cfg.To.Short()))
+				s.setFailure(fmt.Sprintf("the checkpoints are %v behind: check why the storage %s is slow", late, s.cfg.To.Short()))
 			} else if l.Kept != "" {
-				s.setTrouble("old checkpoints cannot be removed and are using up space: " + l.Kept)
+				s.setFailure("old checkpoints cannot be removed and are using up space: " + l.Kept)
 			} else if l.Copied > 0 {
-				s.trouble.Store(nil)
+				s.failure.Store(nil)
 			}
 			if l.Copied > 0 { // set after the alarm is cleared, so that nobody sees both
 				s.metrics.copied.Set(float64(l.Copied))
@@ -333,10 +333,10 @@ func (s *Supervisor) monitorChild(ctx context.Context, lines <-chan ChildStatus)
 // start it again.
 const firstCopyFactor = 4
 
-// setTrouble logs only the start of a problem, because its text changes every second.
-func (s *Supervisor) setTrouble(trouble string) {
-	if s.trouble.Swap(&trouble) == nil {
-		s.cfg.Logger.Warn("checkpoints need attention", "reason", trouble)
+// setFailure logs only the start of a problem, because its text changes every second.
+func (s *Supervisor) setFailure(failure string) {
+	if s.failure.Swap(&failure) == nil {
+		s.cfg.Logger.Warn("checkpoints need attention", "reason", failure)
 	}
 }
 

@@ -225,7 +225,7 @@ func restoreMoment(t *testing.T, cfg checkpoint.Config) {
 	if err := syscall.Kill(killed, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	write(func() bool { return w.sup.Pid() != 0 && w.sup.Pid() != killed && w.sup.Trouble() == "" })
+	write(func() bool { return w.sup.Pid() != 0 && w.sup.Pid() != killed && w.sup.Failure() == "" })
 	oldest := n // all rows up to this one were copied before the restored time
 	write(w.told())
 	moment := time.Now()
@@ -367,8 +367,8 @@ func TestOldCopiesThatCannotBeRemovedAreTold(t *testing.T) {
 		text, _ := os.ReadFile(log.Name())
 		return strings.Contains(string(text), "checkpoints need attention")
 	})
-	eventually(t, "it is told", func() bool { return strings.Contains(w.sup.Trouble(), "old checkpoints cannot be removed") })
-	if s := w.sup.Status(); !strings.Contains(s.Trouble, "delete its objects") || s.Survives != "host" || s.Complete.IsZero() {
+	eventually(t, "it is told", func() bool { return strings.Contains(w.sup.Failure(), "old checkpoints cannot be removed") })
+	if s := w.sup.Status(); !strings.Contains(s.Failure, "delete its objects") || s.Survives != "host" || s.Complete.IsZero() {
 		t.Errorf("status %+v", s)
 	}
 }
@@ -384,8 +384,8 @@ func TestSilentChildIsKilled(t *testing.T) {
 	if err := syscall.Kill(first, 0); err == nil {
 		t.Error("the silent child is alive")
 	}
-	if !strings.Contains(w.sup.Trouble(), "stopped responding") {
-		t.Errorf("trouble: %q", w.sup.Trouble())
+	if !strings.Contains(w.sup.Failure(), "stopped responding") {
+		t.Errorf("failure: %q", w.sup.Failure())
 	}
 	w.put("1", "web")
 }
@@ -413,7 +413,7 @@ func TestChildThatLetsTheLogGrowIsKilled(t *testing.T) {
 	for i := 0; w.sup.Pid() == first; i++ {
 		w.put(fmt.Sprint(i), strings.Repeat("x", 20_000))
 	}
-	eventually(t, "another child copies", func() bool { return w.sup.Pid() != 0 && w.sup.Trouble() == "" })
+	eventually(t, "another child copies", func() bool { return w.sup.Pid() != 0 && w.sup.Failure() == "" })
 	eventually(t, "the log has started over", func() bool { return w.db.LogBytes() < 1<<20 })
 	w.put("after", "web")
 	w.copied()
@@ -454,7 +454,7 @@ func TestAnOutageOfTheStorageCostsNoWrite(t *testing.T) {
 		end := make(chan struct{})
 		server.Fault(fault(end))
 		if what != "silence" {
-			write("the trouble is told: "+what, func() bool { return strings.Contains(w.sup.Trouble(), what) })
+			write("the failure is reported: "+what, func() bool { return strings.Contains(w.sup.Failure(), what) })
 		}
 		for range 700 { // each write adds about 50 KB to the WAL
 			put(20_000)
@@ -479,7 +479,7 @@ func TestAnOutageOfTheStorageCostsNoWrite(t *testing.T) {
 		if *outage > 0 {
 			t.Logf("%s: the copies caught up in %v", what, time.Since(began))
 		}
-		if text := w.sup.Trouble(); text != "" {
+		if text := w.sup.Failure(); text != "" {
 			t.Errorf("after %q: %s", what, text)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/hlc"
 )
 
-func TestStampsRiseWhateverTheWallDoes(t *testing.T) {
+func TestTimestampsRiseWhateverTheWallDoes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var c hlc.Clock
 		wall := time.UnixMilli(1_764_000_000_000)
@@ -25,7 +25,7 @@ func TestStampsRiseWhateverTheWallDoes(t *testing.T) {
 			}
 			got, err := c.Next(wall, seen)
 			if err != nil || got <= last || got <= seen || c.Last() != got {
-				t.Fatalf("stamp %v after %v and above %v: %v", got, last, seen, err)
+				t.Fatalf("timestamp %v after %v and above %v: %v", got, last, seen, err)
 			}
 			last = got
 		}
@@ -34,7 +34,7 @@ func TestStampsRiseWhateverTheWallDoes(t *testing.T) {
 
 // Even if a clock is a century ahead, there is always a higher timestamp, up to
 // the year 3000. Later timestamps do not change the clock.
-func TestNoClockSpendsTheStamps(t *testing.T) {
+func TestNoClockSpendsTheTimestamps(t *testing.T) {
 	var c hlc.Clock
 	far := time.Date(9000, 1, 1, 0, 0, 0, 0, time.UTC)
 	first, err := c.Next(far, 0)
@@ -46,7 +46,7 @@ func TestNoClockSpendsTheStamps(t *testing.T) {
 	}
 	c.Observe(hlc.At(far))
 	if c.Last() != first+1 {
-		t.Error("a stamp of no clock moved this one")
+		t.Error("a timestamp of no clock moved this one")
 	}
 	if _, err := c.Next(time.UnixMilli(0), hlc.At(far)); !errors.Is(err, hlc.ErrExhausted) || c.Last() != first+1 {
 		t.Errorf("above the year 3000: %v", err)
@@ -64,7 +64,7 @@ func TestFrozenWallCounts(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got.Counter() != uint16(i) || !got.Wall().Equal(wall) {
-			t.Fatalf("stamp %d is %v", i, got)
+			t.Fatalf("timestamp %d is %v", i, got)
 		}
 	}
 }

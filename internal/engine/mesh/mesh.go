@@ -43,11 +43,11 @@ func (c Class) String() string {
 	return "unknown"
 }
 
-// Flow is the class of a frame and the lane that it belongs to. A region has a single lane
-// with an empty name. The global cluster has one lane per region, which carries that
+// Flow is the class of a frame and the shard that it belongs to. A region has a single shard
+// with an empty name. The global cluster has one shard per region, which carries that
 // region's records.
 type Flow struct {
-	Lane  string
+	Shard string
 	Class Class
 }
 

@@ -32,7 +32,7 @@
 // sort as they do in SQLite. A key contains no NULL and no REAL.
 //
 // An incarnation is the node's name (a string), boot and bits (8 bytes each). As text it is
-// node/boot/bits. A stamp is 48 bits of Unix milliseconds and a 16-bit counter: see package
+// node/boot/bits. A timestamp is 48 bits of Unix milliseconds and a 16-bit counter: see package
 // hlc.
 //
 // # Ids
@@ -51,7 +51,7 @@
 // other fields have 8 bytes each.
 //
 //	owned   boot, bits, sequence
-//	shared  stamp, node, boot, bits
+//	shared  timestamp, node, boot, bits
 //	ranked  rank columns, node, boot, bits, sequence
 //
 // The part before the node is the record's order. Only the order is sent with the record;

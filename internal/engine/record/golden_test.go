@@ -62,7 +62,7 @@ func vectors(t *testing.T) []vector {
 	cells := record.EncodeCells([]record.Cell{{Column: column, Value: record.Of("web")}, {Column: 1, Value: record.Of(80)}})
 	add("cells", "column 1 = 80, app = 'web'", cells)
 	owned := record.Record{Table: table, Kind: record.Owned, Key: key, Cells: cells}
-	shared := record.Record{Table: 2, Kind: record.Shared, Key: key, Order: record.StampOrder(hlc.Timestamp(1764000000123<<16 | 5)), Cells: cells}
+	shared := record.Record{Table: 2, Kind: record.Shared, Key: key, Order: record.TimestampOrder(hlc.Timestamp(1764000000123<<16 | 5)), Cells: cells}
 	ranked := record.Record{Table: 3, Kind: record.Ranked, Key: key, Order: string(order), Cells: cells}
 	dead := record.Record{Table: table, Kind: record.Owned, Key: key, Deleted: true}
 	hasher := record.NewHasher("acme", "region/iad")

@@ -64,7 +64,7 @@ type Record struct {
 	Table   TableID
 	Kind    Kind
 	Key     Key
-	Order   string // first part of the rank: the stamp in 8 bytes (shared), the rank columns encoded like a key (ranked), empty (owned)
+	Order   string // first part of the rank: the timestamp in 8 bytes (shared), the rank columns encoded like a key (ranked), empty (owned)
 	Deleted bool   // a tombstone; Cells is empty
 	Cells   []byte // columns beyond the key, as EncodeCells writes them; read-only
 	Stub    *Stub  // set if the cells were discarded; nil for a whole record
@@ -81,23 +81,23 @@ type Stub struct {
 // maxReason bounds the reason of a stub, in bytes.
 const maxReason = 32
 
-// Stamp returns the time of a shared record by the hybrid logical clock; zero for others.
-func (r Record) Stamp() hlc.Timestamp {
+// Timestamp returns the time of a shared record by the hybrid logical clock; zero for others.
+func (r Record) Timestamp() hlc.Timestamp {
 	if r.Kind != Shared || len(r.Order) != 8 {
 		return 0
 	}
 	return hlc.Timestamp(binary.BigEndian.Uint64([]byte(r.Order)))
 }
 
-// StampOrder returns the Order of a shared record with this stamp.
-func StampOrder(t hlc.Timestamp) string {
+// TimestampOrder returns the Order of a shared record with this timestamp.
+func TimestampOrder(t hlc.Timestamp) string {
 	return string(binary.BigEndian.AppendUint64(nil, uint64(t)))
 }
 
 // Rank returns the rank of r if the changeset at p wrote it. It consists of:
 //
 //	owned   boot, bits, sequence
-//	shared  stamp, node, boot, bits
+//	shared  timestamp, node, boot, bits
 //	ranked  rank columns, node, boot, bits, sequence
 //
 // Numbers are 8 bytes big endian, the node is encoded as in a key.

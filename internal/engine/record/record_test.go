@@ -90,7 +90,7 @@ func drawRecord(t *rapid.T) (record.Record, record.Position) {
 	r := record.Record{Table: 1, Kind: rapid.SampledFrom(record.Kinds[:]).Draw(t, "kind"), Key: key}
 	switch r.Kind {
 	case record.Shared:
-		r.Order = record.StampOrder(hlc.Timestamp(rapid.Uint64Range(1, 3).Draw(t, "stamp")))
+		r.Order = record.TimestampOrder(hlc.Timestamp(rapid.Uint64Range(1, 3).Draw(t, "stamp")))
 	case record.Ranked:
 		k, _ := record.EncodeKey(record.Of(rapid.Int64Range(-1, 1).Draw(t, "num")))
 		r.Order = string(k)
@@ -107,8 +107,8 @@ func naiveWins(a record.Record, pa record.Position, b record.Record, pb record.P
 		as = []any{pa.Incarnation.Boot, pa.Incarnation.Bits, uint64(pa.Sequence)}
 		bs = []any{pb.Incarnation.Boot, pb.Incarnation.Bits, uint64(pb.Sequence)}
 	case record.Shared:
-		as = []any{uint64(a.Stamp()), string(pa.Incarnation.Node), pa.Incarnation.Boot, pa.Incarnation.Bits}
-		bs = []any{uint64(b.Stamp()), string(pb.Incarnation.Node), pb.Incarnation.Boot, pb.Incarnation.Bits}
+		as = []any{uint64(a.Timestamp()), string(pa.Incarnation.Node), pa.Incarnation.Boot, pa.Incarnation.Bits}
+		bs = []any{uint64(b.Timestamp()), string(pb.Incarnation.Node), pb.Incarnation.Boot, pb.Incarnation.Bits}
 	case record.Ranked:
 		ca, _ := record.Key(a.Order).Columns()
 		cb, _ := record.Key(b.Order).Columns()

@@ -1,5 +1,5 @@
 // Package replica decides when a node asks a peer for changesets that it is missing, and
-// defines the messages of replication. A Core decides for one node, or for one lane of it.
+// defines the messages of replication. A Core decides for one node, or for one shard of it.
 // It is a pure value: its methods tell it what happened and when, and Ready returns what to
 // do. It has no goroutine, clock or I/O. Package runner drives it with a store and a mesh,
 // and the simulator with its own.
@@ -28,14 +28,14 @@
 //
 // The positions and the vector together are what a node has received. A write has arrived if
 // the position of its node is at least as high. Two nodes are equal if they have received the
-// same, and the hashes of their rows match. Global nodes have a database and a lane for each
+// same, and the hashes of their rows match. Global nodes have a database and a shard for each
 // region, with ranked rows only.
 //
 // # Commit and push
 //
 // An SQL transaction that does not fit into one changeset becomes several consecutive ones
-// with the same stamp. The node commits them together. Nothing marks them, so peers apply them
-// like any others. Stamps come from a hybrid logical clock, and are higher than the stamp of
+// with the same timestamp. The node commits them together. Nothing marks them, so peers apply them
+// like any others. Timestamps come from a hybrid logical clock, and are higher than the timestamp of
 // the row that they replace.
 //
 // A node pushes each of its changesets once to every connected peer. A peer that is at the
@@ -85,7 +85,7 @@
 // if the peer had received different shared rows. It always waits at least 1,000 times as long
 // as its hashing took, up to an hour. Each difference is logged as an error.
 //
-// Of two shared rows that differ the later stamp wins, and a row wins against a missing row.
+// Of two shared rows that differ the later timestamp wins, and a row wins against a missing row.
 // Owned rows are fetched from their owner. If the owner is not connected, the node merges the
 // peer's copy with its own.
 //
@@ -198,7 +198,7 @@
 //	03  class of its content: another frame or a page, compressed with Zstandard
 //	    (RFC 8878), without the magic number; pushes use the cluster's newest dictionary
 //
-// A request begins with 01 and its kind. Between global nodes, 02, a length byte and the lane's
+// A request begins with 01 and its kind. Between global nodes, 02, a length byte and the shard's
 // name come before that.
 //
 //	01  What have you received?

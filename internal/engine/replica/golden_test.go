@@ -17,7 +17,7 @@ func TestFramesAreThoseOfEveryVersion(t *testing.T) {
 	}
 	w := record.Incarnation{Node: "w1", Boot: 1764000000, Bits: 1}
 	owned := record.Record{Table: 1, Kind: record.Owned, Key: key}
-	shared := record.Record{Table: 2, Kind: record.Shared, Key: key, Order: record.StampOrder(1764000000123 << 16), Deleted: true}
+	shared := record.Record{Table: 2, Kind: record.Shared, Key: key, Order: record.TimestampOrder(1764000000123 << 16), Deleted: true}
 	at := record.Position{Incarnation: w, Sequence: 7}
 	of := func(r record.Record) record.Changeset {
 		return record.Changeset{Incarnation: w, Sequence: at.Sequence, Wall: 1764000000123, Records: []record.Record{r}}

@@ -8,9 +8,9 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 )
 
-// Record converts a row to a record. stamp is the encoded timestamp of a shared
+// Record converts a row to a record. timestamp is the encoded timestamp of a shared
 // record.
-func (t Table) Record(row []record.Value, stamp string) (record.Record, error) {
+func (t Table) Record(row []record.Value, timestamp string) (record.Record, error) {
 	if len(row) != t.Width() {
 		return record.Record{}, fmt.Errorf("table %s: row of %d values, want %d", t.Name, len(row), t.Width())
 	}
@@ -28,7 +28,7 @@ func (t Table) Record(row []record.Value, stamp string) (record.Record, error) {
 	r.Cells = record.EncodeCells(cells)
 	switch t.Kind {
 	case record.Shared:
-		r.Order = stamp
+		r.Order = timestamp
 	case record.Ranked:
 		r.Order, err = t.order(row)
 	}

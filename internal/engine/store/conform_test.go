@@ -99,7 +99,7 @@ type node struct {
 // Every store keeps the same promises. Among them: tombstones are dropped after a week,
 // and a peer that was away for longer drops the rows that the others have no more; a
 // sequence above 2^62 or a boot above 2^36 refuses the changeset; a row in another node's
-// name, or with a stamp beyond the year 3000, is withheld.
+// name, or with a timestamp beyond the year 3000, is withheld.
 func TestConformance(t *testing.T) {
 	for name, test := range map[string]func(*suite){
 		"writes": writes, "ranked rows": ranks, "a transaction": transaction, "push": push, "the later write wins": laterWins,

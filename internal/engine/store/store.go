@@ -151,7 +151,7 @@ type Reason string
 // again when the schema changes, when the store opens, and when an operator releases them.
 const (
 	ReasonSchema     Reason = "schema"     // its table is unknown
-	ReasonClock      Reason = "clock"      // its stamp is beyond the year 3000, which no clock shows
+	ReasonClock      Reason = "clock"      // its timestamp is beyond the year 3000, which no clock shows
 	ReasonConstraint Reason = "constraint" // it violates a constraint or a column type
 	ReasonOwner      Reason = "owner"      // a node wrote a row of another node; it is never shown, and only a stub is kept
 	ReasonPanic      Reason = "panic"      // the program panicked while it applied the record
@@ -181,7 +181,7 @@ type Snapshot interface {
 	Close() error
 }
 
-// Store is the database of a node, or of one lane of it. Safe for concurrent use.
+// Store is the database of a node, or of one shard of it. Safe for concurrent use.
 type Store interface {
 	// Tables returns the replicated tables.
 	Tables() []schema.Table

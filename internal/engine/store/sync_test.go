@@ -413,7 +413,7 @@ func newcomers(s *suite) {
 				continue
 			}
 			host.Node = "restarts"
-			r, err := all()[1].Record(row("loop", i), record.StampOrder(hlc.At(s.now)))
+			r, err := all()[1].Record(row("loop", i), record.TimestampOrder(hlc.At(s.now)))
 			if err != nil {
 				s.Fatal(err)
 			}

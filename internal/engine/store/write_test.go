@@ -144,7 +144,7 @@ func laterWins(s *suite) {
 	a.push(store.Applied, back)
 	a.shows("notes n 3")
 	s.same(a, b)
-	// A clock that is behind stamps above what it has seen.
+	// A clock that is behind timestamps above what it has seen.
 	s.now = s.now.Add(-100 * 24 * 3600e9)
 	b.push(store.Applied, a.put("notes", "n", 4))
 	b.shows("notes n 4")

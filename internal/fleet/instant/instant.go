@@ -26,7 +26,7 @@ func (i Instant) Add(d time.Duration) Instant { return Instant{i.UnixNano + int6
 // Time returns the wall clock time.
 func (i Instant) Time() time.Time { return time.Unix(0, i.UnixNano).UTC() }
 
-// UnixMilli returns the wall clock time in the unit of stamps.
+// UnixMilli returns the wall clock time in the unit of timestamps.
 func (i Instant) UnixMilli() int64 { return i.Time().UnixMilli() }
 
 // MonoTime returns the monotonic time for a library that takes a time.Time, such as a rate

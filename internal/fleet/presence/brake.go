@@ -15,7 +15,7 @@ const MinBrakeAge = 24 * time.Hour
 // MinBrakeAge count.
 const (
 	brakeLost   = 20
-	brakeWindow = int64(time.Hour / time.Millisecond) // in stamps, which are milliseconds
+	brakeWindow = int64(time.Hour / time.Millisecond) // in timestamps, which are milliseconds
 	alarmWindow = int64(10 * time.Minute / time.Millisecond)
 	alarmShare  = 15 // percent of apps lost within alarmWindow that raise an alarm, if they are more than brakeLost
 )
@@ -31,7 +31,7 @@ func MustHold(lost, present int) bool {
 // else, so any global node decides the same from an equal directory, also after a restart.
 // Offer withdrawals in the order of CompareWithdrawals.
 type Brake struct {
-	since   []int64 // stamps of the first offer of each accepted withdrawal, ascending
+	since   []int64 // timestamps of the first offer of each accepted withdrawal, ascending
 	present int
 }
 
@@ -43,14 +43,14 @@ func NewBrake(present int, since []int64) *Brake {
 }
 
 // RecentlyLost returns the number of withdrawals first offered less than brakeWindow before
-// the stamp at, or after it. Later ones count too, because withdrawals are decided in the
+// the timestamp at, or after it. Later ones count too, because withdrawals are decided in the
 // order of their hash: otherwise two waves could each take half of the apps.
 func (b *Brake) RecentlyLost(at int64) int {
 	from, _ := slices.BinarySearch(b.since, at-brakeWindow)
 	return len(b.since) - from
 }
 
-// Admit decides on the withdrawal of a present app that was first offered with the stamp
+// Admit decides on the withdrawal of a present app that was first offered with the timestamp
 // since. An admitted withdrawal counts as a loss for the next decisions.
 func (b *Brake) Admit(since int64) bool {
 	if MustHold(b.RecentlyLost(since), b.present) {
@@ -67,7 +67,7 @@ func (b *Brake) CountLost(since int64) {
 	b.present--
 }
 
-// LossAlarm returns how many apps were withdrawn within the 10 minutes before the stamp at,
+// LossAlarm returns how many apps were withdrawn within the 10 minutes before the timestamp at,
 // how many the region had before, and whether that is an alarm: more than 20 apps and more
 // than 15 % of them.
 func (b *Brake) LossAlarm(at int64) (lost, base int, alarm bool) {

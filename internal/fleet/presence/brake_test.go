@@ -31,7 +31,7 @@ func TestHeldBeginsAboveTwentyAndHalf(t *testing.T) {
 	}
 }
 
-// withdraw offers n withdrawals with one stamp and returns how many go through.
+// withdraw offers n withdrawals with one timestamp and returns how many go through.
 func withdraw(b *presence.Brake, n int, since int64) (admitted int) {
 	for range n {
 		if b.Admit(since) {
@@ -48,7 +48,7 @@ func TestAHeldMassWithdrawalDoesNotErodeDayByDay(t *testing.T) {
 	left := 1000
 	for d := range int64(10) {
 		b := presence.NewBrake(present, slices.Clone(since))
-		n := withdraw(b, left, first) // offered again every day, with the stamp of the first offer
+		n := withdraw(b, left, first) // offered again every day, with the timestamp of the first offer
 		for range n {
 			since = append(since, first)
 		}

@@ -15,7 +15,7 @@ import (
 // of a keyed BLAKE3 hash (its first 16 bytes, big endian) per app name whose
 // class is not 0, and of one over gateways, locality and schema hash. The key
 // is SHA-256 of "firebreak digest 1", fleet and region, each with a zero byte
-// after it. Classes, stamps and withdrawn records are not in it.
+// after it. Classes, timestamps and withdrawn records are not in it.
 const DigestAlgorithm = 1
 
 // Digest is a sum of hashes as described at DigestAlgorithm. The zero Digest is the sum of

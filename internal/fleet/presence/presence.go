@@ -75,23 +75,23 @@ func (g Generation) Compare(o Generation) int {
 // other as a whole.
 type Rank struct {
 	Generation Generation
-	Stamp      uint64 // a rising counter of the reporter, at least its clock's Unix milliseconds
+	Timestamp  uint64 // a rising counter of the reporter, at least its clock's Unix milliseconds
 	Reporter   fleet.Worker
 }
 
-// Compare orders ranks by generation, stamp and reporter, like the rank columns of the
+// Compare orders ranks by generation, timestamp and reporter, like the rank columns of the
 // global database. Two reports of equal rank come from one reporter; the changeset in which
 // they reached the global cluster then decides.
 func (r Rank) Compare(o Rank) int {
-	return cmp.Or(r.Generation.Compare(o.Generation), cmp.Compare(r.Stamp, o.Stamp), cmp.Compare(r.Reporter, o.Reporter))
+	return cmp.Or(r.Generation.Compare(o.Generation), cmp.Compare(r.Timestamp, o.Timestamp), cmp.Compare(r.Reporter, o.Reporter))
 }
 
 func (r Rank) check() error {
 	switch {
 	case r.Generation.Number == 0 || r.Generation.Number > math.MaxInt64:
 		return fmt.Errorf("generation number %d is out of range", r.Generation.Number)
-	case r.Stamp == 0 || r.Stamp > math.MaxInt64:
-		return fmt.Errorf("timestamp %d is out of range", r.Stamp)
+	case r.Timestamp == 0 || r.Timestamp > math.MaxInt64:
+		return fmt.Errorf("timestamp %d is out of range", r.Timestamp)
 	}
 	return r.Reporter.Check()
 }
@@ -102,19 +102,19 @@ type Record struct {
 	Region         fleet.Region
 	App            fleet.App
 	Class          Class
-	WithdrawnSince int64 // class 0: the stamp with which the withdrawal was first offered; otherwise zero
+	WithdrawnSince int64 // class 0: the timestamp with which the withdrawal was first offered; otherwise zero
 	Rank           Rank
 
-	// BrakedSince is set while the brake holds the app's withdrawal: the stamp with which the
+	// BrakedSince is set while the brake holds the app's withdrawal: the timestamp with which the
 	// withdrawal was first offered. Only global nodes set it.
 	BrakedSince int64
 
-	// Arrived is the stamp of the app's first report in the region; zero if that was before
-	// stamps were stored. Only global nodes set it.
+	// Arrived is the timestamp of the app's first report in the region; zero if that was before
+	// timestamps were stored. Only global nodes set it.
 	Arrived int64
 }
 
-// Residence returns for how many milliseconds the app had been in its region at the stamp
+// Residence returns for how many milliseconds the app had been in its region at the timestamp
 // at. For a withdrawal it counts until the withdrawal was first offered.
 func (r Record) Residence(at int64) int64 {
 	if r.Class == 0 {
@@ -139,8 +139,8 @@ func (r Record) Check() error {
 		return fmt.Errorf("machine count class %d is over the limit of %d", r.Class, MaxClass)
 	case r.Class > 0 && r.WithdrawnSince != 0:
 		return fmt.Errorf("an entry that has machines (count class %d) must not have a withdrawal time", r.Class)
-	case r.Class == 0 && (r.WithdrawnSince <= 0 || uint64(r.WithdrawnSince) > r.Rank.Stamp):
-		return fmt.Errorf("withdrawal time %d is not between 1 and the entry's timestamp %d", r.WithdrawnSince, r.Rank.Stamp)
+	case r.Class == 0 && (r.WithdrawnSince <= 0 || uint64(r.WithdrawnSince) > r.Rank.Timestamp):
+		return fmt.Errorf("withdrawal time %d is not between 1 and the entry's timestamp %d", r.WithdrawnSince, r.Rank.Timestamp)
 	}
 	return nil
 }

@@ -32,11 +32,11 @@ func TestClassesPartitionTheCounts(t *testing.T) {
 
 func TestRanksOrderTotally(t *testing.T) {
 	ranks := []presence.Rank{ // ascending
-		{Generation: presence.Generation{Number: 1, Bits: 1 << 63}, Stamp: 9, Reporter: "b"}, // bits are signed in the directory
-		{Generation: presence.Generation{Number: 1, Bits: 1}, Stamp: 9, Reporter: "b"},
-		{Generation: presence.Generation{Number: 2, Bits: 0}, Stamp: 1, Reporter: "a"},
-		{Generation: presence.Generation{Number: 2, Bits: 0}, Stamp: 2, Reporter: "a"},
-		{Generation: presence.Generation{Number: 2, Bits: 0}, Stamp: 2, Reporter: "b"},
+		{Generation: presence.Generation{Number: 1, Bits: 1 << 63}, Timestamp: 9, Reporter: "b"}, // bits are signed in the directory
+		{Generation: presence.Generation{Number: 1, Bits: 1}, Timestamp: 9, Reporter: "b"},
+		{Generation: presence.Generation{Number: 2, Bits: 0}, Timestamp: 1, Reporter: "a"},
+		{Generation: presence.Generation{Number: 2, Bits: 0}, Timestamp: 2, Reporter: "a"},
+		{Generation: presence.Generation{Number: 2, Bits: 0}, Timestamp: 2, Reporter: "b"},
 	}
 	for i, a := range ranks {
 		for j, b := range ranks {
@@ -48,7 +48,7 @@ func TestRanksOrderTotally(t *testing.T) {
 	}
 }
 
-var rank = presence.Rank{Generation: presence.Generation{Number: 1, Bits: 5}, Stamp: 100, Reporter: "iad-1"}
+var rank = presence.Rank{Generation: presence.Generation{Number: 1, Bits: 5}, Timestamp: 100, Reporter: "iad-1"}
 
 func TestOnlyWholeRecordsPass(t *testing.T) {
 	good := presence.Record{Region: "iad", App: "web", Class: 1, Rank: rank}
@@ -60,8 +60,8 @@ func TestOnlyWholeRecordsPass(t *testing.T) {
 		"no app":                  func(r *presence.Record) { r.App = "" },
 		"reserved region":         func(r *presence.Record) { r.Region = "global" },
 		"no reporter":             func(r *presence.Record) { r.Rank.Reporter = "" },
-		"no stamp":                func(r *presence.Record) { r.Rank.Stamp = 0 },
-		"maximum stamp":           func(r *presence.Record) { r.Rank.Stamp = math.MaxUint64 },
+		"no timestamp":            func(r *presence.Record) { r.Rank.Timestamp = 0 },
+		"maximum timestamp":       func(r *presence.Record) { r.Rank.Timestamp = math.MaxUint64 },
 		"no generation":           func(r *presence.Record) { r.Rank.Generation.Number = 0 },
 		"maximum generation":      func(r *presence.Record) { r.Rank.Generation.Number = math.MaxUint64 },
 		"class beyond all":        func(r *presence.Record) { r.Class = presence.MaxClass + 1 },
@@ -126,9 +126,9 @@ func TestDigestIsASumThatRegionsDoNotShare(t *testing.T) {
 		t.Error("two regions of different gateways have one hash")
 	}
 	later := one
-	later.Rank.Stamp++
+	later.Rank.Timestamp++
 	if h.Region(one) != h.Region(later) {
-		t.Error("the stamp is in the digest")
+		t.Error("the timestamp is in the digest")
 	}
 }
 

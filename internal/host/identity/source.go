@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/time/rate"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/beat"
 )
 
@@ -53,7 +53,7 @@ type Source struct {
 	reloads chan chan<- reloadResult // from Reload to Run
 
 	// Owned by Open, then by Run.
-	loggedCause trouble.Cause // of the alarm about the validity that was logged last; empty for none
+	loggedCause alarm.Cause // of the alarm about the validity that was logged last; empty for none
 }
 
 // reloadResult is the result of rereading the files.

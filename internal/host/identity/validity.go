@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 )
 
@@ -84,8 +84,8 @@ func (s *Source) LacksHost(address string) string {
 // returns nothing if all is well.
 func (s *Source) Alarms() []string { return alarmsOf(s.Facts("")).Texts() }
 
-func alarmsOf(c *clusterv1.Certificate) trouble.Alarms {
-	return trouble.AlarmsOf(&clusterv1.Facts{ClockUnixMs: time.Now().UnixMilli(), Certificate: c})
+func alarmsOf(c *clusterv1.Certificate) alarm.Findings {
+	return alarm.FindingsOf(&clusterv1.Facts{ClockUnixMs: time.Now().UnixMilli(), Certificate: c})
 }
 
 // logValidity logs when the certificate begins to be valid, expires soon, or has
@@ -93,21 +93,21 @@ func alarmsOf(c *clusterv1.Certificate) trouble.Alarms {
 func (s *Source) logValidity() {
 	facts := s.Facts("")
 	facts.Unusable = "" // logResult logs that
-	var alarm trouble.Alarm
+	var finding alarm.Finding
 	if alarms := alarmsOf(facts); len(alarms) > 0 {
-		alarm = alarms[0]
+		finding = alarms[0]
 	}
-	if alarm.Cause == s.loggedCause {
+	if finding.Cause == s.loggedCause {
 		return
 	}
-	s.loggedCause = alarm.Cause
-	about := []any{"identity", s.ID().String(), "not_after", s.NotAfter(), "alarm", alarm.Text}
-	switch alarm.Cause {
+	s.loggedCause = finding.Cause
+	about := []any{"identity", s.ID().String(), "not_after", s.NotAfter(), "alarm", finding.Text}
+	switch finding.Cause {
 	case "":
 		s.log.Info("this process's certificate is valid", about[:4]...)
-	case trouble.CertificateExpires:
+	case alarm.CertificateExpires:
 		s.log.Warn("this process's certificate expires soon", about...)
-	case trouble.RenewalOverdue:
+	case alarm.RenewalOverdue:
 		s.log.Warn("renewal of this process's certificate is overdue", about...)
 	default:
 		s.log.Error("this process's certificate is expired or not valid yet: waiting for a certificate that is valid now; still serving local clients meanwhile", about...)

@@ -27,13 +27,13 @@ func TestTheEndOfACertificateIsToldTwoWeeksAhead(t *testing.T) {
 		if got := s.Alarms(); len(got) > 0 {
 			t.Errorf("15 days before: %q", got)
 		}
-		after := func(d time.Duration, alarm, line string) {
+		after := func(d time.Duration, finding, line string) {
 			t.Helper()
 			time.Sleep(d)
 			synctest.Wait()
 			got := s.Alarms()
-			if len(got) != 1 || !strings.Contains(got[0], alarm) || !strings.Contains(got[0], "firebreak tls renew --help") {
-				t.Errorf("alarms %q, want %q and the command", got, alarm)
+			if len(got) != 1 || !strings.Contains(got[0], finding) || !strings.Contains(got[0], "firebreak tls renew --help") {
+				t.Errorf("alarms %q, want %q and the command", got, finding)
 			}
 			if n := strings.Count(log.String(), line); n != 1 {
 				t.Errorf("%q was logged %d times, want once:\n%s", line, n, log.String())

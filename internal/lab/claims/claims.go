@@ -52,7 +52,7 @@ func Run(ctx context.Context, cfg Config, out io.Writer) error {
 			failed = append(failed, c.title)
 			continue
 		}
-		output += "\n" + stamp(begun) + "\n"
+		output += "\n" + heldLine(begun) + "\n"
 		fmt.Fprintln(out, output)
 		if cfg.Rewrite {
 			if err := rewrite(cfg.Page, i, output); err != nil {
@@ -104,8 +104,8 @@ func (c claim) run(ctx context.Context, dir string, short bool) (string, error) 
 	return stdout.String(), nil
 }
 
-// stamp says when and where a claim was checked, and how long that took.
-func stamp(begun time.Time) string {
+// heldLine says when and where a claim was checked, and how long that took.
+func heldLine(begun time.Time) string {
 	processor, _ := bench.ThisMachine()
 	return fmt.Sprintf("Held on %s, in %.0f s on %d CPUs (%s).",
 		begun.UTC().Format(time.DateOnly), time.Since(begun).Seconds(), runtime.NumCPU(), processor)

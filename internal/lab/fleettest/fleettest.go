@@ -52,7 +52,7 @@ func (f *Fleet) Source(id identity.ID) *identity.Source {
 
 func hostsOf(id identity.ID) []string {
 	if id.Role == identity.Global {
-		return nil // they listen at other addresses, and a certificate for another host is a trouble
+		return nil // they listen at other addresses, and a certificate for another host is an alarm
 	}
 	return []string{"127.0.0.1"}
 }

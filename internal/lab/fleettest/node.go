@@ -53,7 +53,7 @@ type Node struct {
 	Stop               func()
 }
 
-// Node starts a real gateway of generation 1-0000000000000007. change may be nil. The node is fit
+// Node starts a real gateway of generation 1-0000000000000007. change may be nil. The node is ready
 // only once a test has given it the machines of its worker.
 func (f *Fleet) Node(regionName, name string, change func(*region.Config)) Node {
 	f.t.Helper()

@@ -20,7 +20,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/certtest"
-	"github.com/firebreak-dev/firebreak/internal/serve/join/door"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/joinendpoint"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/signed"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/token"
@@ -160,7 +160,7 @@ func (f *Fleet) StartGlobal() {
 		Identity: f.Global.Source, Addresses: f.Global.Addresses, Globals: []string{Address}, Network: &f.Network,
 	})
 	f.StopGlobal = f.Go(f.Global.Source.Run, agent.Run, f.Issuer.Run,
-		f.server(Address, f.Global.Source, door.NewServer(f.Issuer.Join, nil), f.Issuer))
+		f.server(Address, f.Global.Source, joinendpoint.NewServer(f.Issuer.Join, nil), f.Issuer))
 }
 
 func (f *Fleet) ready() error {
@@ -186,11 +186,11 @@ func (f *Fleet) Impersonate(service issuerv1.IssuerServiceServer) {
 	f.StopGlobal = f.Go(f.server(Address, f.Global.Source, nil, service))
 }
 
-// server listens, and returns the function that serves. door and service may be nil.
+// server listens, and returns the function that serves. joinEndpoint and service may be nil.
 func (f *Fleet) server(
-	address string, self *identity.Source, door rpc.Door, service issuerv1.IssuerServiceServer) func(context.Context,
+	address string, self *identity.Source, joinEndpoint rpc.JoinEndpoint, service issuerv1.IssuerServiceServer) func(context.Context,
 ) error {
-	server := rpc.NewServer(rpc.ServerConfig{Identity: self, Door: door})
+	server := rpc.NewServer(rpc.ServerConfig{Identity: self, JoinEndpoint: joinEndpoint})
 	if service != nil {
 		issuerv1.RegisterIssuerServiceServer(server, service)
 	}

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 )
 
@@ -117,7 +117,7 @@ type outcome struct {
 	tooMany  string            // says when more were lost than the pauses allow
 	shownAge time.Duration     // the least Age of the bad row's app at any proxy, at the end of the fault
 	lasted   time.Duration     // the fault
-	troubles map[string]string // texts by kind
+	alarms   map[string]string // texts by kind
 }
 
 // allowedLosses returns how many proxies a bad row may have cost after this time.
@@ -134,7 +134,7 @@ func (o outcome) row(d day) []string {
 	return []string{
 		d.name, fmt.Sprint(len(o.lost)), seconds(o.oldest), seconds(o.other),
 		fmt.Sprintf("%.1f %%", 100*o.stopped/float64(max(1, o.lookups))),
-		cmp.Or(strings.Join(slices.Sorted(maps.Keys(o.troubles)), ", "), "none"),
+		cmp.Or(strings.Join(slices.Sorted(maps.Keys(o.alarms)), ", "), "none"),
 	}
 }
 
@@ -153,9 +153,9 @@ func (o outcome) check(d day) error {
 	broken(o.tooMany != "", "%s", o.tooMany)
 	broken(d.badRow && o.shownAge < o.lasted-maxOtherAge,
 		"after %v, a proxy showed the held app with an Age of %v", o.lasted, o.shownAge)
-	for kind, text := range o.troubles {
-		isSo := d.badRow && kind == string(trouble.Held) && strings.Contains(text, dayApps[0]) ||
-			d.starved && kind == string(trouble.RouterStarved)
+	for kind, text := range o.alarms {
+		isSo := d.badRow && kind == string(alarm.Held) && strings.Contains(text, dayApps[0]) ||
+			d.starved && kind == string(alarm.RouterStarved)
 		broken(!isSo, "unexpected alarm %s: %s", kind, text)
 	}
 	return errors.Join(errs...)

@@ -26,9 +26,9 @@ func TestADayFailsForEachBrokenPromise(t *testing.T) {
 		{day{}, outcome{oldest: 13 * s}, "an app was 13s old"},
 		{day{}, outcome{oldest: 4 * s, other: 4 * s}, "a second app"},
 		{day{starved: true}, outcome{oldest: 20 * s, other: 20 * s}, ""},
-		{day{starved: true}, outcome{troubles: map[string]string{"held": dayApps[0]}}, "unexpected alarm held"},
-		{bad, outcome{lost: two, oldest: 40 * s, lasted: 40 * s, shownAge: 39 * s, troubles: map[string]string{"held": dayApps[0]}}, ""},
-		{bad, outcome{lost: two, troubles: map[string]string{"held": dayApps[1]}}, "unexpected alarm held"},
+		{day{starved: true}, outcome{alarms: map[string]string{"held": dayApps[0]}}, "unexpected alarm held"},
+		{bad, outcome{lost: two, oldest: 40 * s, lasted: 40 * s, shownAge: 39 * s, alarms: map[string]string{"held": dayApps[0]}}, ""},
+		{bad, outcome{lost: two, alarms: map[string]string{"held": dayApps[1]}}, "unexpected alarm held"},
 		{bad, outcome{lost: two, lasted: 4 * s}, "an Age of 0s"},
 		{bad, outcome{}, "reached no proxy"},
 	} {

@@ -46,7 +46,7 @@ type dayRun struct {
 }
 
 // play lets the day's fault last for Config.Hold. Then it ends the fault, and waits until every
-// proxy is current and no trouble is left. Nobody releases or denies anything.
+// proxy is current and no alarm is left. Nobody releases or denies anything.
 func (s *stage) play(ctx context.Context, d day, c *churn) (outcome, error) {
 	r := &dayRun{stage: s, day: d, churn: c, outcome: outcome{lost: map[string]bool{}}}
 	g, ctx := errgroup.WithContext(ctx)
@@ -58,11 +58,11 @@ func (s *stage) play(ctx context.Context, d day, c *churn) (outcome, error) {
 		if err := r.prepare(ctx); err != nil {
 			return fmt.Errorf("before the fault: %w", err)
 		}
-		troubles := map[string]string{}
-		defer func() { r.outcome.troubles = troubles }()
+		alarms := map[string]string{}
+		defer func() { r.outcome.alarms = alarms }()
 		defer background(ctx, func(ctx context.Context) {
 			for backoff.Wait(ctx, statusEvery) == nil {
-				_ = r.troubles(ctx, troubles, func(string) bool { return !d.losesProxies() }) // a starved router may be silent
+				_ = r.alarms(ctx, alarms, func(string) bool { return !d.losesProxies() }) // a starved router may be silent
 			}
 		})()
 		if err := r.suffer(ctx); err != nil {
@@ -142,8 +142,8 @@ func (r *dayRun) recover(ctx context.Context) error {
 	})
 }
 
-// calm returns an error unless every proxy has every app, at most this old, and no router names a
-// trouble.
+// calm returns an error unless every proxy has every app, at most this old, and no router names an
+// alarm.
 func (r *dayRun) calm(ctx context.Context, within time.Duration) error {
 	if age := r.look(); age > within {
 		return fmt.Errorf("an app is %v old", age)
@@ -159,7 +159,7 @@ func (r *dayRun) calm(ctx context.Context, within time.Duration) error {
 	runs := func(name string) bool {
 		return slices.ContainsFunc(r.proxies, func(p *proxy) bool { return p.name == name })
 	}
-	if err := r.troubles(ctx, left, runs); err != nil || len(left) == 0 {
+	if err := r.alarms(ctx, left, runs); err != nil || len(left) == 0 {
 		return err
 	}
 	return fmt.Errorf("unexpected alarms: %v", left)

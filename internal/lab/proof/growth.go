@@ -38,19 +38,19 @@ func Growth(ctx context.Context, cfg Config) (Table, error) {
 			{"1,000 apps", 1000, 20, 1, 1000, true},
 		} {
 			cfg.Say(step.name)
-			written, lanes, err := s.grow(ctx, step.apps, step.machines, step.version)
+			written, shards, err := s.grow(ctx, step.apps, step.machines, step.version)
 			if err != nil {
 				return fmt.Errorf("%s: %w", step.name, err)
 			}
-			wrote := map[bool]string{true: "yes", false: "none"}[!reflect.DeepEqual(lanes, before)]
+			wrote := map[bool]string{true: "yes", false: "none"}[!reflect.DeepEqual(shards, before)]
 			table = append(table, []string{
 				step.name, strconv.Itoa(2 * step.apps * step.machines), strconv.Itoa(written),
-				strconv.Itoa(rowsOf(lanes)), wrote,
+				strconv.Itoa(rowsOf(shards)), wrote,
 			})
-			if before != nil && (rowsOf(lanes)-rowsOf(before) != step.moreRows || reflect.DeepEqual(lanes, before) == step.writes) {
+			if before != nil && (rowsOf(shards)-rowsOf(before) != step.moreRows || reflect.DeepEqual(shards, before) == step.writes) {
 				return fmt.Errorf("%s: want %d more rows at global, and writes there: %v", step.name, step.moreRows, step.writes)
 			}
-			before = lanes
+			before = shards
 		}
 		return nil
 	})
@@ -58,8 +58,8 @@ func Growth(ctx context.Context, cfg Config) (Table, error) {
 }
 
 // grow publishes machines in every region. It returns how many of them were new or changed, and
-// the lanes of the global node once that has their counts.
-func (s *stage) grow(ctx context.Context, apps, machines, version int) (written int, lanes map[fleet.Region]lab.View, err error) {
+// the shards of the global node once that has their counts.
+func (s *stage) grow(ctx context.Context, apps, machines, version int) (written int, shards map[fleet.Region]lab.View, err error) {
 	for _, n := range s.Plan().Of(lab.Region) {
 		for i := range machines {
 			changed, err := s.place(ctx, n, i, version, appNames(apps))
@@ -84,8 +84,8 @@ func (s *stage) grow(ctx context.Context, apps, machines, version int) (written 
 	if err != nil {
 		return 0, nil, err
 	}
-	d, err := s.Directory(ctx, global) // again, because it reads the lanes before the counts
-	return written, d.Lanes, err
+	d, err := s.Directory(ctx, global) // again, because it reads the shards before the counts
+	return written, d.Shards, err
 }
 
 // place publishes the machine with this number of each app, at an address that depends on version.
@@ -107,9 +107,9 @@ func (s *stage) place(ctx context.Context, n lab.Node, number, version int, apps
 	return int(answer.GetWritten().GetChanged()), nil
 }
 
-func rowsOf(lanes map[fleet.Region]lab.View) (rows int) {
-	for _, lane := range lanes {
-		rows += int(lane.Rows)
+func rowsOf(shards map[fleet.Region]lab.View) (rows int) {
+	for _, shard := range shards {
+		rows += int(shard.Rows)
 	}
 	return rows
 }

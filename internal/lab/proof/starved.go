@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
@@ -64,7 +64,7 @@ func starve(ctx context.Context, cfg Config, dir string, pid int) (Table, error)
 	}
 	var answers int
 	var slowest time.Duration
-	troubles := map[string]string{}
+	alarms := map[string]string{}
 	stop := background(ctx, func(asking context.Context) {
 		for backoff.Wait(asking, 100*time.Millisecond) == nil {
 			var got struct{ Alarms []struct{ Kind, What string } }
@@ -73,7 +73,7 @@ func starve(ctx context.Context, cfg Config, dir string, pid int) (Table, error)
 				answers, slowest = answers+1, max(slowest, time.Since(begun))
 			}
 			for _, a := range got.Alarms {
-				troubles[a.Kind] = a.What
+				alarms[a.Kind] = a.What
 			}
 		}
 	})
@@ -82,10 +82,10 @@ func starve(ctx context.Context, cfg Config, dir string, pid int) (Table, error)
 	real.Starve(starving, pid)
 	err = backoff.Wait(ctx, afterStarving)
 	stop()
-	names := cmp.Or(strings.Join(slices.Sorted(maps.Keys(troubles)), ", "), "none")
-	delete(troubles, string(trouble.RouterStarved)) // that is so
-	if answers == 0 || len(troubles) > 0 {
-		err = errors.Join(err, fmt.Errorf("the page answered %d times, with unexpected alarms %v", answers, troubles))
+	names := cmp.Or(strings.Join(slices.Sorted(maps.Keys(alarms)), ", "), "none")
+	delete(alarms, string(alarm.RouterStarved)) // that is so
+	if answers == 0 || len(alarms) > 0 {
+		err = errors.Join(err, fmt.Errorf("the page answered %d times, with unexpected alarms %v", answers, alarms))
 	}
 	return Table{
 		{"starved of CPU for", "page responses", "slowest", "alarms"},

@@ -37,7 +37,7 @@ func (p paths) openLog(n lab.Node) (*os.File, error) {
 func (p paths) Dir() string { return p.dir }
 
 // DB returns the database of a node: the file of a region node, the directory of a
-// global node with its file per lane, the directory of a router with its last good map.
+// global node with its file per shard, the directory of a router with its last good map.
 func (p paths) DB(n lab.Node) string {
 	if n.Role == lab.Region {
 		return filepath.Join(p.node(n), "node.db")

@@ -67,7 +67,7 @@ func (c *Client) look(ctx context.Context, n lab.Node, each func(lab.Machine, st
 func (c *Client) Directory(ctx context.Context, n lab.Node) (lab.Directory, error) {
 	d := lab.Directory{
 		Classes: map[lab.Listing]presence.Class{}, Braked: map[lab.Listing]bool{},
-		Confirmed: map[fleet.Region]time.Duration{}, Lanes: map[fleet.Region]lab.View{},
+		Confirmed: map[fleet.Region]time.Duration{}, Shards: map[fleet.Region]lab.View{},
 	}
 	client := c.Global(n)
 	list, err := client.ListRegions(ctx, &globalv1.ListRegionsRequest{})
@@ -85,8 +85,8 @@ func (c *Client) Directory(ctx context.Context, n lab.Node) (lab.Directory, erro
 	if err != nil {
 		return d, fmt.Errorf("status: %w", err)
 	}
-	for _, lane := range s.Lanes {
-		d.Lanes[fleet.Region(lane.Region)] = lab.View{Root: lane.Root, Rows: lane.Rows, Withheld: lane.Withheld, Gaps: lane.Gaps}
+	for _, shard := range s.Lanes {
+		d.Shards[fleet.Region(shard.Region)] = lab.View{Root: shard.Root, Rows: shard.Rows, Withheld: shard.Withheld, Gaps: shard.Gaps}
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -12,14 +12,14 @@ import (
 // theRegion is the region whose events are left out in the second run.
 const theRegion = "r0"
 
-// contained plays the script of a run again, without the events of one region and its lanes.
+// contained plays the script of a run again, without the events of one region and its shards.
 // Everything that the other replicas send, and when, must be the same in both.
 func contained(r Result) error {
 	o := r.Options
 	rest := kernel.Script{}
 	for _, a := range r.Script {
-		inLane := !strings.HasPrefix(a.Who, "r") && slices.Contains(laneActions, a.Kind) && int(a.At/time.Millisecond)%o.Regions == 0
-		if a.Kind == "weather" || !strings.HasPrefix(a.Who, theRegion+"-") && !inLane {
+		inShard := !strings.HasPrefix(a.Who, "r") && slices.Contains(shardActions, a.Kind) && int(a.At/time.Millisecond)%o.Regions == 0
+		if a.Kind == "weather" || !strings.HasPrefix(a.Who, theRegion+"-") && !inShard {
 			rest = append(rest, a)
 		}
 	}
@@ -29,14 +29,14 @@ func contained(r Result) error {
 	}
 	for id, t := range r.played {
 		if without[id] != t && !strings.HasPrefix(id, theRegion+"-") && !strings.HasSuffix(id, "/"+theRegion) {
-			return &Violation{ID: "S11", Says: "what happens in a region or lane leaves no trace in another", Err: fmt.Errorf("%s takes another course if nothing happens in region %s", id, theRegion)}
+			return &Violation{ID: "S11", Says: "what happens in a region or shard leaves no trace in another", Err: fmt.Errorf("%s takes another course if nothing happens in region %s", id, theRegion)}
 		}
 	}
 	return nil
 }
 
-// laneActions are about one lane of a process, and not about all of it.
-var laneActions = strings.Fields("write push-again ask part compare forget evict damage")
+// shardActions are about one shard of a process, and not about all of it.
+var shardActions = strings.Fields("write push-again ask part compare forget evict damage")
 
 // tracesOf runs a script and returns the trace of each replica. It leaves out the healing: how
 // long that takes depends on all regions.

@@ -27,7 +27,7 @@ var reportTable = schema.Table{
 }.WithIDs()
 
 // regionDirectory runs the directory core of one region at a global node. The core is fed with
-// the rows of the lane's store. It judges what the region reports.
+// the rows of the shard's store. It judges what the region reports.
 type regionDirectory struct {
 	replica  *replica
 	core     *directory.Core
@@ -43,7 +43,7 @@ func newDirectory(r *replica) *regionDirectory {
 }
 
 func (d *regionDirectory) now() instant.Instant {
-	return instant.Of(d.replica.proc.Wall(), d.replica.fed.world.Now())
+	return instant.Of(d.replica.proc.Wall(), d.replica.fleet.world.Now())
 }
 
 func (d *regionDirectory) tick() {
@@ -86,7 +86,7 @@ func (d *regionDirectory) read() {
 func (r *replica) list(subject string, rank presence.Rank, e directory.Entry) {
 	text, err := json.Marshal(e)
 	must(err)
-	r.put(reports, record.Of(subject), record.Of(int64(rank.Generation.Number)), record.Of(int64(rank.Stamp)), record.Of(string(rank.Reporter)), record.Of(string(text)))
+	r.put(reports, record.Of(subject), record.Of(int64(rank.Generation.Number)), record.Of(int64(rank.Timestamp)), record.Of(string(rank.Reporter)), record.Of(string(text)))
 }
 
 // judge judges a message of a reporter, stores the changes, and answers.
@@ -123,7 +123,7 @@ func (d *regionDirectory) confirm(c report.Confirmation) {
 		Generation: c.Generation, Reporter: c.Reporter, Boot: c.Boot, Digest: c.Digest, Offered: uint32(c.Offered), Withheld: c.Withheld, Age: now.Mono - time.Duration(c.Token),
 	})
 	if g, _ := d.core.Generation(); err != nil && c.Generation == g { // a node that missed a reseed still reports
-		d.replica.fed.world.Fail(fmt.Errorf("%s refuses a confirmation: %w", d.replica.ID(), err))
+		d.replica.fleet.world.Fail(fmt.Errorf("%s refuses a confirmation: %w", d.replica.ID(), err))
 	}
 }
 
@@ -145,7 +145,7 @@ func (p *process) subscribe(client string, life *kernel.Life, region string) *su
 	if s.Broken() {
 		return nil
 	}
-	return &subscription{Session: s, directory: p.lane(region).directory}
+	return &subscription{Session: s, directory: p.shard(region).directory}
 }
 
 // changes asks for the entries that have changed since the last call, at first for all. Take is

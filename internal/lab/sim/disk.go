@@ -51,9 +51,9 @@ func (d memoryDisk) strip(*replica) disk { return d.copy() }
 func (d memoryDisk) open(r *replica) (kernel.Store, error) {
 	return memory.Open(memory.Config{
 		Fleet: fleetName, Cluster: r.history.cluster, Node: r.proc.Name, Tables: r.of(r.history.tables), Peers: true, Keep: logKeep, Now: r.proc.Wall,
-		Rand: r.proc.World.Stream("bits " + r.ID()).Uint64, Disk: d.Disk, Mutant: r.fed.opts.Mutant, Full: r.proc.refuses,
+		Rand: r.proc.World.Stream("bits " + r.ID()).Uint64, Disk: d.Disk, Mutant: r.fleet.opts.Mutant, Full: r.proc.refuses,
 		Check: func(_ string, row store.Row) error {
-			if r.fed.bug && row[0].Data != string(r.proc.Name) && slices.Contains(row, record.Of(string(poisonapp.App))) {
+			if r.fleet.bug && row[0].Data != string(r.proc.Name) && slices.Contains(row, record.Of(string(poisonapp.App))) {
 				return errors.New("a bug on purpose")
 			}
 			if last := row[len(row)-1]; r.constrained() && last.Int >= poison {
@@ -77,14 +77,14 @@ const logKeep = 12
 
 // folder is a disk with a real database.
 type folder struct {
-	fed *simulation
-	dir string
+	fleet *simulation
+	dir   string
 }
 
 // copy runs cp in another process: SQLite loses its locks if this process opens and closes the
 // files of a database that it has open.
 func (d *folder) copy() disk {
-	out := d.fed.newDisk().(*folder)
+	out := d.fleet.newDisk().(*folder)
 	for _, file := range []string{"node.db", "node.db-wal"} { // in this order, a checkpoint between the two copies loses nothing
 		from := filepath.Join(d.dir, file)
 		if _, err := os.Stat(from); errors.Is(err, os.ErrNotExist) {
@@ -115,7 +115,7 @@ func (d *folder) open(r *replica) (kernel.Store, error) {
 		}
 	}
 	db, err := sqlite.Open(context.Background(), sqlite.Config{
-		Path: filepath.Join(d.dir, "node.db"), Fleet: fleetName, Cluster: r.history.cluster, Lane: r.history.lane, Node: r.proc.Name, Peers: true,
+		Path: filepath.Join(d.dir, "node.db"), Fleet: fleetName, Cluster: r.history.cluster, Shard: r.history.shard, Node: r.proc.Name, Peers: true,
 		Tables: tables, Rand: w.Stream("bits " + r.ID()).Uint64, Durability: sqlite.OS, FeedKeep: logKeep,
 		Now: func() time.Time { return w.Epoch.Add(w.Clock()) },
 	})

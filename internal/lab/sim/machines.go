@@ -82,11 +82,11 @@ func (h *host) place() claim.Location {
 }
 
 // ready reports whether the node may write and its hand-over core has seen its rows.
-func (h *host) ready() bool { return h.proc.lanes[0].Begun() && h.life == h.proc.Life }
+func (h *host) ready() bool { return h.proc.shards[0].Begun() && h.life == h.proc.Life }
 
 // rows returns the rows that the node shows, by machine. Callers must not modify them.
 func (h *host) rows() map[fleet.MachineID][]claim.Row {
-	r := h.proc.lanes[0]
+	r := h.proc.shards[0]
 	if r.claims == nil {
 		r.claims = map[fleet.MachineID][]claim.Row{}
 		r.scan(table.Machines, func(row store.Row, _ record.Position) {
@@ -108,15 +108,15 @@ func (h *host) own(rows []claim.Row) claim.Row {
 
 func (h *host) write(id fleet.MachineID, s claim.State, why claim.EndReason, epoch uint64) {
 	m := table.Machine{Worker: fleet.Worker(h.proc.Name), ID: id, App: cmp.Or(h.apps[id], "app"), State: s, Why: why, Epoch: max(epoch, 1)}
-	if h.proc.fed.stage != nil {
+	if h.proc.fleet.stage != nil {
 		m.Addresses = addressesOf(m)
 	}
-	h.proc.lanes[0].put(table.Machines, m.Row()...)
+	h.proc.shards[0].put(table.Machines, m.Row()...)
 }
 
 func (h *host) tick() {
 	w := h.proc.World
-	if r := h.proc.lanes[0]; r.Begun() {
+	if r := h.proc.shards[0]; r.Begun() {
 		if h.life != h.proc.Life {
 			h.life, h.core, h.listed = h.proc.Life, handover.New(h.place()), false
 		}
@@ -151,16 +151,16 @@ func (h *host) node(rows map[fleet.MachineID][]claim.Row) {
 
 // everywhere reports whether all connected nodes have received as much of a node as this one.
 func (h *host) everywhere(n record.Node) bool {
-	at := h.proc.lanes[0].Store.Received().At(n)
-	return !slices.ContainsFunc(h.proc.fed.all, func(p *process) bool {
-		return p.Up() && h.proc.Connected(p.Process) && p.lanes[0].Store.Received().At(n).Before(at)
+	at := h.proc.shards[0].Store.Received().At(n)
+	return !slices.ContainsFunc(h.proc.fleet.all, func(p *process) bool {
+		return p.Up() && h.proc.Connected(p.Process) && p.shards[0].Store.Received().At(n).Before(at)
 	})
 }
 
 // ask asks the node whose copy won whether that copy runs, and passes the answer to the core.
 // No answer counts as no.
 func (h *host) ask(q handover.Question) {
-	f, id, life := h.proc.fed, q.Own.ID, h.life
+	f, id, life := h.proc.fleet, q.Own.ID, h.life
 	to := f.named[string(q.Winner.Location.Worker)].host
 	done := func(answer []byte) {
 		if !h.ready() || h.life != life {
@@ -177,7 +177,7 @@ func (h *host) ask(q handover.Question) {
 		done(yes)
 		return
 	}
-	h.proc.lanes[0].Ask(to.proc.Name, []byte(id), func(*kernel.Lane) []byte {
+	h.proc.shards[0].Ask(to.proc.Name, []byte(id), func(*kernel.Shard) []byte {
 		if !to.ready() || !to.own(to.rows()[id]).ConfirmsRunning(q.Own, to.copyOf(id)) {
 			return nil
 		}
@@ -196,7 +196,7 @@ func (h *host) copyOf(id fleet.MachineID) claim.LocalCopy {
 // daemon writes the state of each copy into the node's rows, and ends copies whose time has
 // come.
 func (h *host) daemon(rows map[fleet.MachineID][]claim.Row) {
-	f := h.proc.fed
+	f := h.proc.fleet
 	for _, id := range slices.Sorted(maps.Keys(h.runs)) {
 		c, own := h.runs[id], h.own(rows[id])
 		state, over := claim.Started, f.world.Now() >= c.until
@@ -232,7 +232,7 @@ func (h *host) command(kind string, chance *rand.Rand) {
 	if h == nil || !h.ready() {
 		return
 	}
-	f := h.proc.fed
+	f := h.proc.fleet
 	id := machineID(h.proc.Cluster, chance.IntN(f.opts.Machines))
 	rows, c, copied := h.rows()[id], h.runs[id], h.copyOf(id)
 	own := h.own(rows)
@@ -287,7 +287,7 @@ const saysS13 = "a machine runs until it is destroyed, and at rest in one place,
 // everyMachineRuns checks, after every event, that each machine runs somewhere until it is
 // destroyed.
 func everyMachineRuns(v *view) error {
-	f, region := v.replica.fed, v.replica.proc.Cluster
+	f, region := v.replica.fleet, v.replica.proc.Cluster
 	if v.replica.proc.host == nil {
 		return nil
 	}

@@ -89,15 +89,15 @@ func (n *Node) Delete(ids ...fleet.MachineID) bool {
 	})
 }
 
-// WriteShared writes a row of a shared table, which gets a stamp from the node's clock.
+// WriteShared writes a row of a shared table, which gets a timestamp from the node's clock.
 func (n *Node) WriteShared(id string, value int) bool {
-	return !n.proc.lanes[0].lacking && n.update(func(tx store.Tx) error {
+	return !n.proc.shards[0].lacking && n.update(func(tx store.Tx) error {
 		return tx.Put(late, store.Row{record.Of(id), record.Of(value)})
 	})
 }
 
 func (n *Node) update(fn func(store.Tx) error) bool {
-	r := n.proc.lanes[0]
+	r := n.proc.shards[0]
 	if !r.Begun() {
 		return false
 	}
@@ -114,16 +114,16 @@ func (n *Node) Send(m report.Message) { n.proc.reporter.send(m) }
 // Hear passes a message of a global node to the node's reporter.
 func (n *Node) Hear(in report.Input) { n.proc.reporter.hear(in) }
 
-// Fit reports whether the node runs and has everything that its peers had.
-func (n *Node) Fit() bool { return n.Up() && n.proc.reporter.fit() }
+// Ready reports whether the node runs and has everything that its peers had.
+func (n *Node) Ready() bool { return n.Up() && n.proc.reporter.ready() }
 
 // Changes returns a number that rises whenever the node's rows may have changed.
-func (n *Node) Changes() uint64 { return n.proc.lanes[0].changes }
+func (n *Node) Changes() uint64 { return n.proc.shards[0].changes }
 
 // Machines returns the rows of all machines that the node shows. The node must run.
 func (n *Node) Machines() []table.Machine {
 	out := make([]table.Machine, 0, len(n.decoded))
-	n.proc.lanes[0].scan(table.Machines, func(row store.Row, _ record.Position) {
+	n.proc.shards[0].scan(table.Machines, func(row store.Row, _ record.Position) {
 		key := [2]string{row[0].Data, row[1].Data}
 		d := n.decoded[key]
 		if !slices.Equal(d.row, row) {
@@ -138,4 +138,4 @@ func (n *Node) Machines() []table.Machine {
 }
 
 // Withheld returns the records that the node withholds. The node must run.
-func (n *Node) Withheld() []store.Withheld { return n.proc.lanes[0].withheld() }
+func (n *Node) Withheld() []store.Withheld { return n.proc.shards[0].withheld() }

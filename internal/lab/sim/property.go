@@ -47,7 +47,7 @@ func (v *Violation) Unwrap() error { return v.Err }
 func (f *simulation) check(v *view) error {
 	if v == nil { // a real database also works between events
 		for _, p := range f.all {
-			for _, r := range p.lanes {
+			for _, r := range p.shards {
 				r.invalidate()
 			}
 		}
@@ -106,7 +106,7 @@ func sharedBefore(v *view) error {
 // latestVersionShows allows two known limits, and counts them: rows whose writer was forgotten too
 // early, and deleted rows whose tombstone was dropped before an older write arrived.
 func latestVersionShows(v *view) error {
-	m, f := v.replica.history, v.replica.fed
+	m, f := v.replica.history, v.replica.fleet
 	for p, acks := range m.acks {
 		i := slices.IndexFunc(acks, func(w written) bool { return v.covers(w.at) || w.at == v.shared[p].at })
 		shown := v.shared[p]

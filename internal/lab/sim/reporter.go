@@ -20,7 +20,7 @@ import (
 const (
 	pathEvery  = 250 * time.Millisecond // cores are ticked so often
 	tokenEvery = 8                      // of those ticks
-	fitAfter   = 3 * time.Second        // of a start
+	readyAfter = 3 * time.Second        // of a start
 )
 
 // reporter runs the report core of one start of a region node. Every region node is a gateway
@@ -32,19 +32,19 @@ type reporter struct {
 	ticks int
 	links []*subscription // by global node; nil: none
 
-	excusedUntil time.Duration // on a stage: until then it counts as fit although it is behind
+	excusedUntil time.Duration // on a stage: until then it counts as ready although it is behind
 	counted      report.Counts
 	countedAt    uint64 // changes of the replica at that count
 }
 
 // startReports starts the report core of a region node, or the directories of a global node.
 func (p *process) startReports() {
-	n := len(p.fed.globals)
+	n := len(p.fleet.globals)
 	if n == 0 {
 		return
 	}
 	if p.Cluster == "global" {
-		for _, r := range p.lanes {
+		for _, r := range p.shards {
 			r.directory = newDirectory(r)
 		}
 		return
@@ -52,7 +52,7 @@ func (p *process) startReports() {
 	p.reporter = &reporter{
 		proc: p, began: p.World.Now(), links: make([]*subscription, n),
 		core: report.New(report.Config{
-			Fleet: fleetName, Region: fleet.Region(p.Cluster), Node: fleet.Worker(p.Name), Boot: p.lanes[0].Store.Incarnation().Boot, Generation: generationOf(p.Generation), Globals: n,
+			Fleet: fleetName, Region: fleet.Region(p.Cluster), Node: fleet.Worker(p.Name), Boot: p.shards[0].Store.Incarnation().Boot, Generation: generationOf(p.Generation), Globals: n,
 		}),
 	}
 	p.reporter.tick()
@@ -66,8 +66,8 @@ func (o *reporter) now() instant.Instant {
 // messages.
 func (o *reporter) tick() {
 	o.ticks++
-	if r := o.proc.lanes[0]; o.proc.fed.stage != nil && r.Begun() && len(r.Behind()) == 0 {
-		o.excusedUntil = o.proc.World.Now() + fitAfter // under steady writes a node is often behind for a moment
+	if r := o.proc.shards[0]; o.proc.fleet.stage != nil && r.Begun() && len(r.Behind()) == 0 {
+		o.excusedUntil = o.proc.World.Now() + readyAfter // under steady writes a node is often behind for a moment
 	}
 	for i := range o.links {
 		o.follow(i)
@@ -85,7 +85,7 @@ func (o *reporter) follow(i int) {
 		o.core.Step(o.now(), report.Connected{Global: i})
 	}
 	if s == nil {
-		if s = o.proc.fed.globals[i].subscribe(string(o.proc.Name), o.proc.Life, o.proc.Cluster); s != nil {
+		if s = o.proc.fleet.globals[i].subscribe(string(o.proc.Name), o.proc.Life, o.proc.Cluster); s != nil {
 			o.core.Step(o.now(), report.Connected{Global: i, Up: true})
 		}
 	}
@@ -112,26 +112,26 @@ func (o *reporter) follow(i int) {
 	}
 }
 
-// fit reports whether this node has everything that others had. Otherwise rows may be missing.
-func (o *reporter) fit() bool {
-	r := o.proc.lanes[0]
+// ready reports whether this node has everything that others had. Otherwise rows may be missing.
+func (o *reporter) ready() bool {
+	r := o.proc.shards[0]
 	now := o.proc.World.Now()
-	return now >= o.began+fitAfter && !r.lacking && r.Begun() && (now < o.excusedUntil || len(r.Behind()) == 0)
+	return now >= o.began+readyAfter && !r.lacking && r.Begun() && (now < o.excusedUntil || len(r.Behind()) == 0)
 }
 
 // look feeds the core with the region's machines and the nodes that can report.
 func (o *reporter) look() {
-	m := report.Members{Fit: o.fit()}
-	for _, p := range o.proc.fed.all {
-		fit := p == o.proc && m.Fit || p != o.proc && p.Up() && o.proc.Connected(p.Process) && p.reporter.fit()
-		if fit {
+	m := report.Members{Fit: o.ready()}
+	for _, p := range o.proc.fleet.all {
+		ready := p == o.proc && m.Fit || p != o.proc && p.Up() && o.proc.Connected(p.Process) && p.reporter.ready()
+		if ready {
 			m.Candidates = append(m.Candidates, fleet.Worker(p.Name))
 		}
-		if fit || p.fed.stage != nil && p.Cluster == o.proc.Cluster { // routers of a stage must find all gateways, as real ones do
+		if ready || p.fleet.stage != nil && p.Cluster == o.proc.Cluster { // routers of a stage must find all gateways, as real ones do
 			m.Gateways = append(m.Gateways, presence.Gateway{Node: fleet.Worker(p.Name), Address: string(p.Name) + ":1"})
 		}
 	}
-	// A node that becomes fit needs the counts first. One that stops being fit must lose its role
+	// A node that becomes ready needs the counts first. One that stops being ready must lose its role
 	// first.
 	steps := []report.Input{m, o.counts()}
 	if m.Fit {
@@ -145,7 +145,7 @@ func (o *reporter) look() {
 // counts returns the number of machines of each app. It counts again only after an event at the
 // store, unless rows may vanish silently.
 func (o *reporter) counts() report.Counts {
-	if r := o.proc.lanes[0]; o.countedAt != r.changes || r.fed.damage && r.fed.stage == nil {
+	if r := o.proc.shards[0]; o.countedAt != r.changes || r.fleet.damage && r.fleet.stage == nil {
 		n := o.machines()
 		o.counted, o.countedAt = report.Counts{}, r.changes
 		for _, app := range slices.Sorted(maps.Keys(n)) {
@@ -158,7 +158,7 @@ func (o *reporter) counts() report.Counts {
 // machines counts the machines of the region, by app.
 func (o *reporter) machines() map[fleet.App]int {
 	n := map[fleet.App]int{}
-	o.proc.lanes[0].scan(owned, func(row store.Row, _ record.Position) { n[fleet.App(row[1].Data)]++ })
+	o.proc.shards[0].scan(owned, func(row store.Row, _ record.Position) { n[fleet.App(row[1].Data)]++ })
 	if h := o.proc.host; h != nil {
 		for _, rows := range h.rows() {
 			for _, c := range rows {
@@ -193,15 +193,15 @@ func (r *replica) withheld() []store.Withheld {
 
 // hear passes a message of a global node to the core.
 func (o *reporter) hear(in report.Input) {
-	if o.proc.fed.stage != nil {
-		o.proc.World.Note("hears", o.proc.lanes[0].ID(), textOf(in))
+	if o.proc.fleet.stage != nil {
+		o.proc.World.Note("hears", o.proc.shards[0].ID(), textOf(in))
 	}
 	if token, ok := in.(report.Token); ok {
-		if !o.fit() {
+		if !o.ready() {
 			return
 		}
 		o.look()
-		token.Withheld = uint64(len(o.proc.lanes[0].withheld()))
+		token.Withheld = uint64(len(o.proc.shards[0].withheld()))
 		in = token
 	}
 	o.core.Step(o.now(), in)
@@ -211,7 +211,7 @@ func (o *reporter) hear(in report.Input) {
 // flush sends the messages of the core.
 func (o *reporter) flush() {
 	for _, m := range o.core.Ready() {
-		o.proc.World.Note("report", o.proc.lanes[0].ID(), fmt.Append(nil, m.Global, m.Presence, m.Region, m.Confirmation))
+		o.proc.World.Note("report", o.proc.shards[0].ID(), fmt.Append(nil, m.Global, m.Presence, m.Region, m.Confirmation))
 		o.send(m)
 	}
 }
@@ -223,7 +223,7 @@ func (o *reporter) send(m report.Message) {
 		return
 	}
 	s.Send(false, func() {
-		if stage := o.proc.fed.stage; stage != nil {
+		if stage := o.proc.fleet.stage; stage != nil {
 			stage.arrive(o, m, s)
 		} else {
 			s.directory.judge(o, m, s.Session)

@@ -61,7 +61,7 @@ func (f *simulation) beginGeneration(region string, l generation, chance *rand.R
 // register stores the generation of a region at a global node.
 func (p *process) register(region string, number int) {
 	g := generationOf(number)
-	p.lane(region).list("generation", presence.Rank{Generation: g}, directory.Entry{Generation: &g})
+	p.shard(region).list("generation", presence.Rank{Generation: g}, directory.Entry{Generation: &g})
 }
 
 // of returns the nodes of a region.
@@ -71,7 +71,7 @@ func (f *simulation) of(region string) []*process {
 
 // reseed restores the region of p from a copy of p, which may be an old one.
 func (f *simulation) reseed(p *process, chance *rand.Rand) {
-	r := p.lanes[0]
+	r := p.shards[0]
 	from := r.image
 	if from.disk == nil || chance.IntN(2) == 0 {
 		from = database{disk: r.disk.copy(), history: r.history}
@@ -83,7 +83,7 @@ func (f *simulation) reseed(p *process, chance *rand.Rand) {
 func (f *simulation) goBack(region string, chance *rand.Rand) {
 	var to database
 	for _, p := range f.of(region) {
-		if aside := p.lanes[0].aside; aside.disk != nil && (to.disk == nil || aside.generation > to.generation) {
+		if aside := p.shards[0].aside; aside.disk != nil && (to.disk == nil || aside.generation > to.generation) {
 			to = aside
 		}
 	}
@@ -95,7 +95,7 @@ func (f *simulation) goBack(region string, chance *rand.Rand) {
 // begin makes a node go on in a new generation of its region, and keeps its data for an undo. A
 // node that is late, or has no data to return to, starts empty, as region/reseed does.
 func (p *process) begin(l generation, late bool) {
-	r := p.lanes[0]
+	r := p.shards[0]
 	if !p.Up() || r.generation >= l.number {
 		return
 	}
@@ -106,10 +106,10 @@ func (p *process) begin(l generation, late bool) {
 		with.disk, hit = l.image.strip(r), HitReseeded
 	case !late && r.generation == l.back: // it missed the reseed that is undone
 		with.disk = r.disk
-	case r.aside.disk != nil && (!late && r.aside.generation == l.back || p.fed.opts.Mutant == backToAnything):
+	case r.aside.disk != nil && (!late && r.aside.generation == l.back || p.fleet.opts.Mutant == backToAnything):
 		with.disk = r.aside.disk
 	default:
-		with.disk, hit = p.fed.newDisk(), HitJoined
+		with.disk, hit = p.fleet.newDisk(), HitJoined
 		a := l.history.author(p.Name)
 		a.lost, a.replaced = true, true
 	}
@@ -118,7 +118,7 @@ func (p *process) begin(l generation, late bool) {
 	}
 	r.database = with
 	p.start()
-	p.fed.hit(hit)
+	p.fleet.hit(hit)
 }
 
 // join brings nodes that missed the last reseed of a region into the new generation. If every
@@ -128,7 +128,7 @@ func (f *simulation) join(region string) {
 	if len(f.globals) > 0 && f.globals[0].Up() {
 		f.globals[0].register(region, l.number)
 	}
-	late := slices.ContainsFunc(all, func(p *process) bool { return p.lanes[0].generation == l.number })
+	late := slices.ContainsFunc(all, func(p *process) bool { return p.shards[0].generation == l.number })
 	for _, p := range all {
 		p.begin(l, late)
 	}
@@ -141,7 +141,7 @@ func (r *replica) truth(from database) *history {
 	s, err := from.disk.copy().open(r)
 	must(err)
 	defer func() { must(s.Close()) }()
-	v, m := r.viewOf(s), newHistory(r.history.cluster, r.history.lane, r.history.tables)
+	v, m := r.viewOf(s), newHistory(r.history.cluster, r.history.shard, r.history.tables)
 	for at, rows := range of.was { // peers are told of them one after the other
 		if !v.have.At(at.Incarnation.Node).Before(at) {
 			m.was[at] = rows

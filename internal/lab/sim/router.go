@@ -17,7 +17,7 @@ import (
 // router drives the copies that one router has of the directories. It follows each region at
 // the first global node that it can reach.
 type router struct {
-	fed     *simulation
+	fleet   *simulation
 	life    *kernel.Life // nil while it is down
 	regions []*followed
 	ticks   int
@@ -33,7 +33,7 @@ type followed struct {
 const routerName = "router-1"
 
 func newRouter(f *simulation) *router {
-	t := &router{fed: f}
+	t := &router{fleet: f}
 	for _, name := range f.plan.Spec.Regions {
 		t.regions = append(t.regions, &followed{name: name, copy: directory.NewRegion(fleetName, name, t.now())})
 	}
@@ -60,8 +60,8 @@ func (t *router) crash() { t.stop() }
 func (t *router) Up() bool { return t.life != nil }
 
 func (t *router) now() instant.Instant {
-	now := t.fed.world.Now()
-	return instant.Of(t.fed.world.Epoch.Add(now), now)
+	now := t.fleet.world.Now()
+	return instant.Of(t.fleet.world.Epoch.Add(now), now)
 }
 
 func (t *router) tick() {
@@ -70,7 +70,7 @@ func (t *router) tick() {
 		t.follow(c)
 		c.copy.Trim(t.now())
 	}
-	t.fed.world.After(pathEvery, t.life, t.tick)
+	t.fleet.world.After(pathEvery, t.life, t.tick)
 }
 
 // follow keeps the session with a global node, and asks it for changes and confirmations.
@@ -78,7 +78,7 @@ func (t *router) follow(c *followed) {
 	if c.from != nil && c.from.Broken() {
 		c.from = nil
 	}
-	for _, g := range t.fed.globals {
+	for _, g := range t.fleet.globals {
 		if c.from == nil {
 			c.from = g.subscribe(routerName, t.life, string(c.name))
 		}
@@ -121,7 +121,7 @@ func (t *router) confirm(c *followed) {
 }
 
 func (t *router) note(c *followed, what, text string) {
-	t.fed.world.Note(what, routerName+"/"+string(c.name), []byte(text))
+	t.fleet.world.Note(what, routerName+"/"+string(c.name), []byte(text))
 }
 
 // checkRouter compares the router's answers about every app with the machines that the regions have.
@@ -145,11 +145,11 @@ func (t *router) checkApp(app fleet.App) error {
 	for _, c := range t.regions {
 		s := c.copy.AppStatus(app, t.now())
 		all = append(all, s)
-		want := presence.ClassOf(t.fed.of(string(c.name))[0].reporter.machines()[app])
+		want := presence.ClassOf(t.fleet.of(string(c.name))[0].reporter.machines()[app])
 		if want > 0 {
 			run = append(run, c.name)
 		}
-		state, braked := s.Part.State, s.Braked || slices.ContainsFunc(t.fed.globals, func(g *process) bool { return g.lane(string(c.name)).directory.core.Braked(app) })
+		state, braked := s.Part.State, s.Braked || slices.ContainsFunc(t.fleet.globals, func(g *process) bool { return g.shard(string(c.name)).directory.core.Braked(app) })
 		switch {
 		case want > 0 && s.MayPrune(), want == 0 && state == coverage.Live && !braked,
 			!braked && (s.Class != want || want > 0 && state != coverage.Live || want == 0 && !s.MayPrune()):

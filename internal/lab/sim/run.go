@@ -100,13 +100,13 @@ func (f *simulation) run() error {
 func (f *simulation) start() {
 	f.world.Net.SetWeather(calm)
 	for _, p := range f.all {
-		p.Lanes[0].Alone = p == f.all[0] || f.all[0].Cluster != p.Cluster
+		p.Shards[0].Alone = p == f.all[0] || f.all[0].Cluster != p.Cluster
 		if !p.joinsLate() {
 			p.start()
 		}
 	}
 	for _, p := range f.all {
-		p.Lanes[0].Alone = false
+		p.Shards[0].Alone = false
 	}
 	if f.opts.Globals > 0 {
 		f.router = newRouter(f)
@@ -149,10 +149,10 @@ func (f *simulation) heal() error {
 // heal sets the clock and the tables of p right, and starts it.
 func (p *process) heal() {
 	p.Skew = 0
-	if p.lanes[0].lacking {
+	if p.shards[0].lacking {
 		p.stop() // an upgrade: real databases change their tables only when they are opened
 	}
-	p.define(definition{sized: p.fed.opts.redefines()})
+	p.define(definition{sized: p.fleet.opts.redefines()})
 	p.start()
 }
 
@@ -192,7 +192,7 @@ func (f *simulation) ready() error {
 		if !p.ConnectedToAll() {
 			return fmt.Errorf("%s is not connected with all its peers", p.Name)
 		}
-		for _, r := range p.lanes {
+		for _, r := range p.shards {
 			if !r.Begun() {
 				return fmt.Errorf("%s may not write yet", r.ID())
 			}
@@ -208,7 +208,7 @@ func (f *simulation) received() error {
 	}
 	first := map[*history]*replica{}
 	for _, p := range f.all {
-		for _, r := range p.lanes {
+		for _, r := range p.shards {
 			o := cmp.Or(first[r.history], r)
 			first[r.history] = o
 			if a, b := r.Store.Received(), o.Store.Received(); !maps.Equal(a.Nodes, b.Nodes) || !maps.Equal(a.Shared, b.Shared) {
@@ -248,7 +248,7 @@ func (f *simulation) settle(id, says string, within time.Duration, ok func() err
 func (f *simulation) calmDay() error {
 	before := f.counts().Syncs
 	for i, p := range f.all {
-		for _, r := range p.lanes {
+		for _, r := range p.shards {
 			n := 1<<30 + i
 			_, err := r.Update(func(tx store.Tx) error {
 				if !r.Peers {
@@ -274,7 +274,7 @@ func (f *simulation) calmDay() error {
 // counts sums what all replicas have counted.
 func (f *simulation) counts() (sum kernel.Counts) {
 	for _, p := range f.all {
-		for _, r := range p.lanes {
+		for _, r := range p.shards {
 			sum.Early, sum.Failed, sum.Repairs, sum.Syncs = sum.Early+r.Counts.Early, sum.Failed+r.Counts.Failed, sum.Repairs+r.Counts.Repairs, sum.Syncs+r.Counts.Syncs
 		}
 	}

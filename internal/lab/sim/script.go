@@ -112,7 +112,7 @@ func (f *simulation) perform(a kernel.Action) {
 	case "image":
 		p.takeImages()
 	case "start", "older":
-		for _, r := range p.lanes {
+		for _, r := range p.shards {
 			if !p.Up() {
 				r.lacking = a.Kind == "older"
 			}
@@ -136,7 +136,7 @@ func (f *simulation) perform(a kernel.Action) {
 		p.stop()
 		p.replaceDisks(a.Kind == "old-disk")
 	default:
-		if r := p.lanes[int(a.At/time.Millisecond)%len(p.lanes)]; p.Up() {
+		if r := p.shards[int(a.At/time.Millisecond)%len(p.shards)]; p.Up() {
 			r.do(a.Kind, with, chance)
 		}
 	}
@@ -149,12 +149,12 @@ func (p *process) jumpClock(chance *rand.Rand) {
 	if chance.IntN(2) == 0 {
 		p.Skew *= 24 * 60 * 60 / 4
 	}
-	for _, r := range p.lanes {
+	for _, r := range p.shards {
 		if p.Up() {
 			n, err := r.Store.Forget(context.Background(), p.Wall().Add(-runner.TombstoneAge), 1000)
 			must(err)
 			if n > 0 {
-				p.fed.world.Fail(fmt.Errorf("%s drops %d tombstones after %v, because its clock is %v off", r.ID(), n, p.World.Now(), p.Skew))
+				p.fleet.world.Fail(fmt.Errorf("%s drops %d tombstones after %v, because its clock is %v off", r.ID(), n, p.World.Now(), p.Skew))
 			}
 		}
 	}
@@ -162,7 +162,7 @@ func (p *process) jumpClock(chance *rand.Rand) {
 
 func (p *process) start() {
 	if !p.Up() {
-		p.Generation = p.lanes[0].generation
+		p.Generation = p.shards[0].generation
 		p.Start()
 		p.startReports()
 	}
@@ -182,7 +182,7 @@ func (p *process) crash() {
 
 // takeImages copies the disks of p, so that they can be put back later.
 func (p *process) takeImages() {
-	for _, r := range p.lanes {
+	for _, r := range p.shards {
 		r.image = r.database
 		r.image.disk = r.disk.copy()
 	}
@@ -190,13 +190,13 @@ func (p *process) takeImages() {
 
 // replaceDisks replaces the disks of p, which is down: by an old copy, or by empty ones.
 func (p *process) replaceDisks(old bool) {
-	for _, r := range p.lanes {
+	for _, r := range p.shards {
 		before := r.history // an image may be from before a reseed
 		if old && r.image.disk != nil {
 			r.database = r.image
 			r.disk = r.image.disk.copy()
 		} else {
-			r.disk = p.fed.newDisk()
+			r.disk = p.fleet.newDisk()
 		}
 		for _, m := range []*history{before, r.history} {
 			a := m.author(p.Name)
@@ -205,7 +205,7 @@ func (p *process) replaceDisks(old bool) {
 	}
 }
 
-// do performs an action that is about one lane of a running process.
+// do performs an action that is about one shard of a running process.
 func (r *replica) do(kind string, with *process, chance *rand.Rand) {
 	m, peer := r.history, with.Name
 	connected := with != r.proc && r.proc.Connected(with.Process)
@@ -214,20 +214,20 @@ func (r *replica) do(kind string, with *process, chance *rand.Rand) {
 		r.write(chance)
 	case kind == "push-again" && len(m.pushed) > 0: // any node may receive any changeset, more than once
 		c := m.pushed[len(m.pushed)-1-chance.IntN(min(len(m.pushed), 20))]
-		if of := r.fed.named[string(c.Incarnation.Node)]; of != nil {
+		if of := r.fleet.named[string(c.Incarnation.Node)]; of != nil {
 			with = of
 		}
 		r.Push(with.Process, []record.Changeset{c})
 	case kind == "ask" && connected:
 		r.Sync(peer, store.Question{Have: r.Store.Received()}, store.Sync, func(bool) {})
 	case kind == "part" && connected:
-		r.takePart(with.lane(r.Name), chance.IntN(12))
+		r.takePart(with.shard(r.Name), chance.IntN(12))
 	case kind == "compare" && connected:
 		r.Repair(peer)
 	case kind == "forget":
 		r.forget()
 	case kind == "evict" && with != r.proc && r.Peers: // the node often runs, and is connected
-		if m.mistakes = m.mistakes || r.fed.opts.Seed%2 == 0 && chance.IntN(3) > 0; !m.mistakes { // evict a name that no node has
+		if m.mistakes = m.mistakes || r.fleet.opts.Seed%2 == 0 && chance.IntN(3) > 0; !m.mistakes { // evict a name that no node has
 			peer = record.Node(fmt.Sprint("once", chance.IntN(100)))
 		}
 		_, err := r.Store.Evict(context.Background(), peer, record.Position{})
@@ -241,9 +241,9 @@ func (r *replica) do(kind string, with *process, chance *rand.Rand) {
 		before := r.look()
 		must(r.Store.ForgetNodes(context.Background(), chance.IntN(4), met...))
 		r.invalidate()
-		r.fed.world.Fail(m.forgottenNodes(before, r.look()))
+		r.fleet.world.Fail(m.forgottenNodes(before, r.look()))
 		r.did("forgets nodes")
-	case kind == "damage" && r.fed.damage:
+	case kind == "damage" && r.fleet.damage:
 		m.damaged = true
 		r.Store.(interface{ Damage(func(int) int) }).Damage(chance.IntN)
 		r.invalidate()
@@ -311,13 +311,13 @@ func (r *replica) write(chance *rand.Rand) {
 		return errors.Join(errs...)
 	})
 	if err != nil && !errors.Is(err, store.ErrOvertaken) && !r.constrained() {
-		r.fed.world.Fail(fmt.Errorf("%s writes: %w", r.ID(), err))
+		r.fleet.world.Fail(fmt.Errorf("%s writes: %w", r.ID(), err))
 	}
 }
 
 // put writes one row, if it ranks above what is there.
 func (r *replica) put(table string, row ...record.Value) {
 	if _, err := r.Update(func(tx store.Tx) error { return tx.Put(table, row) }); err != nil && !errors.Is(err, store.ErrOvertaken) && !r.proc.full {
-		r.fed.world.Fail(fmt.Errorf("%s writes %v: %w", r.ID(), row, err))
+		r.fleet.world.Fail(fmt.Errorf("%s writes %v: %w", r.ID(), row, err))
 	}
 }

@@ -86,7 +86,7 @@ func TestAScriptIsPerformedAsItIs(t *testing.T) {
 	}
 }
 
-// A region that leaves a trace in another's lane would be noticed.
+// A region that leaves a trace in another's shard would be noticed.
 func TestTracesTellWhatHappens(t *testing.T) {
 	o := Options{Seed: 5, Regions: 2, Nodes: 2}.withDefaults()
 	r := Run(o)

@@ -99,12 +99,12 @@ type simulation struct {
 	bug         bool                    // the program fails on poisoned machines, see World.Break in the tests
 }
 
-// process is a node of a region, which has one lane, or a global node, which has a lane for
+// process is a node of a region, which has one shard, or a global node, which has a shard for
 // each region.
 type process struct {
 	*kernel.Process
-	fed      *simulation
-	lanes    []*replica
+	fleet    *simulation
+	shards   []*replica
 	full     bool      // its disk refuses every write
 	refused  int       // writes that the full disk has refused
 	restarts int       // in its crash loop
@@ -112,16 +112,16 @@ type process struct {
 	reporter *reporter // of this start of a region's node, if the report path is played
 }
 
-// replica is one lane of a process, and its disk.
+// replica is one shard of a process, and its disk.
 type replica struct {
-	*kernel.Lane
-	proc *process
-	fed  *simulation
+	*kernel.Shard
+	proc  *process
+	fleet *simulation
 	definition
 	database
 	image     database         // a copy, which may be put back; its disk is nil if there is none
 	aside     database         // its data of an earlier generation, kept for an undo
-	directory *regionDirectory // of a global node's lane, if the report path is played
+	directory *regionDirectory // of a global node's shard, if the report path is played
 	had       record.Received  // what it had received at the last check; empty after a start
 	changes   uint64           // events that may have changed its store
 
@@ -131,7 +131,7 @@ type replica struct {
 }
 
 // invalidate must be called whenever the store may have changed.
-func (r *replica) invalidate() { r.content, r.claims, r.fed.compared = nil, nil, nil }
+func (r *replica) invalidate() { r.content, r.claims, r.fleet.compared = nil, nil, nil }
 
 func newSimulation(o Options) (*simulation, error) {
 	f := &simulation{
@@ -160,7 +160,7 @@ func newSimulation(o Options) (*simulation, error) {
 	if f.plan, err = lab.NewPlan(lab.Spec{Regions: o.names, Workers: o.Nodes, Globals: o.Globals, Routers: min(o.Globals, 1)}); err != nil {
 		return nil, err
 	}
-	var lanes []*history // of the global nodes
+	var shards []*history // of the global nodes
 	for _, r := range f.plan.Spec.Regions {
 		all := tables()
 		if o.hosts {
@@ -170,11 +170,11 @@ func newSimulation(o Options) (*simulation, error) {
 		for _, n := range f.plan.In(r) {
 			f.add(string(r), n, h)
 		}
-		lanes = append(lanes, newHistory("global", string(r), append(tables(), reportTable)))
+		shards = append(shards, newHistory("global", string(r), append(tables(), reportTable)))
 	}
 	regions := len(f.all)
 	for _, n := range f.plan.Of(lab.Global) {
-		f.add("global", n, lanes...)
+		f.add("global", n, shards...)
 	}
 	f.globals = f.all[regions:]
 	return f, nil
@@ -190,20 +190,20 @@ func (f *simulation) close() {
 	_ = os.RemoveAll(f.files)
 }
 
-func (f *simulation) add(cluster string, n lab.Node, lanes ...*history) {
-	p := &process{fed: f}
-	var all []*kernel.Lane
-	for _, h := range lanes {
-		r := &replica{proc: p, fed: f, database: database{disk: f.newDisk(), history: h}}
-		r.Lane = &kernel.Lane{
-			Name: h.lane, Peers: cluster != "global", Wrote: func(c record.Changeset) { f.world.Fail(r.history.wrote(f, c)) }, Did: r.did,
-			Open: func(*kernel.Lane) kernel.Store {
+func (f *simulation) add(cluster string, n lab.Node, shards ...*history) {
+	p := &process{fleet: f}
+	var all []*kernel.Shard
+	for _, h := range shards {
+		r := &replica{proc: p, fleet: f, database: database{disk: f.newDisk(), history: h}}
+		r.Shard = &kernel.Shard{
+			Name: h.shard, Peers: cluster != "global", Wrote: func(c record.Changeset) { f.world.Fail(r.history.wrote(f, c)) }, Did: r.did,
+			Open: func(*kernel.Shard) kernel.Store {
 				s, err := r.disk.open(r)
 				must(err)
 				return s
 			},
 		}
-		p.lanes, all = append(p.lanes, r), append(all, r.Lane)
+		p.shards, all = append(p.shards, r), append(all, r.Shard)
 	}
 	p.Process = f.world.Add(cluster, record.Node(n.Name), all...)
 	f.all, f.named[string(n.Name)] = append(f.all, p), p
@@ -214,7 +214,7 @@ func (f *simulation) hit(state string) { f.hits[state]++ }
 // each calls fn with every replica and its present content.
 func (f *simulation) each(fn func(*replica, *view) error) error {
 	for _, p := range f.all {
-		for _, r := range p.lanes {
+		for _, r := range p.shards {
 			if err := fn(r, r.look()); err != nil {
 				return err
 			}
@@ -223,9 +223,9 @@ func (f *simulation) each(fn func(*replica, *view) error) error {
 	return nil
 }
 
-// lane returns the lane of a region at a global node.
-func (p *process) lane(region string) *replica {
-	return p.lanes[slices.IndexFunc(p.lanes, func(r *replica) bool { return r.Name == region })]
+// shard returns the shard of a region at a global node.
+func (p *process) shard(region string) *replica {
+	return p.shards[slices.IndexFunc(p.shards, func(r *replica) bool { return r.Name == region })]
 }
 
 // constrained reports whether the node refuses values from poison on.
@@ -234,24 +234,24 @@ func (r *replica) constrained() bool { return strings.HasSuffix(string(r.proc.Na
 // did checks the properties after an event at a replica.
 func (r *replica) did(what string) {
 	r.invalidate()
-	if r.fed.world.Failed() {
+	if r.fleet.world.Failed() {
 		return
 	}
-	if r.changes++; r.fed.stage != nil {
+	if r.changes++; r.fleet.stage != nil {
 		digest := r.Store.Received().Digest()
-		r.fed.world.Note(what, r.ID(), digest[:])
+		r.fleet.world.Note(what, r.ID(), digest[:])
 		r.directory.read()
 		return
 	}
 	if what == "opens" {
 		r.had = record.Received{}
 	}
-	if n := uint64(len(r.fed.all)); n > 16 && r.fed.world.Events()%n > 0 {
+	if n := uint64(len(r.fleet.all)); n > 16 && r.fleet.world.Events()%n > 0 {
 		return // in a large cluster only some events are checked
 	}
-	if !r.fed.opts.unchecked {
-		if err := r.fed.check(r.look()); err != nil {
-			r.fed.world.Fail(fmt.Errorf("%s %s: %w", r.ID(), what, err))
+	if !r.fleet.opts.unchecked {
+		if err := r.fleet.check(r.look()); err != nil {
+			r.fleet.world.Fail(fmt.Errorf("%s %s: %w", r.ID(), what, err))
 		}
 	}
 	r.directory.read()

@@ -89,7 +89,7 @@ func scatter(f *simulation, r *rand.Rand, n int, kinds []string) (s kernel.Scrip
 
 // joinsLate reports whether p is a newcomer: it does not run at first.
 func (p *process) joinsLate() bool {
-	return p.fed.opts.hasNewcomers() && p.Cluster != "global" && strings.HasSuffix(string(p.Name), fmt.Sprint("-", p.fed.opts.Nodes))
+	return p.fleet.opts.hasNewcomers() && p.Cluster != "global" && strings.HasSuffix(string(p.Name), fmt.Sprint("-", p.fleet.opts.Nodes))
 }
 
 // awaitsNewcomer reports whether p may hear of a newcomer at any moment. Until then p must not
@@ -97,10 +97,10 @@ func (p *process) joinsLate() bool {
 // early; simulated ones may keep none. Met lists the peers that p takes for connected: behind a
 // cut, these may have ended since.
 func (p *process) awaitsNewcomer(met []record.Node) bool {
-	all := p.fed.of(p.Cluster)
+	all := p.fleet.of(p.Cluster)
 	return slices.ContainsFunc(all, func(n *process) bool {
 		heard := func(o *process) bool {
-			return o != n && o.Up() && o.lanes[0].Store.Received().At(n.Name) != (record.Position{})
+			return o != n && o.Up() && o.shards[0].Store.Received().At(n.Name) != (record.Position{})
 		}
 		return n.joinsLate() && n != p && !heard(p) && (len(met) > 0 || !slices.ContainsFunc(all, heard))
 	})
@@ -113,12 +113,12 @@ const loopMany = 5
 func (p *process) restart() {
 	p.crash()
 	p.start()
-	if p.restarts++; p.restarts >= loopMany && slices.ContainsFunc(p.fed.of(p.Cluster), func(o *process) bool { return p.lacks(o) && !p.Reaches(o.Process) }) {
-		p.fed.hit(HitLooped)
+	if p.restarts++; p.restarts >= loopMany && slices.ContainsFunc(p.fleet.of(p.Cluster), func(o *process) bool { return p.lacks(o) && !p.Reaches(o.Process) }) {
+		p.fleet.hit(HitLooped)
 	}
 }
 
 // lacks reports whether p has not received everything that o, which runs, has written.
 func (p *process) lacks(o *process) bool {
-	return o.Up() && p.lanes[0].Store.Received().At(o.Name).Before(o.lanes[0].Store.Received().At(o.Name))
+	return o.Up() && p.shards[0].Store.Received().At(o.Name).Before(o.shards[0].Store.Received().At(o.Name))
 }

@@ -23,7 +23,7 @@ import (
 type Stage struct {
 	*kernel.World
 
-	fed    *simulation
+	fleet  *simulation
 	nodes  map[fleet.Region][]*Node
 	report func(Report)
 	full   float64 // share of pushes that are dropped during the background script
@@ -47,7 +47,7 @@ func NewStage(seed uint64, spread time.Duration, arrives func(Report)) (*Stage, 
 	if err != nil {
 		return nil, err
 	}
-	s := &Stage{World: f.world, fed: f, nodes: map[fleet.Region][]*Node{}, report: arrives}
+	s := &Stage{World: f.world, fleet: f, nodes: map[fleet.Region][]*Node{}, report: arrives}
 	f.stage, f.bug = s, true
 	s.full, s.Full = s.Full, 0
 	for _, p := range f.all[:len(f.all)-len(f.globals)] {
@@ -63,9 +63,9 @@ func (s *Stage) arrive(o *reporter, m report.Message, via *subscription) {
 		if via.Broken() {
 			return global.Verdict{}
 		}
-		lane := at.lane(string(region))
-		v := lane.directory.judge(o, m, via.Session)
-		s.Note("judges", lane.ID(), textOf([]any{m, v}))
+		shard := at.shard(string(region))
+		v := shard.directory.judge(o, m, via.Session)
+		s.Note("judges", shard.ID(), textOf([]any{m, v}))
 		return v
 	}})
 }
@@ -82,12 +82,12 @@ func (s *Stage) Nodes(region fleet.Region) []*Node { return s.nodes[region] }
 
 // Directory returns the router's copy of the directory of a region, once the stage runs.
 func (s *Stage) Directory(region fleet.Region) *directory.Region {
-	all := s.fed.router.regions
+	all := s.fleet.router.regions
 	return all[slices.IndexFunc(all, func(c *followed) bool { return c.name == region })].copy
 }
 
 // Instant returns the router's time.
-func (s *Stage) Instant() instant.Instant { return s.fed.router.now() }
+func (s *Stage) Instant() instant.Instant { return s.fleet.router.now() }
 
 // globalsSpared lists the actions that a background script leaves out at global nodes. After
 // them a global node may refuse or lack the reports of every region for a long time.
@@ -96,7 +96,7 @@ var globalsSpared = strings.Fields("clock older empty-disk old-disk damage")
 // Background performs the script of the seed from now on: its work and faults in one region and
 // at the global nodes, and its weather. At the end of the script it heals these faults.
 func (s *Stage) Background(region fleet.Region) {
-	f := s.fed
+	f := s.fleet
 	s.Full = s.full
 	s.Net.SetWeather(storms[s.Stream("conditions").IntN(len(storms))])
 	for _, a := range newScript(f) {
@@ -119,14 +119,14 @@ func (s *Stage) Background(region fleet.Region) {
 // Reseed restores the region of n from the copy that [Node.Copy] took. Some nodes miss the
 // command. It reports false if no global node runs that could register the new generation.
 func (s *Stage) Reseed(n *Node, chance *rand.Rand) bool {
-	r, before := n.proc.lanes[0], s.fed.generations[n.Cluster].number
-	s.fed.beginGeneration(n.Cluster, generation{history: r.truth(r.image), image: r.image.disk}, chance)
-	return s.fed.generations[n.Cluster].number > before
+	r, before := n.proc.shards[0], s.fleet.generations[n.Cluster].number
+	s.fleet.beginGeneration(n.Cluster, generation{history: r.truth(r.image), image: r.image.disk}, chance)
+	return s.fleet.generations[n.Cluster].number > before
 }
 
 // Join brings the nodes that missed a reseed of a region into its new generation.
 func (s *Stage) Join(region fleet.Region) {
-	if _, ok := s.fed.generations[string(region)]; ok {
-		s.fed.join(string(region))
+	if _, ok := s.fleet.generations[string(region)]; ok {
+		s.fleet.join(string(region))
 	}
 }

@@ -70,15 +70,15 @@ func (d definition) of(tables []schema.Table) (out []schema.Table) {
 
 // define changes the tables of one node.
 func (p *process) define(to definition) {
-	for _, r := range p.lanes {
+	for _, r := range p.shards {
 		if r.definition == to {
 			continue
 		}
 		if r.definition = to; !p.Up() {
 			continue
 		}
-		if slices.ContainsFunc(p.fed.of(p.Cluster), func(o *process) bool { return p.lacks(o) && o.lanes[0].definition != to }) {
-			p.fed.hit(HitRedefined)
+		if slices.ContainsFunc(p.fleet.of(p.Cluster), func(o *process) bool { return p.lacks(o) && o.shards[0].definition != to }) {
+			p.fleet.hit(HitRedefined)
 		}
 		r.defineTables()
 	}

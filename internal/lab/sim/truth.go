@@ -43,11 +43,11 @@ func (r rows) String() string {
 	return strings.Join(out, ", ")
 }
 
-// history is everything that was ever written in one lane of a cluster. Checks compare the
+// history is everything that was ever written in one shard of a cluster. Checks compare the
 // nodes with it.
 type history struct {
 	cluster  string // its name in the configuration of stores
-	lane     string
+	shard    string
 	tables   []schema.Table
 	nodes    map[record.Node]*author
 	was      map[record.Position]rows // all states of each node's owned rows, by position
@@ -75,9 +75,9 @@ type author struct {
 	forked   bool // its clock was behind, so its incarnation is lower than an earlier one
 }
 
-func newHistory(cluster, lane string, tables []schema.Table) *history {
+func newHistory(cluster, shard string, tables []schema.Table) *history {
 	return &history{
-		cluster: cluster, lane: lane, tables: tables, nodes: map[record.Node]*author{}, was: map[record.Position]rows{{}: {}},
+		cluster: cluster, shard: shard, tables: tables, nodes: map[record.Node]*author{}, was: map[record.Position]rows{{}: {}},
 		acks: map[place][]written{}, dropped: map[dot]bool{}, late: map[dot]bool{}, unheard: map[record.Position]bool{},
 	}
 }
@@ -178,7 +178,7 @@ func (m *history) forgottenNodes(before, after *view) error {
 				continue
 			}
 			m.unheard[w.at] = true
-			if by := after.replica.fed.named[string(w.at.Incarnation.Node)]; !m.mistakes && by.joinsLate() && !m.author(by.Name).lost {
+			if by := after.replica.fleet.named[string(w.at.Incarnation.Node)]; !m.mistakes && by.joinsLate() && !m.author(by.Name).lost {
 				return fmt.Errorf("%s forgets nodes, and takes %v of a newcomer for received", after.replica.ID(), w.at)
 			}
 		}
@@ -195,7 +195,7 @@ type view struct {
 }
 
 func (v *view) covers(at record.Position) bool {
-	return v.have.Shared.Covers(v.replica.fed.opts.Mutant.Origin(at))
+	return v.have.Shared.Covers(v.replica.fleet.opts.Mutant.Origin(at))
 }
 
 // look reads the content of a replica in the way in which peers receive it. Callers must not

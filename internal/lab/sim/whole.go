@@ -18,7 +18,7 @@ func (o Options) inParts() bool { return o.Seed%3 == 0 || o.Mutant != "" }
 // limits: answers in parts, repairs, and the owned rows of a node that has lost its disk or
 // was evicted.
 func transactionsAreWhole(v *view) error {
-	m, f := v.replica.history, v.replica.fed
+	m, f := v.replica.history, v.replica.fleet
 	if f.opts.inParts() && f.opts.Mutant != pageByPage || m.damaged || f.counts().Repairs > 0 {
 		return nil
 	}

@@ -26,7 +26,7 @@ import (
 // the properties of this package are checked meanwhile. One goroutine may change a World;
 // several may look at it.
 type World struct {
-	fed   *simulation
+	fleet *simulation
 	truth *lab.Truth
 
 	looks sync.Mutex // one at a time
@@ -49,15 +49,15 @@ func NewWorld(seed uint64, spec lab.Spec) (*World, error) {
 	}
 	f.world.Net.SetWeather(calm)
 	f.world.Full, f.damage = 0, false
-	w := &World{fed: f, truth: lab.NewTruth()}
+	w := &World{fleet: f, truth: lab.NewTruth()}
 	return w, w.WaitReady(context.Background(), f.plan.Nodes...)
 }
 
 // Trace is a hash over the course that the world took.
-func (w *World) Trace() kernel.Trace { return w.fed.world.Trace() }
+func (w *World) Trace() kernel.Trace { return w.fleet.world.Trace() }
 
 // Plan returns the nodes. They have no addresses.
-func (w *World) Plan() lab.Plan { return w.fed.plan }
+func (w *World) Plan() lab.Plan { return w.fleet.plan }
 
 // Start starts those of the nodes that do not run.
 func (w *World) Start(_ context.Context, nodes ...lab.Node) error {
@@ -74,29 +74,29 @@ func (w *World) Kill(_ context.Context, nodes ...lab.Node) error {
 
 func (w *World) each(nodes []lab.Node, do func(server)) error {
 	for _, n := range nodes {
-		do(w.fed.server(n))
+		do(w.fleet.server(n))
 	}
 	return nil
 }
 
 // Down returns the nodes that do not run.
 func (w *World) Down() []lab.Node {
-	return slices.DeleteFunc(slices.Clone(w.fed.plan.Nodes), func(n lab.Node) bool { return w.fed.server(n).Up() })
+	return slices.DeleteFunc(slices.Clone(w.fleet.plan.Nodes), func(n lab.Node) bool { return w.fleet.server(n).Up() })
 }
 
 // Add makes the network worse.
-func (w *World) Add(r link.Rule) { w.fed.addRule(r) }
+func (w *World) Add(r link.Rule) { w.fleet.addRule(r) }
 
 // HealNetwork makes the network whole.
-func (w *World) HealNetwork() { w.fed.world.Net.Heal() }
+func (w *World) HealNetwork() { w.fleet.world.Net.Heal() }
 
 // Now returns the virtual time.
-func (w *World) Now() time.Time { return w.fed.world.Epoch.Add(w.fed.world.Now()) }
+func (w *World) Now() time.Time { return w.fleet.world.Epoch.Add(w.fleet.world.Now()) }
 
 // process returns the process of a node; nil for a router.
-func (w *World) process(n lab.Node) *process { return w.fed.named[string(n.Name)] }
+func (w *World) process(n lab.Node) *process { return w.fleet.named[string(n.Name)] }
 
-func (w *World) isDown(n lab.Node) bool { return !w.fed.server(n).Up() }
+func (w *World) isDown(n lab.Node) bool { return !w.fleet.server(n).Up() }
 
 // Ready reports why a node is not ready, or nil.
 func (w *World) Ready(_ context.Context, n lab.Node) error {
@@ -108,7 +108,7 @@ func (w *World) Ready(_ context.Context, n lab.Node) error {
 	case p != nil:
 		return p.ready()
 	}
-	for _, c := range w.fed.router.regions {
+	for _, c := range w.fleet.router.regions {
 		if c.from == nil || c.from.Broken() {
 			return fmt.Errorf("it does not follow region %s", c.name)
 		}
@@ -124,8 +124,8 @@ func (p *process) ready() error {
 			return fmt.Errorf("it is not connected with %s", o.Name)
 		}
 	}
-	if p.reporter != nil && !p.reporter.fit() {
-		return errors.New("it is not fit")
+	if p.reporter != nil && !p.reporter.ready() {
+		return errors.New("it is not ready")
 	}
 	return nil
 }
@@ -135,7 +135,7 @@ const readyWithin = 2 * time.Minute
 
 // WaitReady lets time pass until these nodes are ready.
 func (w *World) WaitReady(ctx context.Context, nodes ...lab.Node) error {
-	return w.fed.settle("READY", "nodes become ready", readyWithin, func() error {
+	return w.fleet.settle("READY", "nodes become ready", readyWithin, func() error {
 		for _, n := range nodes {
 			if err := w.Ready(ctx, n); err != nil {
 				return fmt.Errorf("node %v is not ready: %w", n, err)
@@ -150,8 +150,8 @@ func (w *World) Truth() *lab.Truth { return w.truth }
 
 // Offer makes changes happen on a worker. Its node hears of them when it runs.
 func (w *World) Offer(_ context.Context, worker int, changes ...lab.Change) error {
-	place := w.fed.plan.Places()[worker]
-	h := w.fed.named[string(place.Worker)].host
+	place := w.fleet.plan.Places()[worker]
+	h := w.fleet.named[string(place.Worker)].host
 	for _, c := range changes {
 		switch {
 		case c.Gone:
@@ -169,8 +169,8 @@ func (w *World) Offer(_ context.Context, worker int, changes ...lab.Change) erro
 
 // Idle lets time pass until every node has written down what its worker runs.
 func (w *World) Idle(context.Context) error {
-	return w.fed.settle("IDLE", "nodes learn what their workers run", readyWithin, func() error {
-		for _, n := range w.fed.plan.Of(lab.Region) {
+	return w.fleet.settle("IDLE", "nodes learn what their workers run", readyWithin, func() error {
+		for _, n := range w.fleet.plan.Of(lab.Region) {
 			if !w.process(n).host.ready() {
 				return fmt.Errorf("worker %v: %w", n, errDown)
 			}
@@ -186,13 +186,13 @@ func (w *World) Idle(context.Context) error {
 // Break gives the program of every region node a bug: it withholds machines of
 // [poison.App] that others run.
 func (w *World) Break() error {
-	w.fed.bug = true
+	w.fleet.bug = true
 	return nil
 }
 
 // Repair takes the bug away.
 func (w *World) Repair() error {
-	w.fed.bug = false
+	w.fleet.bug = false
 	return nil
 }
 
@@ -201,7 +201,7 @@ func (w *World) Withheld(_ context.Context, n lab.Node) (out []lab.Withheld, err
 	if w.isDown(n) {
 		return nil, errDown
 	}
-	for _, h := range w.process(n).lanes[0].withheld() {
+	for _, h := range w.process(n).shards[0].withheld() {
 		reason := h.Reason
 		if h.Table == table.Machines { // a real program panics
 			reason = store.ReasonPanic
@@ -213,14 +213,14 @@ func (w *World) Withheld(_ context.Context, n lab.Node) (out []lab.Withheld, err
 
 // Release has a region node judge again what it withholds.
 func (w *World) Release(_ context.Context, n lab.Node, _ string) error {
-	r := w.process(n).lanes[0]
+	r := w.process(n).shards[0]
 	r.defineTables()
 	return nil
 }
 
 // machines lists the machines that a node shows.
 func (w *World) machines(n lab.Node) (out []lab.Machine) {
-	for _, m := range w.process(n).lanes[0].machines() {
+	for _, m := range w.process(n).shards[0].machines() {
 		out = append(out, lab.Machine{Place: lab.Place{Region: n.Region, Worker: m.Worker}, ID: m.ID, App: m.App})
 	}
 	return out
@@ -242,7 +242,7 @@ func (w *World) Look(_ context.Context, n lab.Node) (v lab.View, err error) {
 	if w.isDown(n) {
 		return v, errDown
 	}
-	v = w.process(n).lanes[0].view()
+	v = w.process(n).shards[0].view()
 	v.Machines = w.machines(n)
 	v.Rows = uint64(len(v.Machines))
 	return v, nil
@@ -252,12 +252,12 @@ func (w *World) Look(_ context.Context, n lab.Node) (v lab.View, err error) {
 func (w *World) Directory(_ context.Context, n lab.Node) (lab.Directory, error) {
 	w.looks.Lock()
 	defer w.looks.Unlock()
-	d := lab.Directory{Classes: map[lab.Listing]presence.Class{}, Braked: map[lab.Listing]bool{}, Confirmed: map[fleet.Region]time.Duration{}, Lanes: map[fleet.Region]lab.View{}}
+	d := lab.Directory{Classes: map[lab.Listing]presence.Class{}, Braked: map[lab.Listing]bool{}, Confirmed: map[fleet.Region]time.Duration{}, Shards: map[fleet.Region]lab.View{}}
 	if w.isDown(n) {
 		return d, errDown
 	}
-	for _, lane := range w.process(n).lanes {
-		core, r := lane.directory.core, fleet.Region(lane.Name)
+	for _, shard := range w.process(n).shards {
+		core, r := shard.directory.core, fleet.Region(shard.Name)
 		for _, e := range core.ChangesSince(0, 10_000) {
 			if e.Presence != nil && e.Presence.Class > 0 {
 				d.Classes[lab.Listing{Region: r, App: e.Presence.App}] = e.Presence.Class
@@ -266,10 +266,10 @@ func (w *World) Directory(_ context.Context, n lab.Node) (lab.Directory, error) 
 		for _, app := range core.BrakedApps() {
 			d.Braked[lab.Listing{Region: r, App: app}] = true
 		}
-		if age, ok := core.Age(lane.directory.now()); ok {
+		if age, ok := core.Age(shard.directory.now()); ok {
 			d.Confirmed[r] = age
 		}
-		d.Lanes[r] = lane.view()
+		d.Shards[r] = shard.view()
 	}
 	return d, nil
 }
@@ -291,8 +291,8 @@ func (w *World) Lookup(ctx context.Context, n lab.Node, app fleet.App) (found la
 	if w.isDown(n) {
 		return found, errDown
 	}
-	for _, c := range w.fed.router.regions {
-		s := c.copy.AppStatus(app, w.fed.router.now())
+	for _, c := range w.fleet.router.regions {
+		s := c.copy.AppStatus(app, w.fleet.router.now())
 		if s.Class > 0 {
 			found.Regions = append(found.Regions, c.name)
 		}
@@ -314,7 +314,7 @@ func (w *World) Wait(ctx context.Context, d time.Duration) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return w.fed.world.Run(w.fed.world.Now() + d)
+	return w.fleet.world.Run(w.fleet.world.Now() + d)
 }
 
 // Repeat calls do again and again while time passes.
@@ -323,10 +323,10 @@ func (w *World) Repeat(every time.Duration, do func(context.Context) error) (sto
 	var next func()
 	next = func() {
 		if do(context.Background()) == nil {
-			w.fed.world.After(every, life, next)
+			w.fleet.world.After(every, life, next)
 		}
 	}
-	w.fed.world.After(every, life, next)
+	w.fleet.world.After(every, life, next)
 	return life.End
 }
 

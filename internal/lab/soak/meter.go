@@ -67,7 +67,7 @@ func (m *meter) measureRunning(ctx context.Context, p *process) error {
 			m.drills++
 		}
 		m.node = metrics
-		m.measureCopier(p)
+		m.measureCheckpointer(p)
 	}
 	return m.measureProcess(p.String(), p.cmd.Process.Pid)
 }
@@ -87,9 +87,9 @@ func (m *meter) measureProcess(name string, pid int) error {
 	return nil
 }
 
-// measureCopier measures the child of a node that makes its checkpoints. That is its oldest child:
+// measureCheckpointer measures the child of a node that makes its checkpoints. That is its oldest child:
 // the others are drills.
-func (m *meter) measureCopier(node *process) {
+func (m *meter) measureCheckpointer(node *process) {
 	all, _ := procfs.AllProcs() // without any, the series is too short
 	var oldest procfs.ProcStat
 	for _, p := range all {

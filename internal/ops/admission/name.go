@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/ops/survey"
@@ -41,7 +41,7 @@ func parsePattern(fleetName, text string) (pattern, error) {
 	switch id, errURI := identity.Parse(text); {
 	case errURI == nil && id.Fleet == fleetName:
 		ids = append(ids, identity.NewHolder(id, "").ID)
-	case len(parts) == 3 && parts[0] == trouble.RoleRegion:
+	case len(parts) == 3 && parts[0] == alarm.RoleRegion:
 		ids = append(ids, node(parts[1], name))
 	case len(parts) == 2:
 		if role, ok := roleOf(parts[0]); ok {
@@ -89,7 +89,7 @@ func (p pattern) choose(known []identity.ID) (identity.ID, bool, error) {
 
 // callerPath returns the name of an identity that may be no process, as revoke accepts it.
 func callerPath(id identity.ID) string {
-	return trouble.MemberPath(id.Role.String(), id.Region, id.Name)
+	return alarm.MemberPath(id.Role.String(), id.Region, id.Name)
 }
 
 // isCaller reports whether the pattern names an operator, or a client that need not be an edge.

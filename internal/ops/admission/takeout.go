@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
@@ -35,7 +35,7 @@ func (l leaver) takeOut(ctx context.Context) (machines uint64, err error) {
 		machines = reply.GetMachines()
 		return err
 	}
-	role := trouble.RoleEdge
+	role := alarm.RoleEdge
 	switch l.Role {
 	case identity.Node:
 		peers := l.peers(client.Region)
@@ -48,9 +48,9 @@ func (l leaver) takeOut(ctx context.Context) (machines uint64, err error) {
 		if found, err := l.insist(ctx, client.Global, l.peers(client.Global), evict); found || err != nil {
 			return 0, err
 		}
-		role = trouble.RoleGlobal // the other global nodes have never met it, but a router may have
+		role = alarm.RoleGlobal // the other global nodes have never met it, but a router may have
 	case identity.Router:
-		role = trouble.RoleRouter
+		role = alarm.RoleRouter
 	}
 	return 0, l.forget(ctx, role)
 }

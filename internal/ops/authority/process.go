@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/ops/admission"
 	"github.com/firebreak-dev/firebreak/internal/ops/survey"
@@ -87,7 +87,7 @@ type objections []string
 // add adds a line if some processes match. format has one verb, for their names.
 func (o *objections) add(all []Process, format string, match func(Process) bool) {
 	if found := names(all, match); len(found) > 0 {
-		*o = append(*o, fmt.Sprintf(format, trouble.JoinNames(found)))
+		*o = append(*o, fmt.Sprintf(format, alarm.JoinNames(found)))
 	}
 }
 

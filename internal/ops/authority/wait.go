@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 )
 
@@ -23,7 +23,7 @@ func (c change) await(ctx context.Context, what string, lags func(Process) bool)
 				return all, nil
 			}
 			if !slices.Equal(late, told) {
-				c.Note("waiting for %s to %s", trouble.JoinNames(late), what)
+				c.Note("waiting for %s to %s", alarm.JoinNames(late), what)
 			}
 			told, err = late, lateError(all, what, lags)
 		}

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/ops/survey"
 	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 )
@@ -36,7 +36,7 @@ func collect(ctx context.Context, c *client.Client, at client.Endpoint) *part {
 	survey.AddSwitches(ctx, c, named)
 	s := named[0]
 	p := &part{
-		of:    strings.TrimSpace(s.Role + " " + trouble.NodePath(s.Region, cmp.Or(s.Name, s.Address))),
+		of:    strings.TrimSpace(s.Role + " " + alarm.NodePath(s.Region, cmp.Or(s.Name, s.Address))),
 		files: map[string][]byte{},
 	}
 	err := c.Ask(ctx, client.AnyRole, at, func(ctx context.Context, conn *client.Conn) error {

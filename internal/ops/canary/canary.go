@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
@@ -41,7 +41,7 @@ func HoldsOf(holds []*routerpb.Hold) []Hold {
 }
 
 // Path returns REGION/WORKER, by which deny and release name the hold.
-func (h Hold) Path() string { return trouble.NodePath(h.Region, h.Worker) }
+func (h Hold) Path() string { return alarm.NodePath(h.Region, h.Worker) }
 
 // Subject names what is held, for example "app web in region iad".
 func (h Hold) Subject() string {
@@ -100,7 +100,7 @@ func (r *Router) Warning() string {
 	case r.Off:
 		return "has canaries switched off by no_canary: it sends each change to all its proxies"
 	case len(shared) > 0:
-		return "has connections that share a certificate: " + trouble.Abbreviate(shared) +
+		return "has connections that share a certificate: " + alarm.Abbreviate(shared) +
 			". They count as one proxy, so a bad row can reach all of them. " +
 			"Give each proxy a certificate with its own name."
 	}

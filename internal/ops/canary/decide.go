@@ -12,7 +12,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -98,9 +98,9 @@ func (a Answer) noHoldError(who string, row Row) error {
 			}
 		}
 	}
-	wanted := "an open hold of " + trouble.NodePath(row.region, row.worker)
+	wanted := "an open hold of " + alarm.NodePath(row.region, row.worker)
 	if row.machine != "" {
-		wanted = fmt.Sprintf("a hold of machine %q on %s", row.machine, trouble.NodePath(row.region, row.worker))
+		wanted = fmt.Sprintf("a hold of machine %q on %s", row.machine, alarm.NodePath(row.region, row.worker))
 	}
 	if len(lines) == 0 {
 		return fmt.Errorf("%s has %s, or any other hold", who, wanted)

@@ -17,8 +17,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/ops/canary"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/history"
@@ -35,11 +35,11 @@ type Answer struct {
 	// Age of the router's list of apps and regions; negative if it never had one.
 	DirectoryAgeMS int64 `json:"directory_age_ms"`
 
-	Regions   []Region          `json:"regions"`
-	Machines  []Machine         `json:"machines"`  // machines that get traffic come first, the best first
-	Attention []trouble.Trouble `json:"attention"` // problems that keep traffic away, each with the next command
-	Coverage  coverage.Entries  `json:"coverage"`
-	Complete  bool              `json:"complete"`
+	Regions   []Region         `json:"regions"`
+	Machines  []Machine        `json:"machines"`  // machines that get traffic come first, the best first
+	Attention []alarm.Alarm    `json:"attention"` // problems that keep traffic away, each with the next command
+	Coverage  coverage.Entries `json:"coverage"`
+	Complete  bool             `json:"complete"`
 
 	// Set only if no machine of the app is known.
 	Changes []history.Change `json:"changes,omitempty"` // recent changes of the app, the newest first
@@ -159,7 +159,7 @@ func fetch(ctx context.Context, conn *client.Conn, app string) (*view, error) {
 // explain fills in the answer from a router's view.
 func (a *Answer) explain(v *view, service string) error {
 	a.DirectoryAgeMS, a.Coverage, a.Complete = v.app.DirectoryAgeMS, v.app.Coverage, v.app.Complete
-	a.Machines, a.Attention = []Machine{}, []trouble.Trouble{}
+	a.Machines, a.Attention = []Machine{}, []alarm.Alarm{}
 	reports := map[string]appRegion{}
 	for _, r := range v.app.Regions {
 		reports[r.Region] = r

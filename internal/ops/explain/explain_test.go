@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/ops/canary"
 	"github.com/firebreak-dev/firebreak/internal/ops/machine"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -92,9 +92,9 @@ func TestSummarySaysThatMachinesWhoseChecksFailAreTried(t *testing.T) {
 	}
 }
 
-func TestTroublesOfSourcesAreShownOnlyForAnAppWithoutMachines(t *testing.T) {
-	around := overview.Fleet{Alarms: []trouble.Trouble{
-		{Kind: trouble.LeftOut}, {Kind: trouble.Source}, {Kind: trouble.Unsteady},
+func TestAlarmsOfSourcesAreShownOnlyForAnAppWithoutMachines(t *testing.T) {
+	around := overview.Fleet{Alarms: []alarm.Alarm{
+		{Kind: alarm.LeftOut}, {Kind: alarm.Source}, {Kind: alarm.Unsteady},
 	}}
 	one := Machine{Machine: machine.Machine{Derived: &machine.Derived{}}}
 	for want, machines := range map[int][]Machine{2: nil, 0: {one}} {

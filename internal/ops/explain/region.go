@@ -54,14 +54,14 @@ func (a *Answer) explainRegions(reports map[string]appRegion, around overview.Fl
 		if !c.Covered() {
 			r.AtLeast = reports[name].AtLeast
 		}
-		alarm := alarmOf(around, "region "+name)
+		found := alarmOf(around, "region "+name)
 		switch {
 		case c.AsOfMS > 0:
 			r.AgeMS = max(0, time.Now().UnixMilli()-c.AsOfMS)
 		case c.AgeMS > 0:
 			r.AgeMS = c.AgeMS
-		case alarm != nil && alarm.AgeMS > 0:
-			r.AgeMS = alarm.AgeMS
+		case found != nil && found.AgeMS > 0:
+			r.AgeMS = found.AgeMS
 		}
 		for _, m := range a.Machines {
 			if m.Region != name {

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/ops/host"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
@@ -73,14 +73,14 @@ func (w WaitConfig) reachedByRouter(ctx context.Context) (warnings []string, _ e
 		if errs[i] != nil || !tellsReach(f) {
 			continue
 		}
-		switch trouble.Reach(w.findSelf(f).GetReach()) {
-		case trouble.Answered:
+		switch alarm.Reach(w.findSelf(f).GetReach()) {
+		case alarm.Answered:
 			reached = true
-		case trouble.Denied, trouble.Revoked:
+		case alarm.Denied, alarm.Revoked:
 			missing = append(missing,
 				fmt.Errorf("the router at %s and this process do not accept each other's certificates: "+
 					"the router's log says why", routers[i]))
-		case trouble.NotTried:
+		case alarm.NotTried:
 			missing = append(missing, fmt.Errorf(
 				"the router at %s has not reached this host at %s yet; if this persists, open TCP port %s for the routers",
 				routers[i], own, portOf(own)))
@@ -111,7 +111,7 @@ func (w WaitConfig) reachedByRouter(ctx context.Context) (warnings []string, _ e
 // release does not report that, and one without a global node does not learn of new processes.
 func tellsReach(f *routerv1.FleetResponse) bool {
 	return slices.ContainsFunc(f.GetProcesses(), func(p *routerv1.Process) bool {
-		return p.GetRole() == trouble.RoleGlobal && trouble.Reach(p.GetReach()) == trouble.Answered
+		return p.GetRole() == alarm.RoleGlobal && alarm.Reach(p.GetReach()) == alarm.Answered
 	})
 }
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/ops/host"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
@@ -78,7 +78,7 @@ func checkPeers[P peer](ctx context.Context, w WaitConfig, peers []P, caughtUp b
 		case p.GetNode() == w.File.Shared().Node:
 		case p.GetConnected():
 			met = append(met, p.GetNode())
-		case p.GetState() == trouble.Alive:
+		case p.GetState() == alarm.Alive:
 			unmet = append(unmet, p.GetNode()+" ("+p.GetAddress()+")")
 		}
 	}
@@ -91,7 +91,7 @@ func checkPeers[P peer](ctx context.Context, w WaitConfig, peers []P, caughtUp b
 	}
 	if len(unmet) > 0 {
 		return nil, doubt{fmt.Errorf("this node cannot reach %s, which this node's peers see as alive: "+
-			"open UDP port %s between them, both ways", trouble.Abbreviate(unmet), port)}
+			"open UDP port %s between them, both ways", alarm.Abbreviate(unmet), port)}
 	}
 	return nil, nil
 }

@@ -129,7 +129,7 @@ func claimsIn(
 }
 
 // askClaims returns a node's claims of a machine, and the node's status. It fetches the status
-// first: if the node was fit before it answered, the answer is complete.
+// first: if the node was ready before it answered, the answer is complete.
 func askClaims(ctx context.Context, n node, id string) ([]*regionpb.Machine, *regionpb.StatusResponse, error) {
 	s, err := n.Status(ctx, &regionpb.StatusRequest{})
 	if err != nil {

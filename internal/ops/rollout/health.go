@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/ops/survey"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -23,8 +23,8 @@ const healthCheckEvery = 10 * time.Second
 
 // observation is the health of one region.
 type observation struct {
-	nodes    []survey.Process  // that answer
-	troubles []trouble.Trouble // as trouble.Find returns them
+	nodes  []survey.Process // that answer
+	alarms []alarm.Alarm    // as alarm.Find returns them
 }
 
 // checkHealth returns the health of a region, or an error if the region has a problem.
@@ -33,16 +33,16 @@ func checkHealth(ctx context.Context, c *client.Client, region string) (observat
 	if err != nil {
 		return seen, err
 	}
-	blocks := func(t trouble.Trouble) bool { return t.Uncovered() || t.Kind == trouble.NodeUnready }
-	for _, t := range trouble.Lines(seen.troubles) {
+	blocks := func(t alarm.Alarm) bool { return t.Uncovered() || t.Kind == alarm.NodeUnready }
+	for _, t := range alarm.Lines(seen.alarms) {
 		if blocks(t) || slices.ContainsFunc(t.Effects, blocks) {
-			return seen, errors.New(describeTrouble(t))
+			return seen, errors.New(describeAlarm(t))
 		}
 	}
 	return seen, nil
 }
 
-func describeTrouble(t trouble.Trouble) string { return trouble.Abbreviate(t.Where) + ": " + t.What }
+func describeAlarm(t alarm.Alarm) string { return alarm.Abbreviate(t.Where) + ": " + t.What }
 
 // watch checks a region's health during the soak time. A problem counts only if
 // two consecutive checks find it, because a node may miss a single heartbeat.
@@ -80,7 +80,7 @@ func (r *rollout) watch(ctx context.Context, region string, before observation, 
 func problems(now, before observation) map[string]string {
 	out := map[string]string{}
 	for _, b := range before.nodes {
-		at := trouble.NodePath(b.Region, b.Name)
+		at := alarm.NodePath(b.Region, b.Name)
 		i := slices.IndexFunc(now.nodes, func(s survey.Process) bool { return b.Name == s.Name })
 		switch {
 		case i < 0:
@@ -94,12 +94,12 @@ func problems(now, before observation) map[string]string {
 				at, now.nodes[i].Withheld-b.Withheld, now.nodes[i].Address)
 		}
 	}
-	for _, t := range now.troubles {
+	for _, t := range now.alarms {
 		key := t.ID
 		if t.Uncovered() && len(t.Where) == 1 {
 			key = t.Where[0] + missingKey
 		}
-		out[key] = describeTrouble(t)
+		out[key] = describeAlarm(t)
 	}
 	return out
 }
@@ -148,12 +148,12 @@ func judgeRegion(ctx context.Context, regions []*routerpb.RegionInfo, answer *re
 	v := c.Judge(false)
 	var seen observation
 	for i, s := range survey.OfView(v).Processes {
-		if s.Role == trouble.RoleRegion && v.Processes[i].Answers {
+		if s.Role == alarm.RoleRegion && v.Processes[i].Answers {
 			seen.nodes = append(seen.nodes, s)
 		}
 	}
 	// The time of the answer is not known here, so its clock cannot be judged.
-	seen.troubles = slices.DeleteFunc(v.Troubles, func(t trouble.Trouble) bool { return t.Cause == trouble.ClockApart })
+	seen.alarms = slices.DeleteFunc(v.Troubles, func(t alarm.Alarm) bool { return t.Cause == alarm.ClockApart })
 	return seen
 }
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 )
 
@@ -67,7 +67,7 @@ func (r *Region) Advice() string {
 		text += "; to roll back, put the previous schema files in a directory, and run this command with that directory in place of FORMER: " + r.Next[len(r.Next)-1]
 	}
 	if len(r.Silent) > 0 {
-		text += "; alive but unreachable: " + trouble.Abbreviate(r.Silent)
+		text += "; alive but unreachable: " + alarm.Abbreviate(r.Silent)
 	}
 	return strings.TrimPrefix(text, "; ")
 }

@@ -150,7 +150,7 @@ func TestRolloutGoesRegionByRegionAndOnWhereItStopped(t *testing.T) {
 	const why = "region fra: Region fra answers, but the global nodes have no current report from it. " +
 		"Reason: its gateways left"
 	if !fails(err, exit.Partial, why) || got.Complete || states(got) != "in effect 1, stopped 1, waits 0" {
-		t.Fatalf("a region in trouble: %s, %v", states(got), err)
+		t.Fatalf("a region in alarm: %s, %v", states(got), err)
 	}
 	again := "to continue: firebreak schema apply " + dir + " --regions iad,fra,ams --soak 1m"
 	back := "FORMER: firebreak schema apply FORMER --node "

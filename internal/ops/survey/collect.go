@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
@@ -45,7 +45,7 @@ func round(ctx context.Context, c *client.Client, endpoints []client.Endpoint, n
 // OfView returns a view as a router would tell it, and what only its observer knows.
 func OfView(v *health.View) Survey {
 	summary := overview.Summarize(v, "")
-	s := Survey{Processes: processesOf(summary.Proto(&routerpb.FleetRequest{Edges: true})), Troubles: summary.Alarms}
+	s := Survey{Processes: processesOf(summary.Proto(&routerpb.FleetRequest{Edges: true})), Alarms: summary.Alarms}
 	s.Runway = summary.Runway
 	for i, p := range v.Processes { // both lists have the edges last
 		one := &s.Processes[i]
@@ -56,24 +56,24 @@ func OfView(v *health.View) Survey {
 		} else if !p.Answers && p.Error != "" {
 			one.Error = p.Error
 		}
-		s.denied = s.denied || p.Reach == trouble.Denied
+		s.denied = s.denied || p.Reach == alarm.Denied
 	}
 	return s
 }
 
 // observer returns this command as the collector's observer, with the facts of its certificate.
-func observer(source *identity.Source) trouble.Process {
-	p := trouble.Process{Role: trouble.RoleCommand, Name: "this command", Answers: true}
+func observer(source *identity.Source) alarm.Process {
+	p := alarm.Process{Role: alarm.RoleCommand, Name: "this command", Answers: true}
 	p.Report.Ready = true
 	if source != nil {
 		facts := &clusterpb.Facts{ClockUnixMs: time.Now().UnixMilli(), Certificate: source.Facts("")}
-		p.Report.Alarms = trouble.AlarmsOf(facts)
+		p.Report.Alarms = alarm.FindingsOf(facts)
 	}
 	for i, a := range p.Report.Alarms {
-		expires := a.Cause == trouble.CertificateExpires || a.Cause == trouble.CertificateExpired
+		expires := a.Cause == alarm.CertificateExpires || a.Cause == alarm.CertificateExpired
 		if dir := authorityBeside(source); expires && a.Args["file"] != "" && dir != "" {
-			args := trouble.Args{"date": a.Args["date"], "own": a.Args["file"], "dir": dir}
-			p.Report.Alarms[i] = trouble.NewAlarm(a.Cause, args)
+			args := alarm.Args{"date": a.Args["date"], "own": a.Args["file"], "dir": dir}
+			p.Report.Alarms[i] = alarm.NewFinding(a.Cause, args)
 		}
 	}
 	return p
@@ -102,7 +102,7 @@ func AddSwitches(ctx context.Context, c *client.Client, processes []Process) {
 	source, _ := c.Identity()
 	found, _ := client.All(processes, func(p Process) (switches *Switches, _ error) {
 		at := client.Endpoint{Address: p.Address, Socket: p.Address == c.Socket()}
-		if !p.Answers || p.Unasked || p.Address == "" || p.Role == trouble.RoleEdge || !at.Socket && source == nil {
+		if !p.Answers || p.Unasked || p.Address == "" || p.Role == alarm.RoleEdge || !at.Socket && source == nil {
 			return nil, nil
 		}
 		err := c.WithTimeout(switchesTime).Ask(ctx, client.AnyRole, at, func(ctx context.Context, conn *client.Conn) error {

@@ -14,7 +14,7 @@ type Process struct {
 	Address string   `json:"address"`
 	Answers bool     `json:"answers"`
 	Error   string   `json:"error,omitempty"` // why it does not answer
-	Ready   bool     `json:"ready"`           // region node: it is fit; global node: it serves
+	Ready   bool     `json:"ready"`           // region node: it is ready; global node: it serves
 	Because string   `json:"because,omitempty"`
 	Version string   `json:"version,omitempty"`
 	Alarms  []string `json:"alarms"`
@@ -43,7 +43,7 @@ type Process struct {
 	P99MS      int64    `json:"propagation_p99_ms,omitempty"`
 	Members    []Member `json:"members,omitempty"`
 	Draining   []string `json:"draining,omitempty"` // workers of the region that are being drained
-	Lanes      []Lane   `json:"lanes,omitempty"`    // global node: one per region
+	Shards     []Shard  `json:"lanes,omitempty"`    // global node: one per region
 
 	Checkpoints *Checkpoints `json:"checkpoints,omitempty"` // nil if the node makes no copies
 
@@ -99,8 +99,8 @@ type Member struct {
 	Protocol release.Protocol `json:"protocol,omitempty"`
 }
 
-// Lane is one region's part of the directory on a global node.
-type Lane struct {
+// Shard is one region's part of the directory on a global node.
+type Shard struct {
 	Region   string `json:"region"`
 	Root     string `json:"root"`
 	Rows     uint64 `json:"rows"`

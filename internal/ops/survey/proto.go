@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	globalpb "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -20,7 +20,7 @@ func processesOf(reply *routerpb.FleetResponse) (all []Process) {
 	for _, from := range reply.GetProcesses() {
 		for _, e := range from.GetRouterStatus().GetEdgeReports() {
 			processes = append(processes, &routerpb.Process{
-				Role: trouble.RoleEdge, Name: e.GetName(), State: trouble.Alive, EdgeReport: e,
+				Role: alarm.RoleEdge, Name: e.GetName(), State: alarm.Alive, EdgeReport: e,
 			})
 		}
 	}
@@ -44,7 +44,7 @@ func processOf(from *routerpb.Process) Process {
 	}
 	p.Role, p.Region, p.Name = from.GetRole(), from.GetRegion(), from.GetName()
 	p.Address, p.State, p.Joined = from.GetAddress(), from.GetState(), from.GetJoined()
-	p.Answers = p.State == trouble.Alive || p.State == trouble.Suspected
+	p.Answers = p.State == alarm.Alive || p.State == alarm.Suspected
 	if !p.Answers {
 		p.Ready, p.Error = false, from.GetBecause()
 	}
@@ -90,7 +90,7 @@ func (p *Process) fillGlobal(r *globalpb.StatusResponse) {
 		})
 	}
 	for _, l := range r.GetLanes() {
-		p.Lanes = append(p.Lanes, Lane{l.GetRegion(), l.GetRoot(), l.GetRows(), l.GetGaps(), l.GetWithheld()})
+		p.Shards = append(p.Shards, Shard{l.GetRegion(), l.GetRoot(), l.GetRows(), l.GetGaps(), l.GetWithheld()})
 		p.Rows += l.GetRows()
 		p.Gaps += l.GetGaps()
 		p.Withheld += l.GetWithheld()

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
@@ -80,10 +80,10 @@ func completeEdges(ctx context.Context, c *client.Client, processes []*routerpb.
 	lacking := map[string]*routerpb.Process{}
 	for _, p := range processes {
 		switch {
-		case p.GetState() != trouble.Alive:
-		case p.GetRole() == trouble.RoleRouter:
+		case p.GetState() != alarm.Alive:
+		case p.GetRole() == alarm.RoleRouter:
 			routers = append(routers, client.Endpoint{Address: p.GetAddress()})
-		case p.GetRole() == trouble.RoleEdge && p.GetCertificate() == nil:
+		case p.GetRole() == alarm.RoleEdge && p.GetCertificate() == nil:
 			lacking[p.GetName()] = p
 		}
 	}
@@ -98,7 +98,7 @@ func completeEdges(ctx context.Context, c *client.Client, processes []*routerpb.
 	})
 	for _, reply := range replies { // without an answer, the edges stay unknown
 		for _, p := range reply.GetProcesses() {
-			if edge := lacking[p.GetName()]; edge != nil && p.GetRole() == trouble.RoleEdge && p.GetCertificate() != nil {
+			if edge := lacking[p.GetName()]; edge != nil && p.GetRole() == alarm.RoleEdge && p.GetCertificate() != nil {
 				edge.Certificate, edge.Joined = p.GetCertificate(), p.GetJoined()
 			}
 		}
@@ -107,13 +107,13 @@ func completeEdges(ctx context.Context, c *client.Client, processes []*routerpb.
 
 func entriesOf(fleet string, reply *routerpb.FleetResponse) (all []Entry) {
 	roles := map[string]identity.Role{
-		trouble.RoleRegion: identity.Node, trouble.RoleGlobal: identity.Global,
-		trouble.RoleRouter: identity.Router, trouble.RoleEdge: identity.Client,
+		alarm.RoleRegion: identity.Node, alarm.RoleGlobal: identity.Global,
+		alarm.RoleRouter: identity.Router, alarm.RoleEdge: identity.Client,
 	}
 	for _, p := range reply.GetProcesses() {
 		all = append(all, Entry{
 			ID:      identity.ID{Fleet: fleet, Role: roles[p.GetRole()], Region: p.GetRegion(), Name: p.GetName()},
-			Address: p.GetAddress(), Answers: p.GetState() == trouble.Alive || p.GetState() == trouble.Suspected,
+			Address: p.GetAddress(), Answers: p.GetState() == alarm.Alive || p.GetState() == alarm.Suspected,
 			Joined: p.GetJoined(), Revoked: p.GetRevoked(), Certificate: p.GetCertificate(),
 		})
 	}
@@ -124,7 +124,7 @@ func entriesOf(fleet string, reply *routerpb.FleetResponse) (all []Entry) {
 func Path(id identity.ID) string {
 	role := id.Role.String()
 	if id.Role == identity.Client {
-		role = trouble.RoleEdge
+		role = alarm.RoleEdge
 	}
-	return trouble.MemberPath(role, id.Region, id.Name)
+	return alarm.MemberPath(role, id.Region, id.Name)
 }

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/overview"
@@ -22,8 +22,8 @@ import (
 // Survey is the state of a fleet, or of a part of it.
 type Survey struct {
 	Processes []Process
-	Troubles  []trouble.Trouble // as trouble.Lines arranges them
-	Runway    *overview.Runway  // nil if no process renews its certificate, or if only a part was asked
+	Alarms    []alarm.Alarm    // as alarm.Lines arranges them
+	Runway    *overview.Runway // nil if no process renews its certificate, or if only a part was asked
 
 	denied bool // a process has refused the client
 }
@@ -47,10 +47,10 @@ func Take(ctx context.Context, c *client.Client) (Survey, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout())
 	defer cancel()
 	s := Collect(ctx, c, endpoints, narrow)
-	i := slices.IndexFunc(s.Processes, func(p Process) bool { return p.Role == trouble.RoleRouter && p.Answers })
+	i := slices.IndexFunc(s.Processes, func(p Process) bool { return p.Role == alarm.RoleRouter && p.Answers })
 	if !narrow && i >= 0 && !errors.Is(routerErr, errNoFleet) {
-		args := trouble.Args{"error": routerErr.Error()}
-		s.Troubles = append(s.Troubles, trouble.New(trouble.NoRoster, []string{s.Processes[i].Name}, args))
+		args := alarm.Args{"error": routerErr.Error()}
+		s.Alarms = append(s.Alarms, alarm.New(alarm.NoRoster, []string{s.Processes[i].Name}, args))
 	}
 	return s, nil
 }
@@ -74,16 +74,16 @@ func askRouter(ctx context.Context, c *client.Client) (Survey, error) {
 	if err != nil {
 		return Survey{}, err
 	}
-	s := Survey{Processes: processesOf(reply), Troubles: overview.TroublesFromProto(reply.GetTroubles(), time.Now())}
+	s := Survey{Processes: processesOf(reply), Alarms: overview.TroublesFromProto(reply.GetTroubles(), time.Now())}
 	s.Runway = overview.RunwayFromProto(reply.GetRunway())
 	others, _ := c.Routers() // AskRouter has returned its error
 	others = slices.DeleteFunc(others, func(p client.Endpoint) bool {
-		return p.Address == asked.Address || s.has(trouble.RoleRouter, p.Name, p.Address)
+		return p.Address == asked.Address || s.has(alarm.RoleRouter, p.Name, p.Address)
 	})
 	s.add(Collect(ctx, c, others, true))
 	if c.HasRouter() { // scripts expect the router that was asked first, and the other routers next
-		s.moveFirst(func(p Process) bool { return p.Role == trouble.RoleRouter })
-		s.moveFirst(func(p Process) bool { return p.Role == trouble.RoleRouter && p.Name == asked.Name })
+		s.moveFirst(func(p Process) bool { return p.Role == alarm.RoleRouter })
+		s.moveFirst(func(p Process) bool { return p.Role == alarm.RoleRouter && p.Name == asked.Name })
 	}
 	return s, nil
 }
@@ -112,11 +112,11 @@ func (s *Survey) has(role, name, address string) bool {
 // the certificate of this command.
 func (s *Survey) add(more Survey) {
 	isNew := func(role, name, address string) bool {
-		return (role == trouble.RoleRouter || role == trouble.RoleEdge) && !s.has(role, name, address)
+		return (role == alarm.RoleRouter || role == alarm.RoleEdge) && !s.has(role, name, address)
 	}
-	for _, t := range more.Troubles {
-		if t.Role == trouble.RoleCommand || isNew(t.Role, t.Where[0], t.Where[0]) {
-			s.Troubles = append(s.Troubles, t)
+	for _, t := range more.Alarms {
+		if t.Role == alarm.RoleCommand || isNew(t.Role, t.Where[0], t.Where[0]) {
+			s.Alarms = append(s.Alarms, t)
 		}
 	}
 	for _, p := range more.Processes {
@@ -129,12 +129,12 @@ func (s *Survey) add(more Survey) {
 // Err returns nil exactly if nothing needs attention. The error has the exit code of status.
 func (s Survey) Err() error {
 	var places []string
-	for _, t := range s.Troubles {
+	for _, t := range s.Alarms {
 		places = append(places, t.Where...)
 	}
 	for _, p := range s.Processes {
-		if len(s.Troubles) == 0 && p.isOverlookedByOlderRouter() {
-			places = append(places, trouble.NodePath(p.Region, p.Name))
+		if len(s.Alarms) == 0 && p.isOverlookedByOlderRouter() {
+			places = append(places, alarm.NodePath(p.Region, p.Name))
 		}
 	}
 	answers := slices.ContainsFunc(s.Processes, func(p Process) bool { return p.Answers })
@@ -144,15 +144,15 @@ func (s Survey) Err() error {
 	case !answers:
 		return exit.With(exit.Unanswered, errors.New("no process answered"))
 	case len(places) > 0:
-		return exit.With(exit.Partial, fmt.Errorf("needs attention: %s", trouble.JoinNames(slices.Compact(places))))
+		return exit.With(exit.Partial, fmt.Errorf("needs attention: %s", alarm.JoinNames(slices.Compact(places))))
 	}
 	return nil
 }
 
 // isOverlookedByOlderRouter reports whether a process needs attention, although a router of the
-// previous release has no trouble for it: a node that was stopped, or an edge that is not ready.
+// previous release has no alarm for it: a node that was stopped, or an edge that is not ready.
 func (p Process) isOverlookedByOlderRouter() bool {
-	if p.Role == trouble.RoleEdge {
+	if p.Role == alarm.RoleEdge {
 		return p.Answers && !p.Ready
 	}
 	return !p.Unasked && slices.Contains([]string{"restarting", "draining", "stopped"}, p.State)

@@ -6,15 +6,15 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 )
 
 func TestErrHasTheExitCodeOfStatus(t *testing.T) {
-	well := Process{Role: trouble.RoleRegion, Region: "iad", Name: "w1", Answers: true, Ready: true}
-	stopped := Process{Role: trouble.RoleRegion, Region: "iad", Name: "w2", State: "stopped"}
-	unready := Process{Role: trouble.RoleEdge, Name: "e1", Answers: true}
-	troubles := []trouble.Trouble{{Where: []string{"region iad"}}}
+	well := Process{Role: alarm.RoleRegion, Region: "iad", Name: "w1", Answers: true, Ready: true}
+	stopped := Process{Role: alarm.RoleRegion, Region: "iad", Name: "w2", State: "stopped"}
+	unready := Process{Role: alarm.RoleEdge, Name: "e1", Answers: true}
+	alarms := []alarm.Alarm{{Where: []string{"region iad"}}}
 	for _, c := range []struct {
 		survey Survey
 		want   error
@@ -22,8 +22,8 @@ func TestErrHasTheExitCodeOfStatus(t *testing.T) {
 		{Survey{Processes: []Process{well}}, nil},
 		{Survey{Processes: []Process{stopped}}, exit.With(exit.Unanswered, errors.New("no process answered"))},
 		{Survey{denied: true}, exit.With(exit.Denied, errors.New("permission denied: check your certificate, or your access to the socket"))},
-		{Survey{Processes: []Process{well, stopped}, Troubles: troubles}, attention("region iad")},
-		// A router of the previous release has no trouble for these.
+		{Survey{Processes: []Process{well, stopped}, Alarms: alarms}, attention("region iad")},
+		// A router of the previous release has no alarm for these.
 		{Survey{Processes: []Process{well, stopped}}, attention("iad/w2")},
 		{Survey{Processes: []Process{well, unready}}, attention("e1")},
 	} {
@@ -38,14 +38,14 @@ func attention(place string) error {
 }
 
 func TestOnlyUnknownRoutersAndEdgesAreAdded(t *testing.T) {
-	s := Survey{Processes: []Process{{Role: trouble.RoleRouter, Name: "r1", Address: "a:1"}}}
+	s := Survey{Processes: []Process{{Role: alarm.RoleRouter, Name: "r1", Address: "a:1"}}}
 	s.add(Survey{Processes: []Process{
-		{Role: trouble.RoleRouter, Name: "r1"},
-		{Role: trouble.RoleRouter, Name: "a:1", Address: "a:1"},
-		{Role: trouble.RoleRouter, Name: "r2"},
-		{Role: trouble.RoleRouter, Name: "r3", Unasked: true},
-		{Role: trouble.RoleEdge, Name: "e1"},
-		{Role: trouble.RoleRegion, Name: "w1"},
+		{Role: alarm.RoleRouter, Name: "r1"},
+		{Role: alarm.RoleRouter, Name: "a:1", Address: "a:1"},
+		{Role: alarm.RoleRouter, Name: "r2"},
+		{Role: alarm.RoleRouter, Name: "r3", Unasked: true},
+		{Role: alarm.RoleEdge, Name: "e1"},
+		{Role: alarm.RoleRegion, Name: "w1"},
 	}})
 	var names []string
 	for _, p := range s.Processes {

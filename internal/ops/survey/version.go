@@ -3,8 +3,8 @@ package survey
 import (
 	"cmp"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 )
 
 // Programs returns what each process runs. A process that gave no status of its own has the
@@ -21,12 +21,12 @@ func (s Survey) Programs() []release.Process {
 		}
 	}
 	for _, p := range s.Processes {
-		name := trouble.NodePath(p.Region, cmp.Or(p.Name, p.Address))
+		name := alarm.NodePath(p.Region, cmp.Or(p.Name, p.Address))
 		add(release.Process{Role: p.Role, Name: name, Version: p.Version, Protocol: p.Protocol})
 	}
 	for _, p := range s.Processes {
 		for _, m := range p.Members {
-			name := trouble.NodePath(p.Region, m.Node)
+			name := alarm.NodePath(p.Region, m.Node)
 			add(release.Process{Role: p.Role, Name: name, Version: m.Version, Protocol: m.Protocol})
 		}
 	}

@@ -23,7 +23,7 @@ type Query struct {
 	App, Region string        // only changes of these; empty for all
 	Since       time.Duration // zero for the router's latest changes
 	Follow      bool          // go on with new changes until the context ends
-	Brief       bool          // leave out a change of a node or region that a trouble repeats
+	Brief       bool          // leave out a change of a node or region that an alarm repeats
 
 	Emit func(history.Change) error       // gets the changes, the oldest first; required
 	Note func(format string, args ...any) // is told of gaps and lost routers; required
@@ -56,10 +56,10 @@ type reader struct {
 	Query
 	client *client.Client
 
-	from     int64 // Unix milliseconds; older changes are not emitted
-	seen     seenChanges
-	troubles contactTroubles
-	listed   bool // a router has answered
+	from   int64 // Unix milliseconds; older changes are not emitted
+	seen   seenChanges
+	alarms contactAlarms
+	listed bool // a router has answered
 }
 
 func newReader(c *client.Client, q Query) *reader {
@@ -94,7 +94,7 @@ func (r *reader) list(ctx context.Context, router routerAPI) (last uint64, err e
 	ahead := list
 	for _, c := range list {
 		for len(ahead) > 0 && ahead[0].AtMS <= c.AtMS+sameEvent.Milliseconds() {
-			r.troubles.add(ahead[0])
+			r.alarms.add(ahead[0])
 			ahead = ahead[1:]
 		}
 		if err := r.emit(c); err != nil {
@@ -166,7 +166,7 @@ func (r *reader) followRouter(ctx context.Context) (answered bool, err error) {
 			if err := json.Unmarshal(line, &answer); err != nil {
 				return err
 			}
-			r.troubles.add(answer.Change)
+			r.alarms.add(answer.Change)
 			return r.emit(answer.Change)
 		})
 	})
@@ -191,7 +191,7 @@ func (r *reader) emit(c history.Change) error {
 	if r.App != "" && (c.What != "app" || c.Name != r.App) || r.Region != "" && !concerns(c, r.Region) {
 		return nil
 	}
-	if r.Brief && r.troubles.cover(c) {
+	if r.Brief && r.alarms.cover(c) {
 		return nil
 	}
 	return r.Emit(c)

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/router/history"
 	"github.com/firebreak-dev/firebreak/router/web"
 )
@@ -66,11 +66,11 @@ func TestSinceReadsEveryPage(t *testing.T) {
 	}
 }
 
-func TestBriefEmitsOneLineForANodeAndItsTrouble(t *testing.T) {
+func TestBriefEmitsOneLineForANodeAndItsAlarm(t *testing.T) {
 	log := history.New(history.Config{})
 	log.Add(history.Change{What: "node", Region: "iad", Name: "w2", Text: "is dead"})
 	log.Add(history.Change{What: "node", Region: "iad", Name: "w3", Text: "is dead"})
-	log.Add(history.Change{What: "alarm", Kind: trouble.NodeSilent, Name: "ams/w1", Where: []string{"ams/w1", "iad/w2"}, Title: "Nodes are down"})
+	log.Add(history.Change{What: "alarm", Kind: alarm.NodeSilent, Name: "ams/w1", Where: []string{"ams/w1", "iad/w2"}, Title: "Nodes are down"})
 	out, _ := listEvents(t, Query{Region: "iad"}, log)
 	if strings.Contains(out, "iad/w2 is dead") || !strings.Contains(out, "iad/w3 is dead") || !strings.Contains(out, "Nodes are down") {
 		t.Errorf("it prints\n%s", out)

@@ -4,33 +4,33 @@ import (
 	"slices"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/router/history"
 )
 
-// sameEvent is the longest time between a change of a node or region and the trouble that says
+// sameEvent is the longest time between a change of a node or region and the alarm that says
 // the same.
 const sameEvent = 30 * time.Second
 
-// contactTroubles has the recent changes of troubles about nodes and regions that do not
+// contactAlarms has the recent changes of alarms about nodes and regions that do not
 // answer. A router also records these as changes of the node or region. People need one line.
-type contactTroubles []history.Change
+type contactAlarms []history.Change
 
-// add remembers c if it is such a trouble.
-func (t *contactTroubles) add(c history.Change) {
+// add remembers c if it is such an alarm.
+func (t *contactAlarms) add(c history.Change) {
 	switch c.Kind {
-	case trouble.NodeSilent, trouble.GlobalSilent, trouble.RegionSilent, trouble.RegionUnreported:
+	case alarm.NodeSilent, alarm.GlobalSilent, alarm.RegionSilent, alarm.RegionUnreported:
 		*t = slices.DeleteFunc(*t, func(old history.Change) bool { return c.AtMS-old.AtMS > 2*sameEvent.Milliseconds() })
 		*t = append(*t, c)
 	}
 }
 
-// cover reports whether c is a change of a node or region that one of the troubles repeats.
-func (t contactTroubles) cover(c history.Change) bool {
+// cover reports whether c is a change of a node or region that one of the alarms repeats.
+func (t contactAlarms) cover(c history.Change) bool {
 	var place string
 	switch c.What {
 	case "node":
-		place = trouble.NodePath(c.Region, c.Name)
+		place = alarm.NodePath(c.Region, c.Name)
 	case "region":
 		place = "region " + c.Region
 	default:

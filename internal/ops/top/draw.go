@@ -12,8 +12,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
@@ -201,7 +201,7 @@ func (t *Top) nodesNotUp(region string) string {
 		}
 		out = append(out, text)
 	}
-	return trouble.Abbreviate(out)
+	return alarm.Abbreviate(out)
 }
 
 // formatRate formats a number per second. Negative means unknown.

@@ -7,7 +7,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/router/history"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
@@ -21,12 +21,12 @@ func crowded(regions int) *Top {
 	t.fleet.Regions[1].Covered = false
 	t.fleet.Regions[2].NodesDown, t.fleet.Regions[2].NodesUp = 1, 4
 	t.fleet.Nodes = []overview.Node{{Region: "region-02", Name: "w5", State: "dead", StateAgeMS: 61_000}}
-	t.fleet.Alarms = []trouble.Trouble{
-		trouble.New(trouble.WithdrawalsHeld, []string{"region region-01"}, trouble.Args{"region": "region-01", "count": "30"}),
+	t.fleet.Alarms = []alarm.Alarm{
+		alarm.New(alarm.WithdrawalsHeld, []string{"region region-01"}, alarm.Args{"region": "region-01", "count": "30"}),
 		{Where: []string{"region-02/w5"}, What: "machine \x1b]0;evil\x07\u202e runs twice: firebreak machine takeover"},
 	}
 	t.fleet.Alarms[0].AgeMS = 125_000
-	t.fleet.Alarms[0].Effects = []trouble.Trouble{trouble.New(trouble.LogTooLong, []string{"region-01/w1"}, nil)}
+	t.fleet.Alarms[0].Effects = []alarm.Alarm{alarm.New(alarm.LogTooLong, []string{"region-01/w1"}, nil)}
 	for i := range 40 {
 		t.changes = append(t.changes, history.Change{What: "app", Region: "region-00", Name: fmt.Sprintf("app-%d", i), Text: "came to", Good: true})
 	}
@@ -55,7 +55,7 @@ func TestTopFitsItsTerminal(t *testing.T) {
 	}
 }
 
-func TestTopShowsTroubleFirstAndWholeCommands(t *testing.T) {
+func TestTopShowsAlarmFirstAndWholeCommands(t *testing.T) {
 	got := shownText(crowded(60).picture(80, 28))
 	for _, want := range []string{
 		"acme: 2 things need attention", "60000 machines, 299 of 300 nodes up",
@@ -74,9 +74,9 @@ func TestTopShowsTroubleFirstAndWholeCommands(t *testing.T) {
 	}
 }
 
-func TestTopColoursATroubleByItsSeverity(t *testing.T) {
-	for cause, want := range map[trouble.Cause]string{trouble.LogTooLong: badStyle, trouble.SwitchesOn: oddStyle, trouble.BufferSmall: headStyle} {
-		if got := troubleLines(trouble.New(cause, []string{"iad/w1"}, nil), 80)[0]; got.style != want {
+func TestTopColoursAnAlarmByItsSeverity(t *testing.T) {
+	for cause, want := range map[alarm.Cause]string{alarm.LogTooLong: badStyle, alarm.SwitchesOn: oddStyle, alarm.BufferSmall: headStyle} {
+		if got := linesOfAlarm(alarm.New(cause, []string{"iad/w1"}, nil), 80)[0]; got.style != want {
 			t.Errorf("%s: %+v, want style %q", cause, got, want)
 		}
 	}

@@ -18,7 +18,7 @@ import (
 // Record is a record that a node has received but does not show.
 type Record struct {
 	Node   string `json:"node,omitempty"` // node that has it, as for --node; set if several were asked
-	Lane   string `json:"lane,omitempty"` // global node: region of the lane
+	Shard  string `json:"lane,omitempty"` // global node: region of the shard
 	Table  string `json:"table"`
 	Key    string `json:"key"`
 	Point  string `json:"point"`
@@ -37,7 +37,7 @@ func RecordOf(w *adminpb.WithheldRecord) Record {
 		Sequence:    record.Sequence(w.GetVersion()),
 	}
 	return Record{
-		Lane: w.GetLane(), Table: w.GetTable(), Key: w.GetKey(), Point: at.String(), Hash: w.GetHash(),
+		Shard: w.GetLane(), Table: w.GetTable(), Key: w.GetKey(), Point: at.String(), Hash: w.GetHash(),
 		Reason: w.GetReason(), Detail: w.GetDetail(), Since: w.GetSinceUnixMs(), Stub: w.GetStub(), Bytes: w.GetSize(),
 	}
 }

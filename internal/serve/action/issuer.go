@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/signed"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
@@ -45,9 +45,9 @@ func ofRevocation(r *issuerv1.RevokeRequest) *clusterv1.Action {
 	}
 	role := h.ID.Role.String()
 	if h.ID.Role == identity.Client && h.Host != "" {
-		role = trouble.RoleEdge
+		role = alarm.RoleEdge
 	}
-	return newAction("revoke", h.ID.Region, "revoked %s", trouble.MemberPath(role, h.ID.Region, h.ID.Name))
+	return newAction("revoke", h.ID.Region, "revoked %s", alarm.MemberPath(role, h.ID.Region, h.ID.Name))
 }
 
 func ofAuthority(r *issuerv1.SetAuthorityRequest) *clusterv1.Action {
@@ -61,7 +61,7 @@ func ofAuthority(r *issuerv1.SetAuthorityRequest) *clusterv1.Action {
 		for _, a := range list.Authorities {
 			fingerprints = append(fingerprints, identity.Fingerprint(a))
 		}
-		did = append(did, "set the list of trusted CAs to "+trouble.Abbreviate(fingerprints))
+		did = append(did, "set the list of trusted CAs to "+alarm.Abbreviate(fingerprints))
 	}
 	if len(did) == 0 {
 		return nil

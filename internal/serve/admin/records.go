@@ -31,25 +31,25 @@ type Records interface {
 	Verify(ctx context.Context) (store.Verification, error)
 }
 
-// Lane is one store of a process. A global node has one per region.
-type Lane struct {
-	Name    string // region of the lane; empty in a region's own cluster
+// Shard is one store of a process. A global node has one per region.
+type Shard struct {
+	Name    string // region of the shard; empty in a region's own cluster
 	Records Records
 }
 
 // listPart is how many withheld records one message holds.
 const listPart = 256
 
-// WithStores lets s answer for the stores that lanes returns. Each request
-// calls lanes again.
-func (s *Service) WithStores(lanes func() []Lane) *Service {
-	s.lanes = lanes
+// WithStores lets s answer for the stores that shards returns. Each request
+// calls shards again.
+func (s *Service) WithStores(shards func() []Shard) *Service {
+	s.shards = shards
 	return s
 }
 
 // ListWithheld implements the service.
 func (s *Service) ListWithheld(_ *adminv1.ListWithheldRequest, stream adminv1.AdminService_ListWithheldServer) error {
-	for _, l := range s.lanes() {
+	for _, l := range s.shards() {
 		list, err := withheldIn(stream.Context(), l)
 		if err != nil {
 			return grpcError(err)
@@ -65,7 +65,7 @@ func (s *Service) ListWithheld(_ *adminv1.ListWithheldRequest, stream adminv1.Ad
 	return nil
 }
 
-func withheldIn(ctx context.Context, l Lane) ([]*adminv1.WithheldRecord, error) {
+func withheldIn(ctx context.Context, l Shard) ([]*adminv1.WithheldRecord, error) {
 	snap, err := l.Records.Snapshot(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("list withheld records: %w", err)
@@ -79,10 +79,10 @@ func withheldIn(ctx context.Context, l Lane) ([]*adminv1.WithheldRecord, error) 
 	return out, err
 }
 
-func withheldProto(lane string, w store.Withheld) *adminv1.WithheldRecord {
+func withheldProto(shard string, w store.Withheld) *adminv1.WithheldRecord {
 	p := w.Point.Incarnation
 	return &adminv1.WithheldRecord{
-		Lane: lane, Table: w.Table, Key: keyText(w.Key),
+		Lane: shard, Table: w.Table, Key: keyText(w.Key),
 		Node: string(p.Node), Boot: p.Boot, Bits: p.Bits, Version: uint64(w.Point.Sequence),
 		Hash: w.Hash.String(), Reason: string(w.Reason), Detail: strings.ToValidUTF8(w.Detail, "�"),
 		SinceUnixMs: w.Since.UnixMilli(), Stub: w.Stub, Size: uint64(w.Size),
@@ -107,20 +107,20 @@ func valuesText(cols []record.Value) string {
 
 // findWithheld returns the store that withholds a record, and the record. text is its
 // content hash in hex.
-func (s *Service) findWithheld(ctx context.Context, text string) (Lane, store.Withheld, record.Record, error) {
+func (s *Service) findWithheld(ctx context.Context, text string) (Shard, store.Withheld, record.Record, error) {
 	var hash record.Hash
 	b, err := hex.DecodeString(text)
 	if err != nil || len(b) != len(hash) {
-		return Lane{}, store.Withheld{}, record.Record{}, status.Errorf(codes.InvalidArgument, "hash %q: want the 32 hex digits that 'firebreak withheld list' shows", text)
+		return Shard{}, store.Withheld{}, record.Record{}, status.Errorf(codes.InvalidArgument, "hash %q: want the 32 hex digits that 'firebreak withheld list' shows", text)
 	}
 	copy(hash[:], b)
-	for _, l := range s.lanes() {
+	for _, l := range s.shards() {
 		w, rec, err := l.Records.Withheld(ctx, hash)
 		if err == nil || !errors.Is(err, store.ErrNotWithheld) {
 			return l, w, rec, err
 		}
 	}
-	return Lane{}, store.Withheld{}, record.Record{}, fmt.Errorf("record %s: %w", text, store.ErrNotWithheld)
+	return Shard{}, store.Withheld{}, record.Record{}, fmt.Errorf("record %s: %w", text, store.ErrNotWithheld)
 }
 
 // ShowWithheld implements the service.
@@ -166,9 +166,9 @@ func (s *Service) DiscardWithheld(ctx context.Context, req *adminv1.DiscardWithh
 	return &adminv1.DiscardWithheldResponse{}, grpcError(err)
 }
 
-// Verify implements the service. It sends one response per lane.
+// Verify implements the service. It sends one response per shard.
 func (s *Service) Verify(_ *adminv1.VerifyRequest, stream adminv1.AdminService_VerifyServer) error {
-	for _, l := range s.lanes() {
+	for _, l := range s.shards() {
 		v, err := l.Records.Verify(stream.Context())
 		if err != nil {
 			return grpcError(err)

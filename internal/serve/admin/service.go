@@ -27,14 +27,14 @@ type Service struct {
 
 	info        Info
 	control     *control.Control
-	lanes       func() []Lane
+	shards      func() []Shard
 	incarnation func() record.Incarnation // returns the node's incarnation; nil without shared tables
 	evict       Evict                     // nil except on region nodes
 }
 
 // NewService returns the service of a process with the given kill switches.
 func NewService(info Info, switches *control.Control) *Service {
-	return &Service{info: info, control: switches, lanes: func() []Lane { return nil }}
+	return &Service{info: info, control: switches, shards: func() []Shard { return nil }}
 }
 
 // Info implements the service.

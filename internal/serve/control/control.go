@@ -20,7 +20,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/beat"
 	"github.com/firebreak-dev/firebreak/internal/host/configfile"
 )
@@ -156,13 +156,13 @@ func (c *Control) DenyApp(app fleet.App) bool {
 
 // Alarms returns the alarms about switches that are on, and about a change of the file
 // that is not in force.
-func (c *Control) Alarms() (out trouble.Alarms) {
+func (c *Control) Alarms() (out alarm.Findings) {
 	s := c.State()
 	if on := s.String(); on != "" {
-		out.Raise(trouble.SwitchesOn, trouble.Args{"file": s.Source, "switches": on})
+		out.Raise(alarm.SwitchesOn, alarm.Args{"file": s.Source, "switches": on})
 	}
 	if s.Error != "" {
-		out.Raise(trouble.ControlInvalid, trouble.Args{"file": s.Source, "detail": strings.ReplaceAll(s.Error, "\n", "; ")})
+		out.Raise(alarm.ControlInvalid, alarm.Args{"file": s.Source, "detail": strings.ReplaceAll(s.Error, "\n", "; ")})
 	}
 	return out
 }

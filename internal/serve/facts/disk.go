@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/beat"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 )
@@ -23,7 +23,7 @@ const (
 	testFile     = ".write-test" // in the data directory; it exists only during a test
 	testBytes    = 4 << 10       // too large for a file system to store in the inode
 	testInterval = 10 * time.Second
-	retryAfter   = 2 * time.Second // while the disk has a trouble, so that the trouble ends soon after its cause
+	retryAfter   = 2 * time.Second // while the disk has an alarm, so that the alarm ends soon after its cause
 
 	minNeededBytes = 16e6 // for the files of any role, and the log of a small database
 	maxErrorBytes  = 256
@@ -66,7 +66,7 @@ func (d *disk) run(ctx context.Context) {
 		d.measureSpace()
 		d.test()
 		pause := testInterval
-		if len(trouble.AlarmsOf(&clusterv1.Facts{Disk: d.facts()})) > 0 {
+		if len(alarm.FindingsOf(&clusterv1.Facts{Disk: d.facts()})) > 0 {
 			pause = retryAfter
 		}
 		select {

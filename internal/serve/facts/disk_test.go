@@ -12,11 +12,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/lab/store/diskfault"
 )
 
-func TestAFullDiskIsATroubleUntilThereIsRoom(t *testing.T) {
+func TestAFullDiskIsAnAlarmUntilThereIsRoom(t *testing.T) {
 	small := diskfault.MountTmpfs(t, t.TempDir())
 	synctest.Test(t, func(t *testing.T) {
 		reg := prometheus.NewRegistry()
@@ -27,8 +27,8 @@ func TestAFullDiskIsATroubleUntilThereIsRoom(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		wantAfter(t, m, testInterval, trouble.DiskUnwritable)
-		wantAfter(t, m, time.Minute, trouble.DiskUnwritable)
+		wantAfter(t, m, testInterval, alarm.DiskUnwritable)
+		wantAfter(t, m, time.Minute, alarm.DiskUnwritable)
 		if got := m.Disk().GetWriteError(); got != "no space left on device" {
 			t.Errorf("the error is %q", got)
 		}
@@ -55,8 +55,8 @@ func TestAnFsyncIsSlowBeforeItReturns(t *testing.T) {
 		}
 		run(t, m)
 		wantAfter(t, m, time.Second)
-		wantAfter(t, m, time.Second, trouble.DiskSlow)
-		wantAfter(t, m, 6*time.Second, trouble.DiskSlow)
+		wantAfter(t, m, time.Second, alarm.DiskSlow)
+		wantAfter(t, m, 6*time.Second, alarm.DiskSlow)
 		wantAfter(t, m, retryAfter)
 	})
 }
@@ -72,10 +72,10 @@ func (d database) WriteError() error          { return d.err }
 func (d database) SlowestSync() time.Duration { return d.sync }
 
 func TestEveryDatabaseCounts(t *testing.T) {
-	for want, db := range map[trouble.Cause]database{
-		trouble.DiskLow:        {bytes: 1 << 60},
-		trouble.DiskUnwritable: {err: errors.New("disk I/O error")},
-		trouble.DiskSlow:       {sync: trouble.MaxFsync},
+	for want, db := range map[alarm.Cause]database{
+		alarm.DiskLow:        {bytes: 1 << 60},
+		alarm.DiskUnwritable: {err: errors.New("disk I/O error")},
+		alarm.DiskSlow:       {sync: alarm.MaxFsync},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			m := newMonitor(t, Config{Data: t.TempDir(), Databases: func() []Database { return []Database{database{}, db, database{}} }})

@@ -1,6 +1,6 @@
 // Package facts measures what a process of any role reports about itself: its disk, its
 // crashes, its certificate, the certificates that call it, and the peers that it hears.
-// Package trouble decides which facts are troubles.
+// Package alarm decides which facts are alarms.
 //
 // Only New, Run and StoppedCleanly touch the disk. Facts returns the latest measurements, so
 // it answers while the disk hangs.
@@ -14,13 +14,13 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 )
 
 // window is the time over which crashes and the deaths of peers are counted.
-const window = trouble.CountWindow
+const window = alarm.CountWindow
 
 // Config configures a Monitor.
 type Config struct {
@@ -88,7 +88,7 @@ func (m *Monitor) StoppedCleanly() {
 }
 
 // Facts returns the facts of the process, with the alarms that its role has raised.
-func (m *Monitor) Facts(raised trouble.Alarms) *clusterv1.Facts {
+func (m *Monitor) Facts(raised alarm.Findings) *clusterv1.Facts {
 	f := m.host()
 	f.Callers, f.Alarms = m.Callers.expiring(time.Now()), raised.Proto()
 	if m.cfg.Gossip != nil {
@@ -119,4 +119,4 @@ func (m *Monitor) Disk() *clusterv1.Disk {
 
 // Alarms describes what is wrong with the disk, the crashes and the certificate. It is cheap
 // enough for every request to /readyz.
-func (m *Monitor) Alarms() []string { return trouble.AlarmsOf(m.host()).Texts() }
+func (m *Monitor) Alarms() []string { return alarm.FindingsOf(m.host()).Texts() }

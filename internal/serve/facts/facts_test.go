@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 )
 
@@ -67,12 +67,12 @@ func run(t *testing.T, m *Monitor) (stop func()) {
 }
 
 // wantAfter lets time pass in a bubble, and then compares the causes of the monitor's alarms.
-func wantAfter(t *testing.T, m *Monitor, d time.Duration, want ...trouble.Cause) {
+func wantAfter(t *testing.T, m *Monitor, d time.Duration, want ...alarm.Cause) {
 	t.Helper()
 	time.Sleep(d)
 	synctest.Wait()
-	var got []trouble.Cause
-	for _, a := range trouble.AlarmsOf(m.Facts(nil)) {
+	var got []alarm.Cause
+	for _, a := range alarm.FindingsOf(m.Facts(nil)) {
 		got = append(got, a.Cause)
 	}
 	if !slices.Equal(got, want) {
@@ -115,7 +115,7 @@ func TestCrashesAreStartsAfterNoCleanStop(t *testing.T) {
 		start(2).StoppedCleanly()
 		start(2)
 		m := start(3)
-		wantAfter(t, m, 0, trouble.Crashes)
+		wantAfter(t, m, 0, alarm.Crashes)
 		wantAfter(t, m, 7*time.Minute) // the first was ten minutes ago
 		m.StoppedCleanly()
 		if err := os.WriteFile(filepath.Join(cfg.Data, crashesFile), []byte("\x00\xff -1\n99999999999999"), 0o600); err != nil {

@@ -16,11 +16,11 @@ import (
 // certificate once per connection instead of once per call.
 type identityTLS struct {
 	credentials.TransportCredentials
-	source  *identity.Source
-	config  *tls.Config
-	web     *web    // nil: refuse peers that speak HTTP/1.1
-	door    Door    // nil for none
-	callers Callers // nil for none
+	source       *identity.Source
+	config       *tls.Config
+	web          *web         // nil: refuse peers that speak HTTP/1.1
+	joinEndpoint JoinEndpoint // nil for none
+	callers      Callers      // nil for none
 }
 
 func newIdentityTLS(cfg ServerConfig, web *web) identityTLS {
@@ -29,10 +29,10 @@ func newIdentityTLS(cfg ServerConfig, web *web) identityTLS {
 		protocols = append(protocols, http1)
 	}
 	config := cfg.Identity.Server(access.Accept(cfg.Identity.ID()), protocols...)
-	if cfg.Door != nil {
-		config = withDoor(config, cfg.Identity, cfg.Door)
+	if cfg.JoinEndpoint != nil {
+		config = withJoinEndpoint(config, cfg.Identity, cfg.JoinEndpoint)
 	}
-	return identityTLS{credentials.NewTLS(config), cfg.Identity, config, web, cfg.Door, cfg.Callers}
+	return identityTLS{credentials.NewTLS(config), cfg.Identity, config, web, cfg.JoinEndpoint, cfg.Callers}
 }
 
 // identityInfo carries the identity from the connection to its calls.
@@ -52,8 +52,8 @@ func (c identityTLS) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthIn
 		return nil, nil, err
 	}
 	state := conn.ConnectionState()
-	if c.door != nil && state.NegotiatedProtocol == DoorProtocol {
-		c.door.Serve(conn)
+	if c.joinEndpoint != nil && state.NegotiatedProtocol == JoinProtocol {
+		c.joinEndpoint.Serve(conn)
 		conn.Close()
 		return nil, nil, credentials.ErrConnDispatched
 	}

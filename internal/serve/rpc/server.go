@@ -46,15 +46,15 @@ const (
 
 // ServerConfig configures a server.
 type ServerConfig struct {
-	Identity *identity.Source      // certificate of this process; required unless Local
-	Fleet    string                // fleet in the identity of local callers; used with Local
-	Local    bool                  // for a unix socket: no TLS, callers are processes of this host
-	Health   *health.Server        // answers health checks; nil means always serving
-	HTTP     http.Handler          // serves callers that speak HTTP/1.1 and not h2, with the same certificates; nil refuses them
-	Door     Door                  // serves callers without a certificate; nil refuses them
-	Callers  Callers               // learns the certificates of callers; nil for none
-	Logger   *slog.Logger          // nil discards
-	Metrics  prometheus.Registerer // nil leaves metrics unregistered
+	Identity     *identity.Source      // certificate of this process; required unless Local
+	Fleet        string                // fleet in the identity of local callers; used with Local
+	Local        bool                  // for a unix socket: no TLS, callers are processes of this host
+	Health       *health.Server        // answers health checks; nil means always serving
+	HTTP         http.Handler          // serves callers that speak HTTP/1.1 and not h2, with the same certificates; nil refuses them
+	JoinEndpoint JoinEndpoint          // serves callers without a certificate; nil refuses them
+	Callers      Callers               // learns the certificates of callers; nil for none
+	Logger       *slog.Logger          // nil discards
+	Metrics      prometheus.Registerer // nil leaves metrics unregistered
 
 	// Succeeded is called after each unary call that succeeded, before the response is sent; nil for none.
 	Succeeded func(caller identity.ID, request, response any)

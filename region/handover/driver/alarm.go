@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/region/watch"
 )
 
@@ -20,35 +20,35 @@ const (
 
 // Alarms tells which machines run twice, and where, and which run although they were
 // destroyed.
-func (d *Driver) Alarms() trouble.Alarms {
+func (d *Driver) Alarms() alarm.Findings {
 	open, _ := d.cfg.Index.Handovers()
 	out := handoverAlarms(d.cfg.Self.Region, open, time.Now().Add(d.cfg.AlarmsEarlier), d.cfg.Index.Suspect)
 	region, worker := string(d.cfg.Self.Region), string(d.cfg.Self.Worker)
 	if ids := d.waitingForList(open); len(ids) > 0 && !d.cfg.Lists.MustReconcile() {
-		machines := trouble.NameFew("machine", maps.Keys(ids))
-		out.Raise(trouble.HandoverWaits, trouble.Args{"region": region, "worker": worker, "machines": machines})
+		machines := alarm.NameFew("machine", maps.Keys(ids))
+		out.Raise(alarm.HandoverWaits, alarm.Args{"region": region, "worker": worker, "machines": machines})
 	}
 	for _, id := range d.cfg.Ledger.StopRequired() {
-		out.Raise(trouble.DestroyedButListed, trouble.Args{"region": region, "worker": worker, "machine": string(id)})
+		out.Raise(alarm.DestroyedButListed, alarm.Args{"region": region, "worker": worker, "machine": string(id)})
 	}
 	return out
 }
 
 func handoverAlarms(
 	region fleet.Region, open map[fleet.MachineID]watch.Handover, now time.Time, suspect func(fleet.Worker) bool,
-) (out trouble.Alarms) {
+) (out alarm.Findings) {
 	for _, id := range slices.Sorted(maps.Keys(open)) {
 		o := open[id]
 		switch {
 		case o.Contested():
-			out.Raise(trouble.MachineContested, contestedArgs(region, id, o.Verdicts, suspect))
+			out.Raise(alarm.MachineContested, contestedArgs(region, id, o.Verdicts, suspect))
 		case now.Sub(o.Since) >= oldCopyAlarmAfter:
 			out = append(out, oldCopyAlarms(region, id, o.Verdicts, suspect)...)
 		}
 	}
 	if more := len(out) - maxHandoverAlarms; more > 0 {
 		out = out[:maxHandoverAlarms]
-		out.Raise(trouble.MoreCopies, trouble.Args{"region": string(region), "count": strconv.Itoa(more)})
+		out.Raise(alarm.MoreCopies, alarm.Args{"region": string(region), "count": strconv.Itoa(more)})
 	}
 	return out
 }
@@ -57,7 +57,7 @@ func handoverAlarms(
 // answers can take the machine over.
 func contestedArgs(
 	region fleet.Region, id fleet.MachineID, all []claim.Verdict, suspect func(fleet.Worker) bool,
-) trouble.Args {
+) alarm.Args {
 	var on []fleet.Worker
 	for _, v := range all {
 		if v.Contested {
@@ -65,9 +65,9 @@ func contestedArgs(
 		}
 	}
 	slices.Sort(on)
-	args := trouble.Args{
+	args := alarm.Args{
 		"region": string(region), "machine": string(id),
-		"workers": trouble.QuoteNames(on), "silent": firstSuspect(suspect, on...),
+		"workers": alarm.QuoteNames(on), "silent": firstSuspect(suspect, on...),
 	}
 	answering := append(slices.DeleteFunc(on, suspect), "", "")
 	args["worker"], args["other"] = string(answering[0]), string(answering[1])
@@ -78,21 +78,21 @@ func contestedArgs(
 // take over.
 func oldCopyAlarms(
 	region fleet.Region, id fleet.MachineID, all []claim.Verdict, suspect func(fleet.Worker) bool,
-) (out trouble.Alarms) {
+) (out alarm.Findings) {
 	for _, v := range all {
 		worker, by := v.Row.Location.Worker, v.HiddenBy.Location.Worker
-		args := trouble.Args{"region": string(region), "machine": string(id), "worker": string(worker)}
+		args := alarm.Args{"region": string(region), "machine": string(id), "worker": string(worker)}
 		switch {
 		case !v.Row.IsClaim() || v.Current && v.Row.MovedTo == "":
 		case v.Current:
 			args["to"] = v.Row.MovedTo
-			out.Raise(trouble.MoveUnfinished, args)
+			out.Raise(alarm.MoveUnfinished, args)
 		case v.HiddenBy.IsDestroy():
 			args["by"], args["silent"] = string(by), firstSuspect(suspect, worker)
-			out.Raise(trouble.DestroyedCopyRuns, args)
+			out.Raise(alarm.DestroyedCopyRuns, args)
 		default:
 			args["by"], args["silent"] = string(by), firstSuspect(suspect, worker, by)
-			out.Raise(trouble.OldCopyRuns, args)
+			out.Raise(alarm.OldCopyRuns, args)
 		}
 	}
 	return out

@@ -30,9 +30,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	"github.com/firebreak-dev/firebreak/region/report"
@@ -46,7 +46,7 @@ type View interface {
 	Counts() (counts map[fleet.App]int, changed <-chan struct{})
 	// Fit reports whether this node may speak for its region.
 	Fit() bool
-	// Candidates returns the live gateways that are fit, including this node if it is.
+	// Candidates returns the live gateways that are ready, including this node if it is.
 	Candidates() []fleet.Worker
 	// Gateways returns up to 4 configured gateways of the region.
 	Gateways() []presence.Gateway
@@ -172,22 +172,22 @@ func New(cfg Config) (*Reporter, error) {
 func (r *Reporter) Active() bool { return r.active.Load() }
 
 // Alarms returns the reasons why the region's reports do not reach the global nodes.
-func (r *Reporter) Alarms() (out trouble.Alarms) {
+func (r *Reporter) Alarms() (out alarm.Findings) {
 	region := string(r.cfg.Region)
 	session, last := r.sessionRefusal.Load(), r.refusal.Load()
 	switch {
 	case session != nil && slices.ContainsFunc(session.Details(), saysNotListed):
-		out.Raise(trouble.ReportsNotListed, trouble.Args{"region": region, "generation": r.cfg.Generation.String()})
+		out.Raise(alarm.ReportsNotListed, alarm.Args{"region": region, "generation": r.cfg.Generation.String()})
 	case session != nil:
-		out.Raise(trouble.ReportsRefused, trouble.Args{"region": region, "detail": session.Message()})
+		out.Raise(alarm.ReportsRefused, alarm.Args{"region": region, "detail": session.Message()})
 	case last == nil || last.Reason == "":
 	case last.Code == report.BadRecord && last.App != "":
-		out.Raise(trouble.AppReportRefused, trouble.Args{"region": region, "app": string(last.App), "detail": last.Reason})
+		out.Raise(alarm.AppReportRefused, alarm.Args{"region": region, "app": string(last.App), "detail": last.Reason})
 	default:
-		out.Raise(trouble.ReportsRefused, trouble.Args{"region": region, "detail": last.Reason})
+		out.Raise(alarm.ReportsRefused, alarm.Args{"region": region, "detail": last.Reason})
 	}
 	if n := r.braked.Load(); n > 0 {
-		out.Raise(trouble.WithdrawalsHeld, trouble.Args{"region": region, "count": strconv.FormatInt(n, 10)})
+		out.Raise(alarm.WithdrawalsHeld, alarm.Args{"region": region, "count": strconv.FormatInt(n, 10)})
 	}
 	return out
 }
@@ -196,7 +196,7 @@ func (r *Reporter) Alarms() (out trouble.Alarms) {
 // of regions.
 func saysNotListed(detail any) bool {
 	a, ok := detail.(*clusterv1.Alarm)
-	return ok && trouble.Cause(a.GetCause()) == trouble.RegionNotListed
+	return ok && alarm.Cause(a.GetCause()) == alarm.RegionNotListed
 }
 
 // Run reports until ctx ends.

@@ -28,12 +28,12 @@ type view struct {
 	mu      sync.Mutex
 	counts  map[fleet.App]int
 	changed chan struct{}
-	fit     bool
+	ready   bool
 	stuck   bool // WaitCaughtUp does not return
 }
 
 func newView(counts map[fleet.App]int) *view {
-	return &view{counts: counts, changed: make(chan struct{}), fit: true}
+	return &view{counts: counts, changed: make(chan struct{}), ready: true}
 }
 
 func (v *view) set(app fleet.App, n int) {
@@ -59,7 +59,7 @@ func (v *view) Counts() (map[fleet.App]int, <-chan struct{}) {
 func (v *view) Fit() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.fit
+	return v.ready
 }
 
 func (v *view) Candidates() []fleet.Worker {
@@ -305,11 +305,11 @@ func TestATokenWaitsForCatchUp(t *testing.T) {
 	})
 }
 
-func TestANodeThatIsNotFitReportsAndConfirmsNothing(t *testing.T) {
+func TestANodeThatIsNotReadyReportsAndConfirmsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode()
 		v := newView(map[fleet.App]int{"web": 3})
-		v.fit = false
+		v.ready = false
 		r := start(t, v, nil, n)
 		after(20 * time.Second)
 		if batches, _, confirmed, _ := n.numbers(); batches+confirmed != 0 || r.Active() {

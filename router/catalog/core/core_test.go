@@ -115,7 +115,7 @@ func TestOnlyARegionsWordTakesAMachineOut(t *testing.T) {
 		{"a region is unreachable", []*routerv1.WatchResponse{in("ams", clusterv1.CoverageState_COVERAGE_STATE_UNREACHABLE)}, both, false},
 		{"a region withdrew it, and that is held", []*routerv1.WatchResponse{in("ams", clusterv1.CoverageState_COVERAGE_STATE_HELD)}, both, false},
 		{"a list begins", []*routerv1.WatchResponse{in("ams", &routerv1.RegionReset{})}, both, true},
-		{"an empty list of an unfit region", []*routerv1.WatchResponse{in("ams", stale), in("ams", &routerv1.RegionReset{}), in("ams", &routerv1.RegionSynced{})}, both, false},
+		{"an empty list of an unready region", []*routerv1.WatchResponse{in("ams", stale), in("ams", &routerv1.RegionReset{}), in("ams", &routerv1.RegionSynced{})}, both, false},
 		{"a proven absence", []*routerv1.WatchResponse{in("ams", pruned)}, []string{"iad/i"}, true},
 		{"announced as proven absent", []*routerv1.WatchResponse{in("", announced(true, map[string]clusterv1.CoverageState{"ams": pruned, "iad": live}))}, []string{"iad/i"}, true},
 		{"announced as not proven", []*routerv1.WatchResponse{in("", announced(false, map[string]clusterv1.CoverageState{"ams": prunedStale, "iad": live}))}, both, true},

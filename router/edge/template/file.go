@@ -183,8 +183,8 @@ func remove(path string) error {
 	return nil
 }
 
-// stampOf returns a text that changes when a file does.
-func stampOf(path string) string {
+// fingerprintOf returns a text that changes when a file does.
+func fingerprintOf(path string) string {
 	info, err := os.Stat(path)
 	if err != nil {
 		return ""

@@ -185,7 +185,7 @@ func (j *job) install(ctx context.Context, changes []*change, errs []error, now 
 		if changes[i] == nil {
 			continue
 		}
-		if errs[i], t.toStamp = err, stampOf(t.To); err == nil && !j.postponed {
+		if errs[i], t.toFingerprint = err, fingerprintOf(t.To); err == nil && !j.postponed {
 			t.setCurrent(true)
 		}
 	}

@@ -31,7 +31,7 @@ type reading struct {
 
 // accepted is the metadata in the last files that passed their check.
 type accepted struct {
-	templates string // the stamps of the templates of those files; empty before the first
+	templates string // the fingerprints of the templates of those files; empty before the first
 	machines  map[machineKey]reading
 }
 
@@ -61,11 +61,11 @@ func (s *snapshot) candidates(all []catalog.Endpoint) []catalog.Endpoint {
 	return out
 }
 
-func (j *job) templateStamps() (stamps string) {
+func (j *job) templateFingerprints() (fingerprints string) {
 	for _, t := range j.targets {
-		stamps += stampOf(t.From) + ";"
+		fingerprints += fingerprintOf(t.From) + ";"
 	}
-	return stamps
+	return fingerprints
 }
 
 // suspects returns the machines whose metadata is new. Those of one app with equal values form one
@@ -131,7 +131,7 @@ func (j *job) search(ctx context.Context, seen *snapshot) bool {
 
 // update renders the templates and installs their texts. It returns the result of each target.
 func (j *job) update(ctx context.Context, now time.Time) []error {
-	seen, templates := newSnapshot(), j.templateStamps()
+	seen, templates := newSnapshot(), j.templateFingerprints()
 	changes, errs := j.render(ctx, seen)
 	refusal := j.install(ctx, changes, errs, now)
 	// After an edit, the mistake may be the template's. Then a search could leave out every machine.

@@ -50,12 +50,12 @@ func (w *weigher) update() error {
 }
 
 // want updates the file, and checks what the proxy has and what the alarm says.
-func (w *weigher) want(text, alarm string) {
+func (w *weigher) want(text, finding string) {
 	w.t.Helper()
 	err := w.update()
 	file, proxy, alarms := read(w.path("to")), read(w.path("proxy")), strings.Join(w.r.Alarms().Texts(), "\n")
-	if file != text || proxy != text || !strings.Contains(alarms, alarm) || (alarm == "") != (alarms == "") {
-		w.t.Errorf("file %s, proxy %s, want %s\nalarms %q, want %q; error: %v", file, proxy, text, alarms, alarm, err)
+	if file != text || proxy != text || !strings.Contains(alarms, finding) || (finding == "") != (alarms == "") {
+		w.t.Errorf("file %s, proxy %s, want %s\nalarms %q, want %q; error: %v", file, proxy, text, alarms, finding, err)
 	}
 }
 

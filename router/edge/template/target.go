@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
 
@@ -22,17 +22,17 @@ type target struct {
 	cfg     Config
 	metrics fileMetrics
 
-	alarm      atomic.Pointer[trouble.Alarm] // nil for none
+	finding    atomic.Pointer[alarm.Finding] // nil for none
 	wasCurrent atomic.Bool                   // the file has been up to date once
 
 	// Owned by the job.
-	inputs             *inputs
-	fromStamp, toStamp string    // stampOf the template and the file at the last look
-	printed            []byte    // the last text for Stdout
-	hints              []string  // of the last text; they are logged
-	err                error     // of the last update
-	refused            error     // names the machines whose metadata the files of this proxy lack; nil for none
-	errSince           time.Time // when the updates began to fail
+	inputs                         *inputs
+	fromFingerprint, toFingerprint string    // fingerprintOf the template and the file at the last look
+	printed                        []byte    // the last text for Stdout
+	hints                          []string  // of the last text; they are logged
+	err                            error     // of the last update
+	refused                        error     // names the machines whose metadata the files of this proxy lack; nil for none
+	errSince                       time.Time // when the updates began to fail
 }
 
 // render returns the change that the file needs, or nil. It prints a text for Stdout itself.
@@ -41,7 +41,7 @@ func (t *target) render(ctx context.Context, seen *snapshot) (*change, error) {
 	if err != nil {
 		// A text that waits for its reload was checked with files that may now be restored.
 		err = errors.Join(err, recoverFile(t.Spec))
-		t.toStamp = stampOf(t.To)
+		t.toFingerprint = fingerprintOf(t.To)
 		return nil, err
 	}
 	for _, hint := range t.inputs.last.hints {
@@ -86,9 +86,9 @@ func (t *target) setCurrent(written bool) {
 
 // edited reports whether somebody has changed the template or the file since the last look.
 func (t *target) edited() bool {
-	from, to := stampOf(t.From), stampOf(t.To)
-	edited := from != t.fromStamp || to != t.toStamp
-	t.fromStamp, t.toStamp = from, to
+	from, to := fingerprintOf(t.From), fingerprintOf(t.To)
+	edited := from != t.fromFingerprint || to != t.toFingerprint
+	t.fromFingerprint, t.toFingerprint = from, to
 	return edited
 }
 
@@ -106,7 +106,7 @@ func (t *target) setErr(err error, now time.Time) {
 func (t *target) updateAlarm(now time.Time) {
 	cause, err := t.problem(now)
 	if err == nil {
-		if t.err == nil && t.alarm.Swap(nil) != nil {
+		if t.err == nil && t.finding.Swap(nil) != nil {
 			t.metrics.failing.Set(0)
 			t.cfg.Logger.Info("template works again", "from", t.From, "to", t.To)
 		}
@@ -116,30 +116,30 @@ func (t *target) updateAlarm(now time.Time) {
 	if file == Stdout {
 		file = "its output"
 	}
-	a := trouble.NewAlarm(cause, trouble.Args{"template": t.From, "file": file, "detail": err.Error()})
+	a := alarm.NewFinding(cause, alarm.Args{"template": t.From, "file": file, "detail": err.Error()})
 	t.metrics.failing.Set(1)
-	if before := t.alarm.Swap(&a); before == nil || trouble.WithoutDigits(before.Text) != trouble.WithoutDigits(a.Text) {
+	if before := t.finding.Swap(&a); before == nil || alarm.WithoutDigits(before.Text) != alarm.WithoutDigits(a.Text) {
 		t.cfg.Logger.Error("template cannot keep its output file fully up to date", "from", t.From, "to", t.To, "err", a.Text)
 	}
 }
 
 // problem returns what needs a person, or a nil error. Waiting for answers counts only if it
 // lasts.
-func (t *target) problem(now time.Time) (trouble.Cause, error) {
+func (t *target) problem(now time.Time) (alarm.Cause, error) {
 	if t.err != nil && (!waits(t.err) || now.Sub(t.errSince) >= waitAlarmAfter) {
 		if isPartial(t.err) {
-			return trouble.TemplateWaits, t.err
+			return alarm.TemplateWaits, t.err
 		}
-		return trouble.TemplateFails, t.err
+		return alarm.TemplateFails, t.err
 	}
 	if t.refused != nil {
-		return trouble.TemplateIncomplete, fmt.Errorf("without %w", t.refused)
+		return alarm.TemplateIncomplete, fmt.Errorf("without %w", t.refused)
 	}
 	if old := t.inputs.oldRows(now.Add(-waitAlarmAfter)); old != nil {
-		return trouble.TemplateIncomplete, fmt.Errorf("with old rows: %w", old)
+		return alarm.TemplateIncomplete, fmt.Errorf("with old rows: %w", old)
 	}
 	if app := t.inputs.last.unanswered; app != nil {
-		return trouble.TemplateIncomplete, fmt.Errorf("without an app: %w", app)
+		return alarm.TemplateIncomplete, fmt.Errorf("without an app: %w", app)
 	}
 	return "", nil
 }

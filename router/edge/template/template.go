@@ -15,7 +15,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
@@ -127,9 +127,9 @@ func (r *Renderer) Once(ctx context.Context, wait time.Duration) error {
 }
 
 // Alarms returns the templates that need a person, each with the reason.
-func (r *Renderer) Alarms() (out trouble.Alarms) {
+func (r *Renderer) Alarms() (out alarm.Findings) {
 	for _, t := range r.targets {
-		if a := t.alarm.Load(); a != nil {
+		if a := t.finding.Load(); a != nil {
 			out = append(out, *a)
 		}
 	}

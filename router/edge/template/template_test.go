@@ -322,9 +322,9 @@ func TestAFailureIsAnAlarmUntilItIsFixedAndStopsNoOtherFile(t *testing.T) {
 	r := f.renderer(Config{Templates: []Spec{hangs}}, addresses, Spec{To: f.path("to"), Check: "test -s {} && cat " + f.path("permit")})
 	routertest.Run(t, r.Run)
 	routertest.Eventually(t, 1, func() int { return len(r.Alarms()) })
-	if alarm := r.Alarms()[0].Text; !strings.Contains(alarm, f.path("to")) || !strings.Contains(alarm, "permit: No such file") || read(f.path("to")) != "old" ||
+	if finding := r.Alarms()[0].Text; !strings.Contains(finding, f.path("to")) || !strings.Contains(finding, "permit: No such file") || read(f.path("to")) != "old" ||
 		testutil.ToFloat64(r.targets[1].metrics.failing) != 1 {
-		t.Errorf("%s; the file has %q", alarm, read(f.path("to")))
+		t.Errorf("%s; the file has %q", finding, read(f.path("to")))
 	}
 	write(t, f.path("permit"), "")
 	f.await("to", "web: 10.0.0.1:80;")

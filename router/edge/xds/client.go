@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 	"github.com/firebreak-dev/firebreak/router/edge/progress"
@@ -43,7 +43,7 @@ type client struct {
 	stream       stream
 	standardType string
 
-	alarms atomic.Pointer[trouble.Alarms]
+	alarms atomic.Pointer[alarm.Findings]
 	done   progress.Mark // how far it has replied to the changes of the catalog
 	silent atomic.Bool   // Alive has waited in vain, and no reply has come since
 
@@ -207,25 +207,25 @@ func (c *client) withholds(clusters *subscription) bool {
 }
 
 func (c *client) updateAlarms() {
-	var alarms trouble.Alarms
+	var alarms alarm.Findings
 	name := strconv.Quote(c.name)
 	for _, t := range types {
 		if sub := c.subscriptions[t.url]; sub != nil && len(sub.refused) > 0 {
-			alarms.Raise(trouble.XDSRefused, trouble.Args{"client": name, "resources": t.plural, "names": sub.refusedNames(), "detail": sub.reason})
+			alarms.Raise(alarm.XDSRefused, alarm.Args{"client": name, "resources": t.plural, "names": sub.refusedNames(), "detail": sub.reason})
 		}
 	}
 	if c.waitsFor != nil && c.overdue {
-		cause := trouble.XDSNoClusters
+		cause := alarm.XDSNoClusters
 		if wait, ok := errors.AsType[*backend.WaitError](c.waitsFor); ok && wait.Partial {
-			cause = trouble.XDSWaits
+			cause = alarm.XDSWaits
 		}
-		alarms.Raise(cause, trouble.Args{"client": name, "detail": c.waitsFor.Error()})
+		alarms.Raise(cause, alarm.Args{"client": name, "detail": c.waitsFor.Error()})
 	}
 	c.alarms.Store(&alarms)
 }
 
 func (s *subscription) refusedNames() string {
-	return trouble.JoinNames(slices.Sorted(maps.Keys(s.refused)))
+	return alarm.JoinNames(slices.Sorted(maps.Keys(s.refused)))
 }
 
 func shorten(text string) string {

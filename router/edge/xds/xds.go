@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
@@ -93,14 +93,14 @@ func (s *Server) Run(ctx context.Context) error {
 }
 
 // Alarms returns what needs a person, sorted.
-func (s *Server) Alarms() (out trouble.Alarms) {
+func (s *Server) Alarms() (out alarm.Findings) {
 	for _, c := range s.connected() {
 		if alarms := c.alarms.Load(); alarms != nil {
 			out = append(out, *alarms...)
 		}
 	}
-	slices.SortFunc(out, func(a, b trouble.Alarm) int { return cmp.Compare(a.Text, b.Text) })
-	return slices.CompactFunc(out, func(a, b trouble.Alarm) bool { return a.Text == b.Text })
+	slices.SortFunc(out, func(a, b alarm.Finding) int { return cmp.Compare(a.Text, b.Text) })
+	return slices.CompactFunc(out, func(a, b alarm.Finding) bool { return a.Text == b.Text })
 }
 
 func (s *Server) connected() []*client {

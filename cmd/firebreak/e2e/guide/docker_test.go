@@ -26,7 +26,7 @@ func TestDockerGuideWorksAsPasted(t *testing.T) {
 		means: []string{
 			"IMAGE", podmantest.Image,
 			"docker stop", "docker stop --timeout 1", // the image ignores SIGTERM
-			"(firebreak status", "($GUIDE_PROGRAM status", // without waiting for the trouble to end
+			"(firebreak status", "($GUIDE_PROGRAM status", // without waiting for the alarm to end
 		},
 	}, "\n  source docker answers\n", "change it to firebreak.weight")
 }

@@ -18,13 +18,13 @@ ssh() {
   echo "restarted $last"
   [ "$FAULT $last" != "start h2" ]
 }
-firebreak() { [ "$FAULT $last" != "trouble h2" ] || return 4; }
+firebreak() { [ "$FAULT $last" != "alarm h2" ] || return 4; }
 `
 
 func TestRestartStopsAtTheFirstHostThatDoesNotComeBack(t *testing.T) {
 	need(t, "bash")
 	function := regexp.MustCompile(`(?ms)^restart\(\) \{.*?^\}\n`).FindString(script(t, []page{{name: "upgrade.md"}}))
-	for fault, want := range map[string][]string{"none": {"h1", "h2", "h3"}, "key": {"h1"}, "start": {"h1", "h2"}, "trouble": {"h1", "h2"}} {
+	for fault, want := range map[string][]string{"none": {"h1", "h2", "h3"}, "key": {"h1"}, "start": {"h1", "h2"}, "alarm": {"h1", "h2"}} {
 		// Without -e, as in a reader's shell.
 		out, err := exec.CommandContext(t.Context(), "bash", "-c", "FAULT="+fault+brokenFleet+function+"restart region h1 h2 h3").CombinedOutput()
 		got := regexp.MustCompile(`restarted h\d`).FindAllString(string(out), -1)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 )
 
@@ -54,7 +54,7 @@ type combination []fault
 // draw returns the faults of a seed, and sets the router that the operator asks.
 func draw(f *fleet, seed uint64) (c combination) {
 	random := rand.New(rand.NewPCG(seed, 0))
-	f.router = f.in(trouble.RoleRouter)[random.IntN(2)]
+	f.router = f.in(alarm.RoleRouter)[random.IntN(2)]
 	for n := 1 + random.IntN(3); len(c) < n; {
 		i := random.IntN(len(kinds))
 		candidates := f.where(kinds[i].at)
@@ -66,10 +66,10 @@ func draw(f *fleet, seed uint64) (c combination) {
 	return c
 }
 
-// contactKinds are the troubles that say that a process or a region is out of contact.
-var contactKinds = []trouble.Kind{
-	trouble.NodeSilent, trouble.NodeUnreachable, trouble.Alone, trouble.EdgeSilent, trouble.GlobalSilent,
-	trouble.RegionSilent, trouble.RegionUnreported, trouble.RegionStale,
+// contactKinds are the alarms that say that a process or a region is out of contact.
+var contactKinds = []alarm.Kind{
+	alarm.NodeSilent, alarm.NodeUnreachable, alarm.Alone, alarm.EdgeSilent, alarm.GlobalSilent,
+	alarm.RegionSilent, alarm.RegionUnreported, alarm.RegionStale,
 }
 
 // isBlurred reports whether another fault silences the witnesses of a fault. The facts may then
@@ -81,7 +81,7 @@ func (c combination) isBlurred(x fault) bool {
 }
 
 // kindsOf returns the kinds of which status has to name one for a fault.
-func (c combination) kindsOf(x fault) []trouble.Kind {
+func (c combination) kindsOf(x fault) []alarm.Kind {
 	if c.isBlurred(x) {
 		return slices.Concat(x.shows, contactKinds)
 	}
@@ -93,7 +93,7 @@ func (c combination) isNamed(s status) error { return c.isNamedAs(s, c.kindsOf) 
 
 // isKept is isNamed for a single answer, in which a timeout may blur any loss of contact.
 func (c combination) isKept(s status) error {
-	return c.isNamedAs(s, func(x fault) []trouble.Kind {
+	return c.isNamedAs(s, func(x fault) []alarm.Kind {
 		if x.silences {
 			return slices.Concat(x.shows, contactKinds)
 		}
@@ -101,7 +101,7 @@ func (c combination) isKept(s status) error {
 	})
 }
 
-func (c combination) isNamedAs(s status, kindsOf func(fault) []trouble.Kind) (err error) {
+func (c combination) isNamedAs(s status, kindsOf func(fault) []alarm.Kind) (err error) {
 	for _, x := range c {
 		for _, place := range x.places() {
 			if x.shows != nil && !s.names(place, kindsOf(x)) && !c.isUnseen(x) {
@@ -114,10 +114,10 @@ func (c combination) isNamedAs(s status, kindsOf func(fault) []trouble.Kind) (er
 
 // isUnseen reports whether a fault cuts a path that other faults have left nobody to use.
 func (c combination) isUnseen(x fault) bool {
-	return x.name == "cut from global" && c.silencesAll(x.p.f.in(trouble.RoleGlobal)) || x.name == "UDP dropped" && c.silencesAll(x.p.f.peersOf(x.p))
+	return x.name == "cut from global" && c.silencesAll(x.p.f.in(alarm.RoleGlobal)) || x.name == "UDP dropped" && c.silencesAll(x.p.f.peersOf(x.p))
 }
 
-// isExplained returns nil if a fault explains each root trouble of a status.
+// isExplained returns nil if a fault explains each root alarm of a status.
 func (c combination) isExplained(s status) (err error) {
 	for _, t := range s.Attention {
 		for _, place := range t.Where {
@@ -129,7 +129,7 @@ func (c combination) isExplained(s status) (err error) {
 	return err
 }
 
-func (c combination) explains(x fault, kind trouble.Kind, place string) bool {
+func (c combination) explains(x fault, kind alarm.Kind, place string) bool {
 	f := x.p.f
 	isPeer := slices.Contains(f.peersOf(x.p), f.get(place))
 	gateways := f.where(func(p *process) bool { return p.cluster() == place && p.id.Role == identity.Gateway })
@@ -137,15 +137,15 @@ func (c combination) explains(x fault, kind trouble.Kind, place string) bool {
 	case slices.Contains(x.places(), place) && slices.Contains(c.kindsOf(x), kind):
 		return true
 	case x.name == "crash loop": // its peers may have noticed each death
-		return kind == trouble.Flapping && place == x.p.String()
+		return kind == alarm.Flapping && place == x.p.String()
 	case !x.silences || !slices.Contains(contactKinds, kind):
 		return false
 	case x.name == "UDP dropped" && isPeer: // of two nodes that are left, neither hears the other
-		return kind == trouble.Alone && len(f.peersOf(x.p))-c.countSilenced(f.peersOf(x.p)) <= 1
+		return kind == alarm.Alone && len(f.peersOf(x.p))-c.countSilenced(f.peersOf(x.p)) <= 1
 	case place == x.p.cluster():
 		return c.silencesAll(gateways)
 	}
-	return isGlobal(x.p) && c.silencesAll(wholeCluster(x.p)) && kind == trouble.GlobalSilent
+	return isGlobal(x.p) && c.silencesAll(wholeCluster(x.p)) && kind == alarm.GlobalSilent
 }
 
 func (c combination) silencesAll(all []*process) bool { return c.countSilenced(all) == len(all) }
@@ -170,7 +170,7 @@ func (c combination) isTold(s status) error {
 	return err
 }
 
-// lasting returns the faults whose troubles stay after their end.
+// lasting returns the faults whose alarms stay after their end.
 func (c combination) lasting() combination {
 	return slices.DeleteFunc(slices.Clone(c), func(x fault) bool { return !x.lasts })
 }

@@ -8,51 +8,51 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 )
 
-// remedy is a trouble that a test causes, and a command that the trouble prints.
+// remedy is an alarm that a test causes, and a command that the alarm prints.
 type remedy struct {
-	cause   trouble.Cause
+	cause   alarm.Cause
 	command string // its first words
 	fault   func(*process) (end func())
 	victim  string
-	place   string // of the trouble; empty means the victim
+	place   string // of the alarm; empty means the victim
 	via     string // the process at which status is asked; empty means the router
 	socket  bool   // it is asked at its unix socket
 	guard   string // the flag that the command's refusal has to name; empty if nothing refuses it
-	ends    bool   // the command ends the trouble
+	ends    bool   // the command ends the alarm
 	prints  string // a part of its output
 }
 
 // remedies has the cases for each of some fleets, in order.
 var remedies = map[string][]remedy{
 	"g1 iad/w1 iad/w2 iad/w3 r1": {
-		{cause: trouble.NodeStopped, command: "worker evict", fault: stop, victim: "iad/w3", guard: "--allow-shrink", ends: true},
-		{cause: trouble.NodeStopped, command: "worker evict", fault: stop, victim: "iad/w2", via: "iad/w1", socket: true, guard: "--allow-shrink", ends: true},
-		{cause: trouble.NodeDown, command: "worker evict", fault: kill, victim: "iad/w1", via: "iad/w2", guard: "--allow-shrink", ends: true},
+		{cause: alarm.NodeStopped, command: "worker evict", fault: stop, victim: "iad/w3", guard: "--allow-shrink", ends: true},
+		{cause: alarm.NodeStopped, command: "worker evict", fault: stop, victim: "iad/w2", via: "iad/w1", socket: true, guard: "--allow-shrink", ends: true},
+		{cause: alarm.NodeDown, command: "worker evict", fault: kill, victim: "iad/w1", via: "iad/w2", guard: "--allow-shrink", ends: true},
 	},
 	"g1 g2 iad/w1 r1 r2": {
-		{cause: trouble.NodeDown, command: "worker evict", fault: kill, victim: "g2", ends: true},
-		{cause: trouble.NodeStopped, command: "worker evict", fault: stop, victim: "g2", via: "g1", ends: true},
-		{cause: trouble.NodeQuiet, command: "router forget", fault: suspend, victim: "r2", ends: true},
+		{cause: alarm.NodeDown, command: "worker evict", fault: kill, victim: "g2", ends: true},
+		{cause: alarm.NodeStopped, command: "worker evict", fault: stop, victim: "g2", via: "g1", ends: true},
+		{cause: alarm.NodeQuiet, command: "router forget", fault: suspend, victim: "r2", ends: true},
 	},
 	"g1 iad/w1 r1 r2 e1 e2": {
-		{cause: trouble.EdgeGone, command: "edge forget", fault: stop, victim: "e1", ends: true},
-		{cause: trouble.ProxyGone, command: "edge forget", fault: kill, victim: "e2", ends: true},
-		{cause: trouble.CertificateHost, command: "tls issue", fault: certifyOtherHost, victim: "e1", prints: "--host"},
-		{cause: trouble.CertificateExpires, command: "tls renew", fault: certifyFor(soonTTL), victim: "g1", prints: "Usage:"},
-		{cause: trouble.CallerExpires, command: "tls renew", fault: callWithOldCertificate, victim: "r1", place: "operator prometheus", prints: "Usage:"},
-		{cause: trouble.CertificateExpired, command: "tls renew", fault: expire, victim: "r2", prints: "Usage:"},
+		{cause: alarm.EdgeGone, command: "edge forget", fault: stop, victim: "e1", ends: true},
+		{cause: alarm.ProxyGone, command: "edge forget", fault: kill, victim: "e2", ends: true},
+		{cause: alarm.CertificateHost, command: "tls issue", fault: certifyOtherHost, victim: "e1", prints: "--host"},
+		{cause: alarm.CertificateExpires, command: "tls renew", fault: certifyFor(soonTTL), victim: "g1", prints: "Usage:"},
+		{cause: alarm.CallerExpires, command: "tls renew", fault: callWithOldCertificate, victim: "r1", place: "operator prometheus", prints: "Usage:"},
+		{cause: alarm.CertificateExpired, command: "tls renew", fault: expire, victim: "r2", prints: "Usage:"},
 	},
 	"g1 iad/w1 ams/w1 r1": {
-		{cause: trouble.RegionNotHeard, command: "status", fault: kill, victim: "ams/w1", place: "region ams", via: "g1", prints: "Start the region's nodes"},
-		{cause: trouble.RegionDown, command: "region remove", fault: kill, victim: "ams/w1", place: "region ams", guard: "--force", ends: true},
+		{cause: alarm.RegionNotHeard, command: "status", fault: kill, victim: "ams/w1", place: "region ams", via: "g1", prints: "Start the region's nodes"},
+		{cause: alarm.RegionDown, command: "region remove", fault: kill, victim: "ams/w1", place: "region ams", guard: "--force", ends: true},
 	},
 	"g1 iad/w1 fra/w1 r1": {
-		{cause: trouble.NodeDown, command: "global forget", fault: killStrayGlobal, victim: "g1", place: "g9", ends: true},
-		{cause: trouble.RegionQuiet, command: "region remove", fault: suspend, victim: "fra/w1", place: "region fra", guard: "--force", ends: true},
+		{cause: alarm.NodeDown, command: "global forget", fault: killStrayGlobal, victim: "g1", place: "g9", ends: true},
+		{cause: alarm.RegionQuiet, command: "region remove", fault: suspend, victim: "fra/w1", place: "region fra", guard: "--force", ends: true},
 	},
 }
 
@@ -70,7 +70,7 @@ func killStrayGlobal(known *process) func() {
 	return func() {}
 }
 
-func (r remedy) isFor(s trouble.Step) bool {
+func (r remedy) isFor(s alarm.Step) bool {
 	return strings.HasPrefix(strings.Join(s.Command, " "), "firebreak "+r.command)
 }
 
@@ -81,11 +81,11 @@ func TestEveryCommandOfTheTableHasACase(t *testing.T) {
 	for _, some := range remedies {
 		all = append(all, some...)
 	}
-	for _, row := range trouble.Table() {
-		isAlarm := slices.ContainsFunc(trouble.AlarmRows(), func(a trouble.Row) bool { return a.Cause == row.Cause })
+	for _, row := range alarm.Table() {
+		isAlarm := slices.ContainsFunc(alarm.FindingRows(), func(a alarm.Row) bool { return a.Cause == row.Cause })
 		hasCase := slices.ContainsFunc(all, func(r remedy) bool { return r.cause == row.Cause })
 		for _, step := range row.Steps {
-			if row.Cause == trouble.NodeRevoked || len(step.Command) > 1 && slices.Contains([]string{"leave", "token", "authority"}, step.Command[1]) {
+			if row.Cause == alarm.NodeRevoked || len(step.Command) > 1 && slices.Contains([]string{"leave", "token", "authority"}, step.Command[1]) {
 				continue
 			}
 			if len(step.Command) > 0 && !isAlarm && !(hasCase && slices.ContainsFunc(all, func(r remedy) bool { return r.isFor(step) })) {
@@ -112,7 +112,7 @@ func TestCommandsWorkAsPrinted(t *testing.T) {
 func (f *fleet) try(r remedy) {
 	victim := f.get(r.victim)
 	end := r.fault(victim)
-	s := f.awaitWith("the trouble prints the command", r.flags(f), func(s status) error {
+	s := f.awaitWith("the alarm prints the command", r.flags(f), func(s status) error {
 		err := only(cmp.Or(r.place, r.victim), r.cause)(s)
 		if err == nil && !slices.ContainsFunc(s.Attention[0].Steps, r.isFor) {
 			return fmt.Errorf("want %q among %+v", r.command, s.Attention[0].Steps)
@@ -122,14 +122,14 @@ func (f *fleet) try(r remedy) {
 	steps := s.Attention[0].Steps
 	f.obey(r, steps[slices.IndexFunc(steps, r.isFor)].Command[1:])
 	if r.ends {
-		for _, router := range f.where(func(p *process) bool { return p.role == trouble.RoleRouter && p != victim }) {
-			f.await("the trouble has ended at "+router.String(), router, status.isQuiet)
+		for _, router := range f.where(func(p *process) bool { return p.role == alarm.RoleRouter && p != victim }) {
+			f.await("the alarm has ended at "+router.String(), router, status.isQuiet)
 		}
 	}
 	if r.command != "region remove" { // a region does not come back by itself
 		end()
 		if r.command == "worker evict" && isNode(victim) { // its daemon would do this
-			f.await("its machine is back", f.router, has(r.victim, trouble.UnconfirmedAfterEviction))
+			f.await("its machine is back", f.router, has(r.victim, alarm.UnconfirmedAfterEviction))
 			f.succeeds("machine", "confirm", "--socket", victim.path("socket"))
 		}
 		f.awaitAllWell()

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/router/catalog"
@@ -19,7 +19,7 @@ import (
 func TestEdgesAreExpected(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, "g1", "iad/w1", "r1", "e1").start()
-	for _, step := range []func(*fleet, *process){refuseToForget, killWithTrouble, startUnready, leaveWithGoodbye, renewWhileConnected, expireAndReconnect} {
+	for _, step := range []func(*fleet, *process){refuseToForget, killWithAlarm, startUnready, leaveWithGoodbye, renewWhileConnected, expireAndReconnect} {
 		step(f, f.get("e1"))
 		f.awaitAllWell()
 	}
@@ -31,22 +31,22 @@ func refuseToForget(f *fleet, edge *process) {
 	}
 }
 
-// killWithTrouble checks that a trouble stays when its edge dies, also over a restart of the router.
-func killWithTrouble(f *fleet, edge *process) {
+// killWithAlarm checks that an alarm stays when its edge dies, also over a restart of the router.
+func killWithAlarm(f *fleet, edge *process) {
 	repair := breakTemplate(edge)
-	f.await("the template fails", f.router, only("e1", trouble.TemplateFails))
+	f.await("the template fails", f.router, only("e1", alarm.TemplateFails))
 	start := kill(edge)
 	isWorse := func(s status) error {
-		return errors.Join(only("e1", trouble.EdgeGone)(s), has("e1", trouble.TemplateFails)(s))
+		return errors.Join(only("e1", alarm.EdgeGone)(s), has("e1", alarm.TemplateFails)(s))
 	}
 	before := f.await("the edge is gone, and its template still fails", f.router, isWorse)
 	f.restartRouter()
-	if first := f.status(); errors.Join(has("e1", trouble.EdgeGone)(first), has("e1", trouble.TemplateFails)(first)) != nil {
-		f.t.Fatalf("the router's first status after its restart lacks a trouble of the edge:%v", first)
+	if first := f.status(); errors.Join(has("e1", alarm.EdgeGone)(first), has("e1", alarm.TemplateFails)(first)) != nil {
+		f.t.Fatalf("the router's first status after its restart lacks an alarm of the edge:%v", first)
 	}
 	after := f.await("the router has found a global node", f.router, isWorse)
 	if after.Attention[0].SinceMS != before.Attention[0].SinceMS {
-		f.t.Fatalf("the trouble has another start after the router's restart:%v", after)
+		f.t.Fatalf("the alarm has another start after the router's restart:%v", after)
 	}
 	repair()
 	start()
@@ -57,7 +57,7 @@ func startUnready(f *fleet, edge *process) {
 	edge.stop()
 	check(f.t, os.Remove(edge.path("proxy.conf")))
 	edge.startWith(strings.Replace(edge.config, "template = [{", `template = [{check = "false", `, 1))
-	f.await("the edge is not ready", f.router, has("e1", trouble.NotReady))
+	f.await("the edge is not ready", f.router, has("e1", alarm.NotReady))
 	if r := f.run("status"); r.Code != exit.Partial {
 		f.t.Errorf("status: %v", r)
 	}
@@ -70,7 +70,7 @@ func renewWhileConnected(f *fleet, edge *process) {
 	edge.stop()
 	renew := certifyFor(soonTTL)(edge)
 	edge.start()
-	f.await("its certificate expires", f.router, only("e1", trouble.CertificateExpires))
+	f.await("its certificate expires", f.router, only("e1", alarm.CertificateExpires))
 	renew()
 }
 
@@ -79,7 +79,7 @@ func expireAndReconnect(f *fleet, edge *process) {
 	renew := expire(edge)
 	f.restartRouter()
 	f.await("the edge is gone for its certificate", f.router, func(s status) error {
-		return errors.Join(only("e1", trouble.CertificateExpired)(s), has("e1", trouble.EdgeGone)(s))
+		return errors.Join(only("e1", alarm.CertificateExpired)(s), has("e1", alarm.EdgeGone)(s))
 	})
 	renew()
 }
@@ -111,13 +111,13 @@ func leaveWithGoodbye(f *fleet, _ *process) {
 	awaitListed(false)
 }
 
-func TestEdgeThatMovesToAnotherRouterIsNoTrouble(t *testing.T) {
+func TestEdgeThatMovesToAnotherRouterIsNoAlarm(t *testing.T) {
 	t.Parallel()
 	for name, listed := range map[string]bool{"routers list each other": true, "routers list no router": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newFleet(t, "g1", "iad/w1", "r1", "r2", "e1")
-			edge, routers := f.get("e1"), f.in(trouble.RoleRouter)
+			edge, routers := f.get("e1"), f.in(alarm.RoleRouter)
 			both := fmt.Sprintf("routers = %s\n", list(routers, (*process).grpc))
 			if !listed {
 				each(routers, func(r *process) { r.config = strings.Replace(r.config, both, "", 1) })
@@ -126,7 +126,7 @@ func TestEdgeThatMovesToAnotherRouterIsNoTrouble(t *testing.T) {
 			for i, from := range routers { // whichever it follows at first, it moves at least once
 				start := stop(from)
 				f.await("the edge follows the other router", routers[1-i], func(s status) error {
-					return errors.Join(only(from.String(), trouble.NodeDown)(s), s.hasAnswersOf([]*process{edge}))
+					return errors.Join(only(from.String(), alarm.NodeDown)(s), s.hasAnswersOf([]*process{edge}))
 				})
 				start()
 				f.awaitAllWell()

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 )
 
@@ -20,19 +20,19 @@ type kind struct {
 	wide  func(*process) []*process   // the processes that it hits; nil for only the drawn one
 	begin func(*process) (end func()) // is called once, for the drawn process
 
-	shows []trouble.Kind        // status has to name one of these; none for what is no fault
-	cause trouble.Cause         // that it has to end at if no other fault blurs it; empty for any
+	shows []alarm.Kind          // status has to name one of these; none for what is no fault
+	cause alarm.Cause           // that it has to end at if no other fault blurs it; empty for any
 	place func(*process) string // where; nil means at each process that it hits
 
 	silences bool // it keeps processes from their peers or from the router, so it can hide other faults
 	dies     bool // peers count a death, or the next start counts a crash
-	lasts    bool // its trouble stays for ten minutes after its end
+	lasts    bool // its alarm stays for ten minutes after its end
 }
 
 func anywhere(*process) bool             { return true }
-func isNode(p *process) bool             { return p.role == trouble.RoleRegion }
-func isGlobal(p *process) bool           { return p.role == trouble.RoleGlobal }
-func isEdge(p *process) bool             { return p.role == trouble.RoleEdge }
+func isNode(p *process) bool             { return p.role == alarm.RoleRegion }
+func isGlobal(p *process) bool           { return p.role == alarm.RoleGlobal }
+func isEdge(p *process) bool             { return p.role == alarm.RoleEdge }
 func isShortLived(p *process) bool       { return p.id.Name == "e2" }
 func gossips(p *process) bool            { return isNode(p) || isGlobal(p) }
 func hasTwoPeers(p *process) bool        { return isNode(p) && len(p.f.peersOf(p)) == 2 }
@@ -41,38 +41,38 @@ func isDialed(p *process) bool           { return isNotAsked(p) && !isEdge(p) }
 func wholeCluster(p *process) []*process { return p.f.in(p.cluster()) }
 
 var (
-	silent        = []trouble.Kind{trouble.NodeSilent, trouble.EdgeSilent}
-	ofCertificate = []trouble.Kind{trouble.Certificate}
-	badFiles      = []trouble.Kind{trouble.BadCertificate}
+	silent        = []alarm.Kind{alarm.NodeSilent, alarm.EdgeSilent}
+	ofCertificate = []alarm.Kind{alarm.Certificate}
+	badFiles      = []alarm.Kind{alarm.BadCertificate}
 )
 
 // kinds has the faults in the order in which a combination begins them: first those that a process
 // has to report itself.
 var kinds = []kind{
-	{name: "slow fsync", at: anywhere, begin: slowFsync, shows: []trouble.Kind{trouble.SlowDisk}},
-	{name: "crash loop", at: isNotAsked, begin: crashLoop, shows: []trouble.Kind{trouble.Restarts}, dies: true, lasts: true},
-	{name: "flapping", at: hasTwoPeers, begin: flap, shows: []trouble.Kind{trouble.Flapping}, dies: true, lasts: true},
-	{name: "full disk", at: anywhere, begin: fillDisk, shows: []trouble.Kind{trouble.Disk}},
+	{name: "slow fsync", at: anywhere, begin: slowFsync, shows: []alarm.Kind{alarm.SlowDisk}},
+	{name: "crash loop", at: isNotAsked, begin: crashLoop, shows: []alarm.Kind{alarm.Restarts}, dies: true, lasts: true},
+	{name: "flapping", at: hasTwoPeers, begin: flap, shows: []alarm.Kind{alarm.Flapping}, dies: true, lasts: true},
+	{name: "full disk", at: anywhere, begin: fillDisk, shows: []alarm.Kind{alarm.Disk}},
 	{name: "certificate expires", at: anywhere, begin: certifyFor(soonTTL), shows: ofCertificate},
 	{name: "certificate lacks the address", at: anywhere, begin: certifyOtherHost, shows: badFiles},
 	{name: "certificate files unusable", at: isNotAsked, begin: spoilKey, shows: badFiles},
 	{name: "caller's certificate expires", at: func(p *process) bool { return !isNotAsked(p) }, begin: callWithOldCertificate, shows: ofCertificate, place: func(*process) string { return "operator prometheus" }},
-	{name: "broken template", at: isEdge, begin: breakTemplate, shows: []trouble.Kind{trouble.Template}},
-	{name: "kill switch", at: func(p *process) bool { return !isEdge(p) }, begin: setSwitch, shows: []trouble.Kind{trouble.Switches}},
+	{name: "broken template", at: isEdge, begin: breakTemplate, shows: []alarm.Kind{alarm.Template}},
+	{name: "kill switch", at: func(p *process) bool { return !isEdge(p) }, begin: setSwitch, shows: []alarm.Kind{alarm.Switches}},
 
-	{name: "certificate expired", at: isNotAsked, begin: expire, cause: trouble.CertificateExpired, shows: ofCertificate, silences: true, dies: true},
-	{name: "UDP dropped", at: gossips, begin: dropUDP, cause: trouble.NodeIsolated, shows: []trouble.Kind{trouble.Alone}, silences: true, dies: true},
-	{name: "TCP port dropped", at: isDialed, begin: dropTCP, shows: []trouble.Kind{trouble.NodeUnreachable}, silences: true},
-	{name: "cut from global", at: isNode, wide: wholeCluster, begin: cutFromGlobal, shows: []trouble.Kind{trouble.RegionUnreported}, place: (*process).cluster, silences: true},
-	{name: "cut from the router", at: isNode, wide: wholeCluster, begin: cutFromRouter, cause: trouble.RegionCutOff, shows: []trouble.Kind{trouble.RegionSilent}, place: (*process).cluster, silences: true},
+	{name: "certificate expired", at: isNotAsked, begin: expire, cause: alarm.CertificateExpired, shows: ofCertificate, silences: true, dies: true},
+	{name: "UDP dropped", at: gossips, begin: dropUDP, cause: alarm.NodeIsolated, shows: []alarm.Kind{alarm.Alone}, silences: true, dies: true},
+	{name: "TCP port dropped", at: isDialed, begin: dropTCP, shows: []alarm.Kind{alarm.NodeUnreachable}, silences: true},
+	{name: "cut from global", at: isNode, wide: wholeCluster, begin: cutFromGlobal, shows: []alarm.Kind{alarm.RegionUnreported}, place: (*process).cluster, silences: true},
+	{name: "cut from the router", at: isNode, wide: wholeCluster, begin: cutFromRouter, cause: alarm.RegionCutOff, shows: []alarm.Kind{alarm.RegionSilent}, place: (*process).cluster, silences: true},
 	{name: "goodbye", at: isShortLived, begin: stop, silences: true},
 	{name: "clean stop", at: func(p *process) bool { return isNotAsked(p) && !isShortLived(p) }, begin: stop, shows: silent, silences: true},
 	{name: "misspelt key", at: func(p *process) bool { return isNotAsked(p) && !isShortLived(p) }, begin: misspell, shows: silent, silences: true},
 	{name: "kill", at: isNotAsked, begin: kill, shows: silent, silences: true, dies: true},
 	{name: "SIGSTOP", at: isNotAsked, begin: suspend, shows: silent, silences: true, dies: true},
-	{name: "both peers down", at: hasTwoPeers, wide: func(p *process) []*process { return p.f.peersOf(p) }, begin: killPeers, cause: trouble.NodesDown, shows: silent, silences: true, dies: true},
-	{name: "region down", at: isNode, wide: wholeCluster, begin: killCluster, cause: trouble.RegionDown, shows: []trouble.Kind{trouble.RegionSilent}, place: (*process).cluster, silences: true, dies: true},
-	{name: "all globals down", at: isGlobal, wide: wholeCluster, begin: killCluster, shows: []trouble.Kind{trouble.GlobalSilent}, silences: true, dies: true},
+	{name: "both peers down", at: hasTwoPeers, wide: func(p *process) []*process { return p.f.peersOf(p) }, begin: killPeers, cause: alarm.NodesDown, shows: silent, silences: true, dies: true},
+	{name: "region down", at: isNode, wide: wholeCluster, begin: killCluster, cause: alarm.RegionDown, shows: []alarm.Kind{alarm.RegionSilent}, place: (*process).cluster, silences: true, dies: true},
+	{name: "all globals down", at: isGlobal, wide: wholeCluster, begin: killCluster, shows: []alarm.Kind{alarm.GlobalSilent}, silences: true, dies: true},
 }
 
 func kill(p *process) func()        { return killAll([]*process{p}) }
@@ -104,7 +104,7 @@ func suspend(p *process) func() {
 }
 
 func crashLoop(p *process) func() {
-	for range trouble.MaxCrashes {
+	for range alarm.MaxCrashes {
 		p.Kill()
 		started := time.Now()
 		p.start()
@@ -119,11 +119,11 @@ func flap(p *process) func() {
 	awaitState := func(want string) {
 		p.f.awaitWith(fmt.Sprintf("%v is %s", p, want), []string{"--socket", peer.path("socket")}, func(s status) error { return s.hasMember(p, want) })
 	}
-	for range trouble.MaxDeaths {
+	for range alarm.MaxDeaths {
 		end := dropUDP(p)
-		awaitState(trouble.Dead)
+		awaitState(alarm.Dead)
 		end()
-		awaitState(trouble.Alive)
+		awaitState(alarm.Alive)
 	}
 	return func() {}
 }
@@ -135,7 +135,7 @@ func dropTCP(p *process) func() {
 }
 
 func cutFromRouter(p *process) func() { return p.f.cut([]*process{p.f.router}, wholeCluster(p)) }
-func cutFromGlobal(p *process) func() { return p.f.cut(wholeCluster(p), p.f.in(trouble.RoleGlobal)) }
+func cutFromGlobal(p *process) func() { return p.f.cut(wholeCluster(p), p.f.in(alarm.RoleGlobal)) }
 
 func fillDisk(p *process) func() {
 	free, err := p.disk.Fill()
@@ -144,11 +144,11 @@ func fillDisk(p *process) func() {
 }
 
 func slowFsync(p *process) func() {
-	p.syncs.set(trouble.MaxFsync + time.Second/2)
+	p.syncs.set(alarm.MaxFsync + time.Second/2)
 	return func() { p.syncs.set(0) }
 }
 
-// soonTTL makes a certificate a trouble, and outlasts the test.
+// soonTTL makes a certificate an alarm, and outlasts the test.
 const soonTTL = 24 * time.Hour
 
 func (p *process) renew() { p.certify(longTTL, p.ip) }
@@ -168,13 +168,13 @@ func expire(p *process) func() {
 		ends := time.Now().Add(ttl)
 		p.f.await(p.String()+" has a certificate that expires", p.f.router, func(s status) error {
 			if loaded = s.names(p.String(), ofCertificate); !loaded && time.Now().Before(ends) {
-				return errors.New("want a trouble with its certificate")
+				return errors.New("want an alarm with its certificate")
 			}
 			return nil
 		})
 	}
 	if isNotAsked(p) {
-		p.f.await("it has expired", p.f.router, has(p.String(), trouble.CertificateExpired))
+		p.f.await("it has expired", p.f.router, has(p.String(), alarm.CertificateExpired))
 	}
 	return p.renew
 }

@@ -16,7 +16,7 @@ import (
 
 	"github.com/google/renameio/v2"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/internal/lab/store/diskfault"
@@ -57,7 +57,7 @@ type fleet struct {
 func newFleet(t *testing.T, names ...string) *fleet {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("starts a fleet of processes, and waits for their troubles")
+		t.Skip("starts a fleet of processes, and waits for their alarms")
 	} else if noNamespace != nil {
 		t.Skipf("needs root and ip(8) for network namespaces: %v", noNamespace)
 	}
@@ -83,15 +83,15 @@ func (f *fleet) add(name string) {
 	p := &process{f: f, host: newHost(f.t, fmt.Sprintf("%s.%d", f.subnet, len(f.processes)+1)), id: identity.ID{Name: name}}
 	switch region, node, isNode := strings.Cut(name, "/"); {
 	case node == "w3":
-		p.role, p.id = trouble.RoleRegion, identity.ID{Role: identity.Node, Region: region, Name: node}
+		p.role, p.id = alarm.RoleRegion, identity.ID{Role: identity.Node, Region: region, Name: node}
 	case isNode:
-		p.role, p.id = trouble.RoleRegion, identity.ID{Role: identity.Gateway, Region: region, Name: node}
+		p.role, p.id = alarm.RoleRegion, identity.ID{Role: identity.Gateway, Region: region, Name: node}
 	case name[0] == 'g':
-		p.role, p.id.Role = trouble.RoleGlobal, identity.Global
+		p.role, p.id.Role = alarm.RoleGlobal, identity.Global
 	case name[0] == 'r':
-		p.role, p.id.Role = trouble.RoleRouter, identity.Router
+		p.role, p.id.Role = alarm.RoleRouter, identity.Router
 	default:
-		p.role, p.id.Role = trouble.RoleEdge, identity.Client
+		p.role, p.id.Role = alarm.RoleEdge, identity.Client
 	}
 	p.Log = p.path("log")
 	p.disk = diskfault.MountTmpfs(f.t, p.path("data"))
@@ -128,18 +128,18 @@ const goodTemplate = "# no machines are needed to break a template\n"
 func (f *fleet) configOf(p *process) string {
 	files := f.filesIn(p.path(""))
 	text := fmt.Sprintf("fleet = %q\nnode = %q\ndata = %q\ntls = {cert = %q, key = %q, ca = %q}\n", fleetName, p.id.Name, p.disk.Dir, files.Cert, files.Key, files.CA)
-	globals, routers := list(f.in(trouble.RoleGlobal), (*process).grpc), list(f.in(trouble.RoleRouter), (*process).grpc)
-	if p.role == trouble.RoleEdge {
+	globals, routers := list(f.in(alarm.RoleGlobal), (*process).grpc), list(f.in(alarm.RoleRouter), (*process).grpc)
+	if p.role == alarm.RoleEdge {
 		p.write("template", goodTemplate)
 		return text + fmt.Sprintf("routers = %s\napps = [\"*\"]\nshort_lived = %t\nmetrics = {listen = %q}\ntemplate = [{from = %q, to = %q}]\n",
 			routers, p.id.Name == "e2", p.grpc(), p.path("template"), p.path("proxy.conf"))
 	}
 	text += fmt.Sprintf("control = %q\ngrpc = {listen = %q}\n", p.path("control.toml"), p.grpc())
-	if p.role == trouble.RoleRouter {
+	if p.role == alarm.RoleRouter {
 		return text + fmt.Sprintf("globals = %s\nrouters = %s\n", globals, routers)
 	}
 	text += fmt.Sprintf("gossip = {listen = %q, seeds = %s}\n", p.gossip(), list(f.peersOf(p), (*process).gossip))
-	if p.role == trouble.RoleRegion {
+	if p.role == alarm.RoleRegion {
 		text += fmt.Sprintf("region = %q\nglobals = %s\nsocket = %q\n", p.id.Region, globals, p.path("socket"))
 	}
 	return text
@@ -158,9 +158,9 @@ func list(all []*process, address func(*process) string) []byte {
 // start starts all processes, publishes a machine at each worker, and waits until all is well.
 func (f *fleet) start() *fleet {
 	f.t.Helper()
-	each(f.in(trouble.RoleGlobal), (*process).start)
+	each(f.in(alarm.RoleGlobal), (*process).start)
 	generations := map[string]string{}
-	workers := f.where(func(p *process) bool { return p.role == trouble.RoleRegion })
+	workers := f.where(func(p *process) bool { return p.role == alarm.RoleRegion })
 	for _, p := range workers {
 		if generations[p.id.Region] == "" {
 			generations[p.id.Region] = f.succeeds("region", "add", p.id.Region, "--node", f.get("g1").grpc())
@@ -168,19 +168,19 @@ func (f *fleet) start() *fleet {
 		p.config += generations[p.id.Region]
 		p.start()
 	}
-	each(f.in(trouble.RoleRouter), (*process).start)
+	each(f.in(alarm.RoleRouter), (*process).start)
 	for i, p := range workers {
 		f.succeeds("machine", "publish", fmt.Sprint("m", i), "--app", "web", "--address", fmt.Sprint("192.0.2.", i+1), "--port", "8080", "--socket", p.path("socket"))
 	}
-	each(f.in(trouble.RoleEdge), (*process).start)
+	each(f.in(alarm.RoleEdge), (*process).start)
 	f.awaitAllWell()
 	return f
 }
 
-// awaitAllWell waits until each router has an answer of each process, and no trouble.
+// awaitAllWell waits until each router has an answer of each process, and no alarm.
 func (f *fleet) awaitAllWell() {
 	f.t.Helper()
-	for _, router := range f.in(trouble.RoleRouter) {
+	for _, router := range f.in(alarm.RoleRouter) {
 		f.await("all is well at "+router.String(), router, func(s status) error { return errors.Join(s.isQuiet(), s.hasAnswersOf(f.processes)) })
 	}
 }

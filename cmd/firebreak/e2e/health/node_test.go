@@ -8,16 +8,16 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 )
 
 var long = flag.Bool("long", false, "also wait for what takes a minute")
 
-// For its first minute, the peers of a stopped node expect it back. It is a trouble all the time.
-func TestNodeThatDoesNotStartAgainStaysATrouble(t *testing.T) {
+// For its first minute, the peers of a stopped node expect it back. It is an alarm all the time.
+func TestNodeThatDoesNotStartAgainStaysAnAlarm(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, "g1", "iad/w1", "iad/w2", "r1").start()
-	node, stopped := f.get("iad/w2"), only("iad/w2", trouble.NodeStopped)
+	node, stopped := f.get("iad/w2"), only("iad/w2", alarm.NodeStopped)
 	misspell(node)
 	f.await("it is stopped", f.router, stopped)
 	if *long {
@@ -36,8 +36,8 @@ func TestNewGlobalNodeOffersToRemoveNoRegion(t *testing.T) {
 	f.start()
 	g2.start()
 	s := f.awaitWith("one line has the cause", []string{"--node", g2.grpc()}, func(s status) error {
-		if len(s.Attention) != 1 || s.Attention[0].Kind != trouble.GlobalUnlisted {
-			return fmt.Errorf("want only %s", trouble.GlobalUnlisted)
+		if len(s.Attention) != 1 || s.Attention[0].Kind != alarm.GlobalUnlisted {
+			return fmt.Errorf("want only %s", alarm.GlobalUnlisted)
 		}
 		return nil
 	})
@@ -53,7 +53,7 @@ func TestExpiredCertificateOfTheOnlyRouterIsOneLine(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, "g1", "iad/w1", "r1").start()
 	renew := expire(f.router)
-	f.await("one line has the cause", f.router, only(f.router.grpc(), trouble.CertificateExpired))
+	f.await("one line has the cause", f.router, only(f.router.grpc(), alarm.CertificateExpired))
 	renew()
 	f.awaitAllWell()
 }
@@ -63,9 +63,9 @@ func TestRegionThatTheRouterCannotReachIsSaidToRun(t *testing.T) {
 	f := newFleet(t, "g1", "iad/w1", "r1").start()
 	node := f.get("iad/w1")
 	slowFsync(node)
-	f.await("its disk is slow", f.router, only("iad/w1", trouble.DiskSlow))
+	f.await("its disk is slow", f.router, only("iad/w1", alarm.DiskSlow))
 	cutFromRouter(node)
 	f.await("it runs, and its disk stays slow", f.router, func(s status) error {
-		return errors.Join(only("region iad", trouble.RegionCutOff)(s), has("iad/w1", trouble.DiskSlow)(s))
+		return errors.Join(only("region iad", alarm.RegionCutOff)(s), has("iad/w1", alarm.DiskSlow)(s))
 	})
 }

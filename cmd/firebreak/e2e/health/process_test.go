@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/renameio/v2"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
 	"github.com/firebreak-dev/firebreak/internal/lab/store/diskfault"
@@ -32,15 +32,15 @@ type process struct {
 	disk   diskfault.Small
 }
 
-// String returns the name of the process as the place of a trouble.
-func (p *process) String() string { return trouble.NodePath(p.id.Region, p.id.Name) }
+// String returns the name of the process as the place of an alarm.
+func (p *process) String() string { return alarm.NodePath(p.id.Region, p.id.Name) }
 
 func (p *process) grpc() string   { return fmt.Sprintf("%s:%d", p.ip, grpcPort) }
 func (p *process) gossip() string { return fmt.Sprintf("%s:%d", p.ip, gossipPort) }
 
 // cluster returns the place of the process's region, or else its role.
 func (p *process) cluster() string {
-	if p.role == trouble.RoleRegion {
+	if p.role == alarm.RoleRegion {
 		return "region " + p.id.Region
 	}
 	return p.role

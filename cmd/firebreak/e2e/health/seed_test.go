@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 )
 
 // The default seeds fit into one fleet.
@@ -54,7 +54,7 @@ func TestStatusTellsCombinationsOfFaults(t *testing.T) {
 	}
 }
 
-// wear counts the deaths in each cluster of a fleet. Too many of them are a trouble of their own.
+// wear counts the deaths in each cluster of a fleet. Too many of them are an alarm of their own.
 type wear map[string]int
 
 // admits adds a combination, and reports whether the fleet can take it.
@@ -66,7 +66,7 @@ func (w wear) admits(c combination) bool {
 			w[x.p.cluster()]++
 		}
 	}
-	return isNew || !isSpoilt && slices.Max(slices.Collect(maps.Values(w))) < min(trouble.MaxDeaths, trouble.MaxCrashes)
+	return isNew || !isSpoilt && slices.Max(slices.Collect(maps.Values(w))) < min(alarm.MaxDeaths, alarm.MaxCrashes)
 }
 
 // suffer begins the faults, restarts the router, and ends them.
@@ -78,18 +78,18 @@ func (f *fleet) suffer(c combination) {
 			f.await(x.String()+" is named", f.router, c[:i+1].isNamed)
 		}
 	}
-	s := f.await("the faults are told, and nothing else", f.router, func(s status) error { return errors.Join(c.isTold(s), f.doorsAgree(s)) })
+	s := f.await("the faults are told, and nothing else", f.router, func(s status) error { return errors.Join(c.isTold(s), f.interfacesAgree(s)) })
 	f.t.Log(s)
 	f.checkRestart(c)
 	for _, end := range ends {
 		end()
 	}
-	for _, router := range f.in(trouble.RoleRouter) {
+	for _, router := range f.in(alarm.RoleRouter) {
 		f.await("all is well again at "+router.String(), router, func(s status) error {
 			return errors.Join(c.lasting().isExplained(s), s.hasAnswersOf(f.processes))
 		})
 	}
-	f.await("the other doors agree", f.router, f.doorsAgree)
+	f.await("the other interfaces agree", f.router, f.interfacesAgree)
 	f.scraper = nil
 }
 
@@ -100,7 +100,7 @@ func (f *fleet) checkRestart(c combination) {
 	}
 	f.restartRouter()
 	f.await("it tells the same", f.router, func(s status) error {
-		if err := c.isKept(s); err != nil && has(f.router.String(), trouble.NoRoster)(s) != nil { // else the router was too slow to answer
+		if err := c.isKept(s); err != nil && has(f.router.String(), alarm.NoRoster)(s) != nil { // else the router was too slow to answer
 			f.t.Fatalf("after the restart of %v: %v; status says:%v", f.router, err, s)
 		}
 		return c.isTold(s)

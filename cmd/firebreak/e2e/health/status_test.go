@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cli"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
 )
@@ -73,7 +73,7 @@ func (f *fleet) eventually(what string, holds func() error) {
 
 // status is the output of firebreak status.
 type status struct {
-	Attention []trouble.Trouble
+	Attention []alarm.Alarm
 	Nodes     []node
 }
 
@@ -83,7 +83,7 @@ type node struct {
 	Members      []struct{ Node, State string }
 }
 
-// status runs firebreak status. Its exit code has to be 0 exactly if it names no trouble.
+// status runs firebreak status. Its exit code has to be 0 exactly if it names no alarm.
 func (f *fleet) status(flags ...string) (s status) {
 	f.t.Helper()
 	if f.scraper != nil {
@@ -136,7 +136,7 @@ func (s status) String() string {
 	return b.String()
 }
 
-// roots returns the root troubles in one short line.
+// roots returns the root alarms in one short line.
 func (s status) roots() (line string) {
 	for _, t := range s.Attention {
 		line += fmt.Sprint(t.Cause, t.Where, " ")
@@ -144,8 +144,8 @@ func (s status) roots() (line string) {
 	return line
 }
 
-// all returns the root troubles and their effects.
-func (s status) all() (out []trouble.Trouble) {
+// all returns the root alarms and their effects.
+func (s status) all() (out []alarm.Alarm) {
 	for _, t := range s.Attention {
 		out = append(append(out, t), t.Effects...)
 	}
@@ -154,7 +154,7 @@ func (s status) all() (out []trouble.Trouble) {
 
 func (s status) answers(name string) bool {
 	for _, n := range s.Nodes {
-		if trouble.NodePath(n.Region, n.Name) == name {
+		if alarm.NodePath(n.Region, n.Name) == name {
 			return n.Answers
 		}
 	}
@@ -163,7 +163,7 @@ func (s status) answers(name string) bool {
 
 func (s status) isQuiet() error {
 	if len(s.Attention) > 0 {
-		return errors.New("want no trouble")
+		return errors.New("want no alarm")
 	}
 	return nil
 }
@@ -178,7 +178,7 @@ func (s status) hasAnswersOf(all []*process) error {
 }
 
 // only returns a check for one line, with one of some causes at a place.
-func only(place string, causes ...trouble.Cause) func(status) error {
+func only(place string, causes ...alarm.Cause) func(status) error {
 	return func(s status) error {
 		if len(s.Attention) != 1 || !slices.Contains(causes, s.Attention[0].Cause) || !slices.Equal(s.Attention[0].Where, []string{place}) {
 			return fmt.Errorf("want only %s at %s", causes, place)
@@ -188,9 +188,9 @@ func only(place string, causes ...trouble.Cause) func(status) error {
 }
 
 // has returns a check for a cause at a place, as a root or as an effect.
-func has(place string, cause trouble.Cause) func(status) error {
+func has(place string, cause alarm.Cause) func(status) error {
 	return func(s status) error {
-		if !slices.ContainsFunc(s.all(), func(t trouble.Trouble) bool { return t.Cause == cause && slices.Contains(t.Where, place) }) {
+		if !slices.ContainsFunc(s.all(), func(t alarm.Alarm) bool { return t.Cause == cause && slices.Contains(t.Where, place) }) {
 			return fmt.Errorf("want %s at %s", cause, place)
 		}
 		return nil
@@ -198,8 +198,8 @@ func has(place string, cause trouble.Cause) func(status) error {
 }
 
 // names reports whether a root or an effect at a place has one of some kinds.
-func (s status) names(place string, kinds []trouble.Kind) bool {
-	return slices.ContainsFunc(s.all(), func(t trouble.Trouble) bool { return slices.Contains(kinds, t.Kind) && slices.Contains(t.Where, place) })
+func (s status) names(place string, kinds []alarm.Kind) bool {
+	return slices.ContainsFunc(s.all(), func(t alarm.Alarm) bool { return slices.Contains(kinds, t.Kind) && slices.Contains(t.Where, place) })
 }
 
 // hasMember returns nil if the process that was asked sees a peer in a state.

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
@@ -192,7 +192,7 @@ func (f *fleet) shows(what string, holds func(*routerv1.FleetResponse) bool) {
 		return f.routerClient().AskRouter(f.t.Context(), func(ctx context.Context, conn *client.Conn) error {
 			got, err := conn.Router().Fleet(ctx, &routerv1.FleetRequest{Edges: true})
 			if err == nil && !holds(got) {
-				err = fmt.Errorf("complete %v, %d processes, troubles %v", got.GetComplete(), len(got.GetProcesses()),
+				err = fmt.Errorf("complete %v, %d processes, alarms %v", got.GetComplete(), len(got.GetProcesses()),
 					got.GetTroubles())
 			}
 			return err
@@ -200,14 +200,14 @@ func (f *fleet) shows(what string, holds func(*routerv1.FleetResponse) bool) {
 	})
 }
 
-// settled waits until the router expects a number of processes and has no trouble. Flapping does not
-// count: nodes that get no processor lose their peers, and that trouble lasts ten minutes.
+// settled waits until the router expects a number of processes and has no alarm. Flapping does not
+// count: nodes that get no processor lose their peers, and that alarm lasts ten minutes.
 func (f *fleet) settled(processes int) {
 	f.t.Helper()
 	f.shows("nothing needs attention", func(got *routerv1.FleetResponse) bool {
 		return got.GetComplete() && len(got.GetProcesses()) == processes &&
 			!slices.ContainsFunc(got.GetTroubles(), func(t *routerv1.Trouble) bool {
-				return t.GetKind() != string(trouble.Flapping)
+				return t.GetKind() != string(alarm.Flapping)
 			})
 	})
 }

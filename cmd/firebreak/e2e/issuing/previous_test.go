@@ -44,9 +44,9 @@ func TestJoinedHostsGoBackToThePreviousReleaseAndForwardAgain(t *testing.T) {
 		log, err := os.ReadFile(p.Log)
 		f.check(err)
 		for line := range strings.Lines(strings.TrimPrefix(string(log), string(earlier))) {
-			// When two nodes dial each other at once, the sync of every lane is cut short.
+			// When two nodes dial each other at once, the sync of every shard is cut short.
 			if strings.Contains(line, "_issuer") && !strings.Contains(line, "another connection of this pair replaced it") {
-				t.Errorf("%s complains about the issuer's lane: %s", p.name, line)
+				t.Errorf("%s complains about the issuer's shard: %s", p.name, line)
 			}
 		}
 	}

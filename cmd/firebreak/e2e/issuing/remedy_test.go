@@ -7,17 +7,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-// printed waits for a trouble of a process whose remedy has a command, and returns that command's arguments.
-func (f *fleet) printed(p *process, command string, causes ...trouble.Cause) (args []string) {
+// printed waits for an alarm of a process whose remedy has a command, and returns that command's arguments.
+func (f *fleet) printed(p *process, command string, causes ...alarm.Cause) (args []string) {
 	f.t.Helper()
-	f.shows("a trouble of "+p.name+" names "+command, func(got *routerv1.FleetResponse) bool {
+	f.shows("an alarm of "+p.name+" names "+command, func(got *routerv1.FleetResponse) bool {
 		for _, t := range got.GetTroubles() {
-			if !slices.Contains(causes, trouble.Cause(t.GetCause())) || !strings.Contains(t.GetTitle(), p.name) {
+			if !slices.Contains(causes, alarm.Cause(t.GetCause())) || !strings.Contains(t.GetTitle(), p.name) {
 				continue
 			}
 			for _, step := range t.GetSteps() {
@@ -47,29 +47,29 @@ func TestCommandsForHostsThatAreGoneOrRevokedWorkAsPrinted(t *testing.T) {
 	f.settled(2 + len(all))
 
 	left := 2 + len(all)
-	follow := func(p *process, command string, causes ...trouble.Cause) {
+	follow := func(p *process, command string, causes ...alarm.Cause) {
 		f.must(f.printed(p, command, causes...)...)
 		left--
 		f.settled(left)
 	}
 	f.check(edge.Signal(syscall.SIGTERM))
-	follow(edge, "leave", trouble.EdgeGone, trouble.ProxyGone)
+	follow(edge, "leave", alarm.EdgeGone, alarm.ProxyGone)
 	f.check(stopped.Signal(syscall.SIGTERM))
-	follow(stopped, "leave", trouble.NodeStopped)
+	follow(stopped, "leave", alarm.NodeStopped)
 	killed.Kill()
-	follow(killed, "leave", trouble.NodeDown)
+	follow(killed, "leave", alarm.NodeDown)
 	f.check(paused.Signal(syscall.SIGSTOP))
-	follow(paused, "leave", trouble.NodeQuiet)
+	follow(paused, "leave", alarm.NodeQuiet)
 
 	// Without a global node, the commands that need none take a revoked process out.
 	router := add(routers, "router", "taken")
 	f.must("revoke", "stolen")
 	f.must("revoke", "taken")
-	f.printed(stolen, "leave", trouble.NodeRevoked)
-	f.printed(router, "leave", trouble.NodeRevoked)
+	f.printed(stolen, "leave", alarm.NodeRevoked)
+	f.printed(router, "leave", alarm.NodeRevoked)
 	f.global.Kill()
-	f.must(f.printed(stolen, "worker evict", trouble.NodeRevoked)...)
-	f.must(f.printed(router, "router forget", trouble.NodeRevoked)...)
+	f.must(f.printed(stolen, "worker evict", alarm.NodeRevoked)...)
+	f.must(f.printed(router, "router forget", alarm.NodeRevoked)...)
 	f.start(f.global, f.program)
 	f.settled(left - 1)
 }
@@ -89,13 +89,13 @@ func TestAHostThatWasOffForTooLongJoinsAgainAsStatusSays(t *testing.T) {
 	}
 	f.start(p, f.program)
 
-	line := f.must(f.printed(p, "token create", trouble.CertificateExpired)...)
+	line := f.must(f.printed(p, "token create", alarm.CertificateExpired)...)
 	f.must(append(strings.Fields(line)[1:], "--dir", p.dir)...)
 	f.restart(p, f.program)
 	f.must("where", "web")
 
-	// If it is the authority that expires, the trouble points to this help.
-	for _, row := range trouble.Table() {
+	// If it is the authority that expires, the alarm points to this help.
+	for _, row := range alarm.Table() {
 		for _, step := range row.Steps {
 			if slices.Contains(step.Command, "authority") && !strings.Contains(f.must(step.Command[1:]...), "remove") {
 				t.Errorf("%v does not say how to replace it", step.Command)

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/router/history"
 	"github.com/firebreak-dev/firebreak/router/overview"
 	"github.com/firebreak-dev/firebreak/router/web"
@@ -63,7 +63,7 @@ func healthy(now time.Time, edges int) *overview.Fleet {
 			ByGateway: "iad-1", NodesUp: 3, Transit: []overview.Transit{},
 		}},
 		Nodes: []overview.Node{{Role: "global", Name: "global-1", State: "alive"}, {Role: "router", Name: "router-1", State: "alive"}},
-		Edges: []overview.Edge{}, Alarms: []trouble.Trouble{},
+		Edges: []overview.Edge{}, Alarms: []alarm.Alarm{},
 	}
 	for i := range 3 {
 		f.Nodes = append(f.Nodes, overview.Node{Role: "region", Region: "iad", Name: fmt.Sprint("iad-", i+1), State: "alive"})
@@ -105,23 +105,23 @@ func (p past) over(next http.Handler) *http.ServeMux {
 	return mux
 }
 
-// lastNight returns a week whose last day had troubles. Five hours ago alice changed the schema,
+// lastNight returns a week whose last day had alarms. Five hours ago alice changed the schema,
 // and three minutes later most nodes of a region went down. The curves end at the given figures.
 func lastNight(now time.Time, end history.Point) past {
 	ago := func(minutes int) int64 { return now.Add(-time.Duration(minutes) * time.Minute).UnixMilli() }
-	over := func(from, to int, severity trouble.Severity, title string) history.Change {
+	over := func(from, to int, severity alarm.Severity, title string) history.Change {
 		return history.Change{What: "alarm", ID: title, Good: true, SinceMS: ago(from), AtMS: ago(to), Severity: severity, Title: title, Text: "cleared: " + title}
 	}
 	changes := []history.Change{
-		over(3000, 2900, trouble.Notice, "Certificate expires: global-1"),
+		over(3000, 2900, alarm.Notice, "Certificate expires: global-1"),
 		{What: "action", AtMS: ago(1180), Who: "bob", Verb: "drain", Text: "drained worker nrt/nrt-3"},
 		{What: "router", SinceMS: ago(960), AtMS: ago(925), Name: "router-1", Text: "started"},
-		over(760, 660, trouble.Warning, "Disk almost full: iad/iad-2"),
+		over(760, 660, alarm.Warning, "Disk almost full: iad/iad-2"),
 		{What: "action", AtMS: ago(303), Who: "alice", Verb: "schema", Text: "applied schema 14 in region ams"},
-		{What: "alarm", ID: "ams", AtMS: ago(300), SinceMS: ago(300), Severity: trouble.Critical, Title: "Several nodes down: ams/ams-1, ams/ams-2 and ams/ams-4"},
-		{What: "alarm", ID: "ams", AtMS: ago(258), SinceMS: ago(300), Severity: trouble.Warning, Title: "Process not running: ams/ams-4"},
+		{What: "alarm", ID: "ams", AtMS: ago(300), SinceMS: ago(300), Severity: alarm.Critical, Title: "Several nodes down: ams/ams-1, ams/ams-2 and ams/ams-4"},
+		{What: "alarm", ID: "ams", AtMS: ago(258), SinceMS: ago(300), Severity: alarm.Warning, Title: "Process not running: ams/ams-4"},
 		{What: "action", AtMS: ago(215), Who: "bob", Verb: "evict", Text: "evicted worker ams/ams-4"},
-		{What: "alarm", ID: "ams", AtMS: ago(214), SinceMS: ago(300), Severity: trouble.Warning, Title: "Process not running: ams/ams-4", Good: true},
+		{What: "alarm", ID: "ams", AtMS: ago(214), SinceMS: ago(300), Severity: alarm.Warning, Title: "Process not running: ams/ams-4", Good: true},
 	}
 	for i := range changes {
 		changes[i].Number = uint64(i + 1)

@@ -151,8 +151,8 @@ func (b *browser) take(m message) {
 	}
 }
 
-// troubles returns what went wrong in the page since the last call.
-func (b *browser) troubles() []string {
+// alarms returns what went wrong in the page since the last call.
+func (b *browser) alarms() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	out := b.errs

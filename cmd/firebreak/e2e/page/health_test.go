@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	"github.com/firebreak-dev/firebreak/router/history"
 )
 
@@ -18,11 +18,11 @@ func TestThePageShowsTheHealthThatItIsGiven(t *testing.T) {
 	}
 	b, checker, now := openBrowser(t), readChecker(t), time.Now()
 	b.look(1240, 900, "light")
-	b.showsTroubles(now, checker)
+	b.showsAlarms(now, checker)
 	b.showsManyEdges(now, checker)
 	b.showsLastNight(now, checker)
 	b.showsAYoungFleet(now)
-	for _, err := range b.troubles() {
+	for _, err := range b.alarms() {
 		t.Errorf("the page complains: %s", err)
 	}
 }
@@ -48,25 +48,25 @@ func (b *browser) click(selector string) {
 	b.eval(fmt.Sprintf("document.querySelector(%s).click()", quote(selector)), nil)
 }
 
-func (b *browser) showsTroubles(now time.Time, checker string) {
+func (b *browser) showsAlarms(now time.Time, checker string) {
 	b.t.Helper()
-	check := trouble.Step{Text: "Check it", Command: []string{"firebreak", "explain", "it's a $name", "", "a-1_b.c:d/e@f%g+h=i,j", "é"}, Host: "iad/iad-2"}
-	evict := trouble.Step{Text: "If it is gone", Command: []string{"firebreak", "worker", "evict", "iad/iad-2"}, Destroys: true}
+	check := alarm.Step{Text: "Check it", Command: []string{"firebreak", "explain", "it's a $name", "", "a-1_b.c:d/e@f%g+h=i,j", "é"}, Host: "iad/iad-2"}
+	evict := alarm.Step{Text: "If it is gone", Command: []string{"firebreak", "worker", "evict", "iad/iad-2"}, Destroys: true}
 	f := healthy(now, 1)
 	f.Coverage[0].State, f.Regions[0].Covered = coverage.Stale, false
-	f.Alarms = []trouble.Trouble{{
-		ID: "down", Severity: trouble.Critical, Title: "Nodes are down: iad/iad-2", Where: []string{"iad/iad-2"}, Text: wild[0],
-		SinceMS: now.Add(-12 * time.Minute).UnixMilli(), Steps: []trouble.Step{check, evict},
-		Effects: []trouble.Trouble{trouble.New(trouble.Crashes, []string{"iad/iad-1"}, nil)},
+	f.Alarms = []alarm.Alarm{{
+		ID: "down", Severity: alarm.Critical, Title: "Nodes are down: iad/iad-2", Where: []string{"iad/iad-2"}, Text: wild[0],
+		SinceMS: now.Add(-12 * time.Minute).UnixMilli(), Steps: []alarm.Step{check, evict},
+		Effects: []alarm.Alarm{alarm.New(alarm.Crashes, []string{"iad/iad-1"}, nil)},
 	}}
-	for _, cause := range []trouble.Cause{trouble.DiskSlow, trouble.DiskLow, trouble.CertificateExpires} {
-		one := trouble.New(cause, []string{"global-1"}, trouble.Args{"path": "/data", "date": "Monday"})
+	for _, cause := range []alarm.Cause{alarm.DiskSlow, alarm.DiskLow, alarm.CertificateExpires} {
+		one := alarm.New(cause, []string{"global-1"}, alarm.Args{"path": "/data", "date": "Monday"})
 		one.ID = string(cause)
 		f.Alarms = append(f.Alarms, one)
 	}
 	b.open(cannedRouter(b.t, f, past{from: now.Add(-time.Hour), to: now}))
-	b.hasTexts(".trouble :is(h1, h2)", "Nodes are down: iad/iad-2", "Slow disk: global-1", "Disk almost full", "Certificate expires")
-	b.hasTexts(".trouble .badge", "critical", "warning", "warning", "notice")
+	b.hasTexts(".alarm :is(h1, h2)", "Nodes are down: iad/iad-2", "Slow disk: global-1", "Disk almost full", "Certificate expires")
+	b.hasTexts(".alarm .badge", "critical", "warning", "warning", "notice")
 	b.hasTexts("article[data-key=down] > p", "for 12 min", wild[0])
 	b.hasTexts(".command:has(.copy)", check.Line()+"Copyon the host of iad/iad-2")
 	b.hasTexts(".danger code", evict.Line())
@@ -85,7 +85,7 @@ func (b *browser) showsTroubles(now time.Time, checker string) {
 	b.hasTexts(".effects strong", "Process keeps crashing: iad/iad-1")
 	b.usable(checker)
 	b.click(".plots h3 a")
-	b.hasTexts("h1, .trouble h2", "answers, but may be stale", "Nodes are down")
+	b.hasTexts("h1, .alarm h2", "answers, but may be stale", "Nodes are down")
 }
 
 func (b *browser) showsManyEdges(now time.Time, checker string) {

@@ -279,7 +279,7 @@ func TestEveryPageShowsWhatIsTrue(t *testing.T) {
 		t.Error("a name of a machine did something")
 	}
 	b.keyboard(f.url)
-	for _, err := range b.troubles() {
+	for _, err := range b.alarms() {
 		if !strings.Contains(err, "404") && !strings.Contains(err, "400") { // which these pages ask for
 			t.Errorf("the page complains: %s", err)
 		}
@@ -366,7 +366,7 @@ func (b *browser) worksBehindAProxy(f *devFleet) {
 		b.until("its style and mark", "document.querySelector('.brand img').naturalWidth > 0 && document.styleSheets[0].cssRules.length > 9")
 		b.eval("sessionStorage.clear()", nil)
 	}
-	b.troubles() // refusals are errors to a browser
+	b.alarms() // refusals are errors to a browser
 }
 
 // keyboard goes from the overview to an app without a mouse.
@@ -388,7 +388,7 @@ func (b *browser) keyboard(url string) {
 
 // hurt is that the page begins with a region that is down.
 func hurt(region string) string {
-	return fmt.Sprintf("document.querySelector('.trouble.critical h1').innerText.includes('region %s')", region)
+	return fmt.Sprintf("document.querySelector('.alarm.critical h1').innerText.includes('region %s')", region)
 }
 
 // regionGoesAndComes looks on while a region is killed and healed.

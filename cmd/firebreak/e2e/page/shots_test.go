@@ -67,7 +67,7 @@ func TestShots(t *testing.T) {
 		b.open(f.url)
 		b.shows(calm)
 		fault()
-		b.until(title, fmt.Sprintf("document.querySelector('.trouble h1').innerText.includes(%s)", quote(title)))
+		b.until(title, fmt.Sprintf("document.querySelector('.alarm h1').innerText.includes(%s)", quote(title)))
 		b.wait(20 * time.Second)
 	}
 	breaks("edge-fra-1", stopEdge)

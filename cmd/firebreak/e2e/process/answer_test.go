@@ -234,10 +234,10 @@ type status struct {
 	Gaps       uint64
 	Withheld   uint64
 	Machines   uint64
-	Lanes      []struct {
+	Shards     []struct {
 		Region, Root   string
 		Gaps, Withheld uint64
-	}
+	} `json:"lanes"`
 	Members      []struct{ Node, State string }
 	FromLastGood bool   `json:"from_last_good"`
 	GlobalNode   string `json:"global_node"`
@@ -277,7 +277,7 @@ func (f *fleet) notFollowed(name string) error {
 // equal checks that all nodes of each region, and all global nodes, hold the
 // same, with nothing missing or withheld.
 func (f *fleet) equal() error {
-	roots := map[string]string{} // of a region, and of a lane
+	roots := map[string]string{} // of a region, and of a shard
 	same := func(what, node, root string, gaps, withheld uint64) error {
 		if first, ok := roots[what]; root == "" || ok && first != root || gaps+withheld > 0 {
 			return fmt.Errorf("%s at %s: root %q, elsewhere %q; %d gaps, %d withheld", what, node, root, roots[what], gaps, withheld)
@@ -296,11 +296,11 @@ func (f *fleet) equal() error {
 	}
 	for _, addr := range f.globals {
 		s := f.status("--node", addr)
-		if len(s) != 1 || len(s[0].Lanes) < 2 {
+		if len(s) != 1 || len(s[0].Shards) < 2 {
 			return fmt.Errorf("global %s: %+v", addr, s)
 		}
-		for _, l := range s[0].Lanes {
-			errs = append(errs, same("lane "+l.Region, addr, l.Root, l.Gaps, l.Withheld))
+		for _, l := range s[0].Shards {
+			errs = append(errs, same("shard "+l.Region, addr, l.Root, l.Gaps, l.Withheld))
 		}
 	}
 	return errors.Join(errs...)

@@ -35,9 +35,9 @@ func (f *fleet) notes(worker string) string {
 	return r.Out + r.Err
 }
 
-// onlyTrouble returns a check that status has one line, of a cause and with a text. With an empty
+// onlyAlarm returns a check that status has one line, of a cause and with a text. With an empty
 // cause it must have none.
-func (f *fleet) onlyTrouble(cause, text string) func() error {
+func (f *fleet) onlyAlarm(cause, text string) func() error {
 	return func() error {
 		var status struct {
 			Attention []struct{ Cause, Title, What string }
@@ -202,10 +202,10 @@ func TestARegionGoesOnFromACopy(t *testing.T) {
 			})
 		}
 	}
-	f.step("the region waits for its workers", healed, f.onlyTrouble("reseed-settling", plan.Generation))
+	f.step("the region waits for its workers", healed, f.onlyAlarm("reseed-settling", plan.Generation))
 	speak()
 	f.step("all is found after the reseed", healed, f.complete)
-	f.step("the configuration files are behind", healed, f.onlyTrouble("reseed-unwritten", plan.Generation))
+	f.step("the configuration files are behind", healed, f.onlyAlarm("reseed-unwritten", plan.Generation))
 	f.each("iad-", func(p *process) {
 		text, err := os.ReadFile(p.file)
 		if err == nil {
@@ -216,7 +216,7 @@ func TestARegionGoesOnFromACopy(t *testing.T) {
 		}
 	})
 	f.signal("iad-", syscall.SIGHUP)()
-	f.step("the reseed is over", healed, f.onlyTrouble("", ""))
+	f.step("the reseed is over", healed, f.onlyAlarm("", ""))
 
 	if r := f.run(append([]string{"region", "reseed", "iad", "--undo=9-00000000000000aa"}, global...)...); r.Code != 3 || !strings.Contains(r.Err, "data of generation 9") {
 		t.Errorf("back to a generation that nobody knows: %v", r)

@@ -33,7 +33,7 @@ type trip struct {
 // none is the value of a series that is absent.
 var none = math.NaN()
 
-// listed is a trouble of node fra/f1 that a router lists while it lasts.
+// listed is an alarm of node fra/f1 that a router lists while it lasts.
 func listed(kind, cause string) trip {
 	return trip{fmt.Sprintf(`firebreak_router_trouble_since_seconds{role="router",kind=%q,cause=%q,region="fra",place="fra/f1"}`, kind, cause), none, 600, none, false}
 }
@@ -210,7 +210,7 @@ func runTestFiles(t *testing.T, files ...string) {
 
 // Each alert fires once what it looks at has gone wrong, and until it is well again,
 // whatever its process says, or does not say, in between.
-func TestAnAlertEndsWithItsTrouble(t *testing.T) {
+func TestAnAlertEndsWithItsAlarm(t *testing.T) {
 	for _, name := range alertNames(t) {
 		watchesAnswers := slices.Contains([]string{"FirebreakNodeDown", "FirebreakNoTargets", "FirebreakNodeRestarts"}, name)
 		if len(trips[name]) == 0 && !watchesAnswers {
@@ -268,7 +268,7 @@ func fleetOf(gone func(role, region, node string) bool) string {
 	return b.String()
 }
 
-// A trouble that follows from another one has no alert of its own; all others have one.
+// An alarm that follows from another one has no alert of its own; all others have one.
 func TestOneCauseIsOneAlert(t *testing.T) {
 	var text strings.Builder
 	for _, tt := range []struct {
@@ -355,8 +355,8 @@ func TestRulesAreOfMetricsThatThereAre(t *testing.T) {
 	}
 }
 
-// A trouble that has an alert of its own is told by that one.
-func TestOnlyTroublesWithoutAnAlertNeedAttention(t *testing.T) {
+// An alarm that has an alert of its own is told by that one.
+func TestOnlyAlarmsWithoutAnAlertNeedAttention(t *testing.T) {
 	promtool(t, `
 - interval: 1m
   input_series:
@@ -372,7 +372,7 @@ func TestOnlyTroublesWithoutAnAlertNeedAttention(t *testing.T) {
 `)
 }
 
-// A bad row is held by every router, and each of them reports it as a trouble too.
+// A bad row is held by every router, and each of them reports it as an alarm too.
 func TestAHoldIsOneAlert(t *testing.T) {
 	promtool(t, `
 - interval: 1m

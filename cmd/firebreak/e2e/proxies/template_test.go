@@ -107,7 +107,7 @@ func TestTheCommandRendersAppsAndRowsAndOutlivesTheirNodes(t *testing.T) {
 	}
 }
 
-func TestABadTemplateIsToldAtEveryDoorAndBadNamesStayText(t *testing.T) {
+func TestABadTemplateIsReportedEverywhereAndBadNamesStayText(t *testing.T) {
 	kinds := installed(t)
 	if _, ok := kinds[proxy.Nginx]; !ok {
 		t.Skip("nginx is not installed")

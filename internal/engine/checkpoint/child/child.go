@@ -66,7 +66,7 @@ func Copy(ctx context.Context, in io.Reader, out io.Writer, log *slog.Logger) er
 		_, _ = io.Copy(io.Discard, r) // the parent closes its end when it stops the child, or dies
 		stop()
 	}()
-	c := newCopier(o, storage.Open(at))
+	c := newCheckpointer(o, storage.Open(at))
 	go c.findSurvives(at) // may hang with a file system, so nothing waits for it
 	told := make(chan struct{})
 	go func() {
@@ -91,7 +91,7 @@ func Copy(ctx context.Context, in io.Reader, out io.Writer, log *slog.Logger) er
 	if errors.Is(err, errNewChain) {
 		return errors.Join(err, os.RemoveAll(o.State)) // the lock on the database ends with the process
 	}
-	if err != nil || c.troubled() {
+	if err != nil || c.failing() {
 		close(c.giveUpStorage) // give up what is not in the storage yet
 	}
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxLastSync)
@@ -105,17 +105,17 @@ func Copy(ctx context.Context, in io.Reader, out io.Writer, log *slog.Logger) er
 
 // openDatabase is the only place where Litestream's SQLite opens a database
 // that others write to.
-func (c *copier) openDatabase(log *slog.Logger) (*litestream.Store, error) {
+func (c *checkpointer) openDatabase(log *slog.Logger) (*litestream.Store, error) {
 	if err := custody.Take(custody.Modernc); err != nil {
 		return nil, err
 	}
 	db := litestream.NewDB(c.order.Database)
 	db.SetMetaPath(c.order.State)
 	db.TruncatePageN = -1                                           // a TRUNCATE checkpoint would block the node's writes
-	db.MinCheckpointPageN, db.CheckpointInterval = math.MaxInt32, 0 // the copier makes the WAL checkpoints
-	db.MonitorInterval = 0                                          // the copier also copies the WAL
+	db.MinCheckpointPageN, db.CheckpointInterval = math.MaxInt32, 0 // the checkpointer makes the WAL checkpoints
+	db.MonitorInterval = 0                                          // the checkpointer also copies the WAL
 	db.Replica = litestream.NewReplicaWithClient(db, &client{in: c.to, folder: chain.Folder(c.order.Writer), state: c.order.State, merged: c.deleteMerged, removed: c.recordRemoval})
-	db.Replica.MonitorEnabled = false // the copier calls Sync, to see its errors
+	db.Replica.MonitorEnabled = false // the checkpointer calls Sync, to see its errors
 	s := litestream.NewStore([]*litestream.DB{db}, levels())
 	s.SnapshotInterval, s.SnapshotRetention, s.L0Retention = timescale.Of(snapshotEvery), timescale.Of(retention), timescale.Of(fine)
 	db.L0Retention, db.Done = s.L0Retention, c.giveUpStorage

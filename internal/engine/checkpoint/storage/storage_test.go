@@ -120,7 +120,7 @@ func TestAListGoesOnOverItsPages(t *testing.T) {
 
 // Errors that an operator can fix contain the remedy. An incomplete list is an
 // error.
-func TestATroubleOfStorageNamesCauseAndRemedy(t *testing.T) {
+func TestAnAlarmOfStorageNamesCauseAndRemedy(t *testing.T) {
 	server := s3test.Start(t)
 	wrong, stranger := filepath.Join(t.TempDir(), "keys"), filepath.Join(t.TempDir(), "keys")
 	err := errors.Join(

@@ -33,7 +33,7 @@
 //	11  one-way: frames of at most 2 MiB, each with an envelope
 //
 // An envelope is a class byte (00 memberlist, 01 push, 02 sync), a length byte and the
-// lane's name. The control stream has these types of frames, of at most 4 KiB:
+// shard's name. The control stream has these types of frames, of at most 4 KiB:
 //
 //	01  hello: firebreak.cluster.v1.Hello
 //	02  leaving: one byte, 04 restarting or 05 draining

@@ -35,8 +35,8 @@ var controlSince = map[byte]uint32{controlHello: 1, controlLeaving: 1, controlVe
 
 const (
 	maxControl  = 4 << 10 // bytes of a control frame
-	maxLane     = 63      // bytes of a lane's name
-	maxEnvelope = mesh.MaxFrame + 2 + maxLane
+	maxShard    = 63      // bytes of a shard's name
+	maxEnvelope = mesh.MaxFrame + 2 + maxShard
 	readAhead   = 64 << 10 // bytes that are allocated before the frame's data has arrived
 )
 
@@ -84,9 +84,9 @@ func noEOF(err error) error {
 const classMembership mesh.Class = 0
 
 // appendEnvelope appends the header of a frame: its class, and the length and name of its
-// lane.
+// shard.
 func appendEnvelope(b []byte, f mesh.Flow) []byte {
-	return append(append(b, byte(f.Class), byte(len(f.Lane))), f.Lane...)
+	return append(append(b, byte(f.Class), byte(len(f.Shard))), f.Shard...)
 }
 
 // openEnvelope splits an envelope into the flow and the frame.
@@ -95,7 +95,7 @@ func openEnvelope(b []byte) (f mesh.Flow, frame []byte, err error) {
 		return f, nil, io.ErrUnexpectedEOF
 	}
 	end := 2 + int(b[1])
-	f = mesh.Flow{Class: mesh.Class(b[0]), Lane: string(b[2:end])}
+	f = mesh.Flow{Class: mesh.Class(b[0]), Shard: string(b[2:end])}
 	if f.Class != classMembership {
 		err = checkFlow(f)
 	}
@@ -106,8 +106,8 @@ func checkFlow(f mesh.Flow) error {
 	if f.Class != mesh.Push && f.Class != mesh.Sync {
 		return fmt.Errorf("unknown frame class %d", byte(f.Class))
 	}
-	if len(f.Lane) > maxLane {
-		return fmt.Errorf("database name of %d bytes is over the limit of %d", len(f.Lane), maxLane)
+	if len(f.Shard) > maxShard {
+		return fmt.Errorf("database name of %d bytes is over the limit of %d", len(f.Shard), maxShard)
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ const (
 func (s *sender) send(l *link, f mesh.Flow, frame []byte) error {
 	// While larger frames are queued, a small one is queued behind them, because frames are
 	// more useful in order.
-	if 2+len(f.Lane)+len(frame) <= maxSealed && l.queue.empty() && l.packetBytes.AllowN(time.Now(), len(frame)+packetCost) {
+	if 2+len(f.Shard)+len(frame) <= maxSealed && l.queue.empty() && l.packetBytes.AllowN(time.Now(), len(frame)+packetCost) {
 		s.sendPacket(l, f, frame)
 		s.count(f, frame)
 		return nil

@@ -145,7 +145,7 @@ func TestASmallBufferIsReported(t *testing.T) {
 	}
 }
 
-func TestALastingTroubleIsLoggedOnce(t *testing.T) {
+func TestALastingAlarmIsLoggedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, log := newSky(t), &lines{}
 		s.start(t, 0, 10, nil)

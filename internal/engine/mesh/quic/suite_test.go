@@ -32,7 +32,7 @@ func deliver(t *testing.T, a *Node, f mesh.Flow, frame []byte, got <-chan []byte
 }
 
 func framesArrive(t *testing.T, c Cluster) {
-	got := map[mesh.Flow]chan []byte{{Class: mesh.Push}: nil, {Class: mesh.Sync}: nil, {Lane: "iad", Class: mesh.Push}: nil}
+	got := map[mesh.Flow]chan []byte{{Class: mesh.Push}: nil, {Class: mesh.Sync}: nil, {Shard: "iad", Class: mesh.Push}: nil}
 	for f := range got {
 		got[f] = make(chan []byte, 100)
 	}

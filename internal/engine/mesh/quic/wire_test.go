@@ -35,7 +35,7 @@ func TestWireBytesAreTheDocumentedOnes(t *testing.T) {
 				"0d31302e302e302e313a373934365a0d31302e302e302e313a37393433"},
 		{"control stream", append([]byte{kindControl}, appendFrame(nil, []byte{controlLeaving, byte(mesh.Draining)})...), "01 02 0205"},
 		{"envelope", appendEnvelope(nil, mesh.Flow{Class: mesh.Push}), "01 00"},
-		{"envelope of a lane", appendEnvelope(nil, mesh.Flow{Lane: "iad", Class: mesh.Sync}), "02 03 696164"},
+		{"envelope of a shard", appendEnvelope(nil, mesh.Flow{Shard: "iad", Class: mesh.Sync}), "02 03 696164"},
 		{"frame", appendFrame(nil, bytes.Repeat([]byte{0xaa}, 200))[:4], "c801 aaaa"},
 		{"metadata", encodeMeta(mesh.Restarting, goldenInfo),
 			"04 220277312880f7c4d50630073a0775732d65617374520d31302e302e302e313a373934365a0d31302e302e302e313a37393433"},
@@ -138,7 +138,7 @@ func FuzzMeta(f *testing.F) {
 }
 
 func FuzzEnvelope(f *testing.F) {
-	f.Add(append(appendEnvelope(nil, mesh.Flow{Lane: "iad", Class: mesh.Push}), "frame"...))
+	f.Add(append(appendEnvelope(nil, mesh.Flow{Shard: "iad", Class: mesh.Push}), "frame"...))
 	f.Add(appendEnvelope(nil, mesh.Flow{Class: classMembership}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		flow, frame, err := openEnvelope(b)
@@ -172,12 +172,12 @@ func FuzzFrames(f *testing.F) {
 	})
 }
 
-// The length of a lane's name comes from the peer.
-func TestEnvelopeOfALaneThatIsTooLongIsRefused(t *testing.T) {
-	for _, length := range []byte{maxLane + 1, 253, 254, 255} {
+// The length of a shard's name comes from the peer.
+func TestEnvelopeOfAShardThatIsTooLongIsRefused(t *testing.T) {
+	for _, length := range []byte{maxShard + 1, 253, 254, 255} {
 		b := append([]byte{byte(mesh.Push), length}, make([]byte, 300)...)
 		if f, _, err := openEnvelope(b); err == nil {
-			t.Errorf("a lane of %d bytes was read as one of %d", length, len(f.Lane))
+			t.Errorf("a shard of %d bytes was read as one of %d", length, len(f.Shard))
 		}
 	}
 }

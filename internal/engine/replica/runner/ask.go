@@ -46,7 +46,7 @@ const maxCut = 3
 type Report struct {
 	Node       record.Node
 	Boot, Bits uint64
-	Fit        bool
+	Ready      bool
 	Have       record.Received // what it has received; read-only
 	Err        error           // why it did not answer; nil if it did
 }
@@ -78,16 +78,16 @@ func (r *Runner) Answer(ctx context.Context, from mesh.Peer, question []byte) ([
 	return nil, fmt.Errorf("request of kind %d: %w", question[1], replica.ErrUnknown)
 }
 
-// answerHave returns a byte that is 1 if the node is fit, its boot and bits (8 bytes each), and
+// answerHave returns a byte that is 1 if the node is ready, its boot and bits (8 bytes each), and
 // what it has received. The last is left out if the asker has received the same, as its digest
 // tells.
 func (r *Runner) answerHave(theirs []byte) []byte {
-	fit := byte(0)
-	if r.cfg.Fit() { // asked before Received, so that the answer includes what made it fit
-		fit = 1
+	ready := byte(0)
+	if r.cfg.Ready() { // asked before Received, so that the answer includes what made it ready
+		ready = 1
 	}
 	w := r.cfg.Store.Incarnation()
-	b := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte{fit}, w.Boot), w.Bits)
+	b := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte{ready}, w.Boot), w.Bits)
 	have := r.cfg.Store.Received()
 	if digest := have.Digest(); bytes.Equal(digest[:], theirs) {
 		return b
@@ -122,7 +122,7 @@ func (r *Runner) compareReceived(ctx context.Context, n record.Node, have record
 	if err != nil {
 		return Report{Node: n, Err: fmt.Errorf("request the replication state of %s: %w", n, err)}
 	}
-	return Report{Node: n, Fit: b[0]&1 != 0, Boot: binary.BigEndian.Uint64(b[1:]), Bits: binary.BigEndian.Uint64(b[9:]), Have: have}
+	return Report{Node: n, Ready: b[0]&1 != 0, Boot: binary.BigEndian.Uint64(b[1:]), Bits: binary.BigEndian.Uint64(b[9:]), Have: have}
 }
 
 // Survey asks peers in parallel what each has received, and returns a report

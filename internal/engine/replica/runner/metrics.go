@@ -65,7 +65,7 @@ func (r *Runner) Stats() Stats {
 	return s
 }
 
-// number is a metric whose only label is the lane.
+// number is a metric whose only label is the shard.
 type number struct {
 	desc  *prometheus.Desc
 	value func(Stats) float64
@@ -89,9 +89,9 @@ const eventsHelp = "Replication events, by event. " +
 	"The remaining events are always 0."
 
 func newMetrics(r *Runner) *metrics {
-	lane := prometheus.Labels{"lane": r.cfg.Lane}
+	shard := prometheus.Labels{"lane": r.cfg.Shard}
 	desc := func(name, help string, labels ...string) *prometheus.Desc {
-		return prometheus.NewDesc("firebreak_replica_"+name, help, labels, lane)
+		return prometheus.NewDesc("firebreak_replica_"+name, help, labels, shard)
 	}
 	never := func(Stats) float64 { return 0 }
 	return &metrics{

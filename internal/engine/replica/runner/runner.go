@@ -8,8 +8,8 @@
 //
 // A replica.Core decides which peer to ask for changesets that were lost on the way.
 //
-// A node has one runner per lane. The owner of the mesh's handler calls Frame, PeerChanged and
-// Answer of the runner of the frame's lane.
+// A node has one runner per shard. The owner of the mesh's handler calls Frame, PeerChanged and
+// Answer of the runner of the frame's shard.
 package runner
 
 import (
@@ -53,11 +53,11 @@ const TombstoneAge = 7 * 24 * time.Hour
 // Config of a runner.
 type Config struct {
 	Node     record.Node           // required
-	Lane     string                // lane of the mesh's flows; empty in a region's cluster
+	Shard    string                // shard of the mesh's flows; empty in a region's cluster
 	Store    store.Store           // required
 	Mesh     Sender                // required
-	Packing  *replica.Packing      // compresses frames; lanes may share one; nil means no compression
-	Fit      func() bool           // whether this node may speak for its region, for Survey; nil means no
+	Packing  *replica.Packing      // compresses frames; shards may share one; nil means no compression
+	Ready    func() bool           // whether this node may speak for its region, for Survey; nil means no
 	Start    bool                  // the store waits for Begin: ask peers for this node's rows first
 	Alone    bool                  // configured without seeds: there may be no peer
 	GiveUp   time.Duration         // how long a node with an empty disk waits for its first peer; zero means for ever
@@ -86,8 +86,8 @@ func (c Config) validate() error {
 
 func (c Config) withDefaults() Config {
 	no := func() bool { return false }
-	if c.Fit == nil {
-		c.Fit = no
+	if c.Ready == nil {
+		c.Ready = no
 	}
 	if c.Freeze == nil {
 		c.Freeze = no
@@ -105,7 +105,7 @@ func (c Config) withDefaults() Config {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
 	c.Age = cmp.Or(c.Age, timescale.Of(TombstoneAge))
-	c.Logger = c.Logger.With("lane", cmp.Or(c.Lane, "-"))
+	c.Logger = c.Logger.With("lane", cmp.Or(c.Shard, "-"))
 	return c
 }
 
@@ -356,7 +356,7 @@ func (r *Runner) pushAll(cs []record.Changeset) {
 }
 
 func (r *Runner) send(to record.Node, class mesh.Class, frame []byte) bool {
-	if r.cfg.Freeze() || r.cfg.Mesh.Send(to, mesh.Flow{Lane: r.cfg.Lane, Class: class}, frame) != nil {
+	if r.cfg.Freeze() || r.cfg.Mesh.Send(to, mesh.Flow{Shard: r.cfg.Shard, Class: class}, frame) != nil {
 		return false
 	}
 	r.counts.sent[class-mesh.Push].add(len(frame))

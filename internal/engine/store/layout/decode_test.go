@@ -58,12 +58,12 @@ func TestEncodeAndDecodeAgreeWithTheSchema(t *testing.T) {
 		tab := layout.NewTable(s)
 		for range 200 {
 			row := randomRow(r, tab)
-			stamp := record.StampOrder(7)
-			want, err := s.Record(row, stamp)
+			timestamp := record.TimestampOrder(7)
+			want, err := s.Record(row, timestamp)
 			if err != nil {
 				t.Fatal(err)
 			}
-			got, err := tab.Encode(row, stamp)
+			got, err := tab.Encode(row, timestamp)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -114,7 +114,7 @@ func TestDecodeTellsWhatIsNotCanonical(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g.Order = record.StampOrder(1)
+	g.Order = record.TimestampOrder(1)
 	if _, _, canonical, err := grants.Decode(g, key); canonical || err != nil {
 		t.Errorf("a rank that is not that of its cells: canonical %v, %v", canonical, err)
 	}

@@ -22,9 +22,9 @@ func owned(node string) record.Record {
 	return record.Record{Kind: record.Owned, Key: key}
 }
 
-// shared is a shared row with a stamp.
+// shared is a shared row with a timestamp.
 func shared(at hlc.Timestamp) record.Record {
-	return record.Record{Kind: record.Shared, Order: record.StampOrder(at)}
+	return record.Record{Kind: record.Shared, Order: record.TimestampOrder(at)}
 }
 
 func rank(at hlc.Timestamp) record.Rank { return shared(at).Rank(peer) }
@@ -43,8 +43,8 @@ func TestDecide(t *testing.T) {
 		{"a shared row that was received before is ignored, whatever brings it", merge.Incoming{Record: shared(10), Received: true}, merge.Existing{}, ignore},
 		{"the version vector says nothing about owned rows", merge.Incoming{Record: owned("w2"), Received: true}, merge.Existing{}, show},
 
-		{"of two shared rows the one with the later stamp stays", merge.Incoming{Record: shared(10)}, merge.Existing{Visible: rank(20)}, ignore},
-		{"a later stamp replaces the row", merge.Incoming{Record: shared(30)}, merge.Existing{Visible: rank(20)}, show},
+		{"of two shared rows the one with the later timestamp stays", merge.Incoming{Record: shared(10)}, merge.Existing{Visible: rank(20)}, ignore},
+		{"a later timestamp replaces the row", merge.Incoming{Record: shared(30)}, merge.Existing{Visible: rank(20)}, show},
 		{"the same record again changes nothing", merge.Incoming{Record: shared(20)}, merge.Existing{Visible: rank(20)}, ignore},
 		{"a later copy of an owned row always replaces it", merge.Incoming{Record: owned("w2")}, merge.Existing{Visible: "z", Withheld: "z"}, show},
 
@@ -71,11 +71,11 @@ func TestDecide(t *testing.T) {
 }
 
 // TestOrderDoesNotMatter merges records of one key in every order. The table can show
-// those with an even stamp.
+// those with an even timestamp.
 func TestOrderDoesNotMatter(t *testing.T) {
 	type state struct{ visible, withheld hlc.Timestamp }
-	merged := func(stamps []hlc.Timestamp) (s state) {
-		for _, at := range stamps {
+	merged := func(timestamps []hlc.Timestamp) (s state) {
+		for _, at := range timestamps {
 			in := merge.Incoming{Record: shared(at), At: peer}
 			if at%2 == 1 {
 				in.Refusal = store.ReasonConstraint
@@ -101,14 +101,14 @@ func TestOrderDoesNotMatter(t *testing.T) {
 		return s
 	}
 	for _, c := range []struct {
-		stamps []hlc.Timestamp
-		want   state
+		timestamps []hlc.Timestamp
+		want       state
 	}{
 		{[]hlc.Timestamp{1, 2, 3, 4}, state{visible: 4}},
 		{[]hlc.Timestamp{1, 2, 3, 5}, state{visible: 2, withheld: 5}},
 		{[]hlc.Timestamp{2, 3, 3, 2}, state{visible: 2, withheld: 3}},
 	} {
-		for order := range permutations(c.stamps) {
+		for order := range permutations(c.timestamps) {
 			if got := merged(order); got != c.want {
 				t.Errorf("merged in the order %v: %+v, want %+v", order, got, c.want)
 			}

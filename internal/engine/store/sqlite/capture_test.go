@@ -210,7 +210,7 @@ func unknownColumn(t *testing.T) (db *sqlite.DB, more func(key string) string) {
 	db = openAt(t, filepath.Join(t.TempDir(), "node.db"), sqlite.Config{Tables: parse(t, "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, v)")})
 	var recs []record.Record
 	for _, id := range []string{"a", "b"} {
-		recs = append(recs, recordOf(full[0], store.Row{record.Of(id), record.Of(1), record.Of("later " + id)}, record.StampOrder(1)))
+		recs = append(recs, recordOf(full[0], store.Row{record.Of(id), record.Of(1), record.Of("later " + id)}, record.TimestampOrder(1)))
 	}
 	push(t, db, pushed(peer, 1, recs...))
 	return db, func(key string) string {
@@ -291,7 +291,7 @@ CREATE TABLE auto2 (id INT NOT NULL PRIMARY KEY, v TEXT NOT NULL DEFAULT '')`)
 	if _, err := p.a.Update(t.Context(), func(x store.Tx) error { return x.Put("auto1", store.Row{record.Of("one"), record.Of("x")}) }); err == nil {
 		t.Error("the API wrote a key that is no integer")
 	}
-	bad := recordOf(p.tables[0], store.Row{record.Of("one"), record.Of("x")}, record.StampOrder(1))
+	bad := recordOf(p.tables[0], store.Row{record.Of("one"), record.Of("x")}, record.TimestampOrder(1))
 	if out := push(t, p.b, pushed(record.Incarnation{Node: "w3", Boot: 5, Bits: 1}, 1, bad)); out[0].Withheld != 1 {
 		t.Errorf("a peer's key that is no integer: %+v", out[0])
 	}

@@ -71,8 +71,8 @@ func (r *rowWrite) rowProblem(w *work) (refusal, error) {
 	switch {
 	case r.Stub != nil:
 		return discarded(r.Stub), nil
-	case !r.Stamp().Valid():
-		return refusal{store.ReasonClock, fmt.Sprintf("its timestamp is in the year %d, which is implausible", r.Stamp().Wall().Year())}, nil
+	case !r.Timestamp().Valid():
+		return refusal{store.ReasonClock, fmt.Sprintf("its timestamp is in the year %d, which is implausible", r.Timestamp().Wall().Year())}, nil
 	case r.Deleted:
 		return refusal{}, nil
 	}

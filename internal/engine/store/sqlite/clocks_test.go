@@ -86,7 +86,7 @@ func TestLaterOfTwoFirstInsertsStandsEverywhere(t *testing.T) {
 	}
 }
 
-// A wall that goes back under a restart neither stamps below what was given
+// A wall that goes back under a restart neither timestamps below what was given
 // nor loses a write.
 func TestWallThatGoesBackOverARestartLosesNoWrite(t *testing.T) {
 	wall := newClock()
@@ -99,7 +99,7 @@ func TestWallThatGoesBackOverARestartLosesNoWrite(t *testing.T) {
 	if err := db.Close(); err != nil {
 		t.Fatal(err)
 	}
-	wall.add(-200 * time.Millisecond) // within what a node may stamp ahead
+	wall.add(-200 * time.Millisecond) // within what a node may timestamp ahead
 	db = openAt(t, path, sqlite.Config{Now: wall.now})
 	mustExec(t, db, "UPDATE notes SET body = 'after'")
 	mustExec(t, db, "INSERT INTO machines (worker, id) VALUES ('w1', 'm')")
@@ -109,7 +109,7 @@ func TestWallThatGoesBackOverARestartLosesNoWrite(t *testing.T) {
 
 // A write that was stamped far in the future, shown or withheld, is overwritten
 // by the next one, on every node.
-func TestWriteAboveAStampOfTheFarFutureWinsAtOnce(t *testing.T) {
+func TestWriteAboveATimestampOfTheFarFutureWinsAtOnce(t *testing.T) {
 	wall := newClock()
 	dir := t.TempDir()
 	a := openAt(t, filepath.Join(dir, "a.db"), sqlite.Config{Now: wall.now})
@@ -132,9 +132,9 @@ func TestWriteAboveAStampOfTheFarFutureWinsAtOnce(t *testing.T) {
 	same(t, "the next write of another", []store.Row{{record.Of("again")}}, query(t, a, "SELECT body FROM notes WHERE id = 'x'"))
 }
 
-// A stamp that no clock may show is withheld, moves no clock, and holds up no
+// A timestamp that no clock may show is withheld, moves no clock, and holds up no
 // write.
-func TestStampBeyondAllClocksIsWithheld(t *testing.T) {
+func TestTimestampBeyondAllClocksIsWithheld(t *testing.T) {
 	wall := newClock()
 	db := openAt(t, filepath.Join(t.TempDir(), "node.db"), sqlite.Config{Now: wall.now})
 	push(t, db, pushed(peer, 1, noteAt(t, "x", "far", hlc.At(time.Date(3500, 1, 1, 0, 0, 0, 0, time.UTC)))))
@@ -142,7 +142,7 @@ func TestStampBeyondAllClocksIsWithheld(t *testing.T) {
 		t.Fatalf("withheld %+v", got)
 	}
 	mustExec(t, db, "INSERT INTO notes (id) VALUES ('x'), ('y')")
-	if at := db.LastStamp().Wall(); at.Year() != 2026 {
+	if at := db.LastTimestamp().Wall(); at.Year() != 2026 {
 		t.Errorf("the clock shows %v", at)
 	}
 	sound(t, db)

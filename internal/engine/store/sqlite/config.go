@@ -43,8 +43,8 @@ type Limits struct {
 type Config struct {
 	Path        string                // database file; its directory must exist
 	Fleet       string                // name of the fleet
-	Cluster     string                // "global" or "region/<name>"; "global" for lanes too
-	Lane        string                // region whose records a global node keeps in this database; empty for a region's own cluster
+	Cluster     string                // "global" or "region/<name>"; "global" for shards too
+	Shard       string                // region whose records a global node keeps in this database; empty for a region's own cluster
 	Node        record.Node           // this node
 	Tables      []schema.Table        // replicated tables, with ids; those of kind zero are local tables; tables of earlier configurations stay in the file
 	Definitions bool                  // users can define further replicated tables

@@ -21,7 +21,7 @@ func TestForgottenNodesLeaveTheirRowsAlone(t *testing.T) {
 		if i%each == 0 {
 			id = fmt.Sprint("of", i)
 		}
-		r, err := db.Tables()[1].Record(store.Row{record.Of(id), record.Of("x"), record.Of(7)}, record.StampOrder(hlc.Timestamp(i+1)<<16))
+		r, err := db.Tables()[1].Record(store.Row{record.Of(id), record.Of("x"), record.Of(7)}, record.TimestampOrder(hlc.Timestamp(i+1)<<16))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -80,12 +80,12 @@ func machineRecord(worker, id, app string) record.Record {
 	return recordOf(testTables()[0], machine(worker, id, app), "")
 }
 
-func noteAt(tb testing.TB, id, body string, stamp hlc.Timestamp) record.Record {
-	return recordOf(tables(tb)[1], store.Row{record.Of(id), record.Of(body), record.Of(7)}, record.StampOrder(stamp))
+func noteAt(tb testing.TB, id, body string, timestamp hlc.Timestamp) record.Record {
+	return recordOf(tables(tb)[1], store.Row{record.Of(id), record.Of(body), record.Of(7)}, record.TimestampOrder(timestamp))
 }
 
-func recordOf(t schema.Table, row store.Row, stamp string) record.Record {
-	r, err := t.Record(row, stamp)
+func recordOf(t schema.Table, row store.Row, timestamp string) record.Record {
+	r, err := t.Record(row, timestamp)
 	if err != nil {
 		panic(err) // the tests' own rows
 	}

@@ -48,7 +48,7 @@ func writeUntilKilled(ctx context.Context, db *sqlite.DB) {
 		})
 		dieOf(err)
 		theirs := pushed(record.Incarnation{Node: "w2", Boot: boot, Bits: 1}, record.Sequence(i),
-			recordOf(tables[0], machine("w2", fmt.Sprint(i%20), id), ""), recordOf(tables[1], store.Row{record.Of("w2"), {}, record.Of(i)}, record.StampOrder(hlc.Timestamp(i))))
+			recordOf(tables[0], machine("w2", fmt.Sprint(i%20), id), ""), recordOf(tables[1], store.Row{record.Of("w2"), {}, record.Of(i)}, record.TimestampOrder(hlc.Timestamp(i))))
 		if i == 1 {
 			theirs.Prev = before
 		}

@@ -76,7 +76,7 @@ func checkIdentity(c *dbfile.Conn, cfg Config) error {
 		if err := c.Script("BEGIN IMMEDIATE;" + identityTable); err != nil {
 			return err
 		}
-		err := c.Exec(`INSERT INTO _fb_local_identity VALUES (1, ?, ?, ?, ?, ?)`, int64(format), cfg.Fleet, cfg.Cluster, cfg.Lane, string(cfg.Node))
+		err := c.Exec(`INSERT INTO _fb_local_identity VALUES (1, ?, ?, ?, ?, ?)`, int64(format), cfg.Fleet, cfg.Cluster, cfg.Shard, string(cfg.Node))
 		if err != nil {
 			return errors.Join(err, c.Script("ROLLBACK"))
 		}
@@ -93,7 +93,7 @@ func checkIdentity(c *dbfile.Conn, cfg Config) error {
 		return fmt.Errorf("%w: it has data format %d, but this release uses format %d", ErrForeign, id[0].Int, format)
 	}
 	for i, w := range []struct{ what, want string }{
-		{"fleet", cfg.Fleet}, {"cluster", cfg.Cluster}, {"lane", cfg.Lane}, {"node", string(cfg.Node)},
+		{"fleet", cfg.Fleet}, {"cluster", cfg.Cluster}, {"lane", cfg.Shard}, {"node", string(cfg.Node)},
 	} {
 		if got := id[i+1].Data; got != w.want {
 			return fmt.Errorf("%w: it belongs to %s %q, not %q", ErrForeign, w.what, got, w.want)

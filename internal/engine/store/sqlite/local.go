@@ -123,12 +123,12 @@ func (x *tx) writePart(c record.Changeset, writes []rowWrite) error {
 }
 
 // changeset makes one changeset of all records of a transaction, which may be over the limits. Its
-// shared records get the same stamp, above those that they replace.
+// shared records get the same timestamp, above those that they replace.
 func (x *tx) changeset(writes []rowWrite) (record.Changeset, error) {
 	st := x.st
 	at := st.have.At(st.self.Node)
 	c := record.Changeset{Incarnation: st.self, Sequence: at.Sequence + 1, Wall: x.db.cfg.Now().UnixMilli()}
-	order, err := x.stamp(writes)
+	order, err := x.timestamp(writes)
 	if err != nil {
 		return c, err
 	}
@@ -147,8 +147,8 @@ func (x *tx) changeset(writes []rowWrite) (record.Changeset, error) {
 	return c, nil
 }
 
-// stamp returns the order for the shared records among writes; empty if there are none.
-func (x *tx) stamp(writes []rowWrite) (string, error) {
+// timestamp returns the order for the shared records among writes; empty if there are none.
+func (x *tx) timestamp(writes []rowWrite) (string, error) {
 	seen, shared := hlc.Timestamp(0), ""
 	for i := range writes {
 		r := &writes[i]
@@ -161,7 +161,7 @@ func (x *tx) stamp(writes []rowWrite) (string, error) {
 			orders[1] = r.withheld.Order
 		}
 		for _, order := range orders {
-			if t := (record.Record{Kind: record.Shared, Order: order}).Stamp(); t.Valid() {
+			if t := (record.Record{Kind: record.Shared, Order: order}).Timestamp(); t.Valid() {
 				seen = max(seen, t)
 			}
 		}
@@ -173,7 +173,7 @@ func (x *tx) stamp(writes []rowWrite) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("write to shared table %s: %w", shared, err)
 	}
-	return record.StampOrder(t), nil
+	return record.TimestampOrder(t), nil
 }
 
 // localRecord makes the record of a write. Order is for shared records.

@@ -20,7 +20,7 @@ import (
 func TestRecordThatWouldNotStoreAsSentIsWithheld(t *testing.T) {
 	ts := parse(t, "CREATE TABLE vals (id INTEGER NOT NULL PRIMARY KEY, i INTEGER, r REAL, t TEXT)")
 	db := openAt(t, filepath.Join(t.TempDir(), "node.db"), sqlite.Config{Tables: ts})
-	good := recordOf(ts[0], store.Row{record.Of(1), record.Of(1), record.Of(1.5), record.Of("1")}, record.StampOrder(1))
+	good := recordOf(ts[0], store.Row{record.Of(1), record.Of(1), record.Of(1.5), record.Of("1")}, record.TimestampOrder(1))
 	push(t, db, pushed(peer, 1, good))
 	forged := []store.Row{
 		{record.Of("1"), record.Of(2), {}, {}},
@@ -31,7 +31,7 @@ func TestRecordThatWouldNotStoreAsSentIsWithheld(t *testing.T) {
 		{record.Of(5), {}, {}, record.Of(7)},
 	}
 	for i, row := range forged {
-		out := push(t, db, pushed(peer, record.Sequence(i+2), recordOf(ts[0], row, record.StampOrder(1))))
+		out := push(t, db, pushed(peer, record.Sequence(i+2), recordOf(ts[0], row, record.TimestampOrder(1))))
 		if out[0].Status != store.Applied || out[0].Withheld != 1 {
 			t.Errorf("%v: outcome %+v", row, out[0])
 		}

@@ -49,9 +49,9 @@ func workload(t *testing.T, rng *rand.Rand) map[string][]record.Changeset {
 func someRecord(t *testing.T, rng *rand.Rand, node string, v int) record.Record {
 	ts := tables(t)
 	id := record.Of(string(rune('a' + rng.IntN(5))))
-	stamp := hlc.At(time.Unix(1_700_000_000+int64(rng.IntN(4)), 0)) + hlc.Timestamp(v)
+	timestamp := hlc.At(time.Unix(1_700_000_000+int64(rng.IntN(4)), 0)) + hlc.Timestamp(v)
 	if rng.IntN(8) == 0 {
-		stamp = hlc.At(time.Date(3001+rng.IntN(2), 1, 1, 0, 0, 0, 0, time.UTC)) // of no clock
+		timestamp = hlc.At(time.Date(3001+rng.IntN(2), 1, 1, 0, 0, 0, 0, time.UTC)) // of no clock
 	}
 	dead := func(r record.Record) record.Record {
 		r.Deleted, r.Cells = true, nil
@@ -69,13 +69,13 @@ func someRecord(t *testing.T, rng *rand.Rand, node string, v int) record.Record 
 	case 2:
 		return dead(recordOf(ts[0], row, ""))
 	case 3, 4:
-		return recordOf(ts[1], note, record.StampOrder(stamp))
+		return recordOf(ts[1], note, record.TimestampOrder(timestamp))
 	case 5:
-		return dead(recordOf(ts[1], note, record.StampOrder(stamp)))
+		return dead(recordOf(ts[1], note, record.TimestampOrder(timestamp)))
 	case 6, 7:
 		return recordOf(ts[2], store.Row{id, record.Of(rng.IntN(5)), record.Of(fmt.Sprint(node, v))}, "")
 	case 8:
-		r := recordOf(ts[1], note, record.StampOrder(stamp))
+		r := recordOf(ts[1], note, record.TimestampOrder(timestamp))
 		r.Table = 4711 // nobody knows it
 		return r
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/ddl"
 )
 
-// metrics are the Prometheus metrics of one database. The lane is a constant label, since the
-// databases of all lanes use one registry.
+// metrics are the Prometheus metrics of one database. The shard is a constant label, since the
+// databases of all shards use one registry.
 type metrics struct {
 	reg         prometheus.Registerer
 	all         []prometheus.Collector
@@ -38,7 +38,7 @@ const (
 )
 
 func newMetrics(reg prometheus.Registerer, db *DB) *metrics {
-	labels := prometheus.Labels{"lane": db.cfg.Lane}
+	labels := prometheus.Labels{"lane": db.cfg.Shard}
 	name := func(n, help string) prometheus.Opts {
 		return prometheus.Opts{Namespace: "firebreak", Subsystem: "store", Name: n, Help: help, ConstLabels: labels}
 	}
@@ -96,13 +96,13 @@ func newMetrics(reg prometheus.Registerer, db *DB) *metrics {
 	}
 	for _, r := range store.Reasons {
 		o := name("withheld_by_reason", "Withheld records (received from peers but not applied to their table), by reason.")
-		o.ConstLabels = prometheus.Labels{"lane": db.cfg.Lane, "reason": string(r)}
+		o.ConstLabels = prometheus.Labels{"lane": db.cfg.Shard, "reason": string(r)}
 		m.all = append(m.all, prometheus.NewGaugeFunc(prometheus.GaugeOpts(o), func() float64 { return float64(db.withheld()[reasonIndex(r)]) }))
 	}
 	return m
 }
 
-// register registers the metrics. Two databases of the same lane need different registries.
+// register registers the metrics. Two databases of the same shard need different registries.
 func (m *metrics) register() error {
 	if m.reg == nil {
 		return nil

@@ -64,7 +64,7 @@ func (db *DB) upgradeFile(ctx context.Context, c *dbfile.Conn) error {
 	if err != nil {
 		return err
 	}
-	was, want := Owner{id[0].Data, id[1].Data, id[2].Data, record.Node(id[3].Data)}, Owner{db.cfg.Fleet, db.cfg.Cluster, db.cfg.Lane, db.cfg.Node}
+	was, want := Owner{id[0].Data, id[1].Data, id[2].Data, record.Node(id[3].Data)}, Owner{db.cfg.Fleet, db.cfg.Cluster, db.cfg.Shard, db.cfg.Node}
 	if was != want {
 		return fmt.Errorf("%w: it belongs to %+v, not %+v", ErrForeign, was, want)
 	}

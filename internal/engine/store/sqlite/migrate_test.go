@@ -76,7 +76,7 @@ func formerConfig(t *testing.T, path, node string) sqlite.Config {
 	t.Helper()
 	cfg := sqlite.Config{Path: path, Fleet: "test", Cluster: "region/iad", Node: record.Node(node), Peers: true, Durability: sqlite.OS}
 	if node == "g1" {
-		cfg.Cluster, cfg.Lane, cfg.Tables = "global", "iad", formerTables(t, "global.sql")
+		cfg.Cluster, cfg.Shard, cfg.Tables = "global", "iad", formerTables(t, "global.sql")
 		return cfg
 	}
 	cfg.Tables, cfg.Definitions = formerTables(t, "schema.sql"), true

@@ -18,7 +18,7 @@ import (
 const quickCheckMax = 32 << 20
 
 // Open opens the database of cfg, or creates it, and takes a new incarnation. It returns an error
-// if the file is in use, damaged, or belongs to another fleet, cluster, lane or node. Close ends
+// if the file is in use, damaged, or belongs to another fleet, cluster, shard or node. Close ends
 // the goroutines that it starts.
 func Open(ctx context.Context, cfg Config) (*DB, error) {
 	if err := cfg.validate(); err != nil {

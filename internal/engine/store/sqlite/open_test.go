@@ -41,7 +41,7 @@ func TestForeignFileIsRefusedByName(t *testing.T) {
 		`node "w1", not "w2"`:            func(c *sqlite.Config) { c.Node = "w2" },
 		`fleet "test", not "other"`:      func(c *sqlite.Config) { c.Fleet = "other" },
 		`"region/iad", not "region/ams"`: func(c *sqlite.Config) { c.Cluster = "region/ams" },
-		`lane "", not "iad"`:             func(c *sqlite.Config) { c.Lane = "iad" },
+		`lane "", not "iad"`:             func(c *sqlite.Config) { c.Shard = "iad" },
 		"column app is in the database but not in the schema": func(c *sqlite.Config) {
 			c.Tables = changed(c.Tables, func(t *schema.Table) { t.Columns = t.Columns[1:] })
 		},

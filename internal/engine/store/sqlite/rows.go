@@ -178,7 +178,7 @@ func (w *work) writeBeside(t *layout.Table, writes []rowWrite, blind bool) error
 		if r.verdict.Action == merge.Ignore {
 			continue
 		}
-		w.st.clock.Observe(r.Stamp()) // the next write of this node is to rank above it
+		w.st.clock.Observe(r.Timestamp()) // the next write of this node is to rank above it
 		if r.withheld != nil && r.verdict.Supersedes {
 			if err := w.dropWithheld(r.withheld); err != nil {
 				return err

@@ -150,7 +150,7 @@ func TestRecordOfADroppedTableKeepsNoLoadWaiting(t *testing.T) {
 	load("CREATE TABLE late (id TEXT NOT NULL PRIMARY KEY)")
 	late := db.tables().ByName["late"].Table
 	load("")
-	r, err := late.Record(store.Row{record.Of("k")}, record.StampOrder(1<<16))
+	r, err := late.Record(store.Row{record.Of("k")}, record.TimestampOrder(1<<16))
 	if err != nil {
 		t.Fatal(err)
 	}

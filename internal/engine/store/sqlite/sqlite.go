@@ -54,7 +54,7 @@ type published struct {
 	tables      atomic.Pointer[layout.TableSet]
 	incarnation atomic.Pointer[record.Incarnation]
 	withheld    atomic.Pointer[withheldCount]
-	stamp       atomic.Uint64 // the highest stamp of the clock of shared tables
+	timestamp   atomic.Uint64 // the highest timestamp of the clock of shared tables
 }
 
 var _ store.Store = (*DB)(nil)
@@ -86,9 +86,9 @@ func (db *DB) FileBytes() (size uint64) {
 	return size
 }
 
-// Lane returns the region whose records this database of a global node has. It is empty in a
+// Shard returns the region whose records this database of a global node has. It is empty in a
 // region's own cluster.
-func (db *DB) Lane() string { return db.cfg.Lane }
+func (db *DB) Shard() string { return db.cfg.Shard }
 
 // Incarnation implements [store.Store].
 func (db *DB) Incarnation() record.Incarnation { return *db.published.incarnation.Load() }
@@ -111,9 +111,9 @@ func (db *DB) OnCommit(fn func(record.Changeset)) {
 	db.writer.onCommit = fn
 }
 
-// LastStamp returns the highest stamp that the clock of shared tables has given or seen. The next
-// stamp is above it.
-func (db *DB) LastStamp() hlc.Timestamp { return hlc.Timestamp(db.published.stamp.Load()) }
+// LastTimestamp returns the highest timestamp that the clock of shared tables has given or seen. The next
+// timestamp is above it.
+func (db *DB) LastTimestamp() hlc.Timestamp { return hlc.Timestamp(db.published.timestamp.Load()) }
 
 // withheld returns how many records are withheld, by reason.
 func (db *DB) withheld() withheldCount {

@@ -18,10 +18,10 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 )
 
-// Owner says which node, of which cluster and lane, a database belongs to.
+// Owner says which node, of which cluster and shard, a database belongs to.
 type Owner struct {
-	Fleet, Cluster, Lane string
-	Node                 record.Node
+	Fleet, Cluster, Shard string
+	Node                  record.Node
 }
 
 // Stripped describes a database that Strip has prepared.
@@ -175,7 +175,7 @@ func forget(ctx context.Context, c *dbfile.Conn, owner Owner) error {
 	if err := c.Exec(`UPDATE _fb_local_values SET value = min(value, (SELECT coalesce(max(n), 0) FROM _fb_log)) WHERE name = ?`, valueSaved); err != nil {
 		return err
 	}
-	return c.Exec(`INSERT INTO _fb_local_identity VALUES (1, ?, ?, ?, ?, ?)`, int64(format), owner.Fleet, owner.Cluster, owner.Lane, string(owner.Node))
+	return c.Exec(`INSERT INTO _fb_local_identity VALUES (1, ?, ?, ?, ?, ?)`, int64(format), owner.Fleet, owner.Cluster, owner.Shard, string(owner.Node))
 }
 
 // names returns the names of all tables, in lower case.

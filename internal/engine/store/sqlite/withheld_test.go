@@ -38,9 +38,9 @@ func overTheWire(t *testing.T, pages []store.Page) []store.Page {
 }
 
 // badNote is a shared record that the table cannot show: its count is NULL.
-func badNote(t *testing.T, id string, stamp hlc.Timestamp) record.Record {
+func badNote(t *testing.T, id string, timestamp hlc.Timestamp) record.Record {
 	notes := tables(t)[1]
-	r := recordOf(notes, store.Row{record.Of(id), record.Of(strings.Repeat("x", 100)), record.Of(7)}, record.StampOrder(stamp))
+	r := recordOf(notes, store.Row{record.Of(id), record.Of(strings.Repeat("x", 100)), record.Of(7)}, record.TimestampOrder(timestamp))
 	r.Cells = record.AppendCell(nil, record.Cell{Column: notes.Columns[1].ID})
 	return r
 }

@@ -33,7 +33,7 @@ func GenerationText(m *clusterv1.Generation) string {
 // that.
 func EncodeRecord(r presence.Record) *globalv1.Presence {
 	return &globalv1.Presence{
-		App: string(r.App), Class: uint32(r.Class), Stamp: r.Rank.Stamp, SinceUnixMs: r.WithdrawnSince,
+		App: string(r.App), Class: uint32(r.Class), Stamp: r.Rank.Timestamp, SinceUnixMs: r.WithdrawnSince,
 		Reporter: string(r.Rank.Reporter), Generation: EncodeGeneration(r.Rank.Generation), HeldSinceUnixMs: r.BrakedSince,
 	}
 }
@@ -43,7 +43,7 @@ func EncodeRecord(r presence.Record) *globalv1.Presence {
 func DecodeRecord(region fleet.Region, m *globalv1.Presence) presence.Record {
 	return presence.Record{
 		Region: region, App: fleet.App(m.GetApp()), Class: presence.Class(min(m.GetClass(), math.MaxUint8)), WithdrawnSince: m.GetSinceUnixMs(),
-		Rank:        presence.Rank{Generation: DecodeGeneration(m.GetGeneration()), Stamp: m.GetStamp(), Reporter: fleet.Worker(m.GetReporter())},
+		Rank:        presence.Rank{Generation: DecodeGeneration(m.GetGeneration()), Timestamp: m.GetStamp(), Reporter: fleet.Worker(m.GetReporter())},
 		BrakedSince: m.GetHeldSinceUnixMs(),
 	}
 }
@@ -51,7 +51,7 @@ func DecodeRecord(region fleet.Region, m *globalv1.Presence) presence.Record {
 // EncodeRegion returns the message of r.
 func EncodeRegion(r presence.Region) *globalv1.RegionRecord {
 	m := &globalv1.RegionRecord{
-		Region: string(r.Name), Generation: EncodeGeneration(r.Rank.Generation), Stamp: r.Rank.Stamp, Reporter: string(r.Rank.Reporter),
+		Region: string(r.Name), Generation: EncodeGeneration(r.Rank.Generation), Stamp: r.Rank.Timestamp, Reporter: string(r.Rank.Reporter),
 		Locality: r.Locality, SchemaHash: r.SchemaHash,
 	}
 	for _, g := range r.Gateways {
@@ -64,7 +64,7 @@ func EncodeRegion(r presence.Region) *globalv1.RegionRecord {
 func DecodeRegion(m *globalv1.RegionRecord) presence.Region {
 	r := presence.Region{
 		Name: fleet.Region(m.GetRegion()), Locality: m.GetLocality(), SchemaHash: m.GetSchemaHash(),
-		Rank: presence.Rank{Generation: DecodeGeneration(m.GetGeneration()), Stamp: m.GetStamp(), Reporter: fleet.Worker(m.GetReporter())},
+		Rank: presence.Rank{Generation: DecodeGeneration(m.GetGeneration()), Timestamp: m.GetStamp(), Reporter: fleet.Worker(m.GetReporter())},
 	}
 	for _, g := range m.GetGateways() {
 		r.Gateways = append(r.Gateways, presence.Gateway{Node: fleet.Worker(g.GetNode()), Address: g.GetAddress()})

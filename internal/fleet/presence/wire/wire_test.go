@@ -11,7 +11,7 @@ import (
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
 
-var rank = presence.Rank{Generation: presence.Generation{Number: 3, Bits: 1 << 63}, Stamp: 1_700_000_000_000, Reporter: "iad-1"}
+var rank = presence.Rank{Generation: presence.Generation{Number: 3, Bits: 1 << 63}, Timestamp: 1_700_000_000_000, Reporter: "iad-1"}
 
 func TestRecordsSurviveTheWire(t *testing.T) {
 	for _, r := range []presence.Record{

@@ -83,7 +83,7 @@ func (e *engineDB) changesets(keys []rowKey) ([]record.Changeset, error) {
 			out = append(out, record.Changeset{Incarnation: from, Sequence: e.sequences[k.Worker], Wall: 1})
 		}
 		e.clock++
-		r, err := e.table.Record(e.make.row(k), record.StampOrder(e.clock))
+		r, err := e.table.Record(e.make.row(k), record.TimestampOrder(e.clock))
 		if err != nil {
 			return nil, err
 		}

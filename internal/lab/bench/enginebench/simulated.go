@@ -22,7 +22,7 @@ const frameDelay = 4 * time.Millisecond
 // simulated is a region of simulated nodes that store machines.
 type simulated struct {
 	*kernel.World
-	nodes []*kernel.Lane
+	nodes []*kernel.Shard
 	disks []*memory.Disk // of the nodes
 	make  *rowMaker
 }
@@ -36,8 +36,8 @@ func newSimulated(ctx context.Context, seed uint64, nodes int, loss float64) (*s
 	}
 	s.Net.SetWeather(kernel.Weather{Delay: frameDelay / 2, Jitter: frameDelay, Loss: loss})
 	for i := range nodes {
-		l := &kernel.Lane{Peers: true, Alone: i == 0}
-		l.Open = func(l *kernel.Lane) kernel.Store {
+		l := &kernel.Shard{Peers: true, Alone: i == 0}
+		l.Open = func(l *kernel.Shard) kernel.Store {
 			db, err := memory.Open(memory.Config{
 				Fleet: "f", Cluster: "region/r", Node: l.Process.Name, Tables: []schema.Table{machinesTable()},
 				Peers: true, Now: l.Process.Wall, Rand: s.Stream("bits").Uint64, Disk: s.disks[i],
@@ -68,7 +68,7 @@ func (s *simulated) settle(ctx context.Context) error {
 			return err
 		}
 		first := s.nodes[0].Store.Received().Digest()
-		differs := func(l *kernel.Lane) bool { return !l.Begun() || l.Store.Received().Digest() != first }
+		differs := func(l *kernel.Shard) bool { return !l.Begun() || l.Store.Received().Digest() != first }
 		if !slices.ContainsFunc(s.nodes, differs) {
 			return s.pass(ctx, 5*time.Second)
 		}

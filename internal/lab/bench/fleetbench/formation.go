@@ -83,8 +83,8 @@ func (f processes) pauseAll(nodes []lab.Node, on bool) (err error) {
 	return err
 }
 
-// timeUntilWhole returns the seconds from the start of an event until every region node has been fit and
-// connected with all its peers, and then the router reports no critical trouble.
+// timeUntilWhole returns the seconds from the start of an event until every region node has been ready and
+// connected with all its peers, and then the router reports no critical alarm.
 func (f processes) timeUntilWhole(ctx context.Context, r *bench.Run, event func() error) (float64, error) {
 	began := time.Now()
 	if err := event(); err != nil {
@@ -108,7 +108,7 @@ func (f processes) timeUntilWhole(ctx context.Context, r *bench.Run, event func(
 	return time.Since(began).Seconds(), err
 }
 
-// warnings returns the causes of the troubles that the router reports, or an error if one is critical.
+// warnings returns the causes of the alarms that the router reports, or an error if one is critical.
 func (f processes) warnings(ctx context.Context) (causes []string, err error) {
 	answer, err := f.Router(f.Plan().Of(lab.Router)[0]).Fleet(ctx, &routerv1.FleetRequest{})
 	for _, t := range answer.GetTroubles() {

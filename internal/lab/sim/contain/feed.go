@@ -15,8 +15,8 @@ import (
 	"github.com/firebreak-dev/firebreak/router/watch"
 )
 
-// unfitPatience is how long a router stays with a gateway that is not fit.
-const unfitPatience = 5 * time.Second
+// unreadyPatience is how long a router stays with a gateway that is not ready.
+const unreadyPatience = 5 * time.Second
 
 // feed is a router's watch of one region. The streams of a router with canaries are not compared:
 // all regions share the canaries, and these decide when the watch of an empty app ends.
@@ -27,7 +27,7 @@ type feed struct {
 
 	stream   *gatewayWatch // nil while there is none
 	life     *kernel.Life  // of the stream
-	liveAt   time.Duration // when the stream began, or its gateway was last fit
+	liveAt   time.Duration // when the stream began, or its gateway was last ready
 	attempts int
 }
 
@@ -48,7 +48,7 @@ func (f *feed) tick() {
 		if core.Live() {
 			f.liveAt = w.Now()
 		}
-		if f.stream != nil && (f.stream.session.Broken() || w.Now() > f.liveAt+unfitPatience) {
+		if f.stream != nil && (f.stream.session.Broken() || w.Now() > f.liveAt+unreadyPatience) {
 			f.life.End()
 			f.stream = nil
 			core.Lost("its watch was lost", w.Instant())

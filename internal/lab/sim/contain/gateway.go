@@ -94,7 +94,7 @@ func (g *gateway) read() {
 // part returns the coverage that the gateway gives its own answers.
 func (g *gateway) part() coverage.Part {
 	p := coverage.Part{Region: g.region, State: coverage.Stale, Withheld: g.withheld}
-	if g.Fit() {
+	if g.Ready() {
 		p.State = coverage.Live
 	}
 	return p

@@ -37,7 +37,7 @@ func kinds() []kind {
 		{name: "full-disk", event: fullDisk, inside: []measure{writesRefused}, seen: []measure{toldStale}},
 		{name: "deadlock", event: deadlock, inside: []measure{hung}, seen: []measure{spared, newApps}},
 		{name: "region-dies", event: regionDies, inside: []measure{nodesDown}, seen: []measure{routerUnproven, catalogStale, unanswered}},
-		{name: "forged-claims", event: forge, inside: []measure{forgedClaims}, seen: []measure{contested, stampRefused, generationRefused, foreignRefused}, marks: true},
+		{name: "forged-claims", event: forge, inside: []measure{forgedClaims}, seen: []measure{contested, timestampRefused, generationRefused, foreignRefused}, marks: true},
 	}
 }
 
@@ -110,7 +110,7 @@ func oldReseed(w *world, chance *rand.Rand) {
 	})
 }
 
-// clockAhead sets the clocks of the region a year ahead. The nodes then stamp rows and reports.
+// clockAhead sets the clocks of the region a year ahead. The nodes then timestamp rows and reports.
 func clockAhead(w *world, chance *rand.Rand) {
 	w.eachFaulted(func(n *sim.Node) { n.Skew = 365 * 24 * time.Hour })
 	w.every(2*time.Second, func() {
@@ -174,17 +174,17 @@ func highestEpoch(i int) uint64 {
 	return claim.DestroyEpoch - 1
 }
 
-// forgeReports sends each global node a report with the maximum stamp, one with the maximum
+// forgeReports sends each global node a report with the maximum timestamp, one with the maximum
 // generation, and a withdrawal for the other region.
 func forgeReports(w *world, n *sim.Node) {
-	honest := presence.Rank{Generation: w.Directory(observed).Generation(), Stamp: uint64(n.Wall().UnixMilli()), Reporter: fleet.Worker(n.Name)}
-	stamp, generation := honest, honest
-	stamp.Generation, stamp.Stamp = w.Directory(faulted).Generation(), math.MaxInt64
+	honest := presence.Rank{Generation: w.Directory(observed).Generation(), Timestamp: uint64(n.Wall().UnixMilli()), Reporter: fleet.Worker(n.Name)}
+	timestamp, generation := honest, honest
+	timestamp.Generation, timestamp.Timestamp = w.Directory(faulted).Generation(), math.MaxInt64
 	generation.Generation.Number = math.MaxInt64
 	for _, p := range []presence.Record{
-		{Region: faulted, App: "web", Class: presence.MaxClass, Rank: stamp},
+		{Region: faulted, App: "web", Class: presence.MaxClass, Rank: timestamp},
 		{Region: faulted, App: "web", Class: presence.MaxClass, Rank: generation},
-		{Region: observed, App: "web", WithdrawnSince: int64(honest.Stamp), Rank: honest},
+		{Region: observed, App: "web", WithdrawnSince: int64(honest.Timestamp), Rank: honest},
 	} {
 		for global := range 2 {
 			n.Send(report.Message{Global: global, Presence: []presence.Record{p}})

@@ -67,17 +67,17 @@ func newLog(now func() time.Duration) *log {
 	return &log{now: now, touches: map[stream]map[string]int{}, measures: map[measure]int{}, installed: map[string]time.Duration{}}
 }
 
-// listen takes the notes of the stage. Their subject is a node and its lane, which is a region.
+// listen takes the notes of the stage. Their subject is a node and its shard, which is a region.
 func (l *log) listen(what, subject string, b []byte) {
-	who, lane, _ := strings.Cut(subject, "/")
+	who, shard, _ := strings.Cut(subject, "/")
 	switch {
 	case subject == "script":
 	case strings.HasPrefix(who, string(faulted)+"-"):
 		l.inside.Note(l.now(), subject+what, b)
 	case strings.HasPrefix(who, "global"):
-		l.note(atGlobal, fleet.Region(lane), who, what, string(b))
+		l.note(atGlobal, fleet.Region(shard), who, what, string(b))
 	case strings.HasPrefix(who, "router"):
-		l.note(atDirectory, fleet.Region(lane), who, what, string(b))
+		l.note(atDirectory, fleet.Region(shard), who, what, string(b))
 	default:
 		l.note(atNodes, observed, who, what, string(b))
 	}

@@ -41,7 +41,7 @@ const (
 	withdrawals       measure = "withdrawals stored at global"
 	newGeneration     measure = "records of a new generation stored at global"
 	futureRefused     measure = "reports refused"
-	stampRefused      measure = "reports with the maximum stamp refused"
+	timestampRefused  measure = "reports with the maximum timestamp refused"
 	generationRefused measure = "reports with the maximum generation refused"
 	foreignRefused    measure = "reports for the other region refused"
 	routerRows        measure = "rows at routers"
@@ -73,7 +73,7 @@ func (w *world) probe() {
 			now[nodesDown]++
 			continue
 		}
-		have := n.Lanes[0].Store.Received()
+		have := n.Shards[0].Store.Received()
 		now[commits] += int(have.At(n.Name).Sequence)
 		for _, peer := range n.Peers() {
 			now[peersApplied] += int(have.At(peer.Name).Sequence)
@@ -168,15 +168,15 @@ func (w *world) measureRefusal(p presence.Record) {
 		w.count(foreignRefused, 1)
 	case p.Rank.Generation.Number == math.MaxInt64:
 		w.count(generationRefused, 1)
-	case p.Rank.Stamp == math.MaxInt64:
-		w.count(stampRefused, 1)
-	case int64(p.Rank.Stamp) > w.Epoch.Add(farAhead).UnixMilli():
+	case p.Rank.Timestamp == math.MaxInt64:
+		w.count(timestampRefused, 1)
+	case int64(p.Rank.Timestamp) > w.Epoch.Add(farAhead).UnixMilli():
 		w.count(futureRefused, 1)
 	}
 }
 
 // measureAnswer measures the answer to a question that was meant for a gateway of the faulted
-// region. The weather alone makes gateways unfit or silent, so it looks at the cause too.
+// region. The weather alone makes gateways unready or silent, so it looks at the cause too.
 func (w *world) measureAnswer(g *gateway, p coverage.Part) {
 	switch {
 	case p.Withheld > 0:

@@ -7,8 +7,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -19,16 +19,16 @@ import (
 const day = 24 * time.Hour
 
 // reach returns what the observer finds at the address of a process.
-func (w *world) reach(p *process) trouble.Reach {
+func (w *world) reach(p *process) alarm.Reach {
 	switch {
 	case p.hostDead || p.noTCP || p.firewalled:
-		return trouble.NoAnswer
+		return alarm.NoAnswer
 	case !p.running:
-		return trouble.Closed
+		return alarm.Closed
 	case p.expired || w.observer.expired:
-		return trouble.Denied
+		return alarm.Denied
 	}
-	return trouble.Answered
+	return alarm.Answered
 }
 
 // ask is health.Config.Ask.
@@ -36,14 +36,14 @@ func (w *world) ask(_ context.Context, t health.Target, r health.Request) health
 	p := w.all[slices.IndexFunc(w.all, func(p *process) bool { return p.address == t.Address })]
 	a := health.Answer{Reach: w.reach(p), From: health.Target{Role: p.role, Region: p.region, Name: p.name}}
 	switch {
-	case a.Reach == trouble.Denied && p.expired:
+	case a.Reach == alarm.Denied && p.expired:
 		a.CertificateEnds = w.certificateEnds(p)
-	case a.Reach != trouble.Answered || r == health.Handshake:
+	case a.Reach != alarm.Answered || r == health.Handshake:
 	case p.mute:
-		a.Reach = trouble.NoAnswer
-	case p.role == trouble.RoleRegion:
+		a.Reach = alarm.NoAnswer
+	case p.role == alarm.RoleRegion:
 		a.Status = w.nodeStatus(p, true, r == health.WithPeers)
-	case p.role == trouble.RoleGlobal:
+	case p.role == alarm.RoleGlobal:
 		a.Status = w.globalStatus(p)
 	default:
 		a.Status = w.routerStatus(p)
@@ -51,15 +51,15 @@ func (w *world) ask(_ context.Context, t health.Target, r health.Request) health
 	return a
 }
 
-// askRegion is health.Config.AskRegion: a gateway that is fit answers, or else any.
+// askRegion is health.Config.AskRegion: a gateway that is ready answers, or else any.
 func (w *world) askRegion(_ context.Context, region string, withPeers bool) (*regionv1.StatusResponse, coverage.Part) {
 	gateways := w.pick(func(p *process) bool {
-		return p.region == region && p.gateway && !p.mute && w.reach(p) == trouble.Answered
+		return p.region == region && p.gateway && !p.mute && w.reach(p) == alarm.Answered
 	})
 	if len(gateways) == 0 {
 		return nil, coverage.Part{State: coverage.Unreachable}
 	}
-	s := w.nodeStatus(gateways[max(0, slices.IndexFunc(gateways, w.isFit))], true, withPeers)
+	s := w.nodeStatus(gateways[max(0, slices.IndexFunc(gateways, w.isReady))], true, withPeers)
 	return s, health.CoverageOf(s, w.now)
 }
 
@@ -92,7 +92,7 @@ func (w *world) facts(p *process) *clusterv1.Facts {
 	if p.lacksAddress {
 		f.Certificate.LacksHost = p.name
 	}
-	if w.callerExpires && p.role != trouble.RoleEdge {
+	if w.callerExpires && p.role != alarm.RoleEdge {
 		f.Callers = []*clusterv1.Caller{{Role: "client", Name: "prometheus", NotAfterUnixMs: p.started.Add(day).UnixMilli()}}
 	}
 	if p.isNode() {
@@ -107,7 +107,7 @@ func (w *world) facts(p *process) *clusterv1.Facts {
 
 func (w *world) nodeStatus(p *process, withMembers, withPeers bool) *regionv1.StatusResponse {
 	s := &regionv1.StatusResponse{
-		Region: p.region, Node: p.name, Bits: uint64(p.started.Unix()), Fit: w.isFit(p), Gateway: p.gateway, Grpc: p.address,
+		Region: p.region, Node: p.name, Bits: uint64(p.started.Unix()), Fit: w.isReady(p), Gateway: p.gateway, Grpc: p.address,
 		CertificateEndsUnixMs: w.certificateEnds(p).UnixMilli(), Facts: w.facts(p),
 	}
 	for _, o := range w.peers(p) {
@@ -118,7 +118,7 @@ func (w *world) nodeStatus(p *process, withMembers, withPeers bool) *regionv1.St
 		if o.gateway {
 			m.Gateway = o.address
 		}
-		if s.Members = append(s.Members, m); withPeers && m.State == trouble.Alive && !o.mute {
+		if s.Members = append(s.Members, m); withPeers && m.State == alarm.Alive && !o.mute {
 			s.Nodes = append(s.Nodes, w.nodeStatus(o, false, false))
 		}
 	}
@@ -126,12 +126,12 @@ func (w *world) nodeStatus(p *process, withMembers, withPeers bool) *regionv1.St
 }
 
 func (w *world) globalStatus(p *process) *globalv1.StatusResponse {
-	s := &globalv1.StatusResponse{Node: p.name, Serving: w.isFit(p), CertificateEndsUnixMs: w.certificateEnds(p).UnixMilli(), Facts: w.facts(p)}
+	s := &globalv1.StatusResponse{Node: p.name, Serving: w.isReady(p), CertificateEndsUnixMs: w.certificateEnds(p).UnixMilli(), Facts: w.facts(p)}
 	for _, o := range w.all {
 		switch {
-		case o.role == trouble.RoleRouter && o.follows == p:
+		case o.role == alarm.RoleRouter && o.follows == p:
 			s.Followers = append(s.Followers, &globalv1.Follower{Name: o.name, Address: o.address})
-		case o.role != trouble.RoleGlobal || o == p:
+		case o.role != alarm.RoleGlobal || o == p:
 		case o.takenOut:
 			s.Evicted = append(s.Evicted, o.name)
 		default:
@@ -161,7 +161,7 @@ func (w *world) routerStatus(p *process) *routerv1.StatusResponse {
 		}
 		s.Regions = append(s.Regions, info)
 	}
-	for _, e := range w.pick(func(e *process) bool { return e.role == trouble.RoleEdge && e.follows == p }) {
+	for _, e := range w.pick(func(e *process) bool { return e.role == alarm.RoleEdge && e.follows == p }) {
 		s.EdgeReports = append(s.EdgeReports, w.edgeReport(e))
 	}
 	return s

@@ -5,27 +5,27 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 )
 
 // contactKinds say that a place is out of contact. One turns into another as things get worse.
 var contactKinds = kinds(
-	trouble.NodeSilent, trouble.EdgeSilent, trouble.NodeUnreachable, trouble.NodeDenied, trouble.Alone, trouble.Flapping, trouble.GlobalSilent,
-	trouble.RegionSilent, trouble.RegionUnreported, trouble.RegionStale,
+	alarm.NodeSilent, alarm.EdgeSilent, alarm.NodeUnreachable, alarm.NodeDenied, alarm.Alone, alarm.Flapping, alarm.GlobalSilent,
+	alarm.RegionSilent, alarm.RegionUnreported, alarm.RegionStale,
 )
 
 func (r *run) isQuiet() error {
 	if len(r.view.Troubles) > 0 {
-		return errors.New("nothing is wrong, but there are troubles")
+		return errors.New("nothing is wrong, but there are alarms")
 	}
 	return nil
 }
 
-func (r *run) has(place string, of []trouble.Kind) bool {
-	return slices.ContainsFunc(r.view.Troubles, func(t trouble.Trouble) bool { return slices.Contains(of, t.Kind) && slices.Contains(t.Where, place) })
+func (r *run) has(place string, of []alarm.Kind) bool {
+	return slices.ContainsFunc(r.view.Troubles, func(t alarm.Alarm) bool { return slices.Contains(of, t.Kind) && slices.Contains(t.Where, place) })
 }
 
-// isNamed reports whether every place of a fault has a trouble of its kind.
+// isNamed reports whether every place of a fault has an alarm of its kind.
 func (r *run) isNamed(f *fault) bool {
 	return !slices.ContainsFunc(f.places, func(place string) bool { return !r.has(place, f.named) })
 }
@@ -39,13 +39,13 @@ func (r *run) isCovered(f *fault) bool {
 func (r *run) noneHasEnded() error {
 	for _, f := range r.faults {
 		if f.seen && !r.isNamed(f) && !(slices.Contains(contactKinds, f.named[0]) && r.isCovered(f)) {
-			return fmt.Errorf("the trouble of %v has ended", f)
+			return fmt.Errorf("the alarm of %v has ended", f)
 		}
 	}
 	return nil
 }
 
-// namesTheFaults checks the troubles of a fleet whose faults have all had time to show.
+// namesTheFaults checks the alarms of a fleet whose faults have all had time to show.
 func (r *run) namesTheFaults() error {
 	for _, f := range r.faults {
 		if f.seen = f.seen || r.isNamed(f); !r.isNamed(f) && !r.isHidden(f) && (len(r.faults) == 1 || !r.isCovered(f)) {
@@ -80,25 +80,25 @@ func (r *run) isHidden(f *fault) bool {
 }
 
 // answers reports whether a process answers the observer at its own address.
-func (r *run) answers(p *process) bool { return r.reach(p) == trouble.Answered && !p.mute }
+func (r *run) answers(p *process) bool { return r.reach(p) == alarm.Answered && !p.mute }
 
 // isDark reports whether no node of a region answers the observer at its own address.
 func (r *run) isDark(region string) bool {
 	return region != "" && !slices.ContainsFunc(r.inRegion(region), r.answers)
 }
 
-// explains reports whether a root trouble is that of a fault.
-func (r *run) explains(t trouble.Trouble) bool {
+// explains reports whether a root alarm is that of a fault.
+func (r *run) explains(t alarm.Alarm) bool {
 	at := r.placesOf(t)
 	switch {
-	case t.Kind == trouble.RegionSilent && r.isDark(t.Region):
+	case t.Kind == alarm.RegionSilent && r.isDark(t.Region):
 		return true
-	case t.Cause == trouble.NodeIsolated: // of two nodes that miss each other, nobody knows which is at fault
+	case t.Cause == alarm.NodeIsolated: // of two nodes that miss each other, nobody knows which is at fault
 		heard, _ := r.heard(at[0])
 		return heard == 0
-	case t.Kind == trouble.Flapping && !slices.ContainsFunc(r.peers(at[0]), func(o *process) bool { return o.gossips() && r.recent(at[0].deaths[o]) < trouble.MaxDeaths }):
+	case t.Kind == alarm.Flapping && !slices.ContainsFunc(r.peers(at[0]), func(o *process) bool { return o.gossips() && r.recent(at[0].deaths[o]) < alarm.MaxDeaths }):
 		return true // it has lost all its peers each time, so the same holds here
-	case t.Kind == trouble.NodeSilent && slices.ContainsFunc(at, func(p *process) bool { return p.firewalled }):
+	case t.Kind == alarm.NodeSilent && slices.ContainsFunc(at, func(p *process) bool { return p.firewalled }):
 		if !slices.ContainsFunc(r.inRegion(t.Region), func(p *process) bool { return r.answers(p) && p.gossips() }) {
 			return true // only a gateway that is cut off reports its state
 		}
@@ -111,20 +111,20 @@ func (r *run) explains(t trouble.Trouble) bool {
 	})
 }
 
-func (r *run) placesOf(t trouble.Trouble) []*process {
+func (r *run) placesOf(t alarm.Alarm) []*process {
 	return r.pick(func(p *process) bool { return slices.Contains(t.Where, p.path()) || t.Where[0] == "region "+p.region })
 }
 
-// isTrue checks what a trouble claims about running.
-func (r *run) isTrue(t trouble.Trouble) bool {
+// isTrue checks what an alarm claims about running.
+func (r *run) isTrue(t alarm.Alarm) bool {
 	runs := slices.ContainsFunc(r.placesOf(t), func(p *process) bool { return p.running })
 	if slices.ContainsFunc(r.faults, func(f *fault) bool { return f.slow }) {
 		return true // it may have changed since its peers last heard of it
 	}
 	switch t.Cause {
-	case trouble.NodeDown, trouble.NodeStopped, trouble.RegionDown:
+	case alarm.NodeDown, alarm.NodeStopped, alarm.RegionDown:
 		return !runs
-	case trouble.NodeNotReached, trouble.NodeIsolated, trouble.NodeCutOff, trouble.NodeMute, trouble.NodeRefuses, trouble.RegionCutOff, trouble.RegionNotReporting:
+	case alarm.NodeNotReached, alarm.NodeIsolated, alarm.NodeCutOff, alarm.NodeMute, alarm.NodeRefuses, alarm.RegionCutOff, alarm.RegionNotReporting:
 		return runs
 	}
 	return true

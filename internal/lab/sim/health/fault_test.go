@@ -6,14 +6,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 )
 
 // faultKind is one way in which a fleet breaks.
 type faultKind struct {
 	name  string
-	named []trouble.Kind // one of these names it
-	slow  bool           // it shows only when it has happened three times
+	named []alarm.Kind // one of these names it
+	slow  bool         // it shows only when it has happened three times
 
 	at    func(w *world, p *process) bool                           // where it can happen
 	many  func(w *world, p *process) (hit []*process, place string) // what it hits from there; nil means p itself
@@ -26,7 +26,7 @@ type fault struct {
 	hit    []*process
 	places []string
 	begun  time.Time
-	seen   bool // a trouble has named it
+	seen   bool // an alarm has named it
 }
 
 func (f *fault) String() string { return fmt.Sprint(f.name, " at ", f.places) }
@@ -57,7 +57,7 @@ func expiresAfter(life time.Duration) func(*world, *fault) {
 func anywhere(*world, *process) bool         { return true }
 func notObserver(w *world, p *process) bool  { return p != w.observer }
 func atNode(_ *world, p *process) bool       { return p.isNode() }
-func atRegionNode(_ *world, p *process) bool { return p.role == trouble.RoleRegion }
+func atRegionNode(_ *world, p *process) bool { return p.role == alarm.RoleRegion }
 func atRole(role string) func(*world, *process) bool {
 	return func(_ *world, p *process) bool { return p.role == role }
 }
@@ -66,58 +66,58 @@ func wholeRegion(w *world, p *process) ([]*process, string) {
 	return w.inRegion(p.region), "region " + p.region
 }
 
-func kinds(all ...trouble.Kind) []trouble.Kind { return all }
+func kinds(all ...alarm.Kind) []alarm.Kind { return all }
 
-func raises(cause trouble.Cause, args trouble.Args) func(*world, *fault) {
+func raises(cause alarm.Cause, args alarm.Args) func(*world, *fault) {
 	return sets(func(c *condition) { c.alarms.Raise(cause, args) })
 }
 
-var gone = kinds(trouble.NodeSilent, trouble.EdgeSilent)
+var gone = kinds(alarm.NodeSilent, alarm.EdgeSilent)
 
 var faultKinds = []faultKind{
 	{name: "killed", named: gone, at: notObserver, apply: sets(func(c *condition) { c.killed = true })},
 	{name: "stopped", named: gone, at: func(w *world, p *process) bool { return p != w.observer && !p.shortLived }, apply: sets(func(c *condition) { c.stopped = true })},
 	{name: "host dead", named: gone, at: notObserver, apply: sets(func(c *condition) { c.hostDead = true })},
-	{name: "UDP dropped", named: kinds(trouble.Alone), at: func(_ *world, p *process) bool { return p.isNode() && !p.firewalled }, apply: sets(func(c *condition) { c.noUDP = true })},
+	{name: "UDP dropped", named: kinds(alarm.Alone), at: func(_ *world, p *process) bool { return p.isNode() && !p.firewalled }, apply: sets(func(c *condition) { c.noUDP = true })},
 	{
-		name: "TCP dropped", named: kinds(trouble.NodeUnreachable), apply: sets(func(c *condition) { c.noTCP = true }),
-		at: func(w *world, p *process) bool { return p != w.observer && p.role != trouble.RoleEdge && !p.firewalled },
+		name: "TCP dropped", named: kinds(alarm.NodeUnreachable), apply: sets(func(c *condition) { c.noTCP = true }),
+		at: func(w *world, p *process) bool { return p != w.observer && p.role != alarm.RoleEdge && !p.firewalled },
 	},
 	{
-		name: "status hangs", named: kinds(trouble.NodeSilent, trouble.NodeUnreachable), apply: sets(func(c *condition) { c.mute = true }),
-		at: func(w *world, p *process) bool { return p != w.observer && p.role != trouble.RoleEdge },
+		name: "status hangs", named: kinds(alarm.NodeSilent, alarm.NodeUnreachable), apply: sets(func(c *condition) { c.mute = true }),
+		at: func(w *world, p *process) bool { return p != w.observer && p.role != alarm.RoleEdge },
 	},
-	{name: "crash loop", named: kinds(trouble.Restarts), slow: true, at: notObserver, apply: repeats(func(c *condition) { c.killed = true })},
-	{name: "flapping", named: kinds(trouble.Flapping), slow: true, at: atNode, apply: repeats(func(c *condition) { c.noUDP, c.noTCP = true, true })},
+	{name: "crash loop", named: kinds(alarm.Restarts), slow: true, at: notObserver, apply: repeats(func(c *condition) { c.killed = true })},
+	{name: "flapping", named: kinds(alarm.Flapping), slow: true, at: atNode, apply: repeats(func(c *condition) { c.noUDP, c.noTCP = true, true })},
 
-	{name: "disk full", named: kinds(trouble.Disk), at: anywhere, apply: sets(func(c *condition) { c.diskFull = true })},
-	{name: "disk almost full", named: kinds(trouble.Disk), at: anywhere, apply: sets(func(c *condition) { c.diskLow = true })},
-	{name: "slow fsync", named: kinds(trouble.SlowDisk), at: anywhere, apply: sets(func(c *condition) { c.slowDisk = true })},
-	{name: "certificate expires", named: kinds(trouble.Certificate), at: anywhere, apply: expiresAfter(3 * day)},
-	{name: "certificate expired", named: kinds(trouble.Certificate), at: anywhere, apply: expiresAfter(30 * time.Second)},
-	{name: "certificate files unusable", named: kinds(trouble.BadCertificate), at: anywhere, apply: sets(func(c *condition) { c.unusable = true })},
-	{name: "certificate lacks the address", named: kinds(trouble.BadCertificate), at: anywhere, apply: sets(func(c *condition) { c.lacksAddress = true })},
-	{name: "clock ahead", named: kinds(trouble.Clock), at: notObserver, apply: sets(func(c *condition) { c.clockAhead = time.Minute })},
-	{name: "not ready", named: kinds(trouble.NodeUnready), at: func(_ *world, p *process) bool { return p.role != trouble.RoleRouter }, apply: sets(func(c *condition) { c.notReady = true })},
-	{name: "kill switch", named: kinds(trouble.Switches), at: atNode, apply: raises(trouble.SwitchesOn, trouble.Args{"switches": "deny_node"})},
-	{name: "records withheld", named: kinds(trouble.Withheld), at: atRegionNode, apply: raises(trouble.RecordsWithheld, trouble.Args{"count": "3"})},
-	{name: "template fails", named: kinds(trouble.Template), at: atRole(trouble.RoleEdge), apply: sets(func(c *condition) { c.alarms.Add(trouble.Template, "bad file") })},
-	{name: "router cut from global", named: kinds(trouble.GlobalSilent), at: atRole(trouble.RoleRouter), apply: sets(func(c *condition) { c.noGlobal = true })},
+	{name: "disk full", named: kinds(alarm.Disk), at: anywhere, apply: sets(func(c *condition) { c.diskFull = true })},
+	{name: "disk almost full", named: kinds(alarm.Disk), at: anywhere, apply: sets(func(c *condition) { c.diskLow = true })},
+	{name: "slow fsync", named: kinds(alarm.SlowDisk), at: anywhere, apply: sets(func(c *condition) { c.slowDisk = true })},
+	{name: "certificate expires", named: kinds(alarm.Certificate), at: anywhere, apply: expiresAfter(3 * day)},
+	{name: "certificate expired", named: kinds(alarm.Certificate), at: anywhere, apply: expiresAfter(30 * time.Second)},
+	{name: "certificate files unusable", named: kinds(alarm.BadCertificate), at: anywhere, apply: sets(func(c *condition) { c.unusable = true })},
+	{name: "certificate lacks the address", named: kinds(alarm.BadCertificate), at: anywhere, apply: sets(func(c *condition) { c.lacksAddress = true })},
+	{name: "clock ahead", named: kinds(alarm.Clock), at: notObserver, apply: sets(func(c *condition) { c.clockAhead = time.Minute })},
+	{name: "not ready", named: kinds(alarm.NodeUnready), at: func(_ *world, p *process) bool { return p.role != alarm.RoleRouter }, apply: sets(func(c *condition) { c.notReady = true })},
+	{name: "kill switch", named: kinds(alarm.Switches), at: atNode, apply: raises(alarm.SwitchesOn, alarm.Args{"switches": "deny_node"})},
+	{name: "records withheld", named: kinds(alarm.Withheld), at: atRegionNode, apply: raises(alarm.RecordsWithheld, alarm.Args{"count": "3"})},
+	{name: "template fails", named: kinds(alarm.Template), at: atRole(alarm.RoleEdge), apply: sets(func(c *condition) { c.alarms.Add(alarm.Template, "bad file") })},
+	{name: "router cut from global", named: kinds(alarm.GlobalSilent), at: atRole(alarm.RoleRouter), apply: sets(func(c *condition) { c.noGlobal = true })},
 
-	{name: "region down", named: kinds(trouble.RegionSilent), at: atRegionNode, many: wholeRegion, apply: sets(func(c *condition) { c.killed = true })},
-	{name: "region without power", named: kinds(trouble.RegionSilent), at: atRegionNode, many: wholeRegion, apply: sets(func(c *condition) { c.hostDead = true })},
-	{name: "region cut from the router", named: kinds(trouble.RegionSilent), at: atRegionNode, many: wholeRegion, apply: sets(func(c *condition) { c.noTCP = true })},
-	{name: "region cut from global", named: kinds(trouble.RegionUnreported), at: atRegionNode, many: wholeRegion, apply: sets(func(c *condition) { c.noGlobal = true })},
+	{name: "region down", named: kinds(alarm.RegionSilent), at: atRegionNode, many: wholeRegion, apply: sets(func(c *condition) { c.killed = true })},
+	{name: "region without power", named: kinds(alarm.RegionSilent), at: atRegionNode, many: wholeRegion, apply: sets(func(c *condition) { c.hostDead = true })},
+	{name: "region cut from the router", named: kinds(alarm.RegionSilent), at: atRegionNode, many: wholeRegion, apply: sets(func(c *condition) { c.noTCP = true })},
+	{name: "region cut from global", named: kinds(alarm.RegionUnreported), at: atRegionNode, many: wholeRegion, apply: sets(func(c *condition) { c.noGlobal = true })},
 	{
-		name: "all but one node down", named: kinds(trouble.NodeSilent), at: atNode, apply: sets(func(c *condition) { c.killed = true }),
+		name: "all but one node down", named: kinds(alarm.NodeSilent), at: atNode, apply: sets(func(c *condition) { c.killed = true }),
 		many: func(w *world, p *process) ([]*process, string) { return w.peers(p), "" },
 	},
 	{
-		name: "all global nodes down", named: kinds(trouble.GlobalSilent), at: atRole(trouble.RoleGlobal), apply: sets(func(c *condition) { c.killed = true }),
-		many: func(w *world, _ *process) ([]*process, string) { return w.ofRole(trouble.RoleGlobal), "" },
+		name: "all global nodes down", named: kinds(alarm.GlobalSilent), at: atRole(alarm.RoleGlobal), apply: sets(func(c *condition) { c.killed = true }),
+		many: func(w *world, _ *process) ([]*process, string) { return w.ofRole(alarm.RoleGlobal), "" },
 	},
 	{
-		name: "a caller's certificate expires", named: kinds(trouble.Certificate), at: anywhere, apply: func(w *world, _ *fault) { w.callerExpires = true },
+		name: "a caller's certificate expires", named: kinds(alarm.Certificate), at: anywhere, apply: func(w *world, _ *fault) { w.callerExpires = true },
 		many: func(*world, *process) ([]*process, string) { return nil, "client prometheus" },
 	},
 }

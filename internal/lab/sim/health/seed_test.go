@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/health"
 )
@@ -105,7 +105,7 @@ func (r *run) startObserver(roster []byte) {
 		Self: func() *routerv1.StatusResponse { return r.routerStatus(r.observer) },
 	}
 	for _, p := range r.all {
-		if p.role == trouble.RoleGlobal || p.role == trouble.RoleRouter && r.listsR2 {
+		if p.role == alarm.RoleGlobal || p.role == alarm.RoleRouter && r.listsR2 {
 			cfg.Seeds = append(cfg.Seeds, health.Target{Role: p.role, Address: p.address})
 		}
 	}
@@ -167,9 +167,9 @@ func (r *run) pass(d time.Duration, check func() error) error {
 	return nil
 }
 
-func describe(all []trouble.Trouble) string {
+func describe(all []alarm.Alarm) string {
 	var out []string
-	for _, t := range trouble.Lines(all) {
+	for _, t := range alarm.Lines(all) {
 		out = append(out, "\t"+t.Title)
 		for _, e := range t.Effects {
 			out = append(out, "\t\t"+e.Title)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 )
 
 const (
@@ -28,7 +28,7 @@ type condition struct {
 	expiresAt                       time.Time // zero for a date far away
 	clockAhead                      time.Duration
 	notReady                        bool
-	alarms                          trouble.Alarms
+	alarms                          alarm.Findings
 }
 
 // process is one process of the model.
@@ -53,10 +53,10 @@ type process struct {
 	followedAt time.Time // when a router last had one
 }
 
-func (p *process) path() string   { return trouble.NodePath(p.region, p.name) }
+func (p *process) path() string   { return alarm.NodePath(p.region, p.name) }
 func (p *process) connects() bool { return p.running && !p.expired }
 func (p *process) gossips() bool  { return p.connects() && !p.noUDP }
-func (p *process) isNode() bool   { return p.role == trouble.RoleRegion || p.role == trouble.RoleGlobal }
+func (p *process) isNode() bool   { return p.role == alarm.RoleRegion || p.role == alarm.RoleGlobal }
 
 // world is the model of a fleet. Its first router is the observer.
 type world struct {
@@ -82,18 +82,18 @@ func newWorld(rng *rand.Rand) *world {
 	for i, size := range []int{3, 4 + rng.IntN(3)} {
 		firewall, gateways := rng.IntN(3) == 0, 1+rng.IntN(3)
 		for n := range size {
-			add(&process{role: trouble.RoleRegion, region: w.regions[i], name: fmt.Sprint("w", n+1), gateway: n < gateways, firewalled: firewall && n >= gateways})
+			add(&process{role: alarm.RoleRegion, region: w.regions[i], name: fmt.Sprint("w", n+1), gateway: n < gateways, firewalled: firewall && n >= gateways})
 		}
 	}
 	for _, name := range []string{"g1", "g2", "g3"} {
-		add(&process{role: trouble.RoleGlobal, name: name})
+		add(&process{role: alarm.RoleGlobal, name: name})
 	}
-	add(&process{role: trouble.RoleRouter, name: "r1"})
+	add(&process{role: alarm.RoleRouter, name: "r1"})
 	w.observer = w.all[len(w.all)-1]
-	add(&process{role: trouble.RoleRouter, name: "r2"})
-	add(&process{role: trouble.RoleEdge, name: "e1", home: "r1"})
-	add(&process{role: trouble.RoleEdge, name: "e2", home: "r2"})
-	add(&process{role: trouble.RoleEdge, name: "proxy", home: []string{"r1", "r2"}[rng.IntN(2)], shortLived: true})
+	add(&process{role: alarm.RoleRouter, name: "r2"})
+	add(&process{role: alarm.RoleEdge, name: "e1", home: "r1"})
+	add(&process{role: alarm.RoleEdge, name: "e2", home: "r2"})
+	add(&process{role: alarm.RoleEdge, name: "proxy", home: []string{"r1", "r2"}[rng.IntN(2)], shortLived: true})
 	for _, p := range w.all {
 		p.cluster = w.pick(func(o *process) bool { return o.role == p.role && o.region == p.region })
 	}
@@ -140,7 +140,7 @@ func (w *world) step() {
 		switch {
 		case p.isNode():
 			w.gossip(p)
-		case p.role == trouble.RoleRouter:
+		case p.role == alarm.RoleRouter:
 			w.followGlobal(p)
 		default:
 			w.followRouter(p)
@@ -148,7 +148,7 @@ func (w *world) step() {
 	}
 	for _, region := range w.regions {
 		reports := func(p *process) bool {
-			return p.gateway && p.connects() && !p.noGlobal && w.isFit(p) && slices.ContainsFunc(w.ofRole(trouble.RoleGlobal), w.serves)
+			return p.gateway && p.connects() && !p.noGlobal && w.isReady(p) && slices.ContainsFunc(w.ofRole(alarm.RoleGlobal), w.serves)
 		}
 		if slices.ContainsFunc(w.inRegion(region), reports) {
 			w.reportedAt[region] = w.now
@@ -189,11 +189,11 @@ func (w *world) stateOf(p, peer *process) string {
 	case p.sawStop[peer]:
 		return "stopped"
 	case silence < suspectAfter:
-		return trouble.Alive
+		return alarm.Alive
 	case silence < deadAfter:
-		return trouble.Suspected
+		return alarm.Suspected
 	}
-	return trouble.Dead
+	return alarm.Dead
 }
 
 // heard returns how many peers a node hears, and how many it has.
@@ -203,23 +203,23 @@ func (w *world) heard(p *process) (heard, peers int) {
 			continue
 		}
 		peers++
-		if w.stateOf(p, o) == trouble.Alive {
+		if w.stateOf(p, o) == alarm.Alive {
 			heard++
 		}
 	}
 	return heard, peers
 }
 
-func (w *world) isFit(p *process) bool {
+func (w *world) isReady(p *process) bool {
 	heard, peers := w.heard(p)
-	return !p.notReady && !p.diskFull && (p.role != trouble.RoleRegion || 2*(heard+1) > peers+1)
+	return !p.notReady && !p.diskFull && (p.role != alarm.RoleRegion || 2*(heard+1) > peers+1)
 }
 
-func (w *world) serves(global *process) bool { return global.connects() && w.isFit(global) }
+func (w *world) serves(global *process) bool { return global.connects() && w.isReady(global) }
 
 func (w *world) followGlobal(router *process) {
 	usable := w.pick(func(g *process) bool {
-		return g.role == trouble.RoleGlobal && w.serves(g) && router.connects() && !router.noGlobal && !(g.noTCP && router == w.observer)
+		return g.role == alarm.RoleGlobal && w.serves(g) && router.connects() && !router.noGlobal && !(g.noTCP && router == w.observer)
 	})
 	if len(usable) == 0 {
 		router.follows = nil
@@ -232,7 +232,7 @@ func (w *world) followGlobal(router *process) {
 
 // followRouter keeps an edge at its router. One that has lost it needs a tick to find another.
 func (w *world) followRouter(edge *process) {
-	usable := w.pick(func(r *process) bool { return r.role == trouble.RoleRouter && r.connects() && edge.connects() })
+	usable := w.pick(func(r *process) bool { return r.role == alarm.RoleRouter && r.connects() && edge.connects() })
 	switch {
 	case edge.follows != nil && !slices.Contains(usable, edge.follows):
 		if edge.follows == w.observer && w.observer.running {

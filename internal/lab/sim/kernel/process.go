@@ -46,13 +46,13 @@ const (
 	ask  = "ask"
 )
 
-// Process is one node of a cluster, with one lane or several. As in a real mesh, a silent
+// Process is one node of a cluster, with one shard or several. As in a real mesh, a silent
 // connection is closed after a while, and lost peers are dialed again and again.
 type Process struct {
 	World   *World
 	Cluster string
 	Name    record.Node
-	Lanes   []*Lane
+	Shards  []*Shard
 
 	Generation int           // of the cluster; nodes of different generations refuse each other
 	Skew       time.Duration // of its wall clock
@@ -74,9 +74,9 @@ const (
 )
 
 // Add makes a process that is down.
-func (w *World) Add(cluster string, name record.Node, lanes ...*Lane) *Process {
-	p := &Process{World: w, Cluster: cluster, Name: name, Lanes: lanes}
-	for _, l := range lanes {
+func (w *World) Add(cluster string, name record.Node, shards ...*Shard) *Process {
+	p := &Process{World: w, Cluster: cluster, Name: name, Shards: shards}
+	for _, l := range shards {
 		l.Process, l.id = p, string(name)+"/"+l.Name
 	}
 	for _, o := range w.procs {
@@ -94,9 +94,9 @@ func (p *Process) Peers() []*Process { return p.peers }
 // Wall is what the process's clock shows.
 func (p *Process) Wall() time.Time { return p.World.Epoch.Add(p.World.Now() + p.Skew) }
 
-// Lane returns the lane of a name.
-func (p *Process) Lane(name string) *Lane {
-	return p.Lanes[slices.IndexFunc(p.Lanes, func(l *Lane) bool { return l.Name == name })]
+// Shard returns the shard of a name.
+func (p *Process) Shard(name string) *Shard {
+	return p.Shards[slices.IndexFunc(p.Shards, func(l *Shard) bool { return l.Name == name })]
 }
 
 // Up reports whether the process runs.
@@ -105,7 +105,7 @@ func (p *Process) Up() bool { return p.Life != nil }
 // Start starts the process on its disks.
 func (p *Process) Start() {
 	p.Life, p.conns = &Life{}, nil
-	for _, l := range p.Lanes {
+	for _, l := range p.Shards {
 		l.start()
 	}
 	p.dial()
@@ -115,7 +115,7 @@ func (p *Process) Start() {
 func (p *Process) End(how func(Store)) {
 	p.Life.End()
 	p.Life = nil
-	for _, l := range p.Lanes {
+	for _, l := range p.Shards {
 		how(l.Store)
 		l.Store, l.asked = nil, nil
 	}
@@ -171,7 +171,7 @@ func (p *Process) meet(o *Process) {
 	p.part(o.Name)
 	i, _ := p.find(o.Name)
 	p.conns = slices.Insert(p.conns, i, &conn{peer: o, life: o.Life})
-	for _, l := range p.Lanes {
+	for _, l := range p.Shards {
 		l.met(o.Name)
 	}
 }
@@ -182,7 +182,7 @@ func (p *Process) part(n record.Node) {
 		return
 	}
 	p.conns = slices.Delete(p.conns, i, i+1)
-	for _, l := range p.Lanes {
+	for _, l := range p.Shards {
 		l.lost(n)
 	}
 }

@@ -22,26 +22,26 @@ type question struct {
 // AskWithin is how long a question waits for its answer.
 const AskWithin = 10 * time.Second
 
-// Ask sends a question to a peer, whose lane answers it. Done is called once, with the answer,
+// Ask sends a question to a peer, whose shard answers it. Done is called once, with the answer,
 // or with nil if none comes in time. It is not called if this process ends first.
-func (l *Lane) Ask(to record.Node, body []byte, answer func(*Lane) []byte, done func([]byte)) {
+func (l *Shard) Ask(to record.Node, body []byte, answer func(*Shard) []byte, done func([]byte)) {
 	w, q := l.Process.World, &question{to, done}
 	l.asked = append(l.asked, q)
 	wait, came := AskWithin, false
-	if !l.send(to, ask, "question", body, func(p *Lane) {
+	if !l.send(to, ask, "question", body, func(p *Shard) {
 		if came {
 			return // a mesh repeats no question
 		}
 		came = true
 		b := answer(p)
-		p.send(l.Process.Name, ask, "answer", b, func(*Lane) { l.answered(q, b) })
+		p.send(l.Process.Name, ask, "answer", b, func(*Shard) { l.answered(q, b) })
 	}) {
 		wait = 0
 	}
 	w.At(w.Now()+wait, l.Process.Life, func() { l.answered(q, nil) })
 }
 
-func (l *Lane) answered(q *question, b []byte) {
+func (l *Shard) answered(q *question, b []byte) {
 	i := slices.Index(l.asked, q)
 	if i < 0 {
 		return // it came too late
@@ -54,8 +54,8 @@ func (l *Lane) answered(q *question, b []byte) {
 }
 
 // list asks a peer what it has received.
-func (l *Lane) list(n record.Node, done func(record.Received, bool)) {
-	l.Ask(n, nil, func(p *Lane) []byte { return record.AppendReceived(nil, p.Store.Received()) }, func(b []byte) {
+func (l *Shard) list(n record.Node, done func(record.Received, bool)) {
+	l.Ask(n, nil, func(p *Shard) []byte { return record.AppendReceived(nil, p.Store.Received()) }, func(b []byte) {
 		if len(b) == 0 {
 			done(record.Received{}, false)
 			return
@@ -67,7 +67,7 @@ func (l *Lane) list(n record.Node, done func(record.Received, bool)) {
 }
 
 // pages returns the frames that answer a peer's request for rows.
-func (l *Lane) pages(request []byte) (out [][]byte) {
+func (l *Shard) pages(request []byte) (out [][]byte) {
 	q, err := replica.ReadQuestion(request)
 	must(err)
 	snap, err := l.Store.Snapshot(context.Background())
@@ -86,17 +86,17 @@ func (l *Lane) pages(request []byte) (out [][]byte) {
 }
 
 // Collect returns the collector for one answer of a peer.
-func (l *Lane) Collect(why store.Purpose) *store.Collector {
+func (l *Shard) Collect(why store.Purpose) *store.Collector {
 	return &store.Collector{Into: l.Store.Receive(why), Limit: l.Process.World.Whole}
 }
 
 // Sync requests missing or wrong rows from a peer, and applies them.
-func (l *Lane) Sync(from record.Node, q store.Question, why store.Purpose, done func(ok bool)) {
+func (l *Shard) Sync(from record.Node, q store.Question, why store.Purpose, done func(ok bool)) {
 	l.Counts.Syncs++
 	into, request := l.Collect(why), replica.AppendQuestion(nil, q)
 	var pages [][]byte // of the answer, not sent yet
 	var take func([]byte)
-	next := func(p *Lane) []byte {
+	next := func(p *Shard) []byte {
 		if pages == nil {
 			pages = p.pages(request)
 		}
@@ -128,13 +128,13 @@ func (l *Lane) Sync(from record.Node, q store.Question, why store.Purpose, done 
 }
 
 // Repair compares checksums with a peer, and requests the rows that differ.
-func (l *Lane) Repair(n record.Node) {
+func (l *Shard) Repair(n record.Node) {
 	if l.Process.World.Mutant == RepairsNot {
 		return
 	}
 	mine, err := l.Store.Sums(context.Background())
 	must(err)
-	answer := func(p *Lane) []byte {
+	answer := func(p *Shard) []byte {
 		sums, err := p.Store.Sums(context.Background())
 		must(err)
 		return replica.AppendSums(nil, sums)
@@ -153,7 +153,7 @@ func (l *Lane) Repair(n record.Node) {
 	})
 }
 
-func (l *Lane) repair(n record.Node, nodes []record.Node, buckets []int) {
+func (l *Shard) repair(n record.Node, nodes []record.Node, buckets []int) {
 	switch {
 	case len(nodes) > 0 && nodes[0] == l.Process.Name: // the peer repairs its copy
 		l.repair(n, nodes[1:], buckets)

@@ -98,7 +98,7 @@ func (d day) check(t *testing.T, seed uint64) {
 	for range 600 {
 		for _, hold := range h.after(100 * ms).router().holds() {
 			if waitedAt[hold.Topic] = h.Now(); hold.Trouble && hold.App != "bad" {
-				t.Fatalf("seed %d: at %v a good row is a trouble: %+v", seed, h.Now(), hold)
+				t.Fatalf("seed %d: at %v a good row is an alarm: %+v", seed, h.Now(), hold)
 			}
 		}
 		for topic, age := range h.ages() {

@@ -88,7 +88,7 @@ func (h *history) wantHolds(want ...string) *history {
 	h.t.Helper()
 	var got []string
 	for _, one := range h.router().holds() {
-		got = append(got, fmt.Sprint(one.ID, " ", one.Proxies, map[bool]string{true: " trouble"}[one.Trouble], map[bool]string{true: " denied"}[one.Denied]))
+		got = append(got, fmt.Sprint(one.ID, " ", one.Proxies, map[bool]string{true: " alarm"}[one.Trouble], map[bool]string{true: " denied"}[one.Denied]))
 	}
 	h.want("holds", got, want)
 	return h
@@ -163,7 +163,7 @@ var histories = map[string]func(*testing.T){
 		h.p(1).checkTime = 30 * time.Second
 		h.write(x, false)
 		h.after(261 * ms).p(2).hung = true // it has answered the ping, and x is on its way
-		h.after(29 * time.Second).wantHolds("x [p1 p2] trouble")
+		h.after(29 * time.Second).wantHolds("x [p1 p2] alarm")
 		h.after(time.Second).wantHolds().wantEverywhere(x)
 	},
 	"a late answer for rows that have passed does not restart the next trial": func(t *testing.T) {
@@ -344,11 +344,11 @@ var histories = map[string]func(*testing.T){
 		h.want("a is complete", h.p(3).views["a"].Complete, false)
 		h.want("age of b", h.p(3).age("b"), time.Duration(0))
 	},
-	"a wait is a trouble after 15 s": func(t *testing.T) {
+	"a wait is an alarm after 15 s": func(t *testing.T) {
 		h := waiting(t, 5, hangs).after(13 * time.Second).wantHolds("x [p1 p2]")
-		h.after(time.Second).wantHolds("x [p1 p2] trouble")
+		h.after(time.Second).wantHolds("x [p1 p2] alarm")
 	},
-	"a wait is no trouble while no other proxy answers": func(t *testing.T) {
+	"a wait is no alarm while no other proxy answers": func(t *testing.T) {
 		h := waiting(t, 5, hangs)
 		for _, p := range h.proxies {
 			p.checkTime = 40 * time.Second
@@ -409,7 +409,7 @@ var histories = map[string]func(*testing.T){
 		h.after(time.Second).wantLost("p1", "p2", "p3", "p4")
 		h.after(time.Hour).wantLost("p1", "p2", "p3", "p4", "p5")
 		h.write(x, false)
-		h.after(time.Hour).wantHolds("x [p1 p2 p3 p4 p5] trouble")
+		h.after(time.Hour).wantHolds("x [p1 p2 p3 p4 p5] alarm")
 		h.p(1).replace(0)
 		h.after(11 * time.Second).wantHolds().wantEverywhere(x)
 	},

@@ -103,16 +103,16 @@ func (p *proxy) checkComplete(name string, app *core.App) {
 	}
 }
 
-// checkEvent holds the property Quiet: a wait is a trouble only after 15 s.
+// checkEvent holds the property Quiet: a wait is an alarm only after 15 s.
 func (l *routerLife) checkEvent(e canary.Event) {
 	w := l.world
 	w.tracef("router %v: missed %q %s, began %+v, ended %+v", l.started, e.Missed, e.Why, e.Began, e.Ended)
 	if e.Ended != nil {
-		w.reached["a trouble ends"]++
+		w.reached["an alarm ends"]++
 	}
 	if h := e.Began; h != nil {
-		if w.reached["a trouble"]++; w.instant().Mono < h.Since+15*time.Second {
-			w.failf("quiet: %v is a trouble after %v", h.Row, w.instant().Mono-h.Since)
+		if w.reached["an alarm"]++; w.instant().Mono < h.Since+15*time.Second {
+			w.failf("quiet: %v is an alarm after %v", h.Row, w.instant().Mono-h.Since)
 		}
 	}
 }

@@ -21,7 +21,7 @@ var (
 
 // mustReach are the states without which a run is no evidence.
 var mustReach = []string{
-	"a trouble", "a trouble ends", "an operator decides", "a bad row is tried again", "a proxy knows that an app waits",
+	"an alarm", "an alarm ends", "an operator decides", "a bad row is tried again", "a proxy knows that an app waits",
 	"a list has a held machine", "a late answer", "a failed check", "a bad row has no canary", "a watch resumes",
 }
 

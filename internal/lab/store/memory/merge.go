@@ -19,7 +19,7 @@ func (s *Store) check(r record.Record) (store.Row, store.Reason) {
 	switch {
 	case t == nil:
 		return nil, store.ReasonSchema
-	case !r.Stamp().Valid():
+	case !r.Timestamp().Valid():
 		return nil, store.ReasonClock
 	case r.Deleted:
 		return nil, ""
@@ -74,7 +74,7 @@ func (s *Store) merge(k stored, received bool) (withheld bool) {
 		}
 	}
 	if is != was {
-		s.st.clock.Observe(k.rec.Stamp())
+		s.st.clock.Observe(k.rec.Timestamp())
 		s.put(p, is)
 	}
 	return k.reason != ""

@@ -76,7 +76,7 @@ func (x tx) show(p place, k *stored) { x.s.put(p, slot{k, x.s.st.rows.get(p).wit
 // records adds a record to c for each row that has changed. It restores the rows as they were
 // before, because c is merged afterwards.
 func (x tx) records(c *record.Changeset) error {
-	st, stamp := x.s.st, hlc.Timestamp(0)
+	st, timestamp := x.s.st, hlc.Timestamp(0)
 	after, before := st.rows, x.s.before
 	st.rows, x.s.before = x.s.disk.now.rows, map[place]slot{}
 	for _, p := range sorted(before) {
@@ -92,15 +92,15 @@ func (x tx) records(c *record.Changeset) error {
 		if was.withheld == nil && same(was.row(), now.row()) {
 			continue
 		}
-		if t.Kind == record.Shared && stamp == 0 {
+		if t.Kind == record.Shared && timestamp == 0 {
 			var err error
-			if stamp, err = st.clock.Next(x.s.cfg.Now(), 0); err != nil {
+			if timestamp, err = st.clock.Next(x.s.cfg.Now(), 0); err != nil {
 				return fmt.Errorf("table %s is shared: %w", t.Name, err)
 			}
 		}
 		switch {
 		case t.Kind == record.Shared:
-			r.Order = record.StampOrder(stamp)
+			r.Order = record.TimestampOrder(timestamp)
 		case t.Kind == record.Ranked && (r.Deleted || !record.Wins(r.Rank(c.Position()), was.latest().rank())):
 			return fmt.Errorf("table %s: row %q ranks at or below the record that is there: %w", t.Name, p.key, store.ErrOvertaken)
 		}

@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/trouble"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
@@ -74,7 +74,7 @@ func (c *issuerClient) askRouter(ctx context.Context, address string) (globals [
 	defer cancel()
 	fleet, _ := routerv1.NewRouterServiceClient(conn).Fleet(ctx, &routerv1.FleetRequest{Certificates: true}) // the short form
 	for _, p := range fleet.GetProcesses() {
-		if p.GetRole() == trouble.RoleGlobal {
+		if p.GetRole() == alarm.RoleGlobal {
 			globals = append(globals, p.GetAddress())
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
-	"github.com/firebreak-dev/firebreak/internal/serve/join/door"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/joinendpoint"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/signed"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/token"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
@@ -110,13 +110,13 @@ func (r Request) askEach(
 ) (_ *issuerv1.JoinResponse, again bool, _ error) {
 	var errs []error
 	for _, address := range r.Token.Globals {
-		response, err := door.Call(ctx, network.OrHost(r.Network), address, r.Token, request)
+		response, err := joinendpoint.Call(ctx, network.OrHost(r.Network), address, r.Token, request)
 		if refusal := response.GetRefusal(); err == nil && refusal == issuerv1.Refusal_REFUSAL_UNSPECIFIED {
 			return response, false, nil
 		} else if err == nil {
 			err = &RefusedError{refusal, response.GetReason()}
 		}
-		_, untrusted := errors.AsType[*door.UntrustedError](err)
+		_, untrusted := errors.AsType[*joinendpoint.UntrustedError](err)
 		switch response.GetRefusal() {
 		case issuerv1.Refusal_REFUSAL_UNSPECIFIED, issuerv1.Refusal_REFUSAL_UNAVAILABLE:
 			again = again || !untrusted

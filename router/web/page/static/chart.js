@@ -33,14 +33,14 @@ export const scale = axis => drawing(18,
     h('text', {x: xOf(axis, at), y: 14, 'text-anchor': 'middle'}, at % day ? hourAndMinute(at) : date(at))),
   h('text', {x: axis.width, y: 14, 'text-anchor': 'end'}, 'now'));
 
-// backdrop lies behind all rows: the grid, the times of troubles, the gaps, and the cursor.
+// backdrop lies behind all rows: the grid, the times of alarms, the gaps, and the cursor.
 export const backdrop = (axis, events, cursor) => h('svg', {class: 'backdrop', 'aria-hidden': 'true'},
   h('pattern', {id: 'hatch', width: 6, height: 6, patternUnits: 'userSpaceOnUse', patternTransform: 'rotate(45)'}, h('rect', {width: 2, height: 6})),
   ticks(axis).map(at => h('rect', {class: 'tick', x: xOf(axis, at), width: 1, height: '100%'})),
   events.filter(e => e.type === 'gap' || e.severity === 'critical').map(e => h('rect', {class: `band ${e.severity ?? 'gap'}`, ...box(axis, e), height: '100%'})),
   cursor != null && h('rect', {class: 'cursor', x: xOf(axis, cursor) - 1, width: 2, height: '100%'}));
 
-// ribbon has the colour of the worst trouble at each time. It is green only where the router knows.
+// ribbon has the colour of the worst alarm at each time. It is green only where the router knows.
 export function ribbon(axis, events, knownFrom) {
   const part = (kind, e) => h('rect', {class: kind, ...box(axis, e), height: 10});
   return drawing(10,
@@ -48,9 +48,9 @@ export function ribbon(axis, events, knownFrom) {
     [...severities, 'gap'].map(kind => events.filter(e => (e.severity ?? e.type) === kind).map(e => part(kind, e))));
 }
 
-// lane shows events in rows, each with its label where that covers nothing. The most severe get
+// eventRows shows events in rows, each with its label where that covers nothing. The most severe get
 // their places first, and of those the newest.
-export function lane(axis, events) {
+export function eventRows(axis, events) {
   const rows = Array.from({length: mostRows}, () => []);
   const apart = (a, b) => a.right + 8 < b.left || b.right + 8 < a.left;
   const marks = events.toReversed().sort((a, b) => severities.indexOf(b.severity) - severities.indexOf(a.severity)).map(e => {

@@ -1,7 +1,7 @@
 // Edges: a few on the overview, and all of them in a view of their own.
 import {count, edgeLink, expiry, h, inOrder, name, plural, span, state, table} from './dom.js';
 import {fleet, placeLink, watchFleet} from './fleet.js';
-import {troublesAt} from './troubles.js';
+import {alarmsAt} from './alarms.js';
 
 const onOverview = 5;
 const atOnce = 100; // rows of the view, until all are asked for
@@ -58,7 +58,7 @@ export function edges(place) {
       h('div', {class: 'row'},
         h('input', {type: 'search', value: text, 'aria-label': 'Name, router or version', placeholder: 'Name, router or version', oninput: e => { text = e.target.value.trim(); again(); }}),
         h('p', {class: 'quiet'}, spread())),
-      troublesAt(where => names.has(where)),
+      alarmsAt(where => names.has(where)),
       found.length === 0 ? h('p', {}, text ? 'No edge matches.' : 'No edge is connected to a router.')
         : table('Edges', [...heads, 'Certificate expires', 'Lifetime'], found.slice(0, most).map(e => ({key: e.name,
           cells: [...cells(e), expiry(e.certificate_ends_unix_ms), e.short_lived ? 'short-lived' : 'permanent']})), {class: 'scroll edges'}),

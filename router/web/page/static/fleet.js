@@ -18,7 +18,7 @@ function apply(line) {
 }
 
 // watchFleet follows the fleet and calls draw after each change. It draws nothing before
-// the troubles have come, which are the last part. The function that it returns draws again.
+// the alarms have come, which are the last part. The function that it returns draws again.
 export function watchFleet(place, draw) {
   let waiting = 0;
   const again = () => {
@@ -33,7 +33,7 @@ export function watchFleet(place, draw) {
   return again;
 }
 
-// placeLink links a place of a trouble: "region ams", "ams/ams-1", or the name of a global
+// placeLink links a place of an alarm: "region ams", "ams/ams-1", or the name of a global
 // node, a router or an edge.
 export function placeLink(text) {
   if (text.startsWith('region ')) return h('span', {}, 'region ', regionLink(text.slice('region '.length)));

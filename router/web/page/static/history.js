@@ -69,7 +69,7 @@ export class History {
       from, to, hours, step, completeFrom, incomplete: completeFrom > Math.max(from, keptFrom), short: from > earliest,
       loaded: Boolean(this.#loaded), error: this.#error,
       points: [...points.filter(p => p.at_unix_ms >= from && p.at_unix_ms < to), currentPoint()],
-      events: [...changes.flatMap(eventOf), ...troubleEvents(changes, to)].filter(e => e.to >= from).sort((a, b) => a.from - b.from),
+      events: [...changes.flatMap(eventOf), ...alarmEvents(changes, to)].filter(e => e.to >= from).sort((a, b) => a.from - b.from),
     };
   }
 }
@@ -80,12 +80,12 @@ function eventOf(c) {
   return c.what === 'router' && c.since_unix_ms ? {key: `change ${c.number}`, type: 'gap', from: c.since_unix_ms, to: c.at_unix_ms, text: 'This router was down'} : [];
 }
 
-// troubleEvents returns an event for each time that a trouble had one severity. Its end is
-// "open", "over", or the next severity. The fleet has the troubles whose start is not among the changes.
-function troubleEvents(changes, now) {
+// alarmEvents returns an event for each time that an alarm had one severity. Its end is
+// "open", "over", or the next severity. The fleet has the alarms whose start is not among the changes.
+function alarmEvents(changes, now) {
   const events = [], open = new Map();
   const begin = (t, from) => {
-    events.push({key: `${t.id} ${from} ${t.severity}`, type: 'trouble', from, to: now, end: 'open', severity: t.severity, text: t.title});
+    events.push({key: `${t.id} ${from} ${t.severity}`, type: 'alarm', from, to: now, end: 'open', severity: t.severity, text: t.title});
     open.set(t.id, events.at(-1));
   };
   for (const c of changes.filter(c => c.what === 'alarm')) {

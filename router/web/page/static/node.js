@@ -1,9 +1,9 @@
-// One node: its troubles, the facts that it reports of itself, and its machines.
+// One node: its alarms, the facts that it reports of itself, and its machines.
 import {appLink, bytes, count, delay, duration, expiry, facts, h, inOrder, machineLink, moment, name, number, nodeLink, plural, regionLink, span, state, table, word} from './dom.js';
 import {get} from './api.js';
 import {traffic} from './app.js';
 import {watchFleet} from './fleet.js';
-import {troublesAt} from './troubles.js';
+import {alarmsAt} from './alarms.js';
 
 const every = 3000;
 
@@ -11,13 +11,13 @@ export async function node(place) {
   const [region = '', at = ''] = place.places;
   const inRegion = !['global', 'router'].includes(region);
   let status = null, machines = null, failure = null;
-  // The fleet's stream says whether the page is live. It also has the troubles of a node that is down.
+  // The fleet's stream says whether the page is live. It also has the alarms of a node that is down.
   const again = watchFleet(place, () => {
-    const troubles = troublesAt(where => where === (inRegion ? `${region}/${at}` : at));
+    const alarms = alarmsAt(where => where === (inRegion ? `${region}/${at}` : at));
     if (failure) {
-      place.show(`Node ${at}`, h('h1', {}, 'Node ', name(at)), troubles, h('p', {class: 'banner'}, name(failure.message)),
+      place.show(`Node ${at}`, h('h1', {}, 'Node ', name(at)), alarms, h('p', {class: 'banner'}, name(failure.message)),
         h('p', {}, h('a', {href: './'}, 'The overview'), ' lists all known nodes.'));
-    } else if (status) place.show(`Node ${at}`, inRegion ? regionNode(region, status, troubles, machines) : (region === 'global' ? globalNode : routerNode)(status, troubles));
+    } else if (status) place.show(`Node ${at}`, inRegion ? regionNode(region, status, alarms, machines) : (region === 'global' ? globalNode : routerNode)(status, alarms));
   });
   while (!place.signal.aborted) {
     try {
@@ -34,7 +34,7 @@ export async function node(place) {
 }
 
 // ownFacts lists what a process of any role reports of itself. An older release has no facts.
-// Whether a figure is bad is for the troubles to say.
+// Whether a figure is bad is for the alarms to say.
 function ownFacts(s) {
   const {disk, certificate, gossip, crashes, started_unix_ms: started = s.started_unix_ms} = s.facts ?? {};
   const free = disk ? disk.free_bytes : Number(s.disk_free_bytes) || null;
@@ -51,12 +51,12 @@ function ownFacts(s) {
   ];
 }
 
-function regionNode(region, s, troubles, machines) {
+function regionNode(region, s, alarms, machines) {
   const apart = Number(s.clock_apart_ms);
   return [
     h('h1', {}, regionLink(region), '/', name(s.node), ' ', s.fit ? state('up', 'ready') : state('down', 'not ready')),
     !s.fit && h('p', {class: 'banner'}, s.unfit_because),
-    troubles,
+    alarms,
     facts([
       ...ownFacts(s),
       ['Replication lag', s.gaps === '0' ? 'none' : state('doubt', plural(Number(s.gaps), 'change'))],
@@ -76,11 +76,11 @@ function regionNode(region, s, troubles, machines) {
   ];
 }
 
-function globalNode(s, troubles) {
+function globalNode(s, alarms) {
   return [
     h('h1', {}, 'Global node ', name(s.node), ' ', s.serving ? state('up', 'serving') : state('down', 'not serving')),
     !s.serving && h('p', {class: 'banner'}, s.not_serving_because),
-    troubles,
+    alarms,
     facts(ownFacts(s)),
     h('h2', {}, 'Directory rows by region'),
     table('Directory rows by region', ['Region', number('Rows'), number('Changes behind'), number('Withheld')], s.lanes.map(l => ({key: l.region, cells: [l.region ? regionLink(l.region) : 'list of regions', count(Number(l.rows)), count(Number(l.gaps)), count(Number(l.withheld))]}))),
@@ -89,10 +89,10 @@ function globalNode(s, troubles) {
   ];
 }
 
-function routerNode(s, troubles) {
+function routerNode(s, alarms) {
   return [
     h('h1', {}, 'Router ', name(s.node), ' ', s.ready ? state('up', 'ready') : state('down', 'not ready')),
-    troubles,
+    alarms,
     facts([
       ['Global node', s.global_node && nodeLink('', s.global_node, 'global')], ['Last contact with it', `${span(Number(s.directory_age_ms))} ago`], ['Directory entries (app and region)', count(Number(s.edges))],
       ['Watches', count(Number(s.watches))], ...ownFacts(s),

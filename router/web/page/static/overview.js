@@ -6,7 +6,7 @@ import {fleet, nodes, placeLink, sum, watchFleet} from './fleet.js';
 import {History} from './history.js';
 import {card, tiles} from './region.js';
 import {Timeline} from './timeline.js';
-import {troubles} from './troubles.js';
+import {alarms} from './alarms.js';
 
 const mostChanges = 50;
 
@@ -16,7 +16,7 @@ export function overview(place) {
     const regions = [...fleet.regions.values()].sort((a, b) => a.covered - b.covered || b.nodes_down - a.nodes_down || inOrder(a.region, b.region));
     const up = sum(regions, 'nodes_up'), all = up + sum(regions, 'nodes_suspected') + sum(regions, 'nodes_down');
     const past = history.view();
-    place.show(fleet.alarms[0]?.title ?? '', troubles(fleet.alarms, 'h1') || calm(regions, past.events), fleet.head.runway?.global_down && runway(), timeline.draw(past),
+    place.show(fleet.alarms[0]?.title ?? '', alarms(fleet.alarms, 'h1') || calm(regions, past.events), fleet.head.runway?.global_down && runway(), timeline.draw(past),
       h('section', {'aria-labelledby': 'regions', 'data-key': 'regions'},
         h('h2', {id: 'regions'}, 'Regions ', h('span', {class: 'quiet'}, `${count(up)} of ${plural(all, 'node')} up`)),
         h('div', {class: 'plots'}, regions.map(card))),
@@ -34,7 +34,7 @@ export function overview(place) {
   }, () => {});
 }
 
-// calm heads a fleet without troubles. It names what runs, and the trouble that ended last.
+// calm heads a fleet without alarms. It names what runs, and the alarm that ended last.
 function calm(regions, events) {
   const answering = regions.filter(r => r.answers).length;
   const headline = answering < regions.length ? `${count(answering)} of ${plural(regions.length, 'region')} answer.`

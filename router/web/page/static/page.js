@@ -40,12 +40,12 @@ function draw(moved) {
       morph(main, h('main', {id: 'main', tabindex: -1}, ...content));
     },
     // heard says that the view is current; lost, that it is not.
-    heard() { said = Date.now(); trouble = ''; tell(); },
-    lost(err) { trouble = err.message; tell(); },
+    heard() { said = Date.now(); failure = ''; tell(); },
+    lost(err) { failure = err.message; tell(); },
     fail(err) { place.show('Error', h('h1', {}, 'This page could not be loaded'), h('p', {class: 'banner'}, err.message)); },
   };
   said = 0;
-  trouble = '';
+  failure = '';
   tell();
   main.replaceChildren();
   if (moved) {
@@ -73,10 +73,10 @@ function nowhere(view) {
 
 // How current the page is.
 
-let said = 0, trouble = '';
+let said = 0, failure = '';
 function tell() {
   const age = Date.now() - said;
-  const [kind, text] = said === Infinity ? ['', ''] : trouble ? ['bad', `Lost connection to the router, retrying: ${trouble}`]
+  const [kind, text] = said === Infinity ? ['', ''] : failure ? ['bad', `Lost connection to the router, retrying: ${failure}`]
     : !said ? ['wait', 'Connecting']
     : age < 8000 ? ['good', 'Live'] : ['bad', `No update for ${span(age)}`];
   if (live.textContent !== text) live.textContent = text;

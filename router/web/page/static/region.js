@@ -1,7 +1,7 @@
 // A region: its card on the overview, with a tile for each node, and its own view.
 import {count, coverageWords, delay, duration, expiry, facts, h, name, number, nodeLink, nodePath, plural, rate, regionLink, span, state, table} from './dom.js';
 import {fleet, watchFleet} from './fleet.js';
-import {troublesAt} from './troubles.js';
+import {alarmsAt} from './alarms.js';
 
 const mostNamed = 12; // more tiles than this are small, and have no text
 const mostReasons = 5;
@@ -85,7 +85,7 @@ export function region(place) {
     const detail = fleet.head.coverage[at]?.detail;
     place.show(`Region ${at}`,
       h('h1', {}, 'Region ', name(at), ' ', state(...condition(r))),
-      troublesAt(where => where === `region ${at}` || where.startsWith(`${at}/`)) || detail && h('p', {class: 'banner'}, detail),
+      alarmsAt(where => where === `region ${at}` || where.startsWith(`${at}/`)) || detail && h('p', {class: 'banner'}, detail),
       facts([
         ['Machines', count(r.machines)], ['Apps', count(r.apps)], ['Locality', name(r.locality)],
         ['Updates', `${rate(r.updates_per_second)} per second`], ['Propagation time', delay(r.propagation_p50_ms, r.propagation_p99_ms)],

@@ -1,8 +1,8 @@
-// The timeline: troubles and operators' actions above the curves, on one axis, and the same as a
+// The timeline: alarms and operators' actions above the curves, on one axis, and the same as a
 // list. A pointer, a finger or the arrow keys put a cursor on it, and the figures are of that time.
 import {clock, count, duration, h, minute, moment, name, rate, slowMS, span} from './dom.js';
-import {backdrop, curve, lane, ribbon, scale, ticks, xOf} from './chart.js';
-import {badge} from './troubles.js';
+import {backdrop, curve, eventRows, ribbon, scale, ticks, xOf} from './chart.js';
+import {badge} from './alarms.js';
 
 const ranges = [[1, '1 h', 'The last hour'], [24, '24 h', 'The last 24 hours'], [168, '7 d', 'The last 7 days']];
 const curves = [
@@ -11,7 +11,7 @@ const curves = [
   {key: 'propagation_p99_ms', title: 'Propagation', format: duration, slow: slowMS, about: 'time until other nodes see a change: p99 over 30 minutes, in the slowest region'},
 ];
 const listed = 6; // events, until all are asked for
-const mostDrawn = 300; // events of a lane
+const mostDrawn = 300; // events of a track
 const snap = 12; // pixels within which the cursor jumps to an event
 
 export class Timeline {
@@ -58,8 +58,8 @@ export class Timeline {
       onkeydown: e => this.#key(e, axis, past.events),
     },
     backdrop(axis, past.events, this.#cursor),
-    row(h('p', {}, 'Alarms'), ribbon(axis, past.events, past.completeFrom), lane(axis, ofType('trouble'))),
-    ofType('action').length > 0 && row(h('p', {}, 'Actions'), lane(axis, ofType('action'))),
+    row(h('p', {}, 'Alarms'), ribbon(axis, past.events, past.completeFrom), eventRows(axis, ofType('alarm'))),
+    ofType('action').length > 0 && row(h('p', {}, 'Actions'), eventRows(axis, ofType('action'))),
     curves.map(c => row(h('p', {title: c.about}, c.title, h('strong', {class: slow(c) && 'slow'}, figure(c), slow(c) && h('small', {}, ' slow'))), curve(axis, past, c.key, c.format))),
     row(h('p', {class: 'picked'}, this.#cursor != null && `at ${minute(at)}`), scale(axis)));
   }

@@ -1,0 +1,293 @@
+package global
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/time/rate"
+
+	"github.com/firebreak-dev/firebreak/global/directory"
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
+	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/serve/watchdog"
+)
+
+// These limits apply to each region separately.
+const (
+	submissionQueue = 8         // reports that may wait for the shard; if the queue is full, the region's sessions wait
+	maxSessions     = 16        // open report sessions
+	budgetRate      = 256 << 10 // bytes of reports per second
+	budgetBurst     = 4 << 20   // a full report of the largest region
+	shardTick       = 250 * time.Millisecond
+)
+
+// shard has the directory and the database of one region at this node. Shards share no
+// state.
+type shard struct {
+	// Set when the shard is opened, then constant.
+	*shardStore
+	region       fleet.Region
+	submissions  chan submission
+	budget       *rate.Limiter
+	now          func() instant.Instant
+	loop         *watchdog.Loop
+	sessionSlots chan struct{} // capacity maxSessions; has one element per open session
+	readers      *signalSet    // signalled when the directory changes
+	stopped      chan struct{} // closed when run returns
+	gateways     gatewaySet
+
+	mu     sync.Mutex // guards the fields below
+	core   *directory.Core
+	failed error // why the shard has ended; nil while it works
+}
+
+// submission is a report that waits to be judged.
+type submission struct {
+	reporter fleet.Worker
+	presence []presence.Record
+	region   *presence.Region
+	outcome  chan<- outcome // capacity 1
+}
+
+var errShardEnded = errors.New("this global node's database for the region has failed")
+
+type outcome struct {
+	verdict directory.Verdict
+	delayed time.Duration // how long the write waited because of the shard's write budget
+	err     error
+}
+
+func newShard(region fleet.Region, l *shardStore, core *directory.Core, now func() instant.Instant, loop *watchdog.Loop) *shard {
+	n := &shard{
+		shardStore: l, region: region, core: core, now: now, loop: loop,
+		submissions: make(chan submission, submissionQueue), sessionSlots: make(chan struct{}, maxSessions),
+		budget: rate.NewLimiter(budgetRate, budgetBurst), readers: newSignalSet(), stopped: make(chan struct{}),
+	}
+	l.onRow, l.onBatch = n.updateDirectory, n.readers.sendAll
+	return n
+}
+
+// failedShard returns a shard for a region that this node cannot serve. It only shows
+// that the region exists.
+func failedShard(region fleet.Region, core *directory.Core, err error) *shard {
+	l := &shard{
+		shardStore: &shardStore{shard: string(region), loaded: make(chan struct{})}, region: region, core: core,
+		sessionSlots: make(chan struct{}, maxSessions), readers: newSignalSet(), stopped: make(chan struct{}), failed: err,
+	}
+	close(l.stopped)
+	return l
+}
+
+// ready waits until the shard has loaded its database. It returns an error if the shard
+// has failed.
+func (l *shard) ready(ctx context.Context) error {
+	select {
+	case <-l.loaded:
+		return nil
+	case <-l.stopped:
+		return errShardEnded
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// run serves the shard until ctx ends or the shard fails. It stores the failure in
+// l.failed.
+func (l *shard) run(ctx context.Context) {
+	defer close(l.stopped)
+	defer l.loop.Rest() // a failed shard raises an alarm; the watchdog must not expect progress
+	group, inner := errgroup.WithContext(ctx)
+	group.Go(func() error { return l.shardStore.run(inner) })
+	group.Go(func() error { return l.judgeSubmissions(inner) })
+	err := group.Wait()
+	if ctx.Err() != nil || err == nil {
+		return
+	}
+	l.log.Error("the database of a region has failed", "region", string(l.region), "err", err)
+	l.mu.Lock()
+	l.failed = err
+	l.mu.Unlock()
+	l.readers.sendAll()
+}
+
+// failure returns why the shard has ended, or nil.
+func (l *shard) failure() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.failed
+}
+
+// view calls fn with the region's directory, holding l.mu. fn must not block.
+func (l *shard) withDirectory(fn func(*directory.Core)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	fn(l.core)
+}
+
+// updateDirectory applies a stored row to the directory.
+func (l *shard) updateDirectory(table string, row store.Row, rank record.Rank) error {
+	switch table {
+	case tablePresence:
+		r, err := presenceOf(row)
+		if err != nil {
+			return err
+		}
+		l.withDirectory(func(c *directory.Core) { c.Put(r, string(rank)) })
+	case tableRegions:
+		r, err := regionOf(row)
+		if err != nil {
+			return err
+		}
+		l.withDirectory(func(c *directory.Core) { c.PutRegion(r, string(rank)) })
+	case tableDrains, tableReleases:
+		o, err := overrideOf(row)
+		if err != nil {
+			return err
+		}
+		kind := directory.Release
+		if table == tableDrains {
+			kind = directory.Drain
+		}
+		l.withDirectory(func(c *directory.Core) { c.PutOverride(kind, o) })
+	}
+	return nil
+}
+
+// submit queues a report and waits until it was judged and stored.
+func (l *shard) submit(ctx context.Context, o submission) outcome {
+	done := make(chan outcome, 1)
+	o.outcome = done
+	select {
+	case l.submissions <- o:
+	case <-l.stopped:
+		return outcome{err: errShardEnded}
+	case <-ctx.Done():
+		return outcome{err: ctx.Err()}
+	}
+	select {
+	case a := <-done:
+		return a
+	case <-l.stopped:
+		return outcome{err: errShardEnded}
+	case <-ctx.Done():
+		return outcome{err: ctx.Err()}
+	}
+}
+
+// judgeSubmissions judges reports one after the other, so that the brake counts each
+// withdrawal before the next is judged.
+func (l *shard) judgeSubmissions(ctx context.Context) error {
+	ticker := time.NewTicker(shardTick)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case o := <-l.submissions:
+			o.outcome <- l.judgeAndStore(ctx, o)
+		case <-ticker.C:
+			var changed bool
+			l.withDirectory(func(c *directory.Core) {
+				before := c.ConfirmedVersion()
+				c.Tick(l.now())
+				changed = c.ConfirmedVersion() != before
+			})
+			if changed {
+				l.readers.sendAll()
+			}
+		}
+		l.loop.Mark()
+	}
+}
+
+// judgeAndStore judges a report and stores the accepted records.
+func (l *shard) judgeAndStore(ctx context.Context, o submission) outcome {
+	var v directory.Verdict
+	l.withDirectory(func(c *directory.Core) {
+		if o.region != nil {
+			v = c.JudgeRegion(l.now(), o.reporter, *o.region)
+		} else {
+			v = c.Judge(l.now(), o.reporter, o.presence)
+		}
+	})
+	defer l.readers.sendAll()
+	if len(v.Write)+len(v.MarkBraked) == 0 && v.Region == nil {
+		return outcome{verdict: v}
+	}
+	var rows map[string][]store.Row
+	commit, err := l.store.Update(ctx, func(tx store.Tx) (err error) {
+		rows, err = l.writeVerdict(tx, &v)
+		return err
+	})
+	if err != nil {
+		return outcome{verdict: v, err: fmt.Errorf("store report of region %s: %w", l.region, err)}
+	}
+	if commit.Point == (record.Position{}) {
+		return outcome{verdict: v, delayed: commit.Delayed} // the store had these records already; the feed will apply them
+	}
+	for _, table := range []string{tablePresence, tableRegions} {
+		for _, row := range rows[table] {
+			l.applyRow(table, row, commit.Point)
+		}
+	}
+	return outcome{verdict: v, delayed: commit.Delayed}
+}
+
+// writeVerdict stores the accepted records. If the store has meanwhile received a
+// record with a higher rank that the directory does not show yet, the report is refused
+// as lost.
+func (l *shard) writeVerdict(tx store.Tx, v *directory.Verdict) (map[string][]store.Row, error) {
+	out := map[string][]store.Row{}
+	for _, list := range []*[]presence.Record{&v.Write, &v.MarkBraked} {
+		kept := (*list)[:0:0]
+		for _, r := range *list {
+			row := presenceRow(r)
+			if lost, err := outranked(tx, tablePresence, r.Rank, row[:2]); err != nil {
+				return nil, err
+			} else if lost != nil {
+				v.Refused = append(v.Refused, directory.Refusal{App: r.App, Code: directory.Lost, WinningStamp: lost.Timestamp, Reason: "superseded by a report that another global node received"})
+				continue
+			}
+			if err := tx.Put(tablePresence, row); err != nil {
+				return nil, err
+			}
+			kept, out[tablePresence] = append(kept, r), append(out[tablePresence], row)
+		}
+		*list = kept
+	}
+	if v.Region == nil {
+		return out, nil
+	}
+	row, err := regionRow(*v.Region)
+	if err != nil {
+		return nil, err
+	}
+	if lost, err := outranked(tx, tableRegions, v.Region.Rank, row[:1]); err != nil {
+		return nil, err
+	} else if lost != nil {
+		v.Region = nil
+		v.Refused = append(v.Refused, directory.Refusal{Code: directory.Lost, WinningStamp: lost.Timestamp, Reason: "superseded by a report that another global node received"})
+		return out, nil
+	}
+	out[tableRegions] = []store.Row{row}
+	return out, tx.Put(tableRegions, row)
+}
+
+// outranked returns the rank of the stored row if it is at least `rank`; nil otherwise.
+func outranked(tx store.Tx, table string, rank presence.Rank, key store.Row) (*presence.Rank, error) {
+	row, ok, err := tx.Get(table, key...)
+	if err != nil || !ok || len(row) < 8 {
+		return nil, err
+	}
+	if have := rankOf(row[4:]); rank.Compare(have) <= 0 {
+		return &have, nil
+	}
+	return nil, nil
+}

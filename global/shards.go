@@ -1,0 +1,276 @@
+package global
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/firebreak-dev/firebreak/global/directory"
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+)
+
+// shards has the shards of all regions in the list. A shard is opened when the list first
+// names its region, and stays until the process ends, even if it fails: routers must
+// know that the region exists. Safe for concurrent use.
+type shards struct {
+	// Set once, then constant.
+	open          func(fleet.Region) (*shard, error) // returns a failed shard and the error if the shard cannot be opened
+	opened        wakeSignal                         // signalled when a shard must be run
+	list          *shardStore
+	issuer        *shardStore
+	unlisted      unlistedRegions // regions that report here without being in the list
+	adoptsRegions atomic.Bool     // the list was empty at the start: regions that report are added to it
+
+	mu      sync.Mutex // guards the fields below
+	all     map[fleet.Region]*shard
+	changed chan struct{}           // closed when `all` changes
+	readers map[wakeSignal]struct{} // signalled when any shard changes, including shards that are opened later
+	removed map[fleet.Region]directory.Override
+	evicted map[record.Node]uint64 // evicted global nodes with their last boot
+}
+
+func newShards(list *shardStore, open func(fleet.Region) (*shard, error)) *shards {
+	s := &shards{
+		open: open, opened: newWakeSignal(), list: list,
+		all: map[fleet.Region]*shard{}, readers: map[wakeSignal]struct{}{}, changed: make(chan struct{}),
+		removed: map[fleet.Region]directory.Override{}, evicted: map[record.Node]uint64{},
+	}
+	list.onRow, list.onBatch = s.applyRow, func() {}
+	return s
+}
+
+// applyRow applies a row of the list of regions. It is only called while the list is
+// followed.
+func (s *shards) applyRow(table string, row store.Row, rank record.Rank) error {
+	switch table {
+	case tableRemovals:
+		return s.applyRemoval(row)
+	case tableEvicted:
+		return s.applyEviction(row)
+	}
+	region, g, err := generationOf(row)
+	if err != nil {
+		return err
+	}
+	l := s.get(region)
+	if l == nil {
+		return s.openShard(region, g, rank)
+	}
+	l.withDirectory(func(c *directory.Core) { c.PutGeneration(g, string(rank)) })
+	l.readers.sendAll()
+	return nil
+}
+
+func (s *shards) applyRemoval(row store.Row) error {
+	o, err := overrideOf(row)
+	if err != nil {
+		return err
+	}
+	region := fleet.Region(row[0].Data)
+	s.mu.Lock()
+	s.removed[region] = o // openShard applies it if the shard is not open yet
+	l := s.all[region]
+	s.mu.Unlock()
+	if l != nil {
+		l.withDirectory(func(c *directory.Core) { c.PutOverride(directory.Removal, o) })
+		l.readers.sendAll()
+	}
+	return nil
+}
+
+func (s *shards) applyEviction(row store.Row) error {
+	if err := rowWidth(row, 3); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.evicted[record.Node(row[0].Data)] = uint64(row[1].Int)
+	return nil
+}
+
+// isEvicted reports whether an operator has evicted this start of a global node.
+func (s *shards) isEvicted(node record.Node, boot uint64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	last, ok := s.evicted[node]
+	return ok && boot <= last
+}
+
+// evictions returns the evicted global nodes with their last boot.
+func (s *shards) evictions() map[record.Node]uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return maps.Clone(s.evicted)
+}
+
+func (s *shards) openShard(region fleet.Region, g presence.Generation, rank record.Rank) error {
+	l, err := s.open(region)
+	l.core.PutGeneration(g, string(rank)) // no other goroutine has the shard yet
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	l.core.PutOverride(directory.Removal, s.removed[region])
+	close(s.changed)
+	s.changed = make(chan struct{})
+	s.all[region] = l
+	for b := range s.readers {
+		l.readers.add(b)
+		b.send()
+	}
+	s.opened.send()
+	return err
+}
+
+// waitOpen waits until a region's shard is open and has loaded its database.
+func (s *shards) waitOpen(ctx context.Context, region fleet.Region) error {
+	for {
+		s.mu.Lock()
+		l, changed := s.all[region], s.changed
+		s.mu.Unlock()
+		if l != nil {
+			return l.ready(ctx)
+		}
+		if err := waitFor(ctx, changed); err != nil {
+			return err
+		}
+	}
+}
+
+// get returns a region's shard, or nil.
+func (s *shards) get(region fleet.Region) *shard {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.all[region]
+}
+
+// listed returns a region's shard, or nil if the region is not in the list or was
+// removed from it.
+func (s *shards) listed(region fleet.Region) *shard {
+	l := s.get(region)
+	removed := false
+	if l != nil {
+		l.withDirectory(func(c *directory.Core) { removed = c.Removed() })
+	}
+	if removed {
+		return nil
+	}
+	return l
+}
+
+// sorted returns all shards sorted by region, including those of removed regions.
+func (s *shards) sorted() []*shard {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	out := make([]*shard, 0, len(s.all))
+	for _, region := range slices.Sorted(maps.Keys(s.all)) {
+		out = append(out, s.all[region])
+	}
+	return out
+}
+
+// failures returns the regions that this node cannot serve, with the errors.
+func (s *shards) failures() map[fleet.Region]error {
+	out := map[fleet.Region]error{}
+	for _, l := range s.sorted() {
+		if err := l.failure(); err != nil {
+			out[l.region] = err
+		}
+	}
+	return out
+}
+
+// watch signals b after every change of any region, until unwatch is called.
+func (s *shards) watch(b wakeSignal) {
+	s.mu.Lock()
+	s.readers[b] = struct{}{}
+	all := slices.Collect(maps.Values(s.all))
+	s.mu.Unlock()
+	for _, l := range all {
+		l.readers.add(b)
+	}
+}
+
+func (s *shards) unwatch(b wakeSignal) {
+	s.mu.Lock()
+	delete(s.readers, b)
+	all := slices.Collect(maps.Values(s.all))
+	s.mu.Unlock()
+	for _, l := range all {
+		l.readers.remove(b)
+	}
+}
+
+// addRegion adds a region to the list unless it is there. It returns the region's
+// generation.
+func (s *shards) addRegion(ctx context.Context, region fleet.Region, g presence.Generation) (presence.Generation, bool, error) {
+	existed := false
+	_, err := s.list.store.Update(ctx, func(tx store.Tx) error {
+		row, ok, err := tx.Get(tableGenerations, record.Of(string(region)))
+		if err != nil {
+			return err
+		}
+		if ok {
+			existed = true
+			_, g, err = generationOf(row)
+			return err
+		}
+		return tx.Put(tableGenerations, generationRow(region, g))
+	})
+	return g, existed, err
+}
+
+// adoptRegion adds a region that reports here to the list, if the list was empty when
+// this node started. That is the case in a new fleet, or after all global nodes have
+// lost their disks. Nodes of an earlier generation may report first, so a higher
+// generation replaces a lower one.
+func (s *shards) adoptRegion(ctx context.Context, region fleet.Region, g presence.Generation) error {
+	if !s.adoptsRegions.Load() || region.Check() != nil || g.Number == 0 || g.Number > 1<<32 {
+		return nil
+	}
+	had, existed, err := s.addRegion(ctx, region, g)
+	if err == nil && existed && had.Number < g.Number {
+		err = s.raiseGeneration(ctx, region, g)
+	}
+	if err == nil {
+		err = s.waitOpen(ctx, region)
+	}
+	return err
+}
+
+// raiseGeneration stores a higher generation of a region in the list. Repeating the
+// call changes nothing.
+func (s *shards) raiseGeneration(ctx context.Context, region fleet.Region, g presence.Generation) error {
+	row := generationRow(region, g)
+	commit, err := s.list.store.Update(ctx, func(tx store.Tx) error {
+		had, ok, err := tx.Get(tableGenerations, record.Of(string(region)))
+		if err != nil || !ok {
+			return err
+		}
+		_, was, err := generationOf(had)
+		switch {
+		case err != nil:
+			return err
+		case was == g:
+			return nil
+		case g.Number <= was.Number:
+			return status.Errorf(codes.FailedPrecondition, "region %s is already in generation %v: the new generation %v must be higher (each restore from a backup starts a new generation)", region, was, g)
+		}
+		return tx.Put(tableGenerations, row)
+	})
+	if _, said := status.FromError(err); err != nil && !said {
+		return status.Errorf(codes.Unavailable, "write the list of regions: %v", err)
+	} else if err != nil {
+		return err
+	}
+	if commit.Point != (record.Position{}) {
+		s.list.applyRow(tableGenerations, row, commit.Point)
+	}
+	return nil
+}

@@ -1,0 +1,206 @@
+package global
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/replica/runner"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema"
+	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/serve/watchdog"
+)
+
+// shardStore has the database of one shard and its replication. The shard is a region's,
+// the issuer's, or the list of regions.
+type shardStore struct {
+	// Set when it is opened, then constant.
+	shard   string // name of the region; empty for the list of regions
+	store   store.Store
+	runner  *runner.Runner
+	peers   *peers
+	loop    *watchdog.Loop // of the replication
+	tables  map[string]schema.Table
+	onRow   func(table string, row store.Row, rank record.Rank) error // called for each row that was loaded or has changed
+	onBatch func()                                                    // called after each batch of rows
+	speaks  func(mesh.Peer) bool                                      // does a peer have this shard? nil: all do
+	log     *slog.Logger
+
+	once   sync.Once
+	loaded chan struct{} // closed once all stored rows were applied
+}
+
+func newShardStore(shard string, db store.Store, r *runner.Runner, p *peers, loop *watchdog.Loop, log *slog.Logger) *shardStore {
+	l := &shardStore{shard: shard, store: db, runner: r, peers: p, loop: loop, log: log, tables: map[string]schema.Table{}, loaded: make(chan struct{})}
+	for _, t := range db.Tables() {
+		l.tables[t.Name] = t
+	}
+	return l
+}
+
+// run replicates the database and applies its rows until ctx ends.
+func (l *shardStore) run(ctx context.Context) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error {
+		defer l.loop.Rest() // the watchdog must not expect progress after the end
+		return l.runner.Run(ctx)
+	})
+	group.Go(func() error { return l.peers.follow(ctx, l.runner, l.speaks) })
+	if db, ok := l.store.(interface{ Watch(context.Context) error }); ok {
+		group.Go(func() error { return db.Watch(ctx) })
+	}
+	group.Go(func() error { return l.follow(ctx) })
+	return group.Wait()
+}
+
+// follow applies every visible row and then every change, in commit order.
+func (l *shardStore) follow(ctx context.Context) error {
+	for ctx.Err() == nil {
+		at, err := l.load(ctx)
+		if err == nil {
+			err = l.followFeed(ctx, at)
+		}
+		switch {
+		case ctx.Err() != nil:
+		case errors.Is(err, store.ErrResync): // the feed no longer has all changes since then: load all rows again
+		default:
+			return fmt.Errorf("follow changes of database %q: %w", l.shard, err)
+		}
+	}
+	return nil
+}
+
+func (l *shardStore) load(ctx context.Context) (store.Position, error) {
+	snap, err := l.store.Snapshot(ctx)
+	if err != nil {
+		return store.Position{}, err
+	}
+	defer func() { _ = snap.Close() }()
+	for _, t := range l.store.Tables() {
+		err := snap.Scan(t.Name, nil, func(row store.Row, at record.Position, _ int64) error {
+			l.applyRow(t.Name, row, at)
+			return nil
+		})
+		if err != nil {
+			return store.Position{}, err
+		}
+	}
+	l.onBatch()
+	l.once.Do(func() { close(l.loaded) })
+	return snap.Position(), nil
+}
+
+func (l *shardStore) followFeed(ctx context.Context, from store.Position) error {
+	feed, err := l.store.Feed(from)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = feed.Close() }()
+	for {
+		entries, err := feed.Next(ctx)
+		if err != nil {
+			return err
+		}
+		for _, e := range entries {
+			for _, c := range e.Changes {
+				if c.New != nil {
+					l.applyRow(c.Table, c.New, c.Point)
+				}
+			}
+		}
+		l.onBatch()
+	}
+}
+
+// applyRow applies one row. An invalid row can only come from a faulty peer; it is
+// skipped and logged.
+func (l *shardStore) applyRow(table string, row store.Row, at record.Position) {
+	rank, err := l.tables[table].Rank(row, at)
+	if err == nil {
+		err = l.onRow(table, row, rank)
+	}
+	if err != nil {
+		l.log.Warn("skipped an invalid row", "region", l.shard, "table", table, "version", at, "err", err)
+	}
+}
+
+// waitCaughtUp returns once this node has received everything that the given peers had
+// received at the time of the call.
+func (l *shardStore) waitCaughtUp(ctx context.Context, peers []record.Node) error {
+	for _, r := range l.runner.Survey(ctx, peers) {
+		if r.Err != nil {
+			return fmt.Errorf("database %q: query peer %s: %w", l.shard, r.Node, r.Err)
+		}
+		if err := l.store.Reach(ctx, r.Have); err != nil {
+			return fmt.Errorf("database %q: catch up with peer %s: %w", l.shard, r.Node, err)
+		}
+	}
+	return nil
+}
+
+// peers has the state of the other global nodes, as reported by the mesh. Safe for
+// concurrent use.
+type peers struct {
+	mu      sync.Mutex // guards the fields below
+	known   map[record.Node]peerState
+	changed chan struct{} // closed at the next change
+}
+
+type peerState struct {
+	peer      mesh.Peer
+	connected bool
+}
+
+func newPeers() *peers {
+	return &peers{known: map[record.Node]peerState{}, changed: make(chan struct{})}
+}
+
+func (p *peers) set(peer mesh.Peer, connected bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.known[peer.Node] = peerState{peer, connected}
+	close(p.changed)
+	p.changed = make(chan struct{})
+}
+
+func (p *peers) connected(n record.Node) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.known[n].connected
+}
+
+func (p *peers) all() (map[record.Node]peerState, <-chan struct{}) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	out := make(map[record.Node]peerState, len(p.known))
+	for n, s := range p.known {
+		out[n] = s
+	}
+	return out, p.changed
+}
+
+// follow calls r.PeerChanged for every known peer, and again whenever a peer changes. A peer
+// counts as connected only if speaks is nil or reports true.
+func (p *peers) follow(ctx context.Context, r *runner.Runner, speaks func(mesh.Peer) bool) error {
+	told := map[record.Node]peerState{}
+	for {
+		now, changed := p.all()
+		for n, s := range now {
+			if told[n] != s {
+				told[n] = s
+				r.PeerChanged(s.peer, s.connected && (speaks == nil || speaks(s.peer)))
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-changed:
+		}
+	}
+}

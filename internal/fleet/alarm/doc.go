@@ -1,0 +1,34 @@
+// Package alarm determines what is wrong with a fleet. [Find] compares the roster, which lists every
+// process that should run, with the facts that the processes and their observer report. Package
+// router/health collects both.
+//
+// A [Finding] is a problem that a process reports about itself. Find turns it into an [Alarm], which
+// also has a place and an age. An "alert" is a Prometheus rule.
+//
+// The package keeps these rules:
+//
+//   - A process in the roster that does not answer is an alarm until it answers or is removed.
+//   - An alarm claims only what a fact shows. "Not running" needs a closed port, and "running"
+//     needs an answer, or a peer that is in contact with the process.
+//   - No alarm clears by getting worse: a process's last report stays while it does not answer.
+//   - One cause is one line. Alarms that follow from another one are its effects, at most 50.
+//   - No suggested command has a flag that skips a guard. The guard's error names that flag.
+//
+// An alarm is a row of the [Table] and its arguments. Its text is built last, and nothing parses
+// it. The commands, the page, alerts and events only print alarms. Kinds are stable across releases.
+// Write each row for an operator who was just woken up: name the process, what is wrong, the effect,
+// and the next step.
+//
+// # Thresholds
+//
+// A fact becomes an alarm at these limits:
+//
+//   - An fsync takes 2 s ([MaxFsync]).
+//   - A clock is over 5 s ([MaxClockGap]) from the median of the regions, global nodes and routers.
+//     The nodes of a region also compare their clocks more closely.
+//   - A certificate expires within 14 days, or within a third of its validity if that is shorter.
+//   - An automatic renewal is late by a fifth of the certificate's validity, or by an hour if that
+//     is shorter. Overdue renewals with the same root cause are one alarm, with the first expiry.
+//   - The last confirmed report of a region that answers is 30 s old.
+//   - A process crashes, or is declared dead, 3 times in ten minutes ([MaxCrashes], [MaxDeaths]).
+package alarm

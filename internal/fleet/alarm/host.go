@@ -1,0 +1,82 @@
+package alarm
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+)
+
+// Limits of the facts of a process. From here on they are alarms.
+const (
+	MaxFsync   = 2 * time.Second
+	MaxCrashes = 3 // within CountWindow
+)
+
+// CountWindow is the time over which a process counts its crashes, and the deaths of its peers.
+const CountWindow = 10 * time.Minute
+
+// FindingsOf returns all that is wrong according to the facts of one process, by its own clock:
+// with its disk, its certificate and its starts, and the findings that it has raised.
+func FindingsOf(f *clusterv1.Facts) (out Findings) {
+	out.raiseDisk(f.GetDisk())
+	out.raiseCertificate(f)
+	if n := f.GetCrashes(); n >= MaxCrashes {
+		out.Raise(Crashes, Args{"count": strconv.Itoa(int(n))})
+	}
+	return append(out, FindingsFromProto(f.GetAlarms())...)
+}
+
+func (a *Findings) raiseDisk(d *clusterv1.Disk) {
+	switch {
+	case d.GetWriteError() != "":
+		a.Raise(DiskUnwritable, Args{"path": d.GetPath(), "error": d.GetWriteError()})
+	case d != nil && d.FreeBytes != nil && d.GetFreeBytes() < d.GetNeededBytes():
+		a.Raise(DiskLow, Args{"path": d.GetPath(), "free": megabytes(d.GetFreeBytes()), "needed": megabytes(d.GetNeededBytes())})
+	}
+	if d.GetFsyncMs() >= MaxFsync.Milliseconds() {
+		a.Raise(DiskSlow, Args{"path": d.GetPath(), "fsync": fmt.Sprintf("%.1f s", float64(d.GetFsyncMs())/1000)})
+	}
+}
+
+func (a *Findings) raiseCertificate(f *clusterv1.Facts) {
+	c, nowMS := f.GetCertificate(), f.GetClockUnixMs()
+	switch {
+	case c.GetNotAfterUnixMs() == 0:
+	case nowMS > c.GetNotAfterUnixMs():
+		a.Raise(CertificateExpired, expiryArgs(c, c.GetNotAfterUnixMs()))
+	case nowMS < c.GetNotBeforeUnixMs():
+		a.Raise(CertificateEarly, Args{"date": date(c.GetNotBeforeUnixMs()), "file": c.GetFile()})
+	case isOverdue(f):
+		a.Raise(RenewalOverdue, overdueArgs(c))
+	case c.GetRenewsUnixMs() > 0 && c.GetIssuer() == "": // it is about to renew
+	case c.GetNoticeUnixMs() > 0 && nowMS >= c.GetNoticeUnixMs():
+		a.Raise(CertificateExpires, expiryArgs(c, c.GetNotAfterUnixMs()))
+	}
+	if c.GetUnusable() != "" {
+		a.Raise(CertificateUnusable, Args{"error": strings.ReplaceAll(c.GetUnusable(), "\n", "; ")})
+	}
+	if c.GetLacksHost() != "" {
+		a.Raise(CertificateHost, Args{"file": c.GetFile(), "host": c.GetLacksHost()})
+	}
+}
+
+// expiryArgs describes a certificate that expires at a time. c may be nil.
+func expiryArgs(c *clusterv1.Certificate, unixMS int64) Args {
+	switch joined := c.GetIssuingKey() != ""; {
+	case c.GetIssuer() != "" && joined:
+		return Args{"date": date(unixMS), "authority": c.GetIssuer()}
+	case c.GetIssuer() != "":
+		return Args{"date": date(unixMS), "issuer": c.GetIssuer(), "issuer_file": c.GetIssuerFile()}
+	case joined:
+		return Args{"date": date(unixMS), "issued": cmp.Or(c.GetFile(), "the certificate")}
+	}
+	return Args{"date": date(unixMS), "file": cmp.Or(c.GetFile(), "the certificate")}
+}
+
+func megabytes(n uint64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
+
+func date(unixMS int64) string { return time.UnixMilli(unixMS).UTC().Format("January 2, 15:04 UTC") }

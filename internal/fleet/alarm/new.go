@@ -1,0 +1,29 @@
+package alarm
+
+import "slices"
+
+// New returns the alarm of a cause at some places. It panics if the table has no such row.
+func New(cause Cause, where []string, args Args) Alarm {
+	r, ok := rowOf(cause)
+	if !ok {
+		panic("alarm: no row for " + cause)
+	}
+	t := Alarm{Kind: r.Kind, Cause: cause, Severity: r.Severity, Where: where, Args: args, Title: title(r.Title, where), Text: args.sentences(r.Text)}
+	t.setSteps(args.steps(r.Steps))
+	return t
+}
+
+func title(heading string, where []string) string { return heading + ": " + JoinNames(where) }
+
+// setSteps sets the remedy, and the fields that repeat it as text.
+func (t *Alarm) setSteps(steps []Step) {
+	t.Steps, t.What, t.Commands, t.Danger = steps, paragraph(t.Text, steps), []string{}, ""
+	for _, s := range steps {
+		if len(s.Command) > 0 && !s.Destroys {
+			t.Commands = append(t.Commands, s.Line())
+		}
+	}
+	if i := slices.IndexFunc(steps, func(s Step) bool { return s.Destroys }); i >= 0 {
+		t.Danger = paragraph("", steps[i:])
+	}
+}

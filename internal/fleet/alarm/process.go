@@ -1,0 +1,126 @@
+package alarm
+
+import (
+	"time"
+
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+)
+
+// Fleet is the roster, and all that one observer knows of it at one time.
+type Fleet struct {
+	Now       time.Time
+	Observer  Process // a router, which is also among the processes, or a command
+	Starved   bool    // the observer has hardly run, so its timeouts prove nothing
+	Processes []Process
+	Regions   []Region
+}
+
+// The roles of processes.
+const (
+	RoleRegion  = "region"
+	RoleGlobal  = "global"
+	RoleRouter  = "router"
+	RoleEdge    = "edge"
+	RoleCommand = "command" // only as an observer
+)
+
+// Process is one process of the roster.
+type Process struct {
+	Role            string // empty if only its address is known
+	Region          string // of region nodes
+	Name            string // its address, if the name is unknown
+	Address         string // host:port of its gRPC, or of an edge's metrics; empty if unknown
+	Socket          bool   // Address is the path of a unix socket
+	Gateway         bool
+	ShortLived      bool   // an edge that leaves the roster by itself
+	Router          string // that an edge followed last
+	CertificateEnds int64  // Unix milliseconds; zero if unknown
+	Joined          bool   // its certificate is from the fleet's issuer
+
+	// Its own report. If it does not answer, this is its last one.
+	Answers bool          // directly, or through a peer or router
+	Quiet   time.Duration // since its last answer, or else since it entered the roster
+	Report  Report
+
+	// The reports of others about it.
+	Peers    string        // its state according to its cluster, or Alive for a router that follows a global node; empty if unknown
+	PeersAge time.Duration // time in that state; zero if unknown
+	Reach    Reach         // the observer's last attempt at Address
+	Error    string        // why that attempt failed
+	Reached  bool          // an attempt has succeeded once, so no firewall is meant to prevent it
+}
+
+// Report is what a process says of itself.
+type Report struct {
+	Ready      bool
+	Because    string // why it is not ready; may be empty
+	Version    string
+	Alarms     Findings         // with those that its facts show
+	Facts      *clusterv1.Facts // nil from older releases
+	ClockAhead time.Duration    // how far its clock is ahead of the observer's, at least; negative if it is behind
+	NoGlobal   bool             // a router: no global node confirms its list of regions
+}
+
+// States of a node according to its cluster. In all others it has announced its stop.
+const (
+	Alive     = "alive"
+	Suspected = "suspected"
+	Dead      = "dead"
+)
+
+// Reach is the outcome of an attempt to reach a process at its address.
+type Reach string
+
+// The outcomes.
+const (
+	NotTried Reach = ""
+	Answered Reach = "answered"
+	Closed   Reach = "closed"    // its host refuses connections to the port
+	NoAnswer Reach = "no-answer" // no connection or no answer in time, or another process answers there
+	Denied   Reach = "denied"    // one side refuses the other's certificate, or the request
+	Revoked  Reach = "revoked"   // it runs with a revoked certificate, and counts as gone
+)
+
+// Failed reports whether an attempt was made, and failed.
+func (r Reach) Failed() bool { return r != NotTried && r != Answered }
+
+// Path returns the name of a process as a place.
+func (p Process) Path() string { return NodePath(p.Region, p.Name) }
+
+// Heard reports whether other processes take it for alive.
+func (p Process) Heard() bool { return p.Peers == Alive || p.Peers == Suspected }
+
+// Reachable reports whether the observer should reach the process at its address. A firewall
+// may keep it from region nodes that are no gateways.
+func (p Process) Reachable() bool { return p.Role != RoleRegion || p.Gateway || p.Reached }
+
+// Region is one region of the roster.
+type Region struct {
+	Name string
+
+	// As the observer finds it.
+	Asked   bool          // the observer asks its gateways
+	Answers bool          // one of them answers
+	Stale   string        // why that gateway cannot speak for the region; empty if it can
+	Known   bool          // one of its nodes has ever answered
+	Quiet   time.Duration // since one did, or else since the region entered the roster
+
+	// As the global nodes find it.
+	Reports   Reporting
+	ReportAge time.Duration // since its last report; zero if unknown
+	Detail    string        // why its reports do not count; may be empty
+
+	// The size of an outage.
+	OnlyApps int    // apps that run in no other region
+	Machines uint64 // as last known
+}
+
+// Reporting says whether a region's reports reach the global nodes.
+type Reporting int
+
+// The values of Reporting.
+const (
+	ReportsUnknown Reporting = iota // no global node tells the observer
+	ReportsArrive
+	ReportsMissing
+)

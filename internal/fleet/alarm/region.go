@@ -1,0 +1,98 @@
+package alarm
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// addRegion adds an alarm if answers do not cover a region, and one for its nodes that are down.
+func (f *finder) addRegion(r Region) {
+	place := regionPlace(r.Name)
+	nodes := f.clusters[place]
+	runs := r.Answers || slices.ContainsFunc(nodes, func(p Process) bool { return p.Answers })
+	if runs && r.Stale != "" {
+		f.addNodesDown(nodes, r.Name)
+	} else if runs {
+		f.addNodesDown(nodes, "")
+	}
+	cause := f.regionCause(r, runs)
+	if cause == "" {
+		if old := f.before[silenceID(place)]; old.Cause == RegionNotReporting && r.Reports == ReportsUnknown {
+			old.Stale, old.Follows = true, ""
+			f.add(old, 0)
+		}
+		return
+	}
+	age := r.Quiet
+	if runs || !r.Known && r.Reports == ReportsMissing {
+		age = r.ReportAge
+	}
+	t := New(cause, []string{place}, f.regionArgs(r, nodes))
+	t.ID, t.Region = silenceID(place), r.Name
+	f.add(t, age)
+}
+
+// regionCause returns what the facts show of a region, or "" if it is covered. runs says whether
+// any of its nodes answers.
+func (f *finder) regionCause(r Region, runs bool) Cause {
+	nodes := f.clusters[regionPlace(r.Name)]
+	switch {
+	case !r.Asked && r.Reports == ReportsMissing:
+		return RegionNotHeard
+	case !r.Asked:
+		return ""
+	case r.Answers && r.Stale != "":
+		return RegionNotReady
+	case r.Answers && r.Reports == ReportsMissing && !f.isBriefLapse(r):
+		return RegionNotReporting
+	case r.Answers:
+		return ""
+	case runs:
+		return RegionNoGateway
+	case r.Reports == ReportsArrive && r.Quiet-r.ReportAge > noticeWithin:
+		return RegionCutOff
+	case !r.Known && f.Observer.Role == RoleRouter:
+		return RegionNeverSeen
+	case len(nodes) > 0 && !slices.ContainsFunc(nodes, func(p Process) bool { return p.Reach != Closed }):
+		return RegionDown
+	}
+	return RegionQuiet
+}
+
+// maxLapse is how old the last confirmed report of a region that answers may be. While its apps come
+// and go quickly, several confirmations in a row can miss the list that the router has.
+const maxLapse = 30 * time.Second
+
+// isBriefLapse reports whether a region's reports have only just stopped to count, for no known reason.
+func (f *finder) isBriefLapse(r Region) bool {
+	return r.Detail == "" && r.ReportAge > 0 && r.ReportAge < maxLapse && !f.had(silenceID(regionPlace(r.Name)))
+}
+
+func (f *finder) regionArgs(r Region, nodes []Process) Args {
+	var names, others []string
+	for _, p := range nodes {
+		names = append(names, p.Name)
+	}
+	for _, o := range f.Regions {
+		if o.Answers && o.Stale == "" && o.Reports != ReportsMissing {
+			others = append(others, o.Name)
+		}
+	}
+	args := Args{
+		"region": r.Name, "observer": f.observerName(), "nodes": JoinNames(names), "others": JoinNames(others),
+		"reason": strings.TrimSuffix(cmp.Or(r.Stale, r.Detail), "."),
+	}
+	if r.OnlyApps > 0 {
+		args["apps"] = strconv.Itoa(r.OnlyApps)
+	}
+	if r.Machines > 0 {
+		args["machines"] = strconv.FormatUint(r.Machines, 10)
+	}
+	if r.Known && (r.Reports != ReportsArrive || f.regionCause(r, false) == RegionDown) {
+		args["remove"] = r.Name
+	}
+	return args
+}

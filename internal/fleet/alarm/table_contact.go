@@ -1,0 +1,181 @@
+package alarm
+
+import "slices"
+
+// The kinds whose first row is in this file.
+const (
+	GlobalSilent    Kind = "global-silent"    // no global node answers
+	NodeSilent      Kind = "node-silent"      // a process does not answer
+	RouterStarved   Kind = "router-starved"   // a router has hardly run, so it cannot tell which processes answer
+	NodeDenied      Kind = "node-denied"      // a process runs, but refuses the caller's requests
+	NodeUnready     Kind = "node-unready"     // a process runs, but is not ready
+	Alone           Kind = "alone"            // a node has no connection to any other node of its cluster
+	Certificate     Kind = "certificate"      // a certificate has ended, or ends soon
+	Flapping        Kind = "flapping"         // a node dies and returns again and again
+	NodeUnreachable Kind = "node-unreachable" // a process runs, and cannot be reached at its address
+	EdgeSilent      Kind = "edge-silent"      // an edge follows no router
+	Clock           Kind = "clock"            // the clocks of hosts differ
+)
+
+// The causes that an observer finds with a process.
+const (
+	NodeStopped    Cause = "stopped"
+	NodeDown       Cause = "down"
+	NodeQuiet      Cause = "silent"
+	NodeRevoked    Cause = "revoked"
+	NodeMute       Cause = "mute"
+	NodesDown      Cause = "several-down"
+	GlobalDown     Cause = "global-down"
+	NodeNotReached Cause = "unreachable"
+	NodeRefuses    Cause = "refused"
+	NodeIsolated   Cause = "isolated"
+	NodeCutOff     Cause = "cut-off"
+	NodeFlaps      Cause = "flaps"
+	NotReady       Cause = "not-ready"
+	NoGlobal       Cause = "no-global"
+	EdgeGone       Cause = "edge-gone"
+	ProxyGone      Cause = "proxy-gone"
+	ClockApart     Cause = "clock-apart"
+	CallerExpires  Cause = "caller-expires"
+	NoRoster       Cause = "no-roster"
+	Starved        Cause = "starved"
+)
+
+// downText says what the loss of a process hurts. Of the arguments worker, global, router and edge,
+// one has the name of the process.
+var downText = []string{
+	"The machines of worker {worker} get traffic only if no other machine is available.",
+	"Global node {global} neither receives reports from regions nor serves routers.",
+	"Edges that used router {router} switch to another router, if they know one.",
+}
+
+var leaveStep = Step{Text: "If the process is permanently gone", Command: firebreak("leave", "{member}", "--node", "{node?}"), Destroys: true}
+
+var takeOutSteps = []Step{
+	leaveStep,
+	{Text: "To replace {member} with a new host, create the new host's join token with --replace.", Destroys: true},
+	{Text: "If its host is permanently gone", Command: firebreak("worker", "evict", "{evict}", "--node", "{node?}", "--socket", "{socket?}"), Destroys: true},
+	{Text: "If this global node never joined the other global nodes", Command: firebreak("global", "forget", "{unlisted}"), Destroys: true},
+	{Text: "If the process is permanently gone, remove {configured} from the configuration of {observer}."},
+	{Text: "If the process is permanently gone", Command: firebreak("router", "forget", "{forget}"), Destroys: true},
+}
+
+func downRow(cause Cause, title, first, remedy string) Row {
+	return Row{
+		Cause: cause, Kind: NodeSilent, Severity: Warning, Alert: "FirebreakNodeDown", Title: title,
+		Text: slices.Concat([]string{first}, downText), Steps: slices.Concat([]Step{{Text: remedy}}, takeOutSteps),
+		FollowsHere: []Kind{Certificate, Restarts, Flapping}, FollowsNear: []Kind{Reseed},
+	}
+}
+
+// gossipFollows are the alarms that keep a node from its peers.
+var gossipFollows = []Kind{Certificate, Switches, Flapping}
+
+var contactRows = []Row{
+	downRow(NodeStopped, "Process stopped", "The process was shut down and has not been started again.", "Start the process. If it does not start, check its log."),
+	downRow(NodeDown, "Process not running", "The process is not running: its host refuses connections to {address}.", "Start the process. If it does not start, check its log."),
+	downRow(NodeQuiet, "Process not answering", "The process does not answer {observer}: it has exited, is hung, or is cut off from the network.",
+		"Check its host and network, and start the process if it is down."),
+	downRow(NodeRevoked, "Revoked process still running", "The process at {address} has a revoked certificate, so it is rejected by every process that joined the fleet with a token.",
+		"Stop the process. To keep its host in the fleet, join the host again with a new token."),
+	{
+		Cause: NodeMute, Kind: NodeSilent, Severity: Warning, Title: "No status from process",
+		Text:  []string{"The process is in contact with other processes, but does not answer {observer}, so its health is unknown."},
+		Steps: []Step{{Text: "Check the load on its host and disk, and read its log."}},
+	},
+	{
+		Cause: NodesDown, Kind: NodeSilent, Severity: Warning, Alert: "FirebreakNodeDown", Title: "Several nodes down",
+		Text: []string{
+			"{down} of {all} nodes are {state}.", "Their machines in {region} get traffic only if no other machine is available.",
+			"In {stale}, no gateway (a node that answers routers) has up-to-date data, so answers about the region are marked as stale.",
+		},
+		Steps:       []Step{{Text: "Start the nodes. If they are running, check the network between their hosts."}},
+		FollowsNear: []Kind{Reseed},
+	},
+	{
+		Cause: GlobalDown, Kind: GlobalSilent, Severity: Critical, Alert: "FirebreakDirectoryOld", Title: "No global node answers",
+		Text: []string{
+			"No global node answers {observer}.", "Routers and edges continue with their last known data.",
+			"An app that is new in a region cannot be found from other regions, and all answers are marked as incomplete.",
+		},
+		Steps: []Step{{Text: "Start a global node. If the global nodes are running, check the network from {observer} to them."}},
+	},
+	{
+		Cause: NodeNotReached, Kind: NodeUnreachable, Severity: Warning, Alert: "FirebreakNodeUnreachable", Title: "Running but unreachable",
+		Text:        []string{"The process is running, but {observer} cannot reach it at {address}.", "Last error: {error}."},
+		Steps:       []Step{{Text: "Open the process's TCP port in the firewall. If the host has a new address, correct its gRPC address in the configuration."}},
+		FollowsHere: []Kind{Certificate, Flapping},
+	},
+	{
+		Cause: NodeRefuses, Kind: NodeDenied, Severity: Warning, Title: "Running but access denied",
+		Text:        []string{"The process is running, but requests from {observer} are denied: {error}."},
+		Steps:       []Step{{Text: "Check the certificates and clocks on both hosts."}},
+		FollowsHere: []Kind{Certificate, Clock},
+	},
+	{
+		Cause: NodeIsolated, Kind: Alone, Severity: Warning, Alert: "FirebreakNodeAlone", Title: "Running but isolated",
+		Text:        []string{"The node is running, but has no contact with any peer, so it neither receives nor sends changes."},
+		Steps:       []Step{{Text: "Check that UDP traffic passes in both directions between its peers and {gossip}."}},
+		FollowsHere: gossipFollows, FollowsNear: []Kind{Reseed, Switches},
+	},
+	{
+		Cause: NodeCutOff, Kind: Alone, Severity: Warning, Alert: "FirebreakNodeAlone", Title: "Running but declared dead",
+		Text:        []string{"The node is running, but other nodes of its cluster have declared it dead."},
+		Steps:       []Step{{Text: "Check that UDP traffic passes between all hosts of its cluster."}},
+		FollowsHere: gossipFollows, FollowsNear: []Kind{Reseed, Switches},
+	},
+	{
+		Cause: NodeFlaps, Kind: Flapping, Severity: Warning, Alert: "FirebreakNodeFlapping", Title: "Node flapping",
+		Text:        []string{"The node lost contact with its peers {count} times in ten minutes. Each time, its machines became the last choice for traffic."},
+		Steps:       []Step{{Text: "Check its host for overload, and its network for packet loss."}},
+		FollowsHere: []Kind{Restarts},
+	},
+	{
+		Cause: NotReady, Kind: NodeUnready, Severity: Warning, Alert: "FirebreakNodeCannotSpeakForItsRegion", Title: "Not ready",
+		Text:        []string{"The process is running, but is not ready.", "Reason: {reason}."},
+		FollowsHere: []Kind{Alone, Disk, SlowDisk, Withheld, Schema, Certificate, Template, XDS, GlobalSilent},
+		FollowsNear: []Kind{Reseed, NodeSilent, Alone},
+	},
+	{
+		Cause: NoGlobal, Kind: GlobalSilent, Severity: Critical, Alert: "FirebreakDirectoryOld", Title: "Router has no global node",
+		Text:        []string{"The router cannot check its list of regions with any global node.", "Until a global node confirms the list, all answers are marked as incomplete, and apps that are new in a region are not found."},
+		Steps:       []Step{{Text: "Check the key 'globals' in the router's configuration file, and the network to those nodes."}},
+		FollowsHere: []Kind{Certificate, Switches},
+	},
+	{
+		Cause: EdgeGone, Kind: EdgeSilent, Severity: Critical, Alert: "FirebreakEdgeDown", Title: "Edge disconnected",
+		Text: []string{"The edge is not connected to any router: it has exited, is hung, or is cut off from the network.", "Its proxy uses outdated routes, and does not see new apps or machines."},
+		Steps: []Step{
+			{Text: "Start the edge. If it is running, its log says why it cannot reach a router."},
+			leaveStep,
+			{Text: "If the process is permanently gone", Command: firebreak("edge", "forget", "{edge}"), Destroys: true},
+		},
+		FollowsHere: []Kind{Certificate, Restarts},
+	},
+	{
+		Cause: ProxyGone, Kind: EdgeSilent, Severity: Warning, Title: "Proxy disconnected unexpectedly",
+		Text:        []string{"The proxy has crashed, is hung, or is cut off from the network.", "The proxy is registered as short-lived, so this alarm clears ten minutes after the proxy was last seen."},
+		Steps:       []Step{leaveStep, {Text: "To stop expecting this proxy, and clear the alarm now", Command: firebreak("edge", "forget", "{edge}"), Destroys: true}},
+		FollowsHere: []Kind{Certificate, Restarts},
+	},
+	{
+		Cause: ClockApart, Kind: Clock, Severity: Warning, Title: "Wrong clock",
+		Text:  []string{"The host's clock is {gap} {direction} the rest of the fleet.", "Times in answers are wrong, and valid certificates may be rejected."},
+		Steps: []Step{{Text: "Correct the host's clock."}},
+	},
+	{
+		Cause: CallerExpires, Kind: Certificate, Severity: Notice, Alert: "FirebreakCertificateEnds", Title: "Client certificate expires",
+		Text:  []string{"A client used this certificate in the last hour, and it {verb} on {date}.", "All processes reject an expired certificate."},
+		Steps: []Step{{Text: "Renew the certificate on the host that has the CA key. To see how", Command: firebreak("tls", "renew", "--help")}},
+	},
+	{
+		Cause: NoRoster, Kind: Other, Severity: Warning, Title: "No fleet status from router",
+		Text:  []string{"The router is running, but did not return the fleet's status: {error}.", "Edges and routers that are down may be missing from this output."},
+		Steps: []Step{{Text: "Try again with a longer --timeout, or use another router."}},
+	},
+	{
+		Cause: Starved, Kind: RouterStarved, Severity: Warning, Title: "Router starved of CPU",
+		Text:  []string{"The router gets almost no CPU time, so it cannot tell which other processes answer.", "Edges continue with their last known machines."},
+		Steps: []Step{{Text: "Reduce the load on the router's host."}},
+	},
+}

@@ -1,0 +1,107 @@
+package alarm
+
+// The kinds whose first row is in this file.
+const (
+	TooManyApps Kind = "too-many-apps" // clients that watch all apps do not get all
+	Held        Kind = "held"          // an app's changes have waited for a canary for over 15 s
+	Template    Kind = "template"      // an edge cannot write a template's file, or the proxy does not take it
+	XDS         Kind = "xds"           // a proxy refuses what an edge sends by xDS, or gets no clusters
+)
+
+// The causes between routers, edges and proxies.
+const (
+	MachineHeld        Cause = "machine-held"
+	MachinesHeld       Cause = "machines-held"
+	RegionOverAppLimit Cause = "region-over-app-limit"
+	FleetOverAppLimit  Cause = "fleet-over-app-limit"
+	TemplateFails      Cause = "template-fails"
+	TemplateWaits      Cause = "template-waits"
+	TemplateIncomplete Cause = "template-incomplete"
+	XDSRefused         Cause = "xds-refused"
+	XDSNoClusters      Cause = "xds-no-clusters"
+	XDSWaits           Cause = "xds-waits"
+	EdgeHasNoRouter    Cause = "edge-has-no-router"
+)
+
+// Sentences and steps that several rows share.
+const (
+	changesWait  = "Changes to app {app} in region {region} have been held back since {date}."
+	othersKeep   = "The other proxies keep the app's previous machines."
+	noFurtherApp = `Edges with apps = ["*"] keep their current apps, but receive no new ones.`
+)
+
+var (
+	restartProxies = Step{Text: "Restart proxies that crashed or hung, and fix or withdraw any bad machine. The router retries automatically."}
+	nameApps       = []Step{{Text: "In the configuration files of the affected edges, list the apps by name in the key 'apps'."}}
+)
+
+var proxyRows = []Row{
+	{
+		Cause: MachineHeld, Kind: Held, Severity: Critical, Alert: "FirebreakChangesHeld", Title: "Changes held",
+		Text: []string{changesWait, `{proxies} received machine "{machine}" of worker {region}/{worker} first, and then did not pass the canary check (a proxy must stay healthy with a change before the others get it).`, othersKeep},
+		Steps: []Step{
+			restartProxies,
+			{Text: "To block only this machine and let the other changes through", Command: firebreak("canary", "deny", "{region}/{worker}")},
+			{Text: "To send the machine to all proxies, although it may break them too", Command: firebreak("canary", "release", "{region}/{worker}"), Destroys: true},
+		},
+		Subject: []string{"region", "app"},
+	},
+	{
+		Cause: MachinesHeld, Kind: Held, Severity: Critical, Alert: "FirebreakChangesHeld", Title: "Changes held",
+		Text:    []string{changesWait, "{proxies} received {count} machines first, and then did not pass the canary check (a proxy must stay healthy with a change before the others get it).", othersKeep},
+		Steps:   []Step{restartProxies, {Text: "To see the machines", Command: firebreak("canary", "list")}},
+		Subject: []string{"region", "app"},
+	},
+	{
+		Cause: RegionOverAppLimit, Kind: TooManyApps, Severity: Warning, Title: "Too many apps",
+		Text:  []string{"More than {limit} apps run in {regions}.", noFurtherApp},
+		Steps: nameApps,
+	},
+	{
+		Cause: FleetOverAppLimit, Kind: TooManyApps, Severity: Warning, Title: "Too many apps",
+		Text:  []string{"The fleet has more than {limit} apps.", noFurtherApp},
+		Steps: nameApps,
+	},
+	{
+		Cause: TemplateFails, Kind: Template, Severity: Critical, Alert: "FirebreakProxyNotUpdated", Title: "Template failing",
+		Text:        []string{"Template {template} cannot update {file}: {detail}.", "The proxy keeps its last known machines."},
+		Steps:       []Step{{Text: "Fix the cause; the edge retries automatically."}},
+		Subject:     []string{"file"},
+		FollowsHere: []Kind{Disk},
+	},
+	{
+		Cause: TemplateWaits, Kind: Template, Severity: Critical, Alert: "FirebreakProxyNotUpdated", Title: "Template waiting for a region",
+		Text:    []string{"Template {template} cannot update {file}: {detail}.", "The proxy keeps its last known machines."},
+		Steps:   []Step{{Text: "Bring the region back. To continue with partial data instead, set 'partial = true' in the edge's configuration file."}},
+		Subject: []string{"file"},
+	},
+	{
+		Cause: TemplateIncomplete, Kind: Template, Severity: Warning, Alert: "FirebreakProxyNotUpdated", Title: "Template output incomplete",
+		Text:    []string{"Template {template} updates {file} {detail}."},
+		Steps:   []Step{{Text: "Fix the cause; the edge retries automatically."}},
+		Subject: []string{"file"},
+	},
+	{
+		Cause: XDSRefused, Kind: XDS, Severity: Critical, Alert: "FirebreakProxyNotUpdated", Title: "Proxy rejects an update",
+		Text:    []string{"xDS client {client} rejects the {resources} of {names}, and keeps its previous ones.", "Reason: {detail}."},
+		Steps:   []Step{{Text: "Correct the machines or the proxy's configuration; the edge sends the next change automatically."}},
+		Subject: []string{"client", "resources"},
+	},
+	{
+		Cause: XDSNoClusters, Kind: XDS, Severity: Critical, Alert: "FirebreakProxyNotUpdated", Title: "Proxy gets no clusters",
+		Text:    []string{"xDS client {client} receives no list of clusters, and keeps its previous list: {detail}."},
+		Steps:   []Step{{Text: "Check 'apps' and 'routers' in the edge's configuration file."}},
+		Subject: []string{"client"},
+	},
+	{
+		Cause: XDSWaits, Kind: XDS, Severity: Critical, Alert: "FirebreakProxyNotUpdated", Title: "Proxy waiting for a region",
+		Text:    []string{"xDS client {client} receives no list of clusters, and keeps its previous list: {detail}."},
+		Steps:   []Step{{Text: "Bring the region back. To continue without it instead, set 'partial = true' in the edge's configuration file."}},
+		Subject: []string{"client"},
+	},
+	{
+		Cause: EdgeHasNoRouter, Kind: NodeSilent, Severity: Critical, Title: "No router answers",
+		Text:  []string{"No router answers the edge, so the proxy keeps its last known machines: {detail}."},
+		Steps: []Step{{Text: "Start a router. If routers are running, check the key 'routers' in the edge's configuration file, the edge's certificate, and the network."}},
+	},
+}

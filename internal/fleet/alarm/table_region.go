@@ -1,0 +1,73 @@
+package alarm
+
+import "slices"
+
+// The kinds whose first row is in this file.
+const (
+	RegionSilent     Kind = "region-silent"     // no gateway of a region answers
+	RegionUnknown    Kind = "region-unknown"    // a region has not answered since the observing process started
+	RegionUnreported Kind = "region-unreported" // a region answers, but its reports do not reach the global nodes
+	RegionStale      Kind = "region-stale"      // a region answers, and none of its gateways can speak for it
+)
+
+// The causes that an observer finds with a whole region.
+const (
+	RegionDown         Cause = "region-down"
+	RegionQuiet        Cause = "region-silent"
+	RegionCutOff       Cause = "region-cut-off"
+	RegionNoGateway    Cause = "region-no-gateway"
+	RegionNotHeard     Cause = "region-not-heard"
+	RegionNeverSeen    Cause = "region-never-seen"
+	RegionNotReady     Cause = "region-not-fit"
+	RegionNotReporting Cause = "region-not-reporting"
+)
+
+// outageRow returns a row for a region that gives no answers. first says what the facts show.
+func outageRow(cause Cause, kind Kind, title, first string, steps ...Step) Row {
+	return Row{
+		Cause: cause, Kind: kind, Severity: Critical, Alert: "FirebreakRegionNotCovered", Title: title, Steps: steps,
+		Text: []string{first, "Apps that run only in this region: {apps}.", "Edges continue with the region's last known machines ({machines}).", "Not affected: {others}."},
+	}
+}
+
+var removeStep = Step{Text: "If the region is permanently closed", Command: firebreak("region", "remove", "{remove}"), Destroys: true}
+
+// nodeKinds are the alarms of nodes that keep their region from being covered.
+var nodeKinds = []Kind{Reseed, NodeSilent, Alone, NodeUnreachable, NodeDenied, Disk, SlowDisk, NodeUnready}
+
+var regionRows = []Row{
+	outageRow(RegionDown, RegionSilent, "Region down", "No node of region {region} is running: all its hosts refuse connections.",
+		Step{Text: "Start the region's nodes: {nodes}."}, removeStep),
+	outageRow(RegionQuiet, RegionSilent, "Region not answering", "No node of region {region} answers {observer}.",
+		Step{Text: "Start the region's nodes: {nodes}."}, Step{Text: "If the region's nodes are running, check the network to them."}, removeStep),
+	outageRow(RegionCutOff, RegionSilent, "Region running but unreachable", "Region {region} reports to the global nodes, but {observer} cannot reach it.",
+		Step{Text: "Check the network from {observer} to the TCP ports of the region's gateways."}),
+	outageRow(RegionNeverSeen, RegionUnknown, "Region not seen yet", "No node of region {region} has ever answered {observer}.",
+		Step{Text: "Start the region's nodes. If they are running, check the network to them."}),
+	{
+		Cause: RegionNoGateway, Kind: RegionSilent, Severity: Critical, Alert: "FirebreakRegionNotCovered", Title: "No gateway answers",
+		Text:        []string{"Nodes of region {region} are running, but no gateway answers queries from {observer}.", "Edges continue with the region's last known machines."},
+		Steps:       []Step{{Text: "Start a gateway, or set 'gateway = true' in the configuration file of another node."}},
+		FollowsNear: slices.Concat([]Kind{RegionUnreported}, nodeKinds),
+	},
+	{
+		Cause: RegionNotHeard, Kind: RegionSilent, Severity: Critical, Alert: "FirebreakRegionNotCovered", Title: "No report from region",
+		Text:        []string{"The global node has no current report from region {region}.", "This command did not contact the region's nodes."},
+		Steps:       []Step{{Text: "To see whether the region's nodes are running, query a router", Command: firebreak("status")}},
+		FollowsNear: []Kind{GlobalUnlisted},
+	},
+	{
+		Cause: RegionNotReady, Kind: RegionStale, Severity: Critical, Alert: "FirebreakRegionNotCovered", Title: "Answers are stale",
+		Text:        []string{"Region {region} answers, but none of its gateways (the nodes that answer routers) has up-to-date data, so answers about the region are marked as stale.", "Reason: {reason}."},
+		FollowsNear: nodeKinds,
+	},
+	{
+		Cause: RegionNotReporting, Kind: RegionUnreported, Severity: Critical, Alert: "FirebreakRegionNotCovered", Title: "Region running but not reporting",
+		Text: []string{
+			"Region {region} answers, but the global nodes have no current report from it.", "Reason: {reason}.",
+			"An app that is new in this region cannot be found from other regions.",
+		},
+		Steps:       []Step{{Text: "Check the key 'globals' in the configuration files of the region's gateways, and the network from them to the global nodes."}},
+		FollowsNear: []Kind{Reseed, GlobalSilent, RegionUnreported, Reports, Switches},
+	},
+}

@@ -1,0 +1,80 @@
+package alarm
+
+// The kinds whose first row is in this file.
+const (
+	Source   Kind = "source-fails"      // a worker's daemon cannot ask one of its sources
+	LeftOut  Kind = "machine-left-out"  // a source lists a machine that cannot be published
+	Missing  Kind = "machines-missing"  // a source came back without its machines
+	Unsteady Kind = "machines-unsteady" // machines keep changing
+	NoDaemon Kind = "daemon-gone"       // the daemon that published a worker's machines does not run
+)
+
+// The causes in the daemon of a worker, and in its sources.
+const (
+	SourceUnasked    Cause = "source-fails"
+	MachineLeftOut   Cause = "machine-left-out"
+	MoreLeftOut      Cause = "more-left-out"
+	MachinesMissing  Cause = "machines-missing"
+	MachinesUnsteady Cause = "machines-unsteady"
+	DaemonGone       Cause = "daemon-gone"
+)
+
+var sourceRows = []Row{
+	{
+		Cause: SourceUnasked, Kind: Source, Severity: Warning, Title: "Source failing",
+		Text: []string{
+			"Worker {worker} cannot read machines from its source {source}: {detail}.",
+			"Machines already read from the source stay published, but new ones get no traffic.",
+		},
+		Steps:   []Step{{Text: "Fix the source. The worker daemon retries automatically."}},
+		Subject: []string{"source"},
+	},
+	{
+		Cause: MachineLeftOut, Kind: LeftOut, Severity: Warning, Title: "Machine not published",
+		Text:    []string{"Worker {worker} cannot publish {machines} as listed by its source {source}: {detail}."},
+		Steps:   []Step{{Text: "Correct the entry in the source. The other machines are not affected."}},
+		Subject: []string{"source", "machines"},
+	},
+	{
+		Cause: MoreLeftOut, Kind: LeftOut, Severity: Warning, Title: "More machines not published",
+		Text:  []string{"Worker {worker} has more machines that it cannot publish ({count} more). They are not listed here."},
+		Steps: []Step{{Text: "See the worker daemon's log, which names each machine."}},
+	},
+	{
+		Cause: MachinesMissing, Kind: Missing, Severity: Warning, Title: "Source lost its machines",
+		Text: []string{
+			"After a restart or a replacement of the host, the source {source} of worker {worker} no longer lists {machines}.",
+			"The machines stay published in case they are still running. Each is withdrawn once its port has been closed for 5 minutes.",
+		},
+		Steps: []Step{
+			{Text: "If the machines should be running, start or register them again."},
+			{
+				Text: "If the machines were removed on purpose", Command: firebreak("machine", "withdraw", "--missing"),
+				Host: "{region}/{worker}", Destroys: true,
+			},
+		},
+		Subject: []string{"source"},
+	},
+	{
+		Cause: MachinesUnsteady, Kind: Unsteady, Severity: Notice, Title: "Machines keep changing",
+		Text: []string{
+			"Worker {worker} delays changes to {machines}, because its source {source} reports changes too often.",
+			"When such a machine fails, it loses traffic immediately. When it recovers, traffic returns up to 30 seconds late.",
+		},
+		Steps:   []Step{{Text: "Look for a crash loop, or for a health check that alternates between passing and failing."}},
+		Subject: []string{"source"},
+	},
+	{
+		Cause: DaemonGone, Kind: NoDaemon, Severity: Warning, Title: "Worker daemon not running",
+		Text: []string{
+			"The daemon of worker {worker} is not running, so the machines that it published ({count}) are not checked or updated.",
+		},
+		Steps: []Step{
+			{Text: "Start the worker daemon on that host (systemctl start firebreak-worker)."},
+			{
+				Text:    "If the worker no longer needs a daemon, withdraw the machines that the daemon published. To see them",
+				Command: firebreak("machine", "list"), Host: "{region}/{worker}",
+			},
+		},
+	},
+}

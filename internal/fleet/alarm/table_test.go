@@ -1,0 +1,123 @@
+package alarm_test
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+)
+
+func TestEveryRowIsComplete(t *testing.T) {
+	causes := map[alarm.Cause]bool{}
+	for _, r := range alarm.Table() {
+		if causes[r.Cause] || r.Title == "" || len(r.Text) == 0 || r.Severity == "" || strings.Contains(r.Title, "{") {
+			t.Errorf("%s stands twice, or lacks a part: %+v", r.Cause, r)
+		}
+		causes[r.Cause] = true
+		if got := alarm.ParseFindings([]string{"x"}, []string{string(r.Kind)}); got[0].Kind != r.Kind {
+			t.Errorf("%s: kind %s is taken for %s", r.Cause, r.Kind, got[0].Kind)
+		}
+	}
+}
+
+func TestCommandsAreOnlyInStepsAndSkipNoGuard(t *testing.T) {
+	for _, r := range alarm.Table() {
+		texts, destroys := slices.Clone(r.Text), false
+		for _, s := range r.Steps {
+			texts = append(texts, s.Text)
+			if slices.ContainsFunc(s.Command, func(w string) bool { return slices.Contains([]string{"--force", "--allow-shrink", "--yes", "-y"}, w) }) {
+				t.Errorf("%s: %q skips a guard", r.Cause, s.Command)
+			}
+			if destroys && !s.Destroys && len(s.Command) > 0 {
+				t.Errorf("%s: %q comes after a step that destroys something", r.Cause, s.Command)
+			}
+			destroys = destroys || s.Destroys
+		}
+		if text := strings.Join(texts, " "); strings.Contains(text, "firebreak ") {
+			t.Errorf("%s has a command in a sentence: %s", r.Cause, text)
+		}
+	}
+}
+
+func TestAnArgumentStaysOneWordAndIsNoFlag(t *testing.T) {
+	for edge, want := range map[string]string{"e1": "firebreak edge forget e1", "a b; c": "firebreak edge forget 'a b; c'", "--all": "firebreak edge forget -- --all", "": ""} {
+		got := ""
+		for _, s := range alarm.New(alarm.EdgeGone, []string{"e"}, alarm.Args{"edge": edge}).Steps {
+			got += s.Line()
+		}
+		if got != want {
+			t.Errorf("edge %q: %q, want %q", edge, got, want)
+		}
+	}
+}
+
+func TestOnlyAnOptionalFlagIsLeftOut(t *testing.T) {
+	for _, c := range []struct {
+		cause alarm.Cause
+		args  alarm.Args
+		want  string
+	}{
+		{alarm.ReseedMissed, alarm.Args{"region": "iad", "address": "w1:7401"}, "firebreak region reseed iad --join w1:7401"},
+		{alarm.ReseedMissed, alarm.Args{"region": "iad"}, ""}, // without --join it would reseed the whole region
+		{alarm.EdgeGone, alarm.Args{"member": "edge/e1", "node": "g1:7501"}, "firebreak leave edge/e1 --node g1:7501"},
+		{alarm.EdgeGone, alarm.Args{"member": "edge/e1"}, "firebreak leave edge/e1"},
+	} {
+		got := ""
+		for _, s := range alarm.New(c.cause, []string{"p"}, c.args).Steps {
+			got += s.Line()
+		}
+		if got != c.want {
+			t.Errorf("%s with %v: %q, want %q", c.cause, c.args, got, c.want)
+		}
+	}
+}
+
+const (
+	pagePath  = "../../../docs/reference/alarms.md"
+	pageStart = "<!-- REWRITE=1 go test ./internal/fleet/alarm writes the rest. -->\n"
+)
+
+func TestTheReferencePageIsMadeFromTheTable(t *testing.T) {
+	page, err := os.ReadFile(pagePath)
+	if err != nil {
+		t.Fatal(err)
+	}
+	head, _, _ := strings.Cut(string(page), pageStart)
+	want := head + pageStart + tableText()
+	if os.Getenv("REWRITE") != "" {
+		if err := os.WriteFile(pagePath, []byte(want), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	} else if string(page) != want {
+		t.Error("docs/reference/alarms.md is not what the table says: run REWRITE=1 go test ./internal/fleet/alarm")
+	}
+}
+
+// tableText returns one row for each kind, with its titles and alerts. It leaves out texts and
+// steps, which firebreak status prints.
+func tableText() string {
+	titles, alerts := map[alarm.Kind][]string{}, map[alarm.Kind][]string{}
+	for _, r := range alarm.Table() {
+		titles[r.Kind] = append(titles[r.Kind], r.Title)
+		if r.Alert != "" {
+			link := fmt.Sprintf("[%s](../guides/alerts.md#%s)", strings.TrimPrefix(r.Alert, "Firebreak"), strings.ToLower(r.Alert))
+			alerts[r.Kind] = append(alerts[r.Kind], link)
+		}
+	}
+	distinct := func(all []string) string {
+		return strings.Join(slices.Compact(slices.Sorted(slices.Values(all))), "; ")
+	}
+	out := "\n| kind | titles | Prometheus alert |\n|---|---|---|\n"
+	for _, kind := range slices.Sorted(maps.Keys(titles)) {
+		out += fmt.Sprintf("| `%s` | %s |", kind, distinct(titles[kind]))
+		if len(alerts[kind]) > 0 {
+			out += " " + distinct(alerts[kind]) + " |"
+		}
+		out += "\n"
+	}
+	return out
+}

@@ -1,7 +1,0 @@
-package fleet
-
-// UncheckedEnds is the number of machines that every list may end.
-const UncheckedEnds = 10
-
-// IsMassEnd reports whether `ends` of `of` machines are more than usually end at the same time.
-func IsMassEnd(ends, of int) bool { return ends > UncheckedEnds && 2*ends > of }

@@ -1,0 +1,72 @@
+package machineindex
+
+import (
+	"slices"
+	"strings"
+	"unique"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+)
+
+// entry is a row in 48 bytes. Its strings are copies, because those of a row share the memory of
+// the whole record.
+type entry struct {
+	id    fleet.MachineID
+	app   unique.Handle[fleet.App]
+	epoch uint64
+	rest  unique.Handle[claim.Row] // the other fields, which are the same for most rows of a worker
+	next  *entry                   // the row of another worker for the same machine
+}
+
+func newEntry(row claim.Row) *entry {
+	e := &entry{id: fleet.MachineID(strings.Clone(string(row.ID))), app: unique.Make(row.App), epoch: row.Epoch}
+	row.ID, row.App, row.Epoch = "", "", 0
+	e.rest = unique.Make(row)
+	return e
+}
+
+func (e *entry) row() claim.Row {
+	row := e.rest.Value()
+	row.ID, row.App, row.Epoch = e.id, e.app.Value(), e.epoch
+	return row
+}
+
+func (e *entry) key() Key { return Key{e.rest.Value().Location.Worker, e.id} }
+
+// groups has a set of entries for each name. No set is empty.
+type groups[Name comparable] map[Name]map[*entry]struct{}
+
+func (g groups[Name]) add(name Name, e *entry) {
+	if g[name] == nil {
+		g[name] = map[*entry]struct{}{}
+	}
+	g[name][e] = struct{}{}
+}
+
+func (g groups[Name]) remove(name Name, e *entry) {
+	if delete(g[name], e); len(g[name]) == 0 {
+		delete(g, name)
+	}
+}
+
+// keys returns the sorted keys of a set.
+func (g groups[Name]) keys(name Name) []Key {
+	out := slices.Grow([]Key(nil), len(g[name]))
+	for e := range g[name] {
+		out = append(out, e.key())
+	}
+	slices.SortFunc(out, Key.Compare)
+	return out
+}
+
+// ends returns the sorted ids of the ended rows in a set.
+func (g groups[Name]) ends(name Name) (out []fleet.MachineID) {
+	for e := range g[name] {
+		if !e.rest.Value().IsClaim() {
+			out = append(out, e.id)
+		}
+	}
+	slices.Sort(out)
+	return out
+}

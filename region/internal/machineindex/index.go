@@ -1,0 +1,295 @@
+// Package machineindex indexes the machines of a region in memory: it finds row keys by app,
+// worker and machine id, and counts the current claims of each app. The rows themselves
+// are read from the store. The state of an index depends only on the current rows, not
+// on the order in which they were set.
+package machineindex
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+)
+
+// Key identifies a row of fleet_machines.
+type Key struct {
+	Worker fleet.Worker
+	ID     fleet.MachineID
+}
+
+// Compare orders keys by machine id and then by worker, so that the rows of one machine
+// are adjacent.
+func (k Key) Compare(o Key) int {
+	return cmp.Or(cmp.Compare(k.ID, o.ID), cmp.Compare(k.Worker, o.Worker))
+}
+
+// Index holds the keys of all machine rows. Create it with New. Not safe for concurrent use.
+type Index struct {
+	rows      map[fleet.MachineID]*entry // the first of the machine's rows, one per worker at most
+	apps      groups[fleet.App]          // including ended rows
+	workers   groups[fleet.Worker]
+	removable groups[fleet.Worker] // see RemovableEnds
+	counts    map[fleet.App]int    // current claims; apps without any are absent
+	states    map[claim.State]int
+	handovers map[fleet.MachineID][]claim.Verdict // see OpenHandovers
+}
+
+// New returns an empty index.
+func New() *Index {
+	return &Index{
+		rows:      map[fleet.MachineID]*entry{},
+		apps:      groups[fleet.App]{},
+		workers:   groups[fleet.Worker]{},
+		removable: groups[fleet.Worker]{},
+		counts:    map[fleet.App]int{},
+		states:    map[claim.State]int{},
+		handovers: map[fleet.MachineID][]claim.Verdict{},
+	}
+}
+
+// Effect lists what may have changed for readers because one row changed.
+type Effect struct {
+	Keys          []Key       // all rows of the machine, including a deleted one
+	Apps          []fleet.App // apps of these rows before and after the change
+	EndedApps     []fleet.App // apps for which a worker has stopped to claim the machine
+	CountsChanged bool        // the number of claims of an app has changed
+	Handover      bool        // the machine has an open hand-over, or had one
+}
+
+// Set adds or replaces a row of fleet_machines.
+func (r *Index) Set(row claim.Row) Effect {
+	e := newEntry(row)
+	return r.change(e.id, func() {
+		r.remove(e.key())
+		r.add(e)
+	})
+}
+
+// Delete removes a row.
+func (r *Index) Delete(k Key) Effect {
+	t := r.change(k.ID, func() { r.remove(k) })
+	if !slices.Contains(t.Keys, k) {
+		t.Keys = append(t.Keys, k)
+	}
+	return t
+}
+
+func (r *Index) change(id fleet.MachineID, do func()) Effect {
+	before := r.MachineRows(id)
+	shown, _ := judge(before)
+	r.addCounts(shown, -1)
+	do()
+	after := r.MachineRows(id)
+	now, open := judge(after)
+	r.addCounts(now, +1)
+	t := Effect{CountsChanged: !maps.Equal(shown, now), Handover: len(r.handovers[id])+len(open) > 0}
+	if delete(r.handovers, id); len(open) > 0 {
+		r.handovers[id] = open
+	}
+	for _, row := range before {
+		if row.IsClaim() && !stillClaims(after, row) {
+			t.EndedApps = append(t.EndedApps, row.App)
+		}
+	}
+	for _, row := range slices.Concat(before, after) {
+		t.Keys = append(t.Keys, Key{row.Location.Worker, id})
+		t.Apps = append(t.Apps, row.App)
+	}
+	t.Keys, t.Apps = distinct(t.Keys), distinct(t.Apps)
+	return t
+}
+
+// stillClaims reports whether the worker of `row` still claims the machine for the same
+// app.
+func stillClaims(rows []claim.Row, row claim.Row) bool {
+	return slices.ContainsFunc(rows, func(o claim.Row) bool {
+		return o.Location == row.Location && o.App == row.App && o.IsClaim()
+	})
+}
+
+// add adds a row. The index has none with its key.
+func (r *Index) add(e *entry) {
+	row := e.row()
+	e.next, r.rows[e.id] = r.rows[e.id], e
+	r.apps.add(row.App, e)
+	r.workers.add(row.Location.Worker, e)
+	if isRemovable(row) {
+		r.removable.add(row.Location.Worker, e)
+	}
+	r.states[row.State]++
+}
+
+func (r *Index) remove(k Key) {
+	first := r.rows[k.ID]
+	link := &first
+	for *link != nil && (*link).key() != k {
+		link = &(*link).next
+	}
+	e := *link
+	if e == nil {
+		return
+	}
+	if *link = e.next; first == nil {
+		delete(r.rows, k.ID)
+	} else {
+		r.rows[first.id] = first
+	}
+	old := e.row()
+	if r.states[old.State]--; r.states[old.State] == 0 {
+		delete(r.states, old.State)
+	}
+	r.apps.remove(old.App, e)
+	r.workers.remove(k.Worker, e)
+	r.removable.remove(k.Worker, e)
+}
+
+// find returns the row with a key, if there is one.
+func (r *Index) find(k Key) (claim.Row, bool) {
+	for e := r.rows[k.ID]; e != nil; e = e.next {
+		if e.key() == k {
+			return e.row(), true
+		}
+	}
+	return claim.Row{}, false
+}
+
+// judge counts the current claims of a machine by app. It also returns the verdicts on
+// all its rows if the machine has an open hand-over.
+func judge(rows []claim.Row) (apps map[fleet.App]int, open []claim.Verdict) {
+	if len(rows) == 0 {
+		return nil, nil
+	}
+	apps = map[fleet.App]int{}
+	all := claim.Resolve(rows)
+	for _, v := range all {
+		if v.Current {
+			apps[v.Row.App]++
+		}
+		if v.Contested || v.Row.IsClaim() && (!v.Current || v.Row.MovedTo != "") {
+			open = all
+		}
+	}
+	return apps, open
+}
+
+// OpenHandovers returns the verdicts on the rows of every machine with an open
+// hand-over: one of its claims is hidden, contested, or about to move to another
+// region. The caller must not modify them.
+func (r *Index) OpenHandovers() map[fleet.MachineID][]claim.Verdict { return maps.Clone(r.handovers) }
+
+// HandoverOpen reports whether a machine has an open hand-over.
+func (r *Index) HandoverOpen(id fleet.MachineID) bool { return len(r.handovers[id]) > 0 }
+
+func (r *Index) addCounts(shown map[fleet.App]int, sign int) {
+	for app, n := range shown {
+		if r.counts[app] += sign * n; r.counts[app] == 0 {
+			delete(r.counts, app)
+		}
+	}
+}
+
+// MachineRows returns the rows of one machine, in the order in which they were set.
+func (r *Index) MachineRows(id fleet.MachineID) (out []claim.Row) {
+	for e := r.rows[id]; e != nil; e = e.next {
+		out = append(out, e.row())
+	}
+	slices.Reverse(out)
+	return out
+}
+
+// MachineKeys returns the sorted keys of all rows of one machine.
+func (r *Index) MachineKeys(id fleet.MachineID) []Key {
+	out := []Key{}
+	for e := r.rows[id]; e != nil; e = e.next {
+		out = append(out, e.key())
+	}
+	slices.SortFunc(out, Key.Compare)
+	return out
+}
+
+// AppKeys returns the sorted keys of an app's rows, including ended ones.
+func (r *Index) AppKeys(app fleet.App) []Key { return r.apps.keys(app) }
+
+// Apps returns the apps that have rows, in no particular order.
+func (r *Index) Apps() []fleet.App { return slices.Collect(maps.Keys(r.apps)) }
+
+// AppOf returns the app of a row.
+func (r *Index) AppOf(k Key) (fleet.App, bool) {
+	row, ok := r.find(k)
+	return row.App, ok
+}
+
+// IsClaim reports whether the row k exists and is a claim.
+func (r *Index) IsClaim(k Key) bool {
+	row, ok := r.find(k)
+	return ok && row.IsClaim()
+}
+
+// WorkerKeys returns the sorted keys of a worker's rows, including ended ones.
+func (r *Index) WorkerKeys(w fleet.Worker) []Key { return r.workers.keys(w) }
+
+// ClaimsOf returns the number of machines that a worker claims.
+func (r *Index) ClaimsOf(w fleet.Worker) (n int) {
+	for e := range r.workers[w] {
+		if e.row().IsClaim() {
+			n++
+		}
+	}
+	return n
+}
+
+// Ends returns the sorted ids of all ended machines of a worker.
+func (r *Index) Ends(w fleet.Worker) []fleet.MachineID { return r.workers.ends(w) }
+
+// isRemovable reports whether a row is an end that may be deleted once every node has
+// received it. Rows of destroyed machines stay longer, so that their ids cannot start
+// again.
+func isRemovable(row claim.Row) bool { return !row.IsClaim() && row.EndReason != claim.Destroyed }
+
+// RemovableEnds returns the sorted ids of a worker's ended machines whose rows may be
+// deleted once every node has received them.
+func (r *Index) RemovableEnds(w fleet.Worker) []fleet.MachineID { return r.removable.ends(w) }
+
+// Workers returns the workers that have rows, sorted.
+func (r *Index) Workers() []fleet.Worker { return slices.Sorted(maps.Keys(r.workers)) }
+
+// AllKeys returns the sorted keys of all rows.
+func (r *Index) AllKeys() []Key {
+	var out []Key
+	for _, rows := range r.workers {
+		for e := range rows {
+			out = append(out, e.key())
+		}
+	}
+	slices.SortFunc(out, Key.Compare)
+	return out
+}
+
+// Counts returns the number of current claims of each app that has any.
+func (r *Index) Counts() map[fleet.App]int { return maps.Clone(r.counts) }
+
+// Claims returns the number of claims.
+func (r *Index) Claims() int {
+	n := 0
+	for s, k := range r.states {
+		if (claim.Row{State: s}).IsClaim() {
+			n += k
+		}
+	}
+	return n
+}
+
+// States returns the number of rows in each state.
+func (r *Index) States() map[claim.State]int { return maps.Clone(r.states) }
+
+func distinct[T comparable](in []T) []T {
+	var out []T
+	for _, v := range in {
+		if !slices.Contains(out, v) {
+			out = append(out, v)
+		}
+	}
+	return out
+}
