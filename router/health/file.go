@@ -76,7 +76,7 @@ func (c *Collector) Encode() (data []byte, changes string) {
 	count := map[string]int{}
 	for _, t := range c.alarms {
 		if count[t.Role+t.Region]++; count[t.Role+t.Region] <= maxKeptAlarms {
-			f.Alarms, stable = append(f.Troubles, t), append(stable, t.ID+string(t.Cause))
+			f.Alarms, stable = append(f.Alarms, t), append(stable, t.ID+string(t.Cause))
 		}
 	}
 	slices.Sort(stable)
