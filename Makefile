@@ -14,13 +14,13 @@ LDFLAGS = -s -w -X main.commit=$(COMMIT)$(DIRTY)
 GO ?= go
 # Programs and tests are compiled alike, so each package is compiled once.
 export GOFLAGS := -trimpath $(filter-out -trimpath,$(GOFLAGS))
-# A test that fails runs once more, after the others of its target. If it passes then it is flaky,
-# which is a bug: make test lists these tests at the end. The target vet checks
-# everything once, so the tests need not. Packages that start fleets mostly wait, so more of them
-# run at once than there are processors.
-FLAKY := $(TOOLS)/flaky
-TEST = mkdir -p $(FLAKY) && $(TOOLS)/gotestsum --format pkgname --format-hide-empty-pkg --hide-summary skipped \
-  --rerun-fails=1 --rerun-fails-report=$(FLAKY)/$@ --packages="$(1)" -- -vet=off $(2)
+# No test gets a second try. The target vet checks everything once, so the tests need not. Packages
+# that start fleets mostly wait, so more of them run at once than there are processors.
+RESULTS := $(TOOLS)/results
+TEST = $(TOOLS)/gotestsum --format pkgname --format-hide-empty-pkg --hide-summary skipped \
+  --jsonfile $(RESULTS)/$@.json --packages="$(1)" -- -vet=off $(2)
+# Property tests get the same seeds in every run. make soak gives them fresh ones.
+export RAPID_SEED ?= 1
 
 .PHONY: help
 help: ## Print this help
@@ -43,15 +43,16 @@ lab: compiler ## Build bin/lab: the simulator, the benchmarks and the claim chec
 demo: build ## Run a dev fleet with light traffic until Ctrl-C (EXIT_AFTER=20s: check the fleet after 20 s and exit)
 	bin/firebreak dev --traffic 20/s $(if $(EXIT_AFTER),--exit-after $(EXIT_AFTER))
 
-# Two lanes share the machine. The tests in the foreground have timeouts, and often wait. The
+# Two groups of stages share the machine. The tests in the foreground have timeouts, and often wait. The
 # background only computes. It gets a processor only while the foreground wants none.
 TIMES := $(TOOLS)/times
 .PHONY: test foreground background
-test: ## Run everything that CI runs: install test dependencies, run all tests, and print the time of each stage
-	@rm -rf $(FLAKY) $(TIMES) && mkdir -p $(TIMES)
+test: ## Run everything that CI runs: install test dependencies, run all tests, and list those that were skipped
+	@rm -rf $(RESULTS) $(TIMES) && mkdir -p $(RESULTS) $(TIMES)
 	@.ci/stages $(TIMES)/at-first form-check deps && $(MAKE) -j2 foreground background || status=$$?; \
 	  tail -v -n +1 $(TIMES)/* | sed 's|$(TIMES)/||'; echo "make test took $$SECONDS s"; \
-	  .ci/flaky $(FLAKY); exit $${status:-0}
+	  [ -z "$${status:-}" ] || exit $$status
+	@$(GO) run ./cmd/lab/skipped $(RESULTS)/*
 foreground:
 	@.ci/stages $(TIMES)/$@ go-test alone sim-sqlite race+claims-short+package-test
 background:
@@ -63,17 +64,18 @@ ROOMY := go-test check race race-build vet lint previous lab sim-equal
 $(ROOMY): export GOGC := 400
 $(ROOMY): export GOMEMLIMIT := 2GiB
 
-# The packages that wait longest come first, so that no processor is idle at the end.
+# The packages that wait longest come first, so that no processor is idle at the end. Cached results
+# are not used, because the cache does not know the programs that a test builds or runs.
 .PHONY: go-test
 go-test: $(TOOLS)/gotestsum
-	$(call TEST,./cmd/... ./router ./region ./region/compat ./...,-p 8 -timeout 30m)
+	$(call TEST,./cmd/... ./router ./region ./region/compat ./...,-p 8 -count=1 -timeout 30m)
 
 # Each of these tests needs about half a processor, so two run at once.
 .PHONY: alone
 alone: export ALONE := 1
 alone: $(TOOLS)/gotestsum ## Run the timing-sensitive tests, two at a time (keep the machine otherwise idle)
-	@.ci/alone tests >/dev/null
-	$(call TEST,$$(.ci/alone packages),-p 2 -parallel 1 -count=1 -timeout 30m -run "$$(.ci/alone tests)")
+	@.ci/callers tests alone.Require >/dev/null
+	$(call TEST,$$(.ci/callers packages alone.Require),-p 2 -parallel 1 -count=1 -timeout 30m -run "$$(.ci/callers tests alone.Require)")
 
 .PHONY: deps downloads programs
 deps: ## Install the test dependencies (Debian packages only when run as root)
@@ -89,9 +91,7 @@ previous: compiler ## Build the previous release from the git history into .tool
 
 .PHONY: check
 check: static $(TOOLS)/gotestsum ## Run the quick checks: format, vet, lint, go.mod, generated code and short tests
-	@rm -rf $(FLAKY)
 	$(call TEST,./...,-p 6 -short -timeout 5m)
-	@.ci/flaky $(FLAKY)
 
 .PHONY: static form-check
 static: form-check vet lint
@@ -137,10 +137,10 @@ $(TOOLS)/stamp: internal/tools/go.mod internal/tools/go.sum go.mod
 	$(GO) build -o $(TOOLS)/ google.golang.org/protobuf/cmd/protoc-gen-go
 	@touch $@
 
-RACED = $$(.ci/concurrent internal/host internal/engine internal/serve region global router)
+RACED = $$(.ci/concurrent)
 .PHONY: race race-build
 race: $(TOOLS)/gotestsum ## Run the short tests of concurrent packages under the race detector
-	$(call TEST,$(RACED),-p 6 -race -short -timeout 20m)
+	$(call TEST,$(RACED),-p 6 -race -short -count=1 -timeout 20m)
 # Compiles these tests into the build cache, and neither links nor runs them.
 race-build:
 	$(GO) list -race -test -export $(RACED) >/dev/null
@@ -179,15 +179,15 @@ sim-equal: lab ## Check that the simulator is deterministic on one CPU, on two, 
 	done
 
 .PHONY: soak
-soak: lab ## Run real processes under churn and restarts for 30 minutes, and check for memory, file and disk leaks (FOR=2h)
-	bin/lab soak $(if $(FOR),-for $(FOR))
+soak: lab deps ## For 30 minutes, look for leaks, and run the long scenarios and fresh seeds (FOR=10m; SEED=n repeats a run)
+	.ci/soak $(or $(FOR),30m) $(SEED)
 
 # The commands of the page say go run too, so all share one program in the build cache.
 .PHONY: claims
 claims: compiler ## Run and check every command in docs/claims.md (SHORT=1, ONLY=word, CORROSION=program, REWRITE=1)
 	$(GO) run ./cmd/lab claims $(if $(SHORT),-short) $(if $(REWRITE),-rewrite) -only '$(ONLY)'
 
-# The same as a test, so that a claim which fails runs once more. The target alone has the
+# The same as a test, so that three claims run at once. The target alone has the
 # timing-sensitive claims.
 .PHONY: claims-short
 claims-short: export CLAIMS := 1
@@ -199,10 +199,9 @@ package: build $(TOOLS)/nfpm ## Build a tarball, a deb and an rpm in dist/
 	deploy/package/build $(TOOLS)/nfpm
 
 .PHONY: package-test
-package-test: package $(TOOLS)/versitygw
-	deploy/examples/node/run
-	deploy/package/test
-	deploy/package/test-image $(TOOLS)/versitygw
+package-test: export PACKAGED := 1
+package-test: package $(TOOLS)/versitygw $(TOOLS)/gotestsum
+	$(call TEST,./cmd/firebreak/e2e/packaged,-count=1 -timeout 30m)
 
 $(TOOLS)/nfpm: internal/tools/nfpm/go.mod
 	@mkdir -p $(TOOLS)

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 // root is the repository's folder.
@@ -78,7 +80,7 @@ var testName = regexp.MustCompile("`(Test[A-Z][A-Za-z0-9_]+)`")
 func TestTestsNamedInDocsExist(t *testing.T) {
 	out, err := exec.Command("git", "-C", root, "grep", "-hoE", `^func Test[A-Za-z0-9_]+`, "--", "*_test.go").Output()
 	if err != nil {
-		t.Skipf("needs git and a checkout to list the tests: %v", err)
+		need.Missing(t, "git and a checkout, to list the tests: %v", err)
 	}
 	have := map[string]bool{}
 	for line := range strings.Lines(string(out)) {

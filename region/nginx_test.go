@@ -14,18 +14,15 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 // nginx runs the server from docs/reference/http.md as a proxy for a node and its
 // metrics, and returns its address.
 func (n *node) nginx(metrics string) string {
 	n.t.Helper()
-	program, err := exec.LookPath("nginx")
-	if err != nil {
-		if program = "/usr/sbin/nginx"; exec.Command(program, "-v").Run() != nil {
-			n.t.Skip("no nginx here (Debian: nginx-light)")
-		}
-	}
+	program := need.Program(n.t, "nginx")
 	page, err := os.ReadFile("../docs/reference/http.md")
 	if err != nil {
 		n.t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/global/directory"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 // stay is the time during which an app is in a region. `end` is zero if it stays.
@@ -108,7 +109,7 @@ var realFleet = flag.String("fleet", "", "CSV of a real fleet's instances, with 
 // twice: with its apps, and with one app per instance.
 func TestTheBrakeHoldsNothingOfARealFleet(t *testing.T) {
 	if *realFleet == "" {
-		t.Skip("no -fleet")
+		need.Request(t, "-fleet FILE replays a recorded fleet")
 	}
 	file, err := os.Open(*realFleet)
 	if err != nil {

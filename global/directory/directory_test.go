@@ -12,6 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 )
 
 var generation = presence.Generation{Number: 1, Bits: 5}
@@ -69,7 +70,7 @@ func withdrawals(n int, since int64, timestamp int64) (out []presence.Record) {
 }
 
 func TestTheHighestRankStaysWhateverTheOrder(t *testing.T) {
-	for seed := range uint64(200) {
+	for seed := range seeded.Range(t, 200) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		var rows []presence.Record
 		for i := range 30 {

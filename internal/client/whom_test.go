@@ -14,6 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/certtest"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 // TestMain removes the user's settings from the environment of the tests.
@@ -103,7 +104,7 @@ func TestFlagsComeBeforeVariablesContextDevAndHost(t *testing.T) {
 func TestWithoutHomeTheContextsAreInTheAccountsHome(t *testing.T) {
 	u, err := user.Current()
 	if err != nil {
-		t.Skip(err)
+		need.Missing(t, "an account for this user: %v", err)
 	}
 	t.Setenv("HOME", "")
 	t.Setenv("XDG_CONFIG_HOME", "")

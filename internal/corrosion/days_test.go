@@ -13,6 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/corrosion"
 	"github.com/firebreak-dev/firebreak/internal/lab/corrosiontest"
 	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 )
 
 var seeds = flag.Int("seeds", 3, "number of seeds of TestTheDaysOfAMoveLoseNoWrite")
@@ -21,10 +22,10 @@ var seeds = flag.Int("seeds", 3, "number of seeds of TestTheDaysOfAMoveLoseNoWri
 // and the other followers act between any two requests of a follower, and followers crash there.
 func TestTheDaysOfAMoveLoseNoWrite(t *testing.T) {
 	t.Parallel()
-	for seed := range *seeds {
+	for seed := range seeded.Range(t, *seeds) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
-			w := newWorld(t, uint64(seed))
+			w := newWorld(t, seed)
 			for step := range 130 {
 				if step == 15 || step == 40 { // day 4 of a region
 					r := w.regions[step/40]

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 var measure = flag.Bool("measure", false, "measure the speed of follow corrosion")
@@ -23,7 +24,7 @@ func cpuTime(t *testing.T) time.Duration {
 // The figures of docs/guides/from-corrosion.md. Mock, follower and node share the process.
 func TestSpeedOfFollow(t *testing.T) {
 	if !*measure {
-		t.Skip("measures speed with 100,000 rows: -measure runs it")
+		need.Request(t, "-measure measures speed with 100,000 rows")
 	}
 	m := startMove(t, corrosionSchema)
 	m.agent.Exec(`WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100000)

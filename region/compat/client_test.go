@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/region/actor"
 	"github.com/firebreak-dev/firebreak/region/compat"
 )
@@ -31,7 +32,7 @@ func buildClient(t *testing.T) string {
 	}
 	cache, err := os.UserCacheDir()
 	if err != nil {
-		t.Skipf("no cache directory to build in: %v", err)
+		need.Missing(t, "a cache directory to build in: %v", err)
 	}
 	hash := sha256.New()
 	for _, name := range []string{"Cargo.toml", "src/main.rs"} {
@@ -48,11 +49,11 @@ func buildClient(t *testing.T) string {
 	}
 	out, err := exec.Command("cargo", "--version").Output()
 	if err != nil {
-		t.Skipf("no cargo here to build the published Rust client: %v", err)
+		need.Missing(t, "cargo 1.89, to build the published Rust client: %v", err)
 	}
 	var major, minor int
 	if _, err := fmt.Sscanf(string(out), "cargo %d.%d", &major, &minor); err != nil || major == 1 && minor < 89 {
-		t.Skipf("the published Rust client needs cargo 1.89, and this is %s", out)
+		need.Missing(t, "cargo 1.89, to build the published Rust client: this is %s", out)
 	}
 	src := t.TempDir() // cargo writes its lock file next to the manifest
 	if err := os.CopyFS(src, os.DirFS("testdata/corro-client")); err != nil {
@@ -62,7 +63,7 @@ func buildClient(t *testing.T) string {
 	cmd.Dir, cmd.Env = src, append(os.Environ(), "CARGO_TARGET_DIR="+target)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		if strings.Contains(string(out), "failed to download") || strings.Contains(string(out), "Could not resolve host") {
-			t.Skipf("crates.io cannot be reached: %s", out)
+			need.Missing(t, "access to the registry of Rust crates: %s", out)
 		}
 		t.Fatalf("cargo build: %v\n%s", err, out)
 	}

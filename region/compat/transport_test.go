@@ -14,6 +14,7 @@ import (
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/region/compat"
 )
 
@@ -34,9 +35,7 @@ func (s *server) curl(stdin string, args ...string) string {
 // KiB, a chunked one, one after `Expect: 100-continue`, HTTP/2 with prior knowledge,
 // and twenty requests on one connection.
 func TestEveryKindOfHTTPRequestWorksWithCurl(t *testing.T) {
-	if _, err := exec.LookPath("curl"); err != nil {
-		t.Skip("needs curl, whose ways of asking these are")
-	}
+	need.Program(t, "curl")
 	s := newServer(t, compat.Config{})
 	base := "http://" + s.addr + "/v1/"
 	large := strings.Repeat("x", 900<<10)

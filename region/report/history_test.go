@@ -13,6 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 	"github.com/firebreak-dev/firebreak/region/report"
 )
 
@@ -310,7 +311,7 @@ func (h *history) settle() {
 // correct.
 func TestHistoriesEndWithTheTruthAndOneReporter(t *testing.T) {
 	histories := 150
-	for seed := range uint64(histories) {
+	for seed := range seeded.Range(t, histories) {
 		h := newHistory(t, seed)
 		for range 4 * 120 {
 			h.step()

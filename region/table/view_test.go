@@ -13,6 +13,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
@@ -56,7 +57,7 @@ func pick[T any](rng *rand.Rand, of ...T) T { return of[rng.IntN(len(of))] }
 // The view and claim.Resolve must select the same rows.
 func TestViewEqualsClaimResolve(t *testing.T) {
 	const rounds, ids = 60, 60
-	seed := rand.Uint64()
+	seed := seeded.First(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	db := openTables(t)
 	hidden, shown := 0, 0

@@ -14,6 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
@@ -62,7 +63,7 @@ func TestAChangeIsReadOnceHoweverManyWatchIt(t *testing.T) {
 // After any sequence of changes to machines and workers, a client that has received all
 // events has the same machines as a reader of the store.
 func TestClientsHoldWhatReadersAreAnswered(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range seeded.Range(t, 20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			n, r := start(t, &memory.Disk{}), rand.New(rand.NewPCG(seed, 1))

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
 )
 
@@ -15,7 +16,7 @@ func TestTableIsAMap(t *testing.T) {
 	if testing.Short() {
 		t.Skip("makes 60,000 changes, in one goroutine")
 	}
-	for seed := range uint64(20) {
+	for seed := range seeded.Range(t, 20) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		table, want := newTable(), make(map[string]*core.App)
 		names := 1 + r.IntN(1000)

@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 	"github.com/firebreak-dev/firebreak/router/directory"
 )
 
@@ -367,7 +368,7 @@ func withoutDigest(h *history, app string) (bool, instant.Instant) {
 
 func TestPruningIsSoundInRandomHistories(t *testing.T) {
 	total := 0
-	for seed := range uint64(400) {
+	for seed := range seeded.Range(t, 400) {
 		bad, all := wrong(seed, 300, byRule)
 		if bad > 0 {
 			t.Fatalf("seed %d: %d of %d prunes left out an app that the region had", seed, bad, all)

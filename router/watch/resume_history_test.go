@@ -13,6 +13,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
@@ -320,7 +321,7 @@ func (h *history) settle(clients ...*client) {
 // client that starts without any.
 func TestWhoResumesEndsUpLikeWhoBeginsAnew(t *testing.T) {
 	resumed, continued := 0, uint64(0)
-	for seed := range uint64(1500) {
+	for seed := range seeded.Range(t, 1500) {
 		h := newHistory(seed)
 		for range 300 {
 			h.step()

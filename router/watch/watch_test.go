@@ -13,6 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -261,7 +262,7 @@ func TestMalformedMessageMarksItsApp(t *testing.T) {
 // the region's machines once the gateway is ready, the snapshot is complete and all events
 // have been read.
 func TestReadersConvergeInRandomHistories(t *testing.T) {
-	for seed := range uint64(300) {
+	for seed := range seeded.Range(t, 300) {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		r := watch.NewRegion("iad")
 		readers := map[watch.Subscriber]*reader{1: {}, 2: {}}

@@ -1,7 +1,6 @@
 package cli_test
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -175,22 +174,6 @@ func TestAnUnreachableAddressStandsThereOnce(t *testing.T) {
 		got := run(t, "", words(line, me...)...)
 		if got.code != 5 || strings.Count(got.err, name) > 1 || !strings.Contains(got.out+got.err, name) {
 			t.Errorf("%s: %v", line, got)
-		}
-	}
-}
-
-func TestContextsThatCannotBeReadAreNotReplaced(t *testing.T) {
-	if os.Geteuid() == 0 {
-		t.Skip("root reads every file")
-	}
-	dir := filepath.Join(t.TempDir(), "firebreak")
-	t.Setenv("XDG_CONFIG_HOME", filepath.Dir(dir))
-	if err := errors.Join(os.Mkdir(dir, 0o700), os.WriteFile(filepath.Join(dir, "contexts.toml"), []byte("current = \"prod\"\n"), 0)); err != nil {
-		t.Fatal(err)
-	}
-	for _, command := range []string{"context use dev", "context use prod", "status --context prod"} {
-		if got := run(t, "", words(command)...); got.code != 2 || !strings.Contains(got.err, "belongs to another user") {
-			t.Errorf("%s: %v", command, got)
 		}
 	}
 }

@@ -3,7 +3,6 @@ package e2e
 import (
 	"context"
 	"errors"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/internal/lab/store/diskfault"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
@@ -21,9 +21,10 @@ import (
 // newWorldOnFaultyDisk starts a fleet of processes that share a disk whose calls can be slow.
 func newWorldOnFaultyDisk(t *testing.T) (*world, *diskfault.Disk) {
 	t.Helper()
-	if _, err := exec.LookPath("gcc"); err != nil || testing.Short() {
-		t.Skip("builds the binary, and needs gcc for the faulty disk")
+	if testing.Short() {
+		t.Skip("builds the binary")
 	}
+	need.Program(t, "gcc")
 	binary, err := real.Build(t.Context(), "cmd/firebreak")
 	if err != nil {
 		t.Fatal(err)

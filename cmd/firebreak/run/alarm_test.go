@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/store/diskfault"
 )
 
@@ -20,7 +21,7 @@ func smallDisk(t *testing.T, dir string) diskfault.Small {
 	}
 	s, err := diskfault.MountSmall(dir, t.TempDir())
 	if errors.Is(err, syscall.EPERM) {
-		t.Skip("mounting needs privileges that this user lacks")
+		need.Missing(t, "the privilege to mount")
 	} else if err != nil {
 		t.Fatal(err)
 	}

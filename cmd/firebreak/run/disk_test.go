@@ -22,6 +22,7 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cli"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/run"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/store/diskfault"
 )
 
@@ -140,9 +141,7 @@ func (n *nodeProcess) stop() {
 // After a failed fsync, `firebreak run` ends with its own exit code. After the
 // supervisor has restarted it, all acknowledged writes are there.
 func TestFailedFsyncEndsRunWithItsOwnCode(t *testing.T) {
-	if _, err := exec.LookPath("gcc"); err != nil {
-		t.Skip("needs gcc, to compile the faulty disk")
-	}
+	need.Program(t, "gcc")
 	disk, err := diskfault.New(t.TempDir())
 	if err != nil {
 		t.Fatal(err)

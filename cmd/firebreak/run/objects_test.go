@@ -20,6 +20,7 @@ import (
 	"golang.org/x/time/rate"
 	"google.golang.org/grpc"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/s3test"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -88,7 +89,7 @@ func (n *nodeProcess) complete() time.Time {
 func (n *nodeProcess) child() int {
 	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", n.cmd.Process.Pid))
 	if err != nil || len(threads) == 0 {
-		n.t.Skipf("needs a kernel that lists children: %v", err)
+		need.Missing(n.t, "a kernel that lists a process's children: %v", err)
 	}
 	for _, path := range threads {
 		b, _ := os.ReadFile(path) // the thread may have ended

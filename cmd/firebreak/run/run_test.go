@@ -20,6 +20,7 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/run"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 // host provides certificates, directories and configuration files for roles.
@@ -305,7 +306,7 @@ func TestReadOnlyFileSystemIsNamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := unix.Mount("tmpfs", mount, "tmpfs", unix.MS_RDONLY, ""); errors.Is(err, unix.EPERM) {
-		t.Skip("mounting needs privileges that this user lacks")
+		need.Missing(t, "the privilege to mount")
 	} else if err != nil {
 		t.Fatal(err)
 	}

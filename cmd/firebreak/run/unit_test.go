@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 )
 
@@ -69,10 +70,7 @@ func TestUnitsStartTheirRoleFromItsFile(t *testing.T) {
 }
 
 func TestSystemdAcceptsTheUnits(t *testing.T) {
-	analyze, err := exec.LookPath("systemd-analyze")
-	if err != nil {
-		t.Skip("systemd-analyze is not installed")
-	}
+	analyze := need.Program(t, "systemd-analyze")
 	binary, err := os.Executable() // any existing program
 	if err != nil {
 		t.Fatal(err)

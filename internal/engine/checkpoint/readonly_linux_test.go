@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 // With the packaged systemd unit, every directory outside of the node's data
@@ -17,7 +18,7 @@ import (
 func TestAReadOnlyDirectoryIsNamedWithTheRemedy(t *testing.T) {
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", syscall.MS_RDONLY, ""); err != nil {
-		t.Skipf("needs a file system that is read-only: %v", err)
+		need.Missing(t, "the privilege to mount: %v", err)
 	}
 	t.Cleanup(func() {
 		if err := syscall.Unmount(dir, 0); err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/live"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 const (
@@ -84,7 +85,7 @@ func TestIdsNeverRepeatAfterAKillUnderTheUnit(t *testing.T) {
 		return exec.Command("unshare", append([]string{"--mount", "--pid", "--fork", "--kill-child", "sh", "-c", unitProc, program}, args...)...)
 	}
 	if out, err := under("true").CombinedOutput(); err != nil {
-		t.Skipf("only root may mount /proc: %v: %s", err, out)
+		need.Missing(t, "the privilege to mount /proc: %v: %s", err, out)
 	}
 	idsNeverRepeat(t, under)
 }

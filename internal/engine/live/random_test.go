@@ -11,6 +11,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/live"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 )
 
 var queries = flag.Int("queries", 150, "how many random queries TestWatchedEqualsFresh watches")
@@ -136,7 +137,7 @@ func TestWatchedEqualsFresh(t *testing.T) {
 	if testing.Short() {
 		*queries = min(*queries, 50) // SQLite is slow with the race detector
 	}
-	for seed := range uint64(max(1, *queries/50)) {
+	for seed := range seeded.Range(t, max(1, *queries/50)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			if wrong := differ(t, seed, 50, 0); len(wrong) > 0 {

@@ -4,6 +4,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 func TestStartOfTheMachineIsKnownWithoutABootID(t *testing.T) {
@@ -12,7 +14,7 @@ func TestStartOfTheMachineIsKnownWithoutABootID(t *testing.T) {
 	}
 	first := now()
 	if first.at.IsZero() {
-		t.Skip("this system has no clock of the time since its start")
+		need.Missing(t, "a clock that counts from the boot")
 	}
 	for range 100 {
 		if again := parseStart(now().String()); !first.same(again) {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/live"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 )
 
 // The test makes sixty scripted writes and checks every watch after each: groups that
@@ -30,7 +31,7 @@ func TestTraceOfGroupsDuplicatesAndOuterJoins(t *testing.T) {
 	for _, sql := range queries {
 		readers = append(readers, n.watch(sql))
 	}
-	seed := rand.Uint64()
+	seed := seeded.First(t)
 	rnd := rand.New(rand.NewPCG(seed, 60))
 	apps := []string{"web", "db", "", "Web"}
 	write := func() string {

@@ -16,6 +16,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 )
 
 // wild generates random schemas, queries and writes.
@@ -230,7 +231,7 @@ func TestWatchedEqualsFreshOnAnySchema(t *testing.T) {
 	if testing.Short() {
 		seeds = 1
 	}
-	for seed := range seeds {
+	for seed := range seeded.Range(t, seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			runWild(t, seed)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 )
 
 // An outcome is identified by its first letter. Capital letters are faults; small letters
@@ -417,7 +418,7 @@ func TestLongHistoriesEndWell(t *testing.T) {
 	if testing.Short() {
 		seeds = 200
 	}
-	for seed := range seeds {
+	for seed := range seeded.Range(t, seeds) {
 		m := model{May: all, Kept: seed%3 == 0}
 		if seed%2 == 0 {
 			m.May.Destroy = 0

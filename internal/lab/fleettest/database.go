@@ -13,6 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/ops/query"
 	"github.com/firebreak-dev/firebreak/internal/serve/jsonvalue"
 	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
@@ -123,9 +124,7 @@ func (d *Database) File(name, text string) string {
 // SQLiteFile creates a database with the sqlite3 shell and returns its path.
 func (d *Database) SQLiteFile(sql string) string {
 	d.t.Helper()
-	if _, err := exec.LookPath("sqlite3"); err != nil {
-		d.t.Skip("needs the sqlite3 shell to make another program's database")
-	}
+	need.Program(d.t, "sqlite3")
 	path := filepath.Join(d.t.TempDir(), "other ?#%.db")
 	cmd := exec.Command("sqlite3", "-bail", path)
 	cmd.Stdin = strings.NewReader(sql)

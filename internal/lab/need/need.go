@@ -11,12 +11,21 @@ import (
 	"testing"
 )
 
+// The reason of a skipped test begins with one of these. The command cmd/lab/skipped reads them.
+const (
+	MissingPrefix = "missing: "
+	RequestPrefix = "on request: "
+)
+
+// All reports whether every test must run.
+func All() bool { return os.Getenv("NEED_ALL") != "" }
+
 // Missing ends the test, because the host lacks something. The text names that thing, and how to
 // get it if there is a way.
 func Missing(t testing.TB, format string, args ...any) {
 	t.Helper()
-	reason := "missing: " + fmt.Sprintf(format, args...)
-	if os.Getenv("NEED_ALL") != "" {
+	reason := MissingPrefix + fmt.Sprintf(format, args...)
+	if All() {
 		t.Fatal(reason)
 	}
 	t.Skip(reason)
@@ -41,4 +50,11 @@ func Root(t testing.TB, purpose string) {
 	if os.Geteuid() != 0 {
 		Missing(t, "root, to %s", purpose)
 	}
+}
+
+// Request skips a test that is no part of make test, such as a measurement. how says how to run it.
+// Every other test that never runs fails CI.
+func Request(t testing.TB, how string) {
+	t.Helper()
+	t.Skip(RequestPrefix + how)
 }

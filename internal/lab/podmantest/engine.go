@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 //go:embed engine
@@ -52,7 +54,7 @@ func newCgroup(t testing.TB) string {
 	}
 	dir, err := os.MkdirTemp(root, "podmantest")
 	if err != nil {
-		t.Skipf("Podman needs a control group of its own: %v", err)
+		need.Missing(t, "a control group for Podman: %v", err)
 	}
 	t.Cleanup(func() {
 		var groups []string

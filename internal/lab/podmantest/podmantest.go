@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 )
 
@@ -96,14 +97,14 @@ func Require(t testing.TB) (docker string) {
 				return path
 			}
 		}
-		t.Skipf("%s is not installed: run .ci/deps", name)
+		need.Missing(t, "the program %s (run make deps)", name)
 		return ""
 	}
 	for _, name := range []string{"podman", "runc", "iptables", "busybox", "ip", "/usr/lib/cni/bridge"} {
 		find(name, "/usr/sbin")
 	}
 	if out, err := exec.Command("unshare", "--net", "--mount", "--pid", "--fork", "true").CombinedOutput(); err != nil {
-		t.Skipf("Podman needs namespaces of its own, which only root can make: %v: %s", err, out)
+		need.Missing(t, "root, to make namespaces for Podman: %v: %s", err, out)
 	}
 	return find("docker", proxy.Tools())
 }

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 const bucket = "copies"
@@ -74,7 +75,7 @@ func program(t testing.TB) string {
 			return path
 		}
 	}
-	t.Skip("no S3 server here: make deps")
+	need.Missing(t, "an S3 server (run make deps)")
 	return ""
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/internal/ops/bootstrap"
 	"github.com/firebreak-dev/firebreak/internal/ops/host"
@@ -73,9 +74,10 @@ func newHost(t *testing.T, name string) *testHost {
 
 // newFleet returns the first host of a fleet, with a node of region iad.
 func newFleet(t *testing.T) *testHost {
-	if _, err := exec.LookPath("flock"); err != nil || testing.Short() {
-		t.Skip("it runs processes, and needs flock")
+	if testing.Short() {
+		t.Skip("it runs processes")
 	}
+	need.Program(t, "flock")
 	path, err := program()
 	must(t, err)
 	bin := t.TempDir()

@@ -178,7 +178,7 @@ func FuzzFiles(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		if strings.HasPrefix(text, "\x1f\x8b") {
-			t.Skip("a damaged archive ends the load")
+			return // a damaged archive ends the load
 		}
 		for _, kind := range []string{"csv", "ndjson"} {
 			var src load.Source = ndjson(t, text)

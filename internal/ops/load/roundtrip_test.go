@@ -13,6 +13,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 	"github.com/firebreak-dev/firebreak/internal/ops/query"
 	"github.com/firebreak-dev/firebreak/internal/ops/shell"
 	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
@@ -46,7 +47,7 @@ func anyNumber(r *rand.Rand) record.Value {
 // empty text stay apart, and the text `007` stays a text, in CSV and in NDJSON.
 func TestWhatIsPrintedCanBeImported(t *testing.T) {
 	n := startTarget(t)
-	const seed = 7
+	seed := seeded.First(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	var sql strings.Builder
 	literal := func(v record.Value) string {

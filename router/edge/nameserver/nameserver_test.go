@@ -15,6 +15,7 @@ import (
 	"github.com/miekg/dns"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/routertest"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
@@ -170,7 +171,7 @@ func TestItAnswersOnIPv6(t *testing.T) {
 	f := start(t, unlimited)
 	var err error
 	if f.server, err = Open(Config{Listen: netip.MustParseAddrPort("[::1]:0"), Domain: "fleet.test", Rate: unlimited, Catalog: f.catalog}); err != nil {
-		t.Skipf("this host has no IPv6: %v", err)
+		need.Missing(t, "IPv6 on loopback: %v", err)
 	}
 	routertest.Run(t, f.server.Run)
 	f.Set("web", healthy("iad", "a", "10.0.0.1"))

@@ -18,6 +18,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab/alone"
 	"github.com/firebreak-dev/firebreak/internal/lab/corrosiontest"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 )
 
@@ -128,13 +129,11 @@ func patient(t *testing.T, dir string) []string {
 	return append(os.Environ(), "GUIDE_PROGRAM="+filepath.Join(bin, "firebreak"), "PATH="+again+":"+bin+":"+os.Getenv("PATH"))
 }
 
-// need skips a test where a tool that the pages use is missing.
-func need(t *testing.T, tools ...string) {
+// needPrograms ends the test if a program that the pages use is missing.
+func needPrograms(t *testing.T, tools ...string) {
 	t.Helper()
 	for _, tool := range tools {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("the commands need %s", tool)
-		}
+		need.Program(t, tool)
 	}
 }
 
@@ -158,7 +157,7 @@ func run(t *testing.T, cmd *exec.Cmd, want ...string) {
 }
 
 func TestGuidesForOneHostWorkAsPasted(t *testing.T) {
-	need(t, "bash", "curl", "sqlite3")
+	needPrograms(t, "bash", "curl", "sqlite3")
 	dir := workplace(t)
 	text := "trap 'kill $(jobs -p); wait' EXIT\n" + script(t, directoryPages)
 	text = strings.NewReplacer("127.0.0.1", loopback.Host(), "--for 1s", "--for 5s").Replace(text)
@@ -169,7 +168,7 @@ func TestGuidesForOneHostWorkAsPasted(t *testing.T) {
 
 // A reader of this page has a region on one host, and a Corrosion agent: here its mock.
 func TestCorrosionGuideWorksAsPasted(t *testing.T) {
-	need(t, "bash", "curl", "sqlite3", "sed")
+	needPrograms(t, "bash", "curl", "sqlite3", "sed")
 	dir := workplace(t)
 	agent := corrosiontest.Start(t, corrosiontest.Config{Schema: `CREATE TABLE machines (
 		id TEXT NOT NULL PRIMARY KEY, app TEXT NOT NULL DEFAULT '', region TEXT NOT NULL DEFAULT '')`})
@@ -189,7 +188,7 @@ func TestCorrosionGuideWorksAsPasted(t *testing.T) {
 
 // A reader's shell goes on after a command has failed, so the blocks must stop by themselves.
 func TestCorrosionGuideStopsAtAFailedComparison(t *testing.T) {
-	need(t, "bash")
+	needPrograms(t, "bash")
 	text, err := os.ReadFile(filepath.Join(guides, "from-corrosion.md"))
 	if err != nil {
 		t.Fatal(err)
@@ -245,7 +244,7 @@ workerd() {
 
 func TestGuidesForTheDemoWorkAsPasted(t *testing.T) {
 	alone.Require(t) // dev checks how late its edges are
-	need(t, "bash")
+	needPrograms(t, "bash")
 	dir := workplace(t)
 	cmd := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", terminals+script(t, demoPages))
 	cmd.Dir, cmd.Env = dir, append(patient(t, dir), "XDG_STATE_HOME="+dir, "FIREBREAK_DEV=")

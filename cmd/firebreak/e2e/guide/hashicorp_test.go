@@ -38,12 +38,12 @@ export NOMAD_TOKEN=$(nomad acl bootstrap -t '{{.SecretID}}')`
 const hashicorp = "../../../../.tools/hashicorp/bin/"
 
 func TestConsulGuideWorksAsPasted(t *testing.T) {
-	need(t, hashicorp+"consul")
+	needPrograms(t, hashicorp+"consul")
 	onWorker(t, page{name: "consul.md", before: startConsul}, "\n  source consul answers\n")
 }
 
 func TestNomadGuideWorksAsPasted(t *testing.T) {
-	need(t, hashicorp+"nomad")
+	needPrograms(t, hashicorp+"nomad")
 	slow := []string{`"5s"`, `"1h"`} // so that a busy machine cannot miss the state stopping
 	onWorker(t, page{name: "nomad.md", before: startNomad, means: slow}, "\n  source nomad answers\n")
 }

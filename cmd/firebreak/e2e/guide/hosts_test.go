@@ -12,6 +12,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 // A reader of these pages sets up a fleet with tokens, and goes on with it.
@@ -123,10 +125,8 @@ func hostsOf(first, script string) (hosts []string) {
 // onHosts pastes pages on one of the hosts that they name, and wants each of the words in the output.
 func onHosts(t *testing.T, reader string, pages []page, want ...string) {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("only root can make network namespaces")
-	}
-	need(t, "unshare", "nsenter", "pivot_root", "ip", "setpriv", "useradd", "curl", "sqlite3", "python3")
+	need.Root(t, "make network namespaces")
+	needPrograms(t, "unshare", "nsenter", "pivot_root", "ip", "setpriv", "useradd", "curl", "sqlite3", "python3")
 	dir := workplace(t)
 	if err := buildPrevious(); err != nil {
 		t.Fatal(err)

@@ -22,7 +22,7 @@ firebreak() { [ "$FAULT $last" != "alarm h2" ] || return 4; }
 `
 
 func TestRestartStopsAtTheFirstHostThatDoesNotComeBack(t *testing.T) {
-	need(t, "bash")
+	needPrograms(t, "bash")
 	function := regexp.MustCompile(`(?ms)^restart\(\) \{.*?^\}\n`).FindString(script(t, []page{{name: "upgrade.md"}}))
 	for fault, want := range map[string][]string{"none": {"h1", "h2", "h3"}, "key": {"h1"}, "start": {"h1", "h2"}, "alarm": {"h1", "h2"}} {
 		// Without -e, as in a reader's shell.

@@ -15,7 +15,7 @@ until eval "$line" | grep ' | web '; do kill -0 $dev; sleep 0.2; done
 `
 
 func TestSQLGuideWorksAsPasted(t *testing.T) {
-	need(t, "bash", "psql")
+	needPrograms(t, "bash", "psql")
 	dir := workplace(t)
 	text := script(t, []page{{name: "sql.md", means: []string{
 		"firebreak dev --traffic 20/s", devForSQL,

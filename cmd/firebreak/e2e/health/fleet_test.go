@@ -18,6 +18,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/internal/lab/store/diskfault"
 
@@ -59,7 +60,7 @@ func newFleet(t *testing.T, names ...string) *fleet {
 	if testing.Short() {
 		t.Skip("starts a fleet of processes, and waits for their alarms")
 	} else if noNamespace != nil {
-		t.Skipf("needs root and ip(8) for network namespaces: %v", noNamespace)
+		need.Missing(t, "root and ip, to make network namespaces: %v", noNamespace)
 	}
 	f := &fleet{t: t, dir: t.TempDir(), subnet: fmt.Sprintf("10.0.%d", fleets.Add(1))}
 	var err error

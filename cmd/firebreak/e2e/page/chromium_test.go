@@ -18,6 +18,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 // browser is a headless Chromium, spoken to by pipes. It can reach loopback only.
@@ -52,10 +54,7 @@ type message struct {
 // openBrowser starts Chromium, or skips the test where there is none.
 func openBrowser(t *testing.T) *browser {
 	t.Helper()
-	path, err := exec.LookPath("chromium-headless-shell")
-	if err != nil {
-		t.Skip("chromium-headless-shell is not installed: .ci/deps does that on Debian")
-	}
+	path := need.Program(t, "chromium-headless-shell")
 	fromUs, toChild, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)

@@ -22,6 +22,7 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/dev"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/run"
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 // devFleet is a running firebreak dev.
@@ -151,7 +152,7 @@ const axe = "../../../../.tools/axe/node_modules/axe-core/axe.min.js"
 func readChecker(t *testing.T) string {
 	source, err := os.ReadFile(axe)
 	if err != nil {
-		t.Log("without a check of accessibility: .ci/deps installs axe-core")
+		t.Run("accessibility", func(t *testing.T) { need.Missing(t, "axe-core (run make deps)") })
 	}
 	return string(source)
 }

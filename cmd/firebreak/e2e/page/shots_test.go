@@ -16,6 +16,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/router/history"
 )
 
@@ -30,7 +31,7 @@ var (
 //	go test ./cmd/firebreak/e2e/page -run Shots -timeout 20m -shots DIR
 func TestShots(t *testing.T) {
 	if *shots == "" {
-		t.Skip("only with -shots")
+		need.Request(t, "-shots DIR takes screenshots")
 	}
 	b, f := openBrowser(t), startDev(t, "--traffic", "20/s")
 	shoot := func(name string, width, height int, scheme string) { // height zero is the whole page

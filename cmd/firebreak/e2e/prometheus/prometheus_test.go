@@ -29,6 +29,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 // TestMain lets the test binary stand in for the program: as an edge, and as the process that
@@ -263,9 +264,7 @@ func needPrometheus(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts Prometheus")
 	}
-	if _, err := exec.LookPath("prometheus"); err != nil {
-		t.Skip("Prometheus is not installed: .ci/deps does that on Debian")
-	}
+	need.Program(t, "prometheus")
 }
 
 func TestPrometheusFindsTheFleetAndItsAlertsFire(t *testing.T) {

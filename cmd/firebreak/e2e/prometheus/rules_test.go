@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 const deployed = "../../../../deploy/"
@@ -199,10 +201,7 @@ func promtoolEvery(t *testing.T, interval, tests string) {
 // runTestFiles runs tests with Prometheus' own tool.
 func runTestFiles(t *testing.T, files ...string) {
 	t.Helper()
-	tool, err := exec.LookPath("promtool")
-	if err != nil {
-		t.Skip("Prometheus is not installed: .ci/deps does that on Debian")
-	}
+	tool := need.Program(t, "promtool")
 	if out, err := exec.CommandContext(t.Context(), tool, append([]string{"test", "rules"}, files...)...).CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}

@@ -20,9 +20,7 @@ const tripsOnOneMachine = `{{range apps}}{{range endpoints .}}
 {{if eq .Machine "poison"}}no_such_directive;{{end}}{{end}}{{end}}`
 
 func TestARowThatNginxRefusesStopsAtTheSecondEdge(t *testing.T) {
-	if _, err := proxy.Nginx.Program(); err != nil {
-		t.Skip(err)
-	}
+	programOf(t, proxy.Nginx)
 	w := newWorld(t, lab.Spec{Regions: []fleet.Region{"iad"}, Workers: 2, Globals: 1, Routers: 1})
 	w.change(0, start("web-1", "web"))
 	edges := []string{"e1", "e2", "e3", "e4"}

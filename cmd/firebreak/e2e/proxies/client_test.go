@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/router/edge/example"
 )
@@ -30,28 +31,32 @@ type client struct {
 
 const often = 40 * time.Millisecond
 
-// installed returns the proxies of this machine. On CI, one of Debian or PyPI that is missing
-// is an error.
+// installed returns the proxies of this machine, and reports the others as missing.
 func installed(t *testing.T) map[proxy.Kind]string {
 	kinds := map[proxy.Kind]string{}
 	for _, kind := range proxy.Kinds() {
-		if _, err := kind.Program(); err == nil {
-			kinds[kind] = ""
-		} else if kind == proxy.Traefik {
-			t.Logf("left out: %v", err)
-		} else {
-			missing(t, err)
+		if _, err := kind.Program(); err != nil {
+			goOnWithout(t, string(kind), err)
+			continue
 		}
+		kinds[kind] = ""
 	}
 	return kinds
 }
 
-func missing(t *testing.T, err error) {
+// goOnWithout reports a missing client in a subtest, so that the test still runs with the others.
+func goOnWithout(t *testing.T, client string, err error) {
+	t.Run(client, func(t *testing.T) { need.Missing(t, "%v", err) })
+}
+
+// programOf returns the path of a proxy without which the test cannot run.
+func programOf(t *testing.T, kind proxy.Kind) string {
 	t.Helper()
-	if os.Getenv("CI") != "" && os.Getuid() == 0 {
-		t.Fatalf("make deps has not installed everything: %v", err)
+	program, err := kind.Program()
+	if err != nil {
+		need.Missing(t, "%v", err)
 	}
-	t.Logf("left out (make deps installs it): %v", err)
+	return program
 }
 
 // clients returns a client for each proxy, and those that need none.
@@ -68,7 +73,7 @@ func (w *world) clients(kinds map[proxy.Kind]string) (all []client) {
 	w.t.Cleanup(calls.Close)
 	all = append(all, client{name: "grpc-go", every: often, request: calls.Call})
 	if _, err := exec.LookPath("dig"); err != nil {
-		missing(w.t, err)
+		goOnWithout(w.t, "dig", err)
 	} else {
 		all = append(all, client{name: "dig", byDNS: true, every: 3 * often, request: w.dig})
 	}
@@ -89,7 +94,7 @@ func (w *world) clients(kinds map[proxy.Kind]string) (all []client) {
 // if the library is not installed.
 func (w *world) proxyless() func(context.Context, fleet.App) (string, error) {
 	if _, err := os.Stat(filepath.Join(proxy.Tools(), "python", "grpc")); err != nil {
-		missing(w.t, err)
+		goOnWithout(w.t, "grpcio", err)
 		return nil
 	}
 	bootstrap, _ := example.Text("grpc-xds")

@@ -37,11 +37,7 @@ type oneHost struct {
 }
 
 func newOneHost(t *testing.T, kind proxy.Kind) *oneHost {
-	program, err := kind.Program()
-	if err != nil {
-		missing(t, err)
-		t.SkipNow()
-	}
+	program := programOf(t, kind)
 	t.Parallel()
 	h := &oneHost{Router: routertest.Start(t), t: t, program: program, dir: t.TempDir()}
 	h.listen = h.freeAddress()

@@ -108,10 +108,8 @@ func TestTheCommandRendersAppsAndRowsAndOutlivesTheirNodes(t *testing.T) {
 }
 
 func TestABadTemplateIsReportedEverywhereAndBadNamesStayText(t *testing.T) {
+	programOf(t, proxy.Nginx)
 	kinds := installed(t)
-	if _, ok := kinds[proxy.Nginx]; !ok {
-		t.Skip("nginx is not installed")
-	}
 	w := newWorld(t, lab.Spec{Regions: []fleet.Region{"iad"}, Workers: 1, Globals: 1, Routers: 1})
 	w.change(0, start("web-1", "web"))
 	w.startHost(proxy.Config{Proxies: kinds})
@@ -191,9 +189,10 @@ func (w *world) publishBadNames() {
 }
 
 func TestDevStartsAProxyForABrowser(t *testing.T) {
-	if _, err := proxy.HAProxy.Program(); err != nil || testing.Short() {
-		t.Skipf("it needs HAProxy, and time: %v", err)
+	if testing.Short() {
+		t.Skip("starts a fleet and HAProxy")
 	}
+	programOf(t, proxy.HAProxy)
 	t.Parallel()
 	binary, err := build()
 	if err != nil {

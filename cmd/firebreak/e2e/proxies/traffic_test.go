@@ -34,6 +34,8 @@ func TestEveryProxyRoutesWhileTheFleetChangesAndFails(t *testing.T) {
 	cfg := proxy.Config{Proxies: installed(t)}
 	if os.Getuid() == 0 { // libc asks only port 53
 		cfg.DNS = loopback.Host() + ":53"
+	} else {
+		goOnWithout(t, "libc", errors.New("root, to listen on port 53"))
 	}
 	w.startHost(cfg)
 	u := newUsers(w, w.clients(cfg.Proxies))

@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 		os.Exit(m.Run())
 	}
 	if out, err := inNamespaces("true").CombinedOutput(); err != nil {
-		noNamespace = fmt.Errorf("it needs root, unshare and ip for its namespaces: %w: %s", err, out)
+		noNamespace = fmt.Errorf("%w: %s", err, out)
 		os.Exit(m.Run())
 	}
 	dir, err := os.MkdirTemp("", "sources-")
@@ -68,12 +68,3 @@ var buildMachine = sync.OnceValues(func() (string, error) {
 	}
 	return path, nil
 })
-
-// missing skips a test that lacks a program. In CI, which installs them all, it fails the test.
-func missing(t *testing.T, err error) {
-	t.Helper()
-	if os.Getenv("CI") != "" && os.Getuid() == 0 {
-		t.Fatalf("make deps has not installed everything: %v", err)
-	}
-	t.Skipf("left out (make deps installs it): %v", err)
-}

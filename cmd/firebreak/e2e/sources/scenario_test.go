@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 )
 
@@ -44,7 +45,7 @@ func newScene(t *testing.T, open func(*world) system, pause time.Duration, kinds
 	proxies := map[proxy.Kind]string{}
 	for _, kind := range kinds {
 		if _, err := kind.Program(); err != nil {
-			missing(t, err)
+			need.Missing(t, "%v", err)
 		}
 		proxies[kind] = ""
 	}

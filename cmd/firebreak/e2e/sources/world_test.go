@@ -18,6 +18,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -46,7 +47,7 @@ func newWorld(t *testing.T) *world {
 		t.Skip("it starts many processes")
 	}
 	if noNamespace != nil {
-		t.Skip(noNamespace)
+		need.Missing(t, "root, unshare and ip, to make namespaces: %v", noNamespace)
 	}
 	t.Parallel()
 	w := &world{t: t, ip: fmt.Sprint("192.0.2.", worlds.Add(1))}
@@ -103,7 +104,7 @@ func (w *world) program(name string) string {
 			return path
 		}
 	}
-	missing(w.t, fmt.Errorf("%s is not installed", name))
+	need.Missing(w.t, "the program %s (run make deps)", name)
 	return ""
 }
 

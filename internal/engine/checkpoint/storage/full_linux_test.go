@@ -6,13 +6,14 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/s3test"
 )
 
 func TestAFullStorageIsNamedWithTheRemedy(t *testing.T) {
 	server := s3test.Start(t)
 	if err := syscall.Mount("tmpfs", server.Dir, "tmpfs", 0, "size=64k"); err != nil {
-		t.Skipf("needs a small file system: %v", err)
+		need.Missing(t, "the privilege to mount: %v", err)
 	}
 	t.Cleanup(func() {
 		if err := syscall.Unmount(server.Dir, syscall.MNT_DETACH); err != nil {

@@ -10,17 +10,17 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"golang.org/x/sys/unix"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 // Packets for a host that does not answer ARP stay in the send buffer for seconds. A send that waited
 // for room would wait that long, and drop nothing.
 func TestAFullSendBufferDropsPackets(t *testing.T) {
 	runtime.LockOSThread() // never unlocked, so the thread ends with the test, and its network too
-	if _, err := exec.LookPath("ip"); err != nil {
-		t.Skip("needs the program ip")
-	}
+	need.Program(t, "ip")
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
-		t.Skipf("needs a network namespace: %v", err)
+		need.Missing(t, "the privilege to make a network namespace: %v", err)
 	}
 	const script = "ip link add v0 type veth peer name v1 && ip addr add 192.0.2.1/24 dev v0 && ip link set v0 up && ip link set v1 up"
 	if out, err := exec.Command("sh", "-c", script).CombinedOutput(); err != nil {

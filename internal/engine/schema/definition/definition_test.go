@@ -12,6 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 )
 
 // items is a table that uses every feature of a definition.
@@ -64,7 +65,7 @@ func TestSetIsTheSameInAnyOrder(t *testing.T) {
 		all = append(all, d.Drop())
 	}
 	want := (&definition.Set{}).With(all...)
-	for seed := range uint64(50) {
+	for seed := range seeded.Range(t, 50) {
 		rand.New(rand.NewPCG(seed, 0)).Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 		got := (&definition.Set{}).With(all[:3]...).With(all[2:]...)
 		if diff := cmp.Diff(want.Assemble(), got.Assemble()); diff != "" || want.Hash() != got.Hash() {

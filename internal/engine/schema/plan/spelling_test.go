@@ -10,6 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/plan"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 )
 
 const spelled = `CREATE TABLE t (id VARCHAR(20) NOT NULL PRIMARY KEY, v TEXT DEFAULT 'Ab', price DECIMAL(10,2) DEFAULT -1,
@@ -74,7 +75,7 @@ func (r *region) ids() []uint64 {
 }
 
 func TestAnotherSpellingIsNoChange(t *testing.T) {
-	for seed := range uint64(12) {
+	for seed := range seeded.Range(t, 12) {
 		rnd, r := rand.New(rand.NewPCG(seed, 0)), region{t, &definition.Set{}}
 		again := func(sql string) string { return respell(rnd, sql) }
 		first := again(spelled)

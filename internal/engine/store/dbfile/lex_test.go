@@ -10,6 +10,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile/native"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 )
 
 // A statement that is let through holds no end of one outside of quotes and
@@ -57,7 +58,7 @@ func TestParametersAreThoseOfSQLite(t *testing.T) {
 		"?", "?1", "?2", "?07", "?3x", "?2e1", "?9.", ":a", ":b", "@a", "$a", "$a::b", ":a::b::c", "::", ":1", "@2b", "$a(b)", ":a(b,'c)", "$ü", ":_",
 		"x'00'", "'?1'", "':a'", "\"?\"", "[:a]", "`?`", "-- ?\n", "/* :a */", "1", "1e5", ".5", "0x1F", "a$b", ", ", ",", " ", "+", "(", ")", "-", "AS z", "\n",
 	}
-	seed := rand.Uint64()
+	seed := seeded.First(t)
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	accepted := 0
 	try := func(sql string) {

@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 	"github.com/firebreak-dev/firebreak/internal/lab/store/plain"
 )
 
@@ -35,7 +36,7 @@ func TestRandomSQLIsWhatPlainSQLiteDoes(t *testing.T) {
 		t.Skip("runs 500 transactions, one at a time")
 	}
 	var written, refused, nothing int
-	for seed := range uint64(20) {
+	for seed := range seeded.Range(t, 20) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			d := newDifferential(t, seed)
 			for range 25 {

@@ -11,14 +11,13 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/store/diskfault"
 )
 
 func faultyDisk(t *testing.T) *diskfault.Disk {
 	t.Helper()
-	if _, err := exec.LookPath("gcc"); err != nil {
-		t.Skip("needs gcc, to compile the faulty disk")
-	}
+	need.Program(t, "gcc")
 	d, err := diskfault.New(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
@@ -66,10 +65,7 @@ func wantSound(t *testing.T, path string) {
 // shell runs the sqlite3 program, which is older than the SQLite of the store.
 func shell(t *testing.T, path string, sql ...string) (string, error) {
 	t.Helper()
-	bin, err := exec.LookPath("sqlite3")
-	if err != nil {
-		t.Skip("needs the sqlite3 shell (Debian package sqlite3)")
-	}
+	bin := need.Program(t, "sqlite3")
 	out, err := exec.Command(bin, append([]string{"-batch", "-cmd", ".timeout 60000", path}, sql...)...).CombinedOutput()
 	return string(out), err
 }
@@ -193,7 +189,7 @@ func smallDisk(t *testing.T) diskfault.Small {
 	t.Helper()
 	disk, err := diskfault.MountSmall(t.TempDir(), t.TempDir())
 	if errors.Is(err, syscall.EPERM) {
-		t.Skip("mounting needs privileges that this user lacks")
+		need.Missing(t, "the privilege to mount")
 	} else if err != nil {
 		t.Fatal(err)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 )
 
 // kills returns how often a writing process is killed, with each durability.
@@ -137,7 +138,7 @@ func TestAcknowledgedWritesSurviveKill(t *testing.T) {
 	for name, env := range map[string][]string{"fsync": nil, "os": {childSync + "=1"}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			seed := rand.Uint64()
+			seed := seeded.First(t)
 			random := rand.New(rand.NewPCG(seed, 1))
 			t.Logf("seed %d", seed)
 			path := filepath.Join(t.TempDir(), "node.db")

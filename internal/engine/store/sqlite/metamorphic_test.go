@@ -16,6 +16,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 )
 
 // workload is what two starts of each of some nodes wrote over a few keys of every
@@ -120,7 +121,7 @@ func TestWorkloadEndsEqualHoweverItComes(t *testing.T) {
 	if testing.Short() {
 		seeds = 1
 	}
-	for seed := range seeds {
+	for seed := range seeded.Range(t, seeds) {
 		rng := rand.New(rand.NewPCG(seed, 5))
 		all := workload(t, rng)
 		plain := openAt(t, filepath.Join(t.TempDir(), "node.db"), sqlite.Config{Durability: sqlite.OS})

@@ -24,6 +24,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/ddl"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 // Databases that the last program with format 5 has written:
@@ -540,7 +541,7 @@ func TestUpgradeWithoutRoomSaysSo(t *testing.T) {
 		err = os.Truncate(path, 1<<42) // takes no room, and a copy of it would
 	}
 	if err != nil {
-		t.Skip("this file system has no such files: ", err)
+		need.Missing(t, "a file system with sparse files of 4 TiB: %v", err)
 	}
 	_, err = sqlite.Open(t.Context(), formerConfig(t, path, "a"))
 	if !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "free some space and start again") {

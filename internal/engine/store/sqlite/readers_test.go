@@ -17,6 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 func queryAs(db *sqlite.DB, ctx context.Context, sql string) (sqlite.Result, error) {
@@ -104,10 +105,7 @@ func TestQueryEndsWithItsCaller(t *testing.T) {
 // ends.
 func holdLog(t *testing.T, path string) (end func()) {
 	t.Helper()
-	bin, err := exec.LookPath("sqlite3")
-	if err != nil {
-		t.Skip("needs the sqlite3 shell (Debian package sqlite3)")
-	}
+	bin := need.Program(t, "sqlite3")
 	cmd := exec.Command(bin, "-batch", path)
 	in, err := cmd.StdinPipe()
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/ddl"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 )
 
 var schemaSeeds = flag.Int("schema-seeds", 3, "random histories of TestRandomSchemasEndEqual")
@@ -147,8 +148,8 @@ func TestRandomSchemasEndEqual(t *testing.T) {
 	if testing.Short() {
 		seeds, steps = 1, 50
 	}
-	for seed := range seeds {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { randomSchemas(t, uint64(seed), steps) })
+	for seed := range seeded.Range(t, seeds) {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { randomSchemas(t, seed, steps) })
 	}
 }
 
@@ -203,8 +204,8 @@ func TestNoValueIsLostWhateverNodesLoad(t *testing.T) {
 	if testing.Short() {
 		t.Skip("plays long histories, one step at a time")
 	}
-	for seed := range *schemaSeeds {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { keepValues(t, uint64(seed)) })
+	for seed := range seeded.Range(t, *schemaSeeds) {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { keepValues(t, seed) })
 	}
 }
 

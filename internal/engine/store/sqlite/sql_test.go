@@ -17,6 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 func TestExecRefusesByName(t *testing.T) {
@@ -332,10 +333,7 @@ func TestInterruptedStatementLeavesOthersAlone(t *testing.T) {
 // The file is any tool's to read, and only this process's to write. A write through the
 // `sqlite3` shell fails for want of a function that only this process has.
 func TestShellReadsAndCannotWrite(t *testing.T) {
-	shell, err := exec.LookPath("sqlite3")
-	if err != nil {
-		t.Skip("no sqlite3 on this machine")
-	}
+	shell := need.Program(t, "sqlite3")
 	path := filepath.Join(t.TempDir(), "node.db")
 	db := openAt(t, path, sqlite.Config{Views: []string{"CREATE VIEW web AS SELECT id FROM machines WHERE app = 'web'"}})
 	put(t, db, machine("w1", "m1", "web"))

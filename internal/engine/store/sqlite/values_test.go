@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/store/plain"
 )
 
@@ -226,10 +227,7 @@ func TestChangesViewTellsWhatStands(t *testing.T) {
 	if _, _, err := execute(db, t, "DELETE FROM _fb_changes"); err == nil {
 		t.Error("the view was written")
 	}
-	shell, err := exec.LookPath("sqlite3")
-	if err != nil {
-		t.Skip("no sqlite3 on this machine: only SQL of the store was tried")
-	}
+	shell := need.Program(t, "sqlite3")
 	out, err := exec.Command(shell, "-readonly", path, sql).CombinedOutput()
 	if lines := strings.Split(strings.TrimSpace(string(out)), "\n"); err != nil || len(lines) != 3 || lines[0] != "w2||machines|'w2', 'm''1'|0" {
 		t.Errorf("in the shell: %s, %v", out, err)

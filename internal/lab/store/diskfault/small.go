@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 // Small is a mounted file system of about ten megabytes, which can be full or read-only without
@@ -43,7 +45,7 @@ func MountTmpfs(t testing.TB, dir string) Small {
 		t.Fatal(err)
 	}
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=64m"); err != nil {
-		t.Skipf("mount a tmpfs: %v", err)
+		need.Missing(t, "the privilege to mount: %v", err)
 	}
 	s := Small{dir, "tmpfs"}
 	t.Cleanup(func() {

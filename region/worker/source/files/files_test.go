@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/region/worker"
 )
 
@@ -148,9 +149,7 @@ func TestCommandNeedsAFileThatOnlyItsOwnerCanWrite(t *testing.T) {
 	f.expect("a:80 b:81")
 	f.must(os.Chmod(f.file("a.toml"), 0o664))
 	f.expect("a:kept b:81", "chmod go-w")
-	if os.Getuid() != 0 {
-		t.Skip("only root can give a file to another user")
-	}
+	need.Root(t, "give a file to another user")
 	f.must(os.Chmod(f.file("a.toml"), 0o644))
 	f.must(os.Chown(f.file("a.toml"), 1234, 1234))
 	f.expect("a:kept b:81", "chown root")
