@@ -138,36 +138,35 @@ func TestImportRefusesWhatDoesNotFitBeforeItWrites(t *testing.T) {
 
 // corrosionSQL creates a database with the layout of Corrosion's files: each
 // replicated table has cr-sqlite's clock table, key table and triggers, and
-// there are the internal tables of cr-sqlite and the Corrosion agent.
+// there are the internal tables of cr-sqlite and the Corrosion agent. The import
+// reads only the names of these tables, so their columns are placeholders.
 const corrosionSQL = `
 PRAGMA journal_mode = WAL;
 CREATE TABLE machines (id TEXT NOT NULL PRIMARY KEY, app TEXT NOT NULL DEFAULT '', port INTEGER, doc TEXT);
 CREATE TABLE scratch (k TEXT PRIMARY KEY, v);
-CREATE TABLE crsql_site_id (site_id BLOB NOT NULL, ordinal INTEGER PRIMARY KEY);
-CREATE TABLE crsql_db_versions (site_id BLOB NOT NULL PRIMARY KEY, db_version INTEGER NOT NULL);
-CREATE TABLE crsql_master (key TEXT PRIMARY KEY, value ANY);
-CREATE TABLE crsql_tracked_peers (site_id BLOB NOT NULL, version INTEGER NOT NULL, seq INTEGER DEFAULT 0, tag INTEGER, event INTEGER, PRIMARY KEY (site_id, tag, event)) STRICT;
-CREATE TABLE machines__crsql_clock (key INTEGER NOT NULL, col_name TEXT NOT NULL, col_version INTEGER NOT NULL, db_version INTEGER NOT NULL, site_id INTEGER NOT NULL DEFAULT 0, seq INTEGER NOT NULL, ts TEXT NOT NULL DEFAULT '0', PRIMARY KEY (key, col_name)) WITHOUT ROWID, STRICT;
-CREATE TABLE machines__crsql_pks (__crsql_key INTEGER PRIMARY KEY, id);
-CREATE TABLE __corro_state (key TEXT NOT NULL PRIMARY KEY, value);
-CREATE TABLE __corro_schema (tbl_name TEXT NOT NULL, type TEXT NOT NULL, name TEXT NOT NULL, sql TEXT NOT NULL, source TEXT NOT NULL, PRIMARY KEY (tbl_name, type, name));
-CREATE TABLE __corro_bookkeeping (actor_id BLOB NOT NULL, start_version INTEGER NOT NULL, end_version INTEGER, db_version INTEGER, last_seq INTEGER, ts TEXT, PRIMARY KEY (actor_id, start_version)) WITHOUT ROWID;
-CREATE TABLE __corro_bookkeeping_gaps (actor_id BLOB NOT NULL, start INTEGER NOT NULL, end INTEGER NOT NULL, PRIMARY KEY (actor_id, start)) WITHOUT ROWID;
-CREATE TABLE __corro_buffered_changes ("table" TEXT NOT NULL, pk BLOB NOT NULL, cid TEXT NOT NULL, val ANY, col_version INTEGER NOT NULL, db_version INTEGER NOT NULL, site_id BLOB NOT NULL, seq INTEGER NOT NULL, cl INTEGER NOT NULL, version INTEGER NOT NULL, PRIMARY KEY (site_id, db_version, version, seq)) WITHOUT ROWID;
-CREATE TABLE __corro_members (actor_id BLOB PRIMARY KEY NOT NULL, address TEXT NOT NULL, foca_state JSON);
+CREATE TABLE crsql_site_id (x);
+CREATE TABLE crsql_db_versions (x);
+CREATE TABLE crsql_master (x);
+CREATE TABLE crsql_tracked_peers (x);
+CREATE TABLE machines__crsql_clock (x);
+CREATE TABLE machines__crsql_pks (x);
+CREATE TABLE __corro_state (x);
+CREATE TABLE __corro_schema (x);
+CREATE TABLE __corro_bookkeeping (x);
+CREATE TABLE __corro_bookkeeping_gaps (x);
+CREATE TABLE __corro_buffered_changes (x);
+CREATE TABLE __corro_members (x);
 INSERT INTO machines VALUES ('m1', 'web', 80, NULL), ('m2', 'web', NULL, '{"name":"two"}');
 INSERT INTO scratch VALUES ('k', 1);
-INSERT INTO machines__crsql_pks VALUES (1, 'm1'), (2, 'm2');
-INSERT INTO machines__crsql_clock (key, col_name, col_version, db_version, seq) VALUES (1, 'app', 1, 1, 0), (1, 'port', 1, 1, 1), (2, 'app', 1, 2, 0);
-CREATE TRIGGER machines__crsql_itrig AFTER INSERT ON machines WHEN crsql_internal_sync_bit() = 0 BEGIN SELECT crsql_after_insert('machines', NEW.id); END;
-CREATE TRIGGER machines__crsql_utrig AFTER UPDATE ON machines WHEN crsql_internal_sync_bit() = 0 BEGIN SELECT crsql_after_update('machines', NEW.id, OLD.id); END;
-CREATE TRIGGER machines__crsql_dtrig AFTER DELETE ON machines WHEN crsql_internal_sync_bit() = 0 BEGIN SELECT crsql_after_delete('machines', OLD.id); END;
+INSERT INTO machines__crsql_pks VALUES (1);
+INSERT INTO machines__crsql_clock VALUES (1);
+CREATE TRIGGER machines__crsql_itrig AFTER INSERT ON machines BEGIN SELECT function_of_an_extension(); END;
 `
 
 func TestImportOfACorrosionDatabase(t *testing.T) {
 	n := startTarget(t)
-	// The triggers call functions that only cr-sqlite has, so the rows are
-	// inserted before the triggers exist.
+	// Like cr-sqlite's triggers, the trigger calls a function that we lack. So the
+	// rows are inserted before it exists.
 	path := n.SQLiteFile(corrosionSQL)
 	got := n.corrosion(path)
 	if c := got.tables; got.code != 0 || len(c) != 1 || c["machines"].Changed != 2 {
@@ -183,7 +182,7 @@ func TestImportOfACorrosionDatabase(t *testing.T) {
 		t.Error(got)
 	}
 	// A backup for another version of Corrosion has no clock tables.
-	path = n.SQLiteFile("CREATE TABLE machines (id TEXT NOT NULL PRIMARY KEY); CREATE TABLE __corro_state (key TEXT NOT NULL PRIMARY KEY, value);")
+	path = n.SQLiteFile("CREATE TABLE machines (id TEXT NOT NULL PRIMARY KEY); CREATE TABLE __corro_state (x);")
 	if got := n.corrosion(path); got.code != 2 || !strings.Contains(got.err, "'firebreak import sqlite' to import all tables") {
 		t.Error(got)
 	}
