@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 // Every driver plays the same script, and prints a line for each step.
@@ -35,34 +36,46 @@ const listTables = `SELECT table_name FROM information_schema.tables
 // installed is where .ci/deps puts the drivers.
 const installed = "../../../../.tools/postgres"
 
-// programs are the drivers of other languages than Go.
-var programs = []struct {
-	name, needs string
-	command     []string
-}{
+// program is a script that uses a driver of another language than Go.
+type program struct {
+	name    string
+	needs   string // the driver's path below installed
+	command []string
+}
+
+func java(name, file string) program {
+	return program{name, "postgresql.jar", []string{"java", "-XX:TieredStopAtLevel=1", "-Dfile.encoding=UTF-8", "-Dstdout.encoding=UTF-8", file}}
+}
+
+var programs = []program{
 	{"psycopg", "python/psycopg", []string{"python3", "testdata/client.py", "psycopg"}},
 	{"psycopg2", "python/psycopg2", []string{"python3", "testdata/client.py", "psycopg2"}},
 	{"asyncpg", "python/asyncpg", []string{"python3", "testdata/client.py", "asyncpg"}},
 	{"node-postgres", "node_modules/pg", []string{"node", "testdata/client.js"}},
-	{"jdbc", "postgresql.jar", []string{"java", "-XX:TieredStopAtLevel=1", "-Dfile.encoding=UTF-8", "-Dstdout.encoding=UTF-8", "testdata/Client.java"}},
+	java("jdbc", "testdata/Client.java"),
 }
 
 // drivers plays one phase of the script with each driver.
 func (w *world) drivers(t *testing.T, phase, want string) {
 	for _, p := range programs {
-		t.Run(p.name, func(t *testing.T) {
-			need(t, p.command[0])
-			if _, err := os.Stat(filepath.Join(installed, p.needs)); err != nil {
-				t.Skipf("%s is not installed: run make deps", p.name)
-			}
-			prints(t, want, func() string { return w.run(t, append(p.command, phase)) })
-		})
+		w.check(t, p, want, phase)
 	}
 	for _, d := range goDrivers {
 		t.Run(d.name, func(t *testing.T) {
 			prints(t, want, func() string { return w.play(t, d, phase) })
 		})
 	}
+}
+
+// check runs a program in a subtest, and compares its output.
+func (w *world) check(t *testing.T, p program, want string, args ...string) {
+	t.Run(p.name, func(t *testing.T) {
+		need.Program(t, p.command[0])
+		if _, err := os.Stat(filepath.Join(installed, p.needs)); err != nil {
+			need.Missing(t, "the driver %s (run make deps)", p.needs)
+		}
+		prints(t, want, func() string { return w.run(t, append(p.command, args...)) })
+	})
 }
 
 // prints compares what a script prints. On a busy machine a transaction can exceed the write
@@ -108,11 +121,4 @@ func environment() (env []string) {
 		}
 	}
 	return env
-}
-
-func need(t *testing.T, program string) {
-	t.Helper()
-	if _, err := exec.LookPath(program); err != nil {
-		t.Skipf("%s is not installed: run make deps", program)
-	}
 }

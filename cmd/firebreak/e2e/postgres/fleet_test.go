@@ -137,6 +137,10 @@ func must(t *testing.T, err error) {
 // All clients share one fleet: first whole, then without the region syd.
 func TestClients(t *testing.T) {
 	w := start(t)
+	t.Run("catalog", func(t *testing.T) {
+		w.driversReadTheCatalog(t)
+		t.Run("psql", w.psqlReadsTheCatalog)
+	})
 	t.Run("alive", func(t *testing.T) {
 		w.drivers(t, "alive", whileAlive)
 		t.Run("psql", w.psqlWhileAlive)

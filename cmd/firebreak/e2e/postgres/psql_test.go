@@ -11,13 +11,13 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 )
 
 // psql returns a psql that prints bare rows, and errors with their SQLSTATE. It goes on after errors.
 func psql(t *testing.T, url string, args ...string) *exec.Cmd {
-	need(t, "psql")
-	cmd := exec.CommandContext(t.Context(), "psql", append([]string{url, "--no-psqlrc", "--no-password", "-At", "-v", "VERBOSITY=verbose"}, args...)...)
+	cmd := exec.CommandContext(t.Context(), need.Program(t, "psql"), append([]string{url, "--no-psqlrc", "--no-password", "-At", "-v", "VERBOSITY=verbose"}, args...)...)
 	cmd.Env = append(environment(), "LC_ALL=C.UTF-8")
 	return cmd
 }

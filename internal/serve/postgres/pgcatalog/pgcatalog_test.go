@@ -115,8 +115,9 @@ func examples(tb testing.TB, path string) (file, header string, all []example) {
 	return string(data), paragraphs[0], all
 }
 
-// The answers were compared with those of PostgreSQL 15 for the same tables. They differ in what
+// The answers were compared with those of PostgreSQL 15 or 18 for the same tables. They differ in what
 // only PostgreSQL has, such as its system tables, sizes and privileges, and in the order of unsorted rows.
+// All statements are our own. The tests in cmd/firebreak/e2e/postgres run the real clients.
 func TestToolsGetTheirAnswers(t *testing.T) {
 	s := session(t, fleetSchema)
 	paths, _ := filepath.Glob("testdata/*.txt")

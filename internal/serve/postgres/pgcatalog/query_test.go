@@ -141,7 +141,7 @@ func TestWhatTheCatalogCannotAnswerIsAnError(t *testing.T) {
 // FuzzQuery wants an error with a code, or an answer that a client can get.
 func FuzzQuery(f *testing.F) {
 	s := session(f, fleetSchema)
-	paths, _ := filepath.Glob("testdata/[dgj]*.txt")
+	paths, _ := filepath.Glob("testdata/*.txt")
 	for _, path := range paths {
 		_, _, all := examples(f, path)
 		for _, e := range all {

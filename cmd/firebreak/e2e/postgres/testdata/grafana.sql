@@ -11,7 +11,7 @@ SELECT quote_ident(table_name) AS "table" FROM information_schema.tables
 WHERE table_schema IN (
   SELECT trim(path[n]) FROM generate_series(1, 2) AS n, string_to_array(current_setting('search_path'), ',') path)
 ORDER BY 1
--- matches: ^table, bulk, fleet_current, .*fleet_machines, .*pets, things$
+-- matches: ^table, "Größe ""x""", bulk, crates, fleet_current, .*fleet_machines, .*pets, things$
 
 SELECT column_name AS "column", data_type AS "type" FROM information_schema.columns WHERE table_name = (parse_ident('public.pets'))[2]
 -- matches: ^column\|type, (region\|text, )?name\|text, legs\|bigint, kilos\|double precision$
