@@ -12,9 +12,9 @@ import (
 )
 
 // libraries are the packages that users import into their own programs.
-var libraries = []string{"router/catalog", "router/resolver"}
+var libraries = []string{"region/worker", "region/worker/check", "router/catalog", "router/resolver"}
 
-// Users' proxies must compile with every later release, also where nothing in this module
+// Users' programs must compile with every later release, also where nothing in this module
 // calls a function. testdata/api.txt has all that their releases exported.
 func TestLibrariesKeepTheirAPI(t *testing.T) {
 	file := filepath.Join("testdata", "api.txt")
