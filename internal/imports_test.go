@@ -26,6 +26,17 @@ func TestTiersNeverImportEachOther(t *testing.T) {
 	}
 }
 
+func TestLibrariesLinkNeitherCanariesNorAlarms(t *testing.T) {
+	for _, server := range []string{"router/canary", "internal/fleet/alarm"} {
+		find(t, server) // a package that moves must not escape the rule
+		for _, library := range libraries {
+			if slices.Contains(find(t, library).Deps, module+"/"+server) {
+				t.Errorf("%s depends on %s, which only servers need", library, server)
+			}
+		}
+	}
+}
+
 // floors lists the folders from the ground up.
 var floors = [][]string{
 	{"proto"},

@@ -23,6 +23,7 @@ type pkg struct {
 	Dir        string
 	GoFiles    []string
 	Imports    []string
+	Deps       []string // direct and indirect imports
 	Module     struct{ Path string }
 }
 
@@ -61,7 +62,7 @@ func (p pkg) files(t *testing.T) (*token.FileSet, []*ast.File) {
 }
 
 var list = sync.OnceValues(func() ([]pkg, error) {
-	cmd := exec.Command("go", "list", "-json=ImportPath,Dir,GoFiles,Imports,Module", module+"/...")
+	cmd := exec.Command("go", "list", "-json=ImportPath,Dir,GoFiles,Imports,Deps,Module", module+"/...")
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
@@ -89,6 +90,18 @@ func packages(t *testing.T) []pkg {
 		t.Fatalf("go list: %v", err)
 	}
 	return pkgs
+}
+
+// find returns the package with a path, which must exist.
+func find(t *testing.T, path string) pkg {
+	t.Helper()
+	for _, p := range packages(t) {
+		if p.path() == path {
+			return p
+		}
+	}
+	t.Fatalf("there is no package %s", path)
+	return pkg{}
 }
 
 // within reports whether path is root or lies below it.

@@ -32,6 +32,7 @@ var pure = []string{
 	"internal/fleet/presence",
 	"internal/fleet/coverage",
 	"internal/fleet/trait",
+	"internal/fleet/validity",
 	"internal/fleet/alarm",
 	"internal/engine/replica",
 	"region/handover",

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/netip"
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 )
@@ -42,6 +43,9 @@ const (
 	MaxDomain     = 100 // leaves room for machine, region and app in a name of DNS
 	MaxMetadata   = 16 << 10
 )
+
+// MaxPatience is the longest time that a proxy may ask routers to wait for its check of a change.
+const MaxPatience = 5 * time.Second
 
 // CheckFleet returns an error if s is not a valid fleet name.
 func CheckFleet(s string) error { return checkName("fleet", s, MaxFleetName, "-") }

@@ -12,7 +12,7 @@ import (
 // The time within which a proxy says that it answers.
 const (
 	DefaultPatience = 250 * time.Millisecond
-	MaxPatience     = 5 * time.Second
+	MaxPatience     = fleet.MaxPatience
 )
 
 const (

@@ -6,13 +6,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/statefile"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
-	"github.com/firebreak-dev/firebreak/router/canary"
 )
 
 const (
-	maxAliveWithin = canary.MaxPatience
+	maxAliveWithin = fleet.MaxPatience
 	maxFailure     = 256 // bytes of the error of Config.Alive that the router gets
 )
 

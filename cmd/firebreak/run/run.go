@@ -23,6 +23,7 @@ import (
 	"github.com/firebreak-dev/firebreak/global"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/cpus"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
@@ -177,7 +178,7 @@ func (s *process) readFiles(f config.File) (err error) {
 	if s.identity != nil {
 		return err
 	}
-	id, idErr := identity.Open(identity.Config{Files: s.TLS.Files(), Logger: s.log, Metrics: s.registry})
+	id, idErr := identity.Open(identity.Config{Files: s.TLS.Files(), Logger: s.log, Metrics: s.registry, Explain: alarm.OfCertificate})
 	if idErr == nil {
 		s.identity = id
 	}

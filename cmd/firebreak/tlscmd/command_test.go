@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/tlscmd"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 )
@@ -97,8 +98,8 @@ func TestTLSRenewAsksForNothingTheCertificateSays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(old.Alarms()) != 1 {
-		t.Errorf("alarms of a certificate that ends: %q", old.Alarms())
+	if alarms := alarm.OfCertificate(old.Facts(""), time.Now()); len(alarms) != 1 {
+		t.Errorf("alarms of a certificate that ends: %q", alarms)
 	}
 	if got := run(t, "renew", f.Cert, "--dir", dir, "--ttl", "90d"); got.code != 0 {
 		t.Fatal(got)
@@ -107,8 +108,9 @@ func TestTLSRenewAsksForNothingTheCertificateSays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s.ID() != old.ID() || len(s.Alarms()) > 0 || time.Until(s.NotAfter()) < 89*24*time.Hour {
-		t.Errorf("renewed: %v until %v, alarms %q", s.ID(), s.NotAfter(), s.Alarms())
+	alarms := alarm.OfCertificate(s.Facts(""), time.Now())
+	if s.ID() != old.ID() || len(alarms) > 0 || time.Until(s.NotAfter()) < 89*24*time.Hour {
+		t.Errorf("renewed: %v until %v, alarms %q", s.ID(), s.NotAfter(), alarms)
 	}
 	cert, err := s.Public().GetCertificate(nil)
 	if err != nil || !slices.Equal(cert.Leaf.DNSNames, []string{"db.example.com"}) || len(cert.Leaf.IPAddresses) != 1 {

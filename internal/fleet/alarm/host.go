@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/validity"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 )
 
@@ -30,6 +31,11 @@ func FindingsOf(f *clusterv1.Facts) (out Findings) {
 	return append(out, FindingsFromProto(f.GetAlarms())...)
 }
 
+// OfCertificate returns the texts of the findings about a certificate at a time, each with its remedy.
+func OfCertificate(c *clusterv1.Certificate, now time.Time) []string {
+	return FindingsOf(&clusterv1.Facts{ClockUnixMs: now.UnixMilli(), Certificate: c}).Texts()
+}
+
 func (a *Findings) raiseDisk(d *clusterv1.Disk) {
 	switch {
 	case d.GetWriteError() != "":
@@ -43,17 +49,15 @@ func (a *Findings) raiseDisk(d *clusterv1.Disk) {
 }
 
 func (a *Findings) raiseCertificate(f *clusterv1.Facts) {
-	c, nowMS := f.GetCertificate(), f.GetClockUnixMs()
-	switch {
-	case c.GetNotAfterUnixMs() == 0:
-	case nowMS > c.GetNotAfterUnixMs():
+	c := f.GetCertificate()
+	switch validity.Of(f) {
+	case validity.Expired:
 		a.Raise(CertificateExpired, expiryArgs(c, c.GetNotAfterUnixMs()))
-	case nowMS < c.GetNotBeforeUnixMs():
+	case validity.Early:
 		a.Raise(CertificateEarly, Args{"date": date(c.GetNotBeforeUnixMs()), "file": c.GetFile()})
-	case isOverdue(f):
+	case validity.Overdue:
 		a.Raise(RenewalOverdue, overdueArgs(c))
-	case c.GetRenewsUnixMs() > 0 && c.GetIssuer() == "": // it is about to renew
-	case c.GetNoticeUnixMs() > 0 && nowMS >= c.GetNoticeUnixMs():
+	case validity.Expiring:
 		a.Raise(CertificateExpires, expiryArgs(c, c.GetNotAfterUnixMs()))
 	}
 	if c.GetUnusable() != "" {

@@ -9,21 +9,6 @@ import (
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 )
 
-// A renewal is overdue after a fifth of the certificate's life, and at most after maxRenewalDelay.
-// A process that has just started gets at most renewAfterStart.
-const (
-	maxRenewalDelay = time.Hour
-	renewAfterStart = time.Minute
-)
-
-// isOverdue reports whether a process should have renewed its certificate by now.
-func isOverdue(f *clusterv1.Facts) bool {
-	c := f.GetCertificate()
-	grace := min(maxRenewalDelay.Milliseconds(), (c.GetNotAfterUnixMs()-c.GetNotBeforeUnixMs())/5)
-	overdue := max(c.GetRenewsUnixMs()+grace, f.GetStartedUnixMs()+min(grace, renewAfterStart.Milliseconds()))
-	return c.GetRenewsUnixMs() > 0 && f.GetClockUnixMs() > overdue
-}
-
 func overdueArgs(c *clusterv1.Certificate) Args {
 	expires := time.UnixMilli(c.GetNotAfterUnixMs()).UTC().Format(time.DateTime) + " UTC" // it sorts as text
 	return Args{"expires": expires, "error": strings.TrimSuffix(c.GetRenewError(), ".")}

@@ -13,8 +13,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/time/rate"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/validity"
 	"github.com/firebreak-dev/firebreak/internal/host/beat"
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 )
 
 // Config configures a Source.
@@ -23,6 +24,11 @@ type Config struct {
 	Poll    time.Duration         // interval between checks of the files; zero means 5s
 	Logger  *slog.Logger          // nil discards
 	Metrics prometheus.Registerer // nil leaves metrics unregistered
+
+	// Explain returns the remedy that the log gives for a certificate that needs attention; nil
+	// names only the file. Servers pass alarm.OfCertificate. This package does not import it,
+	// because users' proxies would then link the table of all alarms.
+	Explain func(*clusterv1.Certificate, time.Time) []string
 }
 
 const defaultPoll = 5 * time.Second
@@ -40,6 +46,7 @@ type Source struct {
 	files   Files
 	poll    time.Duration
 	log     *slog.Logger
+	explain func(*clusterv1.Certificate, time.Time) []string
 	metrics *metrics
 	limit   *rate.Limiter
 
@@ -53,7 +60,7 @@ type Source struct {
 	reloads chan chan<- reloadResult // from Reload to Run
 
 	// Owned by Open, then by Run.
-	loggedCause alarm.Cause // of the alarm about the validity that was logged last; empty for none
+	logged validity.State // the state that was logged last
 }
 
 // reloadResult is the result of rereading the files.
@@ -81,10 +88,14 @@ func Open(cfg Config) (*Source, error) {
 	if cfg.Poll <= 0 {
 		cfg.Poll = defaultPoll
 	}
+	if cfg.Explain == nil {
+		cfg.Explain = nameTheFile
+	}
 	s := &Source{
 		files:   cfg.Files,
 		poll:    cfg.Poll,
 		log:     cfg.Logger,
+		explain: cfg.Explain,
 		metrics: newMetrics(cfg.Metrics),
 		limit:   rate.NewLimiter(refusalsPerSecond, refusalsBurst),
 		reloads: make(chan chan<- reloadResult),
@@ -173,7 +184,7 @@ func (s *Source) logResult(changed bool, err error) {
 	}
 }
 
-// recordError stores err for Alarms and counts it. It reports whether err is
+// recordError stores err for Facts and counts it. It reports whether err is
 // new: the previous check did not fail with the same text.
 func (s *Source) recordError(err error) bool {
 	if err == nil {

@@ -1,12 +1,13 @@
 package identity
 
 import (
+	"cmp"
 	"net"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/validity"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 )
 
@@ -80,12 +81,9 @@ func (s *Source) LacksHost(address string) string {
 	return host
 }
 
-// Alarms returns the alarms about the certificate, each with its remedy. It
-// returns nothing if all is well.
-func (s *Source) Alarms() []string { return alarmsOf(s.Facts("")).Texts() }
-
-func alarmsOf(c *clusterv1.Certificate) alarm.Findings {
-	return alarm.FindingsOf(&clusterv1.Facts{ClockUnixMs: time.Now().UnixMilli(), Certificate: c})
+// nameTheFile is the default of Config.Explain.
+func nameTheFile(c *clusterv1.Certificate, _ time.Time) []string {
+	return []string{"Check the host's clock, and renew the certificate in " + cmp.Or(c.GetIssuerFile(), c.GetFile()) + "."}
 }
 
 // logValidity logs when the certificate begins to be valid, expires soon, or has
@@ -93,21 +91,19 @@ func alarmsOf(c *clusterv1.Certificate) alarm.Findings {
 func (s *Source) logValidity() {
 	facts := s.Facts("")
 	facts.Unusable = "" // logResult logs that
-	var finding alarm.Finding
-	if alarms := alarmsOf(facts); len(alarms) > 0 {
-		finding = alarms[0]
-	}
-	if finding.Cause == s.loggedCause {
+	now := time.Now()
+	state := validity.Of(&clusterv1.Facts{ClockUnixMs: now.UnixMilli(), Certificate: facts})
+	if state == s.logged {
 		return
 	}
-	s.loggedCause = finding.Cause
-	about := []any{"identity", s.ID().String(), "not_after", s.NotAfter(), "alarm", finding.Text}
-	switch finding.Cause {
-	case "":
+	s.logged = state
+	about := []any{"identity", s.ID().String(), "not_after", s.NotAfter(), "alarm", strings.Join(s.explain(facts, now), " ")}
+	switch state {
+	case validity.Valid:
 		s.log.Info("this process's certificate is valid", about[:4]...)
-	case alarm.CertificateExpires:
+	case validity.Expiring:
 		s.log.Warn("this process's certificate expires soon", about...)
-	case alarm.RenewalOverdue:
+	case validity.Overdue:
 		s.log.Warn("renewal of this process's certificate is overdue", about...)
 	default:
 		s.log.Error("this process's certificate is expired or not valid yet: waiting for a certificate that is valid now; still serving local clients meanwhile", about...)

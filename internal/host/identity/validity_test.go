@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"log/slog"
 	"math/big"
 	"net/url"
 	"os"
@@ -14,7 +15,30 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 )
+
+func alarms(s *Source) []string { return alarm.OfCertificate(s.Facts(""), time.Now()) }
+
+func TestTheLogGivesARemedyForAnExpiredCertificate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newAuthority(t, "acme")
+		cert, key := issue(t, a, nodeID, time.Hour)
+		f := write(t, a, cert, key)
+		time.Sleep(2 * time.Hour)
+		for want, cfg := range map[string]Config{
+			"renew the certificate in " + f.Cert: {Files: f},
+			"firebreak tls renew --help":         {Files: f, Explain: alarm.OfCertificate},
+		} {
+			var log journal
+			cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
+			if _, err := Open(cfg); err != nil || !strings.Contains(log.String(), want) {
+				t.Errorf("%v, want %q in the log:\n%s", err, want, log.String())
+			}
+		}
+	})
+}
 
 func TestTheEndOfACertificateIsToldTwoWeeksAhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -24,14 +48,14 @@ func TestTheEndOfACertificateIsToldTwoWeeksAhead(t *testing.T) {
 		var log journal
 		s := polling(t, f, &log, time.Hour)
 		time.Sleep(75 * 24 * time.Hour)
-		if got := s.Alarms(); len(got) > 0 {
+		if got := alarms(s); len(got) > 0 {
 			t.Errorf("15 days before: %q", got)
 		}
 		after := func(d time.Duration, finding, line string) {
 			t.Helper()
 			time.Sleep(d)
 			synctest.Wait()
-			got := s.Alarms()
+			got := alarms(s)
 			if len(got) != 1 || !strings.Contains(got[0], finding) || !strings.Contains(got[0], "firebreak tls renew --help") {
 				t.Errorf("alarms %q, want %q and the command", got, finding)
 			}
@@ -46,7 +70,7 @@ func TestTheEndOfACertificateIsToldTwoWeeksAhead(t *testing.T) {
 		rewrite(t, f, a, cert, key)
 		time.Sleep(2 * time.Hour)
 		synctest.Wait()
-		if got := s.Alarms(); len(got) > 0 {
+		if got := alarms(s); len(got) > 0 {
 			t.Errorf("after a renewal: %q", got)
 		}
 	})
@@ -61,7 +85,7 @@ func TestTheEndOfAShortCertificateIsToldInItsLastThird(t *testing.T) {
 		var log journal
 		s := polling(t, write(t, a, cert, key), &log, time.Hour)
 		for _, want := range []int{0, 0, 1} {
-			if got := s.Alarms(); len(got) != want {
+			if got := alarms(s); len(got) != want {
 				t.Errorf("alarms %q, want %d", got, want)
 			}
 			time.Sleep(8*time.Hour + time.Minute)
@@ -79,12 +103,12 @@ func TestACertificateOfTomorrowIsWaitedFor(t *testing.T) {
 		}
 		var log journal
 		s := running(t, write(t, a, cert, key), &log)
-		if got := s.Alarms(); len(got) != 1 || !strings.Contains(got[0], "is valid from") {
+		if got := alarms(s); len(got) != 1 || !strings.Contains(got[0], "is valid from") {
 			t.Errorf("alarms %q", got)
 		}
 		time.Sleep(time.Hour + defaultPoll)
 		synctest.Wait()
-		if got := s.Alarms(); len(got) > 0 || !strings.Contains(log.String(), "this process's certificate is valid") {
+		if got := alarms(s); len(got) > 0 || !strings.Contains(log.String(), "this process's certificate is valid") {
 			t.Errorf("an hour later: alarms %q, log\n%s", got, log.String())
 		}
 	})
@@ -120,14 +144,14 @@ func TestTheWholeChainIsFollowed(t *testing.T) {
 			t.Fatal(err)
 		}
 		s := running(t, f, new(journal))
-		if got := s.Alarms(); len(got) != 1 || !strings.Contains(got[0], "CN=intermediate") || !s.NotAfter().Equal(old.NotAfter) {
+		if got := alarms(s); len(got) != 1 || !strings.Contains(got[0], "CN=intermediate") || !s.NotAfter().Equal(old.NotAfter) {
 			t.Errorf("alarms %q, not after %v", got, s.NotAfter())
 		}
 		if err := os.WriteFile(f.Cert, append(text(node), text(next)...), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if changed, err := s.Reload(t.Context()); !changed || err != nil || len(s.Alarms()) > 0 || !s.NotAfter().Equal(node.NotAfter) {
-			t.Errorf("with the new intermediate: changed %v, %v, alarms %q, not after %v", changed, err, s.Alarms(), s.NotAfter())
+		if changed, err := s.Reload(t.Context()); !changed || err != nil || len(alarms(s)) > 0 || !s.NotAfter().Equal(node.NotAfter) {
+			t.Errorf("with the new intermediate: changed %v, %v, alarms %q, not after %v", changed, err, alarms(s), s.NotAfter())
 		}
 	})
 }
@@ -159,7 +183,7 @@ func TestAnEndedAuthorityIsToldAfterARestart(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := s.Alarms(); len(got) != 1 || !strings.Contains(got[0], "CN=root") || !strings.Contains(got[0], " expired on ") {
+		if got := alarms(s); len(got) != 1 || !strings.Contains(got[0], "CN=root") || !strings.Contains(got[0], " expired on ") {
 			t.Errorf("alarms %q, want that the authority has ended", got)
 		}
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/global"
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/link"
@@ -57,7 +58,7 @@ var errUnasked = errors.New("the node stopped unexpectedly")
 func (f *Fleet) openRole(
 	ctx context.Context, n lab.Node, port *link.Port, reg *prometheus.Registry, log *slog.Logger,
 ) (role, error) {
-	id, err := identity.Open(identity.Config{Files: f.paths.identity(n.ID()), Logger: log, Metrics: reg})
+	id, err := identity.Open(identity.Config{Files: f.paths.identity(n.ID()), Logger: log, Metrics: reg, Explain: alarm.OfCertificate})
 	if err != nil {
 		return nil, err
 	}

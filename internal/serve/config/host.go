@@ -7,8 +7,10 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/address"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/mount"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
@@ -87,7 +89,7 @@ func CheckOnHost(f File) (notes []string, err error) {
 		errs = append(errs, err)
 	} else {
 		errs = append(errs, Match(s.ID(), f))
-		notes = append(s.Alarms(), nameNotes(s, mutualTLSOf(f))...)
+		notes = append(alarm.OfCertificate(s.Facts(""), time.Now()), nameNotes(s, mutualTLSOf(f))...)
 		if r != nil && len(r.Globals) > 0 && !r.IsGateway(s.ID()) && s.Holder().Host == "" { // one that has joined uses them
 			notes = append(notes, "this node is not a gateway, so it does not use the key 'globals'. Routers find a region through its gateways: set gateway = true on two to four nodes of the region")
 		}
