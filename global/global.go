@@ -11,6 +11,8 @@
 //
 // Confirmations are kept in memory only. They arrive again within seconds after a
 // restart.
+//
+// This package is not a supported API: any release may change it.
 package global
 
 import (

@@ -31,6 +31,11 @@ func TestLibrariesKeepTheirAPI(t *testing.T) {
 		}
 		current = append(current, api(p)...)
 	}
+	for _, line := range current {
+		if strings.Contains(line, module) {
+			t.Fatalf("a library shows a type of a package that is not supported: %s", line)
+		}
+	}
 	if os.Getenv("REWRITE") != "" {
 		released = slices.Compact(slices.Sorted(slices.Values(append(released, current...))))
 		if err := os.WriteFile(file, []byte(strings.Join(released, "\n")+"\n"), 0o644); err != nil {
@@ -79,7 +84,8 @@ func api(p *types.Package) (lines []string) {
 }
 
 // spell prints a type without what a caller cannot depend on: the names of parameters, and
-// the package that defines a type which a library exports as an alias.
+// the package that defines a type which a library exports as an alias. A type of an
+// unsupported package gets its full path.
 func spell(t types.Type) string {
 	if f, ok := t.(*types.Signature); ok {
 		unnamed := func(vars *types.Tuple) *types.Tuple {
@@ -91,10 +97,14 @@ func spell(t types.Type) string {
 		}
 		t = types.NewSignatureType(nil, nil, nil, unnamed(f.Params()), unnamed(f.Results()), f.Variadic())
 	}
-	return types.TypeString(t, func(p *types.Package) string {
-		if within(p.Path(), module) && !within(p.Path(), module+"/proto") {
+	text := types.TypeString(t, func(p *types.Package) string {
+		switch path, ours := strings.CutPrefix(p.Path(), module+"/"); {
+		case !ours, within(path, "proto"):
+			return p.Name()
+		case slices.Contains(libraries, path):
 			return ""
 		}
-		return p.Name()
+		return p.Path()
 	})
+	return strings.ReplaceAll(text, module+"/internal/fleet/endpoint.Service", "Service") // catalog.Service
 }

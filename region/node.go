@@ -26,6 +26,8 @@
 //
 // A new part is built in assemble.go and started in run.go. If it has alarms or fields of
 // status, it is listed in status.go.
+//
+// This package is not a supported API: any release may change it.
 package region
 
 import (

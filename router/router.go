@@ -19,6 +19,8 @@
 // ask, and whether the answer is complete), watch (one watch over many regions),
 // canary (which proxy gets a change first) and hub (the path of an update through
 // these). This package does their I/O.
+//
+// This package is not a supported API: any release may change it.
 package router
 
 import (

@@ -64,4 +64,6 @@
 //
 // RANK stands for generation_number, generation_bits, timestamp and reporter. The last three tables
 // are in global.db.
+//
+// This package is not a supported API: any release may change it.
 package directory

@@ -85,4 +85,6 @@
 // that has ever joined. Global nodes of protocol 3 do not have the shard, and peers do not request
 // it from them. A member that is missing from the shard is added again at its next call.
 // docs/runbooks/global-gone.md says how to restore the rest.
+//
+// This package is not a supported API: any release may change it.
 package issuer

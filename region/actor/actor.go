@@ -2,6 +2,8 @@
 // clients use to name writers: a UUID, or 32 hex digits. An id contains a hash of the
 // node's name and the boot number. With them a node distinguishes an actor that it does
 // not know yet from one that cannot exist.
+//
+// This package is not a supported API: any release may change it.
 package actor
 
 import (

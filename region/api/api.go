@@ -4,6 +4,8 @@
 //
 // A write is validated completely before any of it is stored. An error names the limit,
 // or the position in the list, and nothing was written.
+//
+// This package is not a supported API: any release may change it.
 package api
 
 import (

@@ -1,6 +1,8 @@
 // Package evict removes the rows of workers that will not come back. An eviction takes a
 // worker's machines out of service everywhere, so it is refused while anything suggests
 // that the worker's node still runs.
+//
+// This package is not a supported API: any release may change it.
 package evict
 
 import (

@@ -13,6 +13,8 @@
 // known node is back or evicted. They are still served.
 //
 // Judge has these rules. A Monitor applies them in rounds on a running node.
+//
+// This package is not a supported API: any release may change it.
 package fitness
 
 import (

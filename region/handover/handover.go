@@ -16,6 +16,8 @@
 //
 // Core does no I/O and reads no clock. Package driver runs it on a node, and the
 // simulator runs it too.
+//
+// This package is not a supported API: any release may change it.
 package handover
 
 import (

@@ -9,6 +9,8 @@
 // A write that fits into one changeset is atomic. A larger one is validated completely
 // and then written in parts, sorted by id; if the node crashes in between, the caller
 // repeats it.
+//
+// This package is not a supported API: any release may change it.
 package ledger
 
 import (

@@ -2,6 +2,8 @@
 // to rows, and converts rows to the machines that readers see. Input that violates a
 // limit is refused with an error that names the limit; it is never corrected. A stored
 // row with unknown values is shown as a claim that gets no traffic.
+//
+// This package is not a supported API: any release may change it.
 package machine
 
 import (

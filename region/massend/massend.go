@@ -2,6 +2,8 @@
 // daemon was refused, or one call ended most of the worker's machines. The second survives
 // restarts. The ended machines are kept in a file, from which an operator can publish them
 // again.
+//
+// This package is not a supported API: any release may change it.
 package massend
 
 import (

@@ -81,4 +81,6 @@
 // A confirmation carries a digest. The digest is the sum, modulo 2^128, of keyed BLAKE3 hashes:
 // one over "a" and the name of each app, and one over "r", the gateways, the locality and the
 // schema hash. Package global/directory says how routers use it.
+//
+// This package is not a supported API: any release may change it.
 package report

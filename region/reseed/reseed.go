@@ -6,6 +6,8 @@
 //
 // Dir has the steps on disk. Start performs them and decides the node's generation, and a
 // Reseeder serves the running node.
+//
+// This package is not a supported API: any release may change it.
 package reseed
 
 import (

@@ -14,6 +14,8 @@
 // A dead gateway counts until it is evicted. Otherwise each outage would add gateways permanently,
 // because none is ever demoted: the standby's row in fleet_workers records the takeover, so it is
 // a gateway again after a restart. To undo that, set gateway = false and restart the node.
+//
+// This package is not a supported API: any release may change it.
 package standby
 
 import (

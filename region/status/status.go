@@ -1,5 +1,7 @@
 // Package status describes a region node to operators: as an answer to a request for
 // status, from a client or from a peer, and as gauges that are computed at each scrape.
+//
+// This package is not a supported API: any release may change it.
 package status
 
 import (

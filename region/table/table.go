@@ -3,6 +3,8 @@
 // Users read them with SQL; only the API of a worker's own node writes them.
 //
 // docs/reference/tables.md describes each column.
+//
+// This package is not a supported API: any release may change it.
 package table
 
 import (

@@ -12,6 +12,8 @@
 //
 // A client that adds thousands of apps at once gets new changes before old snapshots: the
 // apps that changed last are sent first, and changes of the apps that it has do not wait.
+//
+// This package is not a supported API: any release may change it.
 package watch
 
 import (

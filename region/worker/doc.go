@@ -79,4 +79,6 @@
 // A crash loop may create a new id each time. So each app has the same allowance for machines that
 // end within 5 seconds. While it is used up, a new machine of that app on this host is published
 // only after it has run for 5 seconds.
+//
+// The exported API of this package stays backward compatible.
 package worker

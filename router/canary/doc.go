@@ -88,4 +88,6 @@
 //
 // The Core does no I/O and has no clock: call Advance before each other method, and at least
 // once a second.
+//
+// This package is not a supported API: any release may change it.
 package canary

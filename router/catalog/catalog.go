@@ -53,6 +53,8 @@
 //   - A machine is removed only when its region reports that. A region that cannot be
 //     reached, or answers from old state, never empties an app. So use an answer even if it
 //     is old.
+//
+// The exported API of this package stays backward compatible.
 package catalog
 
 import (

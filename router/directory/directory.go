@@ -18,6 +18,8 @@
 //     global node lags, the digests differ and prove nothing.
 //
 // Without newer data, queries get the last known rows with their age.
+//
+// This package is not a supported API: any release may change it.
 package directory
 
 import (

@@ -19,6 +19,8 @@
 // its gateway runs an older release), no further app of that region is added, and the router raises
 // an alarm. Beyond either limit the list is incomplete, so a new edge needs the key partial. The
 // limits for apps that clients name are at catalog.Client.Get and catalog.Client.Hold.
+//
+// This package is not a supported API: any release may change it.
 package edge
 
 import (

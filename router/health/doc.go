@@ -38,4 +38,6 @@
 // one gateway, which queries its peers. The router also calls nodes at their own addresses:
 // immediately if their peers have lost them, and otherwise 32 in each round. A node that is not a
 // gateway may be behind a firewall, so it counts as unreachable only if the router has reached it before.
+//
+// This package is not a supported API: any release may change it.
 package health

@@ -70,4 +70,6 @@
 //
 // A router that is killed loses at most the changes that it was writing. If the file is damaged, the
 // router keeps the lines that it can read, renames the file to history.jsonl.unreadable, and records that.
+//
+// This package is not a supported API: any release may change it.
 package history

@@ -12,6 +12,8 @@
 // The package does no I/O, starts no goroutine, and gets its clock and its locks from the caller.
 // Each Feed has a lock of its own, so a region delays no other one. A Feed holds that lock while
 // it takes the Hub's, so that its notes and orders stay in order. No callback is made under a lock.
+//
+// This package is not a supported API: any release may change it.
 package hub
 
 import (

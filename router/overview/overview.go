@@ -3,6 +3,8 @@
 //
 // Summarize is a pure function. The JSON keys are an interface for users: see
 // docs/reference/openapi-router.json.
+//
+// This package is not a supported API: any release may change it.
 package overview
 
 import (

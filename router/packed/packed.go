@@ -1,5 +1,7 @@
 // Package packed holds a machine as its protobuf encoding. A router keeps every watched machine,
 // and the encoding takes a fifth of the memory of the message, in one object without pointers.
+//
+// This package is not a supported API: any release may change it.
 package packed
 
 import (

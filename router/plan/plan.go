@@ -5,6 +5,8 @@
 // A region that provably does not matter is never asked. A region that is not asked is
 // named with the reason. No type here holds data of two regions, so no region uses up
 // another's limits. The package does no I/O.
+//
+// This package is not a supported API: any release may change it.
 package plan
 
 import (

@@ -43,4 +43,6 @@
 //	checksum     4 bytes, big endian: the low half of the XXH3-64 of all bytes before it
 //
 // A position that is damaged, or has another version, is skipped.
+//
+// This package is not a supported API: any release may change it.
 package position

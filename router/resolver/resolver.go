@@ -15,6 +15,8 @@
 // weights. The resolver selects this policy by a service config. To use another one, or a
 // service config of your own, add grpc.WithDisableServiceConfig; a service config can name the
 // policy as Policy.
+//
+// The exported API of this package stays backward compatible.
 package resolver
 
 import (

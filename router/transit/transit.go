@@ -7,6 +7,8 @@
 //
 // The shares of region and router compare the clocks of two hosts, so samples are kept by region: a
 // wrong clock spoils the figures of its own region only.
+//
+// This package is not a supported API: any release may change it.
 package transit
 
 import (

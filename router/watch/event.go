@@ -21,6 +21,8 @@
 //   - A malformed message affects only its own region and app.
 //   - Claims of one machine in several regions are compared by the same rules as
 //     within a region.
+//
+// This package is not a supported API: any release may change it.
 package watch
 
 import (

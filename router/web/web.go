@@ -1,6 +1,8 @@
 // Package web serves a router's HTTP: the read-only JSON API below /api/v1, which covers
 // all regions, and the page that shows it. The page's HTML, CSS and JavaScript are the
 // files in the directory page, embedded as they are.
+//
+// This package is not a supported API: any release may change it.
 package web
 
 import (

@@ -1,6 +1,8 @@
 // Package driver runs the protocol of package handover on a node. It asks the nodes of
 // winning copies whether they run them, answers such questions, and sends instructions to
 // the daemon of this node's worker.
+//
+// This package is not a supported API: any release may change it.
 package driver
 
 import (

@@ -11,6 +11,8 @@
 // change of that list closes no session: a removed address is just not dialed again. A revocation
 // closes the connection immediately. A refused session raises an alarm only while no global node
 // accepts one.
+//
+// This package is not a supported API: any release may change it.
 package reporter
 
 import (

@@ -37,4 +37,6 @@
 //
 // The command has its own process group, which is killed when the command exits or times out. At
 // most 32 commands run concurrently. The others wait, and their timeouts start when they do.
+//
+// The exported API of this package stays backward compatible.
 package check

@@ -5,6 +5,8 @@
 // A machine is removed only on its region's word: it ended, a complete list of a live
 // region lacks it, or the app provably left the region. A stream that begins, ends or
 // reports a lost region removes nothing.
+//
+// This package is not a supported API: any release may change it.
 package core
 
 import (

@@ -1,6 +1,8 @@
 // Package backend has what templates, DNS, xDS and the gRPC resolver share besides the rule
 // of package endpoint: which apps an edge offers, when an answer may be used, and a name for
 // each machine that is safe everywhere.
+//
+// This package is not a supported API: any release may change it.
 package backend
 
 import (

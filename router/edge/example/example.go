@@ -9,6 +9,8 @@
 // Each file states its own limits, except grpc-xds.json, because JSON has no comments. A gRPC client
 // calls only machines that are connected, and does not repeat a call that may have arrived. If a
 // host dies, calls on its connections fail once the client's keepalive times out.
+//
+// This package is not a supported API: any release may change it.
 package example
 
 import (

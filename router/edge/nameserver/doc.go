@@ -41,4 +41,6 @@
 //
 // The server accepts 256 connections per address and 1,024 in total. At most 1,024 datagrams wait
 // for a first answer. A machine has at most 8 addresses of each type.
+//
+// This package is not a supported API: any release may change it.
 package nameserver

@@ -62,4 +62,6 @@
 //   - changes while the template waits for the first answer about an app.
 //
 // A single rendering (--once) is never a canary.
+//
+// This package is not a supported API: any release may change it.
 package template

@@ -46,4 +46,6 @@
 // The server accepts 4,096 streams. The list of all clusters has at most 16 services per app, with
 // names that would be valid for an app, and 32 clusters with a tag per app and region. Those that
 // most machines have are listed.
+//
+// This package is not a supported API: any release may change it.
 package xds

@@ -3,6 +3,8 @@
 //
 // List asks only the agent, so it works while the agent has no servers. Watch learns of changes
 // from blocking queries of the catalog, and from a poll of the agent.
+//
+// This package is not a supported API: any release may change it.
 package consul
 
 import (

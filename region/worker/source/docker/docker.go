@@ -4,6 +4,8 @@
 // service and publishes a port. The source only reads. It inspects a container after each event
 // about it, in the background, and compares a list of all containers with what it knows every 30
 // seconds.
+//
+// This package is not a supported API: any release may change it.
 package docker
 
 import (

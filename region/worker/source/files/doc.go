@@ -64,4 +64,6 @@
 //
 // Changes are detected with inotify. Changes that inotify cannot see, such as another host's writes
 // on NFS, are found within 30 s. On systems other than Linux, the directory is read every second.
+//
+// This package is not a supported API: any release may change it.
 package files

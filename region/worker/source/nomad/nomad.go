@@ -12,6 +12,8 @@
 //     are read when the next result is due.
 //
 // Watch keeps a view of all three, and List returns that view. Without a Watch, List reads them all.
+//
+// This package is not a supported API: any release may change it.
 package nomad
 
 import (
