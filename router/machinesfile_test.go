@@ -48,7 +48,7 @@ func TestTheFileOfMachinesKeepsItsBytes(t *testing.T) {
 	}
 }
 
-// The previous release writes a number for each app after the machines.
+// An older release writes a number for each app after the machines.
 func TestTheFileOfMachinesOfThePreviousReleaseOpensWhole(t *testing.T) {
 	all, err := decodeMachines(sealed(append(machinesBody(), 2, 1, 0)), "test", instant.Instant{})
 	if err != nil {

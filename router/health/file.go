@@ -113,7 +113,7 @@ func (c *Collector) orNow(ms int64) time.Time {
 	return time.UnixMilli(ms)
 }
 
-// DecodeMembers adds the processes of the file members.json, which the previous release writes.
+// DecodeMembers adds the processes of the file members.json, which an older release writes.
 func (c *Collector) DecodeMembers(data []byte) error {
 	type member struct {
 		Name, GRPC      string

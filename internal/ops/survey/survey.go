@@ -149,8 +149,8 @@ func (s Survey) Err() error {
 	return nil
 }
 
-// isOverlookedByOlderRouter reports whether a process needs attention, although a router of the
-// previous release has no alarm for it: a node that was stopped, or an edge that is not ready.
+// isOverlookedByOlderRouter reports whether a process needs attention, although a router of an
+// older release has no alarm for it: a node that was stopped, or an edge that is not ready.
 func (p Process) isOverlookedByOlderRouter() bool {
 	if p.Role == alarm.RoleEdge {
 		return p.Answers && !p.Ready

@@ -86,7 +86,7 @@ func (r *reader) list(ctx context.Context, router routerAPI) (last uint64, err e
 	r.seen.newConnection()
 	last = answer.Last
 	for _, c := range answer.Changes {
-		last = max(last, c.Number) // the previous release sends no Last
+		last = max(last, c.Number) // an older release sends no Last
 	}
 	list := slices.DeleteFunc(answer.Changes, func(c history.Change) bool { return c.AtMS < r.from })
 	// A router learns of actions late.

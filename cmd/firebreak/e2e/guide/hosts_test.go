@@ -90,7 +90,7 @@ func TestGuidesForRealHostsWorkAsPasted(t *testing.T) {
 }
 
 func TestGuideForYourOwnAuthorityWorksAsPasted(t *testing.T) {
-	onHosts(t, "laptop", byHandPages, "0.3.0")
+	onHosts(t, "laptop", byHandPages, "0.4.0")
 }
 
 func TestTheSetUpOnlyInitsAndJoins(t *testing.T) {

@@ -60,6 +60,12 @@ func (p *process) socket() string { return filepath.Join(p.dir, "region.sock") }
 
 func newFleet(t *testing.T, initFlags ...string) *fleet {
 	t.Helper()
+	return newFleetOf(t, build, initFlags...)
+}
+
+// newFleetOf is newFleet with the program that a function builds.
+func newFleetOf(t *testing.T, build func() (string, error), initFlags ...string) *fleet {
+	t.Helper()
 	if testing.Short() {
 		t.Skip("builds the program and runs its processes")
 	}

@@ -1,53 +1,64 @@
 package issuing
 
 import (
-	"os"
+	"fmt"
 	"os/exec"
 	"path/filepath"
-	"strings"
+	"sync"
 	"testing"
 )
 
-func TestJoinedHostsGoBackToThePreviousReleaseAndForwardAgain(t *testing.T) {
-	f := newFleet(t)
+var buildPrevious = sync.OnceValues(func() (string, error) {
 	dir, err := filepath.Abs("../../../../.tools/previous")
-	f.check(err)
+	if err != nil {
+		return "", err
+	}
 	if out, err := exec.Command("../../../../.ci/previous", dir).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+		return "", fmt.Errorf("build the previous release: %w: %s", err, out)
+	}
+	return dir + "/firebreak", nil
+})
+
+func TestAFleetOfThePreviousReleaseIsUpgradedAndGoesBack(t *testing.T) {
+	changeReleaseAndReturn(newFleetOf(t, buildPrevious), build)
+}
+
+func TestJoinedHostsGoBackToThePreviousReleaseAndForwardAgain(t *testing.T) {
+	changeReleaseAndReturn(newFleet(t), buildPrevious)
+}
+
+// changeReleaseAndReturn moves a fleet to another release and back, and edits no file. Each release
+// must read the other's configuration, certificates, issuing key and tokens.
+func changeReleaseAndReturn(f *fleet, buildOther func() (string, error)) {
+	original := f.program
+	other, err := buildOther()
+	f.check(err)
+	add := func(token, name, address string) *process {
+		p := f.join(token, "region", name)
+		f.logs("joined and ready", p)
+		f.publish(p, "m-"+name, "app-"+name, address)
+		f.must("where", "app-"+name)
+		return p
 	}
 	token := f.token("--region", "iad")
-	a, second := f.join(token, "region", "a"), f.join(f.token("--role", "global"), "global", "second")
-	f.logs("joined and ready", a, second)
-	f.publish(a, "m-1", "web", "192.0.2.1")
+	a := add(token, "a", "192.0.2.1")
+	second := f.join(f.token("--role", "global"), "global", "second")
+	f.logs("joined and ready", second)
 
-	back := []*process{a, second, f.router}
-	for _, p := range back {
-		f.restart(p, dir+"/firebreak")
+	for _, p := range []*process{a, second, f.router, f.global} {
+		f.restart(p, other)
+		f.settled(4)
 	}
-	f.restart(f.global, f.program) // it must catch up with a peer that has no issuer
-	// Before that, a sync that began while the peer had an issuer may have reached the older release.
-	earlier, err := os.ReadFile(f.global.Log)
-	f.check(err)
-	b := f.join(f.token("--region", "iad"), "region", "b")
-	f.logs("joined and ready", b)
-	f.publish(b, "m-2", "api", "192.0.2.2")
-	f.must("where", "api")
-	f.must("where", "web")
+	f.must("machine", "get", "m-a", "--socket", a.socket())
+	add(token, "b", "192.0.2.2") // the new host still has the original release
 
-	for _, p := range back {
-		f.restart(p, f.program)
+	f.program = other
+	token = f.token("--region", "iad")
+	for _, p := range []*process{a, second, f.router, f.global} {
+		f.restart(p, original)
+		f.settled(5)
 	}
-	f.settled(5)
-	f.global.Kill()
-	f.logs("joined and ready", f.join(f.token("--region", "fra"), "region", "x"))
-	for _, p := range []*process{f.global, second} {
-		log, err := os.ReadFile(p.Log)
-		f.check(err)
-		for line := range strings.Lines(strings.TrimPrefix(string(log), string(earlier))) {
-			// When two nodes dial each other at once, the sync of every shard is cut short.
-			if strings.Contains(line, "_issuer") && !strings.Contains(line, "another connection of this pair replaced it") {
-				t.Errorf("%s complains about the issuer's shard: %s", p.name, line)
-			}
-		}
-	}
+	f.global.Kill() // so the second global node issues the certificate
+	add(token, "c", "192.0.2.3")
+	f.must("machine", "get", "m-b", "--socket", a.socket())
 }

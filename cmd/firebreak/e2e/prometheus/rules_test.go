@@ -59,7 +59,7 @@ var trips = map[string][]trip{
 	"FirebreakDiskFull": {
 		{`firebreak_disk_free_bytes{role="router"}`, 3000, 999, 3000, false}, {`firebreak_disk_needed_bytes{role="router"}`, 1000, 1000, 1000, false},
 	},
-	"FirebreakDiskFull at the previous release": {
+	"FirebreakDiskFull at an older release": {
 		{`firebreak_region_disk_free_bytes{role="region",region="fra"}`, 3000, 0, 0, false}, {`firebreak_region_database_bytes{role="region",region="fra"}`, 1000, 1000, 1000, false},
 	},
 	"FirebreakDiskFull without writes":     {{`firebreak_disk_writable{role="global"}`, 1, 0, 1, false}},

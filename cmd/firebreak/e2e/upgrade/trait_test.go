@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestThePreviousReleaseIgnoresWeightsAndTagsAndPassesThemOn(t *testing.T) {
+func TestThePreviousReleaseReadsWeightsAndTags(t *testing.T) {
 	previous, this := releases(t)
 	t.Parallel()
 	m, dir := start(t, previous), t.TempDir()
@@ -23,17 +23,13 @@ func TestThePreviousReleaseIgnoresWeightsAndTagsAndPassesThemOn(t *testing.T) {
 	publish("weightless", "127.0.0.1", "--weight", "0")
 	publish("blue-machine", "127.0.0.2", "--weight", "5", "--tag", "blue", "--tag", "rule=Host(`a`)")
 
-	address, stop := m.proxy(previous, t.TempDir())
-	reaches(t, address, "weightless")
-	reaches(t, address, "blue-machine")
-	stop()
-	m.prints("2 of 2 machines", previous, "explain", "web")
+	m.prints("its weight is 0", previous, "explain", "web")
 	m.prints("its weight is 0", this, "explain", "web")
 
-	_, stop = m.proxy(this, dir)
+	_, stop := m.proxy(this, dir)
 	saved(t, dir, "rule=Host") // from nodes and a router of the previous release
 	m.check(m.Stop(t.Context(), m.router))
 	stop()
-	address, _ = m.proxy(previous, dir)
+	address, _ := m.proxy(previous, dir)
 	reaches(t, address, "blue-machine")
 }

@@ -1,0 +1,51 @@
+package global
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/replica/runner"
+	"github.com/firebreak-dev/firebreak/internal/fleet/release"
+	"github.com/firebreak-dev/firebreak/internal/serve/watchdog"
+)
+
+var errNoSuchShard = errors.New("no such shard")
+
+// peersWithoutIssuer refuse every message of the issuer's shard.
+type peersWithoutIssuer struct{}
+
+func (peersWithoutIssuer) Send(record.Node, mesh.Flow, []byte) error { return errNoSuchShard }
+
+func (peersWithoutIssuer) Ask(context.Context, record.Node, []byte) ([]byte, error) {
+	return nil, errNoSuchShard
+}
+
+func TestTheIssuerDoesNotWaitForPeersOfAnOlderProtocol(t *testing.T) {
+	n := &Node{cfg: Config{Fleet: "test", Node: "g1", Data: t.TempDir()}.withDefaults(), watchdog: watchdog.New(watchdog.Config{})}
+	if err := os.MkdirAll(filepath.Dir(n.dbPath(issuerShard)), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	db, err := n.openStore(t.Context(), issuerShard, issuerTables())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	r, err := runner.New(runner.Config{Node: "g1", Shard: issuerShard, Store: db, Mesh: peersWithoutIssuer{}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	shard := newShardStore(issuerShard, db, r, nil, nil, n.cfg.Logger)
+	shard.onBatch = func() {}
+	for protocol, want := range map[release.Protocol]error{release.Issuer - 1: nil, release.Issuer: errNoSuchShard} {
+		peer := mesh.Peer{Node: "g2", State: mesh.Alive, Protocol: uint32(protocol)}
+		gate := servingGate{shards: &shards{issuer: shard}, members: func() []mesh.Peer { return []mesh.Peer{peer} }}
+		if err := gate.issuerCaughtUp(t.Context()); !errors.Is(err, want) {
+			t.Errorf("a peer of protocol %d: got %v, want %v", protocol, err, want)
+		}
+	}
+}
