@@ -178,7 +178,16 @@ sim-equal: lab ## Check that the simulator is deterministic on one CPU, on two, 
 	  if [ "$$got" != "$${first:=$$got}" ]; then echo "the simulator is not deterministic: the same seeds gave different traces"; exit 1; fi; \
 	done
 
+SEEDED := 'seeded\.[A-Za-z]+|rapid\.Check'
+.PHONY: properties
+properties: export FIRST_SEED := $(SEED)
+properties: export RAPID_SEED := $(or $(SEED),1)
+properties: $(TOOLS)/gotestsum ## Run only the property tests (SEED=n gives them other seeds)
+	@.ci/callers tests $(SEEDED) >/dev/null
+	@$(call TEST,$$(.ci/callers packages $(SEEDED)),-count=1 -timeout 30m -run "$$(.ci/callers tests $(SEEDED))")
+
 .PHONY: soak
+soak: export NEED_ALL ?= 1
 soak: lab deps ## For 30 minutes, look for leaks, and run the long scenarios and fresh seeds (FOR=10m; SEED=n repeats a run)
 	.ci/soak $(or $(FOR),30m) $(SEED)
 

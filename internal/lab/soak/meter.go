@@ -17,6 +17,7 @@ const mb = 1 << 20
 
 // meter collects the series of all processes. Not safe for concurrent use.
 type meter struct {
+	long   bool // the run lasts for longRun at least
 	series []Series
 	looks  Work               // at the processes that stay
 	node   map[string]float64 // the latest metrics of the region node that stays
@@ -35,7 +36,7 @@ func (m *meter) add(name string, q Quantity, value float64) {
 // can accumulate.
 func (m *meter) measure(ctx context.Context, p *process) {
 	m.measureDisk(p.String(), p.config.Data)
-	if dir := p.config.Checkpoint.Dir; dir != "" {
+	if dir := p.config.Checkpoint.Dir; dir != "" && (p.stays || m.long) {
 		m.measureDisk(p.String()+", checkpoints", dir)
 	}
 	if !p.stays {

@@ -25,13 +25,16 @@ const (
 	factor       = 24 * 60 * 2 // a day in 30 seconds
 	measureEvery = 5 * time.Second
 	disturbEvery = 10 * time.Second
+
+	// A shorter run does not judge the checkpoints of restarted nodes, which are still filling up.
+	longRun = 30 * time.Minute
 )
 
 // Config of a soak. All fields are required.
 type Config struct {
 	Program string        // made by Build
 	Dir     string        // an empty directory with a short path, for the files and logs of all processes
-	For     time.Duration // below 30 minutes, the checkpoints of restarted nodes may still fill in the second third
+	For     time.Duration // how long the fleet runs
 	Say     func(line string)
 }
 
@@ -63,7 +66,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	for _, j := range jobs {
 		working.Go(func() { j.repeat(running) })
 	}
-	var m meter
+	m := meter{long: cfg.For >= longRun}
 	disturbed, err := f.play(running, &m)
 	stop()
 	working.Wait()
