@@ -64,7 +64,7 @@ func Cold(ctx context.Context, cfg Config) (Table, error) {
 			stop()
 			table = append(table, []string{c.name, lab.OutOf(machines, coldApps*coldMachines), after, strconv.Itoa(complete)})
 			if machines != c.want || complete > 0 {
-				return fmt.Errorf("%s: want %d machines, and no app marked complete", c.name, c.want)
+				return fmt.Errorf("%s: got %d machines and %d apps marked complete, want %d and none", c.name, machines, complete, c.want)
 			}
 		}
 		return nil

@@ -4,16 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/lab"
-	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
 // These apps run only in the region that the faults hit. While that is cut off, farApp gets a
@@ -60,7 +57,7 @@ func Complete(ctx context.Context, cfg Config) (Table, error) {
 			}
 			table = append(table, []string{f.name, strconv.Itoa(t.answers), strconv.Itoa(t.complete), strconv.Itoa(t.falsely)})
 			if t.falsely > 0 {
-				return fmt.Errorf("%s: %d answers were wrongly marked complete", f.name, t.falsely)
+				return fmt.Errorf("%s: %d answers were wrongly marked complete; the first was %v", f.name, t.falsely, t.firstFalse)
 			}
 		}
 		return nil
@@ -69,33 +66,9 @@ func Complete(ctx context.Context, cfg Config) (Table, error) {
 }
 
 // tally counts answers. A refusal counts as an answer that is not complete.
-type tally struct{ answers, complete, falsely int }
-
-// question asks for an answer. It reports whether the answer was called complete, and whether it
-// lacks a write or a machine that is older than maxAge.
-type question func(ctx context.Context, maxAge time.Duration) (complete, lacks bool)
-
-// questions returns a query at the router, a lookup there, and a lookup in a catalog.
-func (s *stage) questions(edge *catalog.Client) []question {
-	router := s.Plan().Of(lab.Router)[0]
-	return []question{
-		func(ctx context.Context, maxAge time.Duration) (bool, bool) {
-			a, _ := s.audit.AtRouter(ctx, router, s.Plan().Spec.Regions)
-			return a.Complete, max(a.Regions[near].Age, a.Regions[far].Age) > maxAge
-		},
-		func(ctx context.Context, maxAge time.Duration) (bool, bool) {
-			app := fleet.App(farApp)
-			if s.Hosts.Judge(lateApp, nil, time.Now()).Age > maxAge { // it has run for that long
-				app = lateApp
-			}
-			found, _ := s.Lookup(ctx, router, app)
-			return found.Complete, !slices.Contains(found.Regions, far)
-		},
-		func(_ context.Context, maxAge time.Duration) (bool, bool) {
-			view, lag := s.lookup(edge, farApp)
-			return view.Complete, len(view.Endpoints) == 0 || lag.Age > maxAge
-		},
-	}
+type tally struct {
+	answers, complete, falsely int
+	firstFalse                 *answer // nil if falsely is zero
 }
 
 // askThrough repeats the questions from before a fault until all is well again. The fault lasts
@@ -107,19 +80,21 @@ func (s *stage) askThrough(ctx context.Context, questions []question, fault func
 		return tally{}, err
 	}
 	var answers, complete, falsely, partial atomic.Int64
+	var firstFalse atomic.Pointer[answer]
 	var stops []func()
 	began := time.Now()
 	for _, ask := range questions {
 		stops = append(stops, background(ctx, func(asking context.Context) {
 			for backoff.Wait(asking, 100*time.Millisecond) == nil {
 				answers.Add(1)
-				isComplete, lacks := ask(ctx, min(time.Since(began)+settledFor, coverage.MaxAge))
-				if !isComplete {
+				a := ask(ctx, min(time.Since(began)+settledFor, coverage.MaxAge))
+				if !a.complete {
 					partial.Add(1)
 					continue
 				}
 				complete.Add(1)
-				if lacks {
+				if a.lacks {
+					firstFalse.CompareAndSwap(nil, &a)
 					falsely.Add(1)
 				}
 			}
@@ -134,7 +109,7 @@ func (s *stage) askThrough(ctx context.Context, questions []question, fault func
 	for _, stop := range stops {
 		stop()
 	}
-	return tally{int(answers.Load()), int(complete.Load()), int(falsely.Load())}, err
+	return tally{int(answers.Load()), int(complete.Load()), int(falsely.Load()), firstFalse.Load()}, err
 }
 
 // settledFor is how long before a fault a write must have been acknowledged to count as a write
@@ -145,8 +120,8 @@ const settledFor = time.Second
 func awaitComplete(ctx context.Context, questions []question) error {
 	return await(ctx, patience, func(ctx context.Context) error {
 		for _, ask := range questions {
-			if complete, lacks := ask(ctx, settledFor); !complete || lacks {
-				return errors.New("the answers do not become complete")
+			if a := ask(ctx, settledFor); !a.complete || a.lacks {
+				return fmt.Errorf("the answers do not become complete: %v", a)
 			}
 		}
 		return nil

@@ -1,6 +1,7 @@
 package proof
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,10 +46,10 @@ func Down(ctx context.Context, cfg Config) (Table, error) {
 				return fmt.Errorf("%s: %w", c.name, err)
 			}
 			want := strings.Fields(c.want)
-			got := s.probe(ctx, own, edge, known, want)
+			got, reasons := s.probe(ctx, own, edge, known, want)
 			table = append(table, append([]string{c.name}, got...))
 			if !slices.Equal(got, want) {
-				return fmt.Errorf("%s: got %v, want %v", c.name, got, want)
+				return errors.Join(fmt.Errorf("%s: got %v, want %v", c.name, got, want), reasons)
 			}
 		}
 		return nil
@@ -63,8 +64,8 @@ const downApp = "web"
 const briefly = time.Second
 
 // probe tries what the head of Down's table names. Want decides only how long each try may
-// take. The edge has known machines before.
-func (s *stage) probe(ctx context.Context, own lab.Node, edge *catalog.Client, known int, want []string) []string {
+// take. The edge has known machines before. The error has the reasons of the tries that failed.
+func (s *stage) probe(ctx context.Context, own lab.Node, edge *catalog.Client, known int, want []string) (got []string, reasons error) {
 	limit := func(column int) time.Duration {
 		if want[column] == "no" {
 			return briefly
@@ -73,6 +74,7 @@ func (s *stage) probe(ctx context.Context, own lab.Node, edge *catalog.Client, k
 	}
 	word := func(err error) string {
 		if err != nil {
+			reasons = errors.Join(reasons, err)
 			return "no"
 		}
 		return "yes"
@@ -81,7 +83,7 @@ func (s *stage) probe(ctx context.Context, own lab.Node, edge *catalog.Client, k
 		return func(ctx context.Context) error {
 			v, err := s.audit.AtNode(ctx, n)
 			if err == nil && !v.Current() {
-				err = errors.New("the write is missing")
+				err = fmt.Errorf("%v lacks a write: %+v", n, v)
 			}
 			return err
 		}
@@ -89,7 +91,7 @@ func (s *stage) probe(ctx context.Context, own lab.Node, edge *catalog.Client, k
 	writes := word(errors.Join(s.audit.Write(ctx, own), shows(own)(ctx), s.publish(ctx, own, known, downApp)))
 	peer := word(await(ctx, limit(1), shows(s.Plan().In(near)[1])))
 	router := "no"
-	_ = await(ctx, limit(2), func(ctx context.Context) error {
+	err := await(ctx, limit(2), func(ctx context.Context) error {
 		a, err := s.audit.AtRouter(ctx, s.Plan().Of(lab.Router)[0], s.Plan().Spec.Regions)
 		if part := a.Regions[near]; err == nil && part.Current() && a.Complete {
 			router = "yes"
@@ -97,17 +99,18 @@ func (s *stage) probe(ctx context.Context, own lab.Node, edge *catalog.Client, k
 			router = "partly"
 		}
 		if router != want[2] {
-			return errors.New("not yet")
+			return cmp.Or(err, fmt.Errorf("the router answers %+v", a))
 		}
 		return nil
 	})
+	reasons = errors.Join(reasons, err)
 	gets := word(s.awaitMachines(ctx, edge, limit(4)))
 	view, _ := edge.Lookup(downApp)
 	keeps := "no"
 	if len(view.Endpoints) >= known {
 		keeps = "yes"
 	}
-	return []string{writes, peer, router, keeps, gets}
+	return []string{writes, peer, router, keeps, gets}, reasons
 }
 
 // awaitMachines waits until an edge has exactly the machines of the truth.

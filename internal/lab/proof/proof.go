@@ -106,18 +106,7 @@ func (s *stage) cutOff(nodes ...lab.Node) { s.Add(lab.Command{Kind: lab.Partitio
 func (s *stage) tell(ctx context.Context, n lab.Node, changes ...lab.Change) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	d := s.Daemons[n.Place()]
-	refused := d.Refused()
-	if err := d.Offer(ctx, changes...); err != nil {
-		return err
-	}
-	if err := d.Idle(ctx); err != nil {
-		return err
-	}
-	if d.Refused() > refused {
-		return fmt.Errorf("%v refused a change of its machines", n)
-	}
-	return nil
+	return s.Daemons[n.Place()].Apply(ctx, changes...)
 }
 
 // publish starts the machine with this number of each app, on a node's worker.
@@ -156,7 +145,15 @@ func (s *stage) edge(ctx context.Context, dir string, apps ...string) (c *catalo
 	for _, app := range apps {
 		c.Watch(app)
 	}
-	return c, background(ctx, func(ctx context.Context) { _ = c.Run(ctx) }), nil // a failure shows in the lookups
+	return c, background(ctx, func(ctx context.Context) { s.runCatalog(ctx, c) }), nil
+}
+
+// runCatalog runs a catalog until ctx ends. If that fails, it prints the reason, and the lookups
+// then fail the experiment.
+func (s *stage) runCatalog(ctx context.Context, c *catalog.Client) {
+	if err := c.Run(ctx); err != nil {
+		s.cfg.Say(fmt.Sprintf("a catalog has stopped: %v", err))
+	}
 }
 
 // background runs fn until stop is called. Stop waits for its end, and may be called again.
@@ -173,14 +170,24 @@ func background(ctx context.Context, fn func(context.Context)) (stop func()) {
 // patience bounds the wait for something that should happen.
 const patience = time.Minute
 
-// await calls ok until it returns nil or the time is over, and returns its last error.
+// await calls ok until it returns nil or the time is over, and returns its last error. If the
+// deadline interrupts a call, the result also has the error of the call before.
 func await(ctx context.Context, limit time.Duration, ok func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+	var previous error
 	for {
 		err := ok(ctx)
-		if err == nil || backoff.Wait(ctx, 10*time.Millisecond) != nil {
+		if err == nil {
+			return nil
+		}
+		if backoff.Wait(ctx, 10*time.Millisecond) == nil {
+			previous = err
+			continue
+		}
+		if previous == nil || previous.Error() == err.Error() {
 			return err
 		}
+		return fmt.Errorf("%w; the attempt before: %w", err, previous)
 	}
 }

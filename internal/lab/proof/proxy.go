@@ -79,7 +79,7 @@ func (r *dayRun) startProxy(ctx context.Context, name string) (*proxy, error) {
 		running, end := context.WithCancel(context.WithoutCancel(ctx))
 		defer end()
 		p.each(func(relay *link.Relay) { g.Go(func() { relay.Run(ctx) }) })
-		g.Go(func() { _ = p.catalog.Run(running) }) // a failure shows in the lookups
+		g.Go(func() { s.runCatalog(running, p.catalog) })
 		<-ctx.Done()
 		p.each((*link.Relay).Close) // first, so that the catalog sends nothing as it ends
 	})

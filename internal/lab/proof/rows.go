@@ -118,23 +118,34 @@ func (s *stage) keepWriting(ctx context.Context, pause time.Duration, nodes ...l
 }
 
 // whileWriting injects a fault after the nodes have written for half a second. They go on
-// writing, so writes are under way when it strikes.
+// writing, so writes are under way when it strikes. Each node first acknowledges a few writes,
+// because on a busy host half a second may pass without one.
 func (s *stage) whileWriting(ctx context.Context, fault func() error, nodes ...lab.Node) error {
+	if err := s.write(ctx, 8, nodes...); err != nil {
+		return err
+	}
 	defer s.keepWriting(ctx, time.Millisecond, nodes...)()
 	return errors.Join(backoff.Wait(ctx, 500*time.Millisecond), fault())
 }
 
 // fill writes some rows at each of the nodes, and waits until their region has them.
 func (s *stage) fill(ctx context.Context, nodes ...lab.Node) error {
-	const rows = 40
+	if err := s.write(ctx, 40, nodes...); err != nil {
+		return err
+	}
+	return s.audit.Spread(ctx, s.Plan().In(nodes[0].Region)...)
+}
+
+// write waits until each of the nodes has acknowledged so many writes.
+func (s *stage) write(ctx context.Context, count int, nodes ...lab.Node) error {
 	for _, n := range nodes {
-		for range rows {
+		for range count {
 			if err := await(ctx, patience, func(ctx context.Context) error { return s.audit.Write(ctx, n) }); err != nil {
 				return err
 			}
 		}
 	}
-	return s.audit.Spread(ctx, s.Plan().In(nodes[0].Region)...)
+	return nil
 }
 
 func (s *stage) deleteAndSpread(ctx context.Context, deleter lab.Node, to ...lab.Node) error {

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"os"
@@ -65,11 +66,14 @@ func starve(ctx context.Context, cfg Config, dir string, pid int) (Table, error)
 	var answers int
 	var slowest time.Duration
 	alarms := map[string]string{}
+	var failure error // of the first request that failed
 	stop := background(ctx, func(asking context.Context) {
 		for backoff.Wait(asking, 100*time.Millisecond) == nil {
 			var got struct{ Alarms []struct{ Kind, What string } }
 			begun := time.Now()
-			if getJSON(asking, page+"/api/v1/alarms", &got) == nil {
+			err := getJSON(asking, page+"/api/v1/alarms", &got)
+			failure = cmp.Or(failure, err)
+			if err == nil {
 				answers, slowest = answers+1, max(slowest, time.Since(begun))
 			}
 			for _, a := range got.Alarms {
@@ -86,6 +90,9 @@ func starve(ctx context.Context, cfg Config, dir string, pid int) (Table, error)
 	delete(alarms, string(alarm.RouterStarved)) // that is so
 	if answers == 0 || len(alarms) > 0 {
 		err = errors.Join(err, fmt.Errorf("the page answered %d times, with unexpected alarms %v", answers, alarms))
+	}
+	if answers == 0 {
+		err = errors.Join(err, failure)
 	}
 	return Table{
 		{"starved of CPU for", "page responses", "slowest", "alarms"},
@@ -104,7 +111,8 @@ func getJSON(ctx context.Context, url string, into any) error {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s: %s", url, resp.Status)
+		reason, _ := io.ReadAll(io.LimitReader(resp.Body, 512)) // the status alone will do
+		return fmt.Errorf("%s: %s: %s", url, resp.Status, bytes.TrimSpace(reason))
 	}
 	return json.NewDecoder(resp.Body).Decode(into)
 }

@@ -47,7 +47,7 @@ type Daemon struct {
 	turn   chan struct{} // held while the node is told; callers get it in the order in which they wait
 
 	told    atomic.Int64
-	refused atomic.Int64
+	refusal atomic.Pointer[error] // of the last failed write that was no repetition; nil if there was none
 
 	mu      sync.Mutex
 	changed *sync.Cond // one of the following has changed, or the turn is free
@@ -166,6 +166,28 @@ func (d *Daemon) Idle(ctx context.Context) error {
 	return fmt.Errorf("worker %v: %w", d.cfg.Place, err)
 }
 
+// Apply offers changes, and waits until the node has them. It fails if the node refuses a change,
+// even if a retry succeeds. It first waits for the daemon's connection, which can return seconds
+// after a restarted node is ready.
+func (d *Daemon) Apply(ctx context.Context, changes ...lab.Change) error {
+	if d.daemon.Ready() != nil {
+		if err := d.daemon.Sync(ctx); err != nil {
+			return fmt.Errorf("worker %v: connect to its node: %w", d.cfg.Place, err)
+		}
+	}
+	before := d.refusal.Load()
+	if err := d.Offer(ctx, changes...); err != nil {
+		return err
+	}
+	if err := d.Idle(ctx); err != nil {
+		return err
+	}
+	if refusal := d.refusal.Load(); refusal != before {
+		return fmt.Errorf("node %v refused a change of its machines: %w", d.cfg.Place, *refusal)
+	}
+	return nil
+}
+
 // Hold waits until the node has been told what it is being told, and keeps further changes back
 // until Release. The node may restart meanwhile.
 func (d *Daemon) Hold(ctx context.Context) error {
@@ -188,9 +210,6 @@ func (d *Daemon) Release() {
 
 // Told returns the greatest number of row changes that this daemon can have caused.
 func (d *Daemon) Told() int64 { return d.told.Load() }
-
-// Refused returns how many writes of changes have failed, apart from repeated ones.
-func (d *Daemon) Refused() int64 { return d.refused.Load() }
 
 // Waiting returns how many changes the node has not been told yet.
 func (d *Daemon) Waiting() int {

@@ -224,8 +224,8 @@ func TestAMachineRunsFromBeforeItsNodeHearsOfItUntilAfter(t *testing.T) {
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if err := d.Idle(ctx); err == nil || !strings.Contains(err.Error(), "node is down") || d.Refused() == 0 {
-			t.Errorf("Idle says %v, after %d refusals", err, d.Refused())
+		if err := d.Idle(ctx); err == nil || !strings.Contains(err.Error(), "node is down") {
+			t.Errorf("Idle says %v", err)
 		}
 	})
 }

@@ -44,7 +44,7 @@ func (t tap) Publish(ctx context.Context, r *regionv1.PublishRequest, o ...grpc.
 	d.told.Add(int64(len(r.Machines)))
 	answer, err := t.RegionServiceClient.Publish(ctx, r, o...)
 	if len(timed) > 0 {
-		d.count(err)
+		d.recordRefusal(err)
 	}
 	for i, now := 0, time.Now(); err == nil && i < len(timed); i++ {
 		d.cfg.Tracker.Acked(timed[i], now)
@@ -55,6 +55,6 @@ func (t tap) Publish(ctx context.Context, r *regionv1.PublishRequest, o ...grpc.
 func (t tap) Withdraw(ctx context.Context, r *regionv1.WithdrawRequest, o ...grpc.CallOption) (*regionv1.WithdrawResponse, error) {
 	t.d.told.Add(int64(len(r.Ids)))
 	answer, err := t.RegionServiceClient.Withdraw(ctx, r, o...)
-	t.d.count(err)
+	t.d.recordRefusal(err)
 	return answer, err
 }

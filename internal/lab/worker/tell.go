@@ -122,7 +122,7 @@ func (d *Daemon) tell(ctx context.Context) error {
 			d.told.Add(int64(len(n.destroyed)))
 			_, err = d.cfg.Client.Withdraw(ctx, request)
 		}
-		d.count(err)
+		d.recordRefusal(err)
 	}
 	if err == nil {
 		limited, cancel := context.WithTimeout(ctx, d.patience())
@@ -157,8 +157,8 @@ func (d *Daemon) patience() time.Duration {
 	return callTimeout
 }
 
-func (d *Daemon) count(err error) {
+func (d *Daemon) recordRefusal(err error) {
 	if err != nil {
-		d.refused.Add(1)
+		d.refusal.Store(&err)
 	}
 }
