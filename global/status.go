@@ -16,7 +16,9 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/finding"
+	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
 
@@ -36,6 +38,11 @@ func (n *Node) status(ctx context.Context) *globalv1.StatusResponse {
 	}
 	peers := n.mesh.Peers()
 	out.Evicted = n.evictedNodes(peers)
+	if caller, _ := rpc.PeerID(ctx); caller.Role == identity.Router {
+		for _, m := range n.issuer.Departures() {
+			out.Departures = append(out.Departures, &globalv1.Departure{Identity: m.GetIdentity(), CertificateEndsUnixMs: m.GetExpiresUnixMs()})
+		}
+	}
 	for _, p := range peers {
 		if n.shards.isEvicted(p.Node, p.Boot) && p.State != mesh.Alive {
 			continue

@@ -78,10 +78,16 @@
 // it names only the identity. It then applies to every such certificate with that name, including
 // later ones.
 //
+// # Departures
+//
+// A process has left if it revoked itself, or if an operator's revocation said so. Routers read the
+// departures from a global node's status, and stop expecting those processes. A process that is
+// only revoked stays expected.
+//
 // # Storage
 //
 // The issuing key, the list of CAs, tokens, members and revocations are rows of one replicated
-// shard, _issuer. The shard is not in any checkpoint. It keeps up to three small rows for each host
+// shard, _issuer. The shard is not in any checkpoint. It keeps up to four small rows for each host
 // that has ever joined. Global nodes of protocol 3 do not have the shard, and peers do not request
 // it from them. A member that is missing from the shard is added again at its next call.
 // docs/runbooks/global-gone.md says how to restore the rest.

@@ -42,6 +42,7 @@ type member struct {
 	revocation *issuerv1.Signed // nil unless it was revoked
 	revokedAt  time.Time
 	arrival    uint64 // orders the revocations by their arrival at this node
+	removed    bool   // an operator has made it leave
 }
 
 // isLive reports whether the member has a certificate that peers accept.
@@ -125,7 +126,7 @@ func (r *registry) decode(row Row, known bool) error {
 		if id, _, _ := strings.Cut(row.Key, " "); !known {
 			r.uses[id]++
 		}
-	case kindMember, kindRevocation:
+	case kindMember, kindRevocation, kindDeparture:
 		return r.decodeMember(row)
 	}
 	return nil
@@ -140,10 +141,13 @@ func (r *registry) decodeMember(row Row) error {
 	g := groupOf(h.ID)
 	m := r.members[g][h]
 	m.Holder = h
-	if row.Kind == kindMember {
+	switch row.Kind {
+	case kindMember:
 		m.info = new(issuerv1.Member)
 		err = proto.Unmarshal(row.Data, m.info)
-	} else {
+	case kindDeparture:
+		m.removed = true
+	case kindRevocation:
 		r.arrivals++
 		m.revocation, m.revokedAt, m.arrival = new(issuerv1.Signed), time.UnixMilli(row.Written), r.arrivals
 		err = proto.Unmarshal(row.Data, m.revocation)

@@ -37,6 +37,11 @@ func (s *Issuer) Revoke(ctx context.Context, in *issuerv1.RevokeRequest) (*issue
 	if err != nil {
 		return nil, err
 	}
+	if in.GetLeave() {
+		for _, h := range holders {
+			rows = append(rows, Row{Kind: kindDeparture, Key: keyOf(h)})
+		}
+	}
 	release, err := s.takeTurn(ctx)
 	if err != nil {
 		return nil, err

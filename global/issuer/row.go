@@ -21,6 +21,7 @@ const (
 	kindUse        = "use"        // a token's id, a space and a holder; no message
 	kindMember     = "member"     // holder; Member
 	kindRevocation = "revocation" // holder; Signed
+	kindDeparture  = "departure"  // holder; no message
 )
 
 // MaxRow limits Row.Data, in bytes.

@@ -24,6 +24,9 @@
 // [ShortLife] after it was last seen. For a process that joined with a token, firebreak leave removes it
 // and also revokes its certificate. A removed process that comes back is expected again.
 //
+// The global nodes store such a departure, and report it in every round. So a router also removes
+// the process if it missed the command, or saw the process once more before the revocation arrived.
+//
 // Routers exchange the roster, except for region nodes, so they must reach each other's gRPC port.
 // An edge is identified by the name in its certificate. If several edges share a name, only the
 // loss of the last one is noticed.

@@ -73,6 +73,7 @@ type Collector struct {
 	checks     int                      // handshakes of this round
 	edges      int                      // in the roster, also those that have left
 	globalView *globalv1.StatusResponse // of the global node that hears most others in this round
+	departures []*globalv1.Departure    // from all global nodes that have answered in this round
 	processes  map[key]*Process
 	seeds      []Target // Config.Seeds, as SetSeeds has changed them
 	regions    map[string]*Region

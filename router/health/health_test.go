@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/health"
@@ -31,8 +32,9 @@ type router struct {
 	edges   []*routerv1.EdgeReport
 	regions map[string]func() *regionv1.StatusResponse // a result of nil means no answer
 	peer    *router
-	lapse   time.Duration    // age of the regions' confirmed reports, if that is too old; else zero
-	facts   *clusterv1.Facts // nil means only its clock
+	global  *globalv1.StatusResponse // nil means no answer
+	lapse   time.Duration            // age of the regions' confirmed reports, if that is too old; else zero
+	facts   *clusterv1.Facts         // nil means only its clock
 
 	mu    sync.Mutex
 	asked int // calls at an address
@@ -71,7 +73,11 @@ func (r *router) status() *routerv1.StatusResponse {
 func (r *router) ask(_ context.Context, t health.Target, _ health.Request) health.Answer {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.asked++; t.Role != alarm.RoleRouter {
+	r.asked++
+	if t.Role == alarm.RoleGlobal && r.global != nil {
+		return health.Answer{Reach: alarm.Answered, From: t, Status: proto.Clone(r.global)}
+	}
+	if t.Role != alarm.RoleRouter {
 		return health.Answer{Reach: alarm.NoAnswer}
 	}
 	s := r.peer.status()

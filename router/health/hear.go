@@ -121,6 +121,8 @@ func (s span) clockAhead(unixMS int64) time.Duration {
 }
 
 func (c *Collector) hearGlobal(p *Process, s *globalv1.StatusResponse, one *call) {
+	c.departures = append(c.departures, s.GetDepartures()...)
+	s.Departures = nil // the answers of this router include the status
 	p.Status, p.Regions = s, one.Regions
 	c.answered(p, s, one.span, s.GetServing(), s.GetNotServingBecause())
 	if c.globalView == nil || countAlive(s.GetMembers()) > countAlive(c.globalView.GetMembers()) {

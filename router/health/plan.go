@@ -32,6 +32,7 @@ func (c *Collector) begin(whole bool) {
 		}
 	}
 	c.checks, c.globalView = 0, nil
+	c.departures = nil
 	if c.cfg.Self == nil {
 		c.directory = nil
 	}

@@ -29,6 +29,7 @@ func (c *Collector) Judge(starved bool) *View {
 	defer c.mu.Unlock()
 	v := &View{At: c.cfg.Now(), Router: c.directory}
 	f := alarm.Fleet{Now: v.At, Observer: c.cfg.Observer, Starved: starved}
+	c.applyDepartures(v.At)
 	c.expire(v.At)
 	for _, name := range slices.Sorted(maps.Keys(c.regions)) {
 		r := c.regions[name]

@@ -3,6 +3,7 @@ package cli_test
 import (
 	"crypto/x509"
 	"fmt"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -86,6 +87,43 @@ func TestHostsJoinAreReplacedAndLeave(t *testing.T) {
 	if got := f.sees(says("revoked operator/alice", "created token"), "events --since 1h"); says("fb1_")(got) {
 		t.Errorf("the history has a token: %v", got)
 	}
+}
+
+// The second router misses the commands, and no other router is left to tell it.
+func TestARouterThatWasDownLearnsWhichHostsHaveLeft(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts a whole fleet, which takes too long for -short")
+	}
+	t.Parallel()
+	f := newJoinedFleet(t)
+	f.sees(ok, "authority use "+f.authority+" --ttl 1h") // so that no certificate expires while its host is down
+	f.sees(ok, "machine reconcile -f - --socket "+filepath.Join(f.join("--region iad", "w1").dir, "s"))
+	f.join("--role edge", "e1")
+	f.join("--role router", "r3")
+	r1 := f.hosts["r1"]
+	r2 := f.join("--role router", "r2")
+	f.whom[1] = r2.grpc
+	f.isCalmWith(6)
+	fleettest.Eventually(t, "r2 has saved its roster", func() bool {
+		saved, _ := os.ReadFile(filepath.Join(r2.dir, "data", "roster.json"))
+		return strings.Contains(string(saved), `"e1"`) && strings.Contains(string(saved), `"r3"`)
+	})
+	r2.stop()
+
+	f.whom[1] = r1.grpc
+	f.does("revoke e1")
+	f.does("leave e1")
+	f.does("leave r3")
+	r1.stop()
+	f.start(r2)
+	f.whom[1] = r2.grpc
+	f.sees(ok, "leave r1")
+	f.isCalmWith(3)
+
+	successor := f.join("--role edge", "e1")
+	f.isCalmWith(4)
+	successor.stop()
+	f.sees(says("Edge disconnected: e1"), "status")
 }
 
 // The stolen node keeps running, and is the first that the router lists.

@@ -58,7 +58,7 @@ func Leave(ctx context.Context, c *client.Client, name string, cfg LeaveConfig) 
 			return out, err
 		}
 	}
-	if out.Revoked, err = s.revoke(ctx, c, &issuerpb.RevokeRequest{Force: cfg.Force}); err != nil {
+	if out.Revoked, err = s.revoke(ctx, c, &issuerpb.RevokeRequest{Force: cfg.Force, Leave: s.Role != identity.Node}); err != nil {
 		return out, err
 	}
 	if out.Machines, err = l.takeOut(ctx); err != nil {

@@ -83,6 +83,9 @@ func (s subject) revoke(ctx context.Context, c *client.Client, options *issuerpb
 		Name: s.path, Identity: s.ID.String(), Already: len(holders) == 0, HandMade: s.handMade,
 		Known: s.listed, Expected: s.process.ID == s.ID, Tokens: []string{}, Unaware: []string{},
 	}
+	if n := len(s.members); options.GetLeave() && n > 0 && s.members[n-1].Revoked && s.members[n-1].HasJoined() {
+		holders = append(holders, s.members[n-1].Holder) // the issuer stores a departure only with a revocation
+	}
 	for _, e := range s.roster {
 		if e.Answers && !e.Joined && e.ID != s.ID && signed.Concerns(e.ID, identity.Holder{ID: s.ID}) {
 			out.Unaware = append(out.Unaware, survey.Path(e.ID))
@@ -136,7 +139,7 @@ func revoke(
 	holders []identity.Holder, options *issuerpb.RevokeRequest,
 ) error {
 	for some := range slices.Chunk(holders, perCall) {
-		request := &issuerpb.RevokeRequest{Force: options.GetForce(), DryRun: options.GetDryRun()}
+		request := &issuerpb.RevokeRequest{Force: options.GetForce(), DryRun: options.GetDryRun(), Leave: options.GetLeave()}
 		for _, h := range some {
 			s, err := signed.Revoke(h, operator)
 			if err != nil {

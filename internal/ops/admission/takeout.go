@@ -55,8 +55,8 @@ func (l leaver) takeOut(ctx context.Context) (machines uint64, err error) {
 	return 0, l.forget(ctx, role)
 }
 
-// forget tells every router that answers. They also tell each other, but a later sign of life undoes
-// that, and one router may hear of the revocation a moment after another.
+// forget tells every router that answers, and waits until these no longer expect the process. The
+// other routers learn of the departure from them, or from a global node.
 func (l leaver) forget(ctx context.Context, role string) error {
 	routers := l.routers()
 	_, errs := client.All(routers, func(at client.Endpoint) (bool, error) {

@@ -2106,6 +2106,7 @@ type StatusResponse struct {
 	Facts                 *v1.Facts              `protobuf:"bytes,15,opt,name=facts,proto3" json:"facts,omitempty"`                             // absent from older nodes
 	Evicted               []string               `protobuf:"bytes,16,rep,name=evicted,proto3" json:"evicted,omitempty"`                         // global nodes that were evicted and have not come back
 	Followers             []*Follower            `protobuf:"bytes,17,rep,name=followers,proto3" json:"followers,omitempty"`                     // the routers that follow this node now; at most 256
+	Departures            []*Departure           `protobuf:"bytes,18,rep,name=departures,proto3" json:"departures,omitempty"`                   // only for routers: the latest 256; empty from older nodes
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
 }
@@ -2259,6 +2260,66 @@ func (x *StatusResponse) GetFollowers() []*Follower {
 	return nil
 }
 
+func (x *StatusResponse) GetDepartures() []*Departure {
+	if x != nil {
+		return x.Departures
+	}
+	return nil
+}
+
+// Departure is an edge, router or global node that joined with a token and has left the fleet.
+type Departure struct {
+	state                 protoimpl.MessageState `protogen:"open.v1"`
+	Identity              string                 `protobuf:"bytes,1,opt,name=identity,proto3" json:"identity,omitempty"`                                                             // a SPIFFE URI; no other host has joined with it since
+	CertificateEndsUnixMs int64                  `protobuf:"varint,2,opt,name=certificate_ends_unix_ms,json=certificateEndsUnixMs,proto3" json:"certificate_ends_unix_ms,omitempty"` // the latest expiry among its certificates
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
+}
+
+func (x *Departure) Reset() {
+	*x = Departure{}
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Departure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Departure) ProtoMessage() {}
+
+func (x *Departure) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Departure.ProtoReflect.Descriptor instead.
+func (*Departure) Descriptor() ([]byte, []int) {
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *Departure) GetIdentity() string {
+	if x != nil {
+		return x.Identity
+	}
+	return ""
+}
+
+func (x *Departure) GetCertificateEndsUnixMs() int64 {
+	if x != nil {
+		return x.CertificateEndsUnixMs
+	}
+	return 0
+}
+
 // Follower is a router that follows a global node.
 type Follower struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2270,7 +2331,7 @@ type Follower struct {
 
 func (x *Follower) Reset() {
 	*x = Follower{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[30]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2282,7 +2343,7 @@ func (x *Follower) String() string {
 func (*Follower) ProtoMessage() {}
 
 func (x *Follower) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[30]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2295,7 +2356,7 @@ func (x *Follower) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Follower.ProtoReflect.Descriptor instead.
 func (*Follower) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{30}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Follower) GetName() string {
@@ -2327,7 +2388,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[31]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2339,7 +2400,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[31]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2352,7 +2413,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{31}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Member) GetNode() string {
@@ -2417,7 +2478,7 @@ type LaneStatus struct {
 
 func (x *LaneStatus) Reset() {
 	*x = LaneStatus{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[32]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2429,7 +2490,7 @@ func (x *LaneStatus) String() string {
 func (*LaneStatus) ProtoMessage() {}
 
 func (x *LaneStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[32]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2442,7 +2503,7 @@ func (x *LaneStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaneStatus.ProtoReflect.Descriptor instead.
 func (*LaneStatus) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{32}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *LaneStatus) GetRegion() string {
@@ -2490,7 +2551,7 @@ type RaiseGenerationRequest struct {
 
 func (x *RaiseGenerationRequest) Reset() {
 	*x = RaiseGenerationRequest{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[33]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2502,7 +2563,7 @@ func (x *RaiseGenerationRequest) String() string {
 func (*RaiseGenerationRequest) ProtoMessage() {}
 
 func (x *RaiseGenerationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[33]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2515,7 +2576,7 @@ func (x *RaiseGenerationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseGenerationRequest.ProtoReflect.Descriptor instead.
 func (*RaiseGenerationRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{33}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RaiseGenerationRequest) GetRegion() string {
@@ -2540,7 +2601,7 @@ type RaiseGenerationResponse struct {
 
 func (x *RaiseGenerationResponse) Reset() {
 	*x = RaiseGenerationResponse{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[34]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2552,7 +2613,7 @@ func (x *RaiseGenerationResponse) String() string {
 func (*RaiseGenerationResponse) ProtoMessage() {}
 
 func (x *RaiseGenerationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[34]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2565,7 +2626,7 @@ func (x *RaiseGenerationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseGenerationResponse.ProtoReflect.Descriptor instead.
 func (*RaiseGenerationResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{34}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{35}
 }
 
 type AddRegionRequest struct {
@@ -2578,7 +2639,7 @@ type AddRegionRequest struct {
 
 func (x *AddRegionRequest) Reset() {
 	*x = AddRegionRequest{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[35]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2590,7 +2651,7 @@ func (x *AddRegionRequest) String() string {
 func (*AddRegionRequest) ProtoMessage() {}
 
 func (x *AddRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[35]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2603,7 +2664,7 @@ func (x *AddRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddRegionRequest.ProtoReflect.Descriptor instead.
 func (*AddRegionRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{35}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *AddRegionRequest) GetRegion() string {
@@ -2630,7 +2691,7 @@ type AddRegionResponse struct {
 
 func (x *AddRegionResponse) Reset() {
 	*x = AddRegionResponse{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[36]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2642,7 +2703,7 @@ func (x *AddRegionResponse) String() string {
 func (*AddRegionResponse) ProtoMessage() {}
 
 func (x *AddRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[36]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2655,7 +2716,7 @@ func (x *AddRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddRegionResponse.ProtoReflect.Descriptor instead.
 func (*AddRegionResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{36}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *AddRegionResponse) GetGeneration() *v1.Generation {
@@ -2682,7 +2743,7 @@ type RemoveRegionRequest struct {
 
 func (x *RemoveRegionRequest) Reset() {
 	*x = RemoveRegionRequest{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[37]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2694,7 +2755,7 @@ func (x *RemoveRegionRequest) String() string {
 func (*RemoveRegionRequest) ProtoMessage() {}
 
 func (x *RemoveRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[37]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2707,7 +2768,7 @@ func (x *RemoveRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRegionRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRegionRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{37}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RemoveRegionRequest) GetRegion() string {
@@ -2733,7 +2794,7 @@ type RemoveRegionResponse struct {
 
 func (x *RemoveRegionResponse) Reset() {
 	*x = RemoveRegionResponse{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[38]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2745,7 +2806,7 @@ func (x *RemoveRegionResponse) String() string {
 func (*RemoveRegionResponse) ProtoMessage() {}
 
 func (x *RemoveRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[38]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2758,7 +2819,7 @@ func (x *RemoveRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRegionResponse.ProtoReflect.Descriptor instead.
 func (*RemoveRegionResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{38}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *RemoveRegionResponse) GetApps() uint64 {
@@ -2778,7 +2839,7 @@ type ReleaseRegionRequest struct {
 
 func (x *ReleaseRegionRequest) Reset() {
 	*x = ReleaseRegionRequest{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[39]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2790,7 +2851,7 @@ func (x *ReleaseRegionRequest) String() string {
 func (*ReleaseRegionRequest) ProtoMessage() {}
 
 func (x *ReleaseRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[39]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2803,7 +2864,7 @@ func (x *ReleaseRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRegionRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRegionRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{39}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ReleaseRegionRequest) GetRegion() string {
@@ -2830,7 +2891,7 @@ type ReleaseRegionResponse struct {
 
 func (x *ReleaseRegionResponse) Reset() {
 	*x = ReleaseRegionResponse{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[40]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2842,7 +2903,7 @@ func (x *ReleaseRegionResponse) String() string {
 func (*ReleaseRegionResponse) ProtoMessage() {}
 
 func (x *ReleaseRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[40]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2855,7 +2916,7 @@ func (x *ReleaseRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRegionResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseRegionResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{40}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ReleaseRegionResponse) GetHeld() uint64 {
@@ -2883,7 +2944,7 @@ type DrainRegionRequest struct {
 
 func (x *DrainRegionRequest) Reset() {
 	*x = DrainRegionRequest{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[41]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2895,7 +2956,7 @@ func (x *DrainRegionRequest) String() string {
 func (*DrainRegionRequest) ProtoMessage() {}
 
 func (x *DrainRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[41]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2908,7 +2969,7 @@ func (x *DrainRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRegionRequest.ProtoReflect.Descriptor instead.
 func (*DrainRegionRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{41}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *DrainRegionRequest) GetRegion() string {
@@ -2941,7 +3002,7 @@ type DrainRegionResponse struct {
 
 func (x *DrainRegionResponse) Reset() {
 	*x = DrainRegionResponse{}
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[42]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2953,7 +3014,7 @@ func (x *DrainRegionResponse) String() string {
 func (*DrainRegionResponse) ProtoMessage() {}
 
 func (x *DrainRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[42]
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2966,7 +3027,7 @@ func (x *DrainRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRegionResponse.ProtoReflect.Descriptor instead.
 func (*DrainRegionResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{42}
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *DrainRegionResponse) GetApps() uint64 {
@@ -3132,7 +3193,7 @@ const file_firebreak_directory_v1_directory_proto_rawDesc = "" +
 	"\x04held\x18\a \x03(\tR\x04held\x121\n" +
 	"\x15drained_until_unix_ms\x18\b \x01(\x03R\x12drainedUntilUnixMs\x123\n" +
 	"\x16released_until_unix_ms\x18\t \x01(\x03R\x13releasedUntilUnixMs\"\x0f\n" +
-	"\rStatusRequest\"\x91\x05\n" +
+	"\rStatusRequest\"\xd1\x05\n" +
 	"\x0eStatusResponse\x12\x14\n" +
 	"\x05fleet\x18\x01 \x01(\tR\x05fleet\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x12\n" +
@@ -3152,7 +3213,13 @@ const file_firebreak_directory_v1_directory_proto_rawDesc = "" +
 	"\bprotocol\x18\x0e \x01(\rR\bprotocol\x121\n" +
 	"\x05facts\x18\x0f \x01(\v2\x1b.firebreak.cluster.v1.FactsR\x05facts\x12\x18\n" +
 	"\aevicted\x18\x10 \x03(\tR\aevicted\x12;\n" +
-	"\tfollowers\x18\x11 \x03(\v2\x1d.firebreak.global.v1.FollowerR\tfollowers\"8\n" +
+	"\tfollowers\x18\x11 \x03(\v2\x1d.firebreak.global.v1.FollowerR\tfollowers\x12>\n" +
+	"\n" +
+	"departures\x18\x12 \x03(\v2\x1e.firebreak.global.v1.DepartureR\n" +
+	"departures\"`\n" +
+	"\tDeparture\x12\x1a\n" +
+	"\bidentity\x18\x01 \x01(\tR\bidentity\x127\n" +
+	"\x18certificate_ends_unix_ms\x18\x02 \x01(\x03R\x15certificateEndsUnixMs\"8\n" +
 	"\bFollower\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\"\xb4\x01\n" +
@@ -3237,7 +3304,7 @@ func file_firebreak_directory_v1_directory_proto_rawDescGZIP() []byte {
 }
 
 var file_firebreak_directory_v1_directory_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_firebreak_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
+var file_firebreak_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
 var file_firebreak_directory_v1_directory_proto_goTypes = []any{
 	(RefusalCode)(0),                // 0: firebreak.global.v1.RefusalCode
 	(*ReportRequest)(nil),           // 1: firebreak.global.v1.ReportRequest
@@ -3270,22 +3337,23 @@ var file_firebreak_directory_v1_directory_proto_goTypes = []any{
 	(*RegionInfo)(nil),              // 28: firebreak.global.v1.RegionInfo
 	(*StatusRequest)(nil),           // 29: firebreak.global.v1.StatusRequest
 	(*StatusResponse)(nil),          // 30: firebreak.global.v1.StatusResponse
-	(*Follower)(nil),                // 31: firebreak.global.v1.Follower
-	(*Member)(nil),                  // 32: firebreak.global.v1.Member
-	(*LaneStatus)(nil),              // 33: firebreak.global.v1.LaneStatus
-	(*RaiseGenerationRequest)(nil),  // 34: firebreak.global.v1.RaiseGenerationRequest
-	(*RaiseGenerationResponse)(nil), // 35: firebreak.global.v1.RaiseGenerationResponse
-	(*AddRegionRequest)(nil),        // 36: firebreak.global.v1.AddRegionRequest
-	(*AddRegionResponse)(nil),       // 37: firebreak.global.v1.AddRegionResponse
-	(*RemoveRegionRequest)(nil),     // 38: firebreak.global.v1.RemoveRegionRequest
-	(*RemoveRegionResponse)(nil),    // 39: firebreak.global.v1.RemoveRegionResponse
-	(*ReleaseRegionRequest)(nil),    // 40: firebreak.global.v1.ReleaseRegionRequest
-	(*ReleaseRegionResponse)(nil),   // 41: firebreak.global.v1.ReleaseRegionResponse
-	(*DrainRegionRequest)(nil),      // 42: firebreak.global.v1.DrainRegionRequest
-	(*DrainRegionResponse)(nil),     // 43: firebreak.global.v1.DrainRegionResponse
-	(*v1.Generation)(nil),           // 44: firebreak.cluster.v1.Generation
-	(*v1.Checkpoints)(nil),          // 45: firebreak.cluster.v1.Checkpoints
-	(*v1.Facts)(nil),                // 46: firebreak.cluster.v1.Facts
+	(*Departure)(nil),               // 31: firebreak.global.v1.Departure
+	(*Follower)(nil),                // 32: firebreak.global.v1.Follower
+	(*Member)(nil),                  // 33: firebreak.global.v1.Member
+	(*LaneStatus)(nil),              // 34: firebreak.global.v1.LaneStatus
+	(*RaiseGenerationRequest)(nil),  // 35: firebreak.global.v1.RaiseGenerationRequest
+	(*RaiseGenerationResponse)(nil), // 36: firebreak.global.v1.RaiseGenerationResponse
+	(*AddRegionRequest)(nil),        // 37: firebreak.global.v1.AddRegionRequest
+	(*AddRegionResponse)(nil),       // 38: firebreak.global.v1.AddRegionResponse
+	(*RemoveRegionRequest)(nil),     // 39: firebreak.global.v1.RemoveRegionRequest
+	(*RemoveRegionResponse)(nil),    // 40: firebreak.global.v1.RemoveRegionResponse
+	(*ReleaseRegionRequest)(nil),    // 41: firebreak.global.v1.ReleaseRegionRequest
+	(*ReleaseRegionResponse)(nil),   // 42: firebreak.global.v1.ReleaseRegionResponse
+	(*DrainRegionRequest)(nil),      // 43: firebreak.global.v1.DrainRegionRequest
+	(*DrainRegionResponse)(nil),     // 44: firebreak.global.v1.DrainRegionResponse
+	(*v1.Generation)(nil),           // 45: firebreak.cluster.v1.Generation
+	(*v1.Checkpoints)(nil),          // 46: firebreak.cluster.v1.Checkpoints
+	(*v1.Facts)(nil),                // 47: firebreak.cluster.v1.Facts
 }
 var file_firebreak_directory_v1_directory_proto_depIdxs = []int32{
 	2,  // 0: firebreak.global.v1.ReportRequest.hello:type_name -> firebreak.global.v1.ReportHello
@@ -3293,13 +3361,13 @@ var file_firebreak_directory_v1_directory_proto_depIdxs = []int32{
 	7,  // 2: firebreak.global.v1.ReportRequest.region:type_name -> firebreak.global.v1.RegionRecord
 	9,  // 3: firebreak.global.v1.ReportRequest.confirmation:type_name -> firebreak.global.v1.Confirmation
 	4,  // 4: firebreak.global.v1.ReportRequest.evicted:type_name -> firebreak.global.v1.EvictedGateways
-	44, // 5: firebreak.global.v1.ReportHello.generation:type_name -> firebreak.cluster.v1.Generation
+	45, // 5: firebreak.global.v1.ReportHello.generation:type_name -> firebreak.cluster.v1.Generation
 	3,  // 6: firebreak.global.v1.EvictedGateways.gateways:type_name -> firebreak.global.v1.GatewayStart
-	44, // 7: firebreak.global.v1.Presence.generation:type_name -> firebreak.cluster.v1.Generation
+	45, // 7: firebreak.global.v1.Presence.generation:type_name -> firebreak.cluster.v1.Generation
 	5,  // 8: firebreak.global.v1.PresenceBatch.presence:type_name -> firebreak.global.v1.Presence
-	44, // 9: firebreak.global.v1.RegionRecord.generation:type_name -> firebreak.cluster.v1.Generation
+	45, // 9: firebreak.global.v1.RegionRecord.generation:type_name -> firebreak.cluster.v1.Generation
 	8,  // 10: firebreak.global.v1.RegionRecord.gateways:type_name -> firebreak.global.v1.Gateway
-	44, // 11: firebreak.global.v1.Confirmation.generation:type_name -> firebreak.cluster.v1.Generation
+	45, // 11: firebreak.global.v1.Confirmation.generation:type_name -> firebreak.cluster.v1.Generation
 	11, // 12: firebreak.global.v1.ReportResponse.token:type_name -> firebreak.global.v1.Token
 	12, // 13: firebreak.global.v1.ReportResponse.own:type_name -> firebreak.global.v1.OwnReport
 	13, // 14: firebreak.global.v1.ReportResponse.refused:type_name -> firebreak.global.v1.ReportRefused
@@ -3307,7 +3375,7 @@ var file_firebreak_directory_v1_directory_proto_depIdxs = []int32{
 	3,  // 16: firebreak.global.v1.Token.gateways:type_name -> firebreak.global.v1.GatewayStart
 	5,  // 17: firebreak.global.v1.OwnReport.presence:type_name -> firebreak.global.v1.Presence
 	7,  // 18: firebreak.global.v1.OwnReport.region:type_name -> firebreak.global.v1.RegionRecord
-	44, // 19: firebreak.global.v1.OwnReport.generation:type_name -> firebreak.cluster.v1.Generation
+	45, // 19: firebreak.global.v1.OwnReport.generation:type_name -> firebreak.cluster.v1.Generation
 	0,  // 20: firebreak.global.v1.ReportRefused.code:type_name -> firebreak.global.v1.RefusalCode
 	18, // 21: firebreak.global.v1.WatchResponse.snapshot:type_name -> firebreak.global.v1.DirectorySnapshot
 	20, // 22: firebreak.global.v1.WatchResponse.entry:type_name -> firebreak.global.v1.DirectoryEntry
@@ -3317,45 +3385,46 @@ var file_firebreak_directory_v1_directory_proto_depIdxs = []int32{
 	5,  // 26: firebreak.global.v1.DirectoryEntry.presence:type_name -> firebreak.global.v1.Presence
 	7,  // 27: firebreak.global.v1.DirectoryEntry.record:type_name -> firebreak.global.v1.RegionRecord
 	21, // 28: firebreak.global.v1.DirectoryEntry.generation:type_name -> firebreak.global.v1.RegionGeneration
-	44, // 29: firebreak.global.v1.RegionGeneration.generation:type_name -> firebreak.cluster.v1.Generation
+	45, // 29: firebreak.global.v1.RegionGeneration.generation:type_name -> firebreak.cluster.v1.Generation
 	9,  // 30: firebreak.global.v1.Confirmations.confirmations:type_name -> firebreak.global.v1.Confirmation
 	25, // 31: firebreak.global.v1.LookupResponse.regions:type_name -> firebreak.global.v1.Found
 	28, // 32: firebreak.global.v1.ListRegionsResponse.regions:type_name -> firebreak.global.v1.RegionInfo
-	44, // 33: firebreak.global.v1.RegionInfo.generation:type_name -> firebreak.cluster.v1.Generation
+	45, // 33: firebreak.global.v1.RegionInfo.generation:type_name -> firebreak.cluster.v1.Generation
 	7,  // 34: firebreak.global.v1.RegionInfo.record:type_name -> firebreak.global.v1.RegionRecord
-	32, // 35: firebreak.global.v1.StatusResponse.members:type_name -> firebreak.global.v1.Member
-	33, // 36: firebreak.global.v1.StatusResponse.lanes:type_name -> firebreak.global.v1.LaneStatus
-	45, // 37: firebreak.global.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
-	46, // 38: firebreak.global.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
-	31, // 39: firebreak.global.v1.StatusResponse.followers:type_name -> firebreak.global.v1.Follower
-	44, // 40: firebreak.global.v1.RaiseGenerationRequest.generation:type_name -> firebreak.cluster.v1.Generation
-	44, // 41: firebreak.global.v1.AddRegionRequest.generation:type_name -> firebreak.cluster.v1.Generation
-	44, // 42: firebreak.global.v1.AddRegionResponse.generation:type_name -> firebreak.cluster.v1.Generation
-	1,  // 43: firebreak.global.v1.ReportService.Report:input_type -> firebreak.global.v1.ReportRequest
-	15, // 44: firebreak.global.v1.DirectoryService.Watch:input_type -> firebreak.global.v1.WatchRequest
-	23, // 45: firebreak.global.v1.DirectoryService.Lookup:input_type -> firebreak.global.v1.LookupRequest
-	26, // 46: firebreak.global.v1.DirectoryService.ListRegions:input_type -> firebreak.global.v1.ListRegionsRequest
-	29, // 47: firebreak.global.v1.DirectoryService.Status:input_type -> firebreak.global.v1.StatusRequest
-	36, // 48: firebreak.global.v1.OperatorService.AddRegion:input_type -> firebreak.global.v1.AddRegionRequest
-	38, // 49: firebreak.global.v1.OperatorService.RemoveRegion:input_type -> firebreak.global.v1.RemoveRegionRequest
-	40, // 50: firebreak.global.v1.OperatorService.ReleaseRegion:input_type -> firebreak.global.v1.ReleaseRegionRequest
-	42, // 51: firebreak.global.v1.OperatorService.DrainRegion:input_type -> firebreak.global.v1.DrainRegionRequest
-	34, // 52: firebreak.global.v1.OperatorService.RaiseGeneration:input_type -> firebreak.global.v1.RaiseGenerationRequest
-	10, // 53: firebreak.global.v1.ReportService.Report:output_type -> firebreak.global.v1.ReportResponse
-	16, // 54: firebreak.global.v1.DirectoryService.Watch:output_type -> firebreak.global.v1.WatchResponse
-	24, // 55: firebreak.global.v1.DirectoryService.Lookup:output_type -> firebreak.global.v1.LookupResponse
-	27, // 56: firebreak.global.v1.DirectoryService.ListRegions:output_type -> firebreak.global.v1.ListRegionsResponse
-	30, // 57: firebreak.global.v1.DirectoryService.Status:output_type -> firebreak.global.v1.StatusResponse
-	37, // 58: firebreak.global.v1.OperatorService.AddRegion:output_type -> firebreak.global.v1.AddRegionResponse
-	39, // 59: firebreak.global.v1.OperatorService.RemoveRegion:output_type -> firebreak.global.v1.RemoveRegionResponse
-	41, // 60: firebreak.global.v1.OperatorService.ReleaseRegion:output_type -> firebreak.global.v1.ReleaseRegionResponse
-	43, // 61: firebreak.global.v1.OperatorService.DrainRegion:output_type -> firebreak.global.v1.DrainRegionResponse
-	35, // 62: firebreak.global.v1.OperatorService.RaiseGeneration:output_type -> firebreak.global.v1.RaiseGenerationResponse
-	53, // [53:63] is the sub-list for method output_type
-	43, // [43:53] is the sub-list for method input_type
-	43, // [43:43] is the sub-list for extension type_name
-	43, // [43:43] is the sub-list for extension extendee
-	0,  // [0:43] is the sub-list for field type_name
+	33, // 35: firebreak.global.v1.StatusResponse.members:type_name -> firebreak.global.v1.Member
+	34, // 36: firebreak.global.v1.StatusResponse.lanes:type_name -> firebreak.global.v1.LaneStatus
+	46, // 37: firebreak.global.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
+	47, // 38: firebreak.global.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
+	32, // 39: firebreak.global.v1.StatusResponse.followers:type_name -> firebreak.global.v1.Follower
+	31, // 40: firebreak.global.v1.StatusResponse.departures:type_name -> firebreak.global.v1.Departure
+	45, // 41: firebreak.global.v1.RaiseGenerationRequest.generation:type_name -> firebreak.cluster.v1.Generation
+	45, // 42: firebreak.global.v1.AddRegionRequest.generation:type_name -> firebreak.cluster.v1.Generation
+	45, // 43: firebreak.global.v1.AddRegionResponse.generation:type_name -> firebreak.cluster.v1.Generation
+	1,  // 44: firebreak.global.v1.ReportService.Report:input_type -> firebreak.global.v1.ReportRequest
+	15, // 45: firebreak.global.v1.DirectoryService.Watch:input_type -> firebreak.global.v1.WatchRequest
+	23, // 46: firebreak.global.v1.DirectoryService.Lookup:input_type -> firebreak.global.v1.LookupRequest
+	26, // 47: firebreak.global.v1.DirectoryService.ListRegions:input_type -> firebreak.global.v1.ListRegionsRequest
+	29, // 48: firebreak.global.v1.DirectoryService.Status:input_type -> firebreak.global.v1.StatusRequest
+	37, // 49: firebreak.global.v1.OperatorService.AddRegion:input_type -> firebreak.global.v1.AddRegionRequest
+	39, // 50: firebreak.global.v1.OperatorService.RemoveRegion:input_type -> firebreak.global.v1.RemoveRegionRequest
+	41, // 51: firebreak.global.v1.OperatorService.ReleaseRegion:input_type -> firebreak.global.v1.ReleaseRegionRequest
+	43, // 52: firebreak.global.v1.OperatorService.DrainRegion:input_type -> firebreak.global.v1.DrainRegionRequest
+	35, // 53: firebreak.global.v1.OperatorService.RaiseGeneration:input_type -> firebreak.global.v1.RaiseGenerationRequest
+	10, // 54: firebreak.global.v1.ReportService.Report:output_type -> firebreak.global.v1.ReportResponse
+	16, // 55: firebreak.global.v1.DirectoryService.Watch:output_type -> firebreak.global.v1.WatchResponse
+	24, // 56: firebreak.global.v1.DirectoryService.Lookup:output_type -> firebreak.global.v1.LookupResponse
+	27, // 57: firebreak.global.v1.DirectoryService.ListRegions:output_type -> firebreak.global.v1.ListRegionsResponse
+	30, // 58: firebreak.global.v1.DirectoryService.Status:output_type -> firebreak.global.v1.StatusResponse
+	38, // 59: firebreak.global.v1.OperatorService.AddRegion:output_type -> firebreak.global.v1.AddRegionResponse
+	40, // 60: firebreak.global.v1.OperatorService.RemoveRegion:output_type -> firebreak.global.v1.RemoveRegionResponse
+	42, // 61: firebreak.global.v1.OperatorService.ReleaseRegion:output_type -> firebreak.global.v1.ReleaseRegionResponse
+	44, // 62: firebreak.global.v1.OperatorService.DrainRegion:output_type -> firebreak.global.v1.DrainRegionResponse
+	36, // 63: firebreak.global.v1.OperatorService.RaiseGeneration:output_type -> firebreak.global.v1.RaiseGenerationResponse
+	54, // [54:64] is the sub-list for method output_type
+	44, // [44:54] is the sub-list for method input_type
+	44, // [44:44] is the sub-list for extension type_name
+	44, // [44:44] is the sub-list for extension extendee
+	0,  // [0:44] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_directory_v1_directory_proto_init() }
@@ -3389,7 +3458,7 @@ func file_firebreak_directory_v1_directory_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_directory_v1_directory_proto_rawDesc), len(file_firebreak_directory_v1_directory_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   43,
+			NumMessages:   44,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

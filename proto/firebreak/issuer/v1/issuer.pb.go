@@ -804,6 +804,7 @@ type RevokeRequest struct {
 	Revocations   []*Signed              `protobuf:"bytes,1,rep,name=revocations,proto3" json:"revocations,omitempty"`
 	Force         bool                   `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`                 // also revoke the last gateway of a region, the last router, the last global node, or the calling operator
 	DryRun        bool                   `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"` // only check
+	Leave         bool                   `protobuf:"varint,4,opt,name=leave,proto3" json:"leave,omitempty"`                 // the processes also leave the fleet, so routers stop expecting them; older nodes ignore it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -855,6 +856,13 @@ func (x *RevokeRequest) GetForce() bool {
 func (x *RevokeRequest) GetDryRun() bool {
 	if x != nil {
 		return x.DryRun
+	}
+	return false
+}
+
+func (x *RevokeRequest) GetLeave() bool {
+	if x != nil {
+		return x.Leave
 	}
 	return false
 }
@@ -1752,11 +1760,12 @@ const file_firebreak_issuer_v1_issuer_proto_rawDesc = "" +
 	"directions\x121\n" +
 	"\x05trust\x18\x02 \x01(\v2\x1b.firebreak.issuer.v1.SignedR\x05trust\x12\x16\n" +
 	"\x06issuer\x18\x03 \x01(\tR\x06issuer\x12=\n" +
-	"\vrevocations\x18\x04 \x03(\v2\x1b.firebreak.issuer.v1.SignedR\vrevocations\"}\n" +
+	"\vrevocations\x18\x04 \x03(\v2\x1b.firebreak.issuer.v1.SignedR\vrevocations\"\x93\x01\n" +
 	"\rRevokeRequest\x12=\n" +
 	"\vrevocations\x18\x01 \x03(\v2\x1b.firebreak.issuer.v1.SignedR\vrevocations\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12\x17\n" +
-	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\x10\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x14\n" +
+	"\x05leave\x18\x04 \x01(\bR\x05leave\"\x10\n" +
 	"\x0eRevokeResponse\"\xa9\x02\n" +
 	"\x05Token\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
