@@ -22,6 +22,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/edge"
+	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
@@ -115,7 +116,7 @@ func (w *world) get(t *testing.T, app string) (status int, from, body string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return resp.StatusCode, path.Base(resp.Header.Get(worker.MachineHeader)), string(b)
+	return resp.StatusCode, path.Base(resp.Header.Get(judge.MachineHeader)), string(b)
 }
 
 func TestRequestsGoToMachinesOfTheirAppNearOnesFirst(t *testing.T) {

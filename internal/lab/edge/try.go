@@ -13,6 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab/worker"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
@@ -122,7 +123,7 @@ func (e *Edge) try(req *http.Request, ep catalog.Endpoint) (*http.Response, erro
 	addr, _ := target(ep)
 	out := req.Clone(req.Context())
 	out.URL.Scheme, out.URL.Host = "http", addr
-	out.Header.Set(worker.AppHeader, ep.App)
+	out.Header.Set(judge.AppHeader, ep.App)
 	chosen := time.Now()
 	resp, err := e.transport.RoundTrip(out)
 	if err != nil {
@@ -140,14 +141,14 @@ func name(ep catalog.Endpoint) string { return ep.Region + "/" + ep.Worker + "/"
 // judge compares an answer with the request. Edge and hosts share a clock: they run on one
 // machine.
 func (e *Edge) judge(ep catalog.Endpoint, resp *http.Response, chosen time.Time) error {
-	got := resp.Header.Get(worker.MachineHeader)
+	got := resp.Header.Get(judge.MachineHeader)
 	switch {
 	case got != name(ep):
 		err := fmt.Errorf("wrong machine: the edge in %s sent a request to %s of app %s, but %q answered with status %d",
 			e.cfg.Region, name(ep), ep.App, got, resp.StatusCode)
 		e.cfg.Tally.Add(Counts{WrongMachine: 1}, err.Error(), fleet.Region(ep.Region))
 		return err
-	case resp.StatusCode == worker.StatusStopped:
+	case resp.StatusCode == judge.StatusStopped:
 		return e.stopped(ep, resp, chosen)
 	}
 	return nil

@@ -9,13 +9,12 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
-	"github.com/firebreak-dev/firebreak/internal/lab/worker"
+	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 )
 
 // Bounds.
@@ -131,6 +130,5 @@ func (u *users) get(ctx context.Context, app fleet.App, at string) (fleet.Region
 	if err == nil && resp.StatusCode != http.StatusOK {
 		err = fmt.Errorf("status %s: %s", resp.Status, bytes.TrimSpace(body))
 	}
-	region, _, _ := strings.Cut(resp.Header.Get(worker.MachineHeader), "/")
-	return fleet.Region(region), err
+	return judge.MachineOf(resp.Header).Region, err
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab/edge"
-	"github.com/firebreak-dev/firebreak/internal/lab/worker"
+	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 )
 
 // apps stay, or are over once somebody has looked.
@@ -50,7 +50,7 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if strings.HasPrefix(r.Host, "slow") {
 		<-p.hold
 	}
-	w.Header().Set(worker.MachineHeader, "iad/iad-1/m")
+	w.Header().Set(judge.MachineHeader, "iad/iad-1/m")
 	if strings.HasPrefix(r.Host, "bad") {
 		w.WriteHeader(http.StatusBadGateway)
 	}

@@ -2,6 +2,7 @@
 // a TCP port of its own on loopback, so several can share an IP address. A machine can drop all
 // packets, be slow, and crash on a request. None of this needs root.
 //
+// [Build] builds a machine that runs as a process of its own, for sources and real hosts.
 // Package worker has the machines of a whole fleet, which share one listener.
 package machine
 
@@ -23,10 +24,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
-	"github.com/firebreak-dev/firebreak/internal/lab/worker"
+	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 )
 
-// A machine answers every request with status 200, its name in worker.MachineHeader, and a copy
+// A machine answers every request with status 200, its identity for package judge, and a copy
 // of the request's body. That also answers a unary call of gRPC. These paths are exceptions.
 const (
 	Crash   = "/lab.Machine/Crash"   // the machine ends without an answer, and refuses connections
@@ -39,7 +40,7 @@ const (
 // Machine is one machine. Safe for concurrent use.
 type Machine struct {
 	// Set by Open, then constant.
-	Name     string
+	judge.Machine
 	Addr     netip.AddrPort
 	listener *net.TCPListener
 	server   *http.Server
@@ -56,19 +57,19 @@ type Machine struct {
 }
 
 // Open opens a free port on an IP address of loopback. Run answers there.
-func Open(name, ip string) (*Machine, error) {
+func Open(identity judge.Machine, ip string) (*Machine, error) {
 	addr, err := netip.ParseAddr(ip)
 	if err != nil || !addr.IsLoopback() {
-		return nil, fmt.Errorf("machine %s: %q is not a loopback address", name, ip)
+		return nil, fmt.Errorf("machine %s: %q is not a loopback address", identity, ip)
 	}
 	var lc net.ListenConfig
 	lc.SetMultipathTCP(false) // its sockets take no filter
 	lis, err := lc.Listen(context.Background(), "tcp", net.JoinHostPort(ip, "0"))
 	if err != nil {
-		return nil, fmt.Errorf("machine %s: %w", name, err)
+		return nil, fmt.Errorf("machine %s: %w", identity, err)
 	}
 	m := &Machine{
-		Name: name, Addr: netip.MustParseAddrPort(lis.Addr().String()), listener: lis.(*net.TCPListener),
+		Machine: identity, Addr: netip.MustParseAddrPort(lis.Addr().String()), listener: lis.(*net.TCPListener),
 		released: make(chan struct{}), processor: make(chan struct{}, 1), conns: map[*net.TCPConn]bool{}, requests: map[string]int{},
 	}
 	m.release = sync.OnceFunc(func() { close(m.released) })
@@ -82,7 +83,7 @@ func Open(name, ip string) (*Machine, error) {
 func (m *Machine) Run(ctx context.Context) error {
 	defer context.AfterFunc(ctx, m.Kill)()
 	if err := m.server.Serve(m.listener); !errors.Is(err, http.ErrServerClosed) {
-		return fmt.Errorf("machine %s: %w", m.Name, err)
+		return fmt.Errorf("machine %s: %w", m.Machine, err)
 	}
 	return nil
 }
@@ -156,7 +157,7 @@ func (m *Machine) serve(w http.ResponseWriter, r *http.Request) {
 	m.requests[r.URL.Path]++
 	m.mu.Unlock()
 	m.work(r.Context())
-	w.Header().Set(worker.MachineHeader, m.Name)
+	m.Identify(w.Header())
 	switch r.URL.Path {
 	case Crash:
 		m.Kill()

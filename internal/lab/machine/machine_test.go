@@ -9,11 +9,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 	"github.com/firebreak-dev/firebreak/internal/lab/machine"
 )
 
 func start(t *testing.T) *machine.Machine {
-	m, err := machine.Open("m", "127.0.0.1")
+	m, err := machine.Open(judge.Machine{App: "web", ID: "m"}, "127.0.0.1")
 	if err != nil {
 		t.Fatal(err)
 	}

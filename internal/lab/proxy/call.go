@@ -3,6 +3,7 @@ package proxy
 import (
 	"context"
 	"strings"
+	"sync"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -12,41 +13,55 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/lab/worker"
+	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/resolver"
 )
 
-// Calls calls apps with grpc-go, through package resolver. Not safe for concurrent use.
+// Calls calls apps with grpc-go, through package resolver. Safe for concurrent use.
 type Calls struct {
 	catalog *catalog.Client
-	conns   map[fleet.App]*grpc.ClientConn
+
+	mu    sync.Mutex
+	conns map[fleet.App]*grpc.ClientConn
 }
 
 // NewCalls returns Calls that find their machines in a running catalog.
-func NewCalls(c *catalog.Client) *Calls { return &Calls{c, map[fleet.App]*grpc.ClientConn{}} }
+func NewCalls(c *catalog.Client) *Calls {
+	return &Calls{catalog: c, conns: map[fleet.App]*grpc.ClientConn{}}
+}
 
-// Call is Request for gRPC.
-func (c *Calls) Call(ctx context.Context, app fleet.App) (machine string, err error) {
+func (c *Calls) conn(app fleet.App) (*grpc.ClientConn, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	if c.conns[app] == nil {
 		conn, err := grpc.NewClient(resolver.Scheme+":///"+string(app),
 			grpc.WithResolvers(resolver.New(c.catalog)), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy())
 		if err != nil {
-			return "", err
+			return nil, err
 		}
 		c.conns[app] = conn
+	}
+	return c.conns[app], nil
+}
+
+// Call is a judge.Sender for gRPC.
+func (c *Calls) Call(ctx context.Context, app fleet.App) (judge.Machine, error) {
+	conn, err := c.conn(app)
+	if err != nil {
+		return judge.Machine{}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
 	var header metadata.MD
-	err = c.conns[app].Invoke(ctx, "/lab.Machine/Hello", &emptypb.Empty{}, &emptypb.Empty{}, grpc.Header(&header))
+	err = conn.Invoke(ctx, "/lab.Machine/Hello", &emptypb.Empty{}, &emptypb.Empty{}, grpc.Header(&header))
 	if status.Code(err) == codes.NotFound {
-		err = ErrStopped
+		err = judge.ErrStopped
 	}
-	return strings.Join(header.Get(worker.MachineHeader), ""), err
+	return judge.ParseMachine(strings.Join(header.Get(judge.AppHeader), ""), strings.Join(header.Get(judge.MachineHeader), "")), err
 }
 
-// Close closes the connections.
+// Close closes the connections. No call may be open.
 func (c *Calls) Close() {
 	for _, conn := range c.conns {
 		_ = conn.Close() // fails only if it is closed

@@ -178,6 +178,11 @@ func (h *Host) StartEdgeAs(ctx context.Context, name string) error {
 	return h.StartEdge(ctx)
 }
 
+// answerWithin bounds one request to the edge, and one call.
+const answerWithin = 30 * time.Second
+
+var client = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: answerWithin}
+
 // StartEdge starts the edge, and returns once it is ready.
 func (h *Host) StartEdge(ctx context.Context) (err error) {
 	if h.edge, err = start(h.Dir, nil, h.cfg.Binary, "run", "--role", "edge", "-c", h.configFile()); err != nil {
@@ -185,8 +190,16 @@ func (h *Host) StartEdge(ctx context.Context) (err error) {
 	}
 	h.edge.name = "the edge"
 	return h.edge.await(ctx, func(ctx context.Context) bool {
-		status, _, err := get(ctx, h.Admin, "", "/readyz")
-		return err == nil && status == http.StatusOK
+		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+h.Admin+"/readyz", nil)
+		if err != nil {
+			return false
+		}
+		resp, err := client.Do(req)
+		if err != nil {
+			return false
+		}
+		resp.Body.Close()
+		return resp.StatusCode == http.StatusOK
 	})
 }
 

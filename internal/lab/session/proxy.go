@@ -8,6 +8,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 )
@@ -40,7 +41,7 @@ func (s *session) sayProxy(ctx context.Context, app fleet.App) {
 	dnsHost, dnsPort, _ := net.SplitHostPort(s.proxyHost.DNS)
 	s.say.sayf("%s listens on %s; the files of the proxy and its edge are in %s", s.Proxy, address, s.proxyHost.Dir)
 	for {
-		if _, err := proxy.Request(ctx, address, app); err == nil {
+		if _, err := judge.Get(ctx, address, app); err == nil {
 			break
 		}
 		if backoff.Wait(ctx, 200*time.Millisecond) != nil {

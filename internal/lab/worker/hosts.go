@@ -195,7 +195,7 @@ func (h *Hosts) SetLost(at lab.Place, lost bool) {
 	h.lost[at] = lost
 }
 
-// Drain is for ordinary proxies, whose requests lack AppHeader. A stopped machine answers them for
+// Drain is for ordinary proxies, whose requests name no app. A stopped machine answers them for
 // this long, as on a platform that tells its proxies first. Then it closes their connections.
 func (h *Hosts) Drain(d time.Duration) {
 	h.mu.Lock()

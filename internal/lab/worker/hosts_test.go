@@ -16,6 +16,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 	"github.com/firebreak-dev/firebreak/internal/lab/worker"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
@@ -56,7 +57,7 @@ func ask(t *testing.T, at netip.AddrPort, app string) (*http.Response, answer) {
 		t.Fatal(err)
 	}
 	if app != "" {
-		req.Header.Set(worker.AppHeader, app)
+		req.Header.Set(judge.AppHeader, app)
 	}
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
@@ -86,12 +87,12 @@ func TestEachAddressAnswersForItsMachineWhileThatRuns(t *testing.T) {
 		{"with its app", web, "web", 200, "iad/iad-1/m1"},
 		{"as any proxy asks", web, "", 200, "iad/iad-1/m1"},
 		{"its copy elsewhere", twin, "web", 200, "ams/ams-1/m1"},
-		{"stopped", ended, "web", worker.StatusStopped, "iad/iad-1/m3"},
-		{"of another app now", web, "old", worker.StatusStopped, "iad/iad-1/m1"},
+		{"stopped", ended, "web", judge.StatusStopped, "iad/iad-1/m3"},
+		{"of another app now", web, "old", judge.StatusStopped, "iad/iad-1/m1"},
 		{"an address that no machine has", netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), web.Port()), "", worker.StatusUnknown, ""},
 	} {
 		resp, a := ask(t, c.at, c.app)
-		got := resp.Header.Get(worker.MachineHeader)
+		got := resp.Header.Get(judge.MachineHeader)
 		if resp.StatusCode != c.status || got != c.header || (a.Refused == "") != (c.status == 200) || got != "" && got != a.Region+"/"+a.Worker+"/"+a.Machine {
 			t.Errorf("%s: status %d of %q, %+v", c.name, resp.StatusCode, got, a)
 		}
@@ -103,7 +104,7 @@ func TestAStoppedMachineDrainsForOrdinaryProxiesOnly(t *testing.T) {
 	at := h.Start(lab.Machine{Place: iad1, ID: "m1", App: "web"})
 	h.Stop(iad1, "m1")
 	h.Drain(time.Hour)
-	for app, want := range map[string]int{"": http.StatusOK, "web": worker.StatusStopped} {
+	for app, want := range map[string]int{"": http.StatusOK, "web": judge.StatusStopped} {
 		if resp, _ := ask(t, at, app); resp.StatusCode != want {
 			t.Errorf("asked for app %q: status %d, want %d", app, resp.StatusCode, want)
 		}

@@ -13,20 +13,14 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 )
 
-// The headers of requests and answers.
-const (
-	AppHeader     = "Firebreak-App"     // of a request: the app for which the machine was chosen; optional
-	MachineHeader = "Firebreak-Machine" // of an answer: region/worker/id
-	StoppedHeader = "Firebreak-Stopped" // of a refusal: when the node learned of the stop, in Unix ns; optional
-)
+// StoppedHeader is an optional header of a refusal: when the node learned of the stop, in Unix ns.
+const StoppedHeader = "Firebreak-Stopped"
 
-// The statuses of refusals.
-const (
-	StatusStopped = http.StatusGone
-	StatusUnknown = http.StatusMisdirectedRequest // no machine has this address
-)
+// StatusUnknown is the status of an answer at an address that no machine has.
+const StatusUnknown = http.StatusMisdirectedRequest
 
 // answer is the body of an answer.
 type answer struct {
@@ -38,7 +32,8 @@ type answer struct {
 	StoppedMs int64           `json:"stopped_ms,omitempty"` // milliseconds since the stop
 }
 
-// ServeHTTP answers for the machine to whose address a request came.
+// ServeHTTP answers for the machine to whose address a request came. In judge.AppHeader, the request
+// may name the app for which the machine was chosen.
 func (h *Hosts) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	to, _ := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	var m machine
@@ -48,7 +43,7 @@ func (h *Hosts) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		m = *known
 	}
 	lost := h.lost[m.Place]
-	if h.drain > 0 && !m.running && r.Header.Get(AppHeader) == "" {
+	if h.drain > 0 && !m.running && r.Header.Get(judge.AppHeader) == "" {
 		m.running = time.Since(m.since) < h.drain
 		lost = lost || !m.running
 	}
@@ -57,18 +52,18 @@ func (h *Hosts) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		panic(http.ErrAbortHandler) // closes the connection
 	}
 	a, status := answer{Region: m.Region, Worker: m.Worker, Machine: m.ID, App: m.App}, http.StatusOK
-	asked := fleet.App(r.Header.Get(AppHeader))
+	asked := fleet.App(r.Header.Get(judge.AppHeader))
 	switch {
 	case known == nil:
 		status, a.Refused = StatusUnknown, "the machine never ran on this host"
 	case !m.running || asked != "" && asked != m.App: // the machine of the other app is over
-		status, a.Refused, a.StoppedMs = StatusStopped, "the machine has stopped", time.Since(m.since).Milliseconds()
+		status, a.Refused, a.StoppedMs = judge.StatusStopped, "the machine has stopped", time.Since(m.since).Milliseconds()
 		if !m.told.IsZero() {
 			w.Header().Set(StoppedHeader, strconv.FormatInt(m.told.UnixNano(), 10))
 		}
 	}
 	if known != nil {
-		w.Header().Set(MachineHeader, m.Place.String()+"/"+string(m.ID))
+		judge.Machine{App: m.App, Region: m.Region, Worker: m.Worker, ID: m.ID}.Identify(w.Header())
 	}
 	if strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
 		answerCall(w, r, a)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/router/edge/example"
@@ -26,7 +27,7 @@ type client struct {
 	byDNS   bool          // it needs the edge for each request
 	retries bool          // it tries another machine if one hangs up
 	every   time.Duration // between two requests
-	request func(context.Context, fleet.App) (machine string, err error)
+	request judge.Sender
 }
 
 const often = 40 * time.Millisecond
@@ -64,9 +65,7 @@ func (w *world) clients(kinds map[proxy.Kind]string) (all []client) {
 	for kind := range kinds {
 		all = append(all, client{
 			name: string(kind), byDNS: kind == proxy.Caddy, retries: kind != proxy.Traefik, every: often,
-			request: func(ctx context.Context, app fleet.App) (string, error) {
-				return proxy.Request(ctx, w.host.Addr(kind), app)
-			},
+			request: judge.HTTP(w.host.Addr(kind), judge.Request{}),
 		})
 	}
 	calls := proxy.NewCalls(w.catalog)
@@ -92,7 +91,7 @@ func (w *world) clients(kinds map[proxy.Kind]string) (all []client) {
 
 // proxyless starts a gRPC client with the example grpc-xds, and returns its calls. It returns nil
 // if the library is not installed.
-func (w *world) proxyless() func(context.Context, fleet.App) (string, error) {
+func (w *world) proxyless() judge.Sender {
 	if _, err := os.Stat(filepath.Join(proxy.Tools(), "python", "grpc")); err != nil {
 		goOnWithout(w.t, "grpcio", err)
 		return nil
@@ -106,7 +105,7 @@ func (w *world) proxyless() func(context.Context, fleet.App) (string, error) {
 
 // dig asks for the SRV records of an app, and calls the first target at the address in the
 // additional section.
-func (w *world) dig(ctx context.Context, app fleet.App) (string, error) {
+func (w *world) dig(ctx context.Context, app fleet.App) (judge.Machine, error) {
 	host, port, _ := net.SplitHostPort(w.host.DNS)
 	out, err := exec.CommandContext(ctx, "dig", "@"+host, "-p", port, "+noall", "+answer", "+additional", "SRV", "_http._tcp."+string(app)+".firebreak.internal").CombinedOutput()
 	var srv []string
@@ -115,14 +114,14 @@ func (w *world) dig(ctx context.Context, app fleet.App) (string, error) {
 		case len(f) == 8 && f[3] == "SRV" && srv == nil:
 			srv = f
 		case len(f) == 5 && f[3] == "A" && srv != nil && f[0] == srv[7]:
-			return proxy.Request(ctx, net.JoinHostPort(f[4], srv[6]), app)
+			return judge.Get(ctx, net.JoinHostPort(f[4], srv[6]), app)
 		}
 	}
-	return "", fmt.Errorf("dig: %v: %s", err, out)
+	return judge.Machine{}, fmt.Errorf("dig: %v: %s", err, out)
 }
 
 // script starts testdata/client.py, and returns its requests. They take turns.
-func (w *world) script(cmd *exec.Cmd) func(context.Context, fleet.App) (string, error) {
+func (w *world) script(cmd *exec.Cmd) judge.Sender {
 	in, err := cmd.StdinPipe()
 	w.must(err)
 	out, err := cmd.StdoutPipe()
@@ -132,20 +131,22 @@ func (w *world) script(cmd *exec.Cmd) func(context.Context, fleet.App) (string, 
 	w.t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
 	lines := bufio.NewReader(out)
 	var turn sync.Mutex
-	return func(ctx context.Context, app fleet.App) (string, error) {
+	return func(ctx context.Context, app fleet.App) (judge.Machine, error) {
 		turn.Lock()
 		defer turn.Unlock()
 		if ctx.Err() != nil {
-			return "", ctx.Err()
+			return judge.Machine{}, ctx.Err()
 		}
 		fmt.Fprintln(in, app)
 		line, err := lines.ReadString('\n')
-		switch result, machine, _ := strings.Cut(strings.TrimSpace(line), " "); result {
+		result, identity, _ := strings.Cut(strings.TrimSpace(line), " ")
+		itsApp, name, _ := strings.Cut(identity, " ")
+		switch machine := judge.ParseMachine(itsApp, name); result {
 		case "ok":
 			return machine, nil
 		case "stopped":
-			return machine, proxy.ErrStopped
+			return machine, judge.ErrStopped
 		}
-		return "", errors.Join(errors.New(line), err)
+		return judge.Machine{}, errors.Join(errors.New(line), err)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/alone"
+	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 	"github.com/firebreak-dev/firebreak/internal/lab/link"
 	"github.com/firebreak-dev/firebreak/internal/lab/machine"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
@@ -40,7 +41,7 @@ func TestEveryExampleServesThroughFaultsOfHostsMachinesAndEdges(t *testing.T) {
 	s.step("a WebSocket arrives", func(f *front) error { return f.upgrade(ctx) })
 	s.step("a route of Envoy can name a cluster", func(f *front) (err error) {
 		if f.is(proxy.Envoy, proxy.EnvoyFile) {
-			_, _, err = f.send(ctx, request{path: proxy.NamedRoute})
+			_, _, err = f.send(ctx, judge.Request{Path: proxy.NamedRoute})
 		}
 		return err
 	})
@@ -52,11 +53,11 @@ func TestEveryExampleServesThroughFaultsOfHostsMachinesAndEdges(t *testing.T) {
 	})
 	s.step("requests on which machines hang up cost only themselves", func(f *front) error {
 		for range 2 * len(f.machines) {
-			if err := f.kill(ctx, request{path: machine.HangUp}, 3); err != nil {
+			if err := f.kill(ctx, judge.Request{Path: machine.HangUp}, 3); err != nil {
 				return err
 			}
 		}
-		if err := f.kill(ctx, request{path: machine.HangUp, body: "an order"}, 1); err != nil {
+		if err := f.kill(ctx, judge.Request{Path: machine.HangUp, Body: "an order"}, 1); err != nil {
 			return err
 		}
 		return f.traffic(ctx, mixed, answers(20))
@@ -84,7 +85,7 @@ func TestEveryExampleServesThroughFaultsOfHostsMachinesAndEdges(t *testing.T) {
 	s.step("one host of three dies while connections to it are open", func(f *front) error {
 		client := &http.Client{Transport: &http.Transport{}}
 		defer client.CloseIdleConnections()
-		mix := []request{{client: client}, {client: client, body: "an order"}}
+		mix := []judge.Request{{Client: client}, {Client: client, Body: "an order"}}
 		if err := errors.Join(f.traffic(ctx, mix, evenly(60, f.machines...)), f.machines[0].DropPackets()); err != nil {
 			return err
 		}
@@ -93,7 +94,7 @@ func TestEveryExampleServesThroughFaultsOfHostsMachinesAndEdges(t *testing.T) {
 			mix = mix[:1]
 		case proxyless: // nor can gRPC: one call finds out that the connection is dead
 			for range f.machines {
-				_, _, _ = f.send(ctx, request{})
+				_, _, _ = f.send(ctx, judge.Request{})
 			}
 		}
 		return f.traffic(ctx, mix, evenly(200, f.machines[1:]...))
@@ -128,7 +129,7 @@ func TestEveryExampleServesThroughFaultsOfHostsMachinesAndEdges(t *testing.T) {
 		if err := errors.Join(f.traffic(ctx, gets, reach(f.machines...)), f.traffic(ctx, gets, onlyAt(50, f.machines...))); err != nil {
 			return err
 		}
-		if err := f.kill(ctx, request{path: machine.Crash}, 3); err != nil {
+		if err := f.kill(ctx, judge.Request{Path: machine.Crash}, 3); err != nil {
 			return err
 		}
 		alive := slices.DeleteFunc(slices.Clone(f.machines), func(m *machine.Machine) bool { return m.Requests(machine.Crash) > 0 })
@@ -209,7 +210,8 @@ func (s *stage) publish(roles ...role) {
 	for _, f := range s.fronts {
 		f.former, f.machines = append(f.former, f.machines...), nil
 		for i, r := range roles {
-			m, err := machine.Open(fmt.Sprintf("%s-%d-%d", f.app, s.casts, i), fmt.Sprintf("127.33.%d.%d", s.casts, r.host))
+			id := fleet.MachineID(fmt.Sprintf("%s-%d-%d", f.app, s.casts, i))
+			m, err := machine.Open(judge.Machine{App: f.app, Region: "iad", ID: id}, fmt.Sprintf("127.33.%d.%d", s.casts, r.host))
 			s.must(err)
 			if s.background(m.Run); r.drops {
 				s.must(m.DropPackets())
@@ -220,7 +222,7 @@ func (s *stage) publish(roles ...role) {
 			metadata, err := trait.Set("", r.traits)
 			s.must(err)
 			s.rows = append(s.rows, &regionv1.Machine{
-				Id: m.Name, App: string(f.app), State: regionv1.MachineState_MACHINE_STATE_STARTED, Health: r.health,
+				Id: string(id), App: string(f.app), State: regionv1.MachineState_MACHINE_STATE_STARTED, Health: r.health,
 				Addresses: []string{m.Addr.Addr().String()}, Services: []*regionv1.Service{{Name: "http", Port: uint32(m.Addr.Port())}},
 				Metadata: metadata,
 			})
@@ -239,9 +241,9 @@ func (s *stage) await() {
 	s.t.Helper()
 	for _, f := range s.fronts {
 		s.eventually(func() string {
-			name, _, err := f.send(s.t.Context(), request{})
-			if !slices.ContainsFunc(f.machines, func(m *machine.Machine) bool { return m.Name == name }) {
-				return fmt.Sprintf("%s has not reached its new machines: %s %v", f.kind, name, err)
+			got, _, err := f.send(s.t.Context(), judge.Request{})
+			if !slices.ContainsFunc(f.machines, func(m *machine.Machine) bool { return m.Machine == got }) {
+				return fmt.Sprintf("%s has not reached its new machines: %s %v", f.kind, got, err)
 			}
 			return ""
 		})
@@ -294,7 +296,7 @@ func (f *front) forge(ctx context.Context) error {
 		return nil
 	}
 	forged := http.Header{"X-Forwarded-For": {"192.0.2.1"}, "X-Forwarded-Host": {"forged"}, "X-Forwarded-Proto": {"https"}}
-	_, got, err := f.send(ctx, request{path: machine.Headers, header: forged})
+	_, got, err := f.send(ctx, judge.Request{Path: machine.Headers, Header: forged})
 	for _, want := range []string{"For: 127.0.0.1", "Host: " + string(f.app) + ".example.com", "Proto: http"} {
 		name, _, _ := strings.Cut(want, " ")
 		if err == nil && (!strings.Contains(got, "X-Forwarded-"+want+"\r\n") || strings.Count(got, "X-Forwarded-"+name) != 1) {
@@ -309,9 +311,9 @@ func (f *front) upgrade(ctx context.Context) error {
 	if f.kind == proxyless {
 		return nil
 	}
-	resp, err := f.open(ctx, request{path: machine.Socket, header: http.Header{
+	resp, err := judge.Request{Path: machine.Socket, Header: http.Header{
 		"Connection": {"Upgrade"}, "Upgrade": {"websocket"}, "Sec-Websocket-Version": {"13"}, "Sec-Websocket-Key": {"MDEyMzQ1Njc4OWFiY2RlZg=="},
-	}})
+	}}.Open(ctx, f.addr, f.app)
 	if err != nil {
 		return err
 	}
@@ -336,7 +338,7 @@ func (f *front) hold(ctx context.Context, n int) error {
 	for sent, arrived := 0, 0; arrived < n && ctx.Err() == nil; arrived = f.arrivals(machine.Hold) {
 		for ; sent < min(n, arrived+50); sent++ { // a burst of all would overflow the listen queues
 			open.Go(func() {
-				if _, _, err := f.send(ctx, request{path: machine.Hold}); err != nil {
+				if _, _, err := f.send(ctx, judge.Request{Path: machine.Hold}); err != nil {
 					fail(err)
 				}
 			})
@@ -351,13 +353,13 @@ func (f *front) hold(ctx context.Context, n int) error {
 }
 
 // kill sends a request that no machine answers, and checks how many machines get it.
-func (f *front) kill(ctx context.Context, r request, most int) error {
+func (f *front) kill(ctx context.Context, r judge.Request, most int) error {
 	all, before := slices.Concat(f.former, f.machines), map[*machine.Machine]int{}
 	for _, m := range all {
-		before[m] = m.Requests(r.path)
+		before[m] = m.Requests(r.Path)
 	}
 	_, _, err := f.send(ctx, r)
-	hit := slices.DeleteFunc(all, func(m *machine.Machine) bool { return m.Requests(r.path) == before[m] })
+	hit := slices.DeleteFunc(all, func(m *machine.Machine) bool { return m.Requests(r.Path) == before[m] })
 	if err == nil || len(hit) == 0 || len(hit) > most {
 		return fmt.Errorf("%d machines have got the request, want 1 to %d; its error: %v", len(hit), most, err)
 	}

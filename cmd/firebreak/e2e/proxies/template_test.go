@@ -20,6 +20,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -223,7 +224,7 @@ func TestDevStartsAProxyForABrowser(t *testing.T) {
 	for lines := bufio.NewScanner(progress); lines.Scan(); {
 		t.Log(lines.Text())
 		if _, port, found := strings.Cut(lines.Text(), "in a browser: http://web.localhost:"); found {
-			_, opened = proxy.Request(t.Context(), "127.0.0.1:"+strings.TrimSuffix(port, "/"), "web")
+			_, opened = judge.Get(t.Context(), "127.0.0.1:"+strings.TrimSuffix(port, "/"), "web")
 			_ = cmd.Process.Signal(os.Interrupt) // with --report, it checks itself before it ends
 		}
 	}

@@ -1,7 +1,6 @@
 package proxies
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -14,6 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/alone"
+	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 )
@@ -90,7 +90,7 @@ func TestEveryProxyRoutesWhileTheFleetChangesAndFails(t *testing.T) {
 		w.must(w.WaitReady(ctx, plan.Nodes...))
 		w.change(ams, lab.Change{ID: "api-c", Gone: true})
 	})
-	u.only(func(client) bool { return false })
+	u.only(nobody)
 	for _, c := range u.all {
 		t.Logf("%-26s %5d requests, %3d of them at a machine that had just stopped", c.name, c.requests, c.stopped)
 	}
@@ -107,6 +107,7 @@ func (w *world) awaitLastGood(id string) {
 }
 
 func everybody(client) bool { return true }
+func nobody(client) bool    { return false }
 
 // users send requests through all clients, and judge the answers.
 type users struct {
@@ -123,16 +124,15 @@ type users struct {
 
 type user struct {
 	client
-	turn   sync.Mutex // held during a request
-	paused bool       // guarded by turn
+	stop func() // ends its traffic; nil while it is paused
 
 	requests, stopped, faults int
 	sawMarker                 bool
-	good                      int // answers in a row, in this phase; after a change, since the marker
+	good                      map[fleet.App]int // answers in a row, in this phase; after a change, since the marker
 }
 
-// goodInARow is how many answers end a phase.
-const goodInARow = 24
+// goodInARow is how many answers of each app end a phase.
+var goodInARow = map[fleet.App]int{"web": 8, "api": 16}
 
 func newUsers(w *world, clients []client) *users {
 	u := &users{w: w, begun: time.Now()}
@@ -145,59 +145,50 @@ func newUsers(w *world, clients []client) *users {
 			}
 			return ""
 		})
-		one := &user{client: c}
-		u.all = append(u.all, one)
-		w.background(func(ctx context.Context) error { return u.send(ctx, one) })
+		u.all = append(u.all, &user{client: c, good: map[fleet.App]int{}})
 	}
+	u.only(everybody)
+	w.t.Cleanup(func() { u.only(nobody) })
 	return u
 }
 
-func (u *users) send(ctx context.Context, one *user) error {
-	tick := time.NewTicker(one.every)
-	defer tick.Stop()
-	for i := 0; ; i++ {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return nil
-		}
-		app := []fleet.App{"web", "api", "api"}[i%3]
-		one.turn.Lock()
-		if !one.paused {
-			machine, err := one.request(context.WithoutCancel(ctx), app)
-			u.judge(one, app, machine, err)
-		}
-		one.turn.Unlock()
-	}
+// start starts a user's traffic. Two of three requests are for api.
+func (u *users) start(one *user) {
+	one.stop = judge.Start(func(r judge.Result) { u.record(one, r) },
+		judge.Route{Proxy: one.name, App: "web", Send: one.request, Every: 3 * one.every, Serial: true},
+		judge.Route{Proxy: one.name, App: "api", Send: one.request, Every: 3 * one.every / 2, Serial: true})
 }
 
-func (u *users) judge(one *user, app fleet.App, machine string, err error) {
+func (u *users) record(one *user, r judge.Result) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	one.requests++
-	one.good++
-	switch {
-	case machine != "" && !strings.Contains(machine, "/"+string(app)+"-"):
-		err = fmt.Errorf("wrong machine %s", machine)
-	case errors.Is(err, proxy.ErrStopped) && u.changing:
+	one.good[r.Route.App]++
+	switch err := r.Check(); {
+	case errors.Is(err, judge.ErrStopped) && u.changing:
 		one.stopped++
-		one.good, err = 0, nil
-	case err == nil && !one.sawMarker && strings.HasSuffix(machine, "/"+u.marker):
-		one.sawMarker, one.good = true, 0
-	}
-	if err != nil {
-		if one.faults++; one.faults <= 3 {
-			u.w.t.Errorf("%s: %s, app %s: %s %v", u.phase, one.name, app, machine, err)
+		clear(one.good)
+	case err != nil:
+		one.faults++
+		if one.faults <= 3 {
+			u.w.t.Errorf("%s: %v", u.phase, err)
 		}
+	case !one.sawMarker && string(r.Machine.ID) == u.marker:
+		one.sawMarker = true
+		clear(one.good)
 	}
 }
 
 // only pauses the other clients, and waits for their last request.
 func (u *users) only(runs func(client) bool) {
 	for _, one := range u.all {
-		one.turn.Lock()
-		one.paused = !runs(one.client)
-		one.turn.Unlock()
+		switch {
+		case runs(one.client) && one.stop == nil:
+			u.start(one)
+		case !runs(one.client) && one.stop != nil:
+			one.stop()
+			one.stop = nil
+		}
 	}
 }
 
@@ -235,14 +226,16 @@ func (u *users) awaitAnswers() {
 	u.w.t.Helper()
 	u.with(func() {
 		for _, one := range u.all {
-			one.good = 0
+			clear(one.good)
 		}
 	})
 	u.w.eventually(func() (why string) {
 		u.with(func() {
 			for _, one := range u.all {
-				if !one.paused && (one.good < goodInARow || !one.sawMarker) {
-					why = fmt.Sprintf("%s: %s has %d good answers in a row; it has reached the new machine: %v", u.phase, one.name, one.good, one.sawMarker)
+				for app, want := range goodInARow {
+					if one.stop != nil && (one.good[app] < want || !one.sawMarker) {
+						why = fmt.Sprintf("%s: %s has %v good answers in a row; it has reached the new machine: %v", u.phase, one.name, one.good, one.sawMarker)
+					}
 				}
 			}
 		})

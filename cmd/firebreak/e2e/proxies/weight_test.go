@@ -11,6 +11,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 	"github.com/firebreak-dev/firebreak/internal/lab/machine"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/internal/lab/routertest"
@@ -26,8 +27,8 @@ func (r role) weighing(weight int, tags ...string) role {
 // the first one's.
 func oneToThree(light, heavy *machine.Machine) func(tally) bool {
 	return func(t tally) bool {
-		sum := t[light.Name] + t[heavy.Name]
-		return sum >= 200 && 100*t[light.Name] > 20*sum && 100*t[light.Name] < 30*sum
+		sum := t[light.ID] + t[heavy.ID]
+		return sum >= 200 && 100*t[light.ID] > 20*sum && 100*t[light.ID] < 30*sum
 	}
 }
 
@@ -63,12 +64,12 @@ func TestEveryExampleSharesByWeightAndFollowsATag(t *testing.T) {
 	}
 	s.await()
 	s.step("only the machines with a tag", func(f *front) error {
-		var r request
+		var r judge.Request
 		switch f.kind {
 		case proxy.Caddy, proxy.HAProxyDNS, goProxy: // their names are fixed while they run
 			return nil
 		case proxy.Envoy:
-			r.header = http.Header{proxy.ClusterHeader: {string(f.app) + "+blue"}}
+			r.Header = http.Header{proxy.ClusterHeader: {string(f.app) + "+blue"}}
 			for range 6000 { // until it has that cluster
 				if _, _, err := f.send(ctx, r); err == nil || backoff.Wait(ctx, 10*time.Millisecond) != nil {
 					break
@@ -78,11 +79,11 @@ func TestEveryExampleSharesByWeightAndFollowsATag(t *testing.T) {
 			f.app += "+blue"
 		}
 		light, heavy, green := f.machines[0], f.machines[1], f.machines[2]
-		if err := f.traffic(ctx, []request{r}, onlyAt(30, light, heavy)); err != nil {
+		if err := f.traffic(ctx, []judge.Request{r}, onlyAt(30, light, heavy)); err != nil {
 			return err
 		}
 		before := served(green)
-		if err := f.traffic(ctx, []request{r}, oneToThree(light, heavy)); err != nil || served(green) == before {
+		if err := f.traffic(ctx, []judge.Request{r}, oneToThree(light, heavy)); err != nil || served(green) == before {
 			return err
 		}
 		return errors.New("the machine without the tag has got requests")

@@ -42,7 +42,7 @@ func (d *docker) startMachine(n int) string {
 	d.podman.Docker("run", "-d", "--name", name(n), "-p", fmt.Sprint(port, ":8080"), "-v", d.w.machine+":/machine:ro",
 		"-l", "firebreak.app="+app, "-l", "firebreak.check=http:/healthz", "-l", "firebreak.check.interval=500ms",
 		"--stop-timeout", "10", // Podman 4 gives a container of Docker's client 0, and so kills it at once
-		podmantest.Image, "/machine", "-listen", ":8080", "-name", name(n))
+		podmantest.Image, "/machine", "-listen", ":8080", "-id", name(n))
 	return d.w.address(port)
 }
 

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"runtime"
 	"sync"
 	"syscall"
 	"testing"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/machine"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 )
 
@@ -58,13 +58,6 @@ var buildFirebreak = sync.OnceValues(func() (string, error) {
 	return real.Build(context.Background(), "cmd/firebreak")
 })
 
-// buildMachine links the machine statically, so that it also runs in an empty container.
 var buildMachine = sync.OnceValues(func() (string, error) {
-	path := filepath.Join(os.Getenv(insideVariable), "machine")
-	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", path, "./machine")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build the machine: %w: %s", err, out)
-	}
-	return path, nil
+	return machine.Build(context.Background(), os.Getenv(insideVariable))
 })

@@ -82,7 +82,7 @@ func (s *nomadSystem) run(j nomadJob) string {
 				logs { disabled = true }
 				config {
 					command = %[5]q
-					args    = ["-name", %[1]q, "-listen", "%[6]s:${NOMAD_PORT_http}"]
+					args    = ["-id", %[1]q, "-listen", "%[6]s:${NOMAD_PORT_http}"]
 				}
 				%[7]s
 			}

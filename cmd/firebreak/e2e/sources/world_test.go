@@ -30,7 +30,7 @@ type world struct {
 	dir     string // for files; each file NAME.log in it is printed if the test fails
 	ip      string // of the host: on the loopback device, but no loopback address
 	binary  string // the program firebreak
-	machine string // the program ./machine
+	machine string // the program from machine.Build
 
 	fleet   *real.Fleet
 	node    lab.Node
@@ -133,7 +133,7 @@ func (w *world) spawn(name string, cmd *exec.Cmd) *exectest.Process {
 
 // spawnMachine starts machine n as a plain process, for a source that does not run its machines.
 func (w *world) spawnMachine(n, port int) *exectest.Process {
-	return w.spawn(name(n), exec.Command(w.machine, "-listen", w.address(port), "-name", name(n)))
+	return w.spawn(name(n), exec.Command(w.machine, "-listen", w.address(port), "-id", name(n)))
 }
 
 // terminate sends SIGTERM to a process, and waits for its end.
@@ -207,7 +207,7 @@ func (w *world) machines() (all []*regionv1.Machine) {
 	return all
 }
 
-// client opens a connection for each request, so that each meets a proxy's newest configuration.
+// client opens a connection for each request, because its servers restart.
 var client = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 50 * time.Second}
 
 // get returns the body of an answer with the status 200.

@@ -18,6 +18,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench/load"
+	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -28,7 +29,7 @@ import (
 type probe struct {
 	name     string
 	p50, p99 float64 // targets, in milliseconds
-	request  func(context.Context) (machine string, err error)
+	request  func(context.Context) (judge.Machine, error)
 }
 
 // changer replaces the one machine of the app web, and times the probes.
@@ -86,7 +87,7 @@ func proxies(ctx context.Context, r *bench.Run) (err error) {
 		background.Go(func() error { return own.Run(ctx) })
 		calls := proxy.NewCalls(own)
 		defer calls.Close()
-		call := func(ctx context.Context) (string, error) { return calls.Call(ctx, "web") }
+		call := func(ctx context.Context) (judge.Machine, error) { return calls.Call(ctx, "web") }
 		return c.measureQuick(ctx, r, append(probes, c.dnsProbe(host), probe{"grpc-go, by the resolver", 10, 30, call}))
 	})
 	if err != nil {
@@ -113,7 +114,7 @@ func probesOf(host *proxy.Host, kinds []proxy.Kind) (out []probe) {
 			proxy.Traefik:    {"Traefik, by file", 400, 600, nil},
 			proxy.Caddy:      {"Caddy, by DNS", 600, 1100, nil},
 		}[kind]
-		p.request = func(ctx context.Context) (string, error) { return proxy.Request(ctx, host.Addr(kind), "web") }
+		p.request = func(ctx context.Context) (judge.Machine, error) { return judge.Get(ctx, host.Addr(kind), "web") }
 		if host.Addr(kind) != "" {
 			out = append(out, p)
 		}
@@ -123,14 +124,14 @@ func probesOf(host *proxy.Host, kinds []proxy.Kind) (out []probe) {
 
 // dnsProbe asks the edge before each request, as libc does.
 func (c *changer) dnsProbe(host *proxy.Host) probe {
-	return probe{"a client that queries DNS each time", 10, 30, func(ctx context.Context) (string, error) {
+	return probe{"a client that queries DNS each time", 10, 30, func(ctx context.Context) (judge.Machine, error) {
 		question := new(dns.Msg).SetQuestion("web.firebreak.internal.", dns.TypeA)
 		reply, err := dns.ExchangeContext(ctx, question, host.DNS)
 		if err != nil || len(reply.Answer) == 0 {
-			return "", errors.Join(err, errors.New("no address"))
+			return judge.Machine{}, errors.Join(err, errors.New("no address"))
 		}
 		addr, _ := netip.AddrFromSlice(reply.Answer[0].(*dns.A).A)
-		return proxy.Request(ctx, netip.AddrPortFrom(addr.Unmap(), c.world.Hosts.Port()).String(), "web")
+		return judge.Get(ctx, netip.AddrPortFrom(addr.Unmap(), c.world.Hosts.Port()).String(), "web")
 	}}
 }
 
@@ -233,7 +234,7 @@ func (c *changer) replace(ctx context.Context, every time.Duration, probes ...pr
 		g.Go(func() error {
 			for {
 				machine, err := p.request(ctx)
-				if strings.HasSuffix(machine, "/"+string(id(c.machines))) {
+				if machine.ID == id(c.machines) {
 					ms[i] = 1000 * time.Since(begun).Seconds()
 					return nil
 				}

@@ -1,5 +1,5 @@
 """Reads the name of an app from each line, calls the app, and prints the result as a line:
-"ok MACHINE", "stopped MACHINE" or "failed REASON".
+"ok APP MACHINE", "stopped APP MACHINE" or "failed REASON".
 
 client.py grpc       proxyless gRPC; GRPC_XDS_BOOTSTRAP names the edge. The path of a
                      method may follow the name
@@ -10,9 +10,12 @@ import random
 import socket
 import sys
 
-HEADER = "firebreak-machine"
 OPTIONS = [("grpc.enable_http_proxy", 0), ("grpc.keepalive_time_ms", 300_000), ("grpc.keepalive_timeout_ms", 5_000)]
 channels = {}
+
+
+def identity(headers):
+    return headers["firebreak-app"] + " " + headers["firebreak-machine"]
 
 
 def by_grpc(app, method="/lab.Machine/Hello"):
@@ -22,11 +25,11 @@ def by_grpc(app, method="/lab.Machine/Hello"):
         channels[app] = grpc.insecure_channel("xds:///" + app, options=OPTIONS)
     try:
         _, call = channels[app].unary_unary(method).with_call(b"", timeout=30)
-        return "ok " + dict(call.initial_metadata())[HEADER]
+        return "ok " + identity(dict(call.initial_metadata()))
     except grpc.RpcError as e:
         if e.code() != grpc.StatusCode.NOT_FOUND:
             raise
-        return "stopped " + dict(e.initial_metadata())[HEADER]
+        return "stopped " + identity(dict(e.initial_metadata()))
 
 
 def by_libc(app):
@@ -35,7 +38,7 @@ def by_libc(app):
     conn.request("GET", "/")
     response = conn.getresponse()
     conn.close()
-    return {200: "ok ", 410: "stopped "}[response.status] + response.getheader(HEADER)
+    return {200: "ok ", 410: "stopped "}[response.status] + identity(response.headers)
 
 
 for line in sys.stdin:

@@ -1,7 +1,7 @@
-// Command machine is the server that the tests of sources run as a machine.
+// Command program is the test machine that runs as a process or a container of its own.
 //
-//	machine -listen ADDRESS -name NAME
-//	machine -probe URL                  exit with 0 if the URL answers 200, for a HEALTHCHECK
+//	machine -app APP -region REGION -id ID
+//	machine -probe URL                      exit with 0 if the URL answers 200, for a HEALTHCHECK
 //
 // It serves these paths:
 //
@@ -9,10 +9,13 @@
 //	/fail       makes /healthz fail
 //	/pass       makes /healthz pass
 //	/lag        time from the first passing check after /pass to the next request of a user
-//	all others  are requests of users; the answer has the name in a header, and the request's body
+//	all others  are requests of users
+//
+// An answer to a user identifies the machine to package judge. Its body is a copy of the request's
+// body, or the machine's identity if the request has none.
 //
 // After SIGTERM it serves for two seconds, as the guides advise, and then until users have sent
-// nothing for half a second. It exits with 0.
+// nothing for half a second, but no longer than -drain. It exits with 0.
 package main
 
 import (
@@ -27,17 +30,25 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 )
 
 const (
-	grace      = 2 * time.Second
-	quiet      = 500 * time.Millisecond
-	stopWithin = 8 * time.Second // less than Docker waits before it kills
+	grace = 2 * time.Second
+	quiet = 500 * time.Millisecond
 )
 
 func main() {
 	listen := flag.String("listen", ":8080", "address to serve at")
-	name := flag.String("name", "", "name in the header X-Machine")
+	hostname, _ := os.Hostname() // in a container, this is the container's id
+	app := flag.String("app", "web", "the machine's app")
+	region := flag.String("region", "iad", "the machine's region")
+	worker := flag.String("worker", "iad-1", "the machine's host")
+	id := flag.String("id", hostname, "the machine's id")
+	status := flag.Int("status", http.StatusOK, "status of the answers to users")
+	drain := flag.Duration("drain", 8*time.Second, "longest time to serve after SIGTERM; Docker kills after 10s")
 	probe := flag.String("probe", "", "URL to ask, instead of serving")
 	flag.Parse()
 	if *probe != "" {
@@ -48,7 +59,12 @@ func main() {
 	}
 	told, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
-	m := &machine{name: *name, requests: make(chan struct{}, 1), stopping: func() bool { return told.Err() != nil }}
+	m := &machine{
+		identity: judge.Machine{App: fleet.App(*app), Region: fleet.Region(*region), Worker: fleet.Worker(*worker), ID: fleet.MachineID(*id)},
+		status:   *status,
+		requests: make(chan struct{}, 1),
+		stopping: func() bool { return told.Err() != nil },
+	}
 	server := &http.Server{Addr: *listen, Handler: m}
 	go func() {
 		if err := server.ListenAndServe(); err != http.ErrServerClosed {
@@ -56,14 +72,15 @@ func main() {
 		}
 	}()
 	<-told.Done()
-	m.drain()
+	m.drain(*drain)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	_ = server.Shutdown(ctx) // a connection without a request may stay open
 }
 
 type machine struct {
-	name     string
+	identity judge.Machine
+	status   int
 	stopping func() bool
 	requests chan struct{} // has a value after a user's request
 
@@ -96,14 +113,18 @@ func (m *machine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		case m.requests <- struct{}{}:
 		default:
 		}
-		w.Header().Set("X-Machine", m.name)
+		if len(body) == 0 {
+			body = fmt.Appendln(nil, m.identity.App, m.identity)
+		}
+		m.identity.Identify(w.Header())
+		w.WriteHeader(m.status)
 		_, _ = w.Write(body) // fails if the client has gone
 	}
 }
 
 // drain returns once users send no more requests.
-func (m *machine) drain() {
-	limit := time.After(stopWithin)
+func (m *machine) drain(within time.Duration) {
+	limit := time.After(within)
 	<-time.After(grace - quiet)
 	for {
 		select {
