@@ -212,6 +212,14 @@ package-test: export PACKAGED := 1
 package-test: package $(TOOLS)/versitygw $(TOOLS)/gotestsum
 	$(call TEST,./cmd/firebreak/e2e/packaged,-count=1 -timeout 30m)
 
+.PHONY: test-hosts
+test-hosts: export HOSTS := 1
+test-hosts: export NEED_ALL := 1
+test-hosts: ## As root, follow the README on hosts with real systemd and Docker (ONLY=pattern, KNOWN_FAULTS=1)
+	@.ci/hosts-deps
+	$(MAKE) package
+	$(GO) test -vet=off -count=1 -v -timeout 1h -run '$(ONLY)' ./cmd/firebreak/e2e/hosts
+
 $(TOOLS)/nfpm: internal/tools/nfpm/go.mod
 	@mkdir -p $(TOOLS)
 	$(GO) build -C internal/tools/nfpm -o $@ github.com/goreleaser/nfpm/v2/cmd/nfpm

@@ -1,0 +1,47 @@
+package hosts
+
+import (
+	"os"
+	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/hosttest"
+)
+
+func TestMain(m *testing.M) {
+	if os.Getenv("HOSTS") != "" {
+		os.Exit(hosttest.Main(m))
+	}
+	os.Exit(m.Run())
+}
+
+// newHost returns a host that is off. It skips the test unless HOSTS is set.
+func newHost(t *testing.T, name string) *hosttest.Host {
+	t.Helper()
+	if os.Getenv("HOSTS") == "" {
+		t.Skip("make test-hosts runs this test")
+	}
+	return hosttest.New(t, name)
+}
+
+// knownFault keeps a test out of the default run, because the product does not pass it yet.
+func knownFault(t *testing.T, fault string) {
+	t.Helper()
+	if os.Getenv("KNOWN_FAULTS") == "" {
+		t.Skipf("%s; KNOWN_FAULTS=1 runs this test", fault)
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// run runs a script that must succeed on a host, and returns its output.
+func run(t *testing.T, h *hosttest.Host, script string) string {
+	t.Helper()
+	out, err := h.Run(t.Context(), script)
+	must(t, err)
+	return out
+}

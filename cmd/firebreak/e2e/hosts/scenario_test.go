@@ -1,0 +1,86 @@
+package hosts
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/lab/judge"
+)
+
+func TestTheREADMEWorksAsPasted(t *testing.T) {
+	w := newWorld(t, "iad")
+	iad := w.regions[0]
+	for _, h := range iad.workers {
+		w.dockerRun(h, "web")
+	}
+	w.await(w.first, w.manual.where, "iad", "live")
+	if got := w.paste(w.first, w.manual.curl, "edge-1", iad.edge.IP); !strings.HasPrefix(got, "web iad/") {
+		t.Errorf("curl prints %q", got)
+	}
+	must(t, w.judge([]fleet.App{"web"}).Check())
+	w.awaitHealthy()
+}
+
+// newShop returns a fleet of two regions, whose workers all run shop.
+func newShop(t *testing.T) (w *world, iad, fra *region) {
+	w = newWorld(t, "iad", "fra")
+	for _, r := range w.regions {
+		deploy(r, v1).play(w)
+	}
+	return w, w.regions[0], w.regions[1]
+}
+
+func TestARollingDeployWithComposeFailsNoRequest(t *testing.T) {
+	w, iad, fra := newShop(t)
+	results := w.judge(shopApps, deploy(iad, v2), deploy(fra, v2))
+	must(t, results.Check())
+	answered := map[judge.Machine]bool{}
+	for _, r := range results {
+		answered[r.Machine] = true
+	}
+	if want := 2 * len(shopApps) * len(w.regions) * workersPerRegion; len(answered) != want {
+		t.Errorf("want answers of all %d old and new containers, got %v", want, answered)
+	}
+	w.awaitHealthy()
+}
+
+func TestABadDeployFailsNoRequestInAnotherRegion(t *testing.T) {
+	knownFault(t, "every proxy uses the machines of all regions")
+	w, iad, fra := newShop(t)
+	results := w.judge(shopApps, deploy(iad, broken))
+	if results.Where(through(iad)).Count().Failed == 0 {
+		t.Error("the deploy has done no harm in its own region")
+	}
+	must(t, results.Where(through(fra)).Check())
+}
+
+// At a boot, Docker assigns the published ports in the order in which the containers happen to start.
+// Each app has one container, so requests may fail while the host is down.
+func TestNoRequestReachesTheWrongAppAfterAReboot(t *testing.T) {
+	knownFault(t, "records from before a reboot get traffic after it")
+	const (
+		wantSwaps  = 3
+		maxReboots = 40
+	)
+	w := newWorld(t, "iad")
+	h := w.regions[0].workers[0]
+	web := w.dockerRun(h, "web")
+	api := w.dockerRun(h, "api")
+	run(t, h.Host, "docker update --restart unless-stopped "+web+" "+api)
+
+	var results judge.Results
+	var reboots, swaps int
+	for ; swaps < wantSwaps && reboots < maxReboots; reboots++ {
+		port := run(t, h.Host, "docker port "+web)
+		results = append(results, w.judge([]fleet.App{"web", "api"}, reboot(h))...)
+		if run(t, h.Host, "docker port "+api) == port {
+			swaps++
+		}
+	}
+	t.Logf("%d reboots, %d with swapped ports: %v", reboots, swaps, results.Count())
+	if swaps < wantSwaps {
+		t.Errorf("the test needs %d reboots with swapped ports", wantSwaps)
+	}
+	must(t, results.Where(judge.Result.WrongApp).Check())
+}

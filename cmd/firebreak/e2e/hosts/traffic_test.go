@@ -1,0 +1,58 @@
+package hosts
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/lab/judge"
+)
+
+const (
+	requestEvery  = 50 * time.Millisecond // for each app at each proxy
+	requestsAfter = 100                   // for each app at each proxy, after the last event
+)
+
+// judge plays events in order, while users send requests for the apps through each region's proxy.
+// It logs each proxy's counts, and returns the results once all requests have ended.
+func (w *world) judge(apps []fleet.App, events ...event) judge.Results {
+	var log judge.Log
+	routes := w.awaitRoutes(apps)
+	stop := judge.Start(log.Record, routes...)
+	defer stop()
+	for _, e := range events {
+		w.t.Logf("at %s: %s", time.Now().Format(time.TimeOnly), e.name)
+		e.play(w)
+	}
+	want := len(log.Results()) + requestsAfter*len(routes)
+	poll.Until(w.t, "traffic goes on", func() error {
+		if got := len(log.Results()); got < want {
+			return fmt.Errorf("%d of %d requests have ended", got, want)
+		}
+		return nil
+	})
+	stop()
+	for _, r := range w.regions {
+		w.t.Logf("%s: %v", r.edge.Name, log.Results().Where(through(r)).Count())
+	}
+	return log.Results()
+}
+
+// awaitRoutes returns a route for each app at each proxy, once all of them work.
+func (w *world) awaitRoutes(apps []fleet.App) (routes []judge.Route) {
+	for _, r := range w.regions {
+		for _, app := range apps {
+			route := judge.Route{
+				Proxy: r.edge.Name, Region: r.name, App: app, Send: judge.HTTP(r.proxy(), judge.Mixed...), Every: requestEvery,
+			}
+			poll.Until(w.t, fmt.Sprint(route.Proxy, " routes ", app), func() error { return route.Try(w.t.Context()).Check() })
+			routes = append(routes, route)
+		}
+	}
+	return routes
+}
+
+// through matches the requests that were sent to a region's proxy.
+func through(r *region) func(judge.Result) bool {
+	return func(result judge.Result) bool { return result.Route.Region == r.name }
+}

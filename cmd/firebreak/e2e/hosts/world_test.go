@@ -1,0 +1,144 @@
+package hosts
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/hosttest"
+	"github.com/firebreak-dev/firebreak/internal/lab/machine"
+)
+
+// workersPerRegion is the least that the guide to two regions recommends.
+const workersPerRegion = 3
+
+var poll = exectest.Poll{Within: 2 * time.Minute, Every: 100 * time.Millisecond}
+
+// world is a fleet that was set up as the manual says. Its methods fail the test if they cannot do
+// their work.
+type world struct {
+	t       *testing.T
+	manual  manual
+	first   *hosttest.Host // ran init, and has the operator's certificate
+	regions []*region
+}
+
+// region has hosts that run containers, and one host with an edge and nginx.
+type region struct {
+	name    fleet.Region
+	edge    *hosttest.Host
+	workers []worker
+}
+
+// proxy returns the address of the region's nginx.
+func (r *region) proxy() string { return r.edge.IP + ":8080" }
+
+// worker is a host that has joined with --docker.
+type worker struct {
+	*hosttest.Host
+	region *region
+}
+
+// newWorld returns a healthy fleet without any container.
+func newWorld(t *testing.T, regions ...fleet.Region) *world {
+	w := &world{t: t, manual: readManual(t), first: newHost(t, "global-1")}
+	hosts := []*hosttest.Host{w.first}
+	for _, name := range regions {
+		r := &region{name: name, edge: newHost(t, fmt.Sprint("edge-", name))}
+		hosts = append(hosts, r.edge)
+		for i := range workersPerRegion {
+			h := newHost(t, fmt.Sprint(name, "-", i+1))
+			hosts = append(hosts, h)
+			r.workers = append(r.workers, worker{h, r})
+		}
+		w.regions = append(w.regions, r)
+	}
+	w.boot(hosts...)
+	w.install(hosts...)
+	w.paste(w.first, w.manual.init)
+	for _, r := range w.regions {
+		w.joinWorkers(r)
+		w.joinEdge(r)
+	}
+	w.awaitHealthy()
+	return w
+}
+
+// paste runs commands of the manual on a host. Each pair of fill is a placeholder and its value.
+func (w *world) paste(h *hosttest.Host, commands string, fill ...string) string {
+	w.t.Helper()
+	const ssh = "ssh() { shift; bash -c \"$*\"; }\n" // the shell already runs on the host that ssh names
+	commands = strings.NewReplacer(fill...).Replace(commands)
+	begun := time.Now()
+	out := run(w.t, h, ssh+commands)
+	w.t.Logf("%5.1f s  %s# %.100s", time.Since(begun).Seconds(), h.Name, commands)
+	return out
+}
+
+// boot boots hosts side by side.
+func (w *world) boot(hosts ...*hosttest.Host) {
+	var g errgroup.Group
+	g.SetLimit(3) // on a small machine, more could reach systemd's timeouts
+	for _, h := range hosts {
+		g.Go(func() error { return h.Boot(w.t.Context()) })
+	}
+	must(w.t, g.Wait())
+}
+
+// install installs the package on hosts, and gives them the test machine's program.
+func (w *world) install(hosts ...*hosttest.Host) {
+	debs, _ := filepath.Glob(repository + "dist/*.deb")
+	if len(debs) != 1 {
+		w.t.Fatalf("want one deb from make package, found %q", debs)
+	}
+	program, err := machine.Build(w.t.Context(), w.t.TempDir())
+	must(w.t, err)
+	for _, h := range hosts {
+		w.upload(h, program, "image/machine")
+		w.upload(h, debs[0], "dist/"+filepath.Base(debs[0]))
+		w.paste(h, w.manual.install)
+	}
+}
+
+func (w *world) upload(h *hosttest.Host, from, to string) {
+	data, err := os.ReadFile(from)
+	must(w.t, err)
+	must(w.t, h.Write(w.t.Context(), to, data))
+}
+
+func (w *world) joinWorkers(r *region) {
+	token := find(w.t, w.paste(w.first, w.manual.token, "iad", string(r.name)), `(fb1_\S+)`)
+	for _, h := range r.workers {
+		w.paste(h.Host, w.manual.join, "fb1_…", token)
+	}
+}
+
+func (w *world) joinEdge(r *region) {
+	run(w.t, r.edge, w.paste(w.first, w.manual.edgeToken, "iad", string(r.name)))
+	run(w.t, r.edge, "systemctl enable --now nginx")
+	run(w.t, r.edge, "cat >>/etc/firebreak/edge.toml <<'END'\n"+w.manual.edgeTemplate+"\nEND")
+	w.paste(r.edge, w.manual.edgeAsRoot)
+}
+
+func (w *world) awaitHealthy() { w.await(w.first, "firebreak status") }
+
+// await runs a command on a host until it succeeds, and prints each of the words.
+func (w *world) await(h *hosttest.Host, command string, words ...string) {
+	w.t.Helper()
+	exectest.Poll{Within: poll.Within, Every: time.Second}.Until(w.t, h.Name+"# "+command, func() error {
+		out, err := h.Run(w.t.Context(), command)
+		for _, word := range words {
+			if err == nil && !strings.Contains(out, word) {
+				err = fmt.Errorf("no %q in:\n%s", word, out)
+			}
+		}
+		return err
+	})
+}
