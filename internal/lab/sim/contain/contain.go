@@ -139,6 +139,9 @@ func compare(k kind, with, without *log) (Row, error) {
 	if row.Differed > 0 {
 		return row, fmt.Errorf("%w: %d of %d records differ so far; the first is\n%s", ErrLeak, row.Differed, row.Compared, firstDifference(with.outside, without.outside))
 	}
+	if err := row.compareTopics(with, without); err != nil {
+		return row, fmt.Errorf("%w: %w", ErrLeak, err)
+	}
 	if err := checkEvidence(k, row, with, without); err != nil {
 		return row, fmt.Errorf("%w: %w", ErrNoEvidence, err)
 	}
@@ -156,6 +159,9 @@ func checkEvidence(k kind, row Row, with, without *log) error {
 		if row.Measures[m] <= 0 {
 			errs = append(errs, fmt.Errorf("%q is %d with the event and %d without it", m, with.measures[m], without.measures[m]))
 		}
+	}
+	if !with.hasTopicAfter(latestEvent) {
+		errs = append(errs, fmt.Errorf("no change of %s has passed a router with canaries after the event", observed))
 	}
 	for _, s := range streams {
 		if !slices.ContainsFunc(with.outside, func(r record) bool { return r.stream == s && r.at >= latestEvent }) {

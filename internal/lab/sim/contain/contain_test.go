@@ -46,6 +46,8 @@ var caughtBy = map[Mutant]struct {
 	trustsNamedRegion: {"forged-claims", atGlobal},
 	foreignClaimHides: {"forged-claims", atWatches},
 	watchesEverything: {"deadlock", ""},
+	reconnectsAll:     {"region-dies", atCanaryRouters},
+	hangHoldsAll:      {"deadlock", atCanaries},
 }
 
 func TestLeaksAreCaught(t *testing.T) {
@@ -94,6 +96,8 @@ func TestRunsWithoutTheirEventAreNoEvidence(t *testing.T) {
 func TestEmptyStreamsAreNoEvidence(t *testing.T) {
 	with, without := newLog(func() time.Duration { return latestEvent }), newLog(nil)
 	with.inside = 1
+	late := record{at: latestEvent}
+	with.topics[topic{}] = &history{exchanges: []exchange{{record: late}}, routes: map[string][]record{"m": {late}}}
 	for _, s := range streams {
 		if err := checkEvidence(kind{}, Row{}, with, without); err == nil {
 			t.Errorf("the stream %q is empty, and the runs count", s)
@@ -102,6 +106,23 @@ func TestEmptyStreamsAreNoEvidence(t *testing.T) {
 	}
 	if err := checkEvidence(kind{}, Row{}, with, without); err != nil {
 		t.Error(err)
+	}
+	clear(with.topics)
+	if err := checkEvidence(kind{}, Row{}, with, without); err == nil {
+		t.Error("nothing has passed the canaries, and the runs count")
+	}
+}
+
+func TestOnlyTheEarliestDifferenceCanBeAnAllowedOne(t *testing.T) {
+	allowed := []exchange{{record: record{at: 2, what: "ends its watch"}, mayDiffer: true}}
+	for at, leaks := range map[time.Duration]bool{1: true, 3: false} {
+		other := []exchange{{record: record{at: at, what: "receives"}}}
+		for _, runs := range [][2][]exchange{{allowed, other}, {other, allowed}} {
+			until, err := new(Row).compareExchanges(runs[0], runs[1], 10)
+			if (err != nil) != leaks || !leaks && until != 2 {
+				t.Errorf("another message at %v: equal until %v, %v", at, until, err)
+			}
+		}
 	}
 }
 

@@ -6,7 +6,7 @@
 // have the same work in both regions, and the same faults in r1, at the global nodes and in the
 // network. Outside r0 they must produce the same records, in the same order and at the same
 // virtual times. That covers the nodes of r1, and everything that global nodes, routers, watches,
-// catalogs and queries have about r1.
+// catalogs and queries have about r1. Routers with canaries have their own rules, below.
 //
 // The command prints a table, or the first record that differs and how to replay it. The table's
 // last column counts the records about r0 that the event changed elsewhere: directory records
@@ -39,6 +39,27 @@
 //     maximum timestamp, with the maximum generation, or in the name of r1. Required: copies
 //     shown as contested, and each kind of report refused.
 //
+// # Routers with canaries
+//
+// One router has no canaries. A second has them, as by default, and a third also has a proxy that
+// watches all apps. All regions share the canaries, so r0 can change when a row of r1 passes them.
+// For each app of r1, the runs of these two routers must agree as follows:
+//
+//   - The router and the gateways exchange the same messages at the same virtual times. Only the
+//     ids of interests are left out.
+//   - A proxy has the same version of each endpoint, except for periods of at most 500 ms, or 3 s
+//     if proxies hang. The command prints the longest period.
+//   - A proxy has the same endpoints at the end.
+//
+// Three things may differ. Once one does, the first two rules no longer apply to that app at that
+// router, and the command counts the skipped messages.
+//
+//   - When the router ends its watch of an app that the directory no longer has in r1. It waits
+//     until the end of the last machine has passed the canaries.
+//   - The rows and the position from which a proxy resumes, because a change may be on trial.
+//   - For a proxy that watches all apps, a router queries r1 about each new app of r0 while r1
+//     has not confirmed its own list, for at most 100 apps a second.
+//
 // # Production code and stand-ins
 //
 // The runs use the production code of internal/engine/replica, region/report, region/handover,
@@ -60,19 +81,14 @@
 //   - Records about r0 at global nodes, routers and catalogs, and in answers. They are counted in
 //     the table's last column.
 //   - Summaries of all regions: whether an answer is complete, and when it finishes. They are not
-//     compared.
+//     compared, nor is the status that later rules out an app which a summary left open in r1.
 //   - A foreign claim marks a copy as contested, and the router holds back that app's position.
 //     So forged-claims compares watches and catalogs without marks and positions, and counts the
 //     marks.
-//   - All regions share the canaries, so a proxy that hangs while it tests rows of r1 delays
-//     those rows. A second router has canaries. Only the final endpoints of its proxies are
-//     compared, and none of its streams. The command prints the longest delay.
+//   - The timing of the canaries, and queries about new apps: see above.
 //   - A catalog lists each address and port of an app once, so a row of r0 with the address and
 //     port of a machine in r1 can replace that endpoint. Forged claims therefore use their own
 //     addresses. TestForeignRowWithTheSameAddressReplacesAnEndpoint shows the limit.
-//   - For a proxy that watches all apps, a router queries r1 about each new app of r0 while r1
-//     has not confirmed its own list, for at most 100 apps a second. A third router has such a
-//     proxy. Only its final endpoints are compared.
 //   - A query takes its columns from the first region that answers. If schemas differ, SELECT *
 //     can report the other region as refused. This is not simulated.
 package contain

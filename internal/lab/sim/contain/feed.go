@@ -2,6 +2,7 @@ package contain
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -18,8 +19,10 @@ import (
 // unreadyPatience is how long a router stays with a gateway that is not ready.
 const unreadyPatience = 5 * time.Second
 
-// feed is a router's watch of one region. The streams of a router with canaries are not compared:
-// all regions share the canaries, and these decide when the watch of an empty app ends.
+// feed is a router's watch of one region.
+//
+// Both ends of the stream send a packet every lookEvery, even an empty one. So the random delays
+// of the network do not depend on the content, and a message about one app moves no other.
 type feed struct {
 	*hub.Feed
 	router *router
@@ -29,6 +32,9 @@ type feed struct {
 	life     *kernel.Life  // of the stream
 	liveAt   time.Duration // when the stream began, or its gateway was last ready
 	attempts int
+
+	unsent []*regionv1.WatchRequest // for the next packet
+	apps   map[uint64]fleet.App     // by the id of their interest
 }
 
 // gatewayOf returns one of the gateways that the directory has of a region, or nil. Each attempt
@@ -51,6 +57,7 @@ func (f *feed) tick() {
 		if f.stream != nil && (f.stream.session.Broken() || w.Now() > f.liveAt+unreadyPatience) {
 			f.life.End()
 			f.stream = nil
+			f.router.streamLost(f.region)
 			core.Lost("its watch was lost", w.Instant())
 		} else if f.stream == nil {
 			f.connect(core)
@@ -71,7 +78,11 @@ func (f *feed) connect(core *watch.Region) {
 	life := &kernel.Life{}
 	s := &gatewayWatch{gateway: g, interests: map[uint64]*interest{}, session: w.Net.Session(f.router.name, string(g.Name), life, g.Life, "watch")}
 	s.deliver = func(messages []*regionv1.WatchResponse) {
-		w.serve(f.router.name, f.region, len(messages), func() {
+		cost := len(messages)
+		if f.router.useCanaries {
+			cost = 1 // the number of messages may differ
+		}
+		w.serve(f.router.name, f.region, cost, func() {
 			if f.stream == s {
 				f.receive(messages)
 			}
@@ -80,6 +91,8 @@ func (f *feed) connect(core *watch.Region) {
 	f.stream, f.life, f.liveAt = s, life, w.Now()
 	core.Connected(position.GatewayHash(fleet.Worker(g.Name)), w.Instant())
 	s.session.Send(false, s.look)
+	f.unsent = nil
+	f.sendPacket()
 }
 
 // receive passes messages of the gateway to the core.
@@ -88,7 +101,9 @@ func (f *feed) receive(messages []*regionv1.WatchResponse) {
 	for _, msg := range messages {
 		if f.region == faulted {
 			f.measure(msg)
-		} else if !f.router.useCanaries {
+		} else if f.router.useCanaries {
+			f.recordResponse(msg)
+		} else {
 			w.noteMessage(atRouters, f.region, f.router.name, "receives", msg)
 		}
 		f.Update(func(core *watch.Region) { w.Fail(core.Handle(f.mutate(msg), w.Instant())) })
@@ -125,20 +140,73 @@ func (f *feed) mutate(msg *regionv1.WatchResponse) *regionv1.WatchResponse {
 	return msg
 }
 
-// sendRequests sends the core's requests to the gateway.
-func (f *feed) sendRequests() {
-	s := f.stream
-	if s == nil {
+// takeRequests queues the core's requests for the next packet.
+func (f *feed) takeRequests() {
+	if f.stream == nil {
 		return
 	}
 	f.Read(func(core *watch.Region) {
 		for _, req := range core.TakeRequests() {
-			s.session.Send(false, func() {
-				if !f.router.useCanaries {
-					s.world.noteMessage(atGateways, s.region, string(s.Name), "is asked by "+f.router.name, req)
-				}
-				s.request(req)
-			})
+			f.unsent = append(f.unsent, req)
+			if !f.router.useCanaries {
+				f.router.world.noteMessage(atGateways, f.region, string(f.stream.Name), "is asked by "+f.router.name, req)
+			} else if f.region == observed {
+				f.recordRequest(req)
+			}
 		}
 	})
+}
+
+// sendPacket sends the queued requests, now and until the stream ends.
+func (f *feed) sendPacket() {
+	s := f.stream
+	requests := f.unsent
+	f.unsent = nil
+	s.session.Send(false, func() {
+		for _, req := range requests {
+			s.request(req)
+		}
+	})
+	s.world.After(lookEvery, f.life, f.sendPacket)
+}
+
+// recordRequest records a request of a router with canaries. It leaves out the id of the
+// interest, because all apps share that sequence.
+func (f *feed) recordRequest(req *regionv1.WatchRequest) {
+	app := f.apps[req.GetRemove()]
+	what := "ends its watch of"
+	add := proto.CloneOf(req.GetAdd())
+	if add != nil {
+		app = fleet.App(add.GetApp())
+		what = "watches"
+		f.apps[add.GetId()] = app
+		add.Id = 0
+	}
+	f.record(app, what, add, f.mayDiffer(app, req))
+}
+
+// recordResponse is recordRequest for a message of the gateway.
+func (f *feed) recordResponse(msg *regionv1.WatchResponse) {
+	app := f.apps[msg.GetInterest()]
+	msg = proto.CloneOf(msg)
+	msg.Interest = 0
+	f.record(app, "receives for", msg, false)
+}
+
+func (f *feed) record(app fleet.App, what string, m proto.Message, mayDiffer bool) {
+	w := f.router.world
+	h := w.history(topic{f.router.name, app})
+	what = fmt.Sprintf("%s %q at %s", what, app, f.stream.Name)
+	h.exchanges = append(h.exchanges, exchange{record{w.Now(), atCanaryRouters, f.router.name, what, encode(m), m}, mayDiffer})
+}
+
+// mayDiffer reports whether another region may influence a request of a router with canaries.
+func (f *feed) mayDiffer(app fleet.App, req *regionv1.WatchRequest) bool {
+	if f.router.world.appStatus(f.region, app).Class > 0 {
+		return false
+	}
+	if req.GetAdd() == nil {
+		return true // the watch ends when the end of the app's last machine has passed the canaries
+	}
+	return f.router.allApps && !slices.Contains(apps, app) // the app is new in another region
 }

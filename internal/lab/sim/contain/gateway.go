@@ -145,9 +145,7 @@ func (s *gatewayWatch) look() {
 			out = append(out, s.changes(id)...)
 		}
 	}
-	if len(out) > 0 {
-		s.session.Send(true, func() { s.deliver(out) })
-	}
+	s.session.Send(true, func() { s.deliver(out) })
 	w.After(lookEvery, nil, s.look)
 }
 

@@ -24,9 +24,12 @@ const (
 	atWatches   stream = "watches"   // messages that reach proxies
 	atCatalogs  stream = "catalogs"  // the endpoints of an app, whenever they change
 	atQueries   stream = "queries"   // rows and coverage that reach a client
-	atCanaries  stream = "canaries"  // the endpoints of proxies behind canaries, at the end
+	atCanaries  stream = "canaries"  // the endpoints of proxies behind canaries
+
+	atCanaryRouters stream = "routers with canaries" // their requests, and the messages of gateways
 )
 
+// streams lists those of log.outside.
 var streams = []stream{atNodes, atGlobal, atDirectory, atGateways, atRouters, atWatches, atCatalogs, atQueries, atCanaries}
 
 // record is one thing that happened outside the faulted region.
@@ -55,16 +58,16 @@ func (r record) String() string {
 
 // log is what one run has recorded and measured.
 type log struct {
-	now       func() time.Duration
-	outside   []record                  // must be equal in both runs
-	inside    kernel.Trace              // of the nodes of the faulted region; must differ
-	touches   map[stream]map[string]int // records outside that are about the faulted region, counted by content
-	measures  map[measure]int
-	installed map[string]time.Duration // when a proxy behind canaries first got a version of a row of the observed region
+	now      func() time.Duration
+	outside  []record                  // must be equal in both runs
+	inside   kernel.Trace              // of the nodes of the faulted region; must differ
+	touches  map[stream]map[string]int // records outside that are about the faulted region, counted by content
+	measures map[measure]int
+	topics   map[topic]*history // of routers with canaries
 }
 
 func newLog(now func() time.Duration) *log {
-	return &log{now: now, touches: map[stream]map[string]int{}, measures: map[measure]int{}, installed: map[string]time.Duration{}}
+	return &log{now: now, touches: map[stream]map[string]int{}, measures: map[measure]int{}, topics: map[topic]*history{}}
 }
 
 // listen takes the notes of the stage. Their subject is a node and its shard, which is a region.
@@ -146,5 +149,9 @@ func firstDifference(with, without []record) string {
 		}
 		return all[i].String()
 	}
-	return fmt.Sprintf("  with the event:    %s\n  without the event: %s", text(with), text(without))
+	return sideBySide(text(with), text(without))
+}
+
+func sideBySide(with, without string) string {
+	return fmt.Sprintf("  with the event:    %s\n  without the event: %s", with, without)
 }

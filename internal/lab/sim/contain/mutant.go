@@ -1,6 +1,11 @@
 package contain
 
-import "strings"
+import (
+	"strings"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+)
 
 // Mutant is a leak between regions that is built in on purpose. It is in both runs of a pair.
 type Mutant string
@@ -17,13 +22,34 @@ const (
 	trustsNamedRegion Mutant = "global stores a report under the region that it names"
 	foreignClaimHides Mutant = "a foreign claim with a higher epoch hides a row"
 	watchesEverything Mutant = "every proxy gets every app"
+	reconnectsAll     Mutant = "a router with canaries reconnects to all regions when it loses one"
+	hangHoldsAll      Mutant = "a hung canary holds the changes of all regions for 5 s"
 )
 
 // Mutants lists the leaks that a run can have, to show that the comparison notices.
 func Mutants() []Mutant {
 	return []Mutant{
 		sharedGlobalQueue, sharedRouterQueue, sharedChance, sharedSequence, sharedBudget, waitsForAll, asksConfirmed,
-		pushesDetails, trustsNamedRegion, foreignClaimHides, watchesEverything,
+		pushesDetails, trustsNamedRegion, foreignClaimHides, watchesEverything, reconnectsAll, hangHoldsAll,
+	}
+}
+
+// streamLost plays the mutant reconnectsAll.
+func (r *router) streamLost(region fleet.Region) {
+	if r.world.mutant != reconnectsAll || !r.useCanaries || region != faulted {
+		return
+	}
+	for _, f := range r.feeds {
+		if f.stream != nil {
+			f.life.End()
+		}
+	}
+}
+
+// proxyHung plays the mutant hangHoldsAll.
+func (r *router) proxyHung() {
+	if r.world.mutant == hangHoldsAll && r.useCanaries && r.heldUntil == 0 {
+		r.heldUntil = r.world.Now() + 5*time.Second
 	}
 }
 

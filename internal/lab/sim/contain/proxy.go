@@ -1,6 +1,7 @@
 package contain
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab/poison"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
+	"github.com/firebreak-dev/firebreak/router/position"
 )
 
 // proxy has a catalog. Those of the faulted region have a bug: they hang at a machine of
@@ -23,12 +25,14 @@ type proxy struct {
 	name   string
 	home   fleet.Region
 	apps   []fleet.App
-	delay  time.Duration // to and from the router
+	delay  time.Duration     // to and from the router
+	images map[string]string // the last one received for each row; catalogs do not keep it
 
 	// Of its present start.
 	watch     *clientWatch
 	core      *core.Core
 	hung      bool
+	watched   map[string]bool // apps for which this connection is subscribed in the observed region
 	catalog   map[string]*core.App
 	shown     map[string]string // endpoints as they were last recorded, by app and region
 	lastClaim map[string]string // the last message about each row, without its mark
@@ -39,16 +43,16 @@ type proxy struct {
 func newProxy(r *router, name string, home fleet.Region) *proxy {
 	w := r.world
 	chance := w.Stream(name)
-	p := &proxy{world: w, router: r, name: name, home: home, apps: apps, delay: between(chance, ms, 20*ms)}
+	p := &proxy{world: w, router: r, name: name, home: home, apps: apps, delay: between(chance, ms, 20*ms), images: map[string]string{}}
 	if home == faulted || w.mutant == watchesEverything {
 		p.apps = append(slices.Clone(apps), poison.HangApp)
 	}
 	p.start()
 	if home == observed {
 		crash := between(chance, faultsBegin, usualEnd-7*time.Second)
-		w.At(crash, nil, func() { p.disconnect(p.start) })
+		w.At(crash, nil, p.crash)
 		if r.allApps || !r.useCanaries && !w.kind.marks { // canaries and foreign claims may keep a position back
-			w.At(crash+between(chance, 2*time.Second, 4*time.Second), nil, func() { p.disconnect(p.connect) })
+			w.At(crash+between(chance, 2*time.Second, 4*time.Second), nil, p.loseConnection)
 		}
 	}
 	return p
@@ -61,7 +65,32 @@ func (p *proxy) start() {
 
 func (p *proxy) connect() {
 	p.core.Connected()
+	p.watched = map[string]bool{}
 	p.watch = p.router.accept(p, p.core.Position(p.core.Apps(), 1<<20))
+}
+
+func (p *proxy) crash() {
+	clear(p.catalog)
+	for _, app := range apps {
+		p.recordRoutes(app)
+	}
+	p.disconnect(p.start)
+}
+
+// loseConnection makes the proxy resume. Behind canaries, the state from which it resumes may
+// differ: a change may be on trial, and a proxy gets no position during a trial.
+func (p *proxy) loseConnection() {
+	p.disconnect(p.connect)
+	if !p.router.useCanaries {
+		return
+	}
+	for _, app := range apps {
+		from, _ := position.DecodeAll(p.core.Position([]string{string(app)}, 1<<20))
+		from = slices.DeleteFunc(from, func(at position.Position) bool { return at.Region != observed })
+		state := record{at: p.world.Now(), stream: atCanaryRouters, who: p.name, what: "will resume from", data: fmt.Sprint(from, p.routes(app))}
+		h := p.world.history(topic{p.router.name, app})
+		h.exchanges = append(h.exchanges, exchange{record: state, mayDiffer: true})
+	}
 }
 
 func (p *proxy) disconnect(then func()) {
@@ -88,9 +117,16 @@ func (p *proxy) receive(from *clientWatch, messages []*routerv1.WatchResponse) {
 			p.recordApp(name)
 		}
 	}
+	for _, app := range apps {
+		_, changed := ready[string(app)]
+		if changed || slices.ContainsFunc(messages, func(m *routerv1.WatchResponse) bool { return m.GetMachine().GetApp() == string(app) }) {
+			p.recordRoutes(app)
+		}
+	}
 	if app := ready[string(poison.HangApp)]; app != nil && len(app.Endpoints) > 0 && slices.Contains(p.apps, poison.HangApp) {
 		p.hung = true
 		w.count(hung, 1)
+		p.router.proxyHung()
 		return
 	}
 	if batch, asked := p.core.BeginCheck(); asked {
@@ -108,15 +144,25 @@ func (p *proxy) recordMessage(msg *routerv1.WatchResponse) {
 	switch {
 	case fleet.Region(msg.GetRegion()) != observed:
 	case p.router.useCanaries:
-		version := fmt.Sprint(p.name, m.GetWorker(), m.GetId(), m.GetImage())
-		if _, ok := w.installed[version]; !ok && m.GetImage() != "" {
-			w.installed[version] = w.Now()
+		if m != nil {
+			p.images[m.GetWorker()+"/"+m.GetId()] = m.GetImage()
 		}
+	case p.correctsSummary(msg):
 	case w.kind.marks:
 		p.recordUnmarked(msg)
 	default:
 		w.noteMessage(atWatches, observed, p.name, "receives", msg)
 	}
+}
+
+// correctsSummary reports whether a message rules out an app that is not watched in the observed
+// region. A router sends that only if its summary of all regions could not rule the app out.
+func (p *proxy) correctsSummary(msg *routerv1.WatchResponse) bool {
+	app := msg.GetApp()
+	pruned := msg.GetStatus() != nil && coverage.FromProto(msg.GetStatus().GetCoverage()).State == coverage.Pruned
+	watched := p.watched[app]
+	p.watched[app] = !pruned
+	return app != "" && pruned && !watched
 }
 
 // recordUnmarked leaves out what a foreign claim may change: the mark "contested", and the
@@ -165,6 +211,32 @@ func (p *proxy) recordApp(name string) {
 	}
 	if text := fmt.Sprint(textOf(p.endpoints(name, faulted)), p.catalog[name] != nil && p.catalog[name].Covered); changed("/faulted", text) {
 		p.world.touch(atCatalogs, p.name, name, text)
+	}
+}
+
+// routes returns the version of each endpoint that an app has in the observed region.
+func (p *proxy) routes(app fleet.App) map[string]string {
+	out := map[string]string{}
+	for _, e := range p.endpoints(string(app), observed) {
+		row := e.Worker + "/" + e.Machine
+		out[row+" at "+p.name] = fmt.Sprint(e, p.images[row])
+	}
+	return out
+}
+
+// recordRoutes records the machines that have changed in a catalog behind canaries. Each router
+// with canaries has one such proxy outside the faulted region.
+func (p *proxy) recordRoutes(app fleet.App) {
+	if p.home == faulted || !p.router.useCanaries {
+		return
+	}
+	now := p.world.Now()
+	recorded := p.world.history(topic{p.router.name, app}).routes
+	current := p.routes(app)
+	for _, route := range keysOfBoth(recorded, current, cmp.Compare) {
+		if current[route] != dataAt(recorded[route], now) {
+			recorded[route] = append(recorded[route], record{at: now, data: current[route]})
+		}
 	}
 }
 

@@ -19,9 +19,10 @@ type router struct {
 	useCanaries bool
 	allApps     bool // its proxies watch every app
 	hub         *hub.Hub
-	feeds       []*feed      // in the order of regions
-	timer       *kernel.Life // of the next Advance
-	sequence    int          // of the mutant sharedSequence
+	feeds       []*feed       // in the order of regions
+	timer       *kernel.Life  // of the next Advance
+	heldUntil   time.Duration // of the mutant hangHoldsAll
+	sequence    int           // of the mutant sharedSequence
 }
 
 func newRouter(w *world, name string, useCanaries bool) *router {
@@ -31,8 +32,8 @@ func newRouter(w *world, name string, useCanaries bool) *router {
 		Feed: func(region fleet.Region) *hub.Feed { return r.feeds[slices.Index(regions, region)].Feed },
 	})
 	for _, region := range regions {
-		f := &feed{router: r, region: region}
-		f.Feed = r.hub.NewFeed(region, nil, f.sendRequests)
+		f := &feed{router: r, region: region, apps: map[uint64]fleet.App{}}
+		f.Feed = r.hub.NewFeed(region, nil, f.takeRequests)
 		r.feeds = append(r.feeds, f)
 		w.every(250*ms, f.tick)
 	}
@@ -110,7 +111,8 @@ func (c *clientWatch) step() {
 	c.woken = false
 	messages, more := c.client.Step()
 	if len(messages) > 0 {
-		c.proxy.world.After(c.proxy.delay, c.life, func() { c.proxy.receive(c, messages) })
+		p := c.proxy
+		p.world.At(max(p.world.Now(), p.router.heldUntil)+p.delay, c.life, func() { p.receive(c, messages) })
 	}
 	if more {
 		c.wake()

@@ -18,7 +18,8 @@ type Row struct {
 	Differed int
 	Measures map[measure]int // with the event, less those without it
 	Touched  map[stream]int  // records outside, about the faulted region, that the event added, changed or removed
-	Delay    time.Duration   // the most by which the event delayed a row of the observed region behind canaries
+	Skipped  int             // messages of routers with canaries, from a request that may differ onwards
+	Lag      time.Duration   // the longest time for which the runs disagreed about a machine behind canaries
 
 	inside []measure
 }
@@ -37,15 +38,14 @@ func (r *Row) measure(with, without *log) {
 	for _, s := range touchable {
 		r.Touched[s] = touched(with.touches[s], without.touches[s])
 	}
-	for version, at := range with.installed {
-		if before, ok := without.installed[version]; ok {
-			r.Delay = max(r.Delay, at-before)
-		}
-	}
 }
 
 func (r *Row) add(o Row) {
-	r.Seeds, r.Compared, r.Differed, r.Delay = r.Seeds+o.Seeds, r.Compared+o.Compared, r.Differed+o.Differed, max(r.Delay, o.Delay)
+	r.Seeds += o.Seeds
+	r.Compared += o.Compared
+	r.Differed += o.Differed
+	r.Skipped += o.Skipped
+	r.Lag = max(r.Lag, o.Lag)
 	for m, n := range o.Measures {
 		r.Measures[m] += n
 	}
@@ -76,18 +76,20 @@ func (r Row) cells() []string {
 // Table has a row for each kind.
 type Table []Row
 
-// String returns the table in Markdown, and the longest delay behind canaries.
+// String returns the table in Markdown, and what differed behind canaries.
 func (t Table) String() string {
 	var b strings.Builder
 	b.WriteString("| event in r0 | seeds | effect in r0, per seed | r1 records compared | differed | r0 records changed elsewhere, per seed |\n|---|---|---|---|---|---|\n")
 	var slowest Row
+	skipped := 0
 	for _, r := range t {
 		fmt.Fprintf(&b, "| %s |\n", strings.Join(r.cells(), " | "))
-		if r.Delay >= slowest.Delay {
+		skipped += r.Skipped
+		if r.Lag >= slowest.Lag {
 			slowest = r
 		}
 	}
-	fmt.Fprintf(&b, "\nAll regions share the canaries, which delayed a row of %s by at most %v (%s).\n",
-		observed, slowest.Delay.Round(time.Millisecond), slowest.Kind)
+	fmt.Fprintf(&b, "\nBehind canaries, a machine of %s differed for at most %v (%s), and %d messages were skipped.\n",
+		observed, slowest.Lag.Round(time.Millisecond), slowest.Kind, skipped)
 	return b.String()
 }
