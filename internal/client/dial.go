@@ -49,12 +49,13 @@ func shakeHands(ctx context.Context, source *identity.Source, p Endpoint) (ident
 	if p.Socket {
 		network = "unix"
 	}
-	conn, err := (&net.Dialer{}).DialContext(ctx, network, p.Address)
+	raw, err := (&net.Dialer{}).DialContext(ctx, network, p.Address)
 	if err != nil {
 		return server, connectionError(err)
 	}
-	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	defer raw.Close()
+	defer context.AfterFunc(ctx, func() { raw.Close() })()
+	conn := raw
 	if !p.Socket {
 		secure := tls.Client(conn, source.Client(func(id identity.ID) error { server = id; return nil }))
 		if err := secure.HandshakeContext(ctx); err != nil {
