@@ -28,7 +28,7 @@ func TestJoinedHostsGoBackToThePreviousReleaseAndForwardAgain(t *testing.T) {
 }
 
 // changeReleaseAndReturn moves a fleet to another release and back, and edits no file. Each release
-// must read the other's configuration, certificates, issuing key and tokens.
+// must read the other's configuration, certificates, issuing key, tokens and departures.
 func changeReleaseAndReturn(f *fleet, buildOther func() (string, error)) {
 	original := f.program
 	other, err := buildOther()
@@ -44,6 +44,11 @@ func changeReleaseAndReturn(f *fleet, buildOther func() (string, error)) {
 	a := add(token, "a", "192.0.2.1")
 	second := f.join(f.token("--role", "global"), "global", "second")
 	f.logs("joined and ready", second)
+	left := f.join(f.token("--role", "router"), "router", "left")
+	f.logs("joined and ready", left)
+	f.settled(5)
+	left.Kill()
+	f.must("leave", "router/left")
 
 	for _, p := range []*process{a, second, f.router, f.global} {
 		f.restart(p, other)
