@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/lab/hosttest"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 func TestMain(m *testing.M) {
@@ -18,7 +19,7 @@ func TestMain(m *testing.M) {
 func newHost(t *testing.T, name string) *hosttest.Host {
 	t.Helper()
 	if os.Getenv("HOSTS") == "" {
-		t.Skip("make test-hosts runs this test")
+		need.Request(t, "make test-hosts")
 	}
 	return hosttest.New(t, name)
 }
@@ -27,7 +28,7 @@ func newHost(t *testing.T, name string) *hosttest.Host {
 func knownFault(t *testing.T, fault string) {
 	t.Helper()
 	if os.Getenv("KNOWN_FAULTS") == "" {
-		t.Skipf("%s; KNOWN_FAULTS=1 runs this test", fault)
+		need.Request(t, "make test-hosts KNOWN_FAULTS=1 shows that "+fault)
 	}
 }
 
