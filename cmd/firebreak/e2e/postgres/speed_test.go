@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/procfs"
 
 	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -35,7 +36,7 @@ type way struct {
 // docs/performance.md has the figures of this test.
 func TestSpeedBesideGRPC(t *testing.T) {
 	if !*measure {
-		t.Skip("measures: run it with -measure on a quiet machine")
+		need.Request(t, "-measure measures speed; use a quiet machine")
 	}
 	w := start(t)
 	writer := connect(t, w.withToken(w.tlsNode))
