@@ -29,6 +29,9 @@ type Alarm struct {
 	Effects []Alarm `json:"effects,omitempty"` // set by Lines; effects have no effects of their own
 }
 
+// SchemaName returns the type's name in the OpenAPI document. Generated clients depend on it.
+func (Alarm) SchemaName() string { return "Trouble" }
+
 // Uncovered reports whether a region or process is missing, so that answers are partial or
 // the next failure does more harm.
 func (t Alarm) Uncovered() bool {

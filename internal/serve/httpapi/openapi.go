@@ -132,18 +132,23 @@ func (d *schemas) goType(t reflect.Type) object {
 	return object{"type": "number"}
 }
 
+// goStruct describes a struct under the name of its type, unless it has a method SchemaName.
 func (d *schemas) goStruct(t reflect.Type) object {
-	if _, ok := d.done[t.Name()]; !ok {
-		d.done[t.Name()] = object{} // ends the recursion if the struct contains itself
+	title := t.Name()
+	if named, ok := reflect.Zero(t).Interface().(interface{ SchemaName() string }); ok {
+		title = named.SchemaName()
+	}
+	if _, ok := d.done[title]; !ok {
+		d.done[title] = object{} // ends the recursion if the struct contains itself
 		properties := object{}
 		for _, f := range reflect.VisibleFields(t) {
 			if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "" && name != "-" {
 				properties[name] = d.goField(f)
 			}
 		}
-		d.done[t.Name()] = object{"type": "object", "properties": properties}
+		d.done[title] = object{"type": "object", "properties": properties}
 	}
-	return object{"$ref": "#/components/schemas/" + t.Name()}
+	return object{"$ref": "#/components/schemas/" + title}
 }
 
 // goField describes a field of a struct. Its doc tag becomes the description.
