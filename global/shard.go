@@ -87,11 +87,11 @@ func failedShard(region fleet.Region, core *directory.Core, err error) *shard {
 
 // ready waits until the shard has loaded its database. It returns an error if the shard
 // has failed.
-func (l *shard) ready(ctx context.Context) error {
+func (s *shard) ready(ctx context.Context) error {
 	select {
-	case <-l.loaded:
+	case <-s.loaded:
 		return nil
-	case <-l.stopped:
+	case <-s.stopped:
 		return errShardEnded
 	case <-ctx.Done():
 		return ctx.Err()
@@ -99,53 +99,53 @@ func (l *shard) ready(ctx context.Context) error {
 }
 
 // run serves the shard until ctx ends or the shard fails. It stores the failure in
-// l.failed.
-func (l *shard) run(ctx context.Context) {
-	defer close(l.stopped)
-	defer l.loop.Rest() // a failed shard raises an alarm; the watchdog must not expect progress
+// s.failed.
+func (s *shard) run(ctx context.Context) {
+	defer close(s.stopped)
+	defer s.loop.Rest() // a failed shard raises an alarm; the watchdog must not expect progress
 	group, inner := errgroup.WithContext(ctx)
-	group.Go(func() error { return l.shardStore.run(inner) })
-	group.Go(func() error { return l.judgeSubmissions(inner) })
+	group.Go(func() error { return s.shardStore.run(inner) })
+	group.Go(func() error { return s.judgeSubmissions(inner) })
 	err := group.Wait()
 	if ctx.Err() != nil || err == nil {
 		return
 	}
-	l.log.Error("the database of a region has failed", "region", string(l.region), "err", err)
-	l.mu.Lock()
-	l.failed = err
-	l.mu.Unlock()
-	l.readers.sendAll()
+	s.log.Error("the database of a region has failed", "region", string(s.region), "err", err)
+	s.mu.Lock()
+	s.failed = err
+	s.mu.Unlock()
+	s.readers.sendAll()
 }
 
 // failure returns why the shard has ended, or nil.
-func (l *shard) failure() error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.failed
+func (s *shard) failure() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.failed
 }
 
-// view calls fn with the region's directory, holding l.mu. fn must not block.
-func (l *shard) withDirectory(fn func(*directory.Core)) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	fn(l.core)
+// view calls fn with the region's directory, holding s.mu. fn must not block.
+func (s *shard) withDirectory(fn func(*directory.Core)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	fn(s.core)
 }
 
 // updateDirectory applies a stored row to the directory.
-func (l *shard) updateDirectory(table string, row store.Row, rank record.Rank) error {
+func (s *shard) updateDirectory(table string, row store.Row, rank record.Rank) error {
 	switch table {
 	case tablePresence:
 		r, err := presenceOf(row)
 		if err != nil {
 			return err
 		}
-		l.withDirectory(func(c *directory.Core) { c.Put(r, string(rank)) })
+		s.withDirectory(func(c *directory.Core) { c.Put(r, string(rank)) })
 	case tableRegions:
 		r, err := regionOf(row)
 		if err != nil {
 			return err
 		}
-		l.withDirectory(func(c *directory.Core) { c.PutRegion(r, string(rank)) })
+		s.withDirectory(func(c *directory.Core) { c.PutRegion(r, string(rank)) })
 	case tableDrains, tableReleases:
 		o, err := overrideOf(row)
 		if err != nil {
@@ -155,18 +155,18 @@ func (l *shard) updateDirectory(table string, row store.Row, rank record.Rank) e
 		if table == tableDrains {
 			kind = directory.Drain
 		}
-		l.withDirectory(func(c *directory.Core) { c.PutOverride(kind, o) })
+		s.withDirectory(func(c *directory.Core) { c.PutOverride(kind, o) })
 	}
 	return nil
 }
 
 // submit queues a report and waits until it was judged and stored.
-func (l *shard) submit(ctx context.Context, o submission) outcome {
+func (s *shard) submit(ctx context.Context, o submission) outcome {
 	done := make(chan outcome, 1)
 	o.outcome = done
 	select {
-	case l.submissions <- o:
-	case <-l.stopped:
+	case s.submissions <- o:
+	case <-s.stopped:
 		return outcome{err: errShardEnded}
 	case <-ctx.Done():
 		return outcome{err: ctx.Err()}
@@ -174,7 +174,7 @@ func (l *shard) submit(ctx context.Context, o submission) outcome {
 	select {
 	case a := <-done:
 		return a
-	case <-l.stopped:
+	case <-s.stopped:
 		return outcome{err: errShardEnded}
 	case <-ctx.Done():
 		return outcome{err: ctx.Err()}
@@ -183,58 +183,58 @@ func (l *shard) submit(ctx context.Context, o submission) outcome {
 
 // judgeSubmissions judges reports one after the other, so that the brake counts each
 // withdrawal before the next is judged.
-func (l *shard) judgeSubmissions(ctx context.Context) error {
+func (s *shard) judgeSubmissions(ctx context.Context) error {
 	ticker := time.NewTicker(shardTick)
 	defer ticker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case o := <-l.submissions:
-			o.outcome <- l.judgeAndStore(ctx, o)
+		case o := <-s.submissions:
+			o.outcome <- s.judgeAndStore(ctx, o)
 		case <-ticker.C:
 			var changed bool
-			l.withDirectory(func(c *directory.Core) {
+			s.withDirectory(func(c *directory.Core) {
 				before := c.ConfirmedVersion()
-				c.Tick(l.now())
+				c.Tick(s.now())
 				changed = c.ConfirmedVersion() != before
 			})
 			if changed {
-				l.readers.sendAll()
+				s.readers.sendAll()
 			}
 		}
-		l.loop.Mark()
+		s.loop.Mark()
 	}
 }
 
 // judgeAndStore judges a report and stores the accepted records.
-func (l *shard) judgeAndStore(ctx context.Context, o submission) outcome {
+func (s *shard) judgeAndStore(ctx context.Context, o submission) outcome {
 	var v directory.Verdict
-	l.withDirectory(func(c *directory.Core) {
+	s.withDirectory(func(c *directory.Core) {
 		if o.region != nil {
-			v = c.JudgeRegion(l.now(), o.reporter, *o.region)
+			v = c.JudgeRegion(s.now(), o.reporter, *o.region)
 		} else {
-			v = c.Judge(l.now(), o.reporter, o.presence)
+			v = c.Judge(s.now(), o.reporter, o.presence)
 		}
 	})
-	defer l.readers.sendAll()
+	defer s.readers.sendAll()
 	if len(v.Write)+len(v.MarkBraked) == 0 && v.Region == nil {
 		return outcome{verdict: v}
 	}
 	var rows map[string][]store.Row
-	commit, err := l.store.Update(ctx, func(tx store.Tx) (err error) {
-		rows, err = l.writeVerdict(tx, &v)
+	commit, err := s.store.Update(ctx, func(tx store.Tx) (err error) {
+		rows, err = s.writeVerdict(tx, &v)
 		return err
 	})
 	if err != nil {
-		return outcome{verdict: v, err: fmt.Errorf("store report of region %s: %w", l.region, err)}
+		return outcome{verdict: v, err: fmt.Errorf("store report of region %s: %w", s.region, err)}
 	}
 	if commit.Point == (record.Position{}) {
 		return outcome{verdict: v, delayed: commit.Delayed} // the store had these records already; the feed will apply them
 	}
 	for _, table := range []string{tablePresence, tableRegions} {
 		for _, row := range rows[table] {
-			l.applyRow(table, row, commit.Point)
+			s.applyRow(table, row, commit.Point)
 		}
 	}
 	return outcome{verdict: v, delayed: commit.Delayed}
@@ -243,7 +243,7 @@ func (l *shard) judgeAndStore(ctx context.Context, o submission) outcome {
 // writeVerdict stores the accepted records. If the store has meanwhile received a
 // record with a higher rank that the directory does not show yet, the report is refused
 // as lost.
-func (l *shard) writeVerdict(tx store.Tx, v *directory.Verdict) (map[string][]store.Row, error) {
+func (s *shard) writeVerdict(tx store.Tx, v *directory.Verdict) (map[string][]store.Row, error) {
 	out := map[string][]store.Row{}
 	for _, list := range []*[]presence.Record{&v.Write, &v.MarkBraked} {
 		kept := (*list)[:0:0]

@@ -45,59 +45,59 @@ func newShardStore(shard string, db store.Store, r *runner.Runner, p *peers, loo
 }
 
 // run replicates the database and applies its rows until ctx ends.
-func (l *shardStore) run(ctx context.Context) error {
+func (s *shardStore) run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error {
-		defer l.loop.Rest() // the watchdog must not expect progress after the end
-		return l.runner.Run(ctx)
+		defer s.loop.Rest() // the watchdog must not expect progress after the end
+		return s.runner.Run(ctx)
 	})
-	group.Go(func() error { return l.peers.follow(ctx, l.runner, l.speaks) })
-	if db, ok := l.store.(interface{ Watch(context.Context) error }); ok {
+	group.Go(func() error { return s.peers.follow(ctx, s.runner, s.speaks) })
+	if db, ok := s.store.(interface{ Watch(context.Context) error }); ok {
 		group.Go(func() error { return db.Watch(ctx) })
 	}
-	group.Go(func() error { return l.follow(ctx) })
+	group.Go(func() error { return s.follow(ctx) })
 	return group.Wait()
 }
 
 // follow applies every visible row and then every change, in commit order.
-func (l *shardStore) follow(ctx context.Context) error {
+func (s *shardStore) follow(ctx context.Context) error {
 	for ctx.Err() == nil {
-		at, err := l.load(ctx)
+		at, err := s.load(ctx)
 		if err == nil {
-			err = l.followFeed(ctx, at)
+			err = s.followFeed(ctx, at)
 		}
 		switch {
 		case ctx.Err() != nil:
 		case errors.Is(err, store.ErrResync): // the feed no longer has all changes since then: load all rows again
 		default:
-			return fmt.Errorf("follow changes of database %q: %w", l.shard, err)
+			return fmt.Errorf("follow changes of database %q: %w", s.shard, err)
 		}
 	}
 	return nil
 }
 
-func (l *shardStore) load(ctx context.Context) (store.Position, error) {
-	snap, err := l.store.Snapshot(ctx)
+func (s *shardStore) load(ctx context.Context) (store.Position, error) {
+	snap, err := s.store.Snapshot(ctx)
 	if err != nil {
 		return store.Position{}, err
 	}
 	defer func() { _ = snap.Close() }()
-	for _, t := range l.store.Tables() {
+	for _, t := range s.store.Tables() {
 		err := snap.Scan(t.Name, nil, func(row store.Row, at record.Position, _ int64) error {
-			l.applyRow(t.Name, row, at)
+			s.applyRow(t.Name, row, at)
 			return nil
 		})
 		if err != nil {
 			return store.Position{}, err
 		}
 	}
-	l.onBatch()
-	l.once.Do(func() { close(l.loaded) })
+	s.onBatch()
+	s.once.Do(func() { close(s.loaded) })
 	return snap.Position(), nil
 }
 
-func (l *shardStore) followFeed(ctx context.Context, from store.Position) error {
-	feed, err := l.store.Feed(from)
+func (s *shardStore) followFeed(ctx context.Context, from store.Position) error {
+	feed, err := s.store.Feed(from)
 	if err != nil {
 		return err
 	}
@@ -110,35 +110,35 @@ func (l *shardStore) followFeed(ctx context.Context, from store.Position) error 
 		for _, e := range entries {
 			for _, c := range e.Changes {
 				if c.New != nil {
-					l.applyRow(c.Table, c.New, c.Point)
+					s.applyRow(c.Table, c.New, c.Point)
 				}
 			}
 		}
-		l.onBatch()
+		s.onBatch()
 	}
 }
 
 // applyRow applies one row. An invalid row can only come from a faulty peer; it is
 // skipped and logged.
-func (l *shardStore) applyRow(table string, row store.Row, at record.Position) {
-	rank, err := l.tables[table].Rank(row, at)
+func (s *shardStore) applyRow(table string, row store.Row, at record.Position) {
+	rank, err := s.tables[table].Rank(row, at)
 	if err == nil {
-		err = l.onRow(table, row, rank)
+		err = s.onRow(table, row, rank)
 	}
 	if err != nil {
-		l.log.Warn("skipped an invalid row", "region", l.shard, "table", table, "version", at, "err", err)
+		s.log.Warn("skipped an invalid row", "region", s.shard, "table", table, "version", at, "err", err)
 	}
 }
 
 // waitCaughtUp returns once this node has received everything that the given peers had
 // received at the time of the call.
-func (l *shardStore) waitCaughtUp(ctx context.Context, peers []record.Node) error {
-	for _, r := range l.runner.Survey(ctx, peers) {
+func (s *shardStore) waitCaughtUp(ctx context.Context, peers []record.Node) error {
+	for _, r := range s.runner.Survey(ctx, peers) {
 		if r.Err != nil {
-			return fmt.Errorf("database %q: query peer %s: %w", l.shard, r.Node, r.Err)
+			return fmt.Errorf("database %q: query peer %s: %w", s.shard, r.Node, r.Err)
 		}
-		if err := l.store.Reach(ctx, r.Have); err != nil {
-			return fmt.Errorf("database %q: catch up with peer %s: %w", l.shard, r.Node, err)
+		if err := s.store.Reach(ctx, r.Have); err != nil {
+			return fmt.Errorf("database %q: catch up with peer %s: %w", s.shard, r.Node, err)
 		}
 	}
 	return nil

@@ -17,20 +17,20 @@ type timestamps struct {
 
 // observe makes later timestamps higher than a timestamp that was seen in a record. It ignores
 // other generations, and timestamps that are too high to be valid.
-func (s *timestamps) observe(g presence.Generation, timestamp uint64) {
-	if g == s.generation && timestamp < math.MaxInt64>>8 {
-		s.highest = max(s.highest, timestamp)
+func (t *timestamps) observe(g presence.Generation, timestamp uint64) {
+	if g == t.generation && timestamp < math.MaxInt64>>8 {
+		t.highest = max(t.highest, timestamp)
 	}
 }
 
 // next returns a timestamp that is above every timestamp returned or seen since the last restartTimestamps,
 // and at least the wall clock. Within one Tick it returns the same timestamp, so that many records do
 // not push timestamps ahead of the clock.
-func (s *timestamps) next(now instant.Instant) uint64 {
-	if !s.drawn {
-		s.last, s.drawn = max(uint64(max(now.UnixMilli(), 1)), s.last+1, s.highest+1), true
+func (t *timestamps) next(now instant.Instant) uint64 {
+	if !t.drawn {
+		t.last, t.drawn = max(uint64(max(now.UnixMilli(), 1)), t.last+1, t.highest+1), true
 	}
-	return s.last
+	return t.last
 }
 
 // restartTimestamps forgets all timestamps but those of the records that the global nodes hold now. Call it

@@ -34,8 +34,8 @@ func (Alarm) SchemaName() string { return "Trouble" }
 
 // Uncovered reports whether a region or process is missing, so that answers are partial or
 // the next failure does more harm.
-func (t Alarm) Uncovered() bool {
-	switch t.Kind {
+func (a Alarm) Uncovered() bool {
+	switch a.Kind {
 	case RegionSilent, RegionUnknown, RegionUnreported, RegionStale, GlobalSilent, NodeSilent, RouterStarved:
 		return true
 	}
@@ -43,7 +43,7 @@ func (t Alarm) Uncovered() bool {
 }
 
 // cluster names the processes that an alarm is among: its region, or else its role.
-func (t Alarm) cluster() string { return cluster(t.Role, t.Region) }
+func (a Alarm) cluster() string { return cluster(a.Role, a.Region) }
 
 func cluster(role, region string) string {
 	if region != "" {

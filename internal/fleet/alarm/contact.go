@@ -152,8 +152,8 @@ func (f *finder) silenceFollows(p Process) string {
 var runningRegion = []Cause{RegionNoGateway, RegionNotReady, RegionNotReporting}
 
 // SaysGone reports whether the alarm is that a process gives no sign of life.
-func (t Alarm) SaysGone(p Process) bool {
-	return t.ID == p.contactID() && (t.Kind == EdgeSilent || slices.Contains(downCauses, t.Cause))
+func (a Alarm) SaysGone(p Process) bool {
+	return a.ID == p.contactID() && (a.Kind == EdgeSilent || slices.Contains(downCauses, a.Cause))
 }
 
 var downCauses = []Cause{NodeStopped, NodeDown, NodeQuiet, NodeRevoked}

@@ -27,39 +27,39 @@ func NewFinding(cause Cause, args Args) Finding {
 type Findings []Finding
 
 // Raise appends the finding of a cause.
-func (a *Findings) Raise(cause Cause, args Args) { *a = append(*a, NewFinding(cause, args)) }
+func (fs *Findings) Raise(cause Cause, args Args) { *fs = append(*fs, NewFinding(cause, args)) }
 
 // Add appends findings of one kind, one per text. Empty texts are skipped.
-func (a *Findings) Add(kind Kind, texts ...string) {
+func (fs *Findings) Add(kind Kind, texts ...string) {
 	for _, text := range texts {
 		if text != "" {
-			*a = append(*a, Finding{Kind: kind, Text: text})
+			*fs = append(*fs, Finding{Kind: kind, Text: text})
 		}
 	}
 }
 
 // Texts returns the text of each finding.
-func (a Findings) Texts() []string {
-	out := make([]string, len(a))
-	for i, one := range a {
+func (fs Findings) Texts() []string {
+	out := make([]string, len(fs))
+	for i, one := range fs {
 		out[i] = one.Text
 	}
 	return out
 }
 
 // Kinds returns the kind of each finding.
-func (a Findings) Kinds() []string {
-	out := make([]string, len(a))
-	for i, one := range a {
+func (fs Findings) Kinds() []string {
+	out := make([]string, len(fs))
+	for i, one := range fs {
 		out[i] = string(one.Kind)
 	}
 	return out
 }
 
 // Proto returns the findings as the facts of a process carry them.
-func (a Findings) Proto() []*clusterv1.Alarm {
-	out := make([]*clusterv1.Alarm, len(a))
-	for i, one := range a {
+func (fs Findings) Proto() []*clusterv1.Alarm {
+	out := make([]*clusterv1.Alarm, len(fs))
+	for i, one := range fs {
 		out[i] = &clusterv1.Alarm{Cause: string(one.Cause), Args: one.Args, Kind: string(one.Kind), Text: one.Text}
 	}
 	return out

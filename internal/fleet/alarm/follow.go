@@ -46,16 +46,16 @@ func (f *finder) link() {
 }
 
 // explainsSilence reports whether an alarm is still the cause when its process does not answer.
-func (t Alarm) explainsSilence() bool { return t.Kind == Reseed || t.Kind == Restarts }
+func (a Alarm) explainsSilence() bool { return a.Kind == Reseed || a.Kind == Restarts }
 
-func (t Alarm) place() string { return t.Role + ":" + t.Where[0] + ":" }
+func (a Alarm) place() string { return a.Role + ":" + a.Where[0] + ":" }
 
 // row returns the row of an alarm. A finding of another release gets the first row of its kind.
-func (t Alarm) row() Row {
-	if r, ok := rowOf(t.Cause); ok {
+func (a Alarm) row() Row {
+	if r, ok := rowOf(a.Cause); ok {
 		return r
 	}
-	if i := slices.IndexFunc(table, func(r Row) bool { return r.Kind == t.Kind }); i >= 0 {
+	if i := slices.IndexFunc(table, func(r Row) bool { return r.Kind == a.Kind }); i >= 0 {
 		return table[i]
 	}
 	return Row{Severity: Warning}

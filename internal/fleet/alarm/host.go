@@ -36,35 +36,35 @@ func OfCertificate(c *clusterv1.Certificate, now time.Time) []string {
 	return FindingsOf(&clusterv1.Facts{ClockUnixMs: now.UnixMilli(), Certificate: c}).Texts()
 }
 
-func (a *Findings) raiseDisk(d *clusterv1.Disk) {
+func (fs *Findings) raiseDisk(d *clusterv1.Disk) {
 	switch {
 	case d.GetWriteError() != "":
-		a.Raise(DiskUnwritable, Args{"path": d.GetPath(), "error": d.GetWriteError()})
+		fs.Raise(DiskUnwritable, Args{"path": d.GetPath(), "error": d.GetWriteError()})
 	case d != nil && d.FreeBytes != nil && d.GetFreeBytes() < d.GetNeededBytes():
-		a.Raise(DiskLow, Args{"path": d.GetPath(), "free": megabytes(d.GetFreeBytes()), "needed": megabytes(d.GetNeededBytes())})
+		fs.Raise(DiskLow, Args{"path": d.GetPath(), "free": megabytes(d.GetFreeBytes()), "needed": megabytes(d.GetNeededBytes())})
 	}
 	if d.GetFsyncMs() >= MaxFsync.Milliseconds() {
-		a.Raise(DiskSlow, Args{"path": d.GetPath(), "fsync": fmt.Sprintf("%.1f s", float64(d.GetFsyncMs())/1000)})
+		fs.Raise(DiskSlow, Args{"path": d.GetPath(), "fsync": fmt.Sprintf("%.1f s", float64(d.GetFsyncMs())/1000)})
 	}
 }
 
-func (a *Findings) raiseCertificate(f *clusterv1.Facts) {
+func (fs *Findings) raiseCertificate(f *clusterv1.Facts) {
 	c := f.GetCertificate()
 	switch validity.Of(f) {
 	case validity.Expired:
-		a.Raise(CertificateExpired, expiryArgs(c, c.GetNotAfterUnixMs()))
+		fs.Raise(CertificateExpired, expiryArgs(c, c.GetNotAfterUnixMs()))
 	case validity.Early:
-		a.Raise(CertificateEarly, Args{"date": date(c.GetNotBeforeUnixMs()), "file": c.GetFile()})
+		fs.Raise(CertificateEarly, Args{"date": date(c.GetNotBeforeUnixMs()), "file": c.GetFile()})
 	case validity.Overdue:
-		a.Raise(RenewalOverdue, overdueArgs(c))
+		fs.Raise(RenewalOverdue, overdueArgs(c))
 	case validity.Expiring:
-		a.Raise(CertificateExpires, expiryArgs(c, c.GetNotAfterUnixMs()))
+		fs.Raise(CertificateExpires, expiryArgs(c, c.GetNotAfterUnixMs()))
 	}
 	if c.GetUnusable() != "" {
-		a.Raise(CertificateUnusable, Args{"error": strings.ReplaceAll(c.GetUnusable(), "\n", "; ")})
+		fs.Raise(CertificateUnusable, Args{"error": strings.ReplaceAll(c.GetUnusable(), "\n", "; ")})
 	}
 	if c.GetLacksHost() != "" {
-		a.Raise(CertificateHost, Args{"file": c.GetFile(), "host": c.GetLacksHost()})
+		fs.Raise(CertificateHost, Args{"file": c.GetFile(), "host": c.GetLacksHost()})
 	}
 }
 

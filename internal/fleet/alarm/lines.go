@@ -127,9 +127,9 @@ func join(group []Alarm) Alarm {
 }
 
 // Heading returns an alarm's title without its places.
-func (t Alarm) Heading() string {
-	if r, ok := rowOf(t.Cause); ok {
+func (a Alarm) Heading() string {
+	if r, ok := rowOf(a.Cause); ok {
 		return r.Title
 	}
-	return "Alarm of kind " + string(t.Kind)
+	return "Alarm of kind " + string(a.Kind)
 }

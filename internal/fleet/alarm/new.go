@@ -16,14 +16,14 @@ func New(cause Cause, where []string, args Args) Alarm {
 func title(heading string, where []string) string { return heading + ": " + JoinNames(where) }
 
 // setSteps sets the remedy, and the fields that repeat it as text.
-func (t *Alarm) setSteps(steps []Step) {
-	t.Steps, t.What, t.Commands, t.Danger = steps, paragraph(t.Text, steps), []string{}, ""
+func (a *Alarm) setSteps(steps []Step) {
+	a.Steps, a.What, a.Commands, a.Danger = steps, paragraph(a.Text, steps), []string{}, ""
 	for _, s := range steps {
 		if len(s.Command) > 0 && !s.Destroys {
-			t.Commands = append(t.Commands, s.Line())
+			a.Commands = append(a.Commands, s.Line())
 		}
 	}
 	if i := slices.IndexFunc(steps, func(s Step) bool { return s.Destroys }); i >= 0 {
-		t.Danger = paragraph("", steps[i:])
+		a.Danger = paragraph("", steps[i:])
 	}
 }

@@ -59,34 +59,34 @@ type Effect struct {
 }
 
 // Set adds or replaces a row of fleet_machines.
-func (r *Index) Set(row claim.Row) Effect {
+func (x *Index) Set(row claim.Row) Effect {
 	e := newEntry(row)
-	return r.change(e.id, func() {
-		r.remove(e.key())
-		r.add(e)
+	return x.change(e.id, func() {
+		x.remove(e.key())
+		x.add(e)
 	})
 }
 
 // Delete removes a row.
-func (r *Index) Delete(k Key) Effect {
-	t := r.change(k.ID, func() { r.remove(k) })
+func (x *Index) Delete(k Key) Effect {
+	t := x.change(k.ID, func() { x.remove(k) })
 	if !slices.Contains(t.Keys, k) {
 		t.Keys = append(t.Keys, k)
 	}
 	return t
 }
 
-func (r *Index) change(id fleet.MachineID, do func()) Effect {
-	before := r.MachineRows(id)
+func (x *Index) change(id fleet.MachineID, do func()) Effect {
+	before := x.MachineRows(id)
 	shown, _ := judge(before)
-	r.addCounts(shown, -1)
+	x.addCounts(shown, -1)
 	do()
-	after := r.MachineRows(id)
+	after := x.MachineRows(id)
 	now, open := judge(after)
-	r.addCounts(now, +1)
-	t := Effect{CountsChanged: !maps.Equal(shown, now), Handover: len(r.handovers[id])+len(open) > 0}
-	if delete(r.handovers, id); len(open) > 0 {
-		r.handovers[id] = open
+	x.addCounts(now, +1)
+	t := Effect{CountsChanged: !maps.Equal(shown, now), Handover: len(x.handovers[id])+len(open) > 0}
+	if delete(x.handovers, id); len(open) > 0 {
+		x.handovers[id] = open
 	}
 	for _, row := range before {
 		if row.IsClaim() && !stillClaims(after, row) {
@@ -110,19 +110,19 @@ func stillClaims(rows []claim.Row, row claim.Row) bool {
 }
 
 // add adds a row. The index has none with its key.
-func (r *Index) add(e *entry) {
+func (x *Index) add(e *entry) {
 	row := e.row()
-	e.next, r.rows[e.id] = r.rows[e.id], e
-	r.apps.add(row.App, e)
-	r.workers.add(row.Location.Worker, e)
+	e.next, x.rows[e.id] = x.rows[e.id], e
+	x.apps.add(row.App, e)
+	x.workers.add(row.Location.Worker, e)
 	if isRemovable(row) {
-		r.removable.add(row.Location.Worker, e)
+		x.removable.add(row.Location.Worker, e)
 	}
-	r.states[row.State]++
+	x.states[row.State]++
 }
 
-func (r *Index) remove(k Key) {
-	first := r.rows[k.ID]
+func (x *Index) remove(k Key) {
+	first := x.rows[k.ID]
 	link := &first
 	for *link != nil && (*link).key() != k {
 		link = &(*link).next
@@ -132,22 +132,22 @@ func (r *Index) remove(k Key) {
 		return
 	}
 	if *link = e.next; first == nil {
-		delete(r.rows, k.ID)
+		delete(x.rows, k.ID)
 	} else {
-		r.rows[first.id] = first
+		x.rows[first.id] = first
 	}
 	old := e.row()
-	if r.states[old.State]--; r.states[old.State] == 0 {
-		delete(r.states, old.State)
+	if x.states[old.State]--; x.states[old.State] == 0 {
+		delete(x.states, old.State)
 	}
-	r.apps.remove(old.App, e)
-	r.workers.remove(k.Worker, e)
-	r.removable.remove(k.Worker, e)
+	x.apps.remove(old.App, e)
+	x.workers.remove(k.Worker, e)
+	x.removable.remove(k.Worker, e)
 }
 
 // find returns the row with a key, if there is one.
-func (r *Index) find(k Key) (claim.Row, bool) {
-	for e := r.rows[k.ID]; e != nil; e = e.next {
+func (x *Index) find(k Key) (claim.Row, bool) {
+	for e := x.rows[k.ID]; e != nil; e = e.next {
 		if e.key() == k {
 			return e.row(), true
 		}
@@ -177,22 +177,22 @@ func judge(rows []claim.Row) (apps map[fleet.App]int, open []claim.Verdict) {
 // OpenHandovers returns the verdicts on the rows of every machine with an open
 // hand-over: one of its claims is hidden, contested, or about to move to another
 // region. The caller must not modify them.
-func (r *Index) OpenHandovers() map[fleet.MachineID][]claim.Verdict { return maps.Clone(r.handovers) }
+func (x *Index) OpenHandovers() map[fleet.MachineID][]claim.Verdict { return maps.Clone(x.handovers) }
 
 // HandoverOpen reports whether a machine has an open hand-over.
-func (r *Index) HandoverOpen(id fleet.MachineID) bool { return len(r.handovers[id]) > 0 }
+func (x *Index) HandoverOpen(id fleet.MachineID) bool { return len(x.handovers[id]) > 0 }
 
-func (r *Index) addCounts(shown map[fleet.App]int, sign int) {
+func (x *Index) addCounts(shown map[fleet.App]int, sign int) {
 	for app, n := range shown {
-		if r.counts[app] += sign * n; r.counts[app] == 0 {
-			delete(r.counts, app)
+		if x.counts[app] += sign * n; x.counts[app] == 0 {
+			delete(x.counts, app)
 		}
 	}
 }
 
 // MachineRows returns the rows of one machine, in the order in which they were set.
-func (r *Index) MachineRows(id fleet.MachineID) (out []claim.Row) {
-	for e := r.rows[id]; e != nil; e = e.next {
+func (x *Index) MachineRows(id fleet.MachineID) (out []claim.Row) {
+	for e := x.rows[id]; e != nil; e = e.next {
 		out = append(out, e.row())
 	}
 	slices.Reverse(out)
@@ -200,9 +200,9 @@ func (r *Index) MachineRows(id fleet.MachineID) (out []claim.Row) {
 }
 
 // MachineKeys returns the sorted keys of all rows of one machine.
-func (r *Index) MachineKeys(id fleet.MachineID) []Key {
+func (x *Index) MachineKeys(id fleet.MachineID) []Key {
 	out := []Key{}
-	for e := r.rows[id]; e != nil; e = e.next {
+	for e := x.rows[id]; e != nil; e = e.next {
 		out = append(out, e.key())
 	}
 	slices.SortFunc(out, Key.Compare)
@@ -210,29 +210,29 @@ func (r *Index) MachineKeys(id fleet.MachineID) []Key {
 }
 
 // AppKeys returns the sorted keys of an app's rows, including ended ones.
-func (r *Index) AppKeys(app fleet.App) []Key { return r.apps.keys(app) }
+func (x *Index) AppKeys(app fleet.App) []Key { return x.apps.keys(app) }
 
 // Apps returns the apps that have rows, in no particular order.
-func (r *Index) Apps() []fleet.App { return slices.Collect(maps.Keys(r.apps)) }
+func (x *Index) Apps() []fleet.App { return slices.Collect(maps.Keys(x.apps)) }
 
 // AppOf returns the app of a row.
-func (r *Index) AppOf(k Key) (fleet.App, bool) {
-	row, ok := r.find(k)
+func (x *Index) AppOf(k Key) (fleet.App, bool) {
+	row, ok := x.find(k)
 	return row.App, ok
 }
 
 // IsClaim reports whether the row k exists and is a claim.
-func (r *Index) IsClaim(k Key) bool {
-	row, ok := r.find(k)
+func (x *Index) IsClaim(k Key) bool {
+	row, ok := x.find(k)
 	return ok && row.IsClaim()
 }
 
 // WorkerKeys returns the sorted keys of a worker's rows, including ended ones.
-func (r *Index) WorkerKeys(w fleet.Worker) []Key { return r.workers.keys(w) }
+func (x *Index) WorkerKeys(w fleet.Worker) []Key { return x.workers.keys(w) }
 
 // ClaimsOf returns the number of machines that a worker claims.
-func (r *Index) ClaimsOf(w fleet.Worker) (n int) {
-	for e := range r.workers[w] {
+func (x *Index) ClaimsOf(w fleet.Worker) (n int) {
+	for e := range x.workers[w] {
 		if e.row().IsClaim() {
 			n++
 		}
@@ -241,7 +241,7 @@ func (r *Index) ClaimsOf(w fleet.Worker) (n int) {
 }
 
 // Ends returns the sorted ids of all ended machines of a worker.
-func (r *Index) Ends(w fleet.Worker) []fleet.MachineID { return r.workers.ends(w) }
+func (x *Index) Ends(w fleet.Worker) []fleet.MachineID { return x.workers.ends(w) }
 
 // isRemovable reports whether a row is an end that may be deleted once every node has
 // received it. Rows of destroyed machines stay longer, so that their ids cannot start
@@ -250,15 +250,15 @@ func isRemovable(row claim.Row) bool { return !row.IsClaim() && row.EndReason !=
 
 // RemovableEnds returns the sorted ids of a worker's ended machines whose rows may be
 // deleted once every node has received them.
-func (r *Index) RemovableEnds(w fleet.Worker) []fleet.MachineID { return r.removable.ends(w) }
+func (x *Index) RemovableEnds(w fleet.Worker) []fleet.MachineID { return x.removable.ends(w) }
 
 // Workers returns the workers that have rows, sorted.
-func (r *Index) Workers() []fleet.Worker { return slices.Sorted(maps.Keys(r.workers)) }
+func (x *Index) Workers() []fleet.Worker { return slices.Sorted(maps.Keys(x.workers)) }
 
 // AllKeys returns the sorted keys of all rows.
-func (r *Index) AllKeys() []Key {
+func (x *Index) AllKeys() []Key {
 	var out []Key
-	for _, rows := range r.workers {
+	for _, rows := range x.workers {
 		for e := range rows {
 			out = append(out, e.key())
 		}
@@ -268,12 +268,12 @@ func (r *Index) AllKeys() []Key {
 }
 
 // Counts returns the number of current claims of each app that has any.
-func (r *Index) Counts() map[fleet.App]int { return maps.Clone(r.counts) }
+func (x *Index) Counts() map[fleet.App]int { return maps.Clone(x.counts) }
 
 // Claims returns the number of claims.
-func (r *Index) Claims() int {
+func (x *Index) Claims() int {
 	n := 0
-	for s, k := range r.states {
+	for s, k := range x.states {
 		if (claim.Row{State: s}).IsClaim() {
 			n += k
 		}
@@ -282,7 +282,7 @@ func (r *Index) Claims() int {
 }
 
 // States returns the number of rows in each state.
-func (r *Index) States() map[claim.State]int { return maps.Clone(r.states) }
+func (x *Index) States() map[claim.State]int { return maps.Clone(x.states) }
 
 func distinct[T comparable](in []T) []T {
 	var out []T

@@ -63,205 +63,205 @@ type Counts struct {
 
 const earlyMost = 256
 
-func (l *Shard) start() {
-	w := l.Process.World
-	l.Store, l.early, l.asked, l.wakeAt, l.local = l.Open(l), map[record.Node][]record.Changeset{}, nil, 0, nil
-	l.Store.OnCommit(func(c record.Changeset) { l.local = append(l.local, c) })
-	l.Core = replica.New(l.Store.Received, w.Stream("core "+l.ID()).Uint64(), w.Now())
-	l.starts, l.recalls = nil, false
-	l.Changed("opens")
-	if l.Peers {
-		l.starts = replica.NewStart(l.Process.Name, l.Store.Received().At(l.Process.Name), l.Alone || w.Mutant == WaitsNot || w.Mutant == AsksNobody, w.Now())
-		l.begin()
+func (s *Shard) start() {
+	w := s.Process.World
+	s.Store, s.early, s.asked, s.wakeAt, s.local = s.Open(s), map[record.Node][]record.Changeset{}, nil, 0, nil
+	s.Store.OnCommit(func(c record.Changeset) { s.local = append(s.local, c) })
+	s.Core = replica.New(s.Store.Received, w.Stream("core "+s.ID()).Uint64(), w.Now())
+	s.starts, s.recalls = nil, false
+	s.Changed("opens")
+	if s.Peers {
+		s.starts = replica.NewStart(s.Process.Name, s.Store.Received().At(s.Process.Name), s.Alone || w.Mutant == WaitsNot || w.Mutant == AsksNobody, w.Now())
+		s.begin()
 	} else {
-		must(l.Store.Begin(context.Background(), record.Position{}))
-		l.Changed("begins")
+		must(s.Store.Begin(context.Background(), record.Position{}))
+		s.Changed("begins")
 	}
-	l.pump()
+	s.pump()
 }
 
 // ID returns the name of the process and of the shard.
-func (l *Shard) ID() string { return l.id }
+func (s *Shard) ID() string { return s.id }
 
 // Begun reports whether this start may write.
-func (l *Shard) Begun() bool { return l.Store != nil && l.starts == nil }
+func (s *Shard) Begun() bool { return s.Store != nil && s.starts == nil }
 
 // Changed sends what the store has committed, and calls Did. It is called after
 // everything that may have changed the store.
-func (l *Shard) Changed(what string) {
-	for len(l.local) > 0 {
-		c := l.local[0]
-		l.local = l.local[1:]
-		if l.Wrote != nil {
-			l.Wrote(c)
+func (s *Shard) Changed(what string) {
+	for len(s.local) > 0 {
+		c := s.local[0]
+		s.local = s.local[1:]
+		if s.Wrote != nil {
+			s.Wrote(c)
 		}
-		frame := l.Process.World.Packing.Push(replica.NewPush(c))
-		for _, p := range l.Process.conns {
-			if w := l.Process.World; w.Full > 0 && w.Stream("queues of "+l.ID()).Float64() < w.Full {
+		frame := s.Process.World.Packing.Push(replica.NewPush(c))
+		for _, p := range s.Process.conns {
+			if w := s.Process.World; w.Full > 0 && w.Stream("queues of "+s.ID()).Float64() < w.Full {
 				continue
 			}
-			l.send(p.peer.Name, push, push, frame, func(to *Shard) { to.frame(l.Process, frame) })
+			s.send(p.peer.Name, push, push, frame, func(to *Shard) { to.frame(s.Process, frame) })
 		}
 	}
-	if l.Did != nil {
-		l.Did(what)
+	if s.Did != nil {
+		s.Did(what)
 	}
 }
 
 // send puts a frame on its way to a peer. It reports false if the peer is not connected.
-func (l *Shard) send(to record.Node, class, kind string, frame []byte, deliver func(*Shard)) bool {
-	i, ok := l.Process.find(to)
+func (s *Shard) send(to record.Node, class, kind string, frame []byte, deliver func(*Shard)) bool {
+	i, ok := s.Process.find(to)
 	if !ok {
 		return false
 	}
-	w, c := l.Process.World, l.Process.conns[i]
-	w.Note(kind+" to "+string(to), l.ID(), frame)
+	w, c := s.Process.World, s.Process.conns[i]
+	w.Note(kind+" to "+string(to), s.ID(), frame)
 	t := w.Traffic[kind]
 	w.Traffic[kind] = Traffic{t.Frames + 1, t.Bytes + len(frame)}
-	peer := c.peer.Shard(l.Name)
-	w.Net.Send(string(l.Process.Name), string(to), c.life, l.Name+" "+class, len(frame), func() { deliver(peer) })
+	peer := c.peer.Shard(s.Name)
+	w.Net.Send(string(s.Process.Name), string(to), c.life, s.Name+" "+class, len(frame), func() { deliver(peer) })
 	return true
 }
 
 // pump carries out the requests of the core.
-func (l *Shard) pump() {
-	w := l.Process.World
-	l.Core.Tick(w.Now())
-	todo := l.Core.Ready()
+func (s *Shard) pump() {
+	w := s.Process.World
+	s.Core.Tick(w.Now())
+	todo := s.Core.Ready()
 	if n := todo.Tell; n != "" {
-		frame := replica.NewDigest(l.Store.Received().Digest())
-		l.send(n, push, "digest", frame, func(to *Shard) { to.frame(l.Process, frame) })
+		frame := replica.NewDigest(s.Store.Received().Digest())
+		s.send(n, push, "digest", frame, func(to *Shard) { to.frame(s.Process, frame) })
 	}
 	if n := todo.List; n != "" {
-		l.list(n, func(have record.Received, ok bool) {
+		s.list(n, func(have record.Received, ok bool) {
 			if ok {
-				l.Core.Listed(w.Now(), n, have)
+				s.Core.Listed(w.Now(), n, have)
 			}
 		})
 	}
 	if n := todo.Sync; n != "" {
-		l.Sync(n, store.Question{Have: l.Store.Received()}, store.Sync, func(ok bool) { l.Core.Synced(w.Now(), n, ok) })
+		s.Sync(n, store.Question{Have: s.Store.Received()}, store.Sync, func(ok bool) { s.Core.Synced(w.Now(), n, ok) })
 	}
 	if n := todo.Repair; n != "" {
-		l.Repair(n)
+		s.Repair(n)
 	}
-	at := max(l.Core.Wake(), w.Now()+time.Millisecond)
-	if l.wakeAt > w.Now() && l.wakeAt <= at {
+	at := max(s.Core.Wake(), w.Now()+time.Millisecond)
+	if s.wakeAt > w.Now() && s.wakeAt <= at {
 		return
 	}
-	l.wakeAt = at
-	w.At(at, l.Process.Life, func() {
-		if l.wakeAt <= w.Now() {
-			l.wakeAt = 0
+	s.wakeAt = at
+	w.At(at, s.Process.Life, func() {
+		if s.wakeAt <= w.Now() {
+			s.wakeAt = 0
 		}
-		l.pump()
+		s.pump()
 	})
 }
 
-func (l *Shard) met(n record.Node) {
-	l.Core.Connected(n)
-	l.begin()
-	l.pump()
+func (s *Shard) met(n record.Node) {
+	s.Core.Connected(n)
+	s.begin()
+	s.pump()
 }
 
-func (l *Shard) lost(n record.Node) {
-	l.Core.Lost(n)
-	delete(l.early, n)
-	if l.starts != nil {
-		l.starts.Lost(n)
+func (s *Shard) lost(n record.Node) {
+	s.Core.Lost(n)
+	delete(s.early, n)
+	if s.starts != nil {
+		s.starts.Lost(n)
 	}
-	for _, q := range slices.Clone(l.asked) {
+	for _, q := range slices.Clone(s.asked) {
 		if q.to == n {
-			l.answered(q, nil)
+			s.answered(q, nil)
 		}
 	}
-	l.begin()
-	l.pump()
+	s.begin()
+	s.pump()
 }
 
 // begin restores this node's own rows from the peers with the latest copy, and then lets the
 // store write. It is called again whenever a peer connects, answers or is lost.
-func (l *Shard) begin() {
-	w, self := l.Process.World, l.Process.Name
-	if l.starts == nil || l.recalls {
+func (s *Shard) begin() {
+	w, self := s.Process.World, s.Process.Name
+	if s.starts == nil || s.recalls {
 		return
 	}
-	for _, c := range l.Process.conns {
+	for _, c := range s.Process.conns {
 		n := c.peer.Name
-		if w.Mutant == AsksNobody || !l.starts.Ask(n) {
+		if w.Mutant == AsksNobody || !s.starts.Ask(n) {
 			continue
 		}
-		l.list(n, func(have record.Received, ok bool) {
+		s.list(n, func(have record.Received, ok bool) {
 			at := have.At(self)
 			if w.Mutant == memory.TakesEvicted && at.Evicted() {
 				at.Sequence = 1
 			}
 			switch {
-			case l.starts == nil:
+			case s.starts == nil:
 				return
 			case ok:
-				l.starts.Answered(w.Now(), n, at)
-				l.begin()
+				s.starts.Answered(w.Now(), n, at)
+				s.begin()
 			default:
-				l.starts.Lost(n)
-				w.At(w.Now()+100*time.Millisecond, l.Process.Life, l.begin)
+				s.starts.Lost(n)
+				w.At(w.Now()+100*time.Millisecond, s.Process.Life, s.begin)
 			}
 		})
 	}
-	over, again := l.starts.Over(w.Now())
+	over, again := s.starts.Over(w.Now())
 	if !over {
-		w.At(max(again, w.Now()+time.Millisecond), l.Process.Life, l.begin)
+		w.At(max(again, w.Now()+time.Millisecond), s.Process.Life, s.begin)
 		return
 	}
-	l.recalls = true
-	l.recall(record.Position{})
+	s.recalls = true
+	s.recall(record.Position{})
 }
 
-func (l *Shard) recall(known record.Position) {
-	from, latest := l.starts.Latest()
+func (s *Shard) recall(known record.Position) {
+	from, latest := s.starts.Latest()
 	if known.Before(latest) {
 		known = latest
 	}
 	if from != "" {
-		l.Sync(from, store.Question{Node: l.Process.Name}, store.Sync, func(bool) {
-			l.starts.Lost(from)
-			l.recall(known)
+		s.Sync(from, store.Question{Node: s.Process.Name}, store.Sync, func(bool) {
+			s.starts.Lost(from)
+			s.recall(known)
 		})
 		return
 	}
-	l.starts = nil
-	must(l.Store.Begin(context.Background(), known))
-	l.Changed("begins")
+	s.starts = nil
+	must(s.Store.Begin(context.Background(), known))
+	s.Changed("begins")
 }
 
 // Update runs one transaction.
-func (l *Shard) Update(fn func(store.Tx) error) (store.Commit, error) {
-	c, err := l.Store.Update(context.Background(), fn)
-	l.Changed("writes")
+func (s *Shard) Update(fn func(store.Tx) error) (store.Commit, error) {
+	c, err := s.Store.Update(context.Background(), fn)
+	s.Changed("writes")
 	return c, err
 }
 
 // frame handles a frame that a peer sent without being asked.
-func (l *Shard) frame(from *Process, b []byte) {
-	f, err := replica.ReadFrame(b, l.Process.World.Packing)
+func (s *Shard) frame(from *Process, b []byte) {
+	f, err := replica.ReadFrame(b, s.Process.World.Packing)
 	must(err)
 	if f.Digest != nil {
-		l.Core.Heard(from.Name, *f.Digest)
+		s.Core.Heard(from.Name, *f.Digest)
 	} else {
-		l.Counts.Arrived += uint64(len(f.Changesets))
-		l.Push(from, f.Changesets)
+		s.Counts.Arrived += uint64(len(f.Changesets))
+		s.Push(from, f.Changesets)
 	}
-	l.pump()
+	s.pump()
 }
 
 // Push gives the store changesets of a peer, with earlier ones that had to wait for them.
-func (l *Shard) Push(from *Process, cs []record.Changeset) {
-	cs = append(slices.Clone(cs), l.early[from.Name]...)
+func (s *Shard) Push(from *Process, cs []record.Changeset) {
+	cs = append(slices.Clone(cs), s.early[from.Name]...)
 	slices.SortStableFunc(cs, func(a, b record.Changeset) int {
 		return cmp.Or(a.Incarnation.Compare(b.Incarnation), cmp.Compare(a.Sequence, b.Sequence))
 	})
-	delete(l.early, from.Name)
-	out, err := l.Store.Push(context.Background(), cs)
+	delete(s.early, from.Name)
+	out, err := s.Store.Push(context.Background(), cs)
 	if errors.Is(err, memory.ErrFull) {
 		return // a later sync brings them
 	}
@@ -269,18 +269,18 @@ func (l *Shard) Push(from *Process, cs []record.Changeset) {
 	for i, o := range out {
 		switch o.Status {
 		case store.Applied:
-			l.Counts.Taken++
+			s.Counts.Taken++
 		case store.Early:
-			l.Counts.Early++
-			if len(l.early[from.Name]) < earlyMost {
-				l.early[from.Name] = append(l.early[from.Name], cs[i])
+			s.Counts.Early++
+			if len(s.early[from.Name]) < earlyMost {
+				s.early[from.Name] = append(s.early[from.Name], cs[i])
 			}
-			l.Core.Early(l.Process.World.Now(), cs[i].Position())
+			s.Core.Early(s.Process.World.Now(), cs[i].Position())
 		case store.Refused:
 			panic(o.Err) // simulated nodes keep to the protocol
 		}
 	}
-	l.Changed("takes a push")
+	s.Changed("takes a push")
 }
 
 // must panics at an error that only a mistake in a test can cause.

@@ -24,38 +24,38 @@ const AskWithin = 10 * time.Second
 
 // Ask sends a question to a peer, whose shard answers it. Done is called once, with the answer,
 // or with nil if none comes in time. It is not called if this process ends first.
-func (l *Shard) Ask(to record.Node, body []byte, answer func(*Shard) []byte, done func([]byte)) {
-	w, q := l.Process.World, &question{to, done}
-	l.asked = append(l.asked, q)
+func (s *Shard) Ask(to record.Node, body []byte, answer func(*Shard) []byte, done func([]byte)) {
+	w, q := s.Process.World, &question{to, done}
+	s.asked = append(s.asked, q)
 	wait, came := AskWithin, false
-	if !l.send(to, ask, "question", body, func(p *Shard) {
+	if !s.send(to, ask, "question", body, func(p *Shard) {
 		if came {
 			return // a mesh repeats no question
 		}
 		came = true
 		b := answer(p)
-		p.send(l.Process.Name, ask, "answer", b, func(*Shard) { l.answered(q, b) })
+		p.send(s.Process.Name, ask, "answer", b, func(*Shard) { s.answered(q, b) })
 	}) {
 		wait = 0
 	}
-	w.At(w.Now()+wait, l.Process.Life, func() { l.answered(q, nil) })
+	w.At(w.Now()+wait, s.Process.Life, func() { s.answered(q, nil) })
 }
 
-func (l *Shard) answered(q *question, b []byte) {
-	i := slices.Index(l.asked, q)
+func (s *Shard) answered(q *question, b []byte) {
+	i := slices.Index(s.asked, q)
 	if i < 0 {
 		return // it came too late
 	}
-	l.asked = slices.Delete(l.asked, i, i+1)
+	s.asked = slices.Delete(s.asked, i, i+1)
 	q.done(b)
-	if l.Store != nil {
-		l.pump()
+	if s.Store != nil {
+		s.pump()
 	}
 }
 
 // list asks a peer what it has received.
-func (l *Shard) list(n record.Node, done func(record.Received, bool)) {
-	l.Ask(n, nil, func(p *Shard) []byte { return record.AppendReceived(nil, p.Store.Received()) }, func(b []byte) {
+func (s *Shard) list(n record.Node, done func(record.Received, bool)) {
+	s.Ask(n, nil, func(p *Shard) []byte { return record.AppendReceived(nil, p.Store.Received()) }, func(b []byte) {
 		if len(b) == 0 {
 			done(record.Received{}, false)
 			return
@@ -67,33 +67,33 @@ func (l *Shard) list(n record.Node, done func(record.Received, bool)) {
 }
 
 // pages returns the frames that answer a peer's request for rows.
-func (l *Shard) pages(request []byte) (out [][]byte) {
+func (s *Shard) pages(request []byte) (out [][]byte) {
 	q, err := replica.ReadQuestion(request)
 	must(err)
-	snap, err := l.Store.Snapshot(context.Background())
+	snap, err := s.Store.Snapshot(context.Background())
 	must(err)
 	defer func() { must(snap.Close()) }()
 	a, err := snap.Answer(q)
 	must(err)
 	for last := false; !last; {
-		page, err := a.Next(l.Process.World.Page)
+		page, err := a.Next(s.Process.World.Page)
 		if last = errors.Is(err, io.EOF); !last {
 			must(err)
 		}
-		out = append(out, l.Process.World.Packing.Answer(replica.NewAnswer(page, last)))
+		out = append(out, s.Process.World.Packing.Answer(replica.NewAnswer(page, last)))
 	}
 	return out
 }
 
 // Collect returns the collector for one answer of a peer.
-func (l *Shard) Collect(why store.Purpose) *store.Collector {
-	return &store.Collector{Into: l.Store.Receive(why), Limit: l.Process.World.Whole}
+func (s *Shard) Collect(why store.Purpose) *store.Collector {
+	return &store.Collector{Into: s.Store.Receive(why), Limit: s.Process.World.Whole}
 }
 
 // Sync requests missing or wrong rows from a peer, and applies them.
-func (l *Shard) Sync(from record.Node, q store.Question, why store.Purpose, done func(ok bool)) {
-	l.Counts.Syncs++
-	into, request := l.Collect(why), replica.AppendQuestion(nil, q)
+func (s *Shard) Sync(from record.Node, q store.Question, why store.Purpose, done func(ok bool)) {
+	s.Counts.Syncs++
+	into, request := s.Collect(why), replica.AppendQuestion(nil, q)
 	var pages [][]byte // of the answer, not sent yet
 	var take func([]byte)
 	next := func(p *Shard) []byte {
@@ -106,70 +106,70 @@ func (l *Shard) Sync(from record.Node, q store.Question, why store.Purpose, done
 	}
 	take = func(b []byte) {
 		if len(b) == 0 {
-			l.Counts.Failed++
+			s.Counts.Failed++
 			done(false)
 			return
 		}
-		page, last, err := replica.ReadAnswer(b, l.Process.World.Packing)
+		page, last, err := replica.ReadAnswer(b, s.Process.World.Packing)
 		must(err)
 		if err = into.Add(context.Background(), page, last); errors.Is(err, memory.ErrFull) {
 			take(nil)
 			return
 		}
 		must(err)
-		l.Changed("takes a page")
+		s.Changed("takes a page")
 		if last {
 			done(true)
 			return
 		}
-		l.Ask(from, nil, next, take)
+		s.Ask(from, nil, next, take)
 	}
-	l.Ask(from, request, next, take)
+	s.Ask(from, request, next, take)
 }
 
 // Repair compares checksums with a peer, and requests the rows that differ.
-func (l *Shard) Repair(n record.Node) {
-	if l.Process.World.Mutant == RepairsNot {
+func (s *Shard) Repair(n record.Node) {
+	if s.Process.World.Mutant == RepairsNot {
 		return
 	}
-	mine, err := l.Store.Sums(context.Background())
+	mine, err := s.Store.Sums(context.Background())
 	must(err)
 	answer := func(p *Shard) []byte {
 		sums, err := p.Store.Sums(context.Background())
 		must(err)
 		return replica.AppendSums(nil, sums)
 	}
-	l.Ask(n, nil, answer, func(b []byte) {
+	s.Ask(n, nil, answer, func(b []byte) {
 		if len(b) == 0 {
 			return
 		}
 		theirs, err := replica.ReadSums(b)
 		must(err)
-		if l.Process.World.Mutant == RepairsBelow {
+		if s.Process.World.Mutant == RepairsBelow {
 			theirs.Shared = mine.Shared
 		}
 		nodes, buckets := replica.Differ(mine, theirs)
-		l.repair(n, nodes, buckets)
+		s.repair(n, nodes, buckets)
 	})
 }
 
-func (l *Shard) repair(n record.Node, nodes []record.Node, buckets []int) {
+func (s *Shard) repair(n record.Node, nodes []record.Node, buckets []int) {
 	switch {
-	case len(nodes) > 0 && nodes[0] == l.Process.Name: // the peer repairs its copy
-		l.repair(n, nodes[1:], buckets)
+	case len(nodes) > 0 && nodes[0] == s.Process.Name: // the peer repairs its copy
+		s.repair(n, nodes[1:], buckets)
 	case len(nodes) > 0:
-		l.Counts.Repairs++
+		s.Counts.Repairs++
 		from, why := nodes[0], store.Repair
-		if _, ok := l.Process.find(from); !ok {
+		if _, ok := s.Process.find(from); !ok {
 			from, why = n, store.Unite
 		}
-		l.Sync(from, store.Question{Node: nodes[0]}, why, func(ok bool) {
+		s.Sync(from, store.Question{Node: nodes[0]}, why, func(ok bool) {
 			if ok {
-				l.repair(n, nodes[1:], buckets)
+				s.repair(n, nodes[1:], buckets)
 			}
 		})
 	case len(buckets) > 0:
-		l.Counts.Repairs++
-		l.Sync(n, store.Question{Buckets: buckets}, store.Repair, func(bool) {})
+		s.Counts.Repairs++
+		s.Sync(n, store.Question{Buckets: buckets}, store.Repair, func(bool) {})
 	}
 }
