@@ -187,8 +187,7 @@ properties: $(TOOLS)/gotestsum ## Run only the property tests (SEED=n gives them
 	@$(call TEST,$$(.ci/callers packages $(SEEDED)),-count=1 -timeout 30m -run "$$(.ci/callers tests $(SEEDED))")
 
 .PHONY: soak
-soak: export NEED_ALL ?= 1
-soak: lab deps ## For 30 minutes, look for leaks, and run the long scenarios and fresh seeds (FOR=10m; SEED=n repeats a run)
+soak: lab deps $(TOOLS)/gotestsum ## As root, for 30 minutes, look for leaks, and run the long scenarios and fresh seeds (FOR=10m; SEED=n repeats a run)
 	.ci/soak $(or $(FOR),30m) $(SEED)
 
 # The commands of the page say go run too, so all share one program in the build cache.

@@ -6,11 +6,13 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 )
 
 func TestASortedListIsASet(t *testing.T) {
 	const values = 8 * maxChunk
-	rng := rand.New(rand.NewPCG(1, 2))
+	rng := rand.New(rand.NewPCG(seeded.First(t), 2))
 	var list sorted[int]
 	model := map[int]bool{}
 	for _, adds := range []int{90, 50, 0} { // percent: it grows, churns and empties

@@ -3,7 +3,7 @@
 // another is not listed.
 //
 // If NEED_ALL is set, the command fails unless each listed test runs only on request: see package
-// internal/lab/need.
+// internal/lab/need. It always fails if a test failed, in case a TestMain drops its exit code.
 package main
 
 import (
@@ -41,7 +41,15 @@ func run(files []string, out io.Writer) error {
 			err = errSkipped
 		}
 	}
+	for name, test := range all {
+		if test.failed {
+			err = errors.Join(err, fmt.Errorf("%s: %w", name, errFailed))
+		}
+	}
 	return err
 }
 
-var errSkipped = errors.New("NEED_ALL is set, so only tests that call need.Request may be skipped")
+var (
+	errSkipped = errors.New("NEED_ALL is set, so only tests that call need.Request may be skipped")
+	errFailed  = errors.New("the test failed")
+)

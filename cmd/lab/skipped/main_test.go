@@ -53,7 +53,7 @@ func TestCIAcceptsOnlySkipsOnRequest(t *testing.T) {
 	}{
 		{"TestOnRequest", true, nil},
 		{"TestPlainSkip", true, errSkipped},
-		{"TestLongAndMissing", false, nil},
+		{"TestLongAndMissing", false, errFailed},
 	} {
 		file, passed := stage(t, "-run="+c.test)
 		if err := run([]string{file}, io.Discard); passed != c.passes || !errors.Is(err, c.want) {

@@ -17,6 +17,7 @@ type results map[string]result
 // result is what all stages together did with one test.
 type result struct {
 	ran     bool   // it passed or failed in a stage
+	failed  bool   // it failed in a stage
 	reason  string // why a stage skipped it; empty if none did
 	lastLog string // the first line of its latest log message
 }
@@ -53,8 +54,11 @@ func (r result) after(e event) result {
 		if m := logLine.FindStringSubmatch(e.Output); m != nil {
 			r.lastLog = m[1]
 		}
-	case "pass", "fail":
+	case "pass":
 		r.ran = true
+	case "fail":
+		r.ran = true
+		r.failed = true
 	case "skip":
 		if !fromNeed(r.reason) {
 			r.reason = cmp.Or(r.lastLog, "no reason given")

@@ -16,6 +16,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
 )
 
@@ -106,7 +107,8 @@ func TestConformance(t *testing.T) {
 		"sync": syncs, "a sync that breaks off": breaksOff, "log": tails, "below the floor": belowHorizon, "withheld below the floor": heldBelowHorizon, "what arrives twice": twice,
 		"a lost disk": lostDisk, "forget": forgets, "the age of a tombstone": ages, "clocks that jump": jumps, "evict": evicts, "names that are used once": names, "a newcomer beyond a cut": newcomers, "a running node's rows stand": stands, "begin": begins, "repair": repairs, "unite": unites,
 		"feed": feeds, "feed over restarts": restarts, "feed of a sync": feedOfSync, "withheld": withholds, "constraints": constraints, "owners": owners, "reach": reaches,
-		"whole transactions": whole, "an answer over the limit": overTheLimit, "random": random,
+		"whole transactions": whole, "an answer over the limit": overTheLimit,
+		"random": func(s *suite) { random(s, seeded.First(t)) },
 	} {
 		disks := map[string]*memory.Disk{}
 		for kind, open := range map[string]func(testing.TB, config) (store.Store, error){

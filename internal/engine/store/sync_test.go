@@ -535,12 +535,12 @@ func unites(s *suite) {
 
 // random has nodes write, push, sync in part, restart and forget, and demands that
 // they become equal.
-func random(s *suite) {
+func random(s *suite, firstSeed uint64) {
 	seeds := uint64(12)
 	if testing.Short() {
 		seeds = 2
 	}
-	for seed := range seeds {
+	for seed := firstSeed; seed < firstSeed+seeds; seed++ {
 		r := rand.New(rand.NewPCG(seed, 1))
 		var nodes []*node
 		for _, n := range []string{"a", "b", "c"} {
