@@ -43,8 +43,8 @@ lab: compiler ## Build bin/lab: the simulator, the benchmarks and the claim chec
 demo: build ## Run a dev fleet with light traffic until Ctrl-C (EXIT_AFTER=20s: check the fleet after 20 s and exit)
 	bin/firebreak dev --traffic 20/s $(if $(EXIT_AFTER),--exit-after $(EXIT_AFTER))
 
-# Two groups of stages share the machine. The tests in the foreground have timeouts, and often wait. The
-# background only computes. It gets a processor only while the foreground wants none.
+# Two groups of stages share the machine. The tests in the foreground have timeouts, and often
+# wait. The background only computes. It gets a processor only while the foreground wants none.
 TIMES := $(TOOLS)/times
 .PHONY: test foreground background
 test: ## Run everything that CI runs: install test dependencies, run all tests, and list those that were skipped

@@ -133,6 +133,9 @@ func TestEveryValueGoesToFirebreakAndBackExactly(t *testing.T) {
 }
 
 func TestFollowCopiesMoreThanAPageAndAChangeset(t *testing.T) {
+	if testing.Short() {
+		t.Skip("copies 4,100 rows, which takes a minute under the race detector")
+	}
 	t.Parallel()
 	m := startMove(t, corrosionSchema)
 	m.agent.Exec(`WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 4100)

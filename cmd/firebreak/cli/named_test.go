@@ -118,6 +118,9 @@ func exists(root *cobra.Command, words []string) error {
 // pages, and the files in deploy.
 func texts(t *testing.T, root string) []text {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("reads every file of the repository, in one goroutine")
+	}
 	var out []text
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
