@@ -9,8 +9,12 @@ import (
 	"syscall"
 	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
 // kind is a kind of fault.
@@ -113,19 +117,33 @@ func crashLoop(p *process) func() {
 	return func() {}
 }
 
-// flap cuts a node off until its peers take it for dead, again and again.
+// flap cuts a node off until a peer has counted its death, again and again. The state "dead" is not
+// enough, because a peer does not count a very short death.
 func flap(p *process) func() {
 	peer := p.f.peersOf(p)[0]
-	awaitState := func(want string) {
-		p.f.awaitWith(fmt.Sprintf("%v is %s", p, want), []string{"--socket", peer.path("socket")}, func(s status) error { return s.hasMember(p, want) })
-	}
 	for range alarm.MaxDeaths {
+		before := peer.deathsOf(p)
 		end := dropUDP(p)
-		awaitState(alarm.Dead)
+		p.f.eventually(fmt.Sprintf("%v counts a death of %v", peer, p), func() error {
+			if peer.deathsOf(p) <= before {
+				return fmt.Errorf("the count is still %d", before)
+			}
+			return nil
+		})
 		end()
-		awaitState(alarm.Alive)
+		p.f.awaitWith(fmt.Sprintf("%v is alive", p), []string{"--socket", peer.path("socket")}, func(s status) error { return s.hasMember(p, alarm.Alive) })
 	}
 	return func() {}
+}
+
+// deathsOf returns how many deaths of a peer the region node p has counted.
+func (p *process) deathsOf(peer *process) uint32 {
+	conn, err := grpc.NewClient("unix:"+p.path("socket"), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	check(p.f.t, err)
+	defer conn.Close()
+	s, err := regionv1.NewRegionServiceClient(conn).Status(p.f.t.Context(), &regionv1.StatusRequest{})
+	check(p.f.t, err)
+	return s.GetFacts().GetGossip().GetDeaths()[peer.id.Name]
 }
 
 func dropUDP(p *process) func() { return p.f.drop("to " + p.ip + " ipproto udp") }
