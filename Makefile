@@ -15,7 +15,8 @@ GO ?= go
 # Programs and tests are compiled alike, so each package is compiled once.
 export GOFLAGS := -trimpath $(filter-out -trimpath,$(GOFLAGS))
 # No test gets a second try. The target vet checks everything once, so the tests need not. Packages
-# that start fleets mostly wait, so more of them run at once than there are processors.
+# that start fleets mostly wait, so more of them run at once than there are processors. With
+# eight at once, two processors are so overloaded that handshakes can time out.
 RESULTS := $(TOOLS)/results
 TEST = $(TOOLS)/gotestsum --format pkgname --format-hide-empty-pkg --hide-summary skipped \
   --jsonfile $(RESULTS)/$@.json --packages="$(1)" -- -vet=off $(2)
@@ -68,7 +69,7 @@ $(ROOMY): export GOMEMLIMIT := 2GiB
 # are not used, because the cache does not know the programs that a test builds or runs.
 .PHONY: go-test
 go-test: $(TOOLS)/gotestsum
-	$(call TEST,./cmd/... ./router ./region ./region/compat ./...,-p 8 -count=1 -timeout 30m)
+	$(call TEST,./cmd/... ./router ./region ./region/compat ./...,-p 4 -count=1 -timeout 30m)
 
 # Each of these tests needs about half a processor, so two run at once.
 .PHONY: alone
@@ -140,7 +141,7 @@ $(TOOLS)/stamp: internal/tools/go.mod internal/tools/go.sum go.mod
 RACED = $$(.ci/concurrent)
 .PHONY: race race-build
 race: $(TOOLS)/gotestsum ## Run the short tests of concurrent packages under the race detector
-	$(call TEST,$(RACED),-p 6 -race -short -count=1 -timeout 20m)
+	$(call TEST,$(RACED),-p 4 -race -short -count=1 -timeout 20m)
 # Compiles these tests into the build cache, and neither links nor runs them.
 race-build:
 	$(GO) list -race -test -export $(RACED) >/dev/null
