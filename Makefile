@@ -69,7 +69,7 @@ $(ROOMY): export GOMEMLIMIT := 2GiB
 # are not used, because the cache does not know the programs that a test builds or runs.
 .PHONY: go-test
 go-test: $(TOOLS)/gotestsum
-	$(call TEST,./cmd/... ./router ./region ./region/compat ./...,-p 4 -count=1 -timeout 30m)
+	$(call TEST,./cmd/... ./internal/ops/join ./router ./region ./region/compat ./...,-p 4 -count=1 -timeout 30m)
 
 # Each of these tests needs about half a processor, so two run at once.
 .PHONY: alone
