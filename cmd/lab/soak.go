@@ -15,7 +15,7 @@ import (
 // runSoak runs a soak, and fails unless everything ends flat. After a failure it keeps the files.
 func runSoak(flags *flag.FlagSet, args []string, stdout io.Writer) (err error) {
 	cfg := soak.Config{Say: func(line string) { fmt.Fprintln(flags.Output(), line) }}
-	flags.DurationVar(&cfg.For, "for", 30*time.Minute, "how long to run; a minute stands for two days. Below 30m, the checkpoints of restarted nodes are not judged")
+	flags.DurationVar(&cfg.For, "for", 30*time.Minute, "how long to run; a minute stands for two days. Below 30m, memory outside the Go heap and the checkpoints of restarted nodes are not judged")
 	if err := parse(flags, args); err != nil {
 		return err
 	}

@@ -83,7 +83,9 @@ func (m *meter) measureProcess(name string, pid int) error {
 	if err := errors.Join(statusErr, filesErr); err != nil {
 		return err
 	}
-	m.add(name, Memory, float64(status.RssAnon)/mb)
+	if m.long {
+		m.add(name, Memory, float64(status.RssAnon)/mb)
+	}
 	m.add(name, OpenFiles, float64(files))
 	return nil
 }

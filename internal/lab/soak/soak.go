@@ -26,7 +26,8 @@ const (
 	measureEvery = 5 * time.Second
 	disturbEvery = 10 * time.Second
 
-	// A shorter run does not judge the checkpoints of restarted nodes, which are still filling up.
+	// A shorter run judges neither anonymous memory nor the checkpoints of restarted nodes, because
+	// both still grow in the first ten minutes. It does judge the Go heap.
 	longRun = 30 * time.Minute
 )
 
