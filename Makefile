@@ -138,13 +138,17 @@ $(TOOLS)/stamp: internal/tools/go.mod internal/tools/go.sum go.mod
 	$(GO) build -o $(TOOLS)/ google.golang.org/protobuf/cmd/protoc-gen-go
 	@touch $@
 
+# The race detector of Go 1.26 can crash when two threads fire timers of one synctest bubble
+# (go.dev/issue/78156). One processor would avoid the crash, but it hides races. So the go command
+# downloads a release that has the fix.
+RACE_TOOLCHAIN := GOTOOLCHAIN=go1.27.3
 RACED = $$(.ci/concurrent)
 .PHONY: race race-build
 race: $(TOOLS)/gotestsum ## Run the short tests of concurrent packages under the race detector
-	$(call TEST,$(RACED),-p 4 -race -short -count=1 -timeout 20m)
+	$(RACE_TOOLCHAIN) $(call TEST,$(RACED),-p 4 -race -short -count=1 -timeout 20m)
 # Compiles these tests into the build cache, and neither links nor runs them.
 race-build:
-	$(GO) list -race -test -export $(RACED) >/dev/null
+	$(RACE_TOOLCHAIN) $(GO) list -race -test -export $(RACED) >/dev/null
 
 # To replay one seed: make sim SEED=157 (and SIM='-nodes 128 …' as the failure says).
 SIMULATE := bin/lab sim
@@ -171,7 +175,7 @@ sim-memory: lab sim-equal
 
 .PHONY: sim-equal
 sim-equal: lab ## Check that the simulator is deterministic on one CPU, on two, and under the race detector
-	@lab='$(SIMULATE) -once' race='$(GO) test -race -vet=off -count=1 -timeout 0 -v ./internal/lab/sim/kernel -run PrintTheirTraces'; \
+	@lab='$(SIMULATE) -once' race='$(RACE_TOOLCHAIN) $(GO) test -race -vet=off -count=1 -timeout 0 -v ./internal/lab/sim/kernel -run PrintTheirTraces'; \
 	for how in "GOMAXPROCS=1 $$lab" "GOMAXPROCS=2 $$lab" "GOMAXPROCS=2 $$race"; do \
 	  out=$$(env $$how -seeds $(SIM_EQUAL)) || { echo "$$out"; exit 1; }; \
 	  got=$$(grep -oE '[0-9]+ events|traces [0-9a-f]+' <<< "$$out" | xargs); \
