@@ -121,6 +121,8 @@ func (c *Client) Metrics(ctx context.Context, n lab.Node) (map[string]float64, e
 	if err != nil {
 		return nil, err
 	}
+	// A pooled gzip writer would add 0.8 MB to some measurements of the process's heap.
+	req.Header.Set("Accept-Encoding", "identity")
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return nil, err
