@@ -1,6 +1,7 @@
 package sources
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -74,8 +75,9 @@ func TestACrashLoopAndABadLabelHarmNoOtherContainer(t *testing.T) {
 	run(fmt.Sprint("--name loop -l firebreak.check=tcp -l firebreak.port=", port, " --restart on-failure:", restarts),
 		"sh", "-c", fmt.Sprint("httpd -p ", port, "; sleep 0.4; exit 1"))
 	exectest.Poll{Within: 5 * time.Minute, Every: time.Second}.Until(t, "the loop ends", func() error {
-		if got := d.podman.Docker("inspect", "-f", "{{.RestartCount}}", "loop"); got != fmt.Sprint(restarts) {
-			return fmt.Errorf("%s restarts", got)
+		got := d.podman.Docker("inspect", "-f", "{{.RestartCount}} restarts, running: {{.State.Running}}", "loop")
+		if got != fmt.Sprint(restarts, " restarts, running: false") {
+			return errors.New(got)
 		}
 		return nil
 	})

@@ -179,23 +179,49 @@ func (w *world) startRole(tables string) {
 // each minute. A probe reaches the two counters one after the other, so several readings must agree.
 func (w *world) writes() uint64 {
 	w.t.Helper()
-	var readings []uint64
+	w.awaitSweep()
+	var last uint64
+	agreeing := 0
 	w.until("count the writes", func() error {
 		metrics, err := w.fleet.Metrics(w.t.Context(), w.node)
 		w.must(err)
 		n := uint64(metrics["firebreak_region_changes_total"] - metrics["firebreak_region_probes_total"])
-		if readings = append(readings, n); len(readings) < 4 || readings[len(readings)-4] != n {
-			return fmt.Errorf("the count still changes: %v", readings)
+		if n != last {
+			last = n
+			agreeing = 0
+		}
+		agreeing++
+		if agreeing < 4 {
+			return fmt.Errorf("the count still changes, and is now %d", n)
 		}
 		return nil
 	})
-	return readings[len(readings)-1]
+	return last
 }
 
-// machines returns the machines that the node has.
-func (w *world) machines() (all []*regionv1.Machine) {
+// awaitSweep waits until the node has deleted the rows of withdrawn machines. That is a write of
+// its own, up to a second after the withdrawal.
+func (w *world) awaitSweep() {
 	w.t.Helper()
-	stream, err := w.fleet.Region(w.node).ListMachines(w.t.Context(), &regionv1.ListMachinesRequest{})
+	w.until("ended rows are deleted", func() error {
+		for _, m := range w.list(&regionv1.ListMachinesRequest{Ended: true}) {
+			if m.GetState() == regionv1.MachineState_MACHINE_STATE_ENDED {
+				return fmt.Errorf("%s is left", m.GetId())
+			}
+		}
+		return nil
+	})
+}
+
+// machines returns the machines that the node has, without those that have ended.
+func (w *world) machines() []*regionv1.Machine {
+	w.t.Helper()
+	return w.list(&regionv1.ListMachinesRequest{})
+}
+
+func (w *world) list(request *regionv1.ListMachinesRequest) (all []*regionv1.Machine) {
+	w.t.Helper()
+	stream, err := w.fleet.Region(w.node).ListMachines(w.t.Context(), request)
 	for err == nil {
 		var part *regionv1.ListMachinesResponse
 		part, err = stream.Recv()
