@@ -95,6 +95,15 @@ type Config struct {
 	Logger   *slog.Logger          // nil discards
 	Metrics  prometheus.Registerer // nil leaves metrics unregistered
 
+	// Home is the region of this proxy. While at least half of an app's machines there are healthy,
+	// the proxy uses no other region for that app. Without a home, all regions share the traffic,
+	// so a bad deploy in any region fails requests here.
+	Home string
+
+	// Failover lists in order the regions that take the traffic which Home cannot. Nil means all
+	// regions, first those of the home's locality. An empty list means none.
+	Failover []string
+
 	// Alive checks that the proxy works with everything that Lookup shows, for example by one
 	// request through itself. It must not depend on a machine that answers. It is called
 	// after changes for which this proxy is the canary, and every 10 s, one call at a time.
@@ -242,6 +251,7 @@ func New(cfg Config) (*Client, error) {
 	}
 	c.file = &statefile.Writer{Write: c.lastGood().Write}
 	c.core.KeepMetadata = cfg.Metadata
+	c.core.Place.Home = cfg.Home
 	first := make(chan struct{})
 	c.changed.Store(&first)
 	c.err.Store(&ErrConnecting)
@@ -280,6 +290,9 @@ func (c *Client) Apps() []string {
 
 // Locality returns Config.Locality.
 func (c *Client) Locality() string { return c.cfg.Locality }
+
+// Home returns Config.Home.
+func (c *Client) Home() string { return c.cfg.Home }
 
 // ErrConnecting is the result of Err until the first attempt to connect has ended.
 var ErrConnecting = errors.New("no router has answered yet")

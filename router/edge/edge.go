@@ -56,6 +56,8 @@ import (
 type Config struct {
 	Identity *identity.Source // with the role client; required
 	Routers  []string         // host:port of the routers' gRPC; required without LearnedRouters
+	Home     string           // as in catalog.Config
+	Failover []string         // as in catalog.Config
 	Locality string           // machines in regions of this locality come first
 	Data     string           // directory of the last-good file; empty for none
 	Apps     backend.Apps     // watched from the start; others are watched from the first question for them
@@ -144,6 +146,7 @@ func (e *Edge) openCatalog() (err error) {
 		Locality: cfg.Locality, Dir: cfg.Data, AllApps: cfg.Apps.All(), Metadata: len(cfg.Templates) > 0, Logger: cfg.Logger, Metrics: cfg.Registry,
 		Alive: alive, AliveWithin: template.AliveWithin, Unlisted: true, // until its first report
 		RouterList: cfg.LearnedRouters, Guard: cfg.Identity.Guard,
+		Home: cfg.Home, Failover: cfg.Failover,
 	})
 	if err != nil {
 		return err

@@ -40,10 +40,12 @@ type Traits struct {
 	Name   string   `json:"name,omitempty"`   // the app's name in that source, if it had to be mapped
 	Result string   `json:"result,omitempty"` // of the check, in a few words, such as "HTTP 503"
 	Output string   `json:"output,omitempty"` // what the check printed when it first gave that result
+
+	HomeOnly bool `json:"home_only,omitempty"` // only proxies of the machine's own region use it
 }
 
 // keys are the JSON keys of Traits.
-var keys = []string{"weight", "tags", "source", "name", "result", "output"}
+var keys = []string{"weight", "tags", "source", "name", "result", "output", "home_only"}
 
 // Validate returns an error if the weight or a tag is out of its limits.
 func (t Traits) Validate() error {
@@ -113,6 +115,11 @@ func Traffic(metadata string) (weight int, tags []string) {
 		return DefaultWeight, t.Tags
 	}
 	return *t.Weight, t.Tags
+}
+
+// HomeOnly returns that trait of metadata. Like Traffic, it is cheap if the trait is absent.
+func HomeOnly(metadata string) bool {
+	return strings.Contains(metadata, `"home_only"`) && Of(metadata).HomeOnly
 }
 
 // Set returns metadata with t in place of its traits. Other keys in the object under Key stay. The

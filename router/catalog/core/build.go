@@ -87,7 +87,7 @@ func (c *Core) choose(name string, a *app, claims int) choice {
 		out.idle += idle
 	}
 	candidates = shrink(candidates)
-	endpoint.Sort(candidates, c.locality)
+	endpoint.Sort(candidates, c.Place.Locality)
 	out.endpoints, out.unhealthy = endpoint.Offered(candidates)
 	out.idle += uint32(len(candidates) - len(out.endpoints))
 	if len(out.endpoints) < len(candidates) || len(candidates) > 0 && &out.endpoints[0] != &candidates[0] {

@@ -49,9 +49,10 @@ type App struct {
 
 // Core stores what the router sent. Not safe for concurrent use.
 type Core struct {
-	KeepMetadata bool // endpoints have their metadata; set it before the first Step
+	// Set these before the first Step or Load.
+	KeepMetadata bool           // endpoints have their metadata
+	Place        endpoint.Place // of the proxy
 
-	locality          string
 	localities        map[string]string // region → locality
 	drained           map[string]bool   // the regions that are being drained
 	apps              map[string]*app
@@ -103,7 +104,7 @@ type part struct {
 // New returns an empty Core. Endpoints in regions of locality come first.
 func New(locality string) *Core {
 	return &Core{
-		locality: locality, localities: map[string]string{}, apps: map[string]*app{},
+		Place: endpoint.Place{Locality: locality}, localities: map[string]string{}, apps: map[string]*app{},
 		otherStates: map[string]clusterv1.CoverageState{}, uncoveredSince: map[string]time.Time{}, dirty: map[string]struct{}{},
 	}
 }

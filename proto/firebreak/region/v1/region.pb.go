@@ -439,6 +439,7 @@ type Machine struct {
 	Unconfirmed   bool     `protobuf:"varint,24,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`    // its daemon has not spoken since a restart that changed it, or an eviction
 	WhyNot        []string `protobuf:"bytes,25,rep,name=why_not,json=whyNot,proto3" json:"why_not,omitempty"` // why it is not routable
 	Draining      bool     `protobuf:"varint,26,opt,name=draining,proto3" json:"draining,omitempty"`          // its worker is being drained
+	Restarting    bool     `protobuf:"varint,27,opt,name=restarting,proto3" json:"restarting,omitempty"`      // it is suspect only because its node is in an orderly restart
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -623,6 +624,13 @@ func (x *Machine) GetWhyNot() []string {
 func (x *Machine) GetDraining() bool {
 	if x != nil {
 		return x.Draining
+	}
+	return false
+}
+
+func (x *Machine) GetRestarting() bool {
+	if x != nil {
+		return x.Restarting
 	}
 	return false
 }
@@ -6279,7 +6287,7 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\aService\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\x12\x1a\n" +
-	"\bprotocol\x18\x03 \x01(\tR\bprotocol\"\xcb\x05\n" +
+	"\bprotocol\x18\x03 \x01(\tR\bprotocol\"\xeb\x05\n" +
 	"\aMachine\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\tR\x06worker\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x10\n" +
@@ -6303,7 +6311,10 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\tcontested\x18\x17 \x01(\bR\tcontested\x12 \n" +
 	"\vunconfirmed\x18\x18 \x01(\bR\vunconfirmed\x12\x17\n" +
 	"\awhy_not\x18\x19 \x03(\tR\x06whyNot\x12\x1a\n" +
-	"\bdraining\x18\x1a \x01(\bR\bdraining\"2\n" +
+	"\bdraining\x18\x1a \x01(\bR\bdraining\x12\x1e\n" +
+	"\n" +
+	"restarting\x18\x1b \x01(\bR\n" +
+	"restarting\"2\n" +
 	"\n" +
 	"SchemaFile\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +

@@ -808,6 +808,7 @@ type WatchHello struct {
 	AnswerWithinMs uint32 `protobuf:"varint,6,opt,name=answer_within_ms,json=answerWithinMs,proto3" json:"answer_within_ms,omitempty"` // zero means 250; more than 5000 means 5000
 	Checks         bool   `protobuf:"varint,7,opt,name=checks,proto3" json:"checks,omitempty"`                                         // it tests its proxy before it answers; only such clients are canaries
 	Newest         bool   `protobuf:"varint,8,opt,name=newest,proto3" json:"newest,omitempty"`                                         // send each change at once, also a held one: for tools of operators, not for proxies
+	Home           string `protobuf:"bytes,9,opt,name=home,proto3" json:"home,omitempty"`                                              // the region of the proxy; empty for none
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -896,6 +897,13 @@ func (x *WatchHello) GetNewest() bool {
 		return x.Newest
 	}
 	return false
+}
+
+func (x *WatchHello) GetHome() string {
+	if x != nil {
+		return x.Home
+	}
+	return ""
 }
 
 // BatchAnswer says whether the client's proxy works with everything that came before a
@@ -1039,6 +1047,8 @@ type EdgeReport struct {
 	Metrics               string                 `protobuf:"bytes,9,opt,name=metrics,proto3" json:"metrics,omitempty"`                                   // host:port where it serves /metrics to certificates of the fleet; empty for none
 	MapAgeMs              int64                  `protobuf:"varint,10,opt,name=map_age_ms,json=mapAgeMs,proto3" json:"map_age_ms,omitempty"`             // how long its proxy has routed by an old map; zero while the map is current
 	ClockAheadMs          int64                  `protobuf:"varint,11,opt,name=clock_ahead_ms,json=clockAheadMs,proto3" json:"clock_ahead_ms,omitempty"` // the router puts here how far the clock in the facts was ahead of its own
+	Place                 *Place                 `protobuf:"bytes,12,opt,name=place,proto3" json:"place,omitempty"`                                      // absent from older edges
+	Spills                []*Spill               `protobuf:"bytes,13,rep,name=spills,proto3" json:"spills,omitempty"`                                    // at most 100, sorted by app
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
 }
@@ -1150,6 +1160,150 @@ func (x *EdgeReport) GetClockAheadMs() int64 {
 	return 0
 }
 
+func (x *EdgeReport) GetPlace() *Place {
+	if x != nil {
+		return x.Place
+	}
+	return nil
+}
+
+func (x *EdgeReport) GetSpills() []*Spill {
+	if x != nil {
+		return x.Spills
+	}
+	return nil
+}
+
+// Place is where a proxy runs. It decides the proxy's pools: docs/reference/endpoints.md.
+type Place struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Home          string                 `protobuf:"bytes,1,opt,name=home,proto3" json:"home,omitempty"`         // empty for none
+	Failover      *Regions               `protobuf:"bytes,2,opt,name=failover,proto3" json:"failover,omitempty"` // absent means all regions
+	Locality      string                 `protobuf:"bytes,3,opt,name=locality,proto3" json:"locality,omitempty"`
+	Hosts         []string               `protobuf:"bytes,4,rep,name=hosts,proto3" json:"hosts,omitempty"`                     // names of the proxy's host
+	OneHost       bool                   `protobuf:"varint,5,opt,name=one_host,json=oneHost,proto3" json:"one_host,omitempty"` // the whole fleet runs on that host
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Place) Reset() {
+	*x = Place{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Place) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Place) ProtoMessage() {}
+
+func (x *Place) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Place.ProtoReflect.Descriptor instead.
+func (*Place) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Place) GetHome() string {
+	if x != nil {
+		return x.Home
+	}
+	return ""
+}
+
+func (x *Place) GetFailover() *Regions {
+	if x != nil {
+		return x.Failover
+	}
+	return nil
+}
+
+func (x *Place) GetLocality() string {
+	if x != nil {
+		return x.Locality
+	}
+	return ""
+}
+
+func (x *Place) GetHosts() []string {
+	if x != nil {
+		return x.Hosts
+	}
+	return nil
+}
+
+func (x *Place) GetOneHost() bool {
+	if x != nil {
+		return x.OneHost
+	}
+	return false
+}
+
+// Spill says that a proxy sends traffic to other regions, although the app has machines in its home.
+type Spill struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	App           string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
+	Percent       uint32                 `protobuf:"varint,2,opt,name=percent,proto3" json:"percent,omitempty"` // of the traffic; from 1 to 100
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Spill) Reset() {
+	*x = Spill{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Spill) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Spill) ProtoMessage() {}
+
+func (x *Spill) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Spill.ProtoReflect.Descriptor instead.
+func (*Spill) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Spill) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
+func (x *Spill) GetPercent() uint32 {
+	if x != nil {
+		return x.Percent
+	}
+	return 0
+}
+
 type WatchAck struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Position      []byte                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
@@ -1159,7 +1313,7 @@ type WatchAck struct {
 
 func (x *WatchAck) Reset() {
 	*x = WatchAck{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[13]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1171,7 +1325,7 @@ func (x *WatchAck) String() string {
 func (*WatchAck) ProtoMessage() {}
 
 func (x *WatchAck) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[13]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1184,7 +1338,7 @@ func (x *WatchAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchAck.ProtoReflect.Descriptor instead.
 func (*WatchAck) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{13}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *WatchAck) GetPosition() []byte {
@@ -1224,7 +1378,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[14]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1236,7 +1390,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[14]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1249,7 +1403,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{14}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *WatchResponse) GetApp() string {
@@ -1473,7 +1627,7 @@ type BatchEnd struct {
 
 func (x *BatchEnd) Reset() {
 	*x = BatchEnd{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[15]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1485,7 +1639,7 @@ func (x *BatchEnd) String() string {
 func (*BatchEnd) ProtoMessage() {}
 
 func (x *BatchEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[15]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1498,7 +1652,7 @@ func (x *BatchEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchEnd.ProtoReflect.Descriptor instead.
 func (*BatchEnd) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{15}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *BatchEnd) GetBatch() uint64 {
@@ -1520,7 +1674,7 @@ type MachineHeld struct {
 
 func (x *MachineHeld) Reset() {
 	*x = MachineHeld{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[16]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1532,7 +1686,7 @@ func (x *MachineHeld) String() string {
 func (*MachineHeld) ProtoMessage() {}
 
 func (x *MachineHeld) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[16]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1545,7 +1699,7 @@ func (x *MachineHeld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineHeld.ProtoReflect.Descriptor instead.
 func (*MachineHeld) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{16}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *MachineHeld) GetWorker() string {
@@ -1570,7 +1724,7 @@ type RegionReset struct {
 
 func (x *RegionReset) Reset() {
 	*x = RegionReset{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[17]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1582,7 +1736,7 @@ func (x *RegionReset) String() string {
 func (*RegionReset) ProtoMessage() {}
 
 func (x *RegionReset) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[17]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1595,7 +1749,7 @@ func (x *RegionReset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionReset.ProtoReflect.Descriptor instead.
 func (*RegionReset) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{17}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{19}
 }
 
 type Bookmark struct {
@@ -1606,7 +1760,7 @@ type Bookmark struct {
 
 func (x *Bookmark) Reset() {
 	*x = Bookmark{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[18]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1618,7 +1772,7 @@ func (x *Bookmark) String() string {
 func (*Bookmark) ProtoMessage() {}
 
 func (x *Bookmark) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[18]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1631,7 +1785,7 @@ func (x *Bookmark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bookmark.ProtoReflect.Descriptor instead.
 func (*Bookmark) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{18}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{20}
 }
 
 // AppLeft ends the watch of an app that the client has not added by name: it has
@@ -1644,7 +1798,7 @@ type AppLeft struct {
 
 func (x *AppLeft) Reset() {
 	*x = AppLeft{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[19]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1656,7 +1810,7 @@ func (x *AppLeft) String() string {
 func (*AppLeft) ProtoMessage() {}
 
 func (x *AppLeft) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[19]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1669,7 +1823,7 @@ func (x *AppLeft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppLeft.ProtoReflect.Descriptor instead.
 func (*AppLeft) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{19}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{21}
 }
 
 // ListStatus says whether the list of regions is current. Sent when that
@@ -1684,7 +1838,7 @@ type ListStatus struct {
 
 func (x *ListStatus) Reset() {
 	*x = ListStatus{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1696,7 +1850,7 @@ func (x *ListStatus) String() string {
 func (*ListStatus) ProtoMessage() {}
 
 func (x *ListStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1709,7 +1863,7 @@ func (x *ListStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStatus.ProtoReflect.Descriptor instead.
 func (*ListStatus) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{20}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListStatus) GetCurrent() bool {
@@ -1734,7 +1888,7 @@ type RegionSynced struct {
 
 func (x *RegionSynced) Reset() {
 	*x = RegionSynced{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1746,7 +1900,7 @@ func (x *RegionSynced) String() string {
 func (*RegionSynced) ProtoMessage() {}
 
 func (x *RegionSynced) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1759,7 +1913,7 @@ func (x *RegionSynced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionSynced.ProtoReflect.Descriptor instead.
 func (*RegionSynced) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{21}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{23}
 }
 
 type AppSynced struct {
@@ -1772,7 +1926,7 @@ type AppSynced struct {
 
 func (x *AppSynced) Reset() {
 	*x = AppSynced{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1784,7 +1938,7 @@ func (x *AppSynced) String() string {
 func (*AppSynced) ProtoMessage() {}
 
 func (x *AppSynced) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1797,7 +1951,7 @@ func (x *AppSynced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppSynced.ProtoReflect.Descriptor instead.
 func (*AppSynced) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{22}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *AppSynced) GetComplete() bool {
@@ -1826,7 +1980,7 @@ type RegionStatus struct {
 
 func (x *RegionStatus) Reset() {
 	*x = RegionStatus{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1838,7 +1992,7 @@ func (x *RegionStatus) String() string {
 func (*RegionStatus) ProtoMessage() {}
 
 func (x *RegionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1851,7 +2005,7 @@ func (x *RegionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionStatus.ProtoReflect.Descriptor instead.
 func (*RegionStatus) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{23}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RegionStatus) GetCoverage() *v1.Coverage {
@@ -1883,7 +2037,7 @@ type ListRegionsRequest struct {
 
 func (x *ListRegionsRequest) Reset() {
 	*x = ListRegionsRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1895,7 +2049,7 @@ func (x *ListRegionsRequest) String() string {
 func (*ListRegionsRequest) ProtoMessage() {}
 
 func (x *ListRegionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1908,7 +2062,7 @@ func (x *ListRegionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionsRequest.ProtoReflect.Descriptor instead.
 func (*ListRegionsRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{24}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{26}
 }
 
 type ListRegionsResponse struct {
@@ -1920,7 +2074,7 @@ type ListRegionsResponse struct {
 
 func (x *ListRegionsResponse) Reset() {
 	*x = ListRegionsResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1932,7 +2086,7 @@ func (x *ListRegionsResponse) String() string {
 func (*ListRegionsResponse) ProtoMessage() {}
 
 func (x *ListRegionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1945,7 +2099,7 @@ func (x *ListRegionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionsResponse.ProtoReflect.Descriptor instead.
 func (*ListRegionsResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{25}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListRegionsResponse) GetRegions() []*RegionInfo {
@@ -1962,16 +2116,17 @@ type RegionInfo struct {
 	Apps          uint64                 `protobuf:"varint,3,opt,name=apps,proto3" json:"apps,omitempty"`
 	Coverage      *v1.Coverage           `protobuf:"bytes,4,opt,name=coverage,proto3" json:"coverage,omitempty"` // what an answer about no app would say now
 	Gateways      []string               `protobuf:"bytes,5,rep,name=gateways,proto3" json:"gateways,omitempty"`
-	Held          uint64                 `protobuf:"varint,6,opt,name=held,proto3" json:"held,omitempty"`         // apps whose withdrawal the brake holds
-	Draining      bool                   `protobuf:"varint,7,opt,name=draining,proto3" json:"draining,omitempty"` // the region is being emptied
-	Transit       []*Transit             `protobuf:"bytes,8,rep,name=transit,proto3" json:"transit,omitempty"`    // only in a status; empty if no change was timed in the last 30 minutes
+	Held          uint64                 `protobuf:"varint,6,opt,name=held,proto3" json:"held,omitempty"`                         // apps whose withdrawal the brake holds
+	Draining      bool                   `protobuf:"varint,7,opt,name=draining,proto3" json:"draining,omitempty"`                 // the region is being emptied
+	Transit       []*Transit             `protobuf:"bytes,8,rep,name=transit,proto3" json:"transit,omitempty"`                    // only in a status; empty if no change was timed in the last 30 minutes
+	HomeOnly      bool                   `protobuf:"varint,9,opt,name=home_only,json=homeOnly,proto3" json:"home_only,omitempty"` // only proxies whose home is this region use its machines
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RegionInfo) Reset() {
 	*x = RegionInfo{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1983,7 +2138,7 @@ func (x *RegionInfo) String() string {
 func (*RegionInfo) ProtoMessage() {}
 
 func (x *RegionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1996,7 +2151,7 @@ func (x *RegionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionInfo.ProtoReflect.Descriptor instead.
 func (*RegionInfo) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{26}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RegionInfo) GetRegion() string {
@@ -2055,6 +2210,13 @@ func (x *RegionInfo) GetTransit() []*Transit {
 	return nil
 }
 
+func (x *RegionInfo) GetHomeOnly() bool {
+	if x != nil {
+		return x.HomeOnly
+	}
+	return false
+}
+
 // Transit is how long the latest changes of a region's machines took in one tier, on their way
 // from the worker's commit to the proxies of this router.
 type Transit struct {
@@ -2069,7 +2231,7 @@ type Transit struct {
 
 func (x *Transit) Reset() {
 	*x = Transit{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2081,7 +2243,7 @@ func (x *Transit) String() string {
 func (*Transit) ProtoMessage() {}
 
 func (x *Transit) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2094,7 +2256,7 @@ func (x *Transit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transit.ProtoReflect.Descriptor instead.
 func (*Transit) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{27}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Transit) GetTier() string {
@@ -2133,7 +2295,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2145,7 +2307,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2158,7 +2320,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{28}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{30}
 }
 
 type StatusResponse struct {
@@ -2186,7 +2348,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2198,7 +2360,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2211,7 +2373,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{29}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *StatusResponse) GetFleet() string {
@@ -2351,7 +2513,7 @@ type RosterEntry struct {
 
 func (x *RosterEntry) Reset() {
 	*x = RosterEntry{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2363,7 +2525,7 @@ func (x *RosterEntry) String() string {
 func (*RosterEntry) ProtoMessage() {}
 
 func (x *RosterEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2376,7 +2538,7 @@ func (x *RosterEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RosterEntry.ProtoReflect.Descriptor instead.
 func (*RosterEntry) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{30}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RosterEntry) GetRole() string {
@@ -2452,7 +2614,7 @@ type ForgetRequest struct {
 
 func (x *ForgetRequest) Reset() {
 	*x = ForgetRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2464,7 +2626,7 @@ func (x *ForgetRequest) String() string {
 func (*ForgetRequest) ProtoMessage() {}
 
 func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2477,7 +2639,7 @@ func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
 func (*ForgetRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{31}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ForgetRequest) GetRole() string {
@@ -2502,7 +2664,7 @@ type ForgetResponse struct {
 
 func (x *ForgetResponse) Reset() {
 	*x = ForgetResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2514,7 +2676,7 @@ func (x *ForgetResponse) String() string {
 func (*ForgetResponse) ProtoMessage() {}
 
 func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2527,7 +2689,7 @@ func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
 func (*ForgetResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{32}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{34}
 }
 
 type FleetRequest struct {
@@ -2540,7 +2702,7 @@ type FleetRequest struct {
 
 func (x *FleetRequest) Reset() {
 	*x = FleetRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2552,7 +2714,7 @@ func (x *FleetRequest) String() string {
 func (*FleetRequest) ProtoMessage() {}
 
 func (x *FleetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2565,7 +2727,7 @@ func (x *FleetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FleetRequest.ProtoReflect.Descriptor instead.
 func (*FleetRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{33}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *FleetRequest) GetEdges() bool {
@@ -2595,7 +2757,7 @@ type FleetResponse struct {
 
 func (x *FleetResponse) Reset() {
 	*x = FleetResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2607,7 +2769,7 @@ func (x *FleetResponse) String() string {
 func (*FleetResponse) ProtoMessage() {}
 
 func (x *FleetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2620,7 +2782,7 @@ func (x *FleetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FleetResponse.ProtoReflect.Descriptor instead.
 func (*FleetResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{34}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *FleetResponse) GetComplete() bool {
@@ -2670,7 +2832,7 @@ type Runway struct {
 
 func (x *Runway) Reset() {
 	*x = Runway{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2682,7 +2844,7 @@ func (x *Runway) String() string {
 func (*Runway) ProtoMessage() {}
 
 func (x *Runway) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2695,7 +2857,7 @@ func (x *Runway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Runway.ProtoReflect.Descriptor instead.
 func (*Runway) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{35}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Runway) GetEndsUnixMs() int64 {
@@ -2744,7 +2906,7 @@ type Process struct {
 
 func (x *Process) Reset() {
 	*x = Process{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2756,7 +2918,7 @@ func (x *Process) String() string {
 func (*Process) ProtoMessage() {}
 
 func (x *Process) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2769,7 +2931,7 @@ func (x *Process) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Process.ProtoReflect.Descriptor instead.
 func (*Process) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{36}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Process) GetRole() string {
@@ -2904,7 +3066,7 @@ type Trouble struct {
 
 func (x *Trouble) Reset() {
 	*x = Trouble{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2916,7 +3078,7 @@ func (x *Trouble) String() string {
 func (*Trouble) ProtoMessage() {}
 
 func (x *Trouble) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2929,7 +3091,7 @@ func (x *Trouble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trouble.ProtoReflect.Descriptor instead.
 func (*Trouble) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{37}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Trouble) GetKind() string {
@@ -3071,7 +3233,7 @@ type Step struct {
 
 func (x *Step) Reset() {
 	*x = Step{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3083,7 +3245,7 @@ func (x *Step) String() string {
 func (*Step) ProtoMessage() {}
 
 func (x *Step) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3096,7 +3258,7 @@ func (x *Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Step.ProtoReflect.Descriptor instead.
 func (*Step) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{38}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Step) GetText() string {
@@ -3135,7 +3297,7 @@ type ListCanariesRequest struct {
 
 func (x *ListCanariesRequest) Reset() {
 	*x = ListCanariesRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3147,7 +3309,7 @@ func (x *ListCanariesRequest) String() string {
 func (*ListCanariesRequest) ProtoMessage() {}
 
 func (x *ListCanariesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3160,7 +3322,7 @@ func (x *ListCanariesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCanariesRequest.ProtoReflect.Descriptor instead.
 func (*ListCanariesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{39}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{41}
 }
 
 type ListCanariesResponse struct {
@@ -3175,7 +3337,7 @@ type ListCanariesResponse struct {
 
 func (x *ListCanariesResponse) Reset() {
 	*x = ListCanariesResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3187,7 +3349,7 @@ func (x *ListCanariesResponse) String() string {
 func (*ListCanariesResponse) ProtoMessage() {}
 
 func (x *ListCanariesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3200,7 +3362,7 @@ func (x *ListCanariesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCanariesResponse.ProtoReflect.Descriptor instead.
 func (*ListCanariesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{40}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ListCanariesResponse) GetRouter() string {
@@ -3247,7 +3409,7 @@ type Canary struct {
 
 func (x *Canary) Reset() {
 	*x = Canary{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3259,7 +3421,7 @@ func (x *Canary) String() string {
 func (*Canary) ProtoMessage() {}
 
 func (x *Canary) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3272,7 +3434,7 @@ func (x *Canary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Canary.ProtoReflect.Descriptor instead.
 func (*Canary) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{41}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Canary) GetName() string {
@@ -3343,7 +3505,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3355,7 +3517,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3368,7 +3530,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{42}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Hold) GetRegion() string {
@@ -3446,7 +3608,7 @@ type ReleaseHoldRequest struct {
 
 func (x *ReleaseHoldRequest) Reset() {
 	*x = ReleaseHoldRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3458,7 +3620,7 @@ func (x *ReleaseHoldRequest) String() string {
 func (*ReleaseHoldRequest) ProtoMessage() {}
 
 func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3471,7 +3633,7 @@ func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHoldRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseHoldRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{43}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ReleaseHoldRequest) GetRegion() string {
@@ -3504,7 +3666,7 @@ type ReleaseHoldResponse struct {
 
 func (x *ReleaseHoldResponse) Reset() {
 	*x = ReleaseHoldResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3516,7 +3678,7 @@ func (x *ReleaseHoldResponse) String() string {
 func (*ReleaseHoldResponse) ProtoMessage() {}
 
 func (x *ReleaseHoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3529,7 +3691,7 @@ func (x *ReleaseHoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHoldResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseHoldResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{44}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ReleaseHoldResponse) GetHolds() []*Hold {
@@ -3551,7 +3713,7 @@ type DenyHoldRequest struct {
 
 func (x *DenyHoldRequest) Reset() {
 	*x = DenyHoldRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3563,7 +3725,7 @@ func (x *DenyHoldRequest) String() string {
 func (*DenyHoldRequest) ProtoMessage() {}
 
 func (x *DenyHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3576,7 +3738,7 @@ func (x *DenyHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyHoldRequest.ProtoReflect.Descriptor instead.
 func (*DenyHoldRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{45}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *DenyHoldRequest) GetRegion() string {
@@ -3609,7 +3771,7 @@ type DenyHoldResponse struct {
 
 func (x *DenyHoldResponse) Reset() {
 	*x = DenyHoldResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3621,7 +3783,7 @@ func (x *DenyHoldResponse) String() string {
 func (*DenyHoldResponse) ProtoMessage() {}
 
 func (x *DenyHoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3634,7 +3796,7 @@ func (x *DenyHoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyHoldResponse.ProtoReflect.Descriptor instead.
 func (*DenyHoldResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{46}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *DenyHoldResponse) GetHolds() []*Hold {
@@ -3699,7 +3861,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x06answer\x18\x06 \x01(\v2 .firebreak.router.v1.BatchAnswerH\x00R\x06answer\x128\n" +
 	"\agoodbye\x18\a \x01(\v2\x1c.firebreak.router.v1.GoodbyeH\x00R\agoodbye\x12G\n" +
 	"\fconfirmation\x18\b \x01(\v2!.firebreak.router.v1.ConfirmationH\x00R\fconfirmationB\x06\n" +
-	"\x04part\"\xe3\x01\n" +
+	"\x04part\"\xf7\x01\n" +
 	"\n" +
 	"WatchHello\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x12\n" +
@@ -3709,12 +3871,13 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\aanswers\x18\x05 \x01(\bR\aanswers\x12(\n" +
 	"\x10answer_within_ms\x18\x06 \x01(\rR\x0eanswerWithinMs\x12\x16\n" +
 	"\x06checks\x18\a \x01(\bR\x06checks\x12\x16\n" +
-	"\x06newest\x18\b \x01(\bR\x06newest\"=\n" +
+	"\x06newest\x18\b \x01(\bR\x06newest\x12\x12\n" +
+	"\x04home\x18\t \x01(\tR\x04home\"=\n" +
 	"\vBatchAnswer\x12\x14\n" +
 	"\x05batch\x18\x01 \x01(\x04R\x05batch\x12\x18\n" +
 	"\afailure\x18\x02 \x01(\tR\afailure\"\t\n" +
 	"\aGoodbye\"\x0e\n" +
-	"\fConfirmation\"\xf8\x02\n" +
+	"\fConfirmation\"\xde\x03\n" +
 	"\n" +
 	"EdgeReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
@@ -3730,7 +3893,18 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\n" +
 	"map_age_ms\x18\n" +
 	" \x01(\x03R\bmapAgeMs\x12$\n" +
-	"\x0eclock_ahead_ms\x18\v \x01(\x03R\fclockAheadMs\"&\n" +
+	"\x0eclock_ahead_ms\x18\v \x01(\x03R\fclockAheadMs\x120\n" +
+	"\x05place\x18\f \x01(\v2\x1a.firebreak.router.v1.PlaceR\x05place\x122\n" +
+	"\x06spills\x18\r \x03(\v2\x1a.firebreak.router.v1.SpillR\x06spills\"\xa2\x01\n" +
+	"\x05Place\x12\x12\n" +
+	"\x04home\x18\x01 \x01(\tR\x04home\x128\n" +
+	"\bfailover\x18\x02 \x01(\v2\x1c.firebreak.router.v1.RegionsR\bfailover\x12\x1a\n" +
+	"\blocality\x18\x03 \x01(\tR\blocality\x12\x14\n" +
+	"\x05hosts\x18\x04 \x03(\tR\x05hosts\x12\x19\n" +
+	"\bone_host\x18\x05 \x01(\bR\aoneHost\"3\n" +
+	"\x05Spill\x12\x10\n" +
+	"\x03app\x18\x01 \x01(\tR\x03app\x12\x18\n" +
+	"\apercent\x18\x02 \x01(\rR\apercent\"&\n" +
 	"\bWatchAck\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\fR\bposition\"\x98\x06\n" +
 	"\rWatchResponse\x12\x10\n" +
@@ -3776,7 +3950,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x05waits\x18\x03 \x01(\bR\x05waits\"\x14\n" +
 	"\x12ListRegionsRequest\"P\n" +
 	"\x13ListRegionsResponse\x129\n" +
-	"\aregions\x18\x01 \x03(\v2\x1f.firebreak.router.v1.RegionInfoR\aregions\"\x94\x02\n" +
+	"\aregions\x18\x01 \x03(\v2\x1f.firebreak.router.v1.RegionInfoR\aregions\"\xb1\x02\n" +
 	"\n" +
 	"RegionInfo\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x1a\n" +
@@ -3786,7 +3960,8 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\bgateways\x18\x05 \x03(\tR\bgateways\x12\x12\n" +
 	"\x04held\x18\x06 \x01(\x04R\x04held\x12\x1a\n" +
 	"\bdraining\x18\a \x01(\bR\bdraining\x126\n" +
-	"\atransit\x18\b \x03(\v2\x1c.firebreak.router.v1.TransitR\atransit\"e\n" +
+	"\atransit\x18\b \x03(\v2\x1c.firebreak.router.v1.TransitR\atransit\x12\x1b\n" +
+	"\thome_only\x18\t \x01(\bR\bhomeOnly\"e\n" +
 	"\aTransit\x12\x12\n" +
 	"\x04tier\x18\x01 \x01(\tR\x04tier\x12\x15\n" +
 	"\x06p50_us\x18\x02 \x01(\x03R\x05p50Us\x12\x15\n" +
@@ -3963,7 +4138,7 @@ func file_firebreak_router_v1_router_proto_rawDescGZIP() []byte {
 }
 
 var file_firebreak_router_v1_router_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_firebreak_router_v1_router_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
+var file_firebreak_router_v1_router_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
 var file_firebreak_router_v1_router_proto_goTypes = []any{
 	(Policy)(0),                  // 0: firebreak.router.v1.Policy
 	(*LookupRequest)(nil),        // 1: firebreak.router.v1.LookupRequest
@@ -3979,127 +4154,132 @@ var file_firebreak_router_v1_router_proto_goTypes = []any{
 	(*Goodbye)(nil),              // 11: firebreak.router.v1.Goodbye
 	(*Confirmation)(nil),         // 12: firebreak.router.v1.Confirmation
 	(*EdgeReport)(nil),           // 13: firebreak.router.v1.EdgeReport
-	(*WatchAck)(nil),             // 14: firebreak.router.v1.WatchAck
-	(*WatchResponse)(nil),        // 15: firebreak.router.v1.WatchResponse
-	(*BatchEnd)(nil),             // 16: firebreak.router.v1.BatchEnd
-	(*MachineHeld)(nil),          // 17: firebreak.router.v1.MachineHeld
-	(*RegionReset)(nil),          // 18: firebreak.router.v1.RegionReset
-	(*Bookmark)(nil),             // 19: firebreak.router.v1.Bookmark
-	(*AppLeft)(nil),              // 20: firebreak.router.v1.AppLeft
-	(*ListStatus)(nil),           // 21: firebreak.router.v1.ListStatus
-	(*RegionSynced)(nil),         // 22: firebreak.router.v1.RegionSynced
-	(*AppSynced)(nil),            // 23: firebreak.router.v1.AppSynced
-	(*RegionStatus)(nil),         // 24: firebreak.router.v1.RegionStatus
-	(*ListRegionsRequest)(nil),   // 25: firebreak.router.v1.ListRegionsRequest
-	(*ListRegionsResponse)(nil),  // 26: firebreak.router.v1.ListRegionsResponse
-	(*RegionInfo)(nil),           // 27: firebreak.router.v1.RegionInfo
-	(*Transit)(nil),              // 28: firebreak.router.v1.Transit
-	(*StatusRequest)(nil),        // 29: firebreak.router.v1.StatusRequest
-	(*StatusResponse)(nil),       // 30: firebreak.router.v1.StatusResponse
-	(*RosterEntry)(nil),          // 31: firebreak.router.v1.RosterEntry
-	(*ForgetRequest)(nil),        // 32: firebreak.router.v1.ForgetRequest
-	(*ForgetResponse)(nil),       // 33: firebreak.router.v1.ForgetResponse
-	(*FleetRequest)(nil),         // 34: firebreak.router.v1.FleetRequest
-	(*FleetResponse)(nil),        // 35: firebreak.router.v1.FleetResponse
-	(*Runway)(nil),               // 36: firebreak.router.v1.Runway
-	(*Process)(nil),              // 37: firebreak.router.v1.Process
-	(*Trouble)(nil),              // 38: firebreak.router.v1.Trouble
-	(*Step)(nil),                 // 39: firebreak.router.v1.Step
-	(*ListCanariesRequest)(nil),  // 40: firebreak.router.v1.ListCanariesRequest
-	(*ListCanariesResponse)(nil), // 41: firebreak.router.v1.ListCanariesResponse
-	(*Canary)(nil),               // 42: firebreak.router.v1.Canary
-	(*Hold)(nil),                 // 43: firebreak.router.v1.Hold
-	(*ReleaseHoldRequest)(nil),   // 44: firebreak.router.v1.ReleaseHoldRequest
-	(*ReleaseHoldResponse)(nil),  // 45: firebreak.router.v1.ReleaseHoldResponse
-	(*DenyHoldRequest)(nil),      // 46: firebreak.router.v1.DenyHoldRequest
-	(*DenyHoldResponse)(nil),     // 47: firebreak.router.v1.DenyHoldResponse
-	nil,                          // 48: firebreak.router.v1.Trouble.ArgsEntry
-	(*v1.Coverage)(nil),          // 49: firebreak.cluster.v1.Coverage
-	(*v1.Value)(nil),             // 50: firebreak.cluster.v1.Value
-	(*v1.Row)(nil),               // 51: firebreak.cluster.v1.Row
-	(*v1.Facts)(nil),             // 52: firebreak.cluster.v1.Facts
-	(*v11.Machine)(nil),          // 53: firebreak.region.v1.Machine
-	(*v11.MachineGone)(nil),      // 54: firebreak.region.v1.MachineGone
-	(*v11.StatusResponse)(nil),   // 55: firebreak.region.v1.StatusResponse
-	(*v12.StatusResponse)(nil),   // 56: firebreak.global.v1.StatusResponse
-	(*v1.Certificate)(nil),       // 57: firebreak.cluster.v1.Certificate
+	(*Place)(nil),                // 14: firebreak.router.v1.Place
+	(*Spill)(nil),                // 15: firebreak.router.v1.Spill
+	(*WatchAck)(nil),             // 16: firebreak.router.v1.WatchAck
+	(*WatchResponse)(nil),        // 17: firebreak.router.v1.WatchResponse
+	(*BatchEnd)(nil),             // 18: firebreak.router.v1.BatchEnd
+	(*MachineHeld)(nil),          // 19: firebreak.router.v1.MachineHeld
+	(*RegionReset)(nil),          // 20: firebreak.router.v1.RegionReset
+	(*Bookmark)(nil),             // 21: firebreak.router.v1.Bookmark
+	(*AppLeft)(nil),              // 22: firebreak.router.v1.AppLeft
+	(*ListStatus)(nil),           // 23: firebreak.router.v1.ListStatus
+	(*RegionSynced)(nil),         // 24: firebreak.router.v1.RegionSynced
+	(*AppSynced)(nil),            // 25: firebreak.router.v1.AppSynced
+	(*RegionStatus)(nil),         // 26: firebreak.router.v1.RegionStatus
+	(*ListRegionsRequest)(nil),   // 27: firebreak.router.v1.ListRegionsRequest
+	(*ListRegionsResponse)(nil),  // 28: firebreak.router.v1.ListRegionsResponse
+	(*RegionInfo)(nil),           // 29: firebreak.router.v1.RegionInfo
+	(*Transit)(nil),              // 30: firebreak.router.v1.Transit
+	(*StatusRequest)(nil),        // 31: firebreak.router.v1.StatusRequest
+	(*StatusResponse)(nil),       // 32: firebreak.router.v1.StatusResponse
+	(*RosterEntry)(nil),          // 33: firebreak.router.v1.RosterEntry
+	(*ForgetRequest)(nil),        // 34: firebreak.router.v1.ForgetRequest
+	(*ForgetResponse)(nil),       // 35: firebreak.router.v1.ForgetResponse
+	(*FleetRequest)(nil),         // 36: firebreak.router.v1.FleetRequest
+	(*FleetResponse)(nil),        // 37: firebreak.router.v1.FleetResponse
+	(*Runway)(nil),               // 38: firebreak.router.v1.Runway
+	(*Process)(nil),              // 39: firebreak.router.v1.Process
+	(*Trouble)(nil),              // 40: firebreak.router.v1.Trouble
+	(*Step)(nil),                 // 41: firebreak.router.v1.Step
+	(*ListCanariesRequest)(nil),  // 42: firebreak.router.v1.ListCanariesRequest
+	(*ListCanariesResponse)(nil), // 43: firebreak.router.v1.ListCanariesResponse
+	(*Canary)(nil),               // 44: firebreak.router.v1.Canary
+	(*Hold)(nil),                 // 45: firebreak.router.v1.Hold
+	(*ReleaseHoldRequest)(nil),   // 46: firebreak.router.v1.ReleaseHoldRequest
+	(*ReleaseHoldResponse)(nil),  // 47: firebreak.router.v1.ReleaseHoldResponse
+	(*DenyHoldRequest)(nil),      // 48: firebreak.router.v1.DenyHoldRequest
+	(*DenyHoldResponse)(nil),     // 49: firebreak.router.v1.DenyHoldResponse
+	nil,                          // 50: firebreak.router.v1.Trouble.ArgsEntry
+	(*v1.Coverage)(nil),          // 51: firebreak.cluster.v1.Coverage
+	(*v1.Value)(nil),             // 52: firebreak.cluster.v1.Value
+	(*v1.Row)(nil),               // 53: firebreak.cluster.v1.Row
+	(*v1.Facts)(nil),             // 54: firebreak.cluster.v1.Facts
+	(*v11.Machine)(nil),          // 55: firebreak.region.v1.Machine
+	(*v11.MachineGone)(nil),      // 56: firebreak.region.v1.MachineGone
+	(*v11.StatusResponse)(nil),   // 57: firebreak.region.v1.StatusResponse
+	(*v12.StatusResponse)(nil),   // 58: firebreak.global.v1.StatusResponse
+	(*v1.Certificate)(nil),       // 59: firebreak.cluster.v1.Certificate
 }
 var file_firebreak_router_v1_router_proto_depIdxs = []int32{
 	3,  // 0: firebreak.router.v1.LookupResponse.regions:type_name -> firebreak.router.v1.Found
-	49, // 1: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
-	50, // 2: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	51, // 1: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
+	52, // 2: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
 	5,  // 3: firebreak.router.v1.QueryRequest.regions:type_name -> firebreak.router.v1.Regions
 	0,  // 4: firebreak.router.v1.QueryRequest.policy:type_name -> firebreak.router.v1.Policy
-	51, // 5: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
+	53, // 5: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
 	7,  // 6: firebreak.router.v1.QueryResponse.end:type_name -> firebreak.router.v1.QueryEnd
-	49, // 7: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
+	51, // 7: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
 	9,  // 8: firebreak.router.v1.WatchRequest.hello:type_name -> firebreak.router.v1.WatchHello
-	14, // 9: firebreak.router.v1.WatchRequest.ack:type_name -> firebreak.router.v1.WatchAck
+	16, // 9: firebreak.router.v1.WatchRequest.ack:type_name -> firebreak.router.v1.WatchAck
 	13, // 10: firebreak.router.v1.WatchRequest.report:type_name -> firebreak.router.v1.EdgeReport
 	10, // 11: firebreak.router.v1.WatchRequest.answer:type_name -> firebreak.router.v1.BatchAnswer
 	11, // 12: firebreak.router.v1.WatchRequest.goodbye:type_name -> firebreak.router.v1.Goodbye
 	12, // 13: firebreak.router.v1.WatchRequest.confirmation:type_name -> firebreak.router.v1.Confirmation
-	52, // 14: firebreak.router.v1.EdgeReport.facts:type_name -> firebreak.cluster.v1.Facts
-	53, // 15: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
-	54, // 16: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
-	18, // 17: firebreak.router.v1.WatchResponse.reset:type_name -> firebreak.router.v1.RegionReset
-	22, // 18: firebreak.router.v1.WatchResponse.synced:type_name -> firebreak.router.v1.RegionSynced
-	24, // 19: firebreak.router.v1.WatchResponse.status:type_name -> firebreak.router.v1.RegionStatus
-	23, // 20: firebreak.router.v1.WatchResponse.app_synced:type_name -> firebreak.router.v1.AppSynced
-	19, // 21: firebreak.router.v1.WatchResponse.bookmark:type_name -> firebreak.router.v1.Bookmark
-	21, // 22: firebreak.router.v1.WatchResponse.list:type_name -> firebreak.router.v1.ListStatus
-	20, // 23: firebreak.router.v1.WatchResponse.left:type_name -> firebreak.router.v1.AppLeft
-	16, // 24: firebreak.router.v1.WatchResponse.batch_end:type_name -> firebreak.router.v1.BatchEnd
-	17, // 25: firebreak.router.v1.WatchResponse.held:type_name -> firebreak.router.v1.MachineHeld
-	49, // 26: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
-	49, // 27: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
-	27, // 28: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	49, // 29: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
-	28, // 30: firebreak.router.v1.RegionInfo.transit:type_name -> firebreak.router.v1.Transit
-	27, // 31: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	13, // 32: firebreak.router.v1.StatusResponse.edge_reports:type_name -> firebreak.router.v1.EdgeReport
-	52, // 33: firebreak.router.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
-	31, // 34: firebreak.router.v1.StatusResponse.roster:type_name -> firebreak.router.v1.RosterEntry
-	37, // 35: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
-	38, // 36: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
-	36, // 37: firebreak.router.v1.FleetResponse.runway:type_name -> firebreak.router.v1.Runway
-	55, // 38: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
-	56, // 39: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
-	30, // 40: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
-	13, // 41: firebreak.router.v1.Process.edge_report:type_name -> firebreak.router.v1.EdgeReport
-	57, // 42: firebreak.router.v1.Process.certificate:type_name -> firebreak.cluster.v1.Certificate
-	48, // 43: firebreak.router.v1.Trouble.args:type_name -> firebreak.router.v1.Trouble.ArgsEntry
-	39, // 44: firebreak.router.v1.Trouble.steps:type_name -> firebreak.router.v1.Step
-	38, // 45: firebreak.router.v1.Trouble.effects:type_name -> firebreak.router.v1.Trouble
-	42, // 46: firebreak.router.v1.ListCanariesResponse.canaries:type_name -> firebreak.router.v1.Canary
-	43, // 47: firebreak.router.v1.ListCanariesResponse.holds:type_name -> firebreak.router.v1.Hold
-	43, // 48: firebreak.router.v1.ReleaseHoldResponse.holds:type_name -> firebreak.router.v1.Hold
-	43, // 49: firebreak.router.v1.DenyHoldResponse.holds:type_name -> firebreak.router.v1.Hold
-	1,  // 50: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
-	4,  // 51: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
-	8,  // 52: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
-	25, // 53: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
-	29, // 54: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
-	34, // 55: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
-	32, // 56: firebreak.router.v1.RouterService.Forget:input_type -> firebreak.router.v1.ForgetRequest
-	40, // 57: firebreak.router.v1.RouterService.ListCanaries:input_type -> firebreak.router.v1.ListCanariesRequest
-	44, // 58: firebreak.router.v1.RouterService.ReleaseHold:input_type -> firebreak.router.v1.ReleaseHoldRequest
-	46, // 59: firebreak.router.v1.RouterService.DenyHold:input_type -> firebreak.router.v1.DenyHoldRequest
-	2,  // 60: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
-	6,  // 61: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
-	15, // 62: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
-	26, // 63: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
-	30, // 64: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
-	35, // 65: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
-	33, // 66: firebreak.router.v1.RouterService.Forget:output_type -> firebreak.router.v1.ForgetResponse
-	41, // 67: firebreak.router.v1.RouterService.ListCanaries:output_type -> firebreak.router.v1.ListCanariesResponse
-	45, // 68: firebreak.router.v1.RouterService.ReleaseHold:output_type -> firebreak.router.v1.ReleaseHoldResponse
-	47, // 69: firebreak.router.v1.RouterService.DenyHold:output_type -> firebreak.router.v1.DenyHoldResponse
-	60, // [60:70] is the sub-list for method output_type
-	50, // [50:60] is the sub-list for method input_type
-	50, // [50:50] is the sub-list for extension type_name
-	50, // [50:50] is the sub-list for extension extendee
-	0,  // [0:50] is the sub-list for field type_name
+	54, // 14: firebreak.router.v1.EdgeReport.facts:type_name -> firebreak.cluster.v1.Facts
+	14, // 15: firebreak.router.v1.EdgeReport.place:type_name -> firebreak.router.v1.Place
+	15, // 16: firebreak.router.v1.EdgeReport.spills:type_name -> firebreak.router.v1.Spill
+	5,  // 17: firebreak.router.v1.Place.failover:type_name -> firebreak.router.v1.Regions
+	55, // 18: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
+	56, // 19: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
+	20, // 20: firebreak.router.v1.WatchResponse.reset:type_name -> firebreak.router.v1.RegionReset
+	24, // 21: firebreak.router.v1.WatchResponse.synced:type_name -> firebreak.router.v1.RegionSynced
+	26, // 22: firebreak.router.v1.WatchResponse.status:type_name -> firebreak.router.v1.RegionStatus
+	25, // 23: firebreak.router.v1.WatchResponse.app_synced:type_name -> firebreak.router.v1.AppSynced
+	21, // 24: firebreak.router.v1.WatchResponse.bookmark:type_name -> firebreak.router.v1.Bookmark
+	23, // 25: firebreak.router.v1.WatchResponse.list:type_name -> firebreak.router.v1.ListStatus
+	22, // 26: firebreak.router.v1.WatchResponse.left:type_name -> firebreak.router.v1.AppLeft
+	18, // 27: firebreak.router.v1.WatchResponse.batch_end:type_name -> firebreak.router.v1.BatchEnd
+	19, // 28: firebreak.router.v1.WatchResponse.held:type_name -> firebreak.router.v1.MachineHeld
+	51, // 29: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
+	51, // 30: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
+	29, // 31: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
+	51, // 32: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
+	30, // 33: firebreak.router.v1.RegionInfo.transit:type_name -> firebreak.router.v1.Transit
+	29, // 34: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
+	13, // 35: firebreak.router.v1.StatusResponse.edge_reports:type_name -> firebreak.router.v1.EdgeReport
+	54, // 36: firebreak.router.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
+	33, // 37: firebreak.router.v1.StatusResponse.roster:type_name -> firebreak.router.v1.RosterEntry
+	39, // 38: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
+	40, // 39: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
+	38, // 40: firebreak.router.v1.FleetResponse.runway:type_name -> firebreak.router.v1.Runway
+	57, // 41: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
+	58, // 42: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
+	32, // 43: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
+	13, // 44: firebreak.router.v1.Process.edge_report:type_name -> firebreak.router.v1.EdgeReport
+	59, // 45: firebreak.router.v1.Process.certificate:type_name -> firebreak.cluster.v1.Certificate
+	50, // 46: firebreak.router.v1.Trouble.args:type_name -> firebreak.router.v1.Trouble.ArgsEntry
+	41, // 47: firebreak.router.v1.Trouble.steps:type_name -> firebreak.router.v1.Step
+	40, // 48: firebreak.router.v1.Trouble.effects:type_name -> firebreak.router.v1.Trouble
+	44, // 49: firebreak.router.v1.ListCanariesResponse.canaries:type_name -> firebreak.router.v1.Canary
+	45, // 50: firebreak.router.v1.ListCanariesResponse.holds:type_name -> firebreak.router.v1.Hold
+	45, // 51: firebreak.router.v1.ReleaseHoldResponse.holds:type_name -> firebreak.router.v1.Hold
+	45, // 52: firebreak.router.v1.DenyHoldResponse.holds:type_name -> firebreak.router.v1.Hold
+	1,  // 53: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
+	4,  // 54: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
+	8,  // 55: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
+	27, // 56: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
+	31, // 57: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
+	36, // 58: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
+	34, // 59: firebreak.router.v1.RouterService.Forget:input_type -> firebreak.router.v1.ForgetRequest
+	42, // 60: firebreak.router.v1.RouterService.ListCanaries:input_type -> firebreak.router.v1.ListCanariesRequest
+	46, // 61: firebreak.router.v1.RouterService.ReleaseHold:input_type -> firebreak.router.v1.ReleaseHoldRequest
+	48, // 62: firebreak.router.v1.RouterService.DenyHold:input_type -> firebreak.router.v1.DenyHoldRequest
+	2,  // 63: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
+	6,  // 64: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
+	17, // 65: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
+	28, // 66: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
+	32, // 67: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
+	37, // 68: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
+	35, // 69: firebreak.router.v1.RouterService.Forget:output_type -> firebreak.router.v1.ForgetResponse
+	43, // 70: firebreak.router.v1.RouterService.ListCanaries:output_type -> firebreak.router.v1.ListCanariesResponse
+	47, // 71: firebreak.router.v1.RouterService.ReleaseHold:output_type -> firebreak.router.v1.ReleaseHoldResponse
+	49, // 72: firebreak.router.v1.RouterService.DenyHold:output_type -> firebreak.router.v1.DenyHoldResponse
+	63, // [63:73] is the sub-list for method output_type
+	53, // [53:63] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_router_v1_router_proto_init() }
@@ -4122,7 +4302,7 @@ func file_firebreak_router_v1_router_proto_init() {
 		(*WatchRequest_Goodbye)(nil),
 		(*WatchRequest_Confirmation)(nil),
 	}
-	file_firebreak_router_v1_router_proto_msgTypes[14].OneofWrappers = []any{
+	file_firebreak_router_v1_router_proto_msgTypes[16].OneofWrappers = []any{
 		(*WatchResponse_Machine)(nil),
 		(*WatchResponse_Gone)(nil),
 		(*WatchResponse_Reset_)(nil),
@@ -4141,7 +4321,7 @@ func file_firebreak_router_v1_router_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_router_v1_router_proto_rawDesc), len(file_firebreak_router_v1_router_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   48,
+			NumMessages:   50,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
