@@ -76,6 +76,7 @@ var want = map[string]string{
 	"/firebreak.global.v1.OperatorService/AddRegion":       "operator",
 	"/firebreak.global.v1.OperatorService/RemoveRegion":    "operator",
 	"/firebreak.global.v1.OperatorService/ReleaseRegion":   "operator",
+	"/firebreak.global.v1.OperatorService/SetRegion":       "operator",
 	"/firebreak.global.v1.OperatorService/DrainRegion":     "operator",
 	"/firebreak.global.v1.OperatorService/RaiseGeneration": "operator",
 

@@ -1585,8 +1585,12 @@ type RegionGeneration struct {
 	Generation         *v1.Generation         `protobuf:"bytes,2,opt,name=generation,proto3" json:"generation,omitempty"`
 	Removed            bool                   `protobuf:"varint,3,opt,name=removed,proto3" json:"removed,omitempty"`                                                     // forget the region
 	DrainedUntilUnixMs int64                  `protobuf:"varint,4,opt,name=drained_until_unix_ms,json=drainedUntilUnixMs,proto3" json:"drained_until_unix_ms,omitempty"` // it is being emptied until then
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	HomeOnly           bool                   `protobuf:"varint,5,opt,name=home_only,json=homeOnly,proto3" json:"home_only,omitempty"`                                   // only proxies whose home is this region use its machines
+	// The home_only with the highest number counts, whatever the rank of its entry.
+	// Zero if it was never set, and from older nodes.
+	HomeOnlyNumber int64 `protobuf:"varint,6,opt,name=home_only_number,json=homeOnlyNumber,proto3" json:"home_only_number,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *RegionGeneration) Reset() {
@@ -1643,6 +1647,20 @@ func (x *RegionGeneration) GetRemoved() bool {
 func (x *RegionGeneration) GetDrainedUntilUnixMs() int64 {
 	if x != nil {
 		return x.DrainedUntilUnixMs
+	}
+	return 0
+}
+
+func (x *RegionGeneration) GetHomeOnly() bool {
+	if x != nil {
+		return x.HomeOnly
+	}
+	return false
+}
+
+func (x *RegionGeneration) GetHomeOnlyNumber() int64 {
+	if x != nil {
+		return x.HomeOnlyNumber
 	}
 	return 0
 }
@@ -1794,6 +1812,7 @@ type Found struct {
 	ConfirmedAgeMs int64                  `protobuf:"varint,3,opt,name=confirmed_age_ms,json=confirmedAgeMs,proto3" json:"confirmed_age_ms,omitempty"` // negative if never
 	Held           bool                   `protobuf:"varint,4,opt,name=held,proto3" json:"held,omitempty"`                                             // the region has withdrawn the app, and the brake holds that
 	Draining       bool                   `protobuf:"varint,5,opt,name=draining,proto3" json:"draining,omitempty"`                                     // the region is being emptied
+	HomeOnly       bool                   `protobuf:"varint,6,opt,name=home_only,json=homeOnly,proto3" json:"home_only,omitempty"`                     // only proxies whose home is this region use its machines
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1859,6 +1878,13 @@ func (x *Found) GetHeld() bool {
 func (x *Found) GetDraining() bool {
 	if x != nil {
 		return x.Draining
+	}
+	return false
+}
+
+func (x *Found) GetHomeOnly() bool {
+	if x != nil {
+		return x.HomeOnly
 	}
 	return false
 }
@@ -1954,6 +1980,7 @@ type RegionInfo struct {
 	Held                []string               `protobuf:"bytes,7,rep,name=held,proto3" json:"held,omitempty"`
 	DrainedUntilUnixMs  int64                  `protobuf:"varint,8,opt,name=drained_until_unix_ms,json=drainedUntilUnixMs,proto3" json:"drained_until_unix_ms,omitempty"`    // it is being emptied; zero if not
 	ReleasedUntilUnixMs int64                  `protobuf:"varint,9,opt,name=released_until_unix_ms,json=releasedUntilUnixMs,proto3" json:"released_until_unix_ms,omitempty"` // the brake lets everything through; zero if not
+	HomeOnly            bool                   `protobuf:"varint,10,opt,name=home_only,json=homeOnly,proto3" json:"home_only,omitempty"`                                     // only proxies whose home is this region use its machines
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -2049,6 +2076,13 @@ func (x *RegionInfo) GetReleasedUntilUnixMs() int64 {
 		return x.ReleasedUntilUnixMs
 	}
 	return 0
+}
+
+func (x *RegionInfo) GetHomeOnly() bool {
+	if x != nil {
+		return x.HomeOnly
+	}
+	return false
 }
 
 type StatusRequest struct {
@@ -3037,6 +3071,94 @@ func (x *DrainRegionResponse) GetApps() uint64 {
 	return 0
 }
 
+type SetRegionRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Region        string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
+	HomeOnly      *bool                  `protobuf:"varint,2,opt,name=home_only,json=homeOnly,proto3,oneof" json:"home_only,omitempty"` // required
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetRegionRequest) Reset() {
+	*x = SetRegionRequest{}
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetRegionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetRegionRequest) ProtoMessage() {}
+
+func (x *SetRegionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetRegionRequest.ProtoReflect.Descriptor instead.
+func (*SetRegionRequest) Descriptor() ([]byte, []int) {
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *SetRegionRequest) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *SetRegionRequest) GetHomeOnly() bool {
+	if x != nil && x.HomeOnly != nil {
+		return *x.HomeOnly
+	}
+	return false
+}
+
+type SetRegionResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetRegionResponse) Reset() {
+	*x = SetRegionResponse{}
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[45]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetRegionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetRegionResponse) ProtoMessage() {}
+
+func (x *SetRegionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_directory_v1_directory_proto_msgTypes[45]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetRegionResponse.ProtoReflect.Descriptor instead.
+func (*SetRegionResponse) Descriptor() ([]byte, []int) {
+	return file_firebreak_directory_v1_directory_proto_rawDescGZIP(), []int{45}
+}
+
 var File_firebreak_directory_v1_directory_proto protoreflect.FileDescriptor
 
 const file_firebreak_directory_v1_directory_proto_rawDesc = "" +
@@ -3156,30 +3278,33 @@ const file_firebreak_directory_v1_directory_proto_rawDesc = "" +
 	"generation\x18\x04 \x01(\v2%.firebreak.global.v1.RegionGenerationR\n" +
 	"generation\x12\x12\n" +
 	"\x04rank\x18\x05 \x01(\fR\x04rank\x12\x12\n" +
-	"\x04held\x18\x06 \x01(\bR\x04held\"\xb9\x01\n" +
+	"\x04held\x18\x06 \x01(\bR\x04held\"\x80\x02\n" +
 	"\x10RegionGeneration\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12@\n" +
 	"\n" +
 	"generation\x18\x02 \x01(\v2 .firebreak.cluster.v1.GenerationR\n" +
 	"generation\x12\x18\n" +
 	"\aremoved\x18\x03 \x01(\bR\aremoved\x121\n" +
-	"\x15drained_until_unix_ms\x18\x04 \x01(\x03R\x12drainedUntilUnixMs\"n\n" +
+	"\x15drained_until_unix_ms\x18\x04 \x01(\x03R\x12drainedUntilUnixMs\x12\x1b\n" +
+	"\thome_only\x18\x05 \x01(\bR\bhomeOnly\x12(\n" +
+	"\x10home_only_number\x18\x06 \x01(\x03R\x0ehomeOnlyNumber\"n\n" +
 	"\rConfirmations\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x04R\x05token\x12G\n" +
 	"\rconfirmations\x18\x02 \x03(\v2!.firebreak.global.v1.ConfirmationR\rconfirmations\"!\n" +
 	"\rLookupRequest\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\"F\n" +
 	"\x0eLookupResponse\x124\n" +
-	"\aregions\x18\x01 \x03(\v2\x1a.firebreak.global.v1.FoundR\aregions\"\x8f\x01\n" +
+	"\aregions\x18\x01 \x03(\v2\x1a.firebreak.global.v1.FoundR\aregions\"\xac\x01\n" +
 	"\x05Found\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x14\n" +
 	"\x05class\x18\x02 \x01(\rR\x05class\x12(\n" +
 	"\x10confirmed_age_ms\x18\x03 \x01(\x03R\x0econfirmedAgeMs\x12\x12\n" +
 	"\x04held\x18\x04 \x01(\bR\x04held\x12\x1a\n" +
-	"\bdraining\x18\x05 \x01(\bR\bdraining\"\x14\n" +
+	"\bdraining\x18\x05 \x01(\bR\bdraining\x12\x1b\n" +
+	"\thome_only\x18\x06 \x01(\bR\bhomeOnly\"\x14\n" +
 	"\x12ListRegionsRequest\"P\n" +
 	"\x13ListRegionsResponse\x129\n" +
-	"\aregions\x18\x01 \x03(\v2\x1f.firebreak.global.v1.RegionInfoR\aregions\"\xf9\x02\n" +
+	"\aregions\x18\x01 \x03(\v2\x1f.firebreak.global.v1.RegionInfoR\aregions\"\x96\x03\n" +
 	"\n" +
 	"RegionInfo\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12@\n" +
@@ -3192,7 +3317,9 @@ const file_firebreak_directory_v1_directory_proto_rawDesc = "" +
 	"\treporters\x18\x06 \x03(\tR\treporters\x12\x12\n" +
 	"\x04held\x18\a \x03(\tR\x04held\x121\n" +
 	"\x15drained_until_unix_ms\x18\b \x01(\x03R\x12drainedUntilUnixMs\x123\n" +
-	"\x16released_until_unix_ms\x18\t \x01(\x03R\x13releasedUntilUnixMs\"\x0f\n" +
+	"\x16released_until_unix_ms\x18\t \x01(\x03R\x13releasedUntilUnixMs\x12\x1b\n" +
+	"\thome_only\x18\n" +
+	" \x01(\bR\bhomeOnly\"\x0f\n" +
 	"\rStatusRequest\"\xd1\x05\n" +
 	"\x0eStatusResponse\x12\x14\n" +
 	"\x05fleet\x18\x01 \x01(\tR\x05fleet\x12\x12\n" +
@@ -3270,7 +3397,13 @@ const file_firebreak_directory_v1_directory_proto_rawDesc = "" +
 	"\x04undo\x18\x02 \x01(\bR\x04undo\x12\x15\n" +
 	"\x06for_ms\x18\x03 \x01(\x03R\x05forMs\")\n" +
 	"\x13DrainRegionResponse\x12\x12\n" +
-	"\x04apps\x18\x01 \x01(\x04R\x04apps*r\n" +
+	"\x04apps\x18\x01 \x01(\x04R\x04apps\"Z\n" +
+	"\x10SetRegionRequest\x12\x16\n" +
+	"\x06region\x18\x01 \x01(\tR\x06region\x12 \n" +
+	"\thome_only\x18\x02 \x01(\bH\x00R\bhomeOnly\x88\x01\x01B\f\n" +
+	"\n" +
+	"_home_only\"\x13\n" +
+	"\x11SetRegionResponse*r\n" +
 	"\vRefusalCode\x12\x1c\n" +
 	"\x18REFUSAL_CODE_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11REFUSAL_CODE_LOST\x10\x01\x12\x15\n" +
@@ -3282,12 +3415,13 @@ const file_firebreak_directory_v1_directory_proto_rawDesc = "" +
 	"\x05Watch\x12!.firebreak.global.v1.WatchRequest\x1a\".firebreak.global.v1.WatchResponse(\x010\x01\x12Q\n" +
 	"\x06Lookup\x12\".firebreak.global.v1.LookupRequest\x1a#.firebreak.global.v1.LookupResponse\x12`\n" +
 	"\vListRegions\x12'.firebreak.global.v1.ListRegionsRequest\x1a(.firebreak.global.v1.ListRegionsResponse\x12Q\n" +
-	"\x06Status\x12\".firebreak.global.v1.StatusRequest\x1a#.firebreak.global.v1.StatusResponse2\x8a\x04\n" +
+	"\x06Status\x12\".firebreak.global.v1.StatusRequest\x1a#.firebreak.global.v1.StatusResponse2\xe6\x04\n" +
 	"\x0fOperatorService\x12Z\n" +
 	"\tAddRegion\x12%.firebreak.global.v1.AddRegionRequest\x1a&.firebreak.global.v1.AddRegionResponse\x12c\n" +
 	"\fRemoveRegion\x12(.firebreak.global.v1.RemoveRegionRequest\x1a).firebreak.global.v1.RemoveRegionResponse\x12f\n" +
 	"\rReleaseRegion\x12).firebreak.global.v1.ReleaseRegionRequest\x1a*.firebreak.global.v1.ReleaseRegionResponse\x12`\n" +
-	"\vDrainRegion\x12'.firebreak.global.v1.DrainRegionRequest\x1a(.firebreak.global.v1.DrainRegionResponse\x12l\n" +
+	"\vDrainRegion\x12'.firebreak.global.v1.DrainRegionRequest\x1a(.firebreak.global.v1.DrainRegionResponse\x12Z\n" +
+	"\tSetRegion\x12%.firebreak.global.v1.SetRegionRequest\x1a&.firebreak.global.v1.SetRegionResponse\x12l\n" +
 	"\x0fRaiseGeneration\x12+.firebreak.global.v1.RaiseGenerationRequest\x1a,.firebreak.global.v1.RaiseGenerationResponseB\xe0\x01\n" +
 	"\x17com.firebreak.global.v1B\x0eDirectoryProtoP\x01ZEgithub.com/firebreak-dev/firebreak/proto/firebreak/global/v1;globalv1\xa2\x02\x03FGX\xaa\x02\x13Firebreak.Global.V1\xca\x02\x14Firebreak\\Global_\\V1\xe2\x02 Firebreak\\Global_\\V1\\GPBMetadata\xea\x02\x15Firebreak::Global::V1b\x06proto3"
 
@@ -3304,7 +3438,7 @@ func file_firebreak_directory_v1_directory_proto_rawDescGZIP() []byte {
 }
 
 var file_firebreak_directory_v1_directory_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_firebreak_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
+var file_firebreak_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
 var file_firebreak_directory_v1_directory_proto_goTypes = []any{
 	(RefusalCode)(0),                // 0: firebreak.global.v1.RefusalCode
 	(*ReportRequest)(nil),           // 1: firebreak.global.v1.ReportRequest
@@ -3351,9 +3485,11 @@ var file_firebreak_directory_v1_directory_proto_goTypes = []any{
 	(*ReleaseRegionResponse)(nil),   // 42: firebreak.global.v1.ReleaseRegionResponse
 	(*DrainRegionRequest)(nil),      // 43: firebreak.global.v1.DrainRegionRequest
 	(*DrainRegionResponse)(nil),     // 44: firebreak.global.v1.DrainRegionResponse
-	(*v1.Generation)(nil),           // 45: firebreak.cluster.v1.Generation
-	(*v1.Checkpoints)(nil),          // 46: firebreak.cluster.v1.Checkpoints
-	(*v1.Facts)(nil),                // 47: firebreak.cluster.v1.Facts
+	(*SetRegionRequest)(nil),        // 45: firebreak.global.v1.SetRegionRequest
+	(*SetRegionResponse)(nil),       // 46: firebreak.global.v1.SetRegionResponse
+	(*v1.Generation)(nil),           // 47: firebreak.cluster.v1.Generation
+	(*v1.Checkpoints)(nil),          // 48: firebreak.cluster.v1.Checkpoints
+	(*v1.Facts)(nil),                // 49: firebreak.cluster.v1.Facts
 }
 var file_firebreak_directory_v1_directory_proto_depIdxs = []int32{
 	2,  // 0: firebreak.global.v1.ReportRequest.hello:type_name -> firebreak.global.v1.ReportHello
@@ -3361,13 +3497,13 @@ var file_firebreak_directory_v1_directory_proto_depIdxs = []int32{
 	7,  // 2: firebreak.global.v1.ReportRequest.region:type_name -> firebreak.global.v1.RegionRecord
 	9,  // 3: firebreak.global.v1.ReportRequest.confirmation:type_name -> firebreak.global.v1.Confirmation
 	4,  // 4: firebreak.global.v1.ReportRequest.evicted:type_name -> firebreak.global.v1.EvictedGateways
-	45, // 5: firebreak.global.v1.ReportHello.generation:type_name -> firebreak.cluster.v1.Generation
+	47, // 5: firebreak.global.v1.ReportHello.generation:type_name -> firebreak.cluster.v1.Generation
 	3,  // 6: firebreak.global.v1.EvictedGateways.gateways:type_name -> firebreak.global.v1.GatewayStart
-	45, // 7: firebreak.global.v1.Presence.generation:type_name -> firebreak.cluster.v1.Generation
+	47, // 7: firebreak.global.v1.Presence.generation:type_name -> firebreak.cluster.v1.Generation
 	5,  // 8: firebreak.global.v1.PresenceBatch.presence:type_name -> firebreak.global.v1.Presence
-	45, // 9: firebreak.global.v1.RegionRecord.generation:type_name -> firebreak.cluster.v1.Generation
+	47, // 9: firebreak.global.v1.RegionRecord.generation:type_name -> firebreak.cluster.v1.Generation
 	8,  // 10: firebreak.global.v1.RegionRecord.gateways:type_name -> firebreak.global.v1.Gateway
-	45, // 11: firebreak.global.v1.Confirmation.generation:type_name -> firebreak.cluster.v1.Generation
+	47, // 11: firebreak.global.v1.Confirmation.generation:type_name -> firebreak.cluster.v1.Generation
 	11, // 12: firebreak.global.v1.ReportResponse.token:type_name -> firebreak.global.v1.Token
 	12, // 13: firebreak.global.v1.ReportResponse.own:type_name -> firebreak.global.v1.OwnReport
 	13, // 14: firebreak.global.v1.ReportResponse.refused:type_name -> firebreak.global.v1.ReportRefused
@@ -3375,7 +3511,7 @@ var file_firebreak_directory_v1_directory_proto_depIdxs = []int32{
 	3,  // 16: firebreak.global.v1.Token.gateways:type_name -> firebreak.global.v1.GatewayStart
 	5,  // 17: firebreak.global.v1.OwnReport.presence:type_name -> firebreak.global.v1.Presence
 	7,  // 18: firebreak.global.v1.OwnReport.region:type_name -> firebreak.global.v1.RegionRecord
-	45, // 19: firebreak.global.v1.OwnReport.generation:type_name -> firebreak.cluster.v1.Generation
+	47, // 19: firebreak.global.v1.OwnReport.generation:type_name -> firebreak.cluster.v1.Generation
 	0,  // 20: firebreak.global.v1.ReportRefused.code:type_name -> firebreak.global.v1.RefusalCode
 	18, // 21: firebreak.global.v1.WatchResponse.snapshot:type_name -> firebreak.global.v1.DirectorySnapshot
 	20, // 22: firebreak.global.v1.WatchResponse.entry:type_name -> firebreak.global.v1.DirectoryEntry
@@ -3385,21 +3521,21 @@ var file_firebreak_directory_v1_directory_proto_depIdxs = []int32{
 	5,  // 26: firebreak.global.v1.DirectoryEntry.presence:type_name -> firebreak.global.v1.Presence
 	7,  // 27: firebreak.global.v1.DirectoryEntry.record:type_name -> firebreak.global.v1.RegionRecord
 	21, // 28: firebreak.global.v1.DirectoryEntry.generation:type_name -> firebreak.global.v1.RegionGeneration
-	45, // 29: firebreak.global.v1.RegionGeneration.generation:type_name -> firebreak.cluster.v1.Generation
+	47, // 29: firebreak.global.v1.RegionGeneration.generation:type_name -> firebreak.cluster.v1.Generation
 	9,  // 30: firebreak.global.v1.Confirmations.confirmations:type_name -> firebreak.global.v1.Confirmation
 	25, // 31: firebreak.global.v1.LookupResponse.regions:type_name -> firebreak.global.v1.Found
 	28, // 32: firebreak.global.v1.ListRegionsResponse.regions:type_name -> firebreak.global.v1.RegionInfo
-	45, // 33: firebreak.global.v1.RegionInfo.generation:type_name -> firebreak.cluster.v1.Generation
+	47, // 33: firebreak.global.v1.RegionInfo.generation:type_name -> firebreak.cluster.v1.Generation
 	7,  // 34: firebreak.global.v1.RegionInfo.record:type_name -> firebreak.global.v1.RegionRecord
 	33, // 35: firebreak.global.v1.StatusResponse.members:type_name -> firebreak.global.v1.Member
 	34, // 36: firebreak.global.v1.StatusResponse.lanes:type_name -> firebreak.global.v1.LaneStatus
-	46, // 37: firebreak.global.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
-	47, // 38: firebreak.global.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
+	48, // 37: firebreak.global.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
+	49, // 38: firebreak.global.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
 	32, // 39: firebreak.global.v1.StatusResponse.followers:type_name -> firebreak.global.v1.Follower
 	31, // 40: firebreak.global.v1.StatusResponse.departures:type_name -> firebreak.global.v1.Departure
-	45, // 41: firebreak.global.v1.RaiseGenerationRequest.generation:type_name -> firebreak.cluster.v1.Generation
-	45, // 42: firebreak.global.v1.AddRegionRequest.generation:type_name -> firebreak.cluster.v1.Generation
-	45, // 43: firebreak.global.v1.AddRegionResponse.generation:type_name -> firebreak.cluster.v1.Generation
+	47, // 41: firebreak.global.v1.RaiseGenerationRequest.generation:type_name -> firebreak.cluster.v1.Generation
+	47, // 42: firebreak.global.v1.AddRegionRequest.generation:type_name -> firebreak.cluster.v1.Generation
+	47, // 43: firebreak.global.v1.AddRegionResponse.generation:type_name -> firebreak.cluster.v1.Generation
 	1,  // 44: firebreak.global.v1.ReportService.Report:input_type -> firebreak.global.v1.ReportRequest
 	15, // 45: firebreak.global.v1.DirectoryService.Watch:input_type -> firebreak.global.v1.WatchRequest
 	23, // 46: firebreak.global.v1.DirectoryService.Lookup:input_type -> firebreak.global.v1.LookupRequest
@@ -3409,19 +3545,21 @@ var file_firebreak_directory_v1_directory_proto_depIdxs = []int32{
 	39, // 50: firebreak.global.v1.OperatorService.RemoveRegion:input_type -> firebreak.global.v1.RemoveRegionRequest
 	41, // 51: firebreak.global.v1.OperatorService.ReleaseRegion:input_type -> firebreak.global.v1.ReleaseRegionRequest
 	43, // 52: firebreak.global.v1.OperatorService.DrainRegion:input_type -> firebreak.global.v1.DrainRegionRequest
-	35, // 53: firebreak.global.v1.OperatorService.RaiseGeneration:input_type -> firebreak.global.v1.RaiseGenerationRequest
-	10, // 54: firebreak.global.v1.ReportService.Report:output_type -> firebreak.global.v1.ReportResponse
-	16, // 55: firebreak.global.v1.DirectoryService.Watch:output_type -> firebreak.global.v1.WatchResponse
-	24, // 56: firebreak.global.v1.DirectoryService.Lookup:output_type -> firebreak.global.v1.LookupResponse
-	27, // 57: firebreak.global.v1.DirectoryService.ListRegions:output_type -> firebreak.global.v1.ListRegionsResponse
-	30, // 58: firebreak.global.v1.DirectoryService.Status:output_type -> firebreak.global.v1.StatusResponse
-	38, // 59: firebreak.global.v1.OperatorService.AddRegion:output_type -> firebreak.global.v1.AddRegionResponse
-	40, // 60: firebreak.global.v1.OperatorService.RemoveRegion:output_type -> firebreak.global.v1.RemoveRegionResponse
-	42, // 61: firebreak.global.v1.OperatorService.ReleaseRegion:output_type -> firebreak.global.v1.ReleaseRegionResponse
-	44, // 62: firebreak.global.v1.OperatorService.DrainRegion:output_type -> firebreak.global.v1.DrainRegionResponse
-	36, // 63: firebreak.global.v1.OperatorService.RaiseGeneration:output_type -> firebreak.global.v1.RaiseGenerationResponse
-	54, // [54:64] is the sub-list for method output_type
-	44, // [44:54] is the sub-list for method input_type
+	45, // 53: firebreak.global.v1.OperatorService.SetRegion:input_type -> firebreak.global.v1.SetRegionRequest
+	35, // 54: firebreak.global.v1.OperatorService.RaiseGeneration:input_type -> firebreak.global.v1.RaiseGenerationRequest
+	10, // 55: firebreak.global.v1.ReportService.Report:output_type -> firebreak.global.v1.ReportResponse
+	16, // 56: firebreak.global.v1.DirectoryService.Watch:output_type -> firebreak.global.v1.WatchResponse
+	24, // 57: firebreak.global.v1.DirectoryService.Lookup:output_type -> firebreak.global.v1.LookupResponse
+	27, // 58: firebreak.global.v1.DirectoryService.ListRegions:output_type -> firebreak.global.v1.ListRegionsResponse
+	30, // 59: firebreak.global.v1.DirectoryService.Status:output_type -> firebreak.global.v1.StatusResponse
+	38, // 60: firebreak.global.v1.OperatorService.AddRegion:output_type -> firebreak.global.v1.AddRegionResponse
+	40, // 61: firebreak.global.v1.OperatorService.RemoveRegion:output_type -> firebreak.global.v1.RemoveRegionResponse
+	42, // 62: firebreak.global.v1.OperatorService.ReleaseRegion:output_type -> firebreak.global.v1.ReleaseRegionResponse
+	44, // 63: firebreak.global.v1.OperatorService.DrainRegion:output_type -> firebreak.global.v1.DrainRegionResponse
+	46, // 64: firebreak.global.v1.OperatorService.SetRegion:output_type -> firebreak.global.v1.SetRegionResponse
+	36, // 65: firebreak.global.v1.OperatorService.RaiseGeneration:output_type -> firebreak.global.v1.RaiseGenerationResponse
+	55, // [55:66] is the sub-list for method output_type
+	44, // [44:55] is the sub-list for method input_type
 	44, // [44:44] is the sub-list for extension type_name
 	44, // [44:44] is the sub-list for extension extendee
 	0,  // [0:44] is the sub-list for field type_name
@@ -3452,13 +3590,14 @@ func file_firebreak_directory_v1_directory_proto_init() {
 		(*WatchResponse_Confirmations)(nil),
 		(*WatchResponse_PackedEntries)(nil),
 	}
+	file_firebreak_directory_v1_directory_proto_msgTypes[44].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_directory_v1_directory_proto_rawDesc), len(file_firebreak_directory_v1_directory_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   44,
+			NumMessages:   46,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

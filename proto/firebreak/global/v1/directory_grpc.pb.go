@@ -348,6 +348,7 @@ const (
 	OperatorService_RemoveRegion_FullMethodName    = "/firebreak.global.v1.OperatorService/RemoveRegion"
 	OperatorService_ReleaseRegion_FullMethodName   = "/firebreak.global.v1.OperatorService/ReleaseRegion"
 	OperatorService_DrainRegion_FullMethodName     = "/firebreak.global.v1.OperatorService/DrainRegion"
+	OperatorService_SetRegion_FullMethodName       = "/firebreak.global.v1.OperatorService/SetRegion"
 	OperatorService_RaiseGeneration_FullMethodName = "/firebreak.global.v1.OperatorService/RaiseGeneration"
 )
 
@@ -369,6 +370,8 @@ type OperatorServiceClient interface {
 	// DrainRegion says that a region is being emptied, or is not any more: its
 	// withdrawals go through, and lookups name it last.
 	DrainRegion(ctx context.Context, in *DrainRegionRequest, opts ...grpc.CallOption) (*DrainRegionResponse, error)
+	// SetRegion changes the settings of a region. Older nodes answer UNIMPLEMENTED.
+	SetRegion(ctx context.Context, in *SetRegionRequest, opts ...grpc.CallOption) (*SetRegionResponse, error)
 	// RaiseGeneration begins another life of a region: what its nodes say of the
 	// last one is not taken any more. What is known of the region stays.
 	RaiseGeneration(ctx context.Context, in *RaiseGenerationRequest, opts ...grpc.CallOption) (*RaiseGenerationResponse, error)
@@ -422,6 +425,16 @@ func (c *operatorServiceClient) DrainRegion(ctx context.Context, in *DrainRegion
 	return out, nil
 }
 
+func (c *operatorServiceClient) SetRegion(ctx context.Context, in *SetRegionRequest, opts ...grpc.CallOption) (*SetRegionResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SetRegionResponse)
+	err := c.cc.Invoke(ctx, OperatorService_SetRegion_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *operatorServiceClient) RaiseGeneration(ctx context.Context, in *RaiseGenerationRequest, opts ...grpc.CallOption) (*RaiseGenerationResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(RaiseGenerationResponse)
@@ -450,6 +463,8 @@ type OperatorServiceServer interface {
 	// DrainRegion says that a region is being emptied, or is not any more: its
 	// withdrawals go through, and lookups name it last.
 	DrainRegion(context.Context, *DrainRegionRequest) (*DrainRegionResponse, error)
+	// SetRegion changes the settings of a region. Older nodes answer UNIMPLEMENTED.
+	SetRegion(context.Context, *SetRegionRequest) (*SetRegionResponse, error)
 	// RaiseGeneration begins another life of a region: what its nodes say of the
 	// last one is not taken any more. What is known of the region stays.
 	RaiseGeneration(context.Context, *RaiseGenerationRequest) (*RaiseGenerationResponse, error)
@@ -474,6 +489,9 @@ func (UnimplementedOperatorServiceServer) ReleaseRegion(context.Context, *Releas
 }
 func (UnimplementedOperatorServiceServer) DrainRegion(context.Context, *DrainRegionRequest) (*DrainRegionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DrainRegion not implemented")
+}
+func (UnimplementedOperatorServiceServer) SetRegion(context.Context, *SetRegionRequest) (*SetRegionResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SetRegion not implemented")
 }
 func (UnimplementedOperatorServiceServer) RaiseGeneration(context.Context, *RaiseGenerationRequest) (*RaiseGenerationResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RaiseGeneration not implemented")
@@ -571,6 +589,24 @@ func _OperatorService_DrainRegion_Handler(srv interface{}, ctx context.Context, 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _OperatorService_SetRegion_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SetRegionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServiceServer).SetRegion(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OperatorService_SetRegion_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServiceServer).SetRegion(ctx, req.(*SetRegionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _OperatorService_RaiseGeneration_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(RaiseGenerationRequest)
 	if err := dec(in); err != nil {
@@ -611,6 +647,10 @@ var OperatorService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DrainRegion",
 			Handler:    _OperatorService_DrainRegion_Handler,
+		},
+		{
+			MethodName: "SetRegion",
+			Handler:    _OperatorService_SetRegion_Handler,
 		},
 		{
 			MethodName: "RaiseGeneration",

@@ -198,9 +198,10 @@ type Found struct {
 	Region        string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
 	Class         uint32                 `protobuf:"varint,2,opt,name=class,proto3" json:"class,omitempty"` // of the number of machines: 1 one, 2 two or three, 3 four to seven, …
 	Locality      string                 `protobuf:"bytes,3,opt,name=locality,proto3" json:"locality,omitempty"`
-	Held          bool                   `protobuf:"varint,4,opt,name=held,proto3" json:"held,omitempty"`                      // the region has withdrawn the app, and the brake at global holds that
-	Draining      bool                   `protobuf:"varint,5,opt,name=draining,proto3" json:"draining,omitempty"`              // the region is being emptied
-	AtLeast       uint32                 `protobuf:"varint,6,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"` // machines: the least number of the class
+	Held          bool                   `protobuf:"varint,4,opt,name=held,proto3" json:"held,omitempty"`                         // the region has withdrawn the app, and the brake at global holds that
+	Draining      bool                   `protobuf:"varint,5,opt,name=draining,proto3" json:"draining,omitempty"`                 // the region is being emptied
+	AtLeast       uint32                 `protobuf:"varint,6,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`    // machines: the least number of the class
+	HomeOnly      bool                   `protobuf:"varint,7,opt,name=home_only,json=homeOnly,proto3" json:"home_only,omitempty"` // only proxies whose home is this region use its machines
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -275,6 +276,13 @@ func (x *Found) GetAtLeast() uint32 {
 		return x.AtLeast
 	}
 	return 0
+}
+
+func (x *Found) GetHomeOnly() bool {
+	if x != nil {
+		return x.HomeOnly
+	}
+	return false
 }
 
 type QueryRequest struct {
@@ -809,6 +817,7 @@ type WatchHello struct {
 	Checks         bool   `protobuf:"varint,7,opt,name=checks,proto3" json:"checks,omitempty"`                                         // it tests its proxy before it answers; only such clients are canaries
 	Newest         bool   `protobuf:"varint,8,opt,name=newest,proto3" json:"newest,omitempty"`                                         // send each change at once, also a held one: for tools of operators, not for proxies
 	Home           string `protobuf:"bytes,9,opt,name=home,proto3" json:"home,omitempty"`                                              // the region of the proxy; empty for none
+	RegionList     bool   `protobuf:"varint,10,opt,name=region_list,json=regionList,proto3" json:"region_list,omitempty"`              // send RegionList events; older routers ignore this field
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -904,6 +913,13 @@ func (x *WatchHello) GetHome() string {
 		return x.Home
 	}
 	return ""
+}
+
+func (x *WatchHello) GetRegionList() bool {
+	if x != nil {
+		return x.RegionList
+	}
+	return false
 }
 
 // BatchAnswer says whether the client's proxy works with everything that came before a
@@ -1365,6 +1381,7 @@ type WatchResponse struct {
 	//	*WatchResponse_Left
 	//	*WatchResponse_BatchEnd
 	//	*WatchResponse_Held
+	//	*WatchResponse_RegionList
 	Event   isWatchResponse_Event `protobuf_oneof:"event"`
 	OnTrial bool                  `protobuf:"varint,15,opt,name=on_trial,json=onTrial,proto3" json:"on_trial,omitempty"` // this change has not passed a canary yet: do not save it before the answer
 	Confirm bool                  `protobuf:"varint,16,opt,name=confirm,proto3" json:"confirm,omitempty"`                // the router times this change: send a Confirmation once it is in use; a client may ignore this
@@ -1526,6 +1543,15 @@ func (x *WatchResponse) GetHeld() *MachineHeld {
 	return nil
 }
 
+func (x *WatchResponse) GetRegionList() *RegionList {
+	if x != nil {
+		if x, ok := x.Event.(*WatchResponse_RegionList); ok {
+			return x.RegionList
+		}
+	}
+	return nil
+}
+
 func (x *WatchResponse) GetOnTrial() bool {
 	if x != nil {
 		return x.OnTrial
@@ -1595,6 +1621,10 @@ type WatchResponse_Held struct {
 	Held *MachineHeld `protobuf:"bytes,14,opt,name=held,proto3,oneof"` // only to clients that answer
 }
 
+type WatchResponse_RegionList struct {
+	RegionList *RegionList `protobuf:"bytes,17,opt,name=region_list,json=regionList,proto3,oneof"` // only to clients that ask for it; of all apps
+}
+
 func (*WatchResponse_Machine) isWatchResponse_Event() {}
 
 func (*WatchResponse_Gone) isWatchResponse_Event() {}
@@ -1617,6 +1647,54 @@ func (*WatchResponse_BatchEnd) isWatchResponse_Event() {}
 
 func (*WatchResponse_Held) isWatchResponse_Event() {}
 
+func (*WatchResponse_RegionList) isWatchResponse_Event() {}
+
+// RegionList has the settings of all regions, and replaces the list before. It comes before the
+// first machine of a region, and whenever a setting changes.
+type RegionList struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Regions       []*RegionInfo          `protobuf:"bytes,1,rep,name=regions,proto3" json:"regions,omitempty"` // sorted; with region, locality, draining and home_only only
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RegionList) Reset() {
+	*x = RegionList{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RegionList) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RegionList) ProtoMessage() {}
+
+func (x *RegionList) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RegionList.ProtoReflect.Descriptor instead.
+func (*RegionList) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *RegionList) GetRegions() []*RegionInfo {
+	if x != nil {
+		return x.Regions
+	}
+	return nil
+}
+
 // BatchEnd asks for a BatchAnswer. The next one comes after the answer. A batch may be empty.
 type BatchEnd struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1627,7 +1705,7 @@ type BatchEnd struct {
 
 func (x *BatchEnd) Reset() {
 	*x = BatchEnd{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[17]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1639,7 +1717,7 @@ func (x *BatchEnd) String() string {
 func (*BatchEnd) ProtoMessage() {}
 
 func (x *BatchEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[17]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1652,7 +1730,7 @@ func (x *BatchEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchEnd.ProtoReflect.Descriptor instead.
 func (*BatchEnd) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{17}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *BatchEnd) GetBatch() uint64 {
@@ -1674,7 +1752,7 @@ type MachineHeld struct {
 
 func (x *MachineHeld) Reset() {
 	*x = MachineHeld{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[18]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1686,7 +1764,7 @@ func (x *MachineHeld) String() string {
 func (*MachineHeld) ProtoMessage() {}
 
 func (x *MachineHeld) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[18]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1699,7 +1777,7 @@ func (x *MachineHeld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineHeld.ProtoReflect.Descriptor instead.
 func (*MachineHeld) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{18}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *MachineHeld) GetWorker() string {
@@ -1724,7 +1802,7 @@ type RegionReset struct {
 
 func (x *RegionReset) Reset() {
 	*x = RegionReset{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[19]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1736,7 +1814,7 @@ func (x *RegionReset) String() string {
 func (*RegionReset) ProtoMessage() {}
 
 func (x *RegionReset) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[19]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1749,7 +1827,7 @@ func (x *RegionReset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionReset.ProtoReflect.Descriptor instead.
 func (*RegionReset) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{19}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{20}
 }
 
 type Bookmark struct {
@@ -1760,7 +1838,7 @@ type Bookmark struct {
 
 func (x *Bookmark) Reset() {
 	*x = Bookmark{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1772,7 +1850,7 @@ func (x *Bookmark) String() string {
 func (*Bookmark) ProtoMessage() {}
 
 func (x *Bookmark) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1785,7 +1863,7 @@ func (x *Bookmark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bookmark.ProtoReflect.Descriptor instead.
 func (*Bookmark) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{20}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{21}
 }
 
 // AppLeft ends the watch of an app that the client has not added by name: it has
@@ -1798,7 +1876,7 @@ type AppLeft struct {
 
 func (x *AppLeft) Reset() {
 	*x = AppLeft{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1810,7 +1888,7 @@ func (x *AppLeft) String() string {
 func (*AppLeft) ProtoMessage() {}
 
 func (x *AppLeft) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1823,7 +1901,7 @@ func (x *AppLeft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppLeft.ProtoReflect.Descriptor instead.
 func (*AppLeft) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{21}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{22}
 }
 
 // ListStatus says whether the list of regions is current. Sent when that
@@ -1838,7 +1916,7 @@ type ListStatus struct {
 
 func (x *ListStatus) Reset() {
 	*x = ListStatus{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1850,7 +1928,7 @@ func (x *ListStatus) String() string {
 func (*ListStatus) ProtoMessage() {}
 
 func (x *ListStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1863,7 +1941,7 @@ func (x *ListStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStatus.ProtoReflect.Descriptor instead.
 func (*ListStatus) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{22}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListStatus) GetCurrent() bool {
@@ -1888,7 +1966,7 @@ type RegionSynced struct {
 
 func (x *RegionSynced) Reset() {
 	*x = RegionSynced{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1900,7 +1978,7 @@ func (x *RegionSynced) String() string {
 func (*RegionSynced) ProtoMessage() {}
 
 func (x *RegionSynced) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1913,7 +1991,7 @@ func (x *RegionSynced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionSynced.ProtoReflect.Descriptor instead.
 func (*RegionSynced) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{23}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{24}
 }
 
 type AppSynced struct {
@@ -1926,7 +2004,7 @@ type AppSynced struct {
 
 func (x *AppSynced) Reset() {
 	*x = AppSynced{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1938,7 +2016,7 @@ func (x *AppSynced) String() string {
 func (*AppSynced) ProtoMessage() {}
 
 func (x *AppSynced) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1951,7 +2029,7 @@ func (x *AppSynced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppSynced.ProtoReflect.Descriptor instead.
 func (*AppSynced) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{24}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *AppSynced) GetComplete() bool {
@@ -1980,7 +2058,7 @@ type RegionStatus struct {
 
 func (x *RegionStatus) Reset() {
 	*x = RegionStatus{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1992,7 +2070,7 @@ func (x *RegionStatus) String() string {
 func (*RegionStatus) ProtoMessage() {}
 
 func (x *RegionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2005,7 +2083,7 @@ func (x *RegionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionStatus.ProtoReflect.Descriptor instead.
 func (*RegionStatus) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{25}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RegionStatus) GetCoverage() *v1.Coverage {
@@ -2037,7 +2115,7 @@ type ListRegionsRequest struct {
 
 func (x *ListRegionsRequest) Reset() {
 	*x = ListRegionsRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2049,7 +2127,7 @@ func (x *ListRegionsRequest) String() string {
 func (*ListRegionsRequest) ProtoMessage() {}
 
 func (x *ListRegionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2062,7 +2140,7 @@ func (x *ListRegionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionsRequest.ProtoReflect.Descriptor instead.
 func (*ListRegionsRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{26}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{27}
 }
 
 type ListRegionsResponse struct {
@@ -2074,7 +2152,7 @@ type ListRegionsResponse struct {
 
 func (x *ListRegionsResponse) Reset() {
 	*x = ListRegionsResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2086,7 +2164,7 @@ func (x *ListRegionsResponse) String() string {
 func (*ListRegionsResponse) ProtoMessage() {}
 
 func (x *ListRegionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2099,7 +2177,7 @@ func (x *ListRegionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionsResponse.ProtoReflect.Descriptor instead.
 func (*ListRegionsResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{27}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListRegionsResponse) GetRegions() []*RegionInfo {
@@ -2126,7 +2204,7 @@ type RegionInfo struct {
 
 func (x *RegionInfo) Reset() {
 	*x = RegionInfo{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2138,7 +2216,7 @@ func (x *RegionInfo) String() string {
 func (*RegionInfo) ProtoMessage() {}
 
 func (x *RegionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2151,7 +2229,7 @@ func (x *RegionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionInfo.ProtoReflect.Descriptor instead.
 func (*RegionInfo) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{28}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RegionInfo) GetRegion() string {
@@ -2231,7 +2309,7 @@ type Transit struct {
 
 func (x *Transit) Reset() {
 	*x = Transit{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2243,7 +2321,7 @@ func (x *Transit) String() string {
 func (*Transit) ProtoMessage() {}
 
 func (x *Transit) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2256,7 +2334,7 @@ func (x *Transit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transit.ProtoReflect.Descriptor instead.
 func (*Transit) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{29}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Transit) GetTier() string {
@@ -2295,7 +2373,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2307,7 +2385,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2320,7 +2398,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{30}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{31}
 }
 
 type StatusResponse struct {
@@ -2348,7 +2426,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2360,7 +2438,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2373,7 +2451,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{31}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *StatusResponse) GetFleet() string {
@@ -2513,7 +2591,7 @@ type RosterEntry struct {
 
 func (x *RosterEntry) Reset() {
 	*x = RosterEntry{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2525,7 +2603,7 @@ func (x *RosterEntry) String() string {
 func (*RosterEntry) ProtoMessage() {}
 
 func (x *RosterEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2538,7 +2616,7 @@ func (x *RosterEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RosterEntry.ProtoReflect.Descriptor instead.
 func (*RosterEntry) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{32}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RosterEntry) GetRole() string {
@@ -2614,7 +2692,7 @@ type ForgetRequest struct {
 
 func (x *ForgetRequest) Reset() {
 	*x = ForgetRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2626,7 +2704,7 @@ func (x *ForgetRequest) String() string {
 func (*ForgetRequest) ProtoMessage() {}
 
 func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2639,7 +2717,7 @@ func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
 func (*ForgetRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{33}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ForgetRequest) GetRole() string {
@@ -2664,7 +2742,7 @@ type ForgetResponse struct {
 
 func (x *ForgetResponse) Reset() {
 	*x = ForgetResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2676,7 +2754,7 @@ func (x *ForgetResponse) String() string {
 func (*ForgetResponse) ProtoMessage() {}
 
 func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2689,7 +2767,7 @@ func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
 func (*ForgetResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{34}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{35}
 }
 
 type FleetRequest struct {
@@ -2702,7 +2780,7 @@ type FleetRequest struct {
 
 func (x *FleetRequest) Reset() {
 	*x = FleetRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2714,7 +2792,7 @@ func (x *FleetRequest) String() string {
 func (*FleetRequest) ProtoMessage() {}
 
 func (x *FleetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2727,7 +2805,7 @@ func (x *FleetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FleetRequest.ProtoReflect.Descriptor instead.
 func (*FleetRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{35}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *FleetRequest) GetEdges() bool {
@@ -2757,7 +2835,7 @@ type FleetResponse struct {
 
 func (x *FleetResponse) Reset() {
 	*x = FleetResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2769,7 +2847,7 @@ func (x *FleetResponse) String() string {
 func (*FleetResponse) ProtoMessage() {}
 
 func (x *FleetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2782,7 +2860,7 @@ func (x *FleetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FleetResponse.ProtoReflect.Descriptor instead.
 func (*FleetResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{36}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *FleetResponse) GetComplete() bool {
@@ -2832,7 +2910,7 @@ type Runway struct {
 
 func (x *Runway) Reset() {
 	*x = Runway{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2844,7 +2922,7 @@ func (x *Runway) String() string {
 func (*Runway) ProtoMessage() {}
 
 func (x *Runway) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2857,7 +2935,7 @@ func (x *Runway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Runway.ProtoReflect.Descriptor instead.
 func (*Runway) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{37}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Runway) GetEndsUnixMs() int64 {
@@ -2906,7 +2984,7 @@ type Process struct {
 
 func (x *Process) Reset() {
 	*x = Process{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2918,7 +2996,7 @@ func (x *Process) String() string {
 func (*Process) ProtoMessage() {}
 
 func (x *Process) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2931,7 +3009,7 @@ func (x *Process) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Process.ProtoReflect.Descriptor instead.
 func (*Process) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{38}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Process) GetRole() string {
@@ -3066,7 +3144,7 @@ type Trouble struct {
 
 func (x *Trouble) Reset() {
 	*x = Trouble{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3078,7 +3156,7 @@ func (x *Trouble) String() string {
 func (*Trouble) ProtoMessage() {}
 
 func (x *Trouble) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3091,7 +3169,7 @@ func (x *Trouble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trouble.ProtoReflect.Descriptor instead.
 func (*Trouble) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{39}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Trouble) GetKind() string {
@@ -3233,7 +3311,7 @@ type Step struct {
 
 func (x *Step) Reset() {
 	*x = Step{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3245,7 +3323,7 @@ func (x *Step) String() string {
 func (*Step) ProtoMessage() {}
 
 func (x *Step) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3258,7 +3336,7 @@ func (x *Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Step.ProtoReflect.Descriptor instead.
 func (*Step) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{40}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Step) GetText() string {
@@ -3297,7 +3375,7 @@ type ListCanariesRequest struct {
 
 func (x *ListCanariesRequest) Reset() {
 	*x = ListCanariesRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3309,7 +3387,7 @@ func (x *ListCanariesRequest) String() string {
 func (*ListCanariesRequest) ProtoMessage() {}
 
 func (x *ListCanariesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3322,7 +3400,7 @@ func (x *ListCanariesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCanariesRequest.ProtoReflect.Descriptor instead.
 func (*ListCanariesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{41}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{42}
 }
 
 type ListCanariesResponse struct {
@@ -3337,7 +3415,7 @@ type ListCanariesResponse struct {
 
 func (x *ListCanariesResponse) Reset() {
 	*x = ListCanariesResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3349,7 +3427,7 @@ func (x *ListCanariesResponse) String() string {
 func (*ListCanariesResponse) ProtoMessage() {}
 
 func (x *ListCanariesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3362,7 +3440,7 @@ func (x *ListCanariesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCanariesResponse.ProtoReflect.Descriptor instead.
 func (*ListCanariesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{42}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ListCanariesResponse) GetRouter() string {
@@ -3409,7 +3487,7 @@ type Canary struct {
 
 func (x *Canary) Reset() {
 	*x = Canary{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3421,7 +3499,7 @@ func (x *Canary) String() string {
 func (*Canary) ProtoMessage() {}
 
 func (x *Canary) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3434,7 +3512,7 @@ func (x *Canary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Canary.ProtoReflect.Descriptor instead.
 func (*Canary) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{43}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Canary) GetName() string {
@@ -3505,7 +3583,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3517,7 +3595,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3530,7 +3608,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{44}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Hold) GetRegion() string {
@@ -3608,7 +3686,7 @@ type ReleaseHoldRequest struct {
 
 func (x *ReleaseHoldRequest) Reset() {
 	*x = ReleaseHoldRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3620,7 +3698,7 @@ func (x *ReleaseHoldRequest) String() string {
 func (*ReleaseHoldRequest) ProtoMessage() {}
 
 func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3633,7 +3711,7 @@ func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHoldRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseHoldRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{45}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ReleaseHoldRequest) GetRegion() string {
@@ -3666,7 +3744,7 @@ type ReleaseHoldResponse struct {
 
 func (x *ReleaseHoldResponse) Reset() {
 	*x = ReleaseHoldResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3678,7 +3756,7 @@ func (x *ReleaseHoldResponse) String() string {
 func (*ReleaseHoldResponse) ProtoMessage() {}
 
 func (x *ReleaseHoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3691,7 +3769,7 @@ func (x *ReleaseHoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHoldResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseHoldResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{46}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ReleaseHoldResponse) GetHolds() []*Hold {
@@ -3713,7 +3791,7 @@ type DenyHoldRequest struct {
 
 func (x *DenyHoldRequest) Reset() {
 	*x = DenyHoldRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3725,7 +3803,7 @@ func (x *DenyHoldRequest) String() string {
 func (*DenyHoldRequest) ProtoMessage() {}
 
 func (x *DenyHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3738,7 +3816,7 @@ func (x *DenyHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyHoldRequest.ProtoReflect.Descriptor instead.
 func (*DenyHoldRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{47}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *DenyHoldRequest) GetRegion() string {
@@ -3771,7 +3849,7 @@ type DenyHoldResponse struct {
 
 func (x *DenyHoldResponse) Reset() {
 	*x = DenyHoldResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3783,7 +3861,7 @@ func (x *DenyHoldResponse) String() string {
 func (*DenyHoldResponse) ProtoMessage() {}
 
 func (x *DenyHoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3796,7 +3874,7 @@ func (x *DenyHoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyHoldResponse.ProtoReflect.Descriptor instead.
 func (*DenyHoldResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{48}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *DenyHoldResponse) GetHolds() []*Hold {
@@ -3817,14 +3895,15 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\aregions\x18\x01 \x03(\v2\x1a.firebreak.router.v1.FoundR\aregions\x12\x1a\n" +
 	"\bcomplete\x18\x02 \x01(\bR\bcomplete\x12:\n" +
 	"\bcoverage\x18\x03 \x03(\v2\x1e.firebreak.cluster.v1.CoverageR\bcoverage\x12(\n" +
-	"\x10directory_age_ms\x18\x04 \x01(\x03R\x0edirectoryAgeMs\"\x9c\x01\n" +
+	"\x10directory_age_ms\x18\x04 \x01(\x03R\x0edirectoryAgeMs\"\xb9\x01\n" +
 	"\x05Found\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x14\n" +
 	"\x05class\x18\x02 \x01(\rR\x05class\x12\x1a\n" +
 	"\blocality\x18\x03 \x01(\tR\blocality\x12\x12\n" +
 	"\x04held\x18\x04 \x01(\bR\x04held\x12\x1a\n" +
 	"\bdraining\x18\x05 \x01(\bR\bdraining\x12\x19\n" +
-	"\bat_least\x18\x06 \x01(\rR\aatLeast\"\xe1\x02\n" +
+	"\bat_least\x18\x06 \x01(\rR\aatLeast\x12\x1b\n" +
+	"\thome_only\x18\a \x01(\bR\bhomeOnly\"\xe1\x02\n" +
 	"\fQueryRequest\x12\x10\n" +
 	"\x03sql\x18\x01 \x01(\tR\x03sql\x12/\n" +
 	"\x04args\x18\x02 \x03(\v2\x1b.firebreak.cluster.v1.ValueR\x04args\x12\x18\n" +
@@ -3861,7 +3940,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x06answer\x18\x06 \x01(\v2 .firebreak.router.v1.BatchAnswerH\x00R\x06answer\x128\n" +
 	"\agoodbye\x18\a \x01(\v2\x1c.firebreak.router.v1.GoodbyeH\x00R\agoodbye\x12G\n" +
 	"\fconfirmation\x18\b \x01(\v2!.firebreak.router.v1.ConfirmationH\x00R\fconfirmationB\x06\n" +
-	"\x04part\"\xf7\x01\n" +
+	"\x04part\"\x98\x02\n" +
 	"\n" +
 	"WatchHello\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x12\n" +
@@ -3872,7 +3951,10 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x10answer_within_ms\x18\x06 \x01(\rR\x0eanswerWithinMs\x12\x16\n" +
 	"\x06checks\x18\a \x01(\bR\x06checks\x12\x16\n" +
 	"\x06newest\x18\b \x01(\bR\x06newest\x12\x12\n" +
-	"\x04home\x18\t \x01(\tR\x04home\"=\n" +
+	"\x04home\x18\t \x01(\tR\x04home\x12\x1f\n" +
+	"\vregion_list\x18\n" +
+	" \x01(\bR\n" +
+	"regionList\"=\n" +
 	"\vBatchAnswer\x12\x14\n" +
 	"\x05batch\x18\x01 \x01(\x04R\x05batch\x12\x18\n" +
 	"\afailure\x18\x02 \x01(\tR\afailure\"\t\n" +
@@ -3906,7 +3988,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x18\n" +
 	"\apercent\x18\x02 \x01(\rR\apercent\"&\n" +
 	"\bWatchAck\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\fR\bposition\"\x98\x06\n" +
+	"\bposition\x18\x01 \x01(\fR\bposition\"\xdc\x06\n" +
 	"\rWatchResponse\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x128\n" +
@@ -3922,11 +4004,16 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x04list\x18\v \x01(\v2\x1f.firebreak.router.v1.ListStatusH\x00R\x04list\x122\n" +
 	"\x04left\x18\f \x01(\v2\x1c.firebreak.router.v1.AppLeftH\x00R\x04left\x12<\n" +
 	"\tbatch_end\x18\r \x01(\v2\x1d.firebreak.router.v1.BatchEndH\x00R\bbatchEnd\x126\n" +
-	"\x04held\x18\x0e \x01(\v2 .firebreak.router.v1.MachineHeldH\x00R\x04held\x12\x19\n" +
+	"\x04held\x18\x0e \x01(\v2 .firebreak.router.v1.MachineHeldH\x00R\x04held\x12B\n" +
+	"\vregion_list\x18\x11 \x01(\v2\x1f.firebreak.router.v1.RegionListH\x00R\n" +
+	"regionList\x12\x19\n" +
 	"\bon_trial\x18\x0f \x01(\bR\aonTrial\x12\x18\n" +
 	"\aconfirm\x18\x10 \x01(\bR\aconfirm\x12\x1a\n" +
 	"\bposition\x18\t \x01(\fR\bpositionB\a\n" +
-	"\x05event\" \n" +
+	"\x05event\"G\n" +
+	"\n" +
+	"RegionList\x129\n" +
+	"\aregions\x18\x01 \x03(\v2\x1f.firebreak.router.v1.RegionInfoR\aregions\" \n" +
 	"\bBatchEnd\x12\x14\n" +
 	"\x05batch\x18\x01 \x01(\x04R\x05batch\"5\n" +
 	"\vMachineHeld\x12\x16\n" +
@@ -4138,7 +4225,7 @@ func file_firebreak_router_v1_router_proto_rawDescGZIP() []byte {
 }
 
 var file_firebreak_router_v1_router_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_firebreak_router_v1_router_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
+var file_firebreak_router_v1_router_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
 var file_firebreak_router_v1_router_proto_goTypes = []any{
 	(Policy)(0),                  // 0: firebreak.router.v1.Policy
 	(*LookupRequest)(nil),        // 1: firebreak.router.v1.LookupRequest
@@ -4158,128 +4245,131 @@ var file_firebreak_router_v1_router_proto_goTypes = []any{
 	(*Spill)(nil),                // 15: firebreak.router.v1.Spill
 	(*WatchAck)(nil),             // 16: firebreak.router.v1.WatchAck
 	(*WatchResponse)(nil),        // 17: firebreak.router.v1.WatchResponse
-	(*BatchEnd)(nil),             // 18: firebreak.router.v1.BatchEnd
-	(*MachineHeld)(nil),          // 19: firebreak.router.v1.MachineHeld
-	(*RegionReset)(nil),          // 20: firebreak.router.v1.RegionReset
-	(*Bookmark)(nil),             // 21: firebreak.router.v1.Bookmark
-	(*AppLeft)(nil),              // 22: firebreak.router.v1.AppLeft
-	(*ListStatus)(nil),           // 23: firebreak.router.v1.ListStatus
-	(*RegionSynced)(nil),         // 24: firebreak.router.v1.RegionSynced
-	(*AppSynced)(nil),            // 25: firebreak.router.v1.AppSynced
-	(*RegionStatus)(nil),         // 26: firebreak.router.v1.RegionStatus
-	(*ListRegionsRequest)(nil),   // 27: firebreak.router.v1.ListRegionsRequest
-	(*ListRegionsResponse)(nil),  // 28: firebreak.router.v1.ListRegionsResponse
-	(*RegionInfo)(nil),           // 29: firebreak.router.v1.RegionInfo
-	(*Transit)(nil),              // 30: firebreak.router.v1.Transit
-	(*StatusRequest)(nil),        // 31: firebreak.router.v1.StatusRequest
-	(*StatusResponse)(nil),       // 32: firebreak.router.v1.StatusResponse
-	(*RosterEntry)(nil),          // 33: firebreak.router.v1.RosterEntry
-	(*ForgetRequest)(nil),        // 34: firebreak.router.v1.ForgetRequest
-	(*ForgetResponse)(nil),       // 35: firebreak.router.v1.ForgetResponse
-	(*FleetRequest)(nil),         // 36: firebreak.router.v1.FleetRequest
-	(*FleetResponse)(nil),        // 37: firebreak.router.v1.FleetResponse
-	(*Runway)(nil),               // 38: firebreak.router.v1.Runway
-	(*Process)(nil),              // 39: firebreak.router.v1.Process
-	(*Trouble)(nil),              // 40: firebreak.router.v1.Trouble
-	(*Step)(nil),                 // 41: firebreak.router.v1.Step
-	(*ListCanariesRequest)(nil),  // 42: firebreak.router.v1.ListCanariesRequest
-	(*ListCanariesResponse)(nil), // 43: firebreak.router.v1.ListCanariesResponse
-	(*Canary)(nil),               // 44: firebreak.router.v1.Canary
-	(*Hold)(nil),                 // 45: firebreak.router.v1.Hold
-	(*ReleaseHoldRequest)(nil),   // 46: firebreak.router.v1.ReleaseHoldRequest
-	(*ReleaseHoldResponse)(nil),  // 47: firebreak.router.v1.ReleaseHoldResponse
-	(*DenyHoldRequest)(nil),      // 48: firebreak.router.v1.DenyHoldRequest
-	(*DenyHoldResponse)(nil),     // 49: firebreak.router.v1.DenyHoldResponse
-	nil,                          // 50: firebreak.router.v1.Trouble.ArgsEntry
-	(*v1.Coverage)(nil),          // 51: firebreak.cluster.v1.Coverage
-	(*v1.Value)(nil),             // 52: firebreak.cluster.v1.Value
-	(*v1.Row)(nil),               // 53: firebreak.cluster.v1.Row
-	(*v1.Facts)(nil),             // 54: firebreak.cluster.v1.Facts
-	(*v11.Machine)(nil),          // 55: firebreak.region.v1.Machine
-	(*v11.MachineGone)(nil),      // 56: firebreak.region.v1.MachineGone
-	(*v11.StatusResponse)(nil),   // 57: firebreak.region.v1.StatusResponse
-	(*v12.StatusResponse)(nil),   // 58: firebreak.global.v1.StatusResponse
-	(*v1.Certificate)(nil),       // 59: firebreak.cluster.v1.Certificate
+	(*RegionList)(nil),           // 18: firebreak.router.v1.RegionList
+	(*BatchEnd)(nil),             // 19: firebreak.router.v1.BatchEnd
+	(*MachineHeld)(nil),          // 20: firebreak.router.v1.MachineHeld
+	(*RegionReset)(nil),          // 21: firebreak.router.v1.RegionReset
+	(*Bookmark)(nil),             // 22: firebreak.router.v1.Bookmark
+	(*AppLeft)(nil),              // 23: firebreak.router.v1.AppLeft
+	(*ListStatus)(nil),           // 24: firebreak.router.v1.ListStatus
+	(*RegionSynced)(nil),         // 25: firebreak.router.v1.RegionSynced
+	(*AppSynced)(nil),            // 26: firebreak.router.v1.AppSynced
+	(*RegionStatus)(nil),         // 27: firebreak.router.v1.RegionStatus
+	(*ListRegionsRequest)(nil),   // 28: firebreak.router.v1.ListRegionsRequest
+	(*ListRegionsResponse)(nil),  // 29: firebreak.router.v1.ListRegionsResponse
+	(*RegionInfo)(nil),           // 30: firebreak.router.v1.RegionInfo
+	(*Transit)(nil),              // 31: firebreak.router.v1.Transit
+	(*StatusRequest)(nil),        // 32: firebreak.router.v1.StatusRequest
+	(*StatusResponse)(nil),       // 33: firebreak.router.v1.StatusResponse
+	(*RosterEntry)(nil),          // 34: firebreak.router.v1.RosterEntry
+	(*ForgetRequest)(nil),        // 35: firebreak.router.v1.ForgetRequest
+	(*ForgetResponse)(nil),       // 36: firebreak.router.v1.ForgetResponse
+	(*FleetRequest)(nil),         // 37: firebreak.router.v1.FleetRequest
+	(*FleetResponse)(nil),        // 38: firebreak.router.v1.FleetResponse
+	(*Runway)(nil),               // 39: firebreak.router.v1.Runway
+	(*Process)(nil),              // 40: firebreak.router.v1.Process
+	(*Trouble)(nil),              // 41: firebreak.router.v1.Trouble
+	(*Step)(nil),                 // 42: firebreak.router.v1.Step
+	(*ListCanariesRequest)(nil),  // 43: firebreak.router.v1.ListCanariesRequest
+	(*ListCanariesResponse)(nil), // 44: firebreak.router.v1.ListCanariesResponse
+	(*Canary)(nil),               // 45: firebreak.router.v1.Canary
+	(*Hold)(nil),                 // 46: firebreak.router.v1.Hold
+	(*ReleaseHoldRequest)(nil),   // 47: firebreak.router.v1.ReleaseHoldRequest
+	(*ReleaseHoldResponse)(nil),  // 48: firebreak.router.v1.ReleaseHoldResponse
+	(*DenyHoldRequest)(nil),      // 49: firebreak.router.v1.DenyHoldRequest
+	(*DenyHoldResponse)(nil),     // 50: firebreak.router.v1.DenyHoldResponse
+	nil,                          // 51: firebreak.router.v1.Trouble.ArgsEntry
+	(*v1.Coverage)(nil),          // 52: firebreak.cluster.v1.Coverage
+	(*v1.Value)(nil),             // 53: firebreak.cluster.v1.Value
+	(*v1.Row)(nil),               // 54: firebreak.cluster.v1.Row
+	(*v1.Facts)(nil),             // 55: firebreak.cluster.v1.Facts
+	(*v11.Machine)(nil),          // 56: firebreak.region.v1.Machine
+	(*v11.MachineGone)(nil),      // 57: firebreak.region.v1.MachineGone
+	(*v11.StatusResponse)(nil),   // 58: firebreak.region.v1.StatusResponse
+	(*v12.StatusResponse)(nil),   // 59: firebreak.global.v1.StatusResponse
+	(*v1.Certificate)(nil),       // 60: firebreak.cluster.v1.Certificate
 }
 var file_firebreak_router_v1_router_proto_depIdxs = []int32{
 	3,  // 0: firebreak.router.v1.LookupResponse.regions:type_name -> firebreak.router.v1.Found
-	51, // 1: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
-	52, // 2: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	52, // 1: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
+	53, // 2: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
 	5,  // 3: firebreak.router.v1.QueryRequest.regions:type_name -> firebreak.router.v1.Regions
 	0,  // 4: firebreak.router.v1.QueryRequest.policy:type_name -> firebreak.router.v1.Policy
-	53, // 5: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
+	54, // 5: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
 	7,  // 6: firebreak.router.v1.QueryResponse.end:type_name -> firebreak.router.v1.QueryEnd
-	51, // 7: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
+	52, // 7: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
 	9,  // 8: firebreak.router.v1.WatchRequest.hello:type_name -> firebreak.router.v1.WatchHello
 	16, // 9: firebreak.router.v1.WatchRequest.ack:type_name -> firebreak.router.v1.WatchAck
 	13, // 10: firebreak.router.v1.WatchRequest.report:type_name -> firebreak.router.v1.EdgeReport
 	10, // 11: firebreak.router.v1.WatchRequest.answer:type_name -> firebreak.router.v1.BatchAnswer
 	11, // 12: firebreak.router.v1.WatchRequest.goodbye:type_name -> firebreak.router.v1.Goodbye
 	12, // 13: firebreak.router.v1.WatchRequest.confirmation:type_name -> firebreak.router.v1.Confirmation
-	54, // 14: firebreak.router.v1.EdgeReport.facts:type_name -> firebreak.cluster.v1.Facts
+	55, // 14: firebreak.router.v1.EdgeReport.facts:type_name -> firebreak.cluster.v1.Facts
 	14, // 15: firebreak.router.v1.EdgeReport.place:type_name -> firebreak.router.v1.Place
 	15, // 16: firebreak.router.v1.EdgeReport.spills:type_name -> firebreak.router.v1.Spill
 	5,  // 17: firebreak.router.v1.Place.failover:type_name -> firebreak.router.v1.Regions
-	55, // 18: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
-	56, // 19: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
-	20, // 20: firebreak.router.v1.WatchResponse.reset:type_name -> firebreak.router.v1.RegionReset
-	24, // 21: firebreak.router.v1.WatchResponse.synced:type_name -> firebreak.router.v1.RegionSynced
-	26, // 22: firebreak.router.v1.WatchResponse.status:type_name -> firebreak.router.v1.RegionStatus
-	25, // 23: firebreak.router.v1.WatchResponse.app_synced:type_name -> firebreak.router.v1.AppSynced
-	21, // 24: firebreak.router.v1.WatchResponse.bookmark:type_name -> firebreak.router.v1.Bookmark
-	23, // 25: firebreak.router.v1.WatchResponse.list:type_name -> firebreak.router.v1.ListStatus
-	22, // 26: firebreak.router.v1.WatchResponse.left:type_name -> firebreak.router.v1.AppLeft
-	18, // 27: firebreak.router.v1.WatchResponse.batch_end:type_name -> firebreak.router.v1.BatchEnd
-	19, // 28: firebreak.router.v1.WatchResponse.held:type_name -> firebreak.router.v1.MachineHeld
-	51, // 29: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
-	51, // 30: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
-	29, // 31: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	51, // 32: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
-	30, // 33: firebreak.router.v1.RegionInfo.transit:type_name -> firebreak.router.v1.Transit
-	29, // 34: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	13, // 35: firebreak.router.v1.StatusResponse.edge_reports:type_name -> firebreak.router.v1.EdgeReport
-	54, // 36: firebreak.router.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
-	33, // 37: firebreak.router.v1.StatusResponse.roster:type_name -> firebreak.router.v1.RosterEntry
-	39, // 38: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
-	40, // 39: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
-	38, // 40: firebreak.router.v1.FleetResponse.runway:type_name -> firebreak.router.v1.Runway
-	57, // 41: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
-	58, // 42: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
-	32, // 43: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
-	13, // 44: firebreak.router.v1.Process.edge_report:type_name -> firebreak.router.v1.EdgeReport
-	59, // 45: firebreak.router.v1.Process.certificate:type_name -> firebreak.cluster.v1.Certificate
-	50, // 46: firebreak.router.v1.Trouble.args:type_name -> firebreak.router.v1.Trouble.ArgsEntry
-	41, // 47: firebreak.router.v1.Trouble.steps:type_name -> firebreak.router.v1.Step
-	40, // 48: firebreak.router.v1.Trouble.effects:type_name -> firebreak.router.v1.Trouble
-	44, // 49: firebreak.router.v1.ListCanariesResponse.canaries:type_name -> firebreak.router.v1.Canary
-	45, // 50: firebreak.router.v1.ListCanariesResponse.holds:type_name -> firebreak.router.v1.Hold
-	45, // 51: firebreak.router.v1.ReleaseHoldResponse.holds:type_name -> firebreak.router.v1.Hold
-	45, // 52: firebreak.router.v1.DenyHoldResponse.holds:type_name -> firebreak.router.v1.Hold
-	1,  // 53: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
-	4,  // 54: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
-	8,  // 55: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
-	27, // 56: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
-	31, // 57: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
-	36, // 58: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
-	34, // 59: firebreak.router.v1.RouterService.Forget:input_type -> firebreak.router.v1.ForgetRequest
-	42, // 60: firebreak.router.v1.RouterService.ListCanaries:input_type -> firebreak.router.v1.ListCanariesRequest
-	46, // 61: firebreak.router.v1.RouterService.ReleaseHold:input_type -> firebreak.router.v1.ReleaseHoldRequest
-	48, // 62: firebreak.router.v1.RouterService.DenyHold:input_type -> firebreak.router.v1.DenyHoldRequest
-	2,  // 63: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
-	6,  // 64: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
-	17, // 65: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
-	28, // 66: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
-	32, // 67: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
-	37, // 68: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
-	35, // 69: firebreak.router.v1.RouterService.Forget:output_type -> firebreak.router.v1.ForgetResponse
-	43, // 70: firebreak.router.v1.RouterService.ListCanaries:output_type -> firebreak.router.v1.ListCanariesResponse
-	47, // 71: firebreak.router.v1.RouterService.ReleaseHold:output_type -> firebreak.router.v1.ReleaseHoldResponse
-	49, // 72: firebreak.router.v1.RouterService.DenyHold:output_type -> firebreak.router.v1.DenyHoldResponse
-	63, // [63:73] is the sub-list for method output_type
-	53, // [53:63] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	56, // 18: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
+	57, // 19: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
+	21, // 20: firebreak.router.v1.WatchResponse.reset:type_name -> firebreak.router.v1.RegionReset
+	25, // 21: firebreak.router.v1.WatchResponse.synced:type_name -> firebreak.router.v1.RegionSynced
+	27, // 22: firebreak.router.v1.WatchResponse.status:type_name -> firebreak.router.v1.RegionStatus
+	26, // 23: firebreak.router.v1.WatchResponse.app_synced:type_name -> firebreak.router.v1.AppSynced
+	22, // 24: firebreak.router.v1.WatchResponse.bookmark:type_name -> firebreak.router.v1.Bookmark
+	24, // 25: firebreak.router.v1.WatchResponse.list:type_name -> firebreak.router.v1.ListStatus
+	23, // 26: firebreak.router.v1.WatchResponse.left:type_name -> firebreak.router.v1.AppLeft
+	19, // 27: firebreak.router.v1.WatchResponse.batch_end:type_name -> firebreak.router.v1.BatchEnd
+	20, // 28: firebreak.router.v1.WatchResponse.held:type_name -> firebreak.router.v1.MachineHeld
+	18, // 29: firebreak.router.v1.WatchResponse.region_list:type_name -> firebreak.router.v1.RegionList
+	30, // 30: firebreak.router.v1.RegionList.regions:type_name -> firebreak.router.v1.RegionInfo
+	52, // 31: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
+	52, // 32: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
+	30, // 33: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
+	52, // 34: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
+	31, // 35: firebreak.router.v1.RegionInfo.transit:type_name -> firebreak.router.v1.Transit
+	30, // 36: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
+	13, // 37: firebreak.router.v1.StatusResponse.edge_reports:type_name -> firebreak.router.v1.EdgeReport
+	55, // 38: firebreak.router.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
+	34, // 39: firebreak.router.v1.StatusResponse.roster:type_name -> firebreak.router.v1.RosterEntry
+	40, // 40: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
+	41, // 41: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
+	39, // 42: firebreak.router.v1.FleetResponse.runway:type_name -> firebreak.router.v1.Runway
+	58, // 43: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
+	59, // 44: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
+	33, // 45: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
+	13, // 46: firebreak.router.v1.Process.edge_report:type_name -> firebreak.router.v1.EdgeReport
+	60, // 47: firebreak.router.v1.Process.certificate:type_name -> firebreak.cluster.v1.Certificate
+	51, // 48: firebreak.router.v1.Trouble.args:type_name -> firebreak.router.v1.Trouble.ArgsEntry
+	42, // 49: firebreak.router.v1.Trouble.steps:type_name -> firebreak.router.v1.Step
+	41, // 50: firebreak.router.v1.Trouble.effects:type_name -> firebreak.router.v1.Trouble
+	45, // 51: firebreak.router.v1.ListCanariesResponse.canaries:type_name -> firebreak.router.v1.Canary
+	46, // 52: firebreak.router.v1.ListCanariesResponse.holds:type_name -> firebreak.router.v1.Hold
+	46, // 53: firebreak.router.v1.ReleaseHoldResponse.holds:type_name -> firebreak.router.v1.Hold
+	46, // 54: firebreak.router.v1.DenyHoldResponse.holds:type_name -> firebreak.router.v1.Hold
+	1,  // 55: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
+	4,  // 56: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
+	8,  // 57: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
+	28, // 58: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
+	32, // 59: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
+	37, // 60: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
+	35, // 61: firebreak.router.v1.RouterService.Forget:input_type -> firebreak.router.v1.ForgetRequest
+	43, // 62: firebreak.router.v1.RouterService.ListCanaries:input_type -> firebreak.router.v1.ListCanariesRequest
+	47, // 63: firebreak.router.v1.RouterService.ReleaseHold:input_type -> firebreak.router.v1.ReleaseHoldRequest
+	49, // 64: firebreak.router.v1.RouterService.DenyHold:input_type -> firebreak.router.v1.DenyHoldRequest
+	2,  // 65: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
+	6,  // 66: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
+	17, // 67: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
+	29, // 68: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
+	33, // 69: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
+	38, // 70: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
+	36, // 71: firebreak.router.v1.RouterService.Forget:output_type -> firebreak.router.v1.ForgetResponse
+	44, // 72: firebreak.router.v1.RouterService.ListCanaries:output_type -> firebreak.router.v1.ListCanariesResponse
+	48, // 73: firebreak.router.v1.RouterService.ReleaseHold:output_type -> firebreak.router.v1.ReleaseHoldResponse
+	50, // 74: firebreak.router.v1.RouterService.DenyHold:output_type -> firebreak.router.v1.DenyHoldResponse
+	65, // [65:75] is the sub-list for method output_type
+	55, // [55:65] is the sub-list for method input_type
+	55, // [55:55] is the sub-list for extension type_name
+	55, // [55:55] is the sub-list for extension extendee
+	0,  // [0:55] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_router_v1_router_proto_init() }
@@ -4314,6 +4404,7 @@ func file_firebreak_router_v1_router_proto_init() {
 		(*WatchResponse_Left)(nil),
 		(*WatchResponse_BatchEnd)(nil),
 		(*WatchResponse_Held)(nil),
+		(*WatchResponse_RegionList)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -4321,7 +4412,7 @@ func file_firebreak_router_v1_router_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_router_v1_router_proto_rawDesc), len(file_firebreak_router_v1_router_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   50,
+			NumMessages:   51,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
