@@ -45,6 +45,9 @@ keeps its configuration and data. If you wrote ROLE.toml yourself, join leaves
 it unchanged and replaces only the certificate. It restores the old certificate
 if the process does not become ready.
 
+An edge's token can name its home region. If the edge has already joined without
+a home, join adds that home to edge.toml and restarts the edge.
+
 --files, --docker, --consul and --nomad also enable the worker daemon, which
 publishes what runs on this host. These flags need a token for a region, unless
 the host already has a region node. Each of them also enables --files. If you
@@ -151,6 +154,9 @@ func printRoles(p *printer, roles []join.Result) error {
 		if r.Address != "" {
 			state += " at " + r.Address
 		}
+		if r.Home != "" {
+			state += " with the home " + r.Home
+		}
 		name := processName(r.Role, r.Region, r.Name)
 		if err := p.line("%s %s (%s)", name, state, r.Config)(); err != nil {
 			return err
@@ -175,8 +181,9 @@ func printRoles(p *printer, roles []join.Result) error {
 const rolesJSON = `
 roles | one object for each role on this host:
   role, fleet, region, name, address, warnings |
+  home | the home region of an edge
   config | path of its configuration file
-  changed | true if the role got a new certificate or address, or the worker daemon a new configuration file
+  changed | true if the role got a new certificate, address or home, or the worker daemon a new configuration file
   ready | true if the process runs and has passed the checks; false if no systemd unit runs it
   run | if 'ready' is false: the command that starts the process
   sources | only for the worker daemon:

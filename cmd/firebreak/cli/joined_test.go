@@ -211,7 +211,8 @@ func TestTokenCommandsRefuseBadInputAndRepeatNoSecret(t *testing.T) {
 	flags := append(newFleet(t).as(identity.Operator), "--node", fleettest.Nowhere(t))
 	for line, want := range map[string]string{
 		"token create":                                    "use --region",
-		"token create --role edge --region iad":           "not both",
+		"token create --role edge --region IAD!":          "IAD!",
+		"token create --role router --region iad":         "not both",
 		"token create --region IAD!":                      "IAD!",
 		"token create --region iad --replace w1 --uses 2": "omit --uses",
 		"token revoke fb1_secretsecret":                   "truncated",

@@ -33,7 +33,7 @@ across a restart.
 With --once, the command exits with 4 if current data from some region is
 missing, and with 5 if no process answers.`,
 		Example: `  firebreak template --example nginx > nginx.conf.tmpl
-  firebreak template nginx.conf.tmpl:- --once
+  firebreak template nginx.conf.tmpl:- --once --home iad
   firebreak template "nginx.conf.tmpl:/etc/nginx/conf.d/firebreak.conf:nginx -s reload" --check "nginx -t"`,
 		RunE: func(c *cobra.Command, args []string) error {
 			if exampleName != "" {
@@ -48,6 +48,9 @@ missing, and with 5 if no process answers.`,
 	flags.StringSliceVar(&job.Apps, "apps", []string{catalog.AllApps}, "apps that the template function 'apps' returns")
 	flags.StringVar(&job.Check, "check", "",
 		"shell command that validates the new file; {} stands for its path. A command without {} runs after the new file has replaced the old one")
+	flags.StringVar(&job.Home, "home", "", "region of this proxy; without one, a bad deploy in any region fails requests here")
+	flags.StringSliceVar(&job.Failover, "failover", nil,
+		`regions, in order, for the traffic that the home cannot serve; "" for none (default all)`)
 	flags.StringVar(&job.Locality, "locality", "", "list machines first if their region has this locality (a label shared by nearby regions)")
 	flags.BoolVar(&job.Once, "once", false, "render once and exit")
 	flags.BoolVar(&job.Partial, "partial", false,

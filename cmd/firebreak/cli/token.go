@@ -32,7 +32,12 @@ func tokenCreateCommand(e *env) *cobra.Command {
 		Long: `Create a join token, and print the command with which a host joins, as a node of
 a region or in another role. That command is the only line on standard output.
 The token is a secret, and is shown only once. If the fleet does not have the
-region yet, it is added.
+region of new nodes yet, it is added.
+
+With --role edge, --region is the home of the edges: they use other regions only
+for traffic that their home cannot serve. Without a home, a bad deploy in any
+region fails requests at the edge. Only the token itself contains the home, so
+'token list' does not show it. Hosts need release 0.5 or later for such a token.
 
 By default, a token for a region or for edges admits any number of hosts for 24
 hours. A token for a router admits one host. A token for a global node admits
@@ -46,7 +51,7 @@ Exits with 1 if the global nodes have no key for issuing certificates, or if
 replace.`,
 		Annotations: jsonhelp.Section(tokenCreateJSON, tokenJSON),
 		Example: `  firebreak token create --region iad
-  firebreak token create --role edge --ttl 30d
+  firebreak token create --role edge --region iad --ttl 30d
   firebreak token create --region iad --replace iad-3`,
 		RunE: func(c *cobra.Command, _ []string) (err error) {
 			if c.Flags().Changed("uses") {
@@ -54,6 +59,10 @@ replace.`,
 			}
 			if order.Role, err = roleOfToken(role, order); err != nil {
 				return exit.With(exit.Usage, err)
+			}
+			if order.Role == config.RoleEdge {
+				order.Home = order.Region
+				order.Region = ""
 			}
 			t, err := admission.CreateToken(c.Context(), e.client, order)
 			if err != nil {
@@ -64,7 +73,7 @@ replace.`,
 		},
 	}, aRouter|aNode)
 	f := c.Flags()
-	f.StringVar(&order.Region, "region", "", "hosts join as nodes of this region")
+	f.StringVar(&order.Region, "region", "", "hosts join as nodes of this region; with --role edge, it is their home")
 	f.StringVar(&role, "role", "", "hosts join in this role: edge, router or global")
 	cmdflag.Offer(c, "role", "edge", "router", "global")
 	cmdflag.Positive(f, &order.TTL, "ttl", 0, "how long the token is valid (default 24h; 1h for a global node)")
@@ -84,7 +93,7 @@ func roleOfToken(flag string, o admission.Order) (config.Role, error) {
 		return "", fmt.Errorf("--role: %w", err)
 	case role == config.RoleRegion && o.Region == "":
 		return "", errors.New("no role given: use --region REGION, or --role edge, router or global")
-	case role != config.RoleRegion && o.Region != "":
+	case role != config.RoleRegion && role != config.RoleEdge && o.Region != "":
 		return "", fmt.Errorf("the role %s belongs to no region: give --region or --role, not both", role)
 	case o.Replace != "" && o.Uses != nil && *o.Uses != 1:
 		return "", errors.New("a token with --replace admits one host: omit --uses")
@@ -100,6 +109,12 @@ func describeToken(p *printer, t admission.Created) {
 		p.note("region %s is new; if that is a typo, run 'firebreak token revoke %s' and 'firebreak region remove %[1]s'",
 			t.Region, t.ID)
 	}
+	if t.UnknownHome {
+		p.note("warning: the fleet has no region %s; if that is a typo, run 'firebreak token revoke %s'", t.Home, t.ID)
+	}
+	if t.Role == string(config.RoleEdge) && t.Home == "" {
+		p.note("warning: this token gives an edge no home, so a bad deploy in any region can fail its requests: add --region REGION")
+	}
 	if t.Replaced > 0 {
 		p.note("the host that had the name %s is revoked", t.Name)
 	}
@@ -112,11 +127,14 @@ func describeToken(p *printer, t admission.Created) {
 	case t.MaxUses == 1:
 		hosts = "one host"
 	}
-	p.note("token %s admits %s to %s until %s; run this line as root on the joining host:", t.ID, hosts, placeOf(t.Token),
+	p.note("token %s admits %s to %s until %s; run this line as root on the joining host:", t.ID, hosts, placeOf(t),
 		utc(t.Expires))
 }
 
-func placeOf(t admission.Token) string {
+func placeOf(t admission.Created) string {
+	if t.Home != "" {
+		return "the role edge with the home " + t.Home
+	}
 	if t.Region != "" {
 		return "region " + t.Region
 	}
@@ -187,6 +205,8 @@ token | the token, with its secret
 command | the command to run on the new host
 new_region | true if the region was new, and was added to the fleet
 replaced | number of hosts that --replace revoked
+home | the home region of edges that join with the token; absent for none
+unknown_home | true if the fleet has no such region
 `
 
 const tokenJSON = `

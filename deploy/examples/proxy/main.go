@@ -1,5 +1,5 @@
 // Command proxy is a reverse proxy in about fifty lines: it sends a request for
-// web.example.com to a machine of the app web, wherever that runs.
+// web.example.com to a machine of the app web, in its home region if possible.
 package main
 
 import (
@@ -19,6 +19,7 @@ func main() {
 	listen := flag.String("listen", "127.0.0.1:8080", "address to listen on")
 	routers := flag.String("routers", "", "comma-separated router addresses (host:port)")
 	apps := flag.String("apps", "", "comma-separated apps to serve")
+	home := flag.String("home", "", "region of this proxy; other regions get only the traffic that it cannot serve")
 	cert := flag.String("cert", "", "client certificate file")
 	key := flag.String("key", "", "private key file")
 	ca := flag.String("ca", "", "file with the fleet's CA certificates")
@@ -30,7 +31,7 @@ func main() {
 	}
 	self, direct := listener.Addr().String(), &http.Client{Transport: &http.Transport{}}
 	c, err := catalog.New(catalog.Config{
-		Routers: strings.Split(*routers, ","), Cert: *cert, Key: *key, CA: *ca, Dir: *dir, Logger: slog.Default(),
+		Routers: strings.Split(*routers, ","), Home: *home, Cert: *cert, Key: *key, CA: *ca, Dir: *dir, Logger: slog.Default(),
 		Alive: func(context.Context) error { // any status will do: the request names no app
 			_, err := direct.Head("http://" + self)
 			return err

@@ -41,6 +41,7 @@ type Config struct {
 	Name     string          // in the edge's certificate; empty means EdgeName
 	Proxies  map[Kind]string // host:port where each listens; empty picks a free one
 	Routers  []string        // host:port that the edge dials, such as a link.Relay's; nil means the routers of the fleet
+	Home     string          // the region of the edge; empty for none
 	Locality string
 	DNS      string             // host:port of the edge's name server; empty picks a free one
 	Change   func(*config.Edge) // changes the edge's configuration; nil for no change
@@ -155,7 +156,7 @@ func (h *Host) writeEdgeConfig() error {
 			Fleet: lab.FleetName, Node: h.cfg.Name, Locality: h.cfg.Locality, Data: h.dataDir(), Admin: h.Admin,
 			TLS: config.TLS{Cert: files.Cert, Key: files.Key, CA: files.CA}, Log: config.Log{Level: "info", Format: "text"},
 		},
-		Routers: h.cfg.Routers, Apps: []string{"*"}, Templates: h.templates, ShortLived: true,
+		Home: h.cfg.Home, Routers: h.cfg.Routers, Apps: []string{"*"}, Templates: h.templates, ShortLived: true,
 		DNS: config.DNS{Listen: h.DNS, Domain: "firebreak.internal", TTL: 1, Rate: 20_000}, XDS: config.XDS{Listen: h.XDS},
 	}
 	if h.cfg.Change != nil {

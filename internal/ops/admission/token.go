@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet/home"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/ops/survey"
@@ -46,6 +48,7 @@ func tokenOf(t *issuerpb.Token) Token {
 type Order struct {
 	Role    config.Role
 	Region  string        // for the role region only
+	Home    string        // for the role edge only; may be empty
 	TTL     time.Duration // zero means 24h, and 1h for a global node
 	Uses    *uint32       // zero for no limit; nil means no limit for regions and edges, and 1 otherwise
 	Replace string        // a name whose holders are revoked; only that name may join, once
@@ -78,6 +81,9 @@ type Created struct {
 	Command   string `json:"command"` // the line to paste
 	NewRegion bool   `json:"new_region"`
 	Replaced  int    `json:"replaced"` // hosts of the name that this call has revoked
+
+	Home        string `json:"home,omitempty"`         // only Text has it, so no list of tokens can show it
+	UnknownHome bool   `json:"unknown_home,omitempty"` // the fleet has no such region
 }
 
 // CreateToken makes a token.
@@ -87,7 +93,7 @@ func CreateToken(ctx context.Context, c *client.Client, o Order) (out Created, e
 		return out, err
 	}
 	kind := token.Token{Fleet: operator.ID().Fleet, Role: o.Role, Region: o.Region}
-	if err := kind.Identity("any").Check(); err != nil {
+	if err := cmp.Or(kind.Identity("any").Check(), home.Check(o.Home)); err != nil {
 		return out, exit.With(exit.Usage, err)
 	}
 	replaced := kind.Identity(o.Replace)
@@ -103,12 +109,23 @@ func CreateToken(ctx context.Context, c *client.Client, o Order) (out Created, e
 		if out.NewRegion, err = isNewRegion(ctx, conn, o.Region); err != nil {
 			return err
 		}
+		if out.UnknownHome, err = isNewRegion(ctx, conn, o.Home); err != nil {
+			return err
+		}
 		reply, err := conn.Issuer().CreateToken(ctx, o.request())
-		out.Token, out.Text, out.Command = tokenOf(reply.GetToken()), reply.GetText(), "firebreak join "+reply.GetText()
-		if err == nil && !isPlainToken(out.Text) {
+		if err != nil {
+			return err
+		}
+		made, err := token.Parse(reply.GetText())
+		if err != nil || !isPlainToken(reply.GetText()) {
 			return fmt.Errorf("%v returned an invalid token", conn.At)
 		}
-		return err
+		made.Home = o.Home // added here, so that a global node of any release will do
+		out.Token = tokenOf(reply.GetToken())
+		out.Home = made.Home
+		out.Text = made.Text()
+		out.Command = "firebreak join " + out.Text
+		return nil
 	})
 	return out, err
 }

@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -18,6 +19,7 @@ import (
 type Plan struct {
 	Role                          config.Role
 	Fleet, Region, Name, Locality string
+	Home                          string // of an edge; may be empty
 	Address                       Address
 
 	// From the issuer.
@@ -34,8 +36,8 @@ var firstPort = map[config.Role]int{
 // heading begins every file that Draft has made.
 const heading = "# Written when this host joined its fleet."
 
-// Draft returns the text of a new configuration file and its values. The text has only keys that
-// the previous release knows too.
+// Draft returns the text of a new configuration file and its values. Without a home, the text has
+// only keys that the previous release knows too.
 func (l Layout) Draft(p Plan) ([]byte, config.File, error) {
 	var t fileText
 	port, local := firstPort[p.Role], p.Address.loopback()
@@ -43,6 +45,7 @@ func (l Layout) Draft(p Plan) ([]byte, config.File, error) {
 	t.key("fleet", p.Fleet)
 	t.key("region", p.Region)
 	t.key("node", p.Name)
+	t.home(p.Home)
 	t.key("locality", p.Locality)
 	t.key("data", l.dataDir(p.Role))
 	t.key("admin", hostPort(local, port+2))
@@ -153,6 +156,24 @@ func (l Layout) Readdress(role config.Role, to Address) ([]byte, config.File, er
 	return t.text, f, err
 }
 
+// AddHome returns the text of an edge's drafted configuration file with the key home, and its values.
+func (l Layout) AddHome(home string) ([]byte, config.File, error) {
+	path := l.ConfigFile(config.RoleEdge)
+	old, err := os.ReadFile(path)
+	if err != nil {
+		return nil, nil, err
+	}
+	first, rest, _ := strings.Cut(string(old), "\n")
+	var t fileText
+	t.line("%s", first)
+	t.home(home)
+	t.text = append(t.text, emptyHome.ReplaceAllString(rest, "")...)
+	f, err := config.Parse(config.RoleEdge, path, t.text)
+	return t.text, f, err
+}
+
+var emptyHome = regexp.MustCompile(`(?m)^[ \t]*home[ \t]*=[ \t]*(""|'').*\n`)
+
 // fileText builds the text of a configuration file.
 type fileText struct{ text []byte }
 
@@ -164,6 +185,12 @@ func (t *fileText) line(format string, args ...any) {
 func (t *fileText) key(name, value string) {
 	if value != "" {
 		t.line("%s = %q", name, value)
+	}
+}
+
+func (t *fileText) home(region string) {
+	if region != "" {
+		t.line("home = %q # releases before 0.5 refuse to start with this key", region)
 	}
 }
 

@@ -37,6 +37,9 @@ func (cfg Config) enrollAgain(ctx context.Context, f config.File) (e Enrolled, e
 			return e, err
 		}
 	}
+	if err := cfg.addHome(ctx, &e); err != nil {
+		return e, err
+	}
 	if why := cfg.whyNewCertificate(ctx, f); why != "" {
 		if len(cfg.Token.Globals) == 0 {
 			return e, fmt.Errorf("%s; %w", why, ErrNoToken)
@@ -71,7 +74,7 @@ func (cfg Config) checkSame(f config.File) error {
 		return exit.Usagef("--locality is %s, but %s says %q: leave out the flag, "+
 			"or change the file and restart the process", cfg.Locality, path, c.Locality)
 	}
-	return nil
+	return cfg.checkSameHome(f)
 }
 
 // readdress returns a new text for the configuration file, and its values, if --address differs from

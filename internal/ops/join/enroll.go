@@ -16,7 +16,7 @@ import (
 // Enrolled is a role that has its files.
 type Enrolled struct {
 	File    config.File
-	Changed bool // it has a new certificate or a new address
+	Changed bool // it has a new certificate, address or home
 
 	undo func(context.Context) error // restores its hand-made certificate; nil if it had none
 }
@@ -86,7 +86,7 @@ func (cfg Config) Plan(ctx context.Context) (p host.Plan, f config.File, err err
 	t := cfg.Token
 	p = host.Plan{
 		Role: t.Role, Fleet: t.Fleet, Region: t.Region, Name: cmp.Or(t.Name, cfg.Name), Locality: cfg.Locality,
-		Generation: "1-0000000000000001", Globals: t.Globals, Routers: t.Globals,
+		Home: t.Home, Generation: "1-0000000000000001", Globals: t.Globals, Routers: t.Globals,
 	}
 	if cfg.Name != "" && cfg.Name != p.Name {
 		return p, nil, exit.Usagef("the token is only for the name %s: leave out --name", t.Name)

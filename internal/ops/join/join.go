@@ -43,10 +43,11 @@ type Result struct {
 	Role     config.Role `json:"role"`
 	Fleet    string      `json:"fleet"`
 	Region   string      `json:"region,omitempty"`
+	Home     string      `json:"home,omitempty"` // of an edge
 	Name     string      `json:"name"`
 	Address  string      `json:"address,omitempty"` // host:port of its gRPC
 	Config   string      `json:"config"`
-	Changed  bool        `json:"changed"`       // it has a new certificate or a new address
+	Changed  bool        `json:"changed"`       // it has a new certificate, address or home
 	Ready    bool        `json:"ready"`         // it runs and has passed the checks
 	Run      string      `json:"run,omitempty"` // the command that starts it, if somebody must start or restart it
 	Warnings []string    `json:"warnings"`
@@ -73,7 +74,7 @@ func Join(ctx context.Context, cfg Config) (Result, error) {
 func Start(ctx context.Context, cfg Config, e Enrolled) (Result, error) {
 	l, role, c := cfg.Layout, cfg.Token.Role, e.File.Shared()
 	r := Result{
-		Role: role, Fleet: c.Fleet, Region: regionOf(e.File), Name: c.Node,
+		Role: role, Fleet: c.Fleet, Region: regionOf(e.File), Home: homeOf(e.File), Name: c.Node,
 		Address: member.AddressesOf(e.File).GetGrpc(),
 		Config:  l.ConfigFile(role), Changed: e.Changed, Warnings: []string{},
 	}

@@ -35,7 +35,7 @@ func TestAllRolesJoinOneHostAndLeaveAgain(t *testing.T) {
 	wantError(t, err, "another program", "TCP port 7401")
 	busy.Close()
 	for _, made := range []token.Token{
-		region, newToken(t, "--role", "global"), newToken(t, "--role", "router"), newToken(t, "--role", "edge"),
+		region, newToken(t, "--role", "global"), newToken(t, "--role", "router"), newToken(t, "--role", "edge", "--region", "iad"),
 	} {
 		if r := h.join(made); !r.Changed || len(r.Warnings) > 0 {
 			t.Errorf("%+v", r)

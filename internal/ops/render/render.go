@@ -19,6 +19,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/home"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
@@ -33,6 +34,8 @@ type Job struct {
 	Templates []string // each FROM:TO or FROM:TO:RELOAD
 	Apps      []string // that the function apps lists
 	Check     string   // shell command that fails for a bad file; empty for none
+	Home      string   // as in catalog.Config
+	Failover  []string // as in catalog.Config
 	Locality  string   // its machines come first; empty for none
 	Once      bool     // render one time, and return
 	Partial   bool     // render although a region is silent
@@ -56,6 +59,12 @@ func (j Job) config() (cfg template.Config, all template.Needs, err error) {
 		if app != catalog.AllApps {
 			errs = append(errs, fleet.App(app).Check())
 		}
+	}
+	if err := home.Check(j.Home); err != nil {
+		errs = append(errs, fmt.Errorf("--home: %w", err))
+	}
+	if err := home.CheckFailover(j.Home, j.Failover); err != nil {
+		errs = append(errs, fmt.Errorf("--failover: %w", err))
 	}
 	if j.Locality != "" {
 		errs = append(errs, fleet.CheckLocality(j.Locality))
@@ -155,7 +164,7 @@ func (j Job) catalog(c *client.Client, cfg template.Config, alive func(context.C
 	files := source.Files()
 	own := catalog.Config{
 		Cert: files.Cert, Key: files.Key, CA: files.CA, Client: "firebreak template", Locality: j.Locality,
-		AllApps: cfg.Apps.All(), Metadata: true,
+		Home: j.Home, Failover: j.Failover, AllApps: cfg.Apps.All(), Metadata: true,
 		Alive: alive, AliveWithin: template.AliveWithin, NoCanary: !j.canary(cfg.Templates), Unlisted: true,
 	}
 	if !j.Once { // the error of one rendering says why no router answers

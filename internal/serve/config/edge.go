@@ -9,12 +9,15 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/home"
 	"github.com/firebreak-dev/firebreak/internal/host/configfile"
 )
 
 // Edge is the configuration of an edge.
 type Edge struct {
 	Common
+	Home       string     `toml:"home,omitempty" aka:"region" doc:"this edge's region; without one, a bad deploy in any region fails requests here"`
+	Failover   *[]string  `toml:"failover" doc:"regions, in order, for the traffic that the home cannot serve; unset means all, [] none"`
 	Routers    []string   `toml:"routers" doc:"gRPC host:port of the routers"`
 	Apps       []string   `toml:"apps" doc:"apps to list in templates and for Envoy, or \"*\" for all; the edge starts watching any other app at its first lookup"`
 	Partial    bool       `toml:"partial" doc:"at startup, write output files and serve Envoy clusters even if a region is unreachable"`
@@ -24,6 +27,14 @@ type Edge struct {
 	XDS        XDS        `toml:"xds"`
 	Metrics    Metrics    `toml:"metrics"`
 	Templates  []Template `toml:"template" doc:"one [[template]] per output file"`
+}
+
+// FailoverList returns the value of failover. It is nil only if the key is not set.
+func (e *Edge) FailoverList() []string {
+	if e.Failover == nil {
+		return nil
+	}
+	return append([]string{}, *e.Failover...)
 }
 
 // DNS configures the name server of an edge.
@@ -84,6 +95,8 @@ func (e *Edge) check() []configfile.Problem {
 	if e.Control != "" {
 		f.add("control", errors.New("an edge has no kill switches: remove this key"))
 	}
+	f.add("home", home.Check(e.Home))
+	f.add("failover", home.CheckFailover(e.Home, e.FailoverList()))
 	if len(e.Routers) == 0 {
 		f.add("routers", errors.New("is missing: an edge needs the addresses of the routers"))
 	}

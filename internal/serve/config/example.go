@@ -40,6 +40,8 @@ func sample(role Role) File {
 		f.Socket, f.Admin, f.Files.Dir = "/run/firebreak/region.sock", "127.0.0.1:7802", "/etc/firebreak/services"
 	case *Edge:
 		c.Node, c.Admin, c.Locality, c.Control = "e1", "127.0.0.1:7702", "us-east", ""
+		f.Home = "iad"
+		f.Failover = &[]string{"ord", "ams"}
 		f.Routers, f.Apps = []string{"203.0.113.1:7601", "203.0.113.2:7601"}, []string{"*"}
 		f.DNS.Listen, f.XDS.Listen = "127.0.0.1:7753", "127.0.0.1:7701"
 		f.Metrics = Metrics{Listen: "0.0.0.0:7703", Advertise: "203.0.113.21:7703"}
@@ -54,7 +56,7 @@ func sample(role Role) File {
 const exampleTLS = "/etc/firebreak/tls"
 
 // edited lists the keys whose example values every fleet must replace.
-var edited = []string{"fleet", "node", "locality", "region", "generation", "globals", "gossip.advertise", "gossip.seeds", "grpc.advertise", "metrics.advertise"}
+var edited = []string{"fleet", "node", "locality", "region", "home", "generation", "globals", "gossip.advertise", "gossip.seeds", "grpc.advertise", "metrics.advertise"}
 
 // Example returns an example file with every key and its description. A process
 // can start with it once the values marked EDIT are replaced.
@@ -82,7 +84,11 @@ func Example(role Role) string {
 		if slices.Contains(edited, f.Key) || role == RoleEdge && f.Key == "routers" {
 			mark = "EDIT: "
 		}
-		fmt.Fprintf(&b, "# %s%s\n%s = %s\n", mark, f.Comment, strings.TrimPrefix(f.Key, table+"."), Render(values[f.Key]))
+		key := strings.TrimPrefix(f.Key, table+".")
+		if f.Key == "failover" { // no value means the same as leaving it out
+			key = "# " + key
+		}
+		fmt.Fprintf(&b, "# %s%s\n%s = %s\n", mark, f.Comment, key, Render(values[f.Key]))
 	}
 	return b.String() + lists.String()
 }

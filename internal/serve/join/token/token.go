@@ -3,6 +3,7 @@
 package token
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base32"
@@ -16,6 +17,7 @@ import (
 	"unicode"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/home"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 )
@@ -35,6 +37,7 @@ type Token struct {
 	Fleet   string
 	Role    config.Role
 	Region  string   // for the role region only
+	Home    string   // for the role edge only; may be empty. The issuer never learns it
 	Name    string   // the only name that may join; empty for any
 	Globals []string // host:port of global nodes, in the order to try
 	Pins    []string // fingerprints of authorities; a global node must have its certificate from one
@@ -79,7 +82,7 @@ func (t Token) Check() error {
 	if _, err := config.ParseRole(string(t.Role)); err != nil {
 		return err
 	}
-	errs := []error{t.Identity("any").Check()}
+	errs := []error{t.Identity("any").Check(), home.Check(t.Home)}
 	if t.Name != "" {
 		errs = append(errs, fleet.Worker(t.Name).Check())
 	}
@@ -106,13 +109,15 @@ var encoding = base32.NewEncoding(alphabet).WithPadding(base32.NoPadding)
 // Text returns the token with its secret. t must pass Check.
 //
 // After the prefix stand, in base 32: the secret; the number of pins in one byte; the pins; fleet,
-// role, region, name and each address, separated by spaces; a CRC-32 of all that.
+// role, region or home, name and each address, separated by spaces; a CRC-32 of all that. A release
+// that knows no homes refuses a token that has one.
 func (t Token) Text() string {
 	b := append(t.Secret[:], byte(len(t.Pins)))
 	for _, pin := range t.Pins {
 		b, _ = hex.AppendDecode(b, []byte(pin)) // Check has decoded it
 	}
-	b = append(b, strings.Join(append([]string{t.Fleet, string(t.Role), t.Region, t.Name}, t.Globals...), " ")...)
+	words := append([]string{t.Fleet, string(t.Role), cmp.Or(t.Region, t.Home), t.Name}, t.Globals...)
+	b = append(b, strings.Join(words, " ")...)
 	return Prefix + encoding.EncodeToString(binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b)))
 }
 
@@ -166,6 +171,10 @@ func decode(b []byte) (t Token, err error) {
 		return Token{}, errDamaged
 	}
 	t.Fleet, t.Role, t.Region, t.Name, t.Globals = words[0], config.Role(words[1]), words[2], words[3], words[4:]
+	if t.Role == config.RoleEdge {
+		t.Home = t.Region
+		t.Region = ""
+	}
 	if t.Check() != nil {
 		return Token{}, errors.New("this release cannot use the token: it may be from a newer release")
 	}
