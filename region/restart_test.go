@@ -213,9 +213,9 @@ func TestStoppedNodeMakesItsMachinesSuspectAndWritesNothing(t *testing.T) {
 	})
 	rows := n.status().GetRows()
 	c.nodes["w1"].stop()
-	eventually(t, "m1 is suspect", func() bool {
+	eventually(t, "m1 is suspect because of a restart", func() bool {
 		got := n.list("web")
-		return len(got) == 1 && got[0].GetSuspect() && got[0].GetRoutable()
+		return len(got) == 1 && got[0].GetSuspect() && got[0].GetRestarting() && got[0].GetRoutable()
 	})
 	if st := n.status(); st.GetRows() != rows || !st.GetFit() {
 		t.Errorf("status = %v rows, ready %v; want %d rows as before, and ready", st.GetRows(), st.GetFit(), rows)

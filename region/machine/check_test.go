@@ -138,12 +138,30 @@ func TestMachinesInEveryStateAreConverted(t *testing.T) {
 	for s := range claim.Ended + 1 {
 		m := table.Machine{Worker: "w1", ID: "m", App: "web", State: s, Why: claim.EndReason(s), Epoch: 1, Addresses: []string{"10.0.0.1"}}
 		v := claim.Resolve([]claim.Row{m.Claim("iad")})[0]
-		a := machine.ToProto(m, v, machine.Facts{Suspect: true, Health: table.HealthRow{Status: claim.Health(min(s, 3))}})
+		a := machine.ToProto(m, v, machine.Facts{Node: machine.NodeDown, Health: table.HealthRow{Status: claim.Health(min(s, 3))}})
 		if want := "MACHINE_STATE_" + strings.ToUpper(s.String()); s != 0 && a.GetState().String() != want {
 			t.Errorf("state %v is told as %v", s, a.GetState())
 		}
 		if a.GetRoutable() != (len(a.GetWhyNot()) == 0) || a.GetCurrent() != (s != claim.Ended) || a.GetSuspect() != (s != claim.Ended) {
 			t.Errorf("state %v: %v", s, a)
+		}
+	}
+}
+
+func TestAMachineIsRestartingOnlyIfNothingElseMakesItSuspect(t *testing.T) {
+	for _, c := range []struct {
+		state claim.State
+		facts machine.Facts
+		want  bool
+	}{
+		{claim.Started, machine.Facts{Node: machine.NodeRestarting}, true},
+		{claim.Started, machine.Facts{Node: machine.NodeRestarting, Draining: true}, false},
+		{claim.Started, machine.Facts{Node: machine.NodeDown}, false},
+		{claim.Started, machine.Facts{}, false},
+		{claim.Ended, machine.Facts{Node: machine.NodeRestarting}, false},
+	} {
+		if got := machine.ToProto(table.Machine{State: c.state}, claim.Verdict{}, c.facts).GetRestarting(); got != c.want {
+			t.Errorf("%v with %+v: restarting is %v", c.state, c.facts, got)
 		}
 	}
 }

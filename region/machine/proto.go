@@ -9,11 +9,21 @@ import (
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
+// NodeState is the state of a worker's node, as another node sees it.
+type NodeState uint8
+
+// A worker's machines are suspect unless its node is up.
+const (
+	NodeUp         NodeState = iota
+	NodeRestarting           // it has stopped in an orderly way, and is expected back
+	NodeDown                 // it is dead, or its restart takes too long
+)
+
 // Facts has what is known about a machine besides the rows with its id.
 type Facts struct {
 	Health      table.HealthRow // zero if there is no row
 	Draining    bool
-	Suspect     bool // the worker's node is dead or restarting
+	Node        NodeState
 	Unconfirmed bool
 }
 
@@ -27,8 +37,9 @@ func ToProto(m table.Machine, v claim.Verdict, f Facts) *regionv1.Machine {
 		Epoch: m.Epoch, MovedTo: m.MovedTo,
 		Health: healthProto(f.Health.Status), HealthSinceUnixMs: f.Health.Since,
 		Current: v.Current, Routable: len(why) == 0, WhyNot: why,
-		Suspect: (f.Suspect || f.Draining) && m.State != claim.Ended, Draining: f.Draining, Contested: v.Contested, Unconfirmed: f.Unconfirmed,
+		Suspect: (f.Node != NodeUp || f.Draining) && m.State != claim.Ended, Draining: f.Draining, Contested: v.Contested, Unconfirmed: f.Unconfirmed,
 	}
+	out.Restarting = out.Suspect && f.Node == NodeRestarting && !f.Draining
 	for _, s := range m.Services {
 		out.Services = append(out.Services, &regionv1.Service{Name: s.Name, Port: s.Port, Protocol: s.Protocol})
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/beat"
 	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
+	"github.com/firebreak-dev/firebreak/region/machine"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
@@ -35,7 +36,7 @@ const pausePerPeer = 8 * time.Millisecond
 type Index interface {
 	Owners() []fleet.Worker
 	Workers() []table.Worker
-	SetSuspects(map[fleet.Worker]bool)
+	SetSuspects(map[fleet.Worker]machine.NodeState)
 }
 
 // Config configures a Tracker. All fields except Metrics are required.
@@ -72,6 +73,19 @@ type observedState struct {
 	since time.Time
 }
 
+// nodeState returns what the peer's state means for the machines of its worker.
+func (o observedState) nodeState() machine.NodeState {
+	switch o.state {
+	case mesh.Alive, mesh.Suspected, mesh.Draining:
+		return machine.NodeUp
+	case mesh.Restarting:
+		if time.Since(o.since) <= restartLimit {
+			return machine.NodeRestarting
+		}
+	}
+	return machine.NodeDown // dead, stopped, or unknown to membership
+}
+
 // New returns a tracker. Call Run to start it.
 func New(cfg Config) *Tracker {
 	return &Tracker{
@@ -101,7 +115,8 @@ func (t *Tracker) PeerChanged(p mesh.Peer, connected bool) {
 	wakeup.Send(t.wake)
 }
 
-// Run updates the suspects after each change, and every second to cover new workers.
+// Run updates the suspects after each change, and every second to cover new workers and restarts
+// that take too long.
 func (t *Tracker) Run(ctx context.Context) error {
 	for changed := true; ; {
 		next := time.Now().Add(min(time.Second, time.Duration(len(t.states))*pausePerPeer))
@@ -145,19 +160,17 @@ func (t *Tracker) stateAge(p mesh.Peer) time.Duration {
 	return 0
 }
 
-func (t *Tracker) suspects() map[fleet.Worker]bool {
+func (t *Tracker) suspects() map[fleet.Worker]machine.NodeState {
 	settled := time.Since(t.cfg.Started) > meetingGrace
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	out := map[fleet.Worker]bool{}
+	out := map[fleet.Worker]machine.NodeState{}
 	for _, w := range t.cfg.Index.Owners() {
 		if w == t.cfg.Self || !settled && !t.everConnected[record.Node(w)] {
 			continue
 		}
-		switch t.states[record.Node(w)].state {
-		case mesh.Alive, mesh.Suspected, mesh.Draining:
-		default: // dead, restarting, or unknown to membership
-			out[w] = true
+		if state := t.states[record.Node(w)].nodeState(); state != machine.NodeUp {
+			out[w] = state
 		}
 	}
 	return out

@@ -10,15 +10,16 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/region/machine"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
 // owners is an index in which these workers have rows.
 type owners []fleet.Worker
 
-func (o owners) Owners() []fleet.Worker          { return o }
-func (owners) Workers() []table.Worker           { return nil }
-func (owners) SetSuspects(map[fleet.Worker]bool) {}
+func (o owners) Owners() []fleet.Worker                       { return o }
+func (owners) Workers() []table.Worker                        { return nil }
+func (owners) SetSuspects(map[fleet.Worker]machine.NodeState) {}
 
 func TestWorkersAreSuspectWhileTheirNodeIsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -41,6 +42,13 @@ func TestWorkersAreSuspectWhileTheirNodeIsDown(t *testing.T) {
 		expect("once a node was met", "dead")
 		time.Sleep(meetingGrace + time.Second)
 		expect("later", "dead", "restarting", "unknown")
+		if got := tracker.suspects(); got["restarting"] != machine.NodeRestarting || got["dead"] != machine.NodeDown {
+			t.Errorf("during the restart: %v", got)
+		}
+		time.Sleep(restartLimit)
+		if got := tracker.suspects(); got["restarting"] != machine.NodeDown {
+			t.Errorf("after the limit of a restart: %v", got)
+		}
 	})
 }
 

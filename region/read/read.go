@@ -26,8 +26,8 @@ import (
 type Index interface {
 	// MachineKeys returns the keys of all rows of one machine.
 	MachineKeys(id fleet.MachineID) []machineindex.Key
-	// Suspect reports whether a worker's node is dead or restarting.
-	Suspect(w fleet.Worker) bool
+	// NodeState returns the state of a worker's node.
+	NodeState(w fleet.Worker) machine.NodeState
 	// Unconfirmed reports whether a row waits for a confirmation of the worker's
 	// daemon.
 	Unconfirmed(k machineindex.Key) bool
@@ -140,7 +140,7 @@ func (v *snapshotReader) machineProto(k machineindex.Key) (*regionv1.Machine, er
 	if !ok {
 		return nil, nil
 	}
-	f := machine.Facts{Suspect: v.Index.Suspect(k.Worker), Unconfirmed: v.Index.Unconfirmed(k)}
+	f := machine.Facts{Node: v.Index.NodeState(k.Worker), Unconfirmed: v.Index.Unconfirmed(k)}
 	if f.Draining, err = v.draining(k.Worker); err != nil {
 		return nil, err
 	}

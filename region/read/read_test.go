@@ -11,6 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
+	"github.com/firebreak-dev/firebreak/region/machine"
 	"github.com/firebreak-dev/firebreak/region/read"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
@@ -21,8 +22,10 @@ type index struct{}
 var keys = []machineindex.Key{{Worker: "w1", ID: "m1"}, {Worker: "w2", ID: "m1"}}
 
 func (index) MachineKeys(fleet.MachineID) []machineindex.Key { return keys }
-func (index) Suspect(w fleet.Worker) bool                    { return w == "w2" }
-func (index) Unconfirmed(k machineindex.Key) bool            { return k.Worker == "w1" }
+func (index) NodeState(w fleet.Worker) machine.NodeState {
+	return map[fleet.Worker]machine.NodeState{"w2": machine.NodeDown}[w]
+}
+func (index) Unconfirmed(k machineindex.Key) bool { return k.Worker == "w1" }
 
 // rows is a store with one snapshot, which has the rows of each table.
 type rows struct {

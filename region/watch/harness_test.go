@@ -251,6 +251,9 @@ func say(ev *regionv1.WatchResponse) string {
 		if e.Machine.GetSuspect() {
 			s += " suspect"
 		}
+		if e.Machine.GetRestarting() {
+			s += " restarting"
+		}
 		if e.Machine.GetContested() {
 			s += " contested"
 		}

@@ -32,6 +32,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
+	"github.com/firebreak-dev/firebreak/region/machine"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
@@ -83,7 +84,7 @@ func New(cfg Config) (*Hub, error) {
 	}
 	h := &Hub{
 		index: index{
-			started: time.Now(), machineIndex: machineindex.New(), workers: map[fleet.Worker]table.Worker{}, suspects: map[fleet.Worker]bool{}, unconfirmed: map[machineindex.Key]bool{},
+			started: time.Now(), machineIndex: machineindex.New(), workers: map[fleet.Worker]table.Worker{}, suspects: map[fleet.Worker]machine.NodeState{}, unconfirmed: map[machineindex.Key]bool{},
 			handoverSince: map[fleet.MachineID]time.Time{}, changedApps: map[fleet.App]bool{},
 		},
 		cfg: cfg, metrics: newMetrics(cfg.Metrics), ready: make(chan struct{}), historyLock: make(chan struct{}, 1), interests: newInterests(),
@@ -265,30 +266,30 @@ func (h *Hub) WaitPosition(ctx context.Context, p store.Position) error {
 
 // SetSuspects sets the workers whose nodes are dead or restarting. It releases h.mu
 // between workers, because the failure of many nodes concerns most machines.
-func (h *Hub) SetSuspects(now map[fleet.Worker]bool) {
+func (h *Hub) SetSuspects(now map[fleet.Worker]machine.NodeState) {
 	h.mu.Lock()
-	changed := map[fleet.Worker]bool{}
+	changed := map[fleet.Worker]machine.NodeState{}
 	maps.Copy(changed, now)
 	for w := range h.suspects {
 		changed[w] = now[w]
 	}
-	maps.DeleteFunc(changed, func(w fleet.Worker, suspect bool) bool { return suspect == h.suspects[w] })
+	maps.DeleteFunc(changed, func(w fleet.Worker, state machine.NodeState) bool { return state == h.suspects[w] })
 	h.mu.Unlock()
-	for w, suspect := range changed {
-		h.setSuspect(w, suspect)
+	for w, state := range changed {
+		h.setSuspect(w, state)
 	}
 }
 
-func (h *Hub) setSuspect(w fleet.Worker, suspect bool) {
+func (h *Hub) setSuspect(w fleet.Worker, state machine.NodeState) {
 	wake := wakeups{}
 	h.mu.Lock()
-	if h.suspects[w] {
+	if was := h.suspects[w]; was != machine.NodeUp {
 		delete(h.suspects, w)
-		h.suspectsSum -= hashWorker(w)
+		h.suspectsSum -= hashSuspect(w, was)
 	}
-	if suspect {
-		h.suspects[w] = true
-		h.suspectsSum += hashWorker(w)
+	if state != machine.NodeUp {
+		h.suspects[w] = state
+		h.suspectsSum += hashSuspect(w, state)
 	}
 	h.queueWorker(w, wake)
 	h.mu.Unlock()

@@ -9,6 +9,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
+	"github.com/firebreak-dev/firebreak/region/machine"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
@@ -23,7 +24,7 @@ type index struct {
 	mu             sync.Mutex // guards the fields below
 	machineIndex   *machineindex.Index
 	workers        map[fleet.Worker]table.Worker
-	suspects       map[fleet.Worker]bool // workers whose nodes are dead or restarting
+	suspects       map[fleet.Worker]machine.NodeState // workers whose nodes are dead or restarting
 	unconfirmed    map[machineindex.Key]bool
 	endTimes       endTimes
 	handoverSince  map[fleet.MachineID]time.Time // open hand-overs, with the time when this node first saw each
@@ -182,7 +183,10 @@ func (x *index) Workers() []table.Worker {
 }
 
 // Suspect reports whether a worker's node is dead or restarting.
-func (x *index) Suspect(w fleet.Worker) bool {
+func (x *index) Suspect(w fleet.Worker) bool { return x.NodeState(w) != machine.NodeUp }
+
+// NodeState returns the state of a worker's node.
+func (x *index) NodeState(w fleet.Worker) machine.NodeState {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.suspects[w]

@@ -8,6 +8,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/region/machine"
 )
 
 // Target is what an interest watches: the machines of an app, a table, or one row of a
@@ -259,4 +260,9 @@ func sumKeys(keys []record.Key) uint64 {
 
 func hashKey(k record.Key) uint64 { return xxh3.HashString(string(k)) }
 
-func hashWorker(w fleet.Worker) uint64 { return xxh3.HashString(string(w)) }
+func hashSuspect(w fleet.Worker, state machine.NodeState) uint64 {
+	if state == machine.NodeRestarting {
+		return xxh3.HashString(string(w) + " restarting")
+	}
+	return xxh3.HashString(string(w))
+}

@@ -18,6 +18,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
+	"github.com/firebreak-dev/firebreak/region/machine"
 	"github.com/firebreak-dev/firebreak/region/read"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
@@ -94,7 +95,7 @@ func (n *node) happen(r *rand.Rand, apps []string) {
 	worker := fleet.Worker("w1")
 	switch r.IntN(8) {
 	case 0:
-		n.hub.SetSuspects(map[fleet.Worker]bool{worker: r.IntN(2) == 0})
+		n.hub.SetSuspects(map[fleet.Worker]machine.NodeState{worker: machine.NodeState(r.IntN(3))})
 	case 1:
 		n.hub.SetUnconfirmed(map[machineindex.Key]bool{{Worker: worker, ID: fleet.MachineID(id)}: r.IntN(2) == 0})
 	case 2:

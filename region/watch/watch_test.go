@@ -20,6 +20,7 @@ import (
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
+	"github.com/firebreak-dev/firebreak/region/machine"
 	"github.com/firebreak-dev/firebreak/region/table"
 	"github.com/firebreak-dev/firebreak/region/watch"
 )
@@ -80,7 +81,7 @@ func TestSuspectContestedAndUnconfirmedAreToldAgain(t *testing.T) {
 	n.put(mach("m1", "web"))
 	c := n.watch(app(1, "web"))
 	c.until(synced)
-	n.hub.SetSuspects(map[fleet.Worker]bool{"w1": true})
+	n.hub.SetSuspects(map[fleet.Worker]machine.NodeState{"w1": machine.NodeDown})
 	got, _ := c.until(says("+m1 suspect"))
 	want(t, got, "+m1 suspect")
 	n.hub.SetSuspects(nil)
@@ -271,9 +272,22 @@ func TestResumeTellsWhoBecameSuspectMeanwhile(t *testing.T) {
 	c := n.watch(app(1, "web"))
 	_, position := c.until(synced)
 	c.end()
-	n.hub.SetSuspects(map[fleet.Worker]bool{"w1": true})
+	n.hub.SetSuspects(map[fleet.Worker]machine.NodeState{"w1": machine.NodeDown})
 	c = n.watch(app(1, "web", position...))
 	got, _ := c.until(synced)
+	want(t, got, "+m1 suspect", "synced")
+}
+
+func TestARestartThatTakesTooLongReachesOpenAndResumedWatches(t *testing.T) {
+	n := start(t, &memory.Disk{})
+	n.put(mach("m1", "web"))
+	n.hub.SetSuspects(map[fleet.Worker]machine.NodeState{"w1": machine.NodeRestarting})
+	c := n.watch(app(1, "web"))
+	c.until(says("+m1 suspect restarting"))
+	_, position := c.until(synced)
+	n.hub.SetSuspects(map[fleet.Worker]machine.NodeState{"w1": machine.NodeDown})
+	c.until(says("+m1 suspect"))
+	got, _ := n.watch(app(1, "web", position...)).until(synced)
 	want(t, got, "+m1 suspect", "synced")
 }
 
@@ -424,7 +438,7 @@ func TestOnlyAChangeOfItsRowSaysWhenAMachineWasCommitted(t *testing.T) {
 	if got := times("+new"); got.GetCommittedUnixUs() != 7_000_500 || got.GetSentUnixUs() == 0 {
 		t.Errorf("a change that was committed at 7000 ms has the times %v", got)
 	}
-	n.hub.SetSuspects(map[fleet.Worker]bool{"w2": true})
+	n.hub.SetSuspects(map[fleet.Worker]machine.NodeState{"w2": machine.NodeDown})
 	if ev := c.next(); ev.GetMachine().GetId() != "new" || ev.GetTimes() != nil {
 		t.Errorf("its worker became suspect: %v", ev)
 	}
