@@ -173,7 +173,7 @@ func receive(ctx context.Context, stream watchStream, messages chan<- *routerv1.
 }
 
 // listRegions regularly asks for the locality of each region, and whether it is being drained.
-// Only the ranks of endpoints depend on it.
+// Routers of release 0.4 and older do not send that on the stream.
 func listRegions(ctx context.Context, router routerv1.RouterServiceClient, out chan<- []*routerv1.RegionInfo) error {
 	for {
 		call, cancel := context.WithTimeout(ctx, listTime)
@@ -241,6 +241,9 @@ func (c *Client) drive(ctx context.Context, requests chan<- []*routerv1.WatchReq
 				c.cfg.Logger.Info("receiving machines from a router", "client", c.cfg.Client)
 			}
 			c.step(r, msg, messages)
+			if r.sendsList {
+				regions = nil // this stops the polling, whose answer may be older than the stream
+			}
 		case <-save.C:
 			checks.save()
 		case <-pace.over:

@@ -22,6 +22,7 @@ type requester struct {
 	confirm   bool                   // the router waits for a confirmation that is not queued yet
 	answered  bool                   // the router has sent a message
 	sendsAll  bool                   // the router watches all apps for this stream
+	sendsList bool                   // the router sends the settings of the regions on this stream
 	toRemove  map[string]struct{}    // requested by name, and not wanted by name
 	forgotten [2]map[string]struct{} // removed in this period of expireEvery, and in the one before
 }
@@ -46,6 +47,7 @@ func newRequester(c *Client) *requester {
 		Client: c.cfg.Client, Ring: c.cfg.Ring, Position: c.core.Position(apps, maxPositions), AllApps: c.cfg.AllApps,
 		Answers: !c.cfg.NoCanary, Checks: c.cfg.Alive != nil, AnswerWithinMs: uint32((c.cfg.AliveWithin + time.Millisecond - 1).Milliseconds()),
 	}
+	hello.RegionList = true
 	r.queue = append(r.queue, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Hello{Hello: hello}})
 	for _, app := range apps {
 		r.add(app)
@@ -100,6 +102,7 @@ func (r *requester) accepts(msg *routerv1.WatchResponse) bool {
 			cfg.Logger.Warn("the router runs an older release that cannot list all apps: upgrade it, or list the apps by name")
 		}
 	}
+	r.sendsList = r.sendsList || msg.GetRegionList() != nil
 	r.confirm = r.confirm || msg.GetConfirm()
 	_, now := r.forgotten[0][msg.GetApp()]
 	_, before := r.forgotten[1][msg.GetApp()]

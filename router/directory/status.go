@@ -17,6 +17,7 @@ type AppStatus struct {
 	Braked   bool           // the brake holds the app's withdrawal
 	Missing  bool           // the last snapshot lacked the app, and the region has not confirmed that it is gone
 	Draining bool           // the region is being drained
+	HomeOnly bool           // only proxies whose home is the region use its machines
 	Locality string
 	Part     coverage.Part
 }

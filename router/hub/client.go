@@ -50,6 +50,7 @@ type Client struct {
 	subscribed func()
 
 	session    *watch.Session
+	regionList regionList
 	feeds      map[fleet.Region]*Feed            // those that it has joined
 	untold     []*Feed                           // those of them whose callers have not heard of the latest subscriptions
 	events     []watch.Event                     // a buffer, kept until the next Tick
@@ -87,6 +88,8 @@ func (h *Hub) Join(conn Connection) *Client {
 	if c.inbox.allApps {
 		c.session.BeginAllApps()
 	}
+	c.regionList.wanted = conn.Hello.GetRegionList()
+	c.sendRegionList()
 	c.sendRegionStates()
 	c.updateAllApps()
 	return c
@@ -138,6 +141,7 @@ func (c *Client) Tick() error {
 	if err := c.applyDenials(); err != nil {
 		return err
 	}
+	c.sendRegionList() // a drain may have expired
 	c.sendRegionStates()
 	c.updateAllApps()
 	return nil
@@ -168,7 +172,11 @@ func (c *Client) applyDenials() error {
 // Step returns the messages to send now. If more is true, the caller calls it again without
 // waiting for Connection.Wake.
 func (c *Client) Step() (messages []*routerv1.WatchResponse, more bool) {
-	for _, p := range c.inbox.takeChanges() {
+	changes := c.inbox.takeChanges()
+	if slices.ContainsFunc(changes, func(p directoryChange) bool { return p.app == "" }) {
+		c.sendRegionList()
+	}
+	for _, p := range changes {
 		c.recheck(p)
 	}
 	batch := c.tryBatch()

@@ -26,6 +26,8 @@ type router struct {
 	feed   *hub.Feed
 	denied []string
 	empty  bool // the directory proves that the region has no app
+
+	draining, homeOnly bool
 }
 
 func newRouter(t *testing.T) *router {
@@ -45,6 +47,8 @@ func (*router) ListAge() time.Duration        { return 0 }
 
 func (r *router) AppStatus(region fleet.Region, app fleet.App) (directory.AppStatus, bool) {
 	status := directory.AppStatus{Region: region, Part: coverage.Part{Region: region, State: coverage.PrunedStale}}
+	status.Draining = r.draining
+	status.HomeOnly = r.homeOnly
 	if r.empty {
 		status.Part.State = coverage.Pruned
 	} else if app == "web" {

@@ -310,6 +310,11 @@ func (s *Session) send(app fleet.App, region fleet.Region, resp *routerv1.WatchR
 	s.out = append(s.out, resp)
 }
 
+// SendRegionList sends the settings of all regions.
+func (s *Session) SendRegionList(list *routerv1.RegionList) {
+	s.send("", "", &routerv1.WatchResponse{Event: &routerv1.WatchResponse_RegionList{RegionList: list}})
+}
+
 // UpdateListAge sets the time since a global node last confirmed the list of regions,
 // negative for never. It tells the client if the list became current or outdated.
 func (s *Session) UpdateListAge(age time.Duration) {

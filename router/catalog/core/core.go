@@ -156,6 +156,9 @@ func (c *Core) Step(resp *routerv1.WatchResponse, now time.Time) {
 		if st := resp.GetStatus(); st != nil {
 			c.setRegionState(st.GetCoverage(), now)
 		}
+		if l := resp.GetRegionList(); l != nil {
+			c.Regions(l.GetRegions())
+		}
 		if l := resp.GetList(); l.GetCurrent() {
 			c.setListOutdated(time.Time{})
 		} else if l != nil {

@@ -1,0 +1,22 @@
+package catalog_test
+
+import (
+	"testing"
+
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/catalog"
+)
+
+// The router's ListRegions has no region, so only the stream can report the drain.
+func TestADrainOnTheStreamTakesEffect(t *testing.T) {
+	e := newEdge(t)
+	r := e.router("r1", machine("1"), live, synced(true))
+	c, _ := start(t, catalog.Config{Routers: []string{r.addr}, TLS: e.tls()})
+	for _, draining := range []bool{true, false} {
+		list := &routerv1.RegionList{Regions: []*routerv1.RegionInfo{{Region: "iad", Locality: "us", Draining: draining}}}
+		r.say(&routerv1.WatchResponse{Event: &routerv1.WatchResponse_RegionList{RegionList: list}})
+		until(t, c, "the endpoint has its region's settings", func(v catalog.View) bool {
+			return len(v.Endpoints) == 1 && v.Endpoints[0].Suspect == draining && v.Endpoints[0].Locality == "us"
+		})
+	}
+}

@@ -1,0 +1,44 @@
+package hub
+
+import (
+	"slices"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+)
+
+// regionList is the state of a client's RegionList events.
+type regionList struct {
+	wanted bool
+	sent   []regionSettings
+}
+
+// regionSettings are the properties of a region that decide which proxies use its machines.
+type regionSettings struct {
+	region             fleet.Region
+	locality           string
+	draining, homeOnly bool
+}
+
+// sendRegionList sends the settings of all regions, if the client wants them and they have changed.
+// A router that has no directory yet sends nothing, so the client keeps what it knows.
+func (c *Client) sendRegionList() {
+	if !c.regionList.wanted {
+		return
+	}
+	var current []regionSettings
+	for _, st := range c.appStatuses("") {
+		current = append(current, regionSettings{st.Region, st.Locality, st.Draining, st.HomeOnly})
+	}
+	if slices.Equal(current, c.regionList.sent) {
+		return
+	}
+	c.regionList.sent = current
+	list := &routerv1.RegionList{}
+	for _, s := range current {
+		list.Regions = append(list.Regions, &routerv1.RegionInfo{
+			Region: string(s.region), Locality: s.locality, Draining: s.draining, HomeOnly: s.homeOnly,
+		})
+	}
+	c.session.SendRegionList(list)
+}
