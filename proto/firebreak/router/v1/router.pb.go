@@ -812,12 +812,13 @@ type WatchHello struct {
 	// message is a bookmark of "*", but from older routers, which ignore this field.
 	AllApps bool `protobuf:"varint,4,opt,name=all_apps,json=allApps,proto3" json:"all_apps,omitempty"`
 	// The client answers each batch_end: docs/reference/canary.md.
-	Answers        bool   `protobuf:"varint,5,opt,name=answers,proto3" json:"answers,omitempty"`
-	AnswerWithinMs uint32 `protobuf:"varint,6,opt,name=answer_within_ms,json=answerWithinMs,proto3" json:"answer_within_ms,omitempty"` // zero means 250; more than 5000 means 5000
-	Checks         bool   `protobuf:"varint,7,opt,name=checks,proto3" json:"checks,omitempty"`                                         // it tests its proxy before it answers; only such clients are canaries
-	Newest         bool   `protobuf:"varint,8,opt,name=newest,proto3" json:"newest,omitempty"`                                         // send each change at once, also a held one: for tools of operators, not for proxies
-	Home           string `protobuf:"bytes,9,opt,name=home,proto3" json:"home,omitempty"`                                              // the region of the proxy; empty for none
-	RegionList     bool   `protobuf:"varint,10,opt,name=region_list,json=regionList,proto3" json:"region_list,omitempty"`              // send RegionList events; older routers ignore this field
+	Answers        bool     `protobuf:"varint,5,opt,name=answers,proto3" json:"answers,omitempty"`
+	AnswerWithinMs uint32   `protobuf:"varint,6,opt,name=answer_within_ms,json=answerWithinMs,proto3" json:"answer_within_ms,omitempty"` // zero means 250; more than 5000 means 5000
+	Checks         bool     `protobuf:"varint,7,opt,name=checks,proto3" json:"checks,omitempty"`                                         // it tests its proxy before it answers; only such clients are canaries
+	Newest         bool     `protobuf:"varint,8,opt,name=newest,proto3" json:"newest,omitempty"`                                         // send each change at once, also a held one: for tools of operators, not for proxies
+	Home           string   `protobuf:"bytes,9,opt,name=home,proto3" json:"home,omitempty"`                                              // the region of the proxy; empty for none
+	Failover       *Regions `protobuf:"bytes,12,opt,name=failover,proto3" json:"failover,omitempty"`                                     // as in Place
+	RegionList     bool     `protobuf:"varint,10,opt,name=region_list,json=regionList,proto3" json:"region_list,omitempty"`              // send RegionList events; older routers ignore this field
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -915,6 +916,13 @@ func (x *WatchHello) GetHome() string {
 	return ""
 }
 
+func (x *WatchHello) GetFailover() *Regions {
+	if x != nil {
+		return x.Failover
+	}
+	return nil
+}
+
 func (x *WatchHello) GetRegionList() bool {
 	if x != nil {
 		return x.RegionList
@@ -926,8 +934,9 @@ func (x *WatchHello) GetRegionList() bool {
 // batch_end. A late answer counts.
 type BatchAnswer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Batch         uint64                 `protobuf:"varint,1,opt,name=batch,proto3" json:"batch,omitempty"`
-	Failure       string                 `protobuf:"bytes,2,opt,name=failure,proto3" json:"failure,omitempty"` // why the proxy does not work; empty if it does
+	Batch         uint64                 `protobuf:"varint,1,opt,name=batch,proto3" json:"batch,omitempty"`         // zero if the client only reports a new value of unchecked
+	Failure       string                 `protobuf:"bytes,2,opt,name=failure,proto3" json:"failure,omitempty"`      // why the proxy does not work; empty if it does
+	Unchecked     bool                   `protobuf:"varint,3,opt,name=unchecked,proto3" json:"unchecked,omitempty"` // the client has no proxy to test now, so it is no canary
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -974,6 +983,13 @@ func (x *BatchAnswer) GetFailure() string {
 		return x.Failure
 	}
 	return ""
+}
+
+func (x *BatchAnswer) GetUnchecked() bool {
+	if x != nil {
+		return x.Unchecked
+	}
+	return false
 }
 
 type Goodbye struct {
@@ -3480,7 +3496,8 @@ type Canary struct {
 	AnswerTimeUs   int64                  `protobuf:"varint,4,opt,name=answer_time_us,json=answerTimeUs,proto3" json:"answer_time_us,omitempty"`       // usual time of its answers
 	AnswerWithinMs int64                  `protobuf:"varint,5,opt,name=answer_within_ms,json=answerWithinMs,proto3" json:"answer_within_ms,omitempty"` // as its hello says
 	Failure        string                 `protobuf:"bytes,6,opt,name=failure,proto3" json:"failure,omitempty"`                                        // of its last answer; empty for none
-	Checks         bool                   `protobuf:"varint,7,opt,name=checks,proto3" json:"checks,omitempty"`                                         // as its hello says; without a check it is no canary
+	Checks         bool                   `protobuf:"varint,7,opt,name=checks,proto3" json:"checks,omitempty"`                                         // it tests a proxy now; otherwise it is no canary
+	Home           string                 `protobuf:"bytes,8,opt,name=home,proto3" json:"home,omitempty"`                                              // as its hello says
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -3562,6 +3579,13 @@ func (x *Canary) GetChecks() bool {
 		return x.Checks
 	}
 	return false
+}
+
+func (x *Canary) GetHome() string {
+	if x != nil {
+		return x.Home
+	}
+	return ""
 }
 
 // Hold is a row that proxies got and have not answered for, while its app waits in its region.
@@ -3940,7 +3964,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x06answer\x18\x06 \x01(\v2 .firebreak.router.v1.BatchAnswerH\x00R\x06answer\x128\n" +
 	"\agoodbye\x18\a \x01(\v2\x1c.firebreak.router.v1.GoodbyeH\x00R\agoodbye\x12G\n" +
 	"\fconfirmation\x18\b \x01(\v2!.firebreak.router.v1.ConfirmationH\x00R\fconfirmationB\x06\n" +
-	"\x04part\"\x98\x02\n" +
+	"\x04part\"\xd2\x02\n" +
 	"\n" +
 	"WatchHello\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x12\n" +
@@ -3951,13 +3975,15 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x10answer_within_ms\x18\x06 \x01(\rR\x0eanswerWithinMs\x12\x16\n" +
 	"\x06checks\x18\a \x01(\bR\x06checks\x12\x16\n" +
 	"\x06newest\x18\b \x01(\bR\x06newest\x12\x12\n" +
-	"\x04home\x18\t \x01(\tR\x04home\x12\x1f\n" +
+	"\x04home\x18\t \x01(\tR\x04home\x128\n" +
+	"\bfailover\x18\f \x01(\v2\x1c.firebreak.router.v1.RegionsR\bfailover\x12\x1f\n" +
 	"\vregion_list\x18\n" +
 	" \x01(\bR\n" +
-	"regionList\"=\n" +
+	"regionList\"[\n" +
 	"\vBatchAnswer\x12\x14\n" +
 	"\x05batch\x18\x01 \x01(\x04R\x05batch\x12\x18\n" +
-	"\afailure\x18\x02 \x01(\tR\afailure\"\t\n" +
+	"\afailure\x18\x02 \x01(\tR\afailure\x12\x1c\n" +
+	"\tunchecked\x18\x03 \x01(\bR\tunchecked\"\t\n" +
 	"\aGoodbye\"\x0e\n" +
 	"\fConfirmation\"\xde\x03\n" +
 	"\n" +
@@ -4161,7 +4187,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x06router\x18\x01 \x01(\tR\x06router\x12\x10\n" +
 	"\x03off\x18\x02 \x01(\bR\x03off\x127\n" +
 	"\bcanaries\x18\x03 \x03(\v2\x1b.firebreak.router.v1.CanaryR\bcanaries\x12/\n" +
-	"\x05holds\x18\x04 \x03(\v2\x19.firebreak.router.v1.HoldR\x05holds\"\xd6\x01\n" +
+	"\x05holds\x18\x04 \x03(\v2\x19.firebreak.router.v1.HoldR\x05holds\"\xea\x01\n" +
 	"\x06Canary\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12 \n" +
@@ -4169,7 +4195,8 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x0eanswer_time_us\x18\x04 \x01(\x03R\fanswerTimeUs\x12(\n" +
 	"\x10answer_within_ms\x18\x05 \x01(\x03R\x0eanswerWithinMs\x12\x18\n" +
 	"\afailure\x18\x06 \x01(\tR\afailure\x12\x16\n" +
-	"\x06checks\x18\a \x01(\bR\x06checks\"\xe2\x01\n" +
+	"\x06checks\x18\a \x01(\bR\x06checks\x12\x12\n" +
+	"\x04home\x18\b \x01(\tR\x04home\"\xe2\x01\n" +
 	"\x04Hold\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x16\n" +
 	"\x06worker\x18\x02 \x01(\tR\x06worker\x12\x18\n" +
@@ -4304,72 +4331,73 @@ var file_firebreak_router_v1_router_proto_depIdxs = []int32{
 	10, // 11: firebreak.router.v1.WatchRequest.answer:type_name -> firebreak.router.v1.BatchAnswer
 	11, // 12: firebreak.router.v1.WatchRequest.goodbye:type_name -> firebreak.router.v1.Goodbye
 	12, // 13: firebreak.router.v1.WatchRequest.confirmation:type_name -> firebreak.router.v1.Confirmation
-	55, // 14: firebreak.router.v1.EdgeReport.facts:type_name -> firebreak.cluster.v1.Facts
-	14, // 15: firebreak.router.v1.EdgeReport.place:type_name -> firebreak.router.v1.Place
-	15, // 16: firebreak.router.v1.EdgeReport.spills:type_name -> firebreak.router.v1.Spill
-	5,  // 17: firebreak.router.v1.Place.failover:type_name -> firebreak.router.v1.Regions
-	56, // 18: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
-	57, // 19: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
-	21, // 20: firebreak.router.v1.WatchResponse.reset:type_name -> firebreak.router.v1.RegionReset
-	25, // 21: firebreak.router.v1.WatchResponse.synced:type_name -> firebreak.router.v1.RegionSynced
-	27, // 22: firebreak.router.v1.WatchResponse.status:type_name -> firebreak.router.v1.RegionStatus
-	26, // 23: firebreak.router.v1.WatchResponse.app_synced:type_name -> firebreak.router.v1.AppSynced
-	22, // 24: firebreak.router.v1.WatchResponse.bookmark:type_name -> firebreak.router.v1.Bookmark
-	24, // 25: firebreak.router.v1.WatchResponse.list:type_name -> firebreak.router.v1.ListStatus
-	23, // 26: firebreak.router.v1.WatchResponse.left:type_name -> firebreak.router.v1.AppLeft
-	19, // 27: firebreak.router.v1.WatchResponse.batch_end:type_name -> firebreak.router.v1.BatchEnd
-	20, // 28: firebreak.router.v1.WatchResponse.held:type_name -> firebreak.router.v1.MachineHeld
-	18, // 29: firebreak.router.v1.WatchResponse.region_list:type_name -> firebreak.router.v1.RegionList
-	30, // 30: firebreak.router.v1.RegionList.regions:type_name -> firebreak.router.v1.RegionInfo
-	52, // 31: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
-	52, // 32: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
-	30, // 33: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	52, // 34: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
-	31, // 35: firebreak.router.v1.RegionInfo.transit:type_name -> firebreak.router.v1.Transit
-	30, // 36: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	13, // 37: firebreak.router.v1.StatusResponse.edge_reports:type_name -> firebreak.router.v1.EdgeReport
-	55, // 38: firebreak.router.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
-	34, // 39: firebreak.router.v1.StatusResponse.roster:type_name -> firebreak.router.v1.RosterEntry
-	40, // 40: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
-	41, // 41: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
-	39, // 42: firebreak.router.v1.FleetResponse.runway:type_name -> firebreak.router.v1.Runway
-	58, // 43: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
-	59, // 44: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
-	33, // 45: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
-	13, // 46: firebreak.router.v1.Process.edge_report:type_name -> firebreak.router.v1.EdgeReport
-	60, // 47: firebreak.router.v1.Process.certificate:type_name -> firebreak.cluster.v1.Certificate
-	51, // 48: firebreak.router.v1.Trouble.args:type_name -> firebreak.router.v1.Trouble.ArgsEntry
-	42, // 49: firebreak.router.v1.Trouble.steps:type_name -> firebreak.router.v1.Step
-	41, // 50: firebreak.router.v1.Trouble.effects:type_name -> firebreak.router.v1.Trouble
-	45, // 51: firebreak.router.v1.ListCanariesResponse.canaries:type_name -> firebreak.router.v1.Canary
-	46, // 52: firebreak.router.v1.ListCanariesResponse.holds:type_name -> firebreak.router.v1.Hold
-	46, // 53: firebreak.router.v1.ReleaseHoldResponse.holds:type_name -> firebreak.router.v1.Hold
-	46, // 54: firebreak.router.v1.DenyHoldResponse.holds:type_name -> firebreak.router.v1.Hold
-	1,  // 55: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
-	4,  // 56: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
-	8,  // 57: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
-	28, // 58: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
-	32, // 59: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
-	37, // 60: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
-	35, // 61: firebreak.router.v1.RouterService.Forget:input_type -> firebreak.router.v1.ForgetRequest
-	43, // 62: firebreak.router.v1.RouterService.ListCanaries:input_type -> firebreak.router.v1.ListCanariesRequest
-	47, // 63: firebreak.router.v1.RouterService.ReleaseHold:input_type -> firebreak.router.v1.ReleaseHoldRequest
-	49, // 64: firebreak.router.v1.RouterService.DenyHold:input_type -> firebreak.router.v1.DenyHoldRequest
-	2,  // 65: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
-	6,  // 66: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
-	17, // 67: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
-	29, // 68: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
-	33, // 69: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
-	38, // 70: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
-	36, // 71: firebreak.router.v1.RouterService.Forget:output_type -> firebreak.router.v1.ForgetResponse
-	44, // 72: firebreak.router.v1.RouterService.ListCanaries:output_type -> firebreak.router.v1.ListCanariesResponse
-	48, // 73: firebreak.router.v1.RouterService.ReleaseHold:output_type -> firebreak.router.v1.ReleaseHoldResponse
-	50, // 74: firebreak.router.v1.RouterService.DenyHold:output_type -> firebreak.router.v1.DenyHoldResponse
-	65, // [65:75] is the sub-list for method output_type
-	55, // [55:65] is the sub-list for method input_type
-	55, // [55:55] is the sub-list for extension type_name
-	55, // [55:55] is the sub-list for extension extendee
-	0,  // [0:55] is the sub-list for field type_name
+	5,  // 14: firebreak.router.v1.WatchHello.failover:type_name -> firebreak.router.v1.Regions
+	55, // 15: firebreak.router.v1.EdgeReport.facts:type_name -> firebreak.cluster.v1.Facts
+	14, // 16: firebreak.router.v1.EdgeReport.place:type_name -> firebreak.router.v1.Place
+	15, // 17: firebreak.router.v1.EdgeReport.spills:type_name -> firebreak.router.v1.Spill
+	5,  // 18: firebreak.router.v1.Place.failover:type_name -> firebreak.router.v1.Regions
+	56, // 19: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
+	57, // 20: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
+	21, // 21: firebreak.router.v1.WatchResponse.reset:type_name -> firebreak.router.v1.RegionReset
+	25, // 22: firebreak.router.v1.WatchResponse.synced:type_name -> firebreak.router.v1.RegionSynced
+	27, // 23: firebreak.router.v1.WatchResponse.status:type_name -> firebreak.router.v1.RegionStatus
+	26, // 24: firebreak.router.v1.WatchResponse.app_synced:type_name -> firebreak.router.v1.AppSynced
+	22, // 25: firebreak.router.v1.WatchResponse.bookmark:type_name -> firebreak.router.v1.Bookmark
+	24, // 26: firebreak.router.v1.WatchResponse.list:type_name -> firebreak.router.v1.ListStatus
+	23, // 27: firebreak.router.v1.WatchResponse.left:type_name -> firebreak.router.v1.AppLeft
+	19, // 28: firebreak.router.v1.WatchResponse.batch_end:type_name -> firebreak.router.v1.BatchEnd
+	20, // 29: firebreak.router.v1.WatchResponse.held:type_name -> firebreak.router.v1.MachineHeld
+	18, // 30: firebreak.router.v1.WatchResponse.region_list:type_name -> firebreak.router.v1.RegionList
+	30, // 31: firebreak.router.v1.RegionList.regions:type_name -> firebreak.router.v1.RegionInfo
+	52, // 32: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
+	52, // 33: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
+	30, // 34: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
+	52, // 35: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
+	31, // 36: firebreak.router.v1.RegionInfo.transit:type_name -> firebreak.router.v1.Transit
+	30, // 37: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
+	13, // 38: firebreak.router.v1.StatusResponse.edge_reports:type_name -> firebreak.router.v1.EdgeReport
+	55, // 39: firebreak.router.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
+	34, // 40: firebreak.router.v1.StatusResponse.roster:type_name -> firebreak.router.v1.RosterEntry
+	40, // 41: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
+	41, // 42: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
+	39, // 43: firebreak.router.v1.FleetResponse.runway:type_name -> firebreak.router.v1.Runway
+	58, // 44: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
+	59, // 45: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
+	33, // 46: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
+	13, // 47: firebreak.router.v1.Process.edge_report:type_name -> firebreak.router.v1.EdgeReport
+	60, // 48: firebreak.router.v1.Process.certificate:type_name -> firebreak.cluster.v1.Certificate
+	51, // 49: firebreak.router.v1.Trouble.args:type_name -> firebreak.router.v1.Trouble.ArgsEntry
+	42, // 50: firebreak.router.v1.Trouble.steps:type_name -> firebreak.router.v1.Step
+	41, // 51: firebreak.router.v1.Trouble.effects:type_name -> firebreak.router.v1.Trouble
+	45, // 52: firebreak.router.v1.ListCanariesResponse.canaries:type_name -> firebreak.router.v1.Canary
+	46, // 53: firebreak.router.v1.ListCanariesResponse.holds:type_name -> firebreak.router.v1.Hold
+	46, // 54: firebreak.router.v1.ReleaseHoldResponse.holds:type_name -> firebreak.router.v1.Hold
+	46, // 55: firebreak.router.v1.DenyHoldResponse.holds:type_name -> firebreak.router.v1.Hold
+	1,  // 56: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
+	4,  // 57: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
+	8,  // 58: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
+	28, // 59: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
+	32, // 60: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
+	37, // 61: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
+	35, // 62: firebreak.router.v1.RouterService.Forget:input_type -> firebreak.router.v1.ForgetRequest
+	43, // 63: firebreak.router.v1.RouterService.ListCanaries:input_type -> firebreak.router.v1.ListCanariesRequest
+	47, // 64: firebreak.router.v1.RouterService.ReleaseHold:input_type -> firebreak.router.v1.ReleaseHoldRequest
+	49, // 65: firebreak.router.v1.RouterService.DenyHold:input_type -> firebreak.router.v1.DenyHoldRequest
+	2,  // 66: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
+	6,  // 67: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
+	17, // 68: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
+	29, // 69: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
+	33, // 70: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
+	38, // 71: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
+	36, // 72: firebreak.router.v1.RouterService.Forget:output_type -> firebreak.router.v1.ForgetResponse
+	44, // 73: firebreak.router.v1.RouterService.ListCanaries:output_type -> firebreak.router.v1.ListCanariesResponse
+	48, // 74: firebreak.router.v1.RouterService.ReleaseHold:output_type -> firebreak.router.v1.ReleaseHoldResponse
+	50, // 75: firebreak.router.v1.RouterService.DenyHold:output_type -> firebreak.router.v1.DenyHoldResponse
+	66, // [66:76] is the sub-list for method output_type
+	56, // [56:66] is the sub-list for method input_type
+	56, // [56:56] is the sub-list for extension type_name
+	56, // [56:56] is the sub-list for extension extendee
+	0,  // [0:56] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_router_v1_router_proto_init() }
