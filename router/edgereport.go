@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
@@ -26,6 +27,8 @@ const (
 	maxAlarmBytes   = 1 << 10
 	maxNameBytes    = 256
 	maxVersionBytes = 64
+	maxWordBytes    = 64 // of the name of an app, region or host
+	maxPlaceNames   = 128
 	maxReportsBytes = 256 << 10 // of the whole reports in one status; the other edges are only named
 )
 
@@ -107,6 +110,10 @@ func boundedReport(ctx context.Context, r *routerv1.EdgeReport) *routerv1.EdgeRe
 		Name: id.Name, Version: printable.Clip(r.GetVersion(), maxVersionBytes), CertificateEndsUnixMs: r.GetCertificateEndsUnixMs(),
 		NotReady: r.GetNotReady(), Permanent: r.GetPermanent(), MapAgeMs: max(0, r.GetMapAgeMs()), Metrics: printable.Clip(r.GetMetrics(), maxNameBytes),
 	}
+	out.Place = boundedPlace(r.GetPlace())
+	for _, s := range r.GetSpills()[:min(len(r.GetSpills()), endpoint.MaxSpills)] {
+		out.Spills = append(out.Spills, &routerv1.Spill{App: printable.Clip(s.GetApp(), maxWordBytes), Percent: min(s.GetPercent(), 100)})
+	}
 	if from, ok := peer.FromContext(ctx); ok {
 		out.Metrics = health.WithHost(out.Metrics, from.Addr.String())
 	}
@@ -117,6 +124,26 @@ func boundedReport(ctx context.Context, r *routerv1.EdgeReport) *routerv1.EdgeRe
 	}
 	out.Alarms, out.AlarmKinds = alarms.Texts(), alarms.Kinds()
 	return out
+}
+
+// boundedPlace returns a client's place within the limits.
+func boundedPlace(reported *routerv1.Place) *routerv1.Place {
+	if reported == nil {
+		return nil
+	}
+	clip := func(names []string) []string {
+		names = slices.Clone(names[:min(len(names), maxPlaceNames)])
+		for i, name := range names {
+			names[i] = printable.Clip(name, maxWordBytes)
+		}
+		return names
+	}
+	p := endpoint.PlaceOf(reported)
+	p.Home = printable.Clip(p.Home, maxWordBytes)
+	p.Locality = printable.Clip(p.Locality, maxNameBytes)
+	p.Failover = clip(p.Failover)
+	p.Hosts = clip(p.Hosts)
+	return p.Proto()
 }
 
 // boundedFacts returns those facts that an edge has, within the limits.

@@ -131,7 +131,7 @@ func (h *handler) where(w http.ResponseWriter, r *http.Request) {
 	for _, m := range all.GetMachines() {
 		machines = append(machines, endpoint.Machine{Machine: m})
 	}
-	chosen, idle := endpoint.Choose(machines, "", r.URL.Query().Get("service"), tag)
+	chosen, idle := endpoint.Choose(machines, endpoint.Place{}, r.URL.Query().Get("service"), tag)
 	list := &regionv1.ListMachinesResponse{}
 	for _, m := range chosen {
 		list.Machines = append(list.Machines, m.Machine)

@@ -6,6 +6,7 @@
 //		Routers: []string{"router1:7601"},
 //		Cert:    "edge1.pem", Key: "edge1.key", CA: "ca.pem",
 //		Dir:     "/var/lib/edge",
+//		Home:    "iad",
 //	})
 //	go c.Run(ctx)
 //	c.Watch("web")
@@ -30,6 +31,10 @@
 // Try the endpoints that have your service in their order, and share the load among equally
 // good ones by Weight. An answer without endpoints ages too, while a region that may run the
 // app is not covered.
+//
+// With Config.Home, the endpoints are the home's machines while at least half of them are healthy.
+// Otherwise further regions are added, and Weight includes each region's share. Share the load
+// among the endpoints that are no Backup.
 //
 // An app must be watched before it can be looked up. Its regions answer one after the
 // other; Wait returns once all have. If no router answers, Err returns the reason. Get does
@@ -140,6 +145,7 @@ func (c Config) validate() error {
 	case c.TLS == nil && (c.Cert == "" || c.Key == "" || c.CA == ""):
 		errs = append(errs, errors.New("set either the fields Cert, Key and CA, or the field TLS"))
 	}
+	errs = append(errs, c.validateHome())
 	if c.AliveWithin < 0 || c.AliveWithin > maxAliveWithin {
 		errs = append(errs, fmt.Errorf("AliveWithin is %v: want at most %v, or zero for the default", c.AliveWithin, maxAliveWithin))
 	}
@@ -169,10 +175,13 @@ func (c Config) withDefaults() Config {
 //		Contested                    bool   // another worker claims this machine too
 //		Moving                       bool   // it is being handed over, so it may run in two places
 //		Failing                      bool   // its health checks fail; listed last, and only while no healthy endpoint is sure to answer
-//		Silent                       bool   // its region does not answer; it keeps its rank, but is not sure to answer
+//		Silent                       bool   // its region does not answer, so it is not sure to answer
 //		Weight                       uint16 // its share of its rank's load; zero counts as 1 (weight 0 is idle)
 //		Metadata                     string // a JSON object or empty; always empty unless the catalog keeps metadata
 //		Tags                         []string
+//		Restarting                   bool   // it is Suspect only because its node is in an orderly restart
+//		Backup                       bool   // with a home: use it only if the endpoints before it do not answer
+//		Distance                     uint16 // 1 in the proxy's home, and more in each further region; 0 without a home
 //	}
 type Endpoint = core.Endpoint
 
@@ -190,13 +199,13 @@ type View struct {
 	Age       time.Duration // age of the oldest part of the answer; zero if everything is current
 	Complete  bool          // every region is accounted for; if there are no endpoints, the app has no machine
 	Whole     bool          // every region has answered once, or did not answer in time: see Wait
-	Idle      uint32        // number of current machines that get no traffic: they are starting or stopping, fail their checks, have weight 0 or no address and port of their own, or the router holds them
+	Idle      uint32        // number of current machines that get no traffic: they are starting or stopping, fail their checks, have weight 0 or no address and port of their own, are in a region that is not needed, or the router holds them
 
 	Covered    bool       // every region is accounted for; unlike Complete, also if all machines are idle
 	WasCovered bool       // Covered was true once, or the answer is from the last-good file
 	Coming     bool       // there is no endpoint, but the router has announced a machine in the last 5 s: Get waits for it
 	Unhealthy  []Endpoint // the idle machines that only their checks keep from getting traffic; shared, must not be modified
-	Candidates []Endpoint // the machines from which Endpoints were chosen, the best first: also the Unhealthy, and those that repeat an address and port; shared
+	Candidates []Endpoint // the machines from which Endpoints were chosen: also the Unhealthy, those that repeat an address and port, and those of regions that are not needed; shared
 }
 
 // AllApps is the name under which a catalog with Config.AllApps describes its list of apps.
@@ -251,7 +260,7 @@ func New(cfg Config) (*Client, error) {
 	}
 	c.file = &statefile.Writer{Write: c.lastGood().Write}
 	c.core.KeepMetadata = cfg.Metadata
-	c.core.Place.Home = cfg.Home
+	c.core.Place = c.place()
 	first := make(chan struct{})
 	c.changed.Store(&first)
 	c.err.Store(&ErrConnecting)
@@ -330,6 +339,7 @@ func (c *Client) install() {
 	}
 	c.table.replace(ready)
 	c.changes.add(maps.Keys(ready))
+	c.noteSpills()
 	c.metrics.installs.Inc()
 	c.metrics.apps.Set(float64(c.table.len()))
 	c.notify()

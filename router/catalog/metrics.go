@@ -7,6 +7,7 @@ type metrics struct {
 	messages  prometheus.Counter
 	failovers prometheus.Counter
 	apps      prometheus.Gauge
+	spilling  prometheus.Gauge
 	saves     *prometheus.CounterVec
 	checks    *prometheus.CounterVec
 }
@@ -20,6 +21,9 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		messages:  counter("firebreak_catalog_messages_total", "Messages received from routers."),
 		failovers: counter("firebreak_catalog_failovers_total", "Times that the connection to a router was lost."),
 		apps:      prometheus.NewGauge(prometheus.GaugeOpts{Name: "firebreak_catalog_apps", Help: "Apps known to this proxy."}),
+		spilling: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "firebreak_catalog_spilling_apps", Help: "Apps of this proxy's home region that send traffic to other regions.",
+		}),
 		saves: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "firebreak_catalog_last_good_saves_total", Help: "Writes of the last-good file (routes saved for restarts), by result.",
 		}, []string{"result"}),
@@ -28,7 +32,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		}, []string{"result"}),
 	}
 	if reg != nil {
-		reg.MustRegister(m.installs, m.messages, m.failovers, m.apps, m.saves, m.checks)
+		reg.MustRegister(m.installs, m.messages, m.failovers, m.apps, m.spilling, m.saves, m.checks)
 	}
 	return m
 }

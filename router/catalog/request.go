@@ -75,6 +75,7 @@ func (r *requester) installed() {
 
 func (r *requester) report() {
 	if report := r.catalog.currentReport(); report != nil {
+		r.catalog.core.Describe(report)
 		r.queue = append(r.queue, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Report{Report: report}})
 	}
 }

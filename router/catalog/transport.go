@@ -201,7 +201,7 @@ func (t *Transport) machines(ctx context.Context, app string, service endpoint.S
 		cancel()
 		_, known = t.catalog.Lookup(app)
 	}
-	out := endpoint.Select(view.Candidates, service)
+	out := endpoint.Select(view.Candidates, service, t.catalog.cfg.Locality)
 	switch {
 	case len(out) > 0:
 		t.order(out)
@@ -225,7 +225,7 @@ func (t *Transport) machines(ctx context.Context, app string, service endpoint.S
 // order shuffles equally good machines by their weights, and puts those that could not be reached
 // recently last.
 func (t *Transport) order(list []endpoint.Target) {
-	endpoint.Shuffle(list, t.catalog.cfg.Locality, rand.Float64)
+	endpoint.Shuffle(list, rand.Float64)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := time.Now()

@@ -3,7 +3,8 @@
 //	conn, err := grpc.NewClient("firebreak:///orders", grpc.WithResolvers(resolver.New(c)), credentials)
 //
 // c is a running catalog. The client gets the catalog's guarantees: it keeps every endpoint
-// while routers and regions are down. The package needs neither SQLite nor cgo.
+// while routers and regions are down. With catalog.Config.Home, calls stay in that region while it is
+// healthy. The package needs neither SQLite nor cgo.
 //
 // The target firebreak:///APP uses each machine's service "grpc", else its port without a
 // name, else its service "http". firebreak:///APP/SERVICE names another one. A port, as in
@@ -22,6 +23,7 @@ package resolver
 import (
 	"context"
 	"fmt"
+	"math"
 	"net/netip"
 	"slices"
 	"time"
@@ -124,10 +126,9 @@ func (r *appResolver) run(ctx context.Context) {
 // tell gives the client the endpoints of an answer, or the reason why there are none.
 func (r *appResolver) tell(view catalog.View) {
 	state := resolver.State{ServiceConfig: r.conn.ParseServiceConfig(`{"loadBalancingConfig": [{"` + Policy + `": {}}]}`)}
-	for _, b := range endpoint.Select(view.Candidates, r.service) {
-		e := resolver.Endpoint{Attributes: attributes.New(shareKey{}, share{
-			rank: endpoint.Rank(b.Endpoint, r.catalog.Locality()), weight: endpoint.Weight(b.Endpoint),
-		})}
+	pool := endpoint.Select(view.Candidates, r.service, r.catalog.Locality())
+	for _, b := range endpoint.Scale(pool, 1, math.MaxUint16) {
+		e := resolver.Endpoint{Attributes: attributes.New(shareKey{}, share{rank: b.Rank, weight: int(b.Share)})}
 		for addr := range endpoint.Addresses(b.Endpoint) {
 			e.Addresses = append(e.Addresses, resolver.Address{Addr: netip.AddrPortFrom(addr, b.Addr.Port()).String()})
 		}

@@ -217,7 +217,7 @@ func (h *handler) explain(ctx context.Context, r *http.Request, routable bool) (
 		more["near"] = h.NearApps(app)
 	}
 	c := Claims{Coverage: g.parts, Complete: g.complete}
-	chosen, idle := endpoint.Choose(g.machines(regions), h.locality, r.URL.Query().Get("service"), tag)
+	chosen, idle := endpoint.Choose(g.machines(regions), endpoint.Place{Locality: h.locality}, r.URL.Query().Get("service"), tag)
 	for _, m := range chosen {
 		key := [3]string{m.Region, m.GetWorker(), m.GetId()}
 		if routable {

@@ -12,48 +12,64 @@ type Machine struct {
 	Region, Locality string
 	Silent           bool // its region does not answer
 	Drained          bool // its region is being drained
+
+	Share float64 // set by Choose: its part of the traffic, from 0 for a backup to 1
 }
 
 // Endpoint returns the machine as an endpoint, and whether it is a candidate.
 func (m Machine) Endpoint() (_ Endpoint, candidate bool) {
 	e, candidate := Of(m.Machine)
-	e.Region, e.Locality, e.Silent, e.Suspect = m.Region, m.Locality, m.Silent, e.Suspect || m.Drained
+	e.Region = m.Region
+	e.Locality = m.Locality
+	e.Silent = m.Silent
+	e.Suspect = e.Suspect || m.Drained
+	e.Restarting = e.Restarting && !m.Drained
 	return e, candidate
 }
 
-// Choose applies the whole rule to the machines of an app. It returns those that get the
-// traffic of a service from a proxy in locality, the best first, and counts the other current
-// ones. The service is written as for Parse; empty means any. So does an empty tag.
-func Choose(machines []Machine, locality, service, tag string) (chosen []Machine, idle int) {
+// Choose applies the rule to the machines of an app that a proxy may use. It returns the pool of a
+// service, the best first, and counts the other current machines. The service is written as for
+// Parse; empty means any. So does an empty tag.
+func Choose(machines []Machine, place Place, service, tag string) (chosen []Machine, idle int) {
 	var candidates []Endpoint
 	byKey := map[[3]string]Machine{}
 	for _, m := range machines {
 		e, candidate := m.Endpoint()
 		if candidate && (tag == "" || HasTag(&e, tag)) {
-			candidates, byKey[[3]string{e.Region, e.Worker, e.Machine}] = append(candidates, e), m
+			candidates = append(candidates, e)
+			byKey[[3]string{e.Region, e.Worker, e.Machine}] = m
 		}
 		if candidate || m.GetCurrent() {
 			idle++
 		}
 	}
-	Sort(candidates, locality)
-	add := func(e *Endpoint) {
-		m := byKey[[3]string{e.Region, e.Worker, e.Machine}]
-		if len(e.Addresses) < len(m.GetAddresses()) {
+	targets := targetsOf(place.Arrange(candidates), place.Locality, service)
+	total := 0.0
+	for _, t := range Best(targets) {
+		total += t.Load
+	}
+	for _, t := range targets {
+		m := byKey[[3]string{t.Region, t.Worker, t.Machine}]
+		if len(t.Addresses) < len(m.GetAddresses()) {
 			m.Machine = proto.CloneOf(m.Machine)
-			m.Addresses = e.Addresses
+			m.Addresses = t.Addresses
+		}
+		if t.Rank == targets[0].Rank {
+			m.Share = t.Load / total
 		}
 		chosen = append(chosen, m)
 	}
-	if service == "" {
-		offered, _ := Offered(candidates)
-		for i := range offered {
-			add(&offered[i])
-		}
-	} else {
-		for _, t := range Select(candidates, Parse(service)) {
-			add(t.Endpoint)
-		}
-	}
 	return chosen, idle - len(chosen)
+}
+
+func targetsOf(candidates []Endpoint, locality, service string) (targets []Target) {
+	if service != "" {
+		return Select(candidates, Parse(service), locality)
+	}
+	offered, _ := Offered(candidates)
+	for i := range offered {
+		e := &offered[i]
+		targets = append(targets, Target{Endpoint: e, Rank: Rank(e, locality), Load: float64(Weight(e))})
+	}
+	return targets
 }

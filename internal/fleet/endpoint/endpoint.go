@@ -4,24 +4,27 @@
 //
 //  1. The candidates are the current machines that have started, and have an address and a
 //     weight above 0: see Of.
-//  2. They are ordered by Rank, then by region, worker and id: see Sort.
+//  2. The proxy's place decides which of them it may use, and their order: see Place.
 //  3. For a service or a tag, only the candidates that have it count.
 //  4. An address, port and protocol belong to the first of these machines that has them.
-//  5. Machines whose checks fail get traffic only while none of these is sure to answer.
-//  6. The machines of one rank share the load by their weights: see Shuffle and Scale.
+//  5. The home and then each further region takes min(1, 2 × healthy ÷ started) of the traffic that
+//     is left: see divide. Some other machines are backups: see role. A healthy home has no
+//     foreign backup, so no row of another region changes its pool.
+//  6. The machines of one rank share the traffic by their loads: see Shuffle and Scale.
 //
 // Select applies steps 3 to 5 for one service, and Offered for a client that chooses the
 // service itself. Choose applies all steps to a list of machines. All functions are pure. A
 // region is not trusted to send valid addresses and ports: Select leaves out invalid ones.
+//
+// For a proxy without a home, all regions are one, and step 5 is healthRank.
 //
 // # Details
 //
 // Step 4 also holds across regions. A machine without ports loses its address only to a
 // machine of another region.
 //
-// A machine is sure to answer if it is healthy, not suspect, and in a region that answers.
-// The machines of an unreachable region keep their rank, so a proxy must try another machine
-// if they do not answer.
+// Machines whose checks fail get traffic only while no machine is sure to answer. A machine is
+// sure to answer if it is healthy, and its region answers.
 //
 // No weight moves a machine to another rank. A machine of weight 0 is not a candidate, so it
 // is not sure to answer, and takes no address from another machine. Interfaces limit weights,
@@ -42,9 +45,6 @@
 package endpoint
 
 import (
-	"cmp"
-	"slices"
-
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -62,10 +62,13 @@ type Endpoint struct {
 	Contested                    bool   // another worker claims this machine too
 	Moving                       bool   // it is being handed over, so it may run in two places
 	Failing                      bool   // its health checks fail; listed last, and only while no healthy endpoint is sure to answer
-	Silent                       bool   // its region does not answer; it keeps its rank, but is not sure to answer
+	Silent                       bool   // its region does not answer, so it is not sure to answer
 	Weight                       uint16 // its share of its rank's load; zero counts as 1 (weight 0 is idle)
 	Metadata                     string // a JSON object or empty; always empty unless the catalog keeps metadata
 	Tags                         []string
+	Restarting                   bool   // it is Suspect only because its node is in an orderly restart
+	Backup                       bool   // with a home: use it only if the endpoints before it do not answer
+	Distance                     uint16 // 1 in the proxy's home, and more in each further region; 0 without a home
 }
 
 // Of returns a machine as an endpoint, and whether it is a candidate. The caller sets
@@ -75,7 +78,7 @@ func Of(m *regionv1.Machine) (_ Endpoint, candidate bool) {
 	e := Endpoint{
 		Worker: m.GetWorker(), Machine: m.GetId(), App: m.GetApp(), Addresses: m.GetAddresses(), Metadata: m.GetMetadata(),
 		Warning: m.GetHealth() == regionv1.HealthStatus_HEALTH_STATUS_WARNING, Failing: claim.OnlyChecksFail(m),
-		Suspect: m.GetSuspect(), Contested: m.GetContested(), Weight: uint16(weight), Tags: tags,
+		Suspect: m.GetSuspect(), Restarting: m.GetRestarting(), Contested: m.GetContested(), Weight: uint16(weight), Tags: tags,
 		Moving: m.GetMovedTo() != "" || m.GetState() == regionv1.MachineState_MACHINE_STATE_MOVED, // older regions send that state
 	}
 	for _, s := range m.GetServices() {
@@ -84,26 +87,27 @@ func Of(m *regionv1.Machine) (_ Endpoint, candidate bool) {
 	return e, weight > 0 && (m.GetRoutable() || e.Failing)
 }
 
-// Rank returns how early a proxy in locality tries an endpoint: from 0, the best, to 15.
-// Healthy checks count most, then a living node, then checks without a warning, then the
-// same locality. Endpoints of one rank share the load by their weights.
-func Rank(e *Endpoint, locality string) (rank int) {
+// Rank returns how early a proxy in locality tries an endpoint of Offered: from 0, the best, to 15.
+// Endpoints of one rank share the load by their weights.
+func Rank(e *Endpoint, locality string) int {
+	switch {
+	case e.Distance == noHome:
+		return healthRank(e, locality)
+	case e.Backup:
+		return max(1, healthRank(e, ""))
+	}
+	return 0
+}
+
+// healthRank is the rank of a machine for a proxy without a home. Healthy checks count most, then a
+// living node, then checks without a warning, then the same locality.
+func healthRank(e *Endpoint, locality string) (rank int) {
 	for _, worse := range [...]bool{e.Failing, e.Suspect, e.Warning, locality != "" && e.Locality != locality} {
 		if rank *= 2; worse {
 			rank++
 		}
 	}
 	return rank
-}
-
-// Sort puts candidates in the order in which a proxy in locality tries them.
-func Sort(candidates []Endpoint, locality string) {
-	slices.SortFunc(candidates, func(a, b Endpoint) int {
-		return cmp.Or(
-			Rank(&a, locality)-Rank(&b, locality),
-			cmp.Compare(a.Region, b.Region), cmp.Compare(a.Worker, b.Worker), cmp.Compare(a.Machine, b.Machine),
-		)
-	})
 }
 
 // sure reports whether e is sure to answer: it is healthy, its node is alive, and its region

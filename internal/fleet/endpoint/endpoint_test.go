@@ -35,7 +35,7 @@ func TestAPortAtAnAddressBelongsToTheFirstMachine(t *testing.T) {
 		machine("other-port", 81, "10.0.0.1"),
 	}
 	want := "a [fd00::1]:80 [fd00::1 10.0.0.1], partly 10.0.0.2:80 [10.0.0.2 10.0.0.3], other-port 10.0.0.1:81 [10.0.0.1]"
-	if got := text(endpoint.Select(list, endpoint.HTTP)); got != want {
+	if got := text(endpoint.Select(list, endpoint.HTTP, "")); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 	if len(list[2].Addresses) != 4 {
@@ -49,7 +49,7 @@ func TestRepeatsAreFoundAmongManyMachines(t *testing.T) {
 		list = append(list, machine(fmt.Sprint(i), uint32(8000+i%100), "10.0.0.1"))
 	}
 	offered, _ := endpoint.Offered(list)
-	if selected := endpoint.Select(list, endpoint.HTTP); len(selected) != 100 || len(offered) != 100 {
+	if selected := endpoint.Select(list, endpoint.HTTP, ""); len(selected) != 100 || len(offered) != 100 {
 		t.Errorf("%d selected, %d offered", len(selected), len(offered))
 	}
 }
@@ -57,7 +57,7 @@ func TestRepeatsAreFoundAmongManyMachines(t *testing.T) {
 func TestAMachineWithoutAValidAddressKeepsNoFailingOneOut(t *testing.T) {
 	list := []endpoint.Endpoint{machine("invalid", 80, "host"), machine("failing", 80, "10.0.0.1")}
 	list[1].Failing = true
-	if got := text(endpoint.Select(list, endpoint.HTTP)); got != "failing 10.0.0.1:80 [10.0.0.1]" {
+	if got := text(endpoint.Select(list, endpoint.HTTP, "")); got != "failing 10.0.0.1:80 [10.0.0.1]" {
 		t.Error(got)
 	}
 }
@@ -69,7 +69,7 @@ func TestHostsOfASilentRegionDoNotStandAlone(t *testing.T) {
 		for i := range silent {
 			list[i].Silent = true
 		}
-		if got := fmt.Sprint(endpoint.AppendHosts(nil, endpoint.Select(list, endpoint.HTTP), "here", false)); got != want {
+		if got := fmt.Sprint(endpoint.AppendHosts(nil, endpoint.Select(list, endpoint.HTTP, "here"), false)); got != want {
 			t.Errorf("the first %d are silent: %s, want %s", silent, got, want)
 		}
 	}
@@ -79,7 +79,7 @@ func TestAFewMachinesNeedNoAllocation(t *testing.T) {
 	list := []endpoint.Endpoint{machine("a", 80, "10.0.0.1"), machine("b", 81, "10.0.0.1")}
 	targets, hosts := slices.Grow([]endpoint.Target(nil), 2), slices.Grow([]netip.Addr(nil), 2)
 	if n := testing.AllocsPerRun(10, func() {
-		endpoint.AppendHosts(hosts, endpoint.AppendSelected(targets, list, endpoint.HTTP), "", false)
+		endpoint.AppendHosts(hosts, endpoint.SelectInto(targets, list, endpoint.HTTP, ""), false)
 	}); n > 0 {
 		t.Errorf("%v allocations", n)
 	}

@@ -1,8 +1,117 @@
 package endpoint
 
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+)
+
 // Place is where a proxy runs.
 type Place struct {
 	Home     string   // its region; empty for none
 	Failover []string // the regions after Home, in order; nil means all
-	Locality string
+	Locality string   // regions of this locality come before the others
+	Hosts    []string // names of its host
+	OneHost  bool     // the whole fleet runs on that host
+}
+
+// Values of Endpoint.Distance. The regions of a failover list count up from nearby.
+const (
+	noHome = iota
+	atHome
+	nearby
+	faraway
+)
+
+// PlaceOf returns the place in a proxy's report.
+func PlaceOf(p *routerv1.Place) Place {
+	out := Place{Home: p.GetHome(), Locality: p.GetLocality(), Hosts: p.GetHosts(), OneHost: p.GetOneHost()}
+	if p.GetFailover() != nil {
+		out.Failover = append([]string{}, p.GetFailover().GetRegions()...)
+	}
+	return out
+}
+
+// Proto is the inverse of PlaceOf.
+func (p Place) Proto() *routerv1.Place {
+	out := &routerv1.Place{Home: p.Home, Locality: p.Locality, Hosts: p.Hosts, OneHost: p.OneHost}
+	if p.Failover != nil {
+		out.Failover = &routerv1.Regions{Regions: p.Failover}
+	}
+	return out
+}
+
+// MayUse reports whether the proxy may send traffic to a machine in a region. homeOnly says that
+// the machine or its region is kept from the proxies of other regions.
+func (p Place) MayUse(region string, homeOnly bool) bool {
+	return region == p.Home || !homeOnly && (p.Failover == nil || slices.Contains(p.Failover, region))
+}
+
+// Arrange prepares an app's candidates for Select and Offered, in place. It sorts them, sets their
+// Distance, and removes the loopback addresses of other hosts.
+func (p Place) Arrange(candidates []Endpoint) []Endpoint {
+	if p.Home != "" {
+		for i := range candidates {
+			e := &candidates[i]
+			e.Distance = p.distance(e)
+			e.Addresses = p.Reachable(e)
+		}
+		candidates = slices.DeleteFunc(candidates, func(e Endpoint) bool { return len(e.Addresses) == 0 })
+	}
+	slices.SortFunc(candidates, func(a, b Endpoint) int {
+		if p.Home != "" && a.Region != b.Region {
+			return cmp.Or(level(&a)-level(&b), cmp.Compare(a.Region, b.Region))
+		}
+		return cmp.Or(
+			healthRank(&a, p.Locality)-healthRank(&b, p.Locality),
+			cmp.Compare(a.Region, b.Region), cmp.Compare(a.Worker, b.Worker), cmp.Compare(a.Machine, b.Machine),
+		)
+	})
+	return candidates
+}
+
+func (p Place) distance(e *Endpoint) uint16 {
+	switch {
+	case e.Region == p.Home:
+		return atHome
+	case p.Failover != nil:
+		return uint16(nearby + slices.Index(p.Failover, e.Region))
+	case p.Locality != "" && e.Locality == p.Locality:
+		return nearby
+	}
+	return faraway
+}
+
+// AtHome reports whether a machine is in the home region of the proxy.
+func AtHome(e *Endpoint) bool { return e.Distance == atHome }
+
+// silentAbroad reports whether a machine is in a foreign region that does not answer.
+func silentAbroad(e *Endpoint) bool { return e.Silent && e.Distance > atHome }
+
+// level returns the position of a machine's region in the order of regions. Regions may be equal.
+func level(e *Endpoint) int {
+	if silentAbroad(e) {
+		return int(e.Distance) + math.MaxUint16
+	}
+	return int(e.Distance)
+}
+
+// Reachable returns the addresses at which the proxy can reach a machine. A loopback address of
+// another host would reach some program on the proxy's own host.
+func (p Place) Reachable(e *Endpoint) []string {
+	if p.Home == "" || p.OneHost || !slices.ContainsFunc(e.Addresses, isLoopback) {
+		return e.Addresses
+	}
+	if e.Region == p.Home && slices.ContainsFunc(p.Hosts, func(host string) bool { return strings.EqualFold(host, e.Worker) }) {
+		return e.Addresses
+	}
+	return slices.DeleteFunc(slices.Clone(e.Addresses), isLoopback)
+}
+
+func isLoopback(text string) bool {
+	addr, _ := parseAddress(text)
+	return addr.IsLoopback()
 }

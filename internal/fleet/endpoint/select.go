@@ -1,6 +1,7 @@
 package endpoint
 
 import (
+	"cmp"
 	"iter"
 	"net/netip"
 	"slices"
@@ -11,34 +12,75 @@ type Target struct {
 	*Endpoint // with only those addresses at which the port is this machine's
 	Service   Service
 	Addr      netip.AddrPort // with the first of them
-	Share     uint16         // its weight in the range of a client; zero until Scale sets it
+	Rank      int            // a proxy uses a target only if those of lower ranks do not answer
+	Load      float64        // the targets of one rank share the traffic in this proportion
+	Share     uint16         // its Load in the range of a client; zero until Scale sets it
 
+	role role    // used by pool
 	draw float32 // used by Shuffle
 }
 
-// Select returns the targets of a service, the best first. The candidates must be sorted.
-func Select(candidates []Endpoint, s Selector) []Target {
-	return AppendSelected(make([]Target, 0, len(candidates)), candidates, s)
+// Select returns the pool of a service for a proxy in locality, the best first. The candidates must
+// come from Place.Arrange.
+func Select(candidates []Endpoint, s Selector, locality string) []Target {
+	return SelectInto(make([]Target, 0, usualPool(candidates)), candidates, s, locality)
 }
 
-// AppendSelected appends the result of Select. For a few machines it allocates nothing.
-func AppendSelected(out []Target, candidates []Endpoint, s Selector) []Target {
+// usualPool returns the number of candidates at home, or of all if the home has none.
+func usualPool(candidates []Endpoint) int {
+	return cmp.Or(len(HomeOf(candidates)), len(candidates))
+}
+
+// HomeOf returns the candidates in the proxy's home.
+func HomeOf(candidates []Endpoint) []Endpoint {
+	n := 0
+	for n < len(candidates) && AtHome(&candidates[n]) {
+		n++
+	}
+	return candidates[:n]
+}
+
+// SelectInto is Select, and reuses the memory of room. For a few machines it allocates nothing.
+func SelectInto(room []Target, candidates []Endpoint, s Selector, locality string) []Target {
 	var taken socketSet
-	anySure := false
+	home := HomeOf(candidates)
+	out, _ := appendTargets(room[:0], home, s, &taken)
+	if r := regionOf(out); len(out) > 0 && r.isHealthyHome() {
+		return pool(out) // however many machines other regions have, they cost no time
+	}
+	out, anySure := appendTargets(out, candidates[len(home):], s, &taken)
+	if hasHome(candidates) {
+		return pool(out)
+	}
+	for i, t := range out {
+		if t.Failing && anySure {
+			return out[:i] // the failing machines are last
+		}
+		out[i].Rank = healthRank(t.Endpoint, locality)
+		out[i].Load = float64(Weight(t.Endpoint))
+	}
+	return out
+}
+
+// hasHome reports whether the candidates were arranged for a proxy with a home.
+func hasHome(candidates []Endpoint) bool {
+	return len(candidates) > 0 && candidates[0].Distance != noHome
+}
+
+// appendTargets appends the candidates that have a service at an address and port that is not taken
+// yet. It reports whether a candidate with the service is sure to answer.
+func appendTargets(out []Target, candidates []Endpoint, s Selector, taken *socketSet) (_ []Target, anySure bool) {
 	for i := range candidates {
 		e := &candidates[i]
-		if e.Failing && anySure {
-			break // the failing machines are last
-		}
 		service, ok := s.Of(e)
 		if !ok {
 			continue
 		}
-		t, valid := Target{Endpoint: e, Service: service}, false
+		t := Target{Endpoint: e, Service: service}
 		for j, text := range e.Addresses {
 			addr, ok := parseAddress(text)
 			socket := netip.AddrPortFrom(addr, uint16(service.Port))
-			valid = valid || ok
+			anySure = anySure || ok && sure(e)
 			switch own := ok && taken.add(socket); {
 			case own && !t.Addr.IsValid():
 				t.Addr = socket
@@ -52,21 +94,28 @@ func AppendSelected(out []Target, candidates []Endpoint, s Selector) []Target {
 				t.Addresses = slices.Clone(e.Addresses[:j])
 			}
 		}
-		anySure = anySure || valid && sure(e)
 		if t.Addr.IsValid() {
 			out = append(out, t)
 		}
 	}
-	return out
+	return out, anySure
 }
 
 // ofRank returns the index after the last target that has the rank of target i.
-func ofRank(targets []Target, i int, locality string) int {
-	rank := Rank(targets[i].Endpoint, locality)
-	for i < len(targets) && Rank(targets[i].Endpoint, locality) == rank {
+func ofRank(targets []Target, i int) int {
+	rank := targets[i].Rank
+	for i < len(targets) && targets[i].Rank == rank {
 		i++
 	}
 	return i
+}
+
+// Best returns the targets that get the traffic while they answer.
+func Best(targets []Target) []Target {
+	if len(targets) == 0 {
+		return nil
+	}
+	return targets[:ofRank(targets, 0)]
 }
 
 // Addresses returns the addresses of an endpoint to which traffic can be sent.

@@ -79,6 +79,16 @@ func (s Selector) Of(e *Endpoint) (Service, bool) {
 	return Service{}, s.Names == nil
 }
 
+// Matches reports whether the selector chooses any of the machines.
+func (s Selector) Matches(machines []Endpoint) bool {
+	for i := range machines {
+		if _, ok := s.Of(&machines[i]); ok {
+			return true
+		}
+	}
+	return false
+}
+
 // Services returns the names of the endpoints' TCP services in lower case, sorted. A port
 // without a name counts as http.
 func Services(endpoints []Endpoint) []string {

@@ -10,13 +10,11 @@ import (
 func Weight(e *Endpoint) int { return max(1, int(e.Weight)) }
 
 // Shuffle mixes the targets of each rank, so that they share the load. Of any targets of one rank,
-// each comes first with a probability in proportion to its weight. So the shares also hold if a
+// each comes first with a probability in proportion to its Load. So the shares also hold if a
 // client skips some. random is rand.Float64 or its like.
-func Shuffle(targets []Target, locality string, random func() float64) {
-	for len(targets) > 1 {
-		rank := targets[:ofRank(targets, 0, locality)]
-		targets = targets[len(rank):]
-		if slices.ContainsFunc(rank, func(t Target) bool { return t.Weight != rank[0].Weight }) {
+func Shuffle(targets []Target, random func() float64) {
+	for rank := range runs(targets, sameRank) {
+		if slices.ContainsFunc(rank, func(t Target) bool { return t.Load != rank[0].Load }) {
 			shuffleByWeight(rank, random)
 			continue
 		}
@@ -27,28 +25,41 @@ func Shuffle(targets []Target, locality string, random func() float64) {
 	}
 }
 
-// shuffleByWeight sorts targets by exponential draws whose rates are their weights (Efraimidis and
+// shuffleByWeight sorts targets by exponential draws whose rates are their loads (Efraimidis and
 // Spirakis, "Weighted random sampling with a reservoir").
 func shuffleByWeight(targets []Target, random func() float64) {
 	for i := range targets {
-		targets[i].draw = float32(-math.Log(1-random()) / float64(Weight(targets[i].Endpoint)))
+		targets[i].draw = float32(-math.Log(1-random()) / targets[i].Load)
 	}
 	slices.SortFunc(targets, func(a, b Target) int { return cmp.Compare(a.draw, b.draw) })
 }
 
-// Scale sets the Share of each target to its weight times unit. If that exceeds limit, all shares of
+// Scale sets the Share of each target to its Load times unit. If that exceeds limit, all shares of
 // that rank shrink in proportion, but not below 1. Other ranks stay as they are.
-func Scale(targets []Target, locality string, unit, limit uint16) {
-	for len(targets) > 0 {
-		rank := targets[:ofRank(targets, 0, locality)]
-		targets = targets[len(rank):]
-		heaviest := 1
+//
+// If regions share a rank, rounding up must not give a region more than its share. So Scale removes
+// some of the targets whose share would be below 1, and returns the rest.
+func Scale(targets []Target, unit, limit uint16) []Target {
+	for rank := range runs(targets, sameRank) {
+		heaviest := 1.0
 		for _, t := range rank {
-			heaviest = max(heaviest, Weight(t.Endpoint))
+			heaviest = max(heaviest, t.Load)
 		}
-		factor := min(float64(unit), float64(limit)/float64(heaviest))
+		factor := min(float64(unit), float64(limit)/heaviest)
+		spans := spansRegions(rank)
+		carry := 0.0 // the rounding error of the small shares so far
 		for i, t := range rank {
-			rank[i].Share = uint16(max(1, math.Round(factor*float64(Weight(t.Endpoint)))))
+			exact := factor * t.Load
+			share := max(1, math.Round(exact))
+			if spans && exact < smallShare {
+				share = math.Floor(exact + carry + 0.5)
+				carry += exact - share
+			}
+			rank[i].Share = uint16(share)
 		}
 	}
+	return slices.DeleteFunc(targets, func(t Target) bool { return t.Share == 0 })
 }
+
+// smallShare is the share below which rounding can change it by more than 2 %.
+const smallShare = 25

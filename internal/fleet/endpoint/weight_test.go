@@ -17,7 +17,7 @@ func weighted(worse int, weights ...uint16) []endpoint.Target {
 		e.Weight, e.Suspect = w, i >= len(weights)-worse
 		list = append(list, e)
 	}
-	return endpoint.Select(list, endpoint.HTTP)
+	return endpoint.Select(list, endpoint.HTTP, "")
 }
 
 func TestMachinesComeFirstByTheirWeightsAlsoIfOneIsSkipped(t *testing.T) {
@@ -35,7 +35,7 @@ func TestMachinesComeFirstByTheirWeightsAlsoIfOneIsSkipped(t *testing.T) {
 		sorted := weighted(1, c.weights...)
 		for range rounds {
 			targets := slices.Clone(sorted)
-			endpoint.Shuffle(targets, "", random.Float64)
+			endpoint.Shuffle(targets, random.Float64)
 			i := slices.IndexFunc(targets, func(t endpoint.Target) bool { return t.Machine != c.skip })
 			first[targets[i].Machine[0]-'a'] += 1.0 / rounds
 		}
@@ -57,7 +57,7 @@ func TestScaleShrinksOnlyARankThatIsOverTheLimit(t *testing.T) {
 		{256, 65535, []uint16{1, 65535, 1, 1}, []uint16{1, 65535, 256, 256}},
 	} {
 		targets := weighted(2, c.weights...)
-		endpoint.Scale(targets, "", c.unit, c.limit)
+		endpoint.Scale(targets, c.unit, c.limit)
 		if !slices.EqualFunc(targets, c.want, func(t endpoint.Target, want uint16) bool { return t.Share == want }) {
 			t.Errorf("%+v: %+v", c, targets)
 		}

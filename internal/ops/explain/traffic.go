@@ -95,7 +95,7 @@ func (a *Answer) chooseMachines(locality, service string) {
 		}
 	}
 	selector := endpoint.Parse(a.Service)
-	chosen, _ := endpoint.Choose(all, locality, a.Service, a.Tag)
+	chosen, _ := endpoint.Choose(all, endpoint.Place{Locality: locality}, a.Service, a.Tag)
 	places := map[[3]string]int{} // from 1
 	owners := map[string]string{} // address and port → machine
 	for i, m := range chosen {

@@ -50,8 +50,11 @@ func (c *Core) build(name string) *App {
 	}
 	out := &App{Whole: a.everAnnounced}
 	claims, current := 0, a.chosen.regionsVersion == c.regionsVersion
-	for _, p := range a.parts { // in any order
-		out.StaleSince, out.Idle = earlier(out.StaleSince, p.staleSince), out.Idle+p.held
+	for region, p := range a.parts { // in any order
+		out.StaleSince = earlier(out.StaleSince, p.staleSince)
+		if p.held > 0 && c.mayUse(region) {
+			out.Idle += p.held
+		}
 		claims += len(p.claims)
 		current = current && (len(p.claims) == 0 || p.isChosen && p.wasSilent == p.isSilent())
 	}
@@ -78,18 +81,29 @@ func (c *Core) choose(name string, a *app, claims int) choice {
 	c.work += claims
 	out := choice{claims: claims, regionsVersion: c.regionsVersion}
 	candidates, addresses := slices.Grow([]Endpoint(nil), claims), make([]string, 0, claims)
+	runsAtHome := false
 	for _, region := range slices.Sorted(maps.Keys(a.parts)) {
 		p := a.parts[region]
 		p.claims, p.isChosen, p.wasSilent = shrink(p.claims), true, p.isSilent()
+		if !c.mayUse(region) {
+			continue
+		}
 		common := Endpoint{App: name, Region: region, Locality: c.localities[region], Suspect: c.drained[region], Silent: p.wasSilent}
+		before := len(candidates)
 		var idle uint32
 		candidates, idle = p.endpoints(candidates, common, &addresses)
 		out.idle += idle
+		runsAtHome = runsAtHome || region == c.Place.Home && (idle > 0 || len(candidates) > before)
 	}
-	candidates = shrink(candidates)
-	endpoint.Sort(candidates, c.Place.Locality)
+	started := len(candidates)
+	candidates = shrink(c.place().Arrange(candidates))
 	out.endpoints, out.unhealthy = endpoint.Offered(candidates)
-	out.idle += uint32(len(candidates) - len(out.endpoints))
+	out.idle += uint32(started - len(out.endpoints))
+	if runsAtHome {
+		c.setSpill(name, endpoint.Abroad(out.endpoints))
+	} else {
+		c.setSpill(name, 0)
+	}
 	if len(out.endpoints) < len(candidates) || len(candidates) > 0 && &out.endpoints[0] != &candidates[0] {
 		out.candidates = candidates
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/internal/host/varint"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -35,20 +36,28 @@ const (
 	flagIdle     // it cannot take traffic: it is starting or stopping, or has no address or weight
 	flagMetadata // older releases refuse a file with such a claim, so only catalogs that keep metadata set it
 	flagTraits   // the record has the weight and the tags of the claim that follows
+	flagRestarting
 
 	weightShift = 16 // position of the weight in the flags of such a record
 )
 
-func claimOf(m *regionv1.Machine, withMetadata bool) string {
+// claimOf encodes a machine. Of one that the proxy may not use, it keeps only the key.
+func (c *Core) claimOf(region string, m *regionv1.Machine) string {
+	if !c.Place.MayUse(region, trait.HomeOnly(m.GetMetadata())) {
+		m = &regionv1.Machine{Worker: m.GetWorker(), Id: m.GetId()}
+	}
 	e, candidate := endpoint.Of(m)
 	flags := uint64(0)
 	for i, set := range []bool{
 		candidate && m.GetRoutable(), e.Warning, e.Suspect, e.Contested, e.Moving,
-		candidate && e.Failing, m.GetCurrent() && !candidate, withMetadata && m.GetMetadata() != "",
+		candidate && e.Failing, m.GetCurrent() && !candidate, c.KeepMetadata && m.GetMetadata() != "",
 	} {
 		if set {
 			flags |= 1 << i
 		}
+	}
+	if e.Restarting {
+		flags |= flagRestarting
 	}
 	key := keyOf(m)
 	b := []byte(key)
@@ -233,6 +242,7 @@ func (p *part) endpoints(out []Endpoint, common Endpoint, room *[]string) (_ []E
 			}
 			continue
 		}
+		e.Restarting = flags&flagRestarting != 0 && !common.Suspect
 		e.Failing = flags&flagFailing != 0
 		e.Warning, e.Suspect, e.Contested, e.Moving = flags&flagWarning != 0, e.Suspect || flags&flagSuspect != 0, flags&flagContested != 0, flags&flagMoving != 0
 		e.Addresses = f.stringsIn(room)

@@ -55,12 +55,15 @@ type Core struct {
 
 	localities        map[string]string // region → locality
 	drained           map[string]bool   // the regions that are being drained
+	homeOnly          map[string]bool   // the regions that only their own proxies use
+	spills            map[string]int    // see setSpill
+	reportChanged     bool              // see TakeReportChanged
 	apps              map[string]*app
 	otherStates       map[string]clusterv1.CoverageState // state of each region for apps that it is not known to run
 	uncoveredSince    map[string]time.Time               // since when a region is not covered for such apps
 	listOutdatedSince time.Time                          // zero while the list of regions is current
 	dirty             map[string]struct{}                // apps that changed since the last call of Ready
-	regionsVersion    uint32                             // rises when localities or drained change
+	regionsVersion    uint32                             // rises when localities, drained or homeOnly change
 	work              int                                // see Work
 	trial             trial
 }
@@ -104,7 +107,7 @@ type part struct {
 // New returns an empty Core. Endpoints in regions of locality come first.
 func New(locality string) *Core {
 	return &Core{
-		Place: endpoint.Place{Locality: locality}, localities: map[string]string{}, apps: map[string]*app{},
+		Place: endpoint.Place{Locality: locality}, localities: map[string]string{}, apps: map[string]*app{}, spills: map[string]int{},
 		otherStates: map[string]clusterv1.CoverageState{}, uncoveredSince: map[string]time.Time{}, dirty: map[string]struct{}{},
 	}
 }
@@ -141,6 +144,7 @@ func (c *Core) changeAll() {
 // Forget removes an app that is no longer watched.
 func (c *Core) Forget(name string) {
 	delete(c.apps, name)
+	c.setSpill(name, 0)
 	c.dirty[name] = struct{}{}
 }
 
@@ -201,7 +205,7 @@ func (c *Core) Step(resp *routerv1.WatchResponse, now time.Time) {
 		p.listNumber, p.listed = p.listNumber+1, true
 	case *routerv1.WatchResponse_Machine:
 		// A change of what the catalog does not keep, such as a check's output, wakes no proxy.
-		if p.put(keyOf(e.Machine), claim{claimOf(e.Machine, c.KeepMetadata), p.listNumber}) {
+		if p.put(keyOf(e.Machine), claim{c.claimOf(resp.GetRegion(), e.Machine), p.listNumber}) {
 			c.dirty[resp.GetApp()] = struct{}{}
 		}
 	case *routerv1.WatchResponse_Gone:

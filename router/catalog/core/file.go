@@ -34,8 +34,9 @@ func (c *Core) Append(b []byte, fleet string, current time.Time) []byte {
 	for _, name := range names {
 		a := c.apps[name]
 		b = varint.AppendString(b, name)
-		b = binary.AppendUvarint(b, uint64(len(a.parts)))
-		for _, region := range slices.Sorted(maps.Keys(a.parts)) {
+		regions := slices.DeleteFunc(slices.Sorted(maps.Keys(a.parts)), func(region string) bool { return !c.mayUse(region) })
+		b = binary.AppendUvarint(b, uint64(len(regions)))
+		for _, region := range regions {
 			b = appendPart(b, region, c.localities[region], a.parts[region])
 		}
 	}

@@ -1,8 +1,10 @@
 package core
 
 import (
+	"cmp"
 	"maps"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
@@ -11,22 +13,42 @@ func (c *Core) Localities(m map[string]string) {
 	if maps.Equal(c.localities, m) {
 		return
 	}
+	c.reportChanged = c.reportChanged || c.localities[c.Place.Home] != m[c.Place.Home]
 	c.localities = maps.Clone(m)
 	c.regionsVersion++
 	c.changeAll()
 }
 
-// Regions sets the locality of each region, and which are being drained.
+// Regions sets the locality of each region, and which are drained or only for their own proxies.
 func (c *Core) Regions(list []*routerv1.RegionInfo) {
-	localities, drained := map[string]string{}, map[string]bool{}
+	localities := map[string]string{}
+	drained := map[string]bool{}
+	homeOnly := map[string]bool{}
 	for _, r := range list {
-		if localities[r.GetRegion()] = r.GetLocality(); r.GetDraining() {
+		localities[r.GetRegion()] = r.GetLocality()
+		if r.GetDraining() {
 			drained[r.GetRegion()] = true
 		}
+		if r.GetHomeOnly() {
+			homeOnly[r.GetRegion()] = true
+		}
 	}
-	if c.Localities(localities); !maps.Equal(c.drained, drained) {
+	c.Localities(localities)
+	if !maps.Equal(c.drained, drained) || !maps.Equal(c.homeOnly, homeOnly) {
 		c.drained = drained
+		c.homeOnly = homeOnly
 		c.regionsVersion++
 		c.changeAll()
 	}
 }
+
+// place returns Place with the locality of the home, if the home has one.
+func (c *Core) place() endpoint.Place {
+	p := c.Place
+	if p.Home != "" {
+		p.Locality = cmp.Or(c.localities[p.Home], p.Locality)
+	}
+	return p
+}
+
+func (c *Core) mayUse(region string) bool { return c.Place.MayUse(region, c.homeOnly[region]) }

@@ -5,6 +5,7 @@
 //	REGION.APP.DOMAIN               the same in one region
 //	_SERVICE._tcp.APP.DOMAIN        SRV; also _udp, and also below a region
 //	TAG._tag.APP.DOMAIN             only machines with a tag; also below a region, and after a service
+//	_SERVICE._tcp._best.APP.DOMAIN  SRV of only the best rank; also below a region or a tag
 //	MACHINE.REGION.APP.DOMAIN       A, AAAA of the target of an SRV record
 //
 // MACHINE is made from the machine's id and a hash. The priority of an SRV record is the machine's

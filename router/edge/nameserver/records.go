@@ -67,7 +67,7 @@ func (z *zone) addRecords(x *exchange, n name, endpoints []endpoint.Target) {
 // addSRV adds an SRV record for each machine, and the addresses of the targets.
 func (z *zone) addSRV(x *exchange, n name, endpoints []endpoint.Target) {
 	x.reply.Extra = x.scratch.extra[:0]
-	endpoint.Scale(endpoints, z.catalog.Locality(), srvWeight, math.MaxUint16)
+	endpoints = endpoint.Scale(endpoints, srvWeight, math.MaxUint16)
 	for i, e := range endpoints {
 		if e.Service.Port == 0 {
 			return // no machine has the service
@@ -78,7 +78,7 @@ func (z *zone) addSRV(x *exchange, n name, endpoints []endpoint.Target) {
 		}
 		x.reply.Answer = append(x.reply.Answer, &dns.SRV{
 			Hdr: z.header(x.reply.Question[0].Name, dns.TypeSRV), Weight: e.Share,
-			Priority: uint16(endpoint.Rank(e.Endpoint, z.catalog.Locality())), Port: e.Addr.Port(), Target: target,
+			Priority: uint16(e.Rank), Port: e.Addr.Port(), Target: target,
 		})
 		if len(x.reply.Answer)*minSRV > x.size {
 			return // more than fit
@@ -88,7 +88,7 @@ func (z *zone) addSRV(x *exchange, n name, endpoints []endpoint.Target) {
 
 // appendAddresses appends the records of type A or AAAA that stand for some machines.
 func (z *zone) appendAddresses(x *exchange, records []dns.RR, owner string, t uint16, machines []endpoint.Target) []dns.RR {
-	hosts := endpoint.AppendHosts(x.scratch.hosts[:0], machines, z.catalog.Locality(), t == dns.TypeAAAA)
+	hosts := endpoint.AppendHosts(x.scratch.hosts[:0], machines, t == dns.TypeAAAA)
 	for _, addr := range hosts[:min(len(hosts), x.size/minRecord+1)] { // one more than fit
 		if t == dns.TypeA {
 			records = append(records, x.scratch.newA(z.header(owner, t), addr))

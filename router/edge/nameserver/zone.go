@@ -43,6 +43,7 @@ func (z *zone) routerMayAnswer() bool {
 type name struct {
 	app, region string
 	machine     string // its backend.Label
+	best        bool   // it has the label _best
 	tagged      bool   // it has the label _tag
 	tag         string // the label before that one
 	protocol    string // _tcp or _udp
@@ -89,9 +90,10 @@ func (z *zone) parse(question string) (n name, _ place) {
 	if n.tagged = next(func(l string) bool { return l == "_tag" }) != ""; n.tagged {
 		n.tag = next(func(string) bool { return true })
 	}
+	n.best = next(func(l string) bool { return l == "_best" }) != ""
 	if n.protocol = next(func(l string) bool { return l == "_tcp" || l == "_udp" }); n.protocol != "" {
 		n.service = next(func(l string) bool { return len(l) > 1 && l[0] == '_' })
-	} else if n.region != "" && !n.tagged {
+	} else if n.region != "" && !n.tagged && !n.best {
 		n.machine = next(func(l string) bool { return l[0] != '_' })
 	}
 	if n.app == "" || below != "" {
@@ -134,7 +136,7 @@ func (z *zone) answer(ctx context.Context, x *exchange) {
 func (z *zone) answerApp(ctx context.Context, x *exchange, n name) {
 	view, _ := z.catalog.Get(ctx, n.app) // after an error it has what is known, which is not covered
 	endpoints := z.endpoints(x, view, n)
-	endpoint.Shuffle(endpoints, z.catalog.Locality(), rand.Float64)
+	endpoint.Shuffle(endpoints, rand.Float64)
 	if z.addRecords(x, n, endpoints); !x.fits() {
 		// Each cut answer gets the same machines. HAProxy removes a server that one answer lacks.
 		z.addRecords(x, n, z.endpoints(x, view, n))
@@ -165,7 +167,7 @@ func (z *zone) emptiesPool(x *exchange, view catalog.View) bool {
 
 // endpoints returns the machines of a name, the best first.
 // A name without a service has the machines with the service http. If there are none, it has
-// all machines, with port 0.
+// all machines, with port 0. If the home has machines, only they decide that.
 func (z *zone) endpoints(x *exchange, view catalog.View, n name) []endpoint.Target {
 	candidates := view.Candidates
 	if n.machine != "" {
@@ -175,9 +177,17 @@ func (z *zone) endpoints(x *exchange, view catalog.View, n name) []endpoint.Targ
 		}
 		candidates = candidates[i : i+1]
 	}
-	out := endpoint.AppendSelected(x.scratch.endpoints[:0], candidates, n.selector())
+	selector := n.selector()
+	anyService := endpoint.Selector{Region: n.region, Tag: n.tag}
+	if home := endpoint.HomeOf(candidates); n.service == "" && !selector.Matches(home) && anyService.Matches(home) {
+		selector = anyService
+	}
+	out := endpoint.SelectInto(x.scratch.endpoints[:], candidates, selector, z.catalog.Locality())
 	if len(out) == 0 && n.service == "" {
-		out = endpoint.AppendSelected(out, candidates, endpoint.Selector{Region: n.region, Tag: n.tag})
+		out = endpoint.SelectInto(out, candidates, anyService, z.catalog.Locality())
+	}
+	if n.best {
+		return endpoint.Unranked(out)
 	}
 	return out
 }

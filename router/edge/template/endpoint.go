@@ -24,7 +24,7 @@ type Endpoint struct {
 	Backup  bool // a better machine exists: this one is farther away, suspect or failing, or has a warning
 
 	App, Region, Locality, Worker, Machine, Protocol Text
-	Suspect, Warning, Failing                        bool
+	Suspect, Warning, Failing, Silent                bool
 
 	of   *catalog.Endpoint
 	seen *snapshot
@@ -75,20 +75,19 @@ func (p *pass) endpoints(name any, service ...any) ([]Endpoint, error) {
 	if err != nil {
 		return nil, err
 	}
-	backends := endpoint.Select(p.seen.candidates(view.Candidates), selector.Tagged(tag))
+	backends := endpoint.Select(p.seen.candidates(view.Candidates), selector.Tagged(tag), p.inputs.cfg.Catalog.Locality())
 	if p.isLiteral(name) && len(backends) == 0 { // perhaps a typing error
 		p.hintEmpty(app, view, selector.Tagged(tag))
 	}
-	endpoint.Scale(backends, p.inputs.cfg.Catalog.Locality(), 1, maxWeight)
-	rank := func(b endpoint.Target) int { return endpoint.Rank(b.Endpoint, p.inputs.cfg.Catalog.Locality()) }
+	backends = endpoint.Scale(backends, 1, maxWeight)
 	out := make([]Endpoint, len(backends))
 	for i, b := range backends {
 		out[i] = Endpoint{
 			Name: backend.Label(b.Endpoint), Address: b.Addr.String(), IP: b.Addr.Addr().String(), Port: b.Addr.Port(),
-			Backup: rank(b) > rank(backends[0]), Weight: int(b.Share),
+			Backup: b.Rank > backends[0].Rank, Weight: int(b.Share),
 			App: Text(b.App), Region: Text(b.Region), Locality: Text(b.Locality), Worker: Text(b.Worker),
 			Machine: Text(b.Machine), Protocol: Text(b.Service.Protocol),
-			Suspect: b.Suspect, Warning: b.Warning, Failing: b.Failing, of: b.Endpoint, seen: p.seen,
+			Suspect: b.Suspect, Warning: b.Warning, Failing: b.Failing, Silent: b.Silent, of: b.Endpoint, seen: p.seen,
 		}
 	}
 	return out, nil

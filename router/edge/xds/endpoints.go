@@ -13,7 +13,8 @@ import (
 )
 
 // overprovisioning makes Envoy use a priority alone while one of 100 machines in it works. By
-// default, the next priority gets a share once three of ten are ejected.
+// default, the next priority gets a share once three of ten are ejected. The weights already
+// spill traffic to other regions.
 const overprovisioning = 100 * 100 // percent
 
 // locality identifies a group of endpoints.
@@ -28,10 +29,9 @@ type locality struct {
 // Envoy shares the load by the weights of endpoints. A gRPC client shares it by the weights of
 // localities, and evenly within each. So it gets a locality for each region and weight.
 func (c *client) endpoints(name string, view catalog.View) *endpointv3.ClusterLoadAssignment {
-	here := c.server.cfg.Catalog.Locality()
-	backends := endpoint.Select(view.Candidates, c.selector(name))
+	backends, _ := c.pool(name, view)
 	// Both refuse all endpoints if the sum of their weights has more than 32 bits.
-	endpoint.Scale(backends, here, 1, uint16(min(math.MaxUint16, math.MaxUint32/uint64(max(1, len(backends))))))
+	backends = endpoint.Scale(backends, 1, uint16(min(math.MaxUint16, math.MaxUint32/uint64(max(1, len(backends))))))
 	out := &endpointv3.ClusterLoadAssignment{
 		ClusterName: name,
 		Policy: &endpointv3.ClusterLoadAssignment_Policy{
@@ -41,7 +41,7 @@ func (c *client) endpoints(name string, view catalog.View) *endpointv3.ClusterLo
 	groups := map[locality]*endpointv3.LocalityLbEndpoints{}
 	priority := uint32(0) // gRPC refuses a gap between priorities
 	for i, b := range backends {
-		if i > 0 && endpoint.Rank(b.Endpoint, here) != endpoint.Rank(backends[i-1].Endpoint, here) {
+		if i > 0 && b.Rank != backends[i-1].Rank {
 			priority++
 		}
 		at := locality{priority: priority, region: b.Region}

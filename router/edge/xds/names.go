@@ -18,15 +18,18 @@ const (
 )
 
 // clusterNames returns APP for the service http, APP/SERVICE for the others whose names are plain,
-// and the same with APP+TAG for plain tags. Of too many it returns those that most machines have.
+// and the same with APP+TAG for plain tags. Of too many it returns those that most machines have,
+// the services of the home first.
 func clusterNames(app string, view catalog.View) []string {
 	machines := map[string]int{}
-	for _, list := range [][]catalog.Endpoint{view.Endpoints, view.Unhealthy} {
-		for i := range list {
-			for _, service := range endpoint.Services(list[i : i+1]) {
-				if service != "http" && fleet.App(service).Check() == nil {
-					machines[service]++
-				}
+	for i := range view.Candidates {
+		votes := 1
+		if endpoint.AtHome(&view.Candidates[i]) {
+			votes = len(view.Candidates) + 1 // more than all other regions have
+		}
+		for _, service := range endpoint.Services(view.Candidates[i : i+1]) {
+			if service != "http" && fleet.App(service).Check() == nil {
+				machines[service] += votes
 			}
 		}
 	}

@@ -3,7 +3,6 @@ package xds
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
@@ -113,7 +112,7 @@ func (c *client) cluster(name string, view catalog.View) *clusterv3.Cluster {
 	// In a panic, Envoy uses ejected machines again. By default that begins when half are
 	// ejected. Keep it for when all are ejected, which one bad request can cause.
 	out.CommonLbConfig = &clusterv3.Cluster_CommonLbConfig{HealthyPanicThreshold: &typev3.Percent{Value: 1}}
-	if usesHTTP2(view, c.selector(name)) {
+	if _, http2 := c.pool(name, view); http2 {
 		out.TypedExtensionProtocolOptions = map[string]*anypb.Any{"envoy.extensions.upstreams.http.v3.HttpProtocolOptions": packed(&upstreamv3.HttpProtocolOptions{
 			UpstreamProtocolOptions: &upstreamv3.HttpProtocolOptions_ExplicitHttpConfig_{ExplicitHttpConfig: &upstreamv3.HttpProtocolOptions_ExplicitHttpConfig{
 				ProtocolConfig: &upstreamv3.HttpProtocolOptions_ExplicitHttpConfig_Http2ProtocolOptions{Http2ProtocolOptions: &corev3.Http2ProtocolOptions{}},
@@ -130,19 +129,6 @@ func (l Limits) circuitBreakers() *clusterv3.CircuitBreakers {
 	return &clusterv3.CircuitBreakers{Thresholds: []*clusterv3.CircuitBreakers_Thresholds{{
 		MaxConnections: wrapperspb.UInt32(cmp.Or(l.Connections, defaultLimit)), MaxRequests: requests, MaxPendingRequests: requests, MaxRetries: requests,
 	}}}
-}
-
-// usesHTTP2 reports whether most machines that have a service say that it speaks HTTP/2.
-func usesHTTP2(view catalog.View, selector endpoint.Selector) bool {
-	lead := 0
-	for _, b := range append(endpoint.Select(view.Endpoints, selector), endpoint.Select(view.Unhealthy, selector)...) {
-		if strings.EqualFold(b.Service.Name, "grpc") || slices.Contains([]string{"grpc", "h2c", "http2"}, strings.ToLower(b.Service.Protocol)) {
-			lead++
-		} else {
-			lead--
-		}
-	}
-	return lead > 0
 }
 
 // packed returns a message as an Any. Only text that is no UTF-8 cannot be encoded, and gRPC

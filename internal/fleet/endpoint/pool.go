@@ -1,0 +1,123 @@
+package endpoint
+
+import (
+	"math"
+	"slices"
+)
+
+// role says why a machine is in the pool of a proxy with a home. The proxy tries the roles in this
+// order. The machines of the first role that has any get the traffic, and the others are backups.
+type role int
+
+const (
+	serving       role = iota // it is healthy, and its region has a share
+	passedOver                // the same, but at least half of its region's machines are better
+	nextRegion                // it is healthy, and in the first region without a share
+	suspect                   // its node is dead, or it is being drained
+	silentRegion              // it was healthy when its foreign region last answered
+	silentSuspect             // it was suspect then
+	lastResort                // its checks fail, and no machine is sure to answer
+	unused
+)
+
+// pool sets the Rank and Load of targets for a proxy with a home, and removes those that the proxy
+// does not need. The targets are in the order of Arrange. It works in place.
+func pool(targets []Target) []Target {
+	regions := make([]region, 0, 8)
+	for own := range runs(targets, sameRegion) {
+		r := regionOf(own)
+		regions = append(regions, r)
+		if r.isHealthyHome() {
+			targets = own
+			break
+		}
+	}
+	shared := divide(regions)
+	anySure := slices.ContainsFunc(regions, func(r region) bool { return r.healthy > 0 && !r.first().Silent })
+	for _, r := range regions {
+		for i := range r.targets {
+			t := &r.targets[i]
+			t.role = r.roleOf(t.Endpoint, shared, anySure)
+			t.Load = r.share
+		}
+	}
+	targets = slices.DeleteFunc(targets, func(t Target) bool { return t.role == unused })
+	slices.SortStableFunc(targets, func(a, b Target) int { return int(a.role - b.role) })
+	rank := 0
+	for equals := range runs(targets, equallyGood) {
+		for i := range equals {
+			equals[i].Rank = rank
+		}
+		setLoads(equals)
+		rank++
+	}
+	return targets
+}
+
+// roleOf returns the role of one of the region's machines. shared says that some region has a
+// share, and anySure that some region answers and has a healthy machine.
+func (r *region) roleOf(e *Endpoint, shared, anySure bool) role {
+	switch {
+	case e.Failing && anySure:
+		return unused
+	case e.Failing:
+		return lastResort
+	case shared && r.share == 0 && !AtHome(e) && !(r.next && Healthy(e)):
+		return unused
+	case silentAbroad(e) && Healthy(e):
+		return silentRegion
+	case silentAbroad(e):
+		return silentSuspect
+	case !Healthy(e):
+		return suspect
+	case r.next:
+		return nextRegion
+	case !flawless(e) && 2*r.best >= len(r.targets):
+		return passedOver
+	}
+	return serving
+}
+
+func equallyGood(a, b Target) bool {
+	return a.role == b.role && (a.role == serving || level(a.Endpoint) == level(b.Endpoint))
+}
+
+// setLoads sets the loads of one rank, so that a weight counts only within its region. The Load of
+// a serving target must be its region's share. Among backups, a region counts by its machines.
+func setLoads(rank []Target) {
+	if !spansRegions(rank) {
+		for i, t := range rank {
+			rank[i].Load = float64(Weight(t.Endpoint))
+		}
+		return
+	}
+	lightest := math.Inf(1)
+	heaviest := 0.0
+	for own := range runs(rank, sameRegion) {
+		share := float64(len(own))
+		if own[0].role == serving {
+			share = own[0].Load
+		}
+		weights := 0.0
+		for _, t := range own {
+			weights += float64(Weight(t.Endpoint))
+		}
+		for i, t := range own {
+			own[i].Load = share * float64(Weight(t.Endpoint)) / weights
+			lightest = min(lightest, own[i].Load)
+			heaviest = max(heaviest, own[i].Load)
+		}
+	}
+	for i := range rank {
+		if heaviest < 1.001*lightest {
+			rank[i].Load = 1 // a proxy's files need no weights then
+		} else {
+			rank[i].Load *= math.MaxUint16 / heaviest // large, so that rounding keeps the shares
+		}
+	}
+}
+
+// spansRegions reports whether several regions share a rank, for a proxy with a home.
+func spansRegions(rank []Target) bool {
+	return rank[0].Distance != noHome && slices.ContainsFunc(rank, func(t Target) bool { return t.Region != rank[0].Region })
+}

@@ -1,0 +1,89 @@
+package endpoint
+
+import "iter"
+
+// region has the targets of one region, for a proxy with a home.
+type region struct {
+	targets []Target // the started machines; at least one
+	healthy int
+	best    int     // healthy machines without a warning, on a node that runs
+	share   float64 // of the traffic; the shares of a pool may add up to less than 1
+	next    bool    // it is the backup of the regions that have a share
+}
+
+func regionOf(targets []Target) region {
+	r := region{targets: targets}
+	for _, t := range targets {
+		if Healthy(t.Endpoint) {
+			r.healthy++
+		}
+		if flawless(t.Endpoint) {
+			r.best++
+		}
+	}
+	return r
+}
+
+// Healthy reports whether a machine counts towards its region's capacity.
+func Healthy(e *Endpoint) bool { return !e.Failing && (!e.Suspect || e.Restarting) }
+
+func flawless(e *Endpoint) bool { return !e.Failing && !e.Suspect && !e.Warning }
+
+// first returns a machine, for the fields that all machines of the region share.
+func (r *region) first() *Endpoint { return r.targets[0].Endpoint }
+
+// capacity returns how much of the traffic that reaches it the region takes.
+func (r *region) capacity() float64 { return min(1, 2*float64(r.healthy)/float64(len(r.targets))) }
+
+// isHealthyHome reports whether the pool needs no other region, not even as a backup.
+func (r *region) isHealthyHome() bool {
+	return AtHome(r.first()) && !r.first().Silent && r.capacity() == 1
+}
+
+// divide gives each region its share of the traffic, and marks the backup regions. A silent foreign
+// region gets no share, because it may be dead. divide reports whether any region has a share.
+func divide(regions []region) (shared bool) {
+	left := 1.0
+	for equals := range runs(regions, func(a, b region) bool { return level(a.first()) == level(b.first()) }) {
+		healthy := 0
+		passedOn := left
+		for _, r := range equals {
+			healthy += r.healthy
+			passedOn *= 1 - r.capacity()
+		}
+		if healthy == 0 {
+			continue
+		}
+		if left == 0 || silentAbroad(equals[0].first()) {
+			for i := range equals {
+				equals[i].next = true
+			}
+			break
+		}
+		for i, r := range equals {
+			equals[i].share = (left - passedOn) * float64(r.healthy) / float64(healthy)
+		}
+		left = passedOn
+	}
+	return left < 1
+}
+
+// runs yields the longest parts of a list whose elements are all alike.
+func runs[T any](list []T, alike func(a, b T) bool) iter.Seq[[]T] {
+	return func(yield func([]T) bool) {
+		for len(list) > 0 {
+			n := 1
+			for n < len(list) && alike(list[0], list[n]) {
+				n++
+			}
+			if !yield(list[:n]) {
+				return
+			}
+			list = list[n:]
+		}
+	}
+}
+
+func sameRegion(a, b Target) bool { return a.Region == b.Region }
+
+func sameRank(a, b Target) bool { return a.Rank == b.Rank }

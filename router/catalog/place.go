@@ -1,0 +1,58 @@
+package catalog
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/host/network"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
+)
+
+func (c Config) validateHome() error {
+	if c.Home == "" && c.Failover != nil {
+		return errors.New("the field Failover needs the field Home")
+	}
+	if c.Home == "" {
+		return nil
+	}
+	for _, region := range append([]string{c.Home}, c.Failover...) {
+		if err := fleet.Region(region).Check(); err != nil {
+			return fmt.Errorf("field Home or Failover: %w", err)
+		}
+	}
+	return nil
+}
+
+// place returns where the proxy runs. If it reaches all routers on loopback, the whole fleet counts
+// as running on its host, as in `firebreak dev`.
+func (c *Client) place() endpoint.Place {
+	p := endpoint.Place{Home: c.cfg.Home, Failover: slices.Clone(c.cfg.Failover), Locality: strings.ToValidUTF8(c.cfg.Locality, "")}
+	if p.Home == "" {
+		return p
+	}
+	host, _ := os.Hostname() // without it, the proxy's own name still counts
+	host, _, _ = strings.Cut(strings.ToValidUTF8(host, ""), ".")
+	p.Hosts = slices.Compact([]string{host, c.cfg.Client})
+	routers, _ := network.Addresses(c.cfg.RouterList).Or(c.cfg.Routers)()
+	p.OneHost = len(routers) > 0 && !slices.ContainsFunc(routers, isRemote)
+	return p
+}
+
+func isRemote(address string) bool {
+	host, _, _ := net.SplitHostPort(address)
+	return host != "localhost" && !net.ParseIP(host).IsLoopback()
+}
+
+// noteSpills tells the metrics and the router when traffic leaves the home, or returns.
+func (c *Client) noteSpills() {
+	if c.core.TakeReportChanged() {
+		c.metrics.spilling.Set(float64(c.core.Spilling()))
+		wakeup.Send(c.reported)
+	}
+}
