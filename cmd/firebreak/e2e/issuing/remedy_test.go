@@ -63,6 +63,7 @@ func TestCommandsForHostsThatAreGoneOrRevokedWorkAsPrinted(t *testing.T) {
 
 	// Without a global node, the commands that need none take a revoked process out.
 	router := add(routers, "router", "taken")
+	f.settled(left + 1) // only a process in the roster gets an alarm
 	f.must("revoke", "stolen")
 	f.must("revoke", "taken")
 	f.printed(stolen, "leave", alarm.NodeRevoked)
@@ -79,6 +80,7 @@ func TestAHostThatWasOffForTooLongJoinsAgainAsStatusSays(t *testing.T) {
 	p := f.join(f.token("--region", "iad"), "region", "sleeper")
 	f.logs("joined and ready", p)
 	f.publish(p, "m-1", "web", "192.0.2.1")
+	f.settled(3) // only a process in the roster gets an alarm
 	f.check(p.Signal(syscall.SIGTERM))
 	p.Wait(poll.Within)
 	own, err := identity.Load(p.files())

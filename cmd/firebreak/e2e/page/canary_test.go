@@ -162,7 +162,7 @@ func TestAnOperatorSeesAHoldAndEndsItAsPrinted(t *testing.T) {
 	}
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	// The first Reconcile of dev's workers would end machines that are published before it.
-	prints(t, 40, `"id":"m-`, "machine", "list", "--json", "--dev", f.dir, "--node", "iad/iad-1")
+	prints(t, tracedMachines, `"id":"m-`, "machine", "list", "--json", "--dev", f.dir, "--node", "iad/iad-1")
 	published := 0
 	publish := func(t *testing.T, app, name, worker string) {
 		published++

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -91,6 +92,24 @@ func (f *devFleet) run(args ...string) string {
 func (f *devFleet) ctl(words ...string) string {
 	f.t.Helper()
 	return f.run(append([]string{"dev", "ctl", "--data", f.dir}, words...)...)
+}
+
+// figures waits until dev runs all machines of the trace, which start after the fleet is ready. It
+// returns a match for each region, with its name, its nodes and its machines.
+func (f *devFleet) figures() (regions [][]string) {
+	f.t.Helper()
+	line := regexp.MustCompile(`(?m)^ +(\w+) +(\d+)/\d+ +(\d+) `)
+	eventually(f.t, "dev runs all machines", func() (string, bool) {
+		status := f.ctl("status")
+		regions = line.FindAllStringSubmatch(status, -1)
+		total := 0
+		for _, m := range regions {
+			n, _ := strconv.Atoi(m[3]) // it has only digits
+			total += n
+		}
+		return status, total == tracedMachines
+	})
+	return regions
 }
 
 // until waits for an expression of JavaScript to be true in the page.
@@ -196,11 +215,13 @@ func (b *browser) barriers(checker string) (found []string) {
 	return found
 }
 
+const tracedMachines = 40
+
 // trace is machines that are there from the start, and stay.
 func trace(t *testing.T) string {
 	var b strings.Builder
 	b.WriteString("id,app,create,delete\n")
-	for i := range 40 {
+	for i := range tracedMachines {
 		fmt.Fprintf(&b, "m-%d,%s,,\n", i, []string{"web", "api", "worker"}[i%3])
 	}
 	path := filepath.Join(t.TempDir(), "trace.csv")
@@ -225,8 +246,7 @@ func TestEveryPageShowsWhatIsTrue(t *testing.T) {
 	b.shows("All 2 regions answer. Nothing needs attention.")
 
 	// The figures of each region are those of dev.
-	figures := regexp.MustCompile(`(?m)^ +(\w+) +(\d+)/\d+ +(\d+) `)
-	for _, m := range figures.FindAllStringSubmatch(f.ctl("status"), -1) {
+	for _, m := range f.figures() {
 		b.until("the machines of "+m[1], fmt.Sprintf("document.querySelector('[data-key=%s] .quiet').innerText.startsWith('%s machines')", m[1], m[3]))
 		b.until("the nodes of "+m[1], fmt.Sprintf("document.querySelectorAll('[data-key=%s] .tile.up').length === %s", m[1], m[2]))
 	}

@@ -209,10 +209,13 @@ func editor(t *testing.T, query source) {
 		if !found {
 			continue
 		}
-		rows, err := query(sql)
-		if got := format(rows); err != nil || !regexp.MustCompile(strings.TrimSpace(want)).MatchString(got) {
-			t.Errorf("%s\ngot %s, %v; want %s", sql, got, err, want)
-		}
+		prints(t, want, func() string {
+			rows, err := query(sql)
+			if got := format(rows); err != nil || !regexp.MustCompile(strings.TrimSpace(want)).MatchString(got) {
+				return fmt.Sprintf("%s\ngot %s, %v", sql, got, err)
+			}
+			return want
+		})
 	}
 }
 

@@ -54,6 +54,25 @@ func (f *fleet) onlyAlarm(cause, text string) func() error {
 	}
 }
 
+// awaitCheckpoint waits until the node that the flags name has copied all that it wrote before a moment.
+func (f *fleet) awaitCheckpoint(flags []string, moment time.Time) {
+	f.t.Helper()
+	f.step("all is copied", healed, func() error {
+		var s struct {
+			Nodes []struct {
+				Checkpoints struct {
+					Complete int64 `json:"complete_unix_ms"`
+				}
+			}
+		}
+		r := f.run(append([]string{"status", "-o", "json"}, flags...)...)
+		if json.Unmarshal([]byte(r.Out), &s) != nil || len(s.Nodes) == 0 || s.Nodes[0].Checkpoints.Complete <= moment.UnixMilli() {
+			return fmt.Errorf("%v", r)
+		}
+		return nil
+	})
+}
+
 // Bad data has spread in a region. It goes on from a copy of before: what workers
 // started since comes back from them, an edge misses nothing meanwhile, and nobody
 // else notices. Then it goes back again.
@@ -94,21 +113,9 @@ func TestARegionGoesOnFromACopy(t *testing.T) {
 	f.startCatalog("web", "far")
 	f.step("all is found", healed, f.complete)
 
+	f.awaitCheckpoint(at, time.Now()) // a restore takes the last checkpoint before its moment
 	moment := time.Now()
-	f.step("all is copied", healed, func() error {
-		var s struct {
-			Nodes []struct {
-				Checkpoints struct {
-					Complete int64 `json:"complete_unix_ms"`
-				}
-			}
-		}
-		r := f.run(append([]string{"status", "-o", "json"}, at...)...)
-		if json.Unmarshal([]byte(r.Out), &s) != nil || len(s.Nodes) == 0 || s.Nodes[0].Checkpoints.Complete <= moment.UnixMilli() {
-			return fmt.Errorf("%v", r)
-		}
-		return nil
-	})
+	f.awaitCheckpoint(at, moment)
 	f.publish("iad/w2", "web", "m5")
 	f.must(append([]string{"exec", "UPDATE notes SET v = 'bad'"}, at...)...)
 	f.must(append([]string{"exec", "INSERT INTO notes VALUES ('b', 'late')"}, at...)...)

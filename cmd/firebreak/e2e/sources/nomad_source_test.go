@@ -29,7 +29,7 @@ func TestNomadAllocationsAreFollowed(t *testing.T) {
 	t.Log("A service of a task has its tags, metadata and weight. Its namespace is part of its app.")
 	s.server.Do("POST", "/v1/namespace/shop", `{"Name": "shop"}`)
 	job := nomadJob{name: "web", port: w.port(), top: `namespace = "shop"`}
-	job.task = "shutdown_delay = \"1s\"\n" + s.service("web-${NOMAD_ALLOC_INDEX}", `tags = ["blue"]
+	job.task = "shutdown_delay = \"5s\"\n" + s.service("web-${NOMAD_ALLOC_INDEX}", `tags = ["blue"]
 		meta { team = "shop" }
 		weights { passing = 5 }`)
 	address := s.run(job)

@@ -60,6 +60,7 @@ func TestStatusSaysWhichProcessesRunWhichVersion(t *testing.T) {
 	if out := m.prints("ready", this, "status"); strings.Contains(out, "VERSION") {
 		t.Errorf("after the upgrade status still compares versions:\n%s", out)
 	}
+	m.shows(this, []string{"--socket", m.Socket(m.w1)}, "iad/iad-1 iad/iad-2")
 	m.check(m.Stop(t.Context(), m.w2)) // its peer remembers its version
 	m.shows(this, []string{"--socket", m.Socket(m.w1)}, "iad/iad-1 iad/iad-2")
 }
