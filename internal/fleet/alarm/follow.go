@@ -24,7 +24,8 @@ func (f *finder) link() {
 	for i, t := range f.out {
 		r := t.row()
 		if t.Stale && !t.explainsSilence() {
-			f.follow(i, t.place()+"contact")
+			// Until a silent process gets a contact alarm, its stale alarms follow their previous root.
+			f.follow(i, t.place()+"contact", f.before[t.ID].Follows)
 		}
 		for _, kind := range r.FollowsHere {
 			f.followAny(i, here[t.place()+string(kind)])
@@ -36,6 +37,7 @@ func (f *finder) link() {
 			}
 		}
 	}
+	f.blameExpiredPeers()
 	f.blameGlobal()
 	f.blameObserver()
 	for i, t := range f.out {
@@ -89,6 +91,37 @@ func (f *finder) root(i int) int {
 	return i
 }
 
+// blameExpiredPeers makes a node that is not ready follow the expired certificate of a peer, if
+// its region has lost so many nodes that no majority is left.
+func (f *finder) blameExpiredPeers() {
+	for i, t := range f.out {
+		if t.Cause != NotReady || t.Role != RoleRegion || t.Follows != "" {
+			continue
+		}
+		nodes := f.clusters[t.cluster()]
+		dead := 0
+		var expired []int
+		for _, p := range nodes {
+			if p.Peers != Dead {
+				continue
+			}
+			dead++
+			if j, ok := f.expiryOf(p); ok {
+				expired = append(expired, j)
+			}
+		}
+		if 2*dead >= len(nodes) {
+			f.followAny(i, expired)
+		}
+	}
+}
+
+// expiryOf returns the index of the alarm that the certificate of a process has expired.
+func (f *finder) expiryOf(p Process) (int, bool) {
+	i, ok := f.index[p.id(string(CertificateExpired))]
+	return i, ok && f.out[i].Cause == CertificateExpired // the earlier warning has the same ID
+}
+
 // blameGlobal makes the alarms that need a global node follow from those of the global nodes, if
 // none of them serves.
 func (f *finder) blameGlobal() {
@@ -118,7 +151,7 @@ func (f *finder) blameObserver() {
 		f.add(alarmAt(f.Observer, Starved, nil), 0)
 	}
 	causes := []string{f.Observer.id(string(Starved))}
-	if i, ok := f.index[f.Observer.id(string(CertificateExpired))]; ok && f.out[i].Cause == CertificateExpired {
+	if i, ok := f.expiryOf(f.Observer); ok {
 		causes = append(causes, f.out[i].ID)
 	}
 	for i, t := range f.out {
