@@ -38,7 +38,13 @@ func (r *run) isCovered(f *fault) bool {
 // noneHasEnded checks that each fault that was named still is. One about contact may have got worse.
 func (r *run) noneHasEnded() error {
 	for _, f := range r.faults {
-		if f.seen && !r.isNamed(f) && !(slices.Contains(contactKinds, f.named[0]) && r.isCovered(f)) {
+		switch {
+		case !f.seen || r.isNamed(f):
+			f.replaced = false
+		case slices.Contains(contactKinds, f.named[0]) && r.isCovered(f):
+			f.replaced = true
+		case f.replaced && r.isHidden(f): // the worse alarm is over, and no witness is left to raise the first again
+		default:
 			return fmt.Errorf("the alarm of %v has ended", f)
 		}
 	}
@@ -70,13 +76,23 @@ func (r *run) isHidden(f *fault) bool {
 	}
 	switch f.name {
 	case "UDP dropped": // its peers may as well be dead
-		return !slices.ContainsFunc(r.peers(f.hit[0]), r.answers)
+		return !slices.ContainsFunc(r.witnesses(f.hit[0]), r.answers)
 	case "region cut from global": // only a global node can tell
 		return r.observer.follows == nil
-	case "flapping": // nobody is there to lose it
-		return !slices.ContainsFunc(r.peers(f.hit[0]), (*process).gossips)
+	case "flapping": // it never returns to its peers, or nobody is there to lose it
+		return r.hasFault(f.hit[0], "UDP dropped") || !slices.ContainsFunc(r.witnesses(f.hit[0]), (*process).gossips)
 	}
 	return false
+}
+
+// witnesses returns the peers of a node that are not in a crash loop. A restart resets the count
+// of deaths, and nobody expects a node that has just started to be connected.
+func (r *run) witnesses(p *process) []*process {
+	return slices.DeleteFunc(r.peers(p), func(o *process) bool { return r.hasFault(o, "crash loop") })
+}
+
+func (r *run) hasFault(p *process, name string) bool {
+	return slices.ContainsFunc(r.faults, func(f *fault) bool { return f.name == name && slices.Contains(f.hit, p) })
 }
 
 // answers reports whether a process answers the observer at its own address.

@@ -27,6 +27,8 @@ type fault struct {
 	places []string
 	begun  time.Time
 	seen   bool // an alarm has named it
+
+	replaced bool // another alarm about contact has replaced that alarm
 }
 
 func (f *fault) String() string { return fmt.Sprint(f.name, " at ", f.places) }
