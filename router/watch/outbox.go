@@ -193,6 +193,7 @@ func (r *Region) drainStatus(events []Event, sub Subscriber, d *pendingApp, it *
 	r.updateStatus(it, now) // the status is computed once for all subscribers
 	if d.status || d.synced {
 		missing := r.missing(it, sub)
+		it.countMissing(missing, now)
 		status := r.statusFor(it, sub, missing, now)
 		if d.status {
 			events = append(events, status)

@@ -2,7 +2,6 @@ package watch
 
 import (
 	"cmp"
-	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -13,63 +12,6 @@ import (
 	"github.com/firebreak-dev/firebreak/router/canary"
 	"github.com/firebreak-dev/firebreak/router/packed"
 )
-
-// untried is a machine whose newest version has not passed a canary. A subscriber has the passed
-// version, unless it is ahead as a canary. All other machines are the same for everybody.
-type untried struct {
-	newest canary.Change
-	passed version
-	ahead  map[Subscriber]version // those that are not later than passed do not count
-	listed bool                   // it has no passed version, and is from a snapshot or a long wait; first lists wait for it
-	held   bool                   // a status has counted it as missing, so a new status is due when it passes
-	denied bool
-}
-
-func (u *untried) key() Key { return Key{u.newest.Worker, u.newest.ID} }
-
-// compareUntried is the place of k in interest.untried.
-func (k Key) compareUntried(u **untried) int { return compareKeys((*u).key(), k) }
-
-// untriedOf returns nil if the newest version of a machine has passed.
-func (it *interest) untriedOf(k Key) *untried {
-	if u := it.untried.find(k.compareUntried); u != nil {
-		return *u
-	}
-	return nil
-}
-
-// allUntried returns the untried machines, sorted.
-func (it *interest) allUntried() iter.Seq2[Key, *untried] {
-	return func(yield func(Key, *untried) bool) {
-		for u := range it.untried.all() {
-			if !yield((*u).key(), *u) {
-				return
-			}
-		}
-	}
-}
-
-// version is a state of one machine.
-type version struct {
-	number  uint64
-	machine packed.Machine // None if it is gone
-	brought bool           // the subscriber had it before this watch, so it is never taken back
-}
-
-// of returns the version that a subscriber gets, unless it asks for the newest.
-func (u *untried) of(sub Subscriber) version {
-	if v := u.ahead[sub]; v.number > u.passed.number {
-		return v
-	}
-	return u.passed
-}
-
-func (u *untried) lead(sub Subscriber, ch canary.Change, brought bool) {
-	if u.ahead == nil {
-		u.ahead = map[Subscriber]version{}
-	}
-	u.ahead[sub] = version{ch.Version, ch.Machine, brought}
-}
 
 // UseCanaries makes subscribers get only those changes that Obey and Try give them. Call it
 // before any other method. From then on, pass the result of TakeNotes to a canary.Core, and its
@@ -133,7 +75,10 @@ func (r *Region) change(it *interest, k Key, m packed.Machine, ended bool) {
 		return
 	}
 	if u == nil {
-		u = &untried{newest: ch, passed: version{number: ch.Version - 1, machine: before}, listed: before == packed.None && !it.synced}
+		u = &untried{newest: ch, passed: version{number: ch.Version - 1, machine: before}}
+		if before == packed.None && !it.synced {
+			u.state = awaited
+		}
 		*it.untried.insert(k.compareUntried) = u
 		if before == packed.None && it.synced && it.machines.len() == 1 {
 			r.announce(it)
@@ -144,8 +89,12 @@ func (r *Region) change(it *interest, k Key, m packed.Machine, ended bool) {
 			r.touch(it, sub).add(k, goneChange(ended))
 		}
 	}
-	r.setDenied(it, u, false)
-	switch u.newest = ch; {
+	if u.state == denied {
+		u.state = awaited
+		r.queueStatus(it, it.subscribers)
+	}
+	u.newest = ch
+	switch {
 	case u.passed.machine == m:
 		r.pass(it, k, u, ch)
 		r.notes = append(r.notes, canary.Note{Kind: canary.Reverted, Change: ch})
@@ -192,7 +141,8 @@ func (r *Region) Obey(orders []canary.Order) {
 		case o.Kind == canary.TakeBack:
 			r.takeBack(it, k, u, o.Watcher)
 		case o.Kind == canary.Deny && o.Version == u.newest.Version:
-			r.setDenied(it, u, true)
+			u.state = denied
+			r.queueStatus(it, it.subscribers)
 			for _, sub := range slices.Sorted(maps.Keys(u.ahead)) {
 				if u.ahead[sub].number == o.Version {
 					r.takeBack(it, k, u, sub)
@@ -229,13 +179,11 @@ func (r *Region) pass(it *interest, k Key, u *untried, ch canary.Change) {
 			r.touch(it, sub) // for the position
 		}
 	}
-	if u.held {
+	if u.state != unnoticed {
 		r.queueStatus(it, it.subscribers)
-	} else if u.listed {
-		r.queueStatus(it, it.unsynced)
 	}
-	u.passed, u.listed, u.held = version{number: ch.Version, machine: ch.Machine}, false, false
-	r.setDenied(it, u, false)
+	u.passed = version{number: ch.Version, machine: ch.Machine}
+	u.state = unnoticed
 }
 
 // announce queues the status for proxies when the trial of an app's only machine begins. They then
@@ -258,13 +206,6 @@ func (r *Region) takeBack(it *interest, k Key, u *untried, sub Subscriber) {
 	}
 }
 
-func (r *Region) setDenied(it *interest, u *untried, denied bool) {
-	if u.denied != denied {
-		u.denied = denied
-		r.queueStatus(it, it.subscribers)
-	}
-}
-
 // queueStatus queues the app's status for some subscribers, and Synced for those that lack it.
 func (r *Region) queueStatus(it *interest, subs []Subscriber) {
 	for _, sub := range subs {
@@ -278,7 +219,7 @@ func (r *Region) queueStatus(it *interest, subs []Subscriber) {
 func (r *Region) Try(sub Subscriber, changes []canary.Change) (events []Event) {
 	for _, ch := range changes {
 		it, k, u := r.find(ch)
-		if u == nil || u.denied || !it.has(sub) {
+		if u == nil || u.state == denied || !it.has(sub) {
 			continue
 		}
 		if has := u.of(sub); has.brought && has.number == ch.Version {
@@ -289,7 +230,7 @@ func (r *Region) Try(sub Subscriber, changes []canary.Change) (events []Event) {
 		if d.changes.delete(k.compareChange); d.reset {
 			events, d.reset = append(events, Event{App: it.app, Kind: Reset}), false
 		}
-		if u.listed && slices.Contains(it.unsynced, sub) {
+		if u.state == awaited && slices.Contains(it.unsynced, sub) {
 			r.queueStatus(it, []Subscriber{sub})
 		}
 		events = append(events, machineEvent(it.app, k, ch.Machine, goneChange(ch.Ended)))
@@ -320,32 +261,43 @@ func (r *Region) missing(it *interest, sub Subscriber) (keys []Key) {
 	return keys
 }
 
-// statusFor returns the app's status as a subscriber gets it. missing is the subscriber's result of
-// r.missing; statusFor marks those machines as held. After a long wait it marks them as listed too,
-// because subscribers may have them from another router by then.
-func (r *Region) statusFor(it *interest, sub Subscriber, missing []Key, now instant.Instant) Event {
-	e := Event{App: it.app, Kind: Status, Part: r.part(it, now), Pending: r.pending(it), Held: len(missing)}
-	role, listed, denied := r.outboxes[sub].role, false, false
-	age := now.Mono - it.waitsSince
-	waitedLong := it.waits && age >= canary.TroubleAfter
+// countMissing records that a status counts some machines as missing.
+func (it *interest) countMissing(missing []Key, now instant.Instant) {
+	state := counted
+	if it.hasWaitedLong(now) {
+		state = awaited
+	}
 	for _, k := range missing {
 		u := it.untriedOf(k)
-		u.held, u.listed = true, u.listed || waitedLong
-		listed, denied = listed || u.listed && !u.denied, denied || u.denied
+		u.state = max(u.state, state)
 	}
-	listed = listed && slices.Contains(it.unsynced, sub)
+}
+
+func (it *interest) hasWaitedLong(now instant.Instant) bool {
+	return it.waits && now.Mono-it.waitsSince >= canary.TroubleAfter
+}
+
+// statusFor returns the app's status as a subscriber gets it. missing is the subscriber's result of
+// r.missing.
+func (r *Region) statusFor(it *interest, sub Subscriber, missing []Key, now instant.Instant) Event {
+	e := Event{App: it.app, Kind: Status, Part: r.part(it, now), Pending: r.pending(it), Held: len(missing)}
+	role := r.outboxes[sub].role
+	misses := func(state untriedState) bool {
+		return slices.ContainsFunc(missing, func(k Key) bool { return it.untriedOf(k).state == state })
+	}
+	listWaits := misses(awaited) && slices.Contains(it.unsynced, sub)
 	stale := func(age time.Duration, detail string) {
 		e.Part = coverage.Part{Region: r.name, State: coverage.Stale, Age: age, Detail: detail}
 	}
 	switch {
 	case e.Part.State != coverage.Live:
 	case it.waits && role != Exposed:
-		stale(age, "its changes wait for a canary (one proxy that tries them first): see 'firebreak canary list'")
-		e.Waits = !listed || waitedLong // a proxy should not start with a part of the list, if it can wait
-	case listed || !slices.Contains(it.subscribers, sub): // or it catches up
+		stale(now.Mono-it.waitsSince, "its changes wait for a canary (one proxy that tries them first): see 'firebreak canary list'")
+		e.Waits = !listWaits || it.hasWaitedLong(now) // a proxy should not start with a part of the list, if it can wait
+	case listWaits || !slices.Contains(it.subscribers, sub): // or it catches up
 		stale(-1, "its machines are still being sent")
 		e.Pending = true
-	case denied && role == Silent: // it would read the list as whole
+	case role == Silent && misses(denied): // it would read the list as whole
 		stale(0, "an operator has denied a machine's change, so proxies do not get it: see 'firebreak canary list'")
 		e.Waits = true
 	}
