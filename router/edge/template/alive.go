@@ -44,15 +44,33 @@ func (r *Renderer) Alive(ctx context.Context) error {
 	return nil
 }
 
+// Hurry calls alive for a router, one call at a time. Meanwhile foreign changes postpone no
+// rendering, because the router sends the next change at home only after the answer.
+func (r *Renderer) Hurry(ctx context.Context, alive func(context.Context) error) error {
+	for _, j := range r.jobs {
+		j.hurried.Store(true)
+		defer j.hurried.Store(false)
+	}
+	return alive(ctx)
+}
+
 // markDone tells Alive that the changes up to the job's cursor are dealt with.
 func (j *job) markDone() {
+	if j.home.bypassed { // after a failure, the router would take the changes at home back
+		j.done.Set(j.cursor, nil)
+		return
+	}
+	j.done.Set(j.cursor, j.failure())
+}
+
+// failure returns why the last update has failed, or nil. Waiting for an answer is no failure.
+func (j *job) failure() error {
 	for _, t := range j.targets {
 		if t.err != nil && !waits(t.err) {
-			j.done.Set(j.cursor, fmt.Errorf("%s: %w", filepath.Base(t.To), t.err)) // the router gets only the start of the text
-			return
+			return fmt.Errorf("%s: %w", filepath.Base(t.To), t.err) // the router gets only the start of the text
 		}
 	}
-	j.done.Set(j.cursor, nil)
+	return nil
 }
 
 // waitsForFirstAnswers reports whether each file still lacks what its last rendering lacked, and

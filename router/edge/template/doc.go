@@ -35,6 +35,17 @@
 // the files that passed a check with it. If one template of a proxy fails, its file stays, and the
 // check decides about the others.
 //
+// # With a home
+//
+// A change of a machine in the catalog's home region has priority over foreign changes:
+//
+//   - Foreign changes do not extend its 200 ms. It waits only for an update that has already begun.
+//   - Only reloads for changes at home count toward its minimum interval. So one interval can have
+//     two reloads.
+//   - If an update fails, it is repeated with only the apps that changed at home. The other apps
+//     stay as the proxy has them, and the alarm stays too. This needs one successful update since
+//     the process started. As a canary, the edge approves such changes if the failure is older.
+//
 // # Metadata that fails the check
 //
 // The check is repeated to find the machines whose new metadata causes the failure. Such a machine

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
@@ -25,18 +26,20 @@ type job struct {
 	minInterval time.Duration // between two reloads
 	rowsChanged chan struct{} // of size 1: a query has news
 
-	done progress.Mark // how far the changes of the catalog are dealt with
+	done    progress.Mark // how far the changes of the catalog are dealt with
+	hurried atomic.Bool   // a router waits for done
 
 	// Owned by run or once.
 	cursor     catalog.Cursor
-	nextReload time.Time // no reload begins earlier
-	postponed  bool      // the last update has left its reload for nextReload
+	nextReload time.Time // no reload begins earlier, except for a change at home
+	postponed  bool      // the last update has left its reload for reloadAt
+	home       home
 	accepted   accepted
 	deferred   map[machineKey]bool // the machines whose new metadata the files lack
 }
 
 func newJob(cfg Config, files []Spec, m *metrics) *job {
-	j := &job{cfg: cfg, rowsChanged: make(chan struct{}, 1)}
+	j := &job{cfg: cfg, rowsChanged: make(chan struct{}, 1), home: newHome()}
 	for _, spec := range files {
 		spec.Timeout = cmp.Or(spec.Timeout, DefaultTimeout)
 		j.files, j.minInterval = append(j.files, spec), max(j.minInterval, spec.MinInterval)
@@ -62,8 +65,10 @@ func (j *job) run(ctx context.Context) {
 	note() // the first rendering is due
 	for {
 		changed := j.catalogChanged()
-		if j.takeChanges() {
+		if own, foreign := j.takeChanges(); own {
 			note()
+		} else if foreign && (changes.empty() || !j.hurried.Load()) {
+			due.Reset(changes.addForeign(time.Now()))
 		}
 		if changes.empty() || j.waitsForFirstAnswers() {
 			j.markDone()
@@ -92,10 +97,10 @@ func (j *job) run(ctx context.Context) {
 				t.setErr(errs[i], time.Now())
 			}
 			switch {
-			case errors.Join(errs...) != nil:
+			case errors.Join(errs...) != nil && !(j.home.bypassed && j.postponed):
 				due.Reset(retry.Next())
 			case j.postponed:
-				due.Reset(time.Until(j.nextReload))
+				due.Reset(time.Until(j.reloadAt()))
 			case len(j.deferred) > 0:
 				due.Reset(retry.Next())
 			default:
@@ -167,7 +172,7 @@ func needed(changes []*change) []*change {
 // files could not be written or have failed their check, install returns that error too.
 func (j *job) install(ctx context.Context, changes []*change, errs []error, now time.Time) (refusal error) {
 	needed := needed(changes)
-	if j.postponed = len(needed) > 0 && now.Before(j.nextReload); len(needed) == 0 || j.postponed && !j.files.reloads() {
+	if j.postponed = len(needed) > 0 && now.Before(j.reloadAt()); len(needed) == 0 || j.postponed && !j.files.reloads() {
 		return nil
 	}
 	began := time.Now()
@@ -176,6 +181,9 @@ func (j *job) install(ctx context.Context, changes []*change, errs []error, now 
 	if err == nil && !j.postponed {
 		if err = j.files.reload(ctx, needed); err == nil {
 			j.nextReload = now.Add(time.Since(began) + j.minInterval)
+			if len(j.home.pending) > 0 {
+				j.home.nextReload = j.nextReload
+			}
 		}
 	}
 	if i := slices.IndexFunc(errs, waits); err != nil && i >= 0 {
@@ -199,14 +207,4 @@ func (j *job) catalogChanged() <-chan struct{} {
 		return nil
 	}
 	return j.cfg.Catalog.Changed()
-}
-
-// takeChanges reports whether an app that a template uses has changed since the last call.
-func (j *job) takeChanges() bool {
-	if j.cfg.Catalog == nil {
-		return false
-	}
-	apps, all, next := j.cfg.Catalog.ChangedApps(j.cursor)
-	j.cursor = next
-	return all || slices.ContainsFunc(j.targets, func(t *target) bool { return slices.ContainsFunc(apps, t.inputs.concerns) })
 }

@@ -134,6 +134,8 @@ func (j *job) update(ctx context.Context, now time.Time) []error {
 	seen, templates := newSnapshot(), j.templateFingerprints()
 	changes, errs := j.render(ctx, seen)
 	refusal := j.install(ctx, changes, errs, now)
+	installedHome := errors.Join(errs...) != nil && j.updateHome(ctx, changes, now) // before the search, which takes many checks
+	j.home.bypassed = installedHome && j.failure() != nil
 	// After an edit, the mistake may be the template's. Then a search could leave out every machine.
 	if refusal != nil && templates == j.accepted.templates && j.search(ctx, seen) {
 		changes, errs = j.render(ctx, seen)
@@ -142,6 +144,9 @@ func (j *job) update(ctx context.Context, now time.Time) []error {
 	if errors.Join(errs...) == nil && (!j.postponed || j.files.reloads()) { // the files have passed their check
 		j.accepted, j.deferred = accepted{templates, seen.read}, seen.deferred
 		j.targets[0].refused = refused(seen.deferred, refusal)
+	}
+	if errors.Join(errs...) == nil && !j.postponed && j.cfg.Catalog != nil && j.cfg.Catalog.Home() != "" {
+		j.home.setLoaded(seen)
 	}
 	return errs
 }
