@@ -18,6 +18,7 @@ type Machine struct {
 	Resources string // a JSON object, or empty
 	Weight    *int   // share of the app's traffic, up to 65535; nil means 1, and 0 no new traffic
 	Tags      []string
+	HomeOnly  bool // only proxies whose home is this region use the machine
 	State     State
 
 	// Boot is any text that changes when the machine is restarted under the same id. The machine
@@ -73,6 +74,6 @@ func (m *Machine) equal(o *Machine) bool {
 	return m.ID == o.ID && m.App == o.App &&
 		slices.Equal(m.Addresses, o.Addresses) && slices.Equal(m.Services, o.Services) &&
 		m.Image == o.Image && m.Metadata == o.Metadata && m.Resources == o.Resources &&
-		sameWeight && slices.Equal(m.Tags, o.Tags) && m.State == o.State && m.Boot == o.Boot &&
+		sameWeight && slices.Equal(m.Tags, o.Tags) && m.HomeOnly == o.HomeOnly && m.State == o.State && m.Boot == o.Boot &&
 		m.Check == o.Check && m.Health == o.Health && m.Result == o.Result
 }

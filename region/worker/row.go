@@ -133,7 +133,7 @@ func checkText(s *sourceState, m *Machine) error {
 }
 
 func givenTraits(s *sourceState, m *Machine) trait.Traits {
-	t := trait.Traits{Weight: m.Weight, Tags: m.Tags, Source: s.Name}
+	t := trait.Traits{Weight: m.Weight, Tags: m.Tags, HomeOnly: m.HomeOnly, Source: s.Name}
 	if AppName(m.App) != m.App {
 		t.Name = m.App
 	}

@@ -29,14 +29,15 @@ func machineCommand(e *env) *cobra.Command {
 
 // machineFlags holds the flags of publish and takeover that describe machines.
 type machineFlags struct {
-	file   string
-	one    machine.Machine
-	ports  []string
-	weight int
+	file     string
+	one      machine.Machine
+	ports    []string
+	weight   int
+	homeOnly bool
 }
 
 // oneFlags are the flags that describe a single machine.
-var oneFlags = []string{"app", "state", "address", "port", "image", "weight", "tag"}
+var oneFlags = []string{"app", "state", "address", "port", "image", "weight", "tag", "home-only"}
 
 func (m *machineFlags) register(c *cobra.Command) {
 	f := c.Flags()
@@ -48,6 +49,7 @@ func (m *machineFlags) register(c *cobra.Command) {
 	f.StringVar(&m.one.Image, "image", "", "image that the machine runs")
 	f.IntVar(&m.weight, "weight", trait.DefaultWeight, "the machine's share of the traffic, up to 65535; 0 means no new traffic")
 	f.StringArrayVar(&m.one.Tags, "tag", nil, "tag by which proxies can select the machine (repeatable)")
+	f.BoolVar(&m.homeOnly, "home-only", false, "let only edges whose home is this region use the machine")
 	cmdflag.Offer(c, "state", "starting", "started", "stopping")
 }
 
@@ -76,6 +78,7 @@ func (m *machineFlags) list(c *cobra.Command, args []string) (machine.List, erro
 	}
 	one := m.one
 	one.ID = args[0]
+	one.HomeOnly = &m.homeOnly
 	if c.Flags().Changed("weight") {
 		one.Weight = &m.weight
 	}
@@ -100,10 +103,10 @@ func publishCommand(e *env) *cobra.Command {
 		Short: "Add or update machines of a worker",
 		Long: `Add machines to the node's worker, or replace existing ones completely. FILE has
 one JSON object per line ("-" is standard input), with the keys worker, id, app,
-state, why, services, addresses, image, resources, metadata, health, weight and
-tags: see 'firebreak machine list --help'. state defaults to "started"; weight
-and tags replace the values in metadata. If a line is invalid, the error names
-it and nothing is sent.
+state, why, services, addresses, image, resources, metadata, health, weight,
+tags and home_only: see 'firebreak machine list --help'. state defaults to
+"started"; the last three replace the values in metadata. If a line is invalid,
+the error names it and nothing is sent.
 
 Up to 1,000 machines and 1 MiB are one transaction: readers see all of them or
 none. A longer list, of at most 100,000 machines, is checked first and then
@@ -280,7 +283,7 @@ worker, id, app, state, addresses, image, resources, metadata, health |
 why | why it ended: withdrawn, destroyed, failed or moved
 services | a list of:
   name, port, protocol |
-weight, tags | the same values as in 'metadata'
+weight, tags, home_only | the same values as in 'metadata'
 region, moved_to, health_since_unix_ms, routable |
 epoch | a counter that rises with each takeover
 grant | always 0

@@ -27,6 +27,12 @@ var traitColumns = []struct {
 		}
 		return strconv.Itoa(*m.Weight)
 	}},
+	{"HOME ONLY", func(m machine.Machine) string {
+		if m.HomeOnly == nil || !*m.HomeOnly {
+			return ""
+		}
+		return "yes"
+	}},
 	{"SOURCE", func(m machine.Machine) string { return cutText(m.Source, maxTagsText) }},
 	{"TAGS", func(m machine.Machine) string { return cutText(strings.Join(m.Tags, ","), maxTagsText) }},
 }

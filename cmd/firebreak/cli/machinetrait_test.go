@@ -29,4 +29,9 @@ func TestCommandsShowWeightsTagsSourcesAndChecks(t *testing.T) {
 	ask("", "machine get b", `Last check of b: HTTP 503: not\x1b[2J; yet`+"\n")
 	list := ask("", "machine list -o ndjson", `"weight":0,"tags":["blue","x,y"],"epoch"`, `"source":"docker","result"`)
 	ask(list, "machine publish -f -", "0 changed, 3 unchanged")
+
+	ask("", "machine publish c --app web --address 10.0.0.3 --home-only", "1 changed")
+	ask("", "machine list", "HOME ONLY")
+	list = ask("", "machine list -o ndjson", `{"firebreak":{"home_only":true}},"home_only":true`)
+	ask(strings.Replace(list, `,"home_only":true`, `,"home_only":false`, 1), "machine publish -f -", "1 changed, 3 unchanged")
 }

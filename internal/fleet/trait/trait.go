@@ -21,8 +21,12 @@ import (
 // Key is the key of the traits in a machine's metadata.
 const Key = "firebreak"
 
-// Two keys of the traits, as JSON has them.
-const weightKey, tagsKey = `"weight"`, `"tags"`
+// The keys of the traits that change traffic, as JSON has them.
+const (
+	weightKey   = `"weight"`
+	tagsKey     = `"tags"`
+	homeOnlyKey = `"home_only"`
+)
 
 // The limits of traits.
 const (
@@ -80,15 +84,17 @@ func Parse(metadata string) (Traits, error) {
 	err := json.Unmarshal(fields[Key], &t)
 	if err != nil { // a wrong type counts only where it changes traffic
 		err = json.Unmarshal(fields[Key], new(struct {
-			Weight *int
-			Tags   []string
+			Weight   *int
+			Tags     []string
+			HomeOnly bool `json:"home_only"`
 		}))
 	}
 	// Package json also accepts a key such as "Weight", which Traffic would not find.
 	misspelled := t.Weight != nil && !bytes.Contains(fields[Key], []byte(weightKey)) ||
-		t.Tags != nil && !bytes.Contains(fields[Key], []byte(tagsKey))
+		t.Tags != nil && !bytes.Contains(fields[Key], []byte(tagsKey)) ||
+		t.HomeOnly && !bytes.Contains(fields[Key], []byte(homeOnlyKey))
 	if err != nil || misspelled {
-		return Traits{}, fmt.Errorf(`metadata %q: want an object such as {"weight": 5, "tags": ["blue"]}`, Key)
+		return Traits{}, fmt.Errorf(`metadata %q: want an object such as {"weight": 5, "tags": ["blue"], "home_only": true}`, Key)
 	}
 	if err := t.Validate(); err != nil {
 		return Traits{}, err
@@ -119,7 +125,7 @@ func Traffic(metadata string) (weight int, tags []string) {
 
 // HomeOnly returns that trait of metadata. Like Traffic, it is cheap if the trait is absent.
 func HomeOnly(metadata string) bool {
-	return strings.Contains(metadata, `"home_only"`) && Of(metadata).HomeOnly
+	return strings.Contains(metadata, homeOnlyKey) && Of(metadata).HomeOnly
 }
 
 // Set returns metadata with t in place of its traits. Other keys in the object under Key stay. The

@@ -22,7 +22,8 @@ import (
 
 // Machine is a machine as the commands print and parse it. state, why and
 // health are the enum values of the API in lower case. resources and metadata
-// are JSON objects. weight and tags are those in the metadata; in a file, they replace those.
+// are JSON objects. weight, tags and home_only are those in the metadata; in a file, they
+// replace those.
 type Machine struct {
 	Worker    string          `json:"worker,omitempty"`
 	ID        string          `json:"id"`
@@ -37,6 +38,7 @@ type Machine struct {
 	Health    string          `json:"health,omitempty"`
 	Weight    *int            `json:"weight,omitempty"`
 	Tags      []string        `json:"tags,omitempty"`
+	HomeOnly  *bool           `json:"home_only,omitempty"`
 
 	*Derived // set in answers only
 }
@@ -86,6 +88,9 @@ func FromProto(m *regionpb.Machine) Machine {
 			Contested: m.GetContested(), Unconfirmed: m.GetUnconfirmed(), WhyNot: m.GetWhyNot(),
 			Source: traits.Source, Result: traits.Result, Output: traits.Output,
 		},
+	}
+	if traits.HomeOnly {
+		out.HomeOnly = new(true)
 	}
 	for _, s := range m.GetServices() {
 		out.Services = append(out.Services, Service{s.GetName(), s.GetPort(), s.GetProtocol()})

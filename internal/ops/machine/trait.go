@@ -13,7 +13,7 @@ const WhyWeightless = "its weight is 0"
 // Weightless reports whether the machine has weight 0.
 func (m Machine) Weightless() bool { return m.Weight != nil && *m.Weight == 0 }
 
-// metadataWithTraits returns the metadata with the machine's weight and tags. If it has those
+// metadataWithTraits returns the metadata with the machine's traits. If it has those
 // already, its text stays the same, so that publishing a printed list changes nothing.
 func (m Machine) metadataWithTraits() (string, error) {
 	before, err := trait.Parse(string(m.Metadata))
@@ -25,10 +25,13 @@ func (m Machine) metadataWithTraits() (string, error) {
 	if len(m.Tags) > 0 || m.Tags != nil && len(t.Tags) > 0 {
 		t.Tags = m.Tags
 	}
+	if m.HomeOnly != nil {
+		t.HomeOnly = *m.HomeOnly
+	}
 	if reflect.DeepEqual(t, before) {
 		return string(m.Metadata), nil
 	}
-	if len(t.Tags) == 0 { // Set would ignore empty traits, and keep the old tags
+	if len(t.Tags) == 0 && !t.HomeOnly { // Set would ignore empty traits, and keep the old ones
 		t.Weight = cmp.Or(t.Weight, new(trait.DefaultWeight))
 	}
 	return trait.Set(string(m.Metadata), t)

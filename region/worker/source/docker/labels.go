@@ -21,18 +21,19 @@ const prefix = "firebreak."
 
 // names are the labels that exist, without the prefix.
 var names = []string{
-	"app", "enable", "port", "port.NAME", "weight", "tags", "meta.KEY",
+	"app", "enable", "port", "port.NAME", "weight", "tags", "home_only", "meta.KEY",
 	"check", "check.service", "check.host", "check.interval", "check.timeout", "check.passes", "check.failures",
 }
 
 // labels is what the labels of a container say.
 type labels struct {
-	app    string
-	ports  map[string]port // by the name of the service
-	weight *int
-	tags   []string
-	meta   map[string]string
-	check  check.Check
+	app      string
+	ports    map[string]port // by the name of the service
+	weight   *int
+	tags     []string
+	homeOnly bool
+	meta     map[string]string
+	check    check.Check
 }
 
 // ours reports whether a label is meant for Firebreak. It accepts any case, and a misspelt prefix
@@ -102,6 +103,8 @@ func (l *labels) set(name, raw string) (err error) {
 			return fmt.Errorf("want a whole number from 0 to %d", trait.MaxWeight)
 		}
 		l.weight = new(int(weight))
+	case name == "home_only":
+		l.homeOnly, err = parseSwitch(value)
 	case name == "tags":
 		l.tags = parseTags(value)
 		return trait.Traits{Tags: l.tags}.Validate()

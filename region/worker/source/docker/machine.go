@@ -57,7 +57,8 @@ func (cfg Config) describe(c *container) (worker.Machine, error) {
 	}
 	m := worker.Machine{
 		App: l.app, Image: c.Config.Image, Metadata: l.metadata(), Weight: l.weight, Tags: l.tags, Check: l.check,
-		Boot: c.State.StartedAt.UTC().Format(time.RFC3339Nano),
+		HomeOnly: l.homeOnly,
+		Boot:     c.State.StartedAt.UTC().Format(time.RFC3339Nano),
 	}
 	if m.App == "" {
 		return worker.Machine{}, errors.New("the container has no app name: add the label firebreak.app=NAME")

@@ -58,7 +58,7 @@ func machineOf(t *testing.T, cfg Config, changes ...string) worker.Machine {
 func TestEveryLabelReachesTheMachine(t *testing.T) {
 	got := machineOf(t, Config{}, withPorts("80/tcp 0.0.0.0 1080", "81/tcp 0.0.0.0 1081", "53/udp 0.0.0.0 1053"),
 		`State.Health={"Status": "unhealthy"}`,
-		withLabels(".app= Web ", ".enable=true", ".port=81", ".port.admin=80/TCP", ".port.a-dns=53/udp", ".weight=0",
+		withLabels(".app= Web ", ".enable=true", ".port=81", ".port.admin=80/TCP", ".port.a-dns=53/udp", ".weight=0", ".home_only=true",
 			".tags=v2 blue, blue,,blue", ".meta.team=shop", ".meta.a.b=", ".check=http:/healthz", ".check.service=admin",
 			".check.host=shop.example", ".check.interval=1s", ".check.timeout=500ms",
 			".check.passes=2", ".check.failures=3"))
@@ -69,7 +69,7 @@ func TestEveryLabelReachesTheMachine(t *testing.T) {
 			{Name: "admin", Port: 1080, Protocol: "tcp"},
 			{Name: "a-dns", Port: 1053, Protocol: "udp"},
 		},
-		Weight: new(0), Tags: []string{"blue", "v2"}, Metadata: `{"a.b":"","team":"shop"}`,
+		Weight: new(0), HomeOnly: true, Tags: []string{"blue", "v2"}, Metadata: `{"a.b":"","team":"shop"}`,
 		Check: check.Check{Kind: check.HTTP, Path: "/healthz", Service: "admin", Host: "shop.example",
 			Interval: time.Second, Timeout: 500 * time.Millisecond, Passes: 2, Failures: 3},
 	}
@@ -96,6 +96,8 @@ func TestABadLabelIsNamedWithItsRemedy(t *testing.T) {
 		".check=tcp .check.passes=0":       "1 or more",
 		".check.timeout=1s":                "the container has no check: add",
 		".enable=maybe":                    "want true or false",
+		".home_only=yes":                   `want true or false`,
+		".home-only=true":                  `change it to firebreak.home_only`,
 		".weight=-1 .port=80:8080":         `53/udp; label firebreak.weight="-1": want a whole number`,
 		".port=22":                         "firebreak.port: the container does not publish its port 22: run it",
 		".port.admin=32768":                "32768 is the port on the host: use the port inside the container, 8080",

@@ -9,6 +9,7 @@
 //	image = "web:1.4"
 //	weight = 5
 //	tags = ["blue"]
+//	home_only = true       # only proxies of this region use it
 //	state = "stopping"     # default: "running"
 //
 //	[[service]]            # more ports
@@ -32,8 +33,9 @@
 //
 // Only the removal of a file ends its machine. A file that cannot be read leaves it as it is.
 //
-// The keys address, check, state, tags and weight are errors in a [metadata] table, because they
-// were probably meant for the top of the file. An inline table may have them: metadata = {weight = 3}.
+// The keys address, check, home_only, state, tags and weight are errors in a [metadata] table,
+// because they were probably meant for the top of the file. An inline table may have them:
+// metadata = {weight = 3}.
 // The metadata key firebreak is reserved.
 //
 // A file with a command must be writable only by its owner. That owner must be root, the daemon's

@@ -30,6 +30,7 @@ type keys struct {
 	Image    string         `toml:"image"`
 	Weight   *int           `toml:"weight"`
 	Tags     []string       `toml:"tags"`
+	HomeOnly bool           `toml:"home_only"`
 	State    string         `toml:"state" aka:"status"`
 	Services []service      `toml:"service"`
 	Metadata map[string]any `toml:"metadata" aka:"meta,labels"`
@@ -65,6 +66,7 @@ func parse(path string, text []byte) (worker.Machine, error) {
 		return m, oneLine(problems)
 	}
 	m.Image, m.Weight, m.Tags = k.Image, k.Weight, k.Tags
+	m.HomeOnly = k.HomeOnly
 	p.add("weight", trait.Traits{Weight: k.Weight}.Validate())
 	p.add("tags", trait.Traits{Tags: k.Tags}.Validate())
 	if i := slices.IndexFunc(k.Tags, func(tag string) bool { return strings.Contains(tag, ",") }); i >= 0 {
@@ -163,10 +165,10 @@ func (p *parser) metadata(fields map[string]any) string {
 		return ""
 	}
 	if fields[trait.Key] != nil {
-		p.add("metadata", fmt.Errorf("the key %q is reserved: write the keys 'weight' and 'tags' at the top of the file", trait.Key))
+		p.add("metadata", fmt.Errorf("the key %q is reserved: write the keys 'weight', 'tags' and 'home_only' at the top of the file", trait.Key))
 	}
 	// A line that is appended to a file lands in its last table, and would have no effect there.
-	for _, name := range []string{"address", "check", "state", "tags", "weight"} {
+	for _, name := range []string{"address", "check", "home_only", "state", "tags", "weight"} {
 		key := "metadata." + name
 		if fields[name] != nil && configfile.Locate(p.path, p.text, []configfile.Problem{{Key: key}})[0].Line > 0 {
 			p.add(key, fmt.Errorf("move this line above the file's first [table]; if it is metadata, write metadata = {%s = …}", name))

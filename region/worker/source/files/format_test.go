@@ -30,7 +30,7 @@ func example(t testing.TB) string {
 func TestEveryKeyReachesTheMachine(t *testing.T) {
 	want := worker.Machine{
 		ID: "web-1", App: "web", Addresses: []string{"10.0.0.7"}, Image: "web:1.4",
-		Weight: new(5), Tags: []string{"blue"},
+		Weight: new(5), HomeOnly: true, Tags: []string{"blue"},
 		Services: []worker.Service{{Name: "http", Port: 8080, Protocol: "http"}, {Name: "admin", Port: 9090}},
 		Metadata: `{"team":"shop"}`,
 		Check: check.Check{
@@ -73,6 +73,8 @@ func TestErrorsNameTheLineAndTheRemedy(t *testing.T) {
 		"port = 80\napp = web":                   `needs quotes: "web"`,
 		"port = 80\ntags = 'blue'":               "tags: want a list of strings",
 		"port = 80\ntags = ['']":                 "a.toml:2:1: tags: tag",
+		"home_only = 'true'":                     "home_only",
+		"[metadata]\nhome_only = true":           "metadata.home_only: move this line",
 		"port = 80\nweight = -1":                 "a.toml:2:1: weight: -1",
 		"port = 80\nstate = 'down'":              `want "running" or "stopping"`,
 		"port = 80\naddress = 'localhost'":       "write an IP address",

@@ -152,6 +152,12 @@ func apply(m *worker.Machine, enable *bool, setting, value string) (want string)
 			return `"true" or "false"`
 		}
 		*enable = on
+	case setting == "home-only":
+		on, err := strconv.ParseBool(value)
+		if err != nil {
+			return `"true" or "false"`
+		}
+		m.HomeOnly = on
 	case setting == "weight":
 		weight, err := strconv.ParseUint(value, 10, 16)
 		if err != nil {
@@ -161,7 +167,7 @@ func apply(m *worker.Machine, enable *bool, setting, value string) (want string)
 	case setting == "app":
 		m.App = value
 	case setting != "service" && setting != "protocol":
-		return "one of the keys " + prefix + "app, -service, -protocol, -weight and -enable"
+		return "one of the keys " + prefix + "app, -service, -protocol, -weight, -home-only and -enable"
 	case len(m.Services) == 0:
 		return "a port in the registration, because this key needs one"
 	case setting == "service":

@@ -28,14 +28,14 @@ func TestMachinesAreSortedAndHaveTheirSettings(t *testing.T) {
 			ID: "a", Name: "web", Address: "[2001:db8::1]", Port: 53, Tags: []string{"z", "", "a", "z"},
 			Meta: map[string]string{
 				"firebreak-app": "shop", "Firebreak_Service": "dns", "firebreak-protocol": "udp",
-				"firebreak-weight": " 0", "v": "2",
+				"firebreak-weight": " 0", "firebreak-home_only": "true", "v": "2",
 			},
 		},
 	})
 	want := []worker.Machine{
 		{
 			ID: "a", App: "shop", Addresses: []string{"2001:db8::1"}, Tags: []string{"a", "z"}, Metadata: `{"v":"2"}`,
-			Services: []worker.Service{{Name: "dns", Port: 53, Protocol: "udp"}}, Weight: new(0),
+			Services: []worker.Service{{Name: "dns", Port: 53, Protocol: "udp"}}, Weight: new(0), HomeOnly: true,
 		},
 		{ID: "b", App: "db"},
 	}
@@ -46,7 +46,7 @@ func TestMachinesAreSortedAndHaveTheirSettings(t *testing.T) {
 
 func TestABadSettingIsNamed(t *testing.T) {
 	for key, value := range map[string]string{
-		"firebreak-wieght": "1", "firebreak-weight": "65536", "firebreak-enable": "no",
+		"firebreak-wieght": "1", "firebreak-weight": "65536", "firebreak-enable": "no", "firebreak-home-only": "yes",
 		"firebreak-app": "${NOMAD_JOB_NAME}", "firebreak-service": "without-port",
 	} {
 		m := convert(t, new(Converter), Registration{ID: "a", Meta: map[string]string{key: value}})
