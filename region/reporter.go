@@ -89,6 +89,17 @@ func (v reporterView) Gateways() []presence.Gateway {
 	return out
 }
 
+// PeerLocalities reads the workers' rows, so a node that is down counts until it is evicted.
+func (v reporterView) PeerLocalities() []string {
+	var out []string
+	for _, w := range v.hub.Workers() {
+		if w.Worker != v.self {
+			out = append(out, w.Locality)
+		}
+	}
+	return out
+}
+
 func (v reporterView) Withheld() uint64 { return uint64(v.readiness.Withheld()) }
 
 func (v reporterView) WaitCaughtUp(ctx context.Context) error { return v.readiness.WaitFitOrAlone(ctx) }

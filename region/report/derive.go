@@ -137,7 +137,7 @@ func (c *Core) enqueue(now instant.Instant, g *global, m Message) {
 // confirmed too, it is not sure and sends only a missing record: two reporters with
 // different configurations would otherwise replace each other's record forever.
 func (c *Core) sendRegion(now instant.Instant, g *global, sure bool) {
-	want := c.region()
+	want := c.region(g)
 	if g.region != nil && g.region.Rank.Generation == c.cfg.Generation && (want.SameContent(*g.region) || !sure) {
 		g.regionSent = nil
 		return
@@ -161,10 +161,10 @@ func (c *Core) mayCorrectGateways(g *global) bool {
 		!slices.ContainsFunc(c.Reporters(), isStranger)
 }
 
-// region returns the region's own record, without a rank.
-func (c *Core) region() presence.Region {
+// region returns the region's own record as g should have it, without a rank.
+func (c *Core) region(g *global) presence.Region {
 	return presence.Region{
-		Name: c.cfg.Region, Gateways: c.members.Gateways, Locality: c.members.Locality, SchemaHash: c.members.SchemaHash,
+		Name: c.cfg.Region, Gateways: c.members.Gateways, Locality: c.members.regionLocality(g.region), SchemaHash: c.members.SchemaHash,
 	}
 }
 
@@ -187,7 +187,7 @@ func (c *Core) confirm(now instant.Instant, in Token) {
 // the same sum therefore misses no app of this region. `offered` is the number of
 // withdrawals that were sent and are not applied yet.
 func (c *Core) digest(g *global) (sum presence.Digest, offered int) {
-	sum = c.hasher.Region(c.region())
+	sum = c.hasher.Region(c.region(g))
 	for _, a := range c.sortedApps {
 		stored, _ := c.storedClass(g, a)
 		if a.wanted > 0 || stored > 0 {

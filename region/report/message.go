@@ -26,8 +26,10 @@ type Members struct {
 	Candidates []fleet.Worker // live gateways that are ready
 	Gateways   []presence.Gateway
 	Evicted    []fleet.Worker // those of Core.Reporters that were evicted
-	Locality   string
 	SchemaHash uint64
+
+	Locality       string   // of this node
+	PeerLocalities []string // of each other node of the region, dead or alive
 }
 
 // Listed tells that a global node was added to those in use, or removed after its last session.

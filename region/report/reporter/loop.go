@@ -121,7 +121,7 @@ func (l *loop) readMembers() {
 	evicted := slices.DeleteFunc(l.core.Reporters(), func(w fleet.Worker) bool { return !cfg.Evicted(w, 0) })
 	l.core.Step(l.r.now(), report.Members{
 		Fit: cfg.View.Fit(), Alone: cfg.Alone(), Candidates: cfg.View.Candidates(), Gateways: cfg.View.Gateways(),
-		Evicted: evicted, Locality: cfg.Locality, SchemaHash: cfg.SchemaHash,
+		Evicted: evicted, Locality: cfg.Locality, PeerLocalities: cfg.View.PeerLocalities(), SchemaHash: cfg.SchemaHash,
 	})
 }
 

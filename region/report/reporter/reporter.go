@@ -52,6 +52,8 @@ type View interface {
 	Candidates() []fleet.Worker
 	// Gateways returns up to 4 configured gateways of the region.
 	Gateways() []presence.Gateway
+	// PeerLocalities returns the locality of each other node of the region, dead or alive.
+	PeerLocalities() []string
 	// Withheld returns the number of records that this node has received but does not
 	// show.
 	Withheld() uint64
@@ -65,7 +67,7 @@ type Config struct {
 	Fleet      string
 	Region     fleet.Region
 	Node       fleet.Worker
-	Locality   string // empty for none
+	Locality   string // of this node; empty for none
 	Generation presence.Generation
 	Boot       func() uint64 // the current boot of this node, which rises when it returns from an eviction; nil means zero
 	SchemaHash uint64

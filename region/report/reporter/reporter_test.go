@@ -69,6 +69,8 @@ func (v *view) Candidates() []fleet.Worker {
 	return []fleet.Worker{"n2"}
 }
 
+func (*view) PeerLocalities() []string { return nil }
+
 func (v *view) Gateways() []presence.Gateway {
 	return []presence.Gateway{{Node: "n1", Address: "n1:1"}}
 }

@@ -155,3 +155,5 @@ func (g *playedGateway) Candidates() []fleet.Worker       { return []fleet.Worke
 func (*playedGateway) Fit() bool                          { return true }
 func (*playedGateway) Withheld() uint64                   { return 0 }
 func (*playedGateway) WaitCaughtUp(context.Context) error { return nil }
+
+func (*playedGateway) PeerLocalities() []string { return nil }
