@@ -49,7 +49,7 @@ func (s *directoryService) Lookup(_ context.Context, in *globalv1.LookupRequest)
 				now := s.now()
 				out.Regions = append(out.Regions, &globalv1.Found{
 					Region: string(l.region), Class: uint32(class), ConfirmedAgeMs: ageMs(c, now),
-					Held: c.Braked(app), Draining: c.Override(directory.Drain).Until > now.UnixMilli(),
+					Held: c.Braked(app), Draining: c.Override(directory.Drain).Until > now.UnixMilli(), HomeOnly: c.HomeOnly(),
 				})
 			}
 		})
@@ -73,6 +73,7 @@ func (s *directoryService) ListRegions(context.Context, *globalv1.ListRegionsReq
 			g, _ := c.Generation()
 			info.Generation, info.Apps, info.ConfirmedAgeMs = wire.EncodeGeneration(g), uint64(c.Present()), ageMs(c, now)
 			info.DrainedUntilUnixMs = untilIfActive(c.Override(directory.Drain), now)
+			info.HomeOnly = c.HomeOnly()
 			info.ReleasedUntilUnixMs = untilIfActive(c.Override(directory.Release), now)
 			if r, ok := c.Region(); ok {
 				info.Record = wire.EncodeRegion(r)

@@ -61,8 +61,11 @@ func (n *Node) openIssuer(ctx context.Context) error {
 		if err := rowWidth(row, 4); err != nil {
 			return err
 		}
-		return n.issuer.Apply(issuer.Row{Kind: row[0].Data, Key: row[1].Data, Written: row[2].Int,
-			Data: []byte(row[3].Data)}, string(rank))
+		r := issuer.Row{Kind: row[0].Data, Key: row[1].Data, Written: row[2].Int, Data: []byte(row[3].Data)}
+		if r.Kind == kindHomeOnly {
+			return n.shards.applyHomeOnly(r)
+		}
+		return n.issuer.Apply(r, string(rank))
 	}
 	n.shards.issuer = shard
 	return nil

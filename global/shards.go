@@ -29,12 +29,13 @@ type shards struct {
 	unlisted      unlistedRegions // regions that report here without being in the list
 	adoptsRegions atomic.Bool     // the list was empty at the start: regions that report are added to it
 
-	mu      sync.Mutex // guards the fields below
-	all     map[fleet.Region]*shard
-	changed chan struct{}           // closed when `all` changes
-	readers map[wakeSignal]struct{} // signalled when any shard changes, including shards that are opened later
-	removed map[fleet.Region]directory.Override
-	evicted map[record.Node]uint64 // evicted global nodes with their last boot
+	mu       sync.Mutex // guards the fields below
+	all      map[fleet.Region]*shard
+	changed  chan struct{}           // closed when `all` changes
+	readers  map[wakeSignal]struct{} // signalled when any shard changes, including shards that are opened later
+	removed  map[fleet.Region]directory.Override
+	homeOnly map[fleet.Region]directory.Setting
+	evicted  map[record.Node]uint64 // evicted global nodes with their last boot
 }
 
 func newShards(list *shardStore, open func(fleet.Region) (*shard, error)) *shards {
@@ -42,6 +43,7 @@ func newShards(list *shardStore, open func(fleet.Region) (*shard, error)) *shard
 		open: open, opened: newWakeSignal(), list: list,
 		all: map[fleet.Region]*shard{}, readers: map[wakeSignal]struct{}{}, changed: make(chan struct{}),
 		removed: map[fleet.Region]directory.Override{}, evicted: map[record.Node]uint64{},
+		homeOnly: map[fleet.Region]directory.Setting{},
 	}
 	list.onRow, list.onBatch = s.applyRow, func() {}
 	return s
@@ -117,6 +119,7 @@ func (s *shards) openShard(region fleet.Region, g presence.Generation, rank reco
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l.core.PutOverride(directory.Removal, s.removed[region])
+	l.core.PutHomeOnly(s.homeOnly[region])
 	close(s.changed)
 	s.changed = make(chan struct{})
 	s.all[region] = l

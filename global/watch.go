@@ -128,7 +128,7 @@ func (w *watch) run() error {
 func (w *watch) sendEntries() (more bool, err error) {
 	for _, l := range w.service.shards.sorted() {
 		var entries []directory.Entry
-		l.withDirectory(func(c *directory.Core) { entries = c.ChangesSince(w.seqs[l.region], entriesPerRegion) })
+		l.withDirectory(func(c *directory.Core) { entries = nextEntries(c, w.seqs[l.region]) })
 		if len(entries) == 0 {
 			continue
 		}
@@ -137,13 +137,23 @@ func (w *watch) sendEntries() (more bool, err error) {
 		}
 		w.seqs[l.region] = entries[len(entries)-1].Seq
 		w.service.metrics.entries.Add(float64(len(entries)))
-		more = more || len(entries) == entriesPerRegion
+		more = more || len(entries) >= entriesPerRegion
 	}
 	if more || w.synced {
 		return more, nil
 	}
 	w.synced = true
 	return false, w.stream.Send(&globalv1.WatchResponse{Part: &globalv1.WatchResponse_Synced{Synced: &globalv1.DirectorySynced{}}})
+}
+
+// nextEntries returns the entries that changed after seq. A snapshot begins with the entry that has
+// the operator's settings, so that a router never serves a region without them.
+func nextEntries(c *directory.Core, seq uint64) []directory.Entry {
+	entries := c.ChangesSince(seq, entriesPerRegion)
+	if seq == 0 && len(entries) > 0 && entries[0].Generation == nil {
+		return append([]directory.Entry{c.GenerationEntry()}, entries...)
+	}
+	return entries
 }
 
 // send sends entries of a region, in one message if the router reads that.
@@ -177,7 +187,7 @@ func entryMessage(region fleet.Region, e directory.Entry) *globalv1.DirectoryEnt
 	case e.Generation != nil:
 		m.Generation = &globalv1.RegionGeneration{
 			Region: string(region), Generation: wire.EncodeGeneration(*e.Generation),
-			Removed: e.Removed, DrainedUntilUnixMs: e.Drained,
+			Removed: e.Removed, DrainedUntilUnixMs: e.Drained, HomeOnly: e.HomeOnly.On, HomeOnlyNumber: e.HomeOnly.Number,
 		}
 	}
 	return m

@@ -24,8 +24,9 @@ type global struct {
 	hidden    map[string]bool // regions that do not confirm
 	removed   string          // a region that an operator removed
 	classes   map[[2]string]uint32
-	braked    map[string]bool // apps whose withdrawal the brake holds
-	blank     bool            // its disk was lost
+	braked    map[string]bool            // apps whose withdrawal the brake holds
+	blank     bool                       // its disk was lost
+	settings  *globalv1.RegionGeneration // of all regions
 	timestamp uint64
 	moved     chan struct{}
 }
@@ -60,7 +61,10 @@ func (g *global) entries() []*globalv1.DirectoryEntry {
 	var out []*globalv1.DirectoryEntry
 	for _, name := range slices.Sorted(maps.Keys(g.world.regions)) {
 		removed := name == g.removed
-		out = append(out, &globalv1.DirectoryEntry{Region: name, Rank: rank, Generation: &globalv1.RegionGeneration{Region: name, Generation: testGeneration, Removed: removed}})
+		out = append(out, &globalv1.DirectoryEntry{Region: name, Rank: rank, Generation: &globalv1.RegionGeneration{
+			Region: name, Generation: testGeneration, Removed: removed, DrainedUntilUnixMs: g.settings.GetDrainedUntilUnixMs(),
+			HomeOnly: g.settings.GetHomeOnly(), HomeOnlyNumber: g.settings.GetHomeOnlyNumber(),
+		}})
 		if !removed {
 			out = append(out, &globalv1.DirectoryEntry{Region: name, Rank: rank, Record: g.world.record(name)})
 		}

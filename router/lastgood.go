@@ -101,6 +101,10 @@ func (c *directoryCopy) fileWriter() func(io.WriterAt) (int64, error) {
 		return nil
 	}
 	regions := *c.regions.Load()
+	f.Settings = map[fleet.Region]directory.Settings{}
+	for name, region := range regions {
+		region.with(func(r *directory.Region) { f.Settings[name] = r.Settings() })
+	}
 	return func(w io.WriterAt) (int64, error) {
 		return directory.WriteFile(w, f, slices.Sorted(maps.Keys(regions)), func(b []byte, name fleet.Region) []byte {
 			regions[name].with(func(r *directory.Region) { b = r.AppendSection(b) })

@@ -18,6 +18,7 @@ import (
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/directory"
 	"github.com/firebreak-dev/firebreak/router/plan"
 )
 
@@ -49,7 +50,7 @@ func (s *service) Lookup(ctx context.Context, req *routerv1.LookupRequest) (*rou
 	resp := &routerv1.LookupResponse{}
 	for _, st := range statuses {
 		if st.Class > 0 {
-			resp.Regions = append(resp.Regions, &routerv1.Found{Region: string(st.Region), Class: uint32(st.Class), Locality: st.Locality, Held: st.Braked, Draining: st.Draining})
+			resp.Regions = append(resp.Regions, foundIn(st))
 		}
 	}
 	p := plan.ForLookup(statuses)
@@ -61,10 +62,10 @@ func (s *service) Lookup(ctx context.Context, req *routerv1.LookupRequest) (*rou
 			newestEnd = a.NewestEnd
 		}
 		if a.Machines > 0 {
-			rec, _ := s.directory.record(a.Part.Region)
-			resp.Regions = append(resp.Regions, &routerv1.Found{
-				Region: string(a.Part.Region), Class: uint32(bits.Len64(uint64(a.Machines))), Locality: rec.Locality,
-			})
+			st, _ := s.directory.appStatus(a.Part.Region, "")
+			st.Region = a.Part.Region // it may have been removed meanwhile
+			st.Class = presence.Class(bits.Len64(uint64(a.Machines)))
+			resp.Regions = append(resp.Regions, foundIn(st))
 		}
 	}
 	parts = plan.RecheckPruned(parts, newestEnd, s.directory.now().Time())
@@ -79,6 +80,13 @@ func (s *service) Lookup(ctx context.Context, req *routerv1.LookupRequest) (*rou
 	s.sortByLocality(resp.Regions)
 	s.metrics.lookups.WithLabelValues(strconv.FormatBool(resp.Complete)).Inc()
 	return resp, nil
+}
+
+func foundIn(st directory.AppStatus) *routerv1.Found {
+	return &routerv1.Found{
+		Region: string(st.Region), Class: uint32(st.Class), Locality: st.Locality,
+		Held: st.Braked, Draining: st.Draining, HomeOnly: st.HomeOnly,
+	}
 }
 
 // askUnproven asks regions, in parallel, whether they run an app. They are the regions that

@@ -57,6 +57,7 @@ func (s *service) regionInfos() []*routerv1.RegionInfo {
 			continue
 		}
 		info := &routerv1.RegionInfo{Region: string(name), Locality: rec.Locality, Apps: uint64(apps), Coverage: st.Part.Proto(), Held: uint64(s.directory.brakedApps(name)), Draining: st.Draining}
+		info.HomeOnly = st.HomeOnly
 		for _, g := range rec.Gateways {
 			info.Gateways = append(info.Gateways, g.Address)
 		}

@@ -37,7 +37,8 @@ type Core struct {
 	record       rankedValue[presence.Region]
 	generation   rankedValue[presence.Generation]
 	overrides    [3]Override // indexed by OverrideKind
-	maxTimestamp uint64      // highest timestamp seen in the region's current generation
+	homeOnly     Setting
+	maxTimestamp uint64 // highest timestamp seen in the region's current generation
 	seq          uint64
 	changes      []change // sorted by seq; only the last change of a key is current, the others are stale
 
@@ -68,10 +69,11 @@ type Entry struct {
 	Presence   *presence.Record // exactly one of Presence, Region and Generation is set
 	Region     *presence.Region
 	Generation *presence.Generation
-	Rank       string // compared as bytes; the higher one wins
-	Braked     bool   // with Presence: the brake holds the app's withdrawal back
-	Removed    bool   // with Generation: the region was removed from the list
-	Drained    int64  // with Generation: the region is drained until then, in Unix milliseconds
+	Rank       string  // compared as bytes; the higher one wins
+	Braked     bool    // with Presence: the brake holds the app's withdrawal back
+	Removed    bool    // with Generation: the region was removed from the list
+	Drained    int64   // with Generation: the region is drained until then, in Unix milliseconds
+	HomeOnly   Setting // with Generation
 }
 
 // New returns the directory of a region without any records.
@@ -247,8 +249,15 @@ func (c *Core) entry(s change) Entry {
 		v := c.record.value
 		return Entry{Seq: s.seq, Region: &v, Rank: c.record.rank}
 	case c.generation.seq:
-		v := c.generation.value
-		return Entry{Seq: s.seq, Generation: &v, Rank: c.listRank(), Removed: c.Removed(), Drained: c.overrides[Drain].Until}
+		return c.GenerationEntry()
 	}
 	return Entry{Seq: s.seq, Presence: s.row.record(), Rank: s.row.rank.String(), Braked: s.row.isBraked()}
+}
+
+// GenerationEntry returns the region's entry in the list of regions.
+func (c *Core) GenerationEntry() Entry {
+	return Entry{
+		Seq: c.generation.seq, Generation: new(c.generation.value), Rank: c.listRank(),
+		Removed: c.Removed(), Drained: c.overrides[Drain].Until, HomeOnly: c.homeOnly,
+	}
 }

@@ -63,7 +63,7 @@
 //	fleet_evicted      node         boot, who
 //
 // RANK stands for generation_number, generation_bits, timestamp and reporter. The last three tables
-// are in global.db.
+// are in global.db. The setting home_only is a row in the issuer's database.
 //
 // This package is not a supported API: any release may change it.
 package directory

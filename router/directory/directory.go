@@ -49,6 +49,9 @@ type Entry struct {
 	Braked       bool   // presence: the brake holds the app's withdrawal
 	Removed      bool   // generation: an operator removed the region
 	DrainedUntil int64  // generation: the region is being drained until then, in Unix milliseconds
+
+	HomeOnly       bool  // generation: only proxies whose home is the region use its machines
+	HomeOnlyNumber int64 // the HomeOnly with the highest number counts
 }
 
 // Confirmation is a region's confirmation that its last report is still true.
@@ -81,6 +84,8 @@ func FromEntry(e *globalv1.DirectoryEntry) (Entry, error) {
 	case g != nil && p == nil && r == nil:
 		gen := fromGeneration(g.GetGeneration())
 		out.Generation, out.Removed, out.DrainedUntil = &gen, g.GetRemoved(), g.GetDrainedUntilUnixMs()
+		out.HomeOnly = g.GetHomeOnly()
+		out.HomeOnlyNumber = g.GetHomeOnlyNumber()
 	default:
 		err = fmt.Errorf("want exactly one of the fields 'presence', 'record' and 'generation'")
 	}

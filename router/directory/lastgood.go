@@ -21,6 +21,8 @@ import (
 // length and followed by its checksum; and one section per region. The header has the
 // fleet, the time of writing, the time when a global node last answered, and the name,
 // length and checksum of each section. A damaged section affects its own region only.
+// The header ends with the name and settings of each region that has any. Release 0.4 ignores
+// that part.
 const fileMagic = "firebreak directory 1\n"
 
 const maxFileRegions = 4096
@@ -31,6 +33,8 @@ type File struct {
 	Written int64 // Unix nanoseconds
 	Heard   int64 // when a global node last answered, in Unix nanoseconds; zero for never
 	Regions []*Region
+
+	Settings map[fleet.Region]Settings // for WriteFile; ReadFile puts them into Regions
 }
 
 // AppendSection appends the region's section of the last-good file.
@@ -101,6 +105,11 @@ func header(f File, regions []fleet.Region, lengths []int, sums []uint64) []byte
 		}
 		head = binary.BigEndian.AppendUint64(append(head, 0), sums[i])
 	}
+	for _, name := range regions {
+		if s := f.Settings[name]; s != (Settings{}) {
+			head = appendSettings(varint.AppendString(head, string(name)), s)
+		}
+	}
 	b := binary.AppendUvarint([]byte(fileMagic), uint64(len(head)))
 	return binary.BigEndian.AppendUint64(append(b, head...), xxh3.Hash(head))
 }
@@ -159,6 +168,16 @@ func ReadFile(data []byte, fleetName string, now instant.Instant) (f File, refus
 				continue
 			}
 			f.Regions = append(f.Regions, r)
+		}
+	}
+	for len(h.Rest) > 0 {
+		name := fleet.Region(h.String())
+		settings := h.settings()
+		if h.Err != nil {
+			return File{}, nil, fmt.Errorf("%w: bad header", ErrFile)
+		}
+		if i := slices.IndexFunc(f.Regions, func(r *Region) bool { return r.name == name }); i >= 0 {
+			f.Regions[i].settings = settings
 		}
 	}
 	return f, refused, nil

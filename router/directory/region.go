@@ -31,9 +31,9 @@ type Region struct {
 
 	generation     presence.Generation
 	generationRank string
-	removed        bool  // an operator removed the region
-	drainedUntil   int64 // Unix milliseconds; zero if the region is not being drained
-	unlisted       bool  // the last snapshot lacked the whole region
+	removed        bool // an operator removed the region
+	settings       Settings
+	unlisted       bool // the last snapshot lacked the whole region
 
 	// The digest of the rows, and its history.
 	digest  presence.Digest
@@ -127,12 +127,14 @@ func (r *Region) Merge(e Entry, now instant.Instant) bool {
 			r.snapshot.gen, r.snapshot.listed = true, true
 		}
 		r.unlisted = false
+		changed := r.settings.mergeHomeOnly(e)
 		if e.Rank < r.generationRank && !fresh {
-			return false
+			return changed
 		}
-		changed := e.Rank != r.generationRank || e.DrainedUntil != r.drainedUntil // the drain time is not in the last-good file
+		changed = changed || e.Rank != r.generationRank || e.DrainedUntil != r.settings.drainedUntil
 		r.generation, r.generationRank = *e.Generation, e.Rank
-		r.removed, r.drainedUntil = e.Removed, e.DrainedUntil
+		r.removed = e.Removed
+		r.settings.drainedUntil = e.DrainedUntil
 		return changed
 	}
 	return false

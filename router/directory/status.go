@@ -34,7 +34,8 @@ func (s AppStatus) MayPrune() bool { return s.Part.State == coverage.Pruned }
 func (r *Region) AppStatus(app fleet.App, now instant.Instant) AppStatus {
 	w := r.rows[app]
 	s := AppStatus{Region: r.name, Class: w.class, Braked: w.braked, Missing: w.missing, Locality: r.record.Locality}
-	s.Draining = r.drainedUntil > now.Time().UnixMilli()
+	s.HomeOnly = r.settings.homeOnly
+	s.Draining = r.settings.drainedUntil > now.Time().UnixMilli()
 	s.Part = coverage.Part{Region: r.name, State: coverage.PrunedStale, Age: r.age(now)}
 	if w.class > 0 {
 		s.Part.State = coverage.Stale

@@ -37,6 +37,7 @@
 //	evict           worker evict, leave
 //	drain, undrain  worker drain and undrain, region drain and undrain
 //	add, remove     region add, region remove
+//	set             region set
 //	release         region release, canary release, withheld release
 //	deny, discard   canary deny, withheld discard
 //	reseed          region reseed

@@ -80,6 +80,7 @@ verb | the action. Each value is listed with the commands that cause it:
  | evict: worker evict, leave
  | drain, undrain: worker or region drain and undrain
  | add, remove: region add, region remove
+ | set: region set
  | release: region, canary or withheld release
  | deny: canary deny
  | discard: withheld discard

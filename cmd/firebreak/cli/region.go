@@ -21,7 +21,7 @@ func regionCommand(e *env) *cobra.Command {
 	c := &cobra.Command{Use: "region", Short: "Add, remove, drain and restore regions", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() }}
 	c.AddCommand(regionListCommand(e), regionAddCommand(e), regionRemoveCommand(e), regionReleaseCommand(e),
-		regionDrainCommand(e, false), regionDrainCommand(e, true), regionReseedCommand(e))
+		regionDrainCommand(e, false), regionDrainCommand(e, true), regionSetCommand(e), regionReseedCommand(e))
 	return c
 }
 
@@ -160,32 +160,6 @@ are also applied immediately, for the duration of --for.`,
 	return c
 }
 
-func regionDrainCommand(e *env, undo bool) *cobra.Command {
-	c := &cobra.Command{
-		Use: "drain REGION", Short: "Mark a region as draining, so that lookups list it last",
-		Long: `Mark a region as draining until 'firebreak region undrain'. Lookups list it
-last, and the guard against mass removals of apps (the brake) is off for it.
-Within 30 s, proxies prefer the machines of other regions. The region's machines
-continue to run.`,
-		Annotations: jsonhelp.Section(regionDrainJSON),
-		Example:     "  firebreak region drain fra",
-	}
-	said := "region %s is being drained; it has %d apps"
-	if undo {
-		c = &cobra.Command{
-			Use: "undrain REGION", Short: "Undo 'region drain'",
-			Annotations: jsonhelp.Section(regionDrainJSON),
-			Example:     "  firebreak region undrain fra",
-		}
-		said = "region %s is no longer being drained; it has %d apps"
-	}
-	drain := func(ctx context.Context, conn *client.Conn, region string) (string, map[string]any, error) {
-		r, err := conn.Operator().DrainRegion(ctx, &globalpb.DrainRegionRequest{Region: region, Undo: undo})
-		return fmt.Sprintf(said, region, r.GetApps()), map[string]any{"apps": r.GetApps(), "draining": !undo}, err
-	}
-	return withRegionChange(e, c, drain)
-}
-
 const regionAddJSON = `
 region, generation |
 existed | true if the region already existed
@@ -200,9 +174,4 @@ const regionReleaseJSON = `
 region |
 held | number of app removals that the guard against mass removals (the brake) had delayed
 released_until_unix_ms | when that guard applies to this region again
-`
-
-const regionDrainJSON = `
-region, draining |
-apps | number of apps in the region
 `

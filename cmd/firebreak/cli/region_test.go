@@ -179,6 +179,33 @@ func TestARegionIsRemovedAtAnyGlobalNodeOnceItsGatewaysAreGone(t *testing.T) {
 	comesTo(t, func(o outcome) bool { return !strings.Contains(o.out, "draining") }, words("region list", at1...)...)
 }
 
+func TestADrainSaysWhichRegionsAreLeft(t *testing.T) {
+	f := newFleet(t)
+	g, _ := f.Global("g1")
+	at := append([]string{"--node", g.GRPC}, f.as(identity.Operator)...)
+	comesTo(t, ok, words("region add empty", at...)...)
+	for _, region := range []string{"ams", "iad", "staging"} {
+		comesTo(t, ok, words("region add "+region+" --generation 1-00000000000000ff", at...)...)
+		r, _ := f.report(g.GRPC, region, &clusterpb.Generation{Number: 1, Bits: 0xff})
+		r.apps(2, 1, time.Now())
+	}
+	for _, step := range []struct{ line, out, err string }{
+		{"region set staging", "", "give a setting"},
+		{"region set stagign --home-only", "", "not in the list"},
+		{"region set staging --home-only", "is home-only", ""},
+		{"region list", "home-only", ""},
+		{"region drain ams", "2 apps; left to take traffic: iad\n", ""},
+		{"region drain iad", "other drained regions: ams\n", "no region is left"},
+		{"region set staging --home-only=false", "is open", ""},
+		{"region undrain ams", "other drained regions: iad; left to take traffic: ams, staging\n", ""},
+	} {
+		got := run(t, "", words(step.line, at...)...)
+		if !strings.Contains(got.out, step.out) || !strings.Contains(got.err, step.err) || ok(got) != (step.out != "") {
+			t.Errorf("%s: %+v, want %q and %q", step.line, got, step.out, step.err)
+		}
+	}
+}
+
 func TestAGlobalNodeThatIsGoneIsEvictedFromStatus(t *testing.T) {
 	f := newFleet(t)
 	g1, _ := f.Global("g1")

@@ -26,6 +26,7 @@ type listedRegion struct {
 	Braked         []string `json:"held"`             // apps whose withdrawal the brake holds back
 	DrainedUntil   int64    `json:"drained_until_unix_ms"`
 	ReleasedUntil  int64    `json:"released_until_unix_ms"`
+	HomeOnly       bool     `json:"home_only"`
 }
 
 func regionListCommand(e *env) *cobra.Command {
@@ -34,7 +35,7 @@ func regionListCommand(e *env) *cobra.Command {
 		Long: `List the regions as a global node knows them: the number of apps, when the
 region last confirmed them, and how many app removals are delayed by the guard
 against mass removals (the brake). The list also shows whether a region is
-draining, and whether 'region release' has turned that guard off.`,
+draining or home-only, and whether 'region release' has turned that guard off.`,
 		Annotations: jsonhelp.Section(regionListJSON),
 		Example:     "  firebreak region list",
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -56,7 +57,7 @@ func printRegions(p *printer, regions []*globalpb.RegionInfo) error {
 			Region: r.GetRegion(), Generation: wire.GenerationText(r.GetGeneration()),
 			Locality: r.GetRecord().GetLocality(), Apps: r.GetApps(), Gateways: []string{},
 			ConfirmedAgeMS: r.GetConfirmedAgeMs(), Braked: append([]string{}, r.GetHeld()...),
-			DrainedUntil: r.GetDrainedUntilUnixMs(), ReleasedUntil: r.GetReleasedUntilUnixMs(),
+			DrainedUntil: r.GetDrainedUntilUnixMs(), ReleasedUntil: r.GetReleasedUntilUnixMs(), HomeOnly: r.GetHomeOnly(),
 		}
 		for _, g := range r.GetRecord().GetGateways() {
 			l.Gateways = append(l.Gateways, g.GetAddress())
@@ -80,6 +81,9 @@ func (l listedRegion) note() string {
 	var notes []string
 	if n := len(l.Braked); n > 0 {
 		notes = append(notes, fmt.Sprintf("withdrawals held: %d", n))
+	}
+	if l.HomeOnly {
+		notes = append(notes, "home-only")
 	}
 	if l.DrainedUntil > 0 {
 		notes = append(notes, "draining "+untilText(l.DrainedUntil))
@@ -107,4 +111,5 @@ confirmed_age_ms | time since it last reported or confirmed its list of apps
 held | the apps whose removal from the global directory is delayed by the guard against mass removals
 drained_until_unix_ms | when its drain ends
 released_until_unix_ms | when the guard against mass removals applies again
+home_only | true if only edges whose home is this region use its machines
 `

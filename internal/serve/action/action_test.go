@@ -57,6 +57,7 @@ func TestCallsAreDescribed(t *testing.T) {
 		{&globalv1.RemoveRegionRequest{Region: "ams"}, nil, "remove ams: removed region ams"},
 		{&globalv1.DrainRegionRequest{Region: "ams", ForMs: 60_000}, nil, "drain ams: drained region ams for 1m0s"},
 		{&globalv1.DrainRegionRequest{Region: "ams", Undo: true}, nil, "undrain ams: undrained region ams"},
+		{&globalv1.SetRegionRequest{Region: "ams", HomeOnly: new(true)}, nil, "set ams: set home-only of region ams to true"},
 		{&globalv1.ReleaseRegionRequest{Region: "ams"}, nil, "release ams: released the brake of region ams"},
 		{&routerv1.ReleaseHoldRequest{}, held, "release ams: released the canary hold on machine m1 on ams/w2"},
 		{&routerv1.DenyHoldRequest{}, held, "deny ams: denied the canary hold on machine m1 on ams/w2"},

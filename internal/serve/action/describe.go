@@ -93,6 +93,8 @@ func ofGlobal(c call) *clusterv1.Action {
 	case *globalv1.DrainRegionRequest:
 		verb := drainVerb(r.GetUndo())
 		return newAction(verb, r.GetRegion(), "%sed region %s%s", verb, r.GetRegion(), period(r.GetForMs()))
+	case *globalv1.SetRegionRequest:
+		return newAction("set", r.GetRegion(), "set home-only of region %s to %t", r.GetRegion(), r.GetHomeOnly())
 	case *globalv1.RaiseGenerationRequest:
 		return reseeded(r.GetRegion(), r.GetGeneration())
 	}
