@@ -49,6 +49,12 @@
 // passed its check. Only a catalog with Config.Alive has a check, and can be such a canary.
 // Give each proxy a certificate of its own: those that share one count as one.
 //
+// # Without a router
+//
+// A catalog with Config.Home also watches one node of its home. While no router delivers the home's
+// changes, it takes them from that node without a canary, and Direct reports true. It saves them once
+// Config.Alive has passed. A change that the router was holding stays held.
+//
 // # Guarantees
 //
 //   - A lookup takes no lock and allocates nothing.
@@ -63,6 +69,7 @@
 package catalog
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -109,6 +116,13 @@ type Config struct {
 	// regions, first those of the home's locality. An empty list means none.
 	Failover []string
 
+	// HomeNodes are host:port of the gRPC of some nodes of Home. The catalog learns such addresses
+	// from routers and nodes, and saves them in Dir. So only a first start without a router needs them.
+	HomeNodes []string
+
+	// HomeTLS replaces TLS for the nodes of Home. Set it if TLS verifies peers itself, and accepts only routers.
+	HomeTLS *tls.Config
+
 	// Alive checks that the proxy works with everything that Lookup shows, for example by one
 	// request through itself. It must not depend on a machine that answers. It is called
 	// after changes for which this proxy is the canary, and every 10 s, one call at a time.
@@ -128,7 +142,7 @@ type Config struct {
 	// returned.
 	RouterList func() (routers []string, changed <-chan struct{})
 
-	// Guard is called for each connection with the router's certificate chain. The proxy may call
+	// Guard is called for each connection with the peer's certificate chain. The proxy may call
 	// disconnect, which does not block, when it no longer trusts that chain. The catalog calls
 	// release when the connection has ended. Guard may be nil.
 	Guard func(chain []*x509.Certificate, disconnect func()) (release func())
@@ -202,7 +216,7 @@ type View struct {
 	Idle      uint32        // number of current machines that get no traffic: they are starting or stopping, fail their checks, have weight 0 or no address and port of their own, are in a region that is not needed, or the router holds them
 
 	Covered    bool       // every region is accounted for; unlike Complete, also if all machines are idle
-	WasCovered bool       // Covered was true once, or the answer is from the last-good file
+	WasCovered bool       // Covered was true once, the home can serve the app, or the answer is from the last-good file
 	Coming     bool       // there is no endpoint, but the router has announced a machine in the last 5 s: Get waits for it
 	Unhealthy  []Endpoint // the idle machines that only their checks keep from getting traffic; shared, must not be modified
 	Candidates []Endpoint // the machines from which Endpoints were chosen: also the Unhealthy, those that repeat an address and port, and those of regions that are not needed; shared
@@ -225,6 +239,7 @@ type Client struct {
 	reported chan struct{}     // of size 1: report has changed
 	checking chan struct{}     // of size 1: full during a call of Config.Alive, which may outlast its connection
 
+	home    homeLink
 	changes changeLog
 	changed atomic.Pointer[chan struct{}]       // closed at the next change
 	err     atomic.Pointer[error]               // why no router is connected; nil if one is
@@ -233,7 +248,7 @@ type Client struct {
 	// Used by Run, and by New before it.
 	core       *core.Core
 	staleSince time.Time // when the content was last current; zero while it is
-	answered   bool      // a router has sent a message to this process
+	answered   bool      // a router has sent a message to this process, or the catalog was direct
 }
 
 // New returns a Client with the content of the last-good file, if there is one. Run keeps
@@ -250,7 +265,9 @@ func New(cfg Config) (*Client, error) {
 			return nil, fmt.Errorf("catalog: %w", err)
 		}
 		cfg.TLS = source.Client(identity.HasRole(source.ID().Fleet, identity.Router))
+		cfg.HomeTLS = source.Client(identity.HasRole(source.ID().Fleet, identity.Node, identity.Gateway))
 	}
+	cfg.HomeTLS = cmp.Or(cfg.HomeTLS, cfg.TLS)
 	cfg.TLS = verifyRouters(cfg.TLS)
 	cfg = cfg.withDefaults()
 	c := &Client{
@@ -261,6 +278,9 @@ func New(cfg Config) (*Client, error) {
 	c.file = &statefile.Writer{Write: c.lastGood().Write}
 	c.core.KeepMetadata = cfg.Metadata
 	c.core.Place = c.place()
+	if cfg.Home != "" {
+		c.openHome(verifyNodes(cfg.HomeTLS, cfg.Home))
+	}
 	first := make(chan struct{})
 	c.changed.Store(&first)
 	c.err.Store(&ErrConnecting)
@@ -334,10 +354,11 @@ func (c *Client) Changed() <-chan struct{} { return *c.changed.Load() }
 // install makes the apps that changed visible to Lookup.
 func (c *Client) install() {
 	ready := c.core.Ready()
+	c.table.replace(ready)
+	c.showHome()
 	if ready == nil {
 		return
 	}
-	c.table.replace(ready)
 	c.changes.add(maps.Keys(ready))
 	c.noteSpills()
 	c.metrics.installs.Inc()

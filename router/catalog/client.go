@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
@@ -40,6 +42,10 @@ func (c *Client) Run(ctx context.Context) error {
 	if c.identity != nil {
 		g.Go(func() error { return c.identity.Run(ctx) })
 	}
+	if w := c.home.watcher; w != nil {
+		g.Go(func() error { return w.Run(ctx) })
+		g.Go(func() error { return w.Book.Run(ctx) })
+	}
 	g.Go(func() error {
 		err := c.follow(ctx)
 		if !c.core.OnTrial() {
@@ -56,15 +62,25 @@ func (c *Client) follow(ctx context.Context) error {
 	wait := backoff.New(backoff.Config{Base: 100 * time.Millisecond, Max: 5 * time.Second}, rand.Uint64())
 	routers := network.Addresses(c.cfg.RouterList).Or(c.cfg.Routers)
 	said := map[string]string{} // last error by router, so that a lasting problem is logged once
+	takeCore := c.driveAlone(ctx)
+	defer func() { takeCore() }()
 	for addr := range routers.Cycle(ctx, c.routerOrder) {
 		begun := time.Now()
-		err := c.session(ctx, addr)
-		if c.staleSince.IsZero() { // it was connected
-			clear(said)
-			c.setStale(time.Now())
+		streamed := false
+		err := c.session(ctx, addr, func() {
+			streamed = true
+			takeCore()
+		})
+		if streamed || len(said) == 0 { // further failures tell the core nothing
+			takeCore()
+			if c.staleSince.IsZero() { // it was connected
+				clear(said)
+				c.setStale(time.Now())
+			}
+			c.core.Lost(time.Now())
+			c.install()
+			takeCore = c.driveAlone(ctx)
 		}
-		c.core.Lost(time.Now())
-		c.install()
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -99,10 +115,9 @@ func (c *Client) routerOrder(n int) []int {
 // answers each change with a ping to estimate the bandwidth, and the router must answer that.
 const window = 2 << 20
 
-// session connects to one router and serves its stream until that ends.
-func (c *Client) session(ctx context.Context, addr string) (err error) {
-	conn, err := grpc.NewClient("dns:///"+addr,
-		grpc.WithTransportCredentials(credentials.NewTLS(c.cfg.TLS)),
+func dial(addr string, cfg *tls.Config) (*grpc.ClientConn, error) {
+	return grpc.NewClient("dns:///"+addr,
+		grpc.WithTransportCredentials(credentials.NewTLS(cfg)),
 		grpc.WithNoProxy(), // HTTPS_PROXY is for hosts outside the fleet
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingAfter, Timeout: pingTimeout, PermitWithoutStream: true}),
 		grpc.WithStaticStreamWindowSize(window),
@@ -110,6 +125,12 @@ func (c *Client) session(ctx context.Context, addr string) (err error) {
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxReceive)),
 		grpc.WithDisableServiceConfig(),
 	)
+}
+
+// session connects to one router and serves its stream until that ends.
+// It calls takeCore before it uses the core.
+func (c *Client) session(ctx context.Context, addr string, takeCore func()) (err error) {
+	conn, err := dial(addr, c.cfg.TLS)
 	if err != nil {
 		return fmt.Errorf("dial: %w", err)
 	}
@@ -149,8 +170,11 @@ func (c *Client) session(ctx context.Context, addr string) (err error) {
 	g.Go(func() error { return receive(ctx, stream, messages) })
 	requests := make(chan []*routerv1.WatchRequest)
 	g.Go(func() error { return send(ctx, stream, requests, stopping) })
-	g.Go(func() error { return listRegions(ctx, router, regions) })
-	g.Go(func() error { return c.drive(ctx, requests, messages, regions) })
+	g.Go(func() error { return listRegions(ctx, router, regions, c.home.relist) })
+	probe := newProber()
+	g.Go(func() error { return probe.run(ctx, conn) })
+	takeCore()
+	g.Go(func() error { return c.drive(ctx, requests, messages, regions, probe) })
 	return g.Wait()
 }
 
@@ -173,8 +197,8 @@ func receive(ctx context.Context, stream watchStream, messages chan<- *routerv1.
 }
 
 // listRegions regularly asks for the locality of each region, and whether it is being drained.
-// Routers of release 0.4 and older do not send that on the stream.
-func listRegions(ctx context.Context, router routerv1.RouterServiceClient, out chan<- []*routerv1.RegionInfo) error {
+// Routers of release 0.4 and older do not send that on the stream. The answer also names the home's gateways.
+func listRegions(ctx context.Context, router routerv1.RouterServiceClient, out chan<- []*routerv1.RegionInfo, again <-chan struct{}) error {
 	for {
 		call, cancel := context.WithTimeout(ctx, listTime)
 		resp, err := router.ListRegions(call, &routerv1.ListRegionsRequest{})
@@ -188,6 +212,7 @@ func listRegions(ctx context.Context, router routerv1.RouterServiceClient, out c
 		}
 		select {
 		case <-time.After(listEvery - rand.N(listEvery/2)): // proxies that connected together do not ask together
+		case <-again:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -197,7 +222,7 @@ func listRegions(ctx context.Context, router routerv1.RouterServiceClient, out c
 type watchStream = grpc.BidiStreamingClient[routerv1.WatchRequest, routerv1.WatchResponse]
 
 // drive passes messages to the core and makes the results visible to Lookup, until ctx ends.
-func (c *Client) drive(ctx context.Context, requests chan<- []*routerv1.WatchRequest, messages <-chan *routerv1.WatchResponse, regions <-chan []*routerv1.RegionInfo) error {
+func (c *Client) drive(ctx context.Context, requests chan<- []*routerv1.WatchRequest, messages <-chan *routerv1.WatchResponse, regions <-chan []*routerv1.RegionInfo, probe prober) error {
 	c.core.Connected()
 	expire, save := time.NewTicker(expireEvery), time.NewTimer(saveEvery)
 	renewed := c.identityChanged()
@@ -232,7 +257,18 @@ func (c *Client) drive(ctx context.Context, requests chan<- []*routerv1.WatchReq
 			c.wanted.expire(time.Now(), c.hasMachines)
 			r.tick()
 		case list := <-regions:
-			c.core.Regions(list)
+			if !r.sendsList { // the answer may be older than the stream
+				c.core.Regions(list)
+			}
+			c.learnHome(list)
+		case e := <-c.home.events:
+			c.stepNode(e)
+		case <-c.ticks():
+			if c.core.Tick(time.Now()) {
+				wakeup.Send(probe.ask)
+			}
+		case <-probe.answered:
+			c.core.RouterAnswered(time.Now())
 		case msg := <-messages:
 			if !c.staleSince.IsZero() {
 				c.setErr(nil)
@@ -241,8 +277,8 @@ func (c *Client) drive(ctx context.Context, requests chan<- []*routerv1.WatchReq
 				c.cfg.Logger.Info("receiving machines from a router", "client", c.cfg.Client)
 			}
 			c.step(r, msg, messages)
-			if r.sendsList {
-				regions = nil // this stops the polling, whose answer may be older than the stream
+			if r.sendsList && c.cfg.Home == "" {
+				regions = nil // this stops the polling
 			}
 		case <-save.C:
 			checks.save()
@@ -267,6 +303,9 @@ func (c *Client) step(r *requester, msg *routerv1.WatchResponse, more <-chan *ro
 	for left := queueLength; ; left-- {
 		if c.metrics.messages.Inc(); r.accepts(msg) {
 			c.core.Step(msg, time.Now())
+		}
+		if msg.GetRegionList() != nil {
+			wakeup.Send(c.home.relist)
 		}
 		if left == 0 || len(more) == 0 {
 			return

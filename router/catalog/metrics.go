@@ -8,6 +8,7 @@ type metrics struct {
 	failovers prometheus.Counter
 	apps      prometheus.Gauge
 	spilling  prometheus.Gauge
+	direct    prometheus.Gauge
 	saves     *prometheus.CounterVec
 	checks    *prometheus.CounterVec
 }
@@ -24,6 +25,9 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		spilling: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "firebreak_catalog_spilling_apps", Help: "Apps of this proxy's home region that send traffic to other regions.",
 		}),
+		direct: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "firebreak_catalog_direct", Help: "1 while this proxy takes changes from a node of its home region, because no router delivers them.",
+		}),
 		saves: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "firebreak_catalog_last_good_saves_total", Help: "Writes of the last-good file (routes saved for restarts), by result.",
 		}, []string{"result"}),
@@ -32,7 +36,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		}, []string{"result"}),
 	}
 	if reg != nil {
-		reg.MustRegister(m.installs, m.messages, m.failovers, m.apps, m.spilling, m.saves, m.checks)
+		reg.MustRegister(m.installs, m.messages, m.failovers, m.apps, m.direct, m.spilling, m.saves, m.checks)
 	}
 	return m
 }

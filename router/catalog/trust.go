@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -13,14 +14,47 @@ import (
 // its host name. A router's certificate need not contain the address that is dialed. If cfg
 // has a verification of its own, it is returned unchanged.
 func verifyRouters(cfg *tls.Config) *tls.Config {
-	if cfg.InsecureSkipVerify || cfg.VerifyPeerCertificate != nil {
+	if verifiesItself(cfg) {
 		return cfg
 	}
-	out, fleet := cfg.Clone(), fleetOf(cfg)
-	out.InsecureSkipVerify = true // VerifyConnection verifies the certificate instead
+	return verifyPeers(cfg, "router", func(fleet string) func(identity.ID) error { return identity.HasRole(fleet, identity.Router) })
+}
+
+// verifyNodes is verifyRouters for the nodes of a region. It checks their identity also if cfg has a
+// verification of its own.
+func verifyNodes(cfg *tls.Config, region string) *tls.Config {
+	return verifyPeers(cfg, "home node", func(fleet string) func(identity.ID) error {
+		return identity.InRegion(fleet, region, identity.Node, identity.Gateway)
+	})
+}
+
+func verifiesItself(cfg *tls.Config) bool {
+	return cfg.InsecureSkipVerify || cfg.VerifyPeerCertificate != nil
+}
+
+// verifyPeers returns cfg with a check of the peer's identity. kind names the peer in errors. If the
+// certificate in cfg has no fleet, any fleet is accepted.
+func verifyPeers(cfg *tls.Config, kind string, accept func(fleet string) func(identity.ID) error) *tls.Config {
+	fleet := fleetOf(cfg)
+	out := cfg.Clone()
+	if !verifiesItself(cfg) {
+		out.InsecureSkipVerify = true // VerifyConnection verifies the certificate instead
+	}
 	out.VerifyConnection = func(cs tls.ConnectionState) error {
-		if err := checkRouter(cs.PeerCertificates, cfg.RootCAs, fleet); err != nil {
-			return err
+		if len(cs.PeerCertificates) == 0 {
+			return fmt.Errorf("the %s presented no certificate", kind)
+		}
+		if !verifiesItself(cfg) {
+			if err := verifyChain(cs.PeerCertificates, cfg.RootCAs); err != nil {
+				return fmt.Errorf("the %s's certificate is not valid: %w", kind, err)
+			}
+		}
+		id, err := identity.FromCertificate(cs.PeerCertificates[0])
+		if err != nil {
+			return fmt.Errorf("the %s's certificate is not a Firebreak certificate: %w", kind, err)
+		}
+		if err := accept(cmp.Or(fleet, id.Fleet))(id); err != nil {
+			return fmt.Errorf("%v is not a %s of this fleet: %w", id, kind, err)
 		}
 		if cfg.VerifyConnection != nil {
 			return cfg.VerifyConnection(cs)
@@ -30,30 +64,13 @@ func verifyRouters(cfg *tls.Config) *tls.Config {
 	return out
 }
 
-// checkRouter verifies that the certificate belongs to a router of the fleet. An empty
-// fleet accepts any fleet.
-func checkRouter(certs []*x509.Certificate, roots *x509.CertPool, fleet string) error {
-	if len(certs) == 0 {
-		return errors.New("the router presented no certificate")
-	}
+func verifyChain(certs []*x509.Certificate, roots *x509.CertPool) error {
 	between := x509.NewCertPool()
 	for _, c := range certs[1:] {
 		between.AddCert(c)
 	}
-	if _, err := certs[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: between}); err != nil {
-		return fmt.Errorf("the router's certificate is not valid: %w", err)
-	}
-	id, err := identity.FromCertificate(certs[0])
-	if err != nil {
-		return fmt.Errorf("the router's certificate is not a Firebreak certificate: %w", err)
-	}
-	if fleet == "" {
-		fleet = id.Fleet
-	}
-	if err := identity.HasRole(fleet, identity.Router)(id); err != nil {
-		return fmt.Errorf("%v is not a router of this fleet: %w", id, err)
-	}
-	return nil
+	_, err := certs[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: between})
+	return err
 }
 
 // fleetOf returns the fleet in cfg's client certificate, or "" if there is none.

@@ -21,7 +21,8 @@ const (
 
 // wanted is the set of apps that a catalog watches by name. Safe for concurrent use.
 type wanted struct {
-	changed chan struct{} // of size 1: takeChanged has something
+	changed        chan struct{} // of size 1: takeChanged has something
+	changedForHome chan struct{} // of size 1: the result of all has changed
 
 	mu        sync.Mutex // guards the fields below
 	apps      map[string]*interest
@@ -39,7 +40,10 @@ type interest struct {
 }
 
 func newWanted() *wanted {
-	return &wanted{changed: make(chan struct{}, 1), apps: map[string]*interest{}, dirty: map[string]struct{}{}}
+	return &wanted{
+		changed: make(chan struct{}, 1), changedForHome: make(chan struct{}, 1),
+		apps: map[string]*interest{}, dirty: map[string]struct{}{},
+	}
 }
 
 func (w *wanted) watch(app string) {
@@ -143,6 +147,7 @@ func (w *wanted) remove(app string) {
 // markDirty is called with mu held. An app comes and goes in turn, so its second change
 // undoes the first; that bounds dirty while no router takes the changes.
 func (w *wanted) markDirty(app string) {
+	wakeup.Send(w.changedForHome)
 	if _, ok := w.dirty[app]; ok {
 		delete(w.dirty, app)
 		return
@@ -155,6 +160,13 @@ func (w *wanted) has(app string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.apps[app] != nil
+}
+
+// all returns the apps in no order.
+func (w *wanted) all() []string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Collect(maps.Keys(w.apps))
 }
 
 // takeChanged returns the apps that came and went since the last call, or since takeAll.

@@ -29,6 +29,9 @@ func (c *Client) Unwatch(app string) { c.wanted.unwatch(app) }
 // it has sent its machines, or it did not answer in time. For apps that have such an
 // answer, also from the last-good file, it returns at once. If ctx ends earlier, it returns
 // what is known, and an error with the reason. With Config.AllApps, app may be AllApps.
+//
+// With Config.Home, it does not wait for other regions if the home can serve the app, or if no router
+// answers. Apps that are watched from the start wait for them for one second.
 func (c *Client) Wait(ctx context.Context, app string) (View, error) {
 	if app != AllApps || !c.cfg.AllApps {
 		if err := fleet.App(app).Check(); err != nil {

@@ -15,7 +15,7 @@ const maxScrapers = 256
 
 func (e *Edge) adminConfig() admin.Config {
 	return admin.Config{
-		Listen: e.cfg.Admin, Ready: e.Ready, Alarms: func() []string { return e.allAlarms().Texts() }, Registry: e.cfg.Registry, Logger: e.cfg.Logger,
+		Listen: e.cfg.Admin, Ready: e.Ready, Alarms: e.remarks, Registry: e.cfg.Registry, Logger: e.cfg.Logger,
 	}
 }
 

@@ -54,14 +54,15 @@ import (
 
 // Config configures an Edge.
 type Config struct {
-	Identity *identity.Source // with the role client; required
-	Routers  []string         // host:port of the routers' gRPC; required without LearnedRouters
-	Home     string           // as in catalog.Config
-	Failover []string         // as in catalog.Config
-	Locality string           // machines in regions of this locality come first
-	Data     string           // directory of the last-good file; empty for none
-	Apps     backend.Apps     // watched from the start; others are watched from the first question for them
-	Partial  bool             // the first files and clusters do not wait until every region is covered
+	Identity  *identity.Source // with the role client; required
+	Routers   []string         // host:port of the routers' gRPC; required without LearnedRouters
+	Home      string           // as in catalog.Config
+	Failover  []string         // as in catalog.Config
+	HomeNodes []string         // as in catalog.Config
+	Locality  string           // machines in regions of this locality come first
+	Data      string           // directory of the last-good file; empty for none
+	Apps      backend.Apps     // watched from the start; others are watched from the first question for them
+	Partial   bool             // the first files and clusters do not wait until every region is covered
 
 	Templates []template.Spec
 	Socket    string // of the region node on this host, for SQL in templates; empty for none
@@ -146,7 +147,8 @@ func (e *Edge) openCatalog() (err error) {
 		Locality: cfg.Locality, Dir: cfg.Data, AllApps: cfg.Apps.All(), Metadata: len(cfg.Templates) > 0, Logger: cfg.Logger, Metrics: cfg.Registry,
 		Alive: alive, AliveWithin: template.AliveWithin, Unlisted: true, // until its first report
 		RouterList: cfg.LearnedRouters, Guard: cfg.Identity.Guard,
-		Home: cfg.Home, Failover: cfg.Failover,
+		Home: cfg.Home, Failover: cfg.Failover, HomeNodes: cfg.HomeNodes,
+		HomeTLS: cfg.Identity.Client(identity.HasRole(id.Fleet, identity.Node, identity.Gateway)),
 	})
 	if err != nil {
 		return err

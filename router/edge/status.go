@@ -15,7 +15,7 @@ import (
 // routers stays ready: it serves what it knows.
 func (e *Edge) Ready() error {
 	err := errors.Join(backend.Ready(e.catalog, false, e.cfg.Apps...), e.templates.Ready())
-	if err == nil && len(e.cfg.Apps)+len(e.cfg.Templates) == 0 && len(e.catalog.Apps()) == 0 {
+	if err == nil && len(e.cfg.Apps)+len(e.cfg.Templates) == 0 && len(e.catalog.Apps()) == 0 && !e.catalog.Direct() {
 		return e.catalog.Err()
 	}
 	if err == nil {
@@ -52,6 +52,14 @@ func (e *Edge) alarms() (out alarm.Findings) {
 
 // allAlarms adds the alarms about the disk, the crashes and the certificate.
 func (e *Edge) allAlarms() alarm.Findings { return alarm.FindingsOf(e.facts.Facts(e.alarms())) }
+
+// remarks returns the lines that /readyz adds to "ready".
+func (e *Edge) remarks() (lines []string) {
+	if e.catalog.Direct() {
+		lines = append(lines, "The edge follows its home region "+e.cfg.Home+" directly, without a canary, because no router delivers its changes.")
+	}
+	return append(lines, e.allAlarms().Texts()...)
+}
 
 // gauges are the metrics that are computed when Prometheus reads them.
 type gauges struct{ e *Edge }

@@ -101,7 +101,7 @@ func (p paths) Issue(id identity.ID) (*identity.Source, error) {
 
 // EdgeTLS is the configuration with which a proxy at the edge dials routers.
 func (f *Fleet) EdgeTLS() *tls.Config {
-	return f.edge.Client(identity.HasRole(lab.FleetName, identity.Router))
+	return f.edge.Client(identity.HasRole(lab.FleetName, identity.Router, identity.Node, identity.Gateway))
 }
 
 // ProxyTLS is EdgeTLS with a certificate of this name. Routers count all proxies that share a
@@ -111,5 +111,5 @@ func (f *Fleet) ProxyTLS(name string) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	return id.Client(identity.HasRole(lab.FleetName, identity.Router)), nil
+	return id.Client(identity.HasRole(lab.FleetName, identity.Router, identity.Node, identity.Gateway)), nil
 }

@@ -11,6 +11,7 @@ import (
 // Ready returns the apps that changed since the last call. The value is nil if nothing is
 // known of the app any more.
 func (c *Core) Ready() map[string]*App {
+	c.mergeHome()
 	if c.work = 0; len(c.dirty) == 0 {
 		return nil
 	}

@@ -66,6 +66,7 @@ type Core struct {
 	regionsVersion    uint32                             // rises when localities, drained or homeOnly change
 	work              int                                // see Work
 	trial             trial
+	home              home // unused without Place.Home
 }
 
 type app struct {
@@ -76,6 +77,11 @@ type app struct {
 	announcedComplete bool     // Complete of the last AppSynced
 	regions           []string // regions in the last AppSynced
 	chosen            choice
+
+	// Only with a home.
+	sight      sight
+	homeListed bool // a router has sent a whole list of the home's machines
+	onlyHome   bool // no router has mentioned the app
 }
 
 // choice is what was last chosen from the claims of an app. It is kept, because most messages
@@ -109,6 +115,7 @@ func New(locality string) *Core {
 	return &Core{
 		Place: endpoint.Place{Locality: locality}, localities: map[string]string{}, apps: map[string]*app{}, spills: map[string]int{},
 		otherStates: map[string]clusterv1.CoverageState{}, uncoveredSince: map[string]time.Time{}, dirty: map[string]struct{}{},
+		home: newHome(),
 	}
 }
 
@@ -122,6 +129,7 @@ func (c *Core) Connected() {
 
 // Lost must be called when the stream ended. All data counts as outdated from now on.
 func (c *Core) Lost(now time.Time) {
+	c.beforeLost(now)
 	for name, a := range c.apps { // in any order
 		if a.announced {
 			a.announced, c.dirty[name] = false, struct{}{}
@@ -143,6 +151,7 @@ func (c *Core) changeAll() {
 
 // Forget removes an app that is no longer watched.
 func (c *Core) Forget(name string) {
+	c.restoreRouted(name)
 	delete(c.apps, name)
 	c.setSpill(name, 0)
 	c.dirty[name] = struct{}{}
@@ -156,6 +165,7 @@ func (c *Core) Apps() []string {
 // Step processes one message of the stream.
 func (c *Core) Step(resp *routerv1.WatchResponse, now time.Time) {
 	c.trial.step(resp)
+	c.beforeStep(resp, now)
 	if resp.GetApp() == "" {
 		if st := resp.GetStatus(); st != nil {
 			c.setRegionState(st.GetCoverage(), now)
@@ -185,6 +195,7 @@ func (c *Core) Step(resp *routerv1.WatchResponse, now time.Time) {
 		a = &app{parts: map[string]*part{}}
 		c.apps[resp.GetApp()] = a
 	}
+	a.noteSight(resp, c.Place.Home)
 	if resp.GetMachine() == nil {
 		c.dirty[resp.GetApp()] = struct{}{}
 	}

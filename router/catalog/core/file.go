@@ -25,6 +25,7 @@ var ErrFile = errors.New("the file of saved routes is unusable")
 // of which no machine is known while a region is silent: they would look like apps without
 // machines.
 func (c *Core) Append(b []byte, fleet string, current time.Time) []byte {
+	c.mergeHome()
 	begin := len(b)
 	b = append(slices.Grow(b, c.fileSize()), magic...)
 	b = varint.AppendString(b, fleet)

@@ -40,10 +40,14 @@ func (c *Core) BeginCheck() (batch uint64, asked bool) {
 // EndCheck records the result of a check.
 func (c *Core) EndCheck(passed bool) {
 	t := &c.trial
-	t.unproven, t.failed = t.unproven && !passed, !passed && !t.own
+	t.unproven = t.unproven && !passed
+	t.failed = !passed && !t.own && !c.home.overridesRouter()
 	t.checking, t.own = false, false
 }
 
 // OnTrial reports whether the Core has a change that has not passed a check. Such content must
 // not be saved: the proxy would start with it again.
-func (c *Core) OnTrial() bool { return c.trial.ahead || c.trial.unproven }
+func (c *Core) OnTrial() bool {
+	c.mergeHome()
+	return c.trial.ahead || c.trial.unproven
+}

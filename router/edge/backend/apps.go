@@ -73,10 +73,11 @@ func (e *WaitError) Error() string {
 }
 
 // Ready returns a *WaitError unless each app has an answer. If complete is set, the answer
-// must have covered every region once, or come from the last-good file.
+// must have covered every region once, or come from the last-good file. A catalog with a home
+// waits for that only until it is settled.
 func Ready(c *catalog.Client, complete bool, apps ...string) error {
 	for _, app := range apps {
-		if v, _ := c.Lookup(app); !v.Whole || complete && !v.WasCovered {
+		if v, _ := c.Lookup(app); !v.Whole || complete && !v.WasCovered && !c.Settled() {
 			return &WaitError{App: app, Partial: v.Whole, Router: c.Err()}
 		}
 	}

@@ -33,10 +33,10 @@ func newZone(domain string, ttl uint32, c *catalog.Client) (*zone, error) {
 }
 
 // routerMayAnswer reports whether it is worth waiting for the first answer about an app: a
-// router is connected, or the edge has just started to connect.
+// router or a node of the home is connected, or the edge has just started to connect.
 func (z *zone) routerMayAnswer() bool {
 	err := z.catalog.Err()
-	return err == nil || errors.Is(err, catalog.ErrConnecting) && time.Since(z.opened) < firstAnswerTimeout
+	return err == nil || z.catalog.Direct() || errors.Is(err, catalog.ErrConnecting) && time.Since(z.opened) < firstAnswerTimeout
 }
 
 // name is a parsed name in the zone. An empty part does not restrict the machines.
@@ -162,7 +162,7 @@ func (z *zone) answerApp(ctx context.Context, x *exchange, n name) {
 // of a silent region. If it is empty, all machines in that pool have ended. Templates and xDS
 // remove them too.
 func (z *zone) emptiesPool(x *exchange, view catalog.View) bool {
-	return x.reply.Question[0].Qtype == dns.TypeSRV && backend.Known(view) && z.catalog.Err() == nil
+	return x.reply.Question[0].Qtype == dns.TypeSRV && backend.Known(view) && (z.catalog.Err() == nil || z.catalog.Direct())
 }
 
 // endpoints returns the machines of a name, the best first.

@@ -84,7 +84,7 @@ func (t *target) waitsForFirstAnswers() bool {
 		return false
 	}
 	if wait, ok := errors.AsType[*backend.WaitError](t.err); ok {
-		return backend.Ready(t.cfg.Catalog, !t.cfg.Partial, wait.App) != nil
+		return backend.Ready(t.cfg.Catalog, t.inputs.needsAllRegions(), wait.App) != nil
 	}
 	return waits(t.err)
 }

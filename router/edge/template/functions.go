@@ -113,7 +113,7 @@ func (p *pass) await(apps ...string) {
 		p.apps[app] = true
 	}
 	in := p.inputs
-	p.missing = cmp.Or(p.missing, backend.Ready(in.cfg.Catalog, !in.complete && !in.cfg.Partial, apps...))
+	p.missing = cmp.Or(p.missing, backend.Ready(in.cfg.Catalog, in.needsAllRegions(), apps...))
 }
 
 func (p *pass) appNames() ([]Text, error) {

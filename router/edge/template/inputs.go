@@ -26,6 +26,7 @@ type inputs struct {
 	queries  map[string]*query     // by statement and arguments
 	last     *pass                 // what the last rendering used
 	complete bool                  // a rendering has had complete answers
+	newFile  bool                  // Run has found no older file
 }
 
 type watchedApp struct {
@@ -35,6 +36,12 @@ type watchedApp struct {
 
 func newInputs(cfg Config, rowsChanged chan<- struct{}) *inputs {
 	return &inputs{cfg: cfg, rowsChanged: rowsChanged, watched: map[string]watchedApp{}, queries: map[string]*query{}, last: &pass{}}
+}
+
+// needsAllRegions reports whether a rendering waits until every region was covered. With a home, it
+// does so only to protect an older file.
+func (in *inputs) needsAllRegions() bool {
+	return !in.complete && !in.cfg.Partial && (!in.newFile || in.cfg.Catalog.Home() == "")
 }
 
 // render returns the text of a template. If an answer is missing, the error is a

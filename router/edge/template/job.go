@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -55,6 +56,8 @@ func (j *job) run(ctx context.Context) {
 			j.cfg.Logger.Error("cannot restore the previous file after an interrupted update", "to", t.To, "err", err)
 		}
 		t.edited()
+		info, err := os.Stat(t.To)
+		t.inputs.newFile = err != nil || info.Size() == 0
 	}
 	retry := backoff.New(backoff.Config{Base: 2 * time.Second, Max: 10 * time.Second}, rand.Uint64())
 	poll, due := time.NewTicker(pollEvery), time.NewTimer(quietFor)

@@ -1,0 +1,149 @@
+package catalog
+
+import (
+	"context"
+	"crypto/tls"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/catalog/core"
+	"github.com/firebreak-dev/firebreak/router/catalog/internal/home"
+)
+
+// homeLink connects a catalog to a node of its home. It is zero without a home.
+type homeLink struct {
+	watcher *home.Watcher
+	events  chan core.NodeEvent // if it is full, the node's stream waits
+	relist  chan struct{}       // of size 1: the regions have changed, so the home may have its first gateway
+	ticker  *time.Ticker
+
+	direct, settled atomic.Bool
+}
+
+// Direct reports whether the catalog takes changes from a node of its home, because no router
+// delivers them. No canary tries such changes.
+func (c *Client) Direct() bool { return c.home.direct.Load() }
+
+// Settled reports whether a catalog with a home has stopped waiting for other regions: its home was
+// covered, and the others have had 10 s since the start of Run. Answers may still be incomplete.
+func (c *Client) Settled() bool { return c.home.settled.Load() }
+
+// openHome prepares the watch of the home. nodes must accept only the nodes of the home.
+func (c *Client) openHome(nodes *tls.Config) {
+	cfg := c.cfg
+	c.home.events = make(chan core.NodeEvent, queueLength)
+	c.home.relist = make(chan struct{}, 1)
+	c.home.ticker = time.NewTicker(core.TickEvery)
+	c.home.watcher = &home.Watcher{
+		Book: home.OpenBook(cfg.Dir, cfg.Home, cfg.HomeNodes, cfg.Logger), Client: cfg.Client, Logger: cfg.Logger,
+		TLS: nodes, Dial: dial, Guard: cfg.Guard,
+		AllApps: cfg.AllApps, Apps: c.wanted.all, AppsChanged: c.wanted.changedForHome, Events: c.home.events,
+	}
+}
+
+// learnHome takes the addresses of the home's gateways from a router's list of regions.
+func (c *Client) learnHome(list []*routerv1.RegionInfo) {
+	for _, r := range list {
+		if c.home.watcher != nil && r.GetRegion() == c.cfg.Home {
+			c.home.watcher.Book.FromRouter(r.GetGateways())
+		}
+	}
+}
+
+// ticks returns the channel of the core's ticks, or nil while it needs none.
+func (c *Client) ticks() <-chan time.Time {
+	if !c.core.NeedsTick() {
+		return nil
+	}
+	return c.home.ticker.C
+}
+
+// stepNode processes an event of the home, and those that wait behind it.
+func (c *Client) stepNode(e core.NodeEvent) {
+	c.core.StepNode(e, time.Now())
+	for range len(c.home.events) {
+		c.core.StepNode(<-c.home.events, time.Now())
+	}
+}
+
+// showHome updates the results of Direct and Settled.
+func (c *Client) showHome() {
+	c.home.settled.Store(c.core.Settled())
+	direct := c.core.Direct()
+	if c.home.direct.Swap(direct) == direct {
+		return
+	}
+	if direct {
+		c.answered = true
+		c.metrics.direct.Set(1)
+		c.cfg.Logger.Warn("no router delivers the home region's changes: following its nodes directly", "region", c.cfg.Home)
+	} else {
+		c.metrics.direct.Set(0)
+		c.cfg.Logger.Info("no longer following the home region's nodes directly", "region", c.cfg.Home)
+	}
+	c.notify()
+}
+
+// driveAlone owns the core while no router has a stream, until stop returns. stop may be called again.
+func (c *Client) driveAlone(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	if c.home.watcher != nil {
+		running.Go(func() { c.driveHome(ctx) })
+	}
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// driveHome is drive without a router.
+func (c *Client) driveHome(ctx context.Context) {
+	save := time.NewTimer(saveEvery)
+	defer save.Stop()
+	checks := newChecker(c, save)
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case e := <-c.home.events:
+			c.stepNode(e)
+		case <-c.ticks():
+			c.core.Tick(time.Now())
+		case err := <-checks.done:
+			checks.finish(err)
+		case <-save.C:
+			checks.save()
+		}
+		c.install()
+		if batch, asked := c.core.BeginCheck(); asked {
+			checks.start(ctx, batch)
+		}
+	}
+}
+
+// prober asks a router for a sign of life, one call at a time.
+type prober struct {
+	ask      chan struct{} // unbuffered: a request during a call is dropped
+	answered chan struct{} // of size 1
+}
+
+func newProber() prober { return prober{make(chan struct{}), make(chan struct{}, 1)} }
+
+func (p prober) run(ctx context.Context, conn *grpc.ClientConn) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-p.ask:
+			if home.Answers(ctx, conn) {
+				wakeup.Send(p.answered)
+			}
+		}
+	}
+}

@@ -1,0 +1,156 @@
+// Package home watches one node of a catalog's home region at a time, and learns the addresses of
+// the others. The watch also runs while a router answers. So the catalog notices a change that its
+// router does not deliver, and the loss of a router puts no new load on the nodes.
+package home
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
+
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/network"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/catalog/core"
+)
+
+const (
+	checkEvery  = time.Second           // between two requests for a node's sign of life, and the limit of each
+	searchEvery = 5 * time.Second       // between two searches for a better node
+	appsEvery   = 50 * time.Millisecond // between two readings of the wanted apps, at least
+	stableAfter = 10 * time.Second      // a stream that lasted this long resets the backoff
+)
+
+// Watcher watches the home. Set its fields, then call Run. Only Guard may be nil.
+type Watcher struct {
+	Book   *Book
+	Client string      // name of the proxy
+	TLS    *tls.Config // accepts only nodes of the home
+	Dial   func(address string, cfg *tls.Config) (*grpc.ClientConn, error)
+	Guard  func(chain []*x509.Certificate, disconnect func()) (release func())
+	Logger *slog.Logger
+
+	AllApps     bool            // also watch each app that has a machine
+	Apps        func() []string // the apps to watch by name
+	AppsChanged <-chan struct{}
+	Events      chan<- core.NodeEvent // if it is full, the stream waits
+}
+
+// Run watches until ctx ends, and returns nil.
+func (w *Watcher) Run(ctx context.Context) error {
+	wait := backoff.New(backoff.Config{Base: 100 * time.Millisecond, Max: 2 * time.Second}, rand.Uint64())
+	state := newWatch(w.AllApps)
+	lost := false
+	for ctx.Err() == nil {
+		begun := time.Now()
+		nodes := w.Book.addresses()
+		l, err := w.pick(ctx, nodes)
+		if err != nil && !lost && ctx.Err() == nil {
+			lost = true
+			w.Logger.Warn("no node of the home region answers, so changes arrive only through a router", "err", err)
+			w.emit(ctx, core.NodeEvent{Kind: core.NodeLost})
+		}
+		for l != nil {
+			lost = false
+			l = w.follow(ctx, l, state)
+		}
+		if time.Since(begun) > stableAfter {
+			wait.Reset()
+		}
+		select {
+		case <-time.After(wait.Next()):
+		case <-w.Book.changed:
+		case <-ctx.Done():
+		}
+	}
+	return nil
+}
+
+func (w *Watcher) emit(ctx context.Context, events ...core.NodeEvent) {
+	for _, e := range events {
+		select {
+		case w.Events <- e:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// follow serves a link until it ends, and closes it. It returns a link to a better node, or nil.
+func (w *Watcher) follow(ctx context.Context, l *link, state *watch) (better *link) {
+	defer l.close()
+	g, running := errgroup.WithContext(ctx)
+	context.AfterFunc(running, l.cancel)
+	messages := make(chan *regionv1.WatchResponse)
+	requests := make(chan []*regionv1.WatchRequest)
+	var ready atomic.Bool
+	ready.Store(l.ready)
+	g.Go(func() error { return l.receive(running, messages) })
+	g.Go(func() error { return l.send(running, requests) })
+	g.Go(func() error {
+		better = w.findBetter(running, l, &ready)
+		return errors.New("another node answers better")
+	})
+	g.Go(func() error {
+		state.begin(l.ready, w.Apps())
+		var pause <-chan time.Time
+		for appsChanged := w.AppsChanged; ; {
+			w.emit(ctx, state.takeEvents()...)
+			sender := requests
+			if len(state.requests) == 0 {
+				sender = nil
+			}
+			select {
+			case <-running.Done():
+				return nil
+			case sender <- state.requests:
+				state.requests = nil
+			case <-appsChanged:
+				state.setWanted(w.Apps())
+				appsChanged = nil
+				pause = time.After(appsEvery)
+			case <-pause:
+				appsChanged = w.AppsChanged
+			case msg := <-messages:
+				if err := state.step(msg); err != nil {
+					return fmt.Errorf("watch: %w", err)
+				}
+				ready.Store(state.ready)
+				w.Book.fromNode(state.takeGateways())
+			}
+		}
+	})
+	err := g.Wait()
+	w.Logger.Debug("the watch of a node of the home region has ended", "peer", l.address, "err", err)
+	return better
+}
+
+// findBetter returns a link to a ready node once the node of l is silent or not ready. It returns
+// nil when ctx ends.
+func (w *Watcher) findBetter(ctx context.Context, l *link, ready *atomic.Bool) *link {
+	for pause := checkEvery; backoff.Wait(ctx, pause) == nil; {
+		pause = checkEvery
+		call, cancel := context.WithTimeout(ctx, checkEvery)
+		works := ready.Load() && Answers(call, l.conn)
+		cancel()
+		if works {
+			continue
+		}
+		if other, _ := w.pick(ctx, network.Without(w.Book.addresses(), l.address)); other != nil {
+			if other.ready {
+				return other
+			}
+			other.close()
+		}
+		pause = searchEvery
+	}
+	return nil
+}

@@ -1,0 +1,147 @@
+package home
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+)
+
+const (
+	dialEvery  = 100 * time.Millisecond // until the next node is dialed too
+	openWithin = 3 * time.Second
+)
+
+// link is a watch stream whose node has sent its first status.
+type link struct {
+	address string
+	ready   bool // according to that status
+	conn    *grpc.ClientConn
+	stream  regionv1.RegionService_WatchClient
+	cancel  func() // ends the stream
+	release func() // ends the guard
+}
+
+// Answers reports whether the process at the other end of conn answers a call before ctx ends.
+func Answers(ctx context.Context, conn *grpc.ClientConn) bool {
+	_, err := grpc_health_v1.NewHealthClient(conn).Check(ctx, &grpc_health_v1.HealthCheckRequest{})
+	return err == nil || status.Code(err) == codes.Unimplemented
+}
+
+// pick returns a link to a random node that is ready, or else to one that answers. Without
+// addresses it returns neither a link nor an error.
+func (w *Watcher) pick(ctx context.Context, addresses []string) (best *link, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	links := make(chan *link)
+	errs := make([]error, len(addresses))
+	for turn, i := range rand.Perm(len(addresses)) {
+		go func() {
+			var l *link
+			if backoff.Wait(ctx, time.Duration(turn)*dialEvery) == nil {
+				l, errs[i] = w.open(ctx, addresses[i])
+			}
+			links <- l
+		}()
+	}
+	for range addresses {
+		l := <-links
+		if l != nil && (best == nil || l.ready && !best.ready) {
+			best, l = l, best
+		}
+		if l != nil {
+			l.close()
+		}
+		if best != nil && best.ready {
+			cancel()
+		}
+	}
+	if best == nil {
+		return nil, errors.Join(errs...)
+	}
+	return best, nil
+}
+
+// open returns a link that outlives ctx.
+func (w *Watcher) open(ctx context.Context, address string) (*link, error) {
+	conn, err := w.Dial(address, w.TLS)
+	if err != nil {
+		return nil, fmt.Errorf("node %s: %w", address, err)
+	}
+	streamCtx, endStream := context.WithCancel(context.WithoutCancel(ctx))
+	l := &link{address: address, conn: conn, cancel: endStream, release: func() {}}
+	ctx, cancel := context.WithTimeout(ctx, openWithin)
+	defer cancel()
+	keep := context.AfterFunc(ctx, endStream)
+	err = w.greet(streamCtx, l)
+	if !keep() {
+		err = ctx.Err()
+	}
+	if err != nil {
+		l.close()
+		return nil, fmt.Errorf("node %s: %w", address, err)
+	}
+	return l, nil
+}
+
+func (w *Watcher) greet(ctx context.Context, l *link) (err error) {
+	l.stream, err = regionv1.NewRegionServiceClient(l.conn).Watch(ctx)
+	if err != nil {
+		return err
+	}
+	if p, ok := peer.FromContext(l.stream.Context()); ok && w.Guard != nil {
+		l.release = w.Guard(p.AuthInfo.(credentials.TLSInfo).State.PeerCertificates, l.cancel)
+	}
+	hello := &regionv1.WatchHello{Client: "proxy/" + w.Client}
+	_ = l.stream.Send(&regionv1.WatchRequest{Part: &regionv1.WatchRequest_Hello{Hello: hello}}) // Recv returns the reason
+	first, err := l.stream.Recv()
+	l.ready = isReady(first.GetStatus())
+	return err
+}
+
+func (l *link) close() {
+	l.cancel()
+	_ = l.conn.Close()
+	l.release()
+}
+
+func (l *link) receive(ctx context.Context, messages chan<- *regionv1.WatchResponse) error {
+	for {
+		msg, err := l.stream.Recv()
+		if err != nil {
+			return fmt.Errorf("receive: %w", err)
+		}
+		select {
+		case messages <- msg:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// send has a goroutine of its own: a node that waits until its messages are read takes no requests.
+func (l *link) send(ctx context.Context, requests <-chan []*regionv1.WatchRequest) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case batch := <-requests:
+			for _, req := range batch {
+				if err := l.stream.Send(req); err != nil {
+					return fmt.Errorf("send: %w", err)
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,231 @@
+package home
+
+import (
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/catalog/core"
+)
+
+// Ids of the interests in tables. Those of apps follow.
+const (
+	workersID  = 1 // for the addresses of the gateways
+	machinesID = 2 // for the names of all apps
+)
+
+// watch turns the messages of one stream after the other into events and requests. It does no I/O.
+// Not safe for concurrent use.
+type watch struct {
+	all    bool
+	wanted map[string]bool
+	apps   map[string]*interest
+	events []core.NodeEvent
+	streamState
+}
+
+// streamState begins anew with each stream.
+type streamState struct {
+	requests []*regionv1.WatchRequest // not sent yet
+	lastID   uint64
+	byID     map[uint64]*interest
+	unlisted map[uint64]bool // interests whose snapshot is not complete
+
+	appOf    map[[2]string]string // by worker and id, for machines that have not ended
+	machines map[string]int       // how often each app is in appOf
+	gateways map[string]string    // worker → address
+
+	ready, synced, gatewaysChanged bool
+}
+
+// interest is the watch of one app.
+type interest struct {
+	id       uint64
+	app      string
+	snapshot []*regionv1.Machine // so far
+}
+
+func newWatch(all bool) *watch { return &watch{all: all, apps: map[string]*interest{}} }
+
+func isReady(s *regionv1.WatchStatus) bool {
+	return s.GetCoverage().GetState() == clusterv1.CoverageState_COVERAGE_STATE_LIVE
+}
+
+// begin starts a stream. It also asks for the apps of the last one, to learn what became of them.
+func (w *watch) begin(ready bool, wanted []string) {
+	w.streamState = streamState{
+		ready: ready, lastID: machinesID, byID: map[uint64]*interest{}, unlisted: map[uint64]bool{},
+		appOf: map[[2]string]string{}, machines: map[string]int{}, gateways: map[string]string{},
+	}
+	w.events = append(w.events, core.NodeEvent{Kind: core.NodeConnected, Ready: ready})
+	w.request(&regionv1.WatchInterest{Id: workersID, What: &regionv1.WatchInterest_Table{Table: "fleet_workers"}})
+	if w.all {
+		w.request(&regionv1.WatchInterest{Id: machinesID, What: &regionv1.WatchInterest_Table{Table: "fleet_machines"}})
+	}
+	for _, app := range slices.Sorted(maps.Keys(w.apps)) {
+		w.add(app)
+	}
+	w.setWanted(wanted)
+}
+
+func (w *watch) request(add *regionv1.WatchInterest) {
+	w.unlisted[add.GetId()] = true
+	w.requests = append(w.requests, &regionv1.WatchRequest{Part: &regionv1.WatchRequest_Add{Add: add}})
+}
+
+func (w *watch) add(app string) {
+	w.lastID++
+	w.apps[app] = &interest{id: w.lastID, app: app}
+	w.byID[w.lastID] = w.apps[app]
+	w.request(&regionv1.WatchInterest{Id: w.lastID, What: &regionv1.WatchInterest_App{App: app}})
+}
+
+func (w *watch) setWanted(apps []string) {
+	w.wanted = make(map[string]bool, len(apps))
+	for _, app := range apps {
+		w.wanted[app] = true
+		w.updateInterest(app)
+	}
+	w.updateInterests()
+}
+
+func (w *watch) updateInterests() {
+	for app := range w.apps {
+		w.updateInterest(app)
+	}
+}
+
+// updateInterest adds or removes the interest in an app.
+func (w *watch) updateInterest(app string) {
+	it := w.apps[app]
+	needed := w.wanted[app] || w.machines[app] > 0
+	switch {
+	case it == nil && needed:
+		w.add(app)
+	case it != nil && !needed && (!w.all || w.ready && !w.unlisted[machinesID]):
+		delete(w.apps, app)
+		delete(w.byID, it.id)
+		delete(w.unlisted, it.id)
+		w.requests = append(w.requests, &regionv1.WatchRequest{Part: &regionv1.WatchRequest_Remove{Remove: it.id}})
+		w.events = append(w.events, core.NodeEvent{Kind: core.NodeUnwatch, App: app, All: w.all})
+	}
+}
+
+// step processes a message. After an error the caller begins a new stream.
+func (w *watch) step(msg *regionv1.WatchResponse) error {
+	id := msg.GetInterest()
+	switch {
+	case msg.GetStatus() != nil:
+		if isReady(msg.GetStatus()) && !w.ready {
+			return errors.New("the node has caught up, so its lists are read again")
+		}
+		if !isReady(msg.GetStatus()) && w.ready {
+			w.ready = false
+			w.events = append(w.events, core.NodeEvent{Kind: core.NodeStale})
+		}
+	case msg.GetResync() != nil:
+		return errors.New(msg.GetResync().GetReason())
+	case id == workersID:
+		w.stepWorkers(msg)
+	case id == machinesID:
+		w.stepMachines(msg)
+	case w.byID[id] != nil:
+		w.stepApp(w.byID[id], msg)
+	}
+	if !w.synced && len(w.unlisted) == 0 {
+		w.synced = true
+		w.events = append(w.events, core.NodeEvent{Kind: core.NodeSynced, All: w.all})
+	}
+	return nil
+}
+
+func (w *watch) stepApp(it *interest, msg *regionv1.WatchResponse) {
+	m := msg.GetMachine()
+	gone := msg.GetGone()
+	switch listing := w.unlisted[it.id]; {
+	case m != nil && (fleet.Worker(m.GetWorker()).Check() != nil || fleet.MachineID(m.GetId()).Check() != nil):
+	case m != nil && listing:
+		it.snapshot = append(it.snapshot, m)
+	case m != nil:
+		w.events = append(w.events, core.NodeEvent{Kind: core.NodeChange, App: it.app, Machines: []*regionv1.Machine{m}})
+	case gone != nil && listing:
+		it.snapshot = slices.DeleteFunc(it.snapshot, func(m *regionv1.Machine) bool {
+			return m.GetWorker() == gone.GetWorker() && m.GetId() == gone.GetId()
+		})
+	case gone != nil:
+		w.events = append(w.events, core.NodeEvent{Kind: core.NodeChange, App: it.app, Gone: gone})
+	case msg.GetSynced() != nil && listing:
+		delete(w.unlisted, it.id)
+		w.events = append(w.events, core.NodeEvent{Kind: core.NodeList, App: it.app, Machines: it.snapshot})
+		it.snapshot = nil
+	}
+}
+
+func (w *watch) stepMachines(msg *regionv1.WatchResponse) {
+	if msg.GetSynced() != nil {
+		delete(w.unlisted, machinesID)
+		w.updateInterests()
+		return
+	}
+	key := [2]string{column(msg, "worker"), column(msg, "id")}
+	before, had := w.appOf[key]
+	delete(w.appOf, key)
+	if app := column(msg, "app"); fleet.App(app).Check() == nil && column(msg, "state") != "ended" {
+		w.appOf[key] = app
+		w.machines[app]++
+		w.updateInterest(app)
+	}
+	if !had {
+		return
+	}
+	w.machines[before]--
+	if w.machines[before] == 0 {
+		delete(w.machines, before)
+		w.updateInterest(before)
+	}
+}
+
+func (w *watch) stepWorkers(msg *regionv1.WatchResponse) {
+	worker := column(msg, "worker")
+	address := column(msg, "gateway")
+	w.gatewaysChanged = w.gatewaysChanged || w.gateways[worker] != address
+	switch {
+	case msg.GetSynced() != nil:
+		delete(w.unlisted, workersID)
+	case address == "":
+		delete(w.gateways, worker)
+	default:
+		w.gateways[worker] = address
+	}
+}
+
+// column returns a text of the written or deleted row in a message, or "".
+func column(msg *regionv1.WatchResponse, name string) string {
+	row := msg.GetRow()
+	if row == nil {
+		row = msg.GetDeleted()
+	}
+	values := row.GetRow().GetValues()
+	if i := slices.Index(row.GetColumns(), name); i >= 0 && i < len(values) {
+		return string(values[i].GetText())
+	}
+	return ""
+}
+
+func (w *watch) takeEvents() []core.NodeEvent {
+	events := w.events
+	w.events = nil
+	return events
+}
+
+// takeGateways returns the addresses of all gateways, if a ready node has changed them.
+func (w *watch) takeGateways() []string {
+	if !w.gatewaysChanged || !w.ready || w.unlisted[workersID] {
+		return nil
+	}
+	w.gatewaysChanged = false
+	return slices.Collect(maps.Values(w.gateways))
+}
