@@ -20,11 +20,17 @@ func (c *Core) Localities(m map[string]string) {
 }
 
 // Regions sets the locality of each region, and which are drained or only for their own proxies.
+// A region that the list lacks keeps its settings: a router that starts lists only some regions.
 func (c *Core) Regions(list []*routerv1.RegionInfo) {
 	localities := map[string]string{}
 	drained := map[string]bool{}
 	homeOnly := map[string]bool{}
+	maps.Copy(localities, c.localities)
+	maps.Copy(drained, c.drained)
+	maps.Copy(homeOnly, c.homeOnly)
 	for _, r := range list {
+		delete(drained, r.GetRegion())
+		delete(homeOnly, r.GetRegion())
 		localities[r.GetRegion()] = r.GetLocality()
 		if r.GetDraining() {
 			drained[r.GetRegion()] = true
