@@ -28,7 +28,7 @@ func (s *service) ListCanaries(context.Context, *routerv1.ListCanariesRequest) (
 	s.hub.Canaries(func(core *canary.Core) { resp.Off, proxies, holds = core.Off(), core.Proxies(), core.Holds() })
 	for _, p := range proxies[:min(len(proxies), maxListedCanaries)] {
 		resp.Canaries = append(resp.Canaries, &routerv1.Canary{
-			Name: p.Name, State: p.State, Connections: uint32(p.Connections),
+			Name: p.Name, Home: string(p.Home), State: p.State, Connections: uint32(p.Connections),
 			AnswerTimeUs: p.Pace.Microseconds(), AnswerWithinMs: p.Patience.Milliseconds(), Checks: p.Checks, Failure: p.Failure,
 		})
 	}

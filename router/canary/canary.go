@@ -32,6 +32,11 @@ type Change struct {
 	Version uint64         // rises with each change in the region; never 0
 	Machine packed.Machine // None if the machine is gone
 	Ended   bool           // it is gone because its owner ended it
+
+	Withdraws bool // compared with the passed version, it only takes traffic away from the machine
+	HomeOnly  bool // only proxies at home load it, or the passed version
+
+	passedAtHome bool // its region has the order PassAtHome
 }
 
 // Note is a report of a region. Notes about a topic have only Change.Topic.
@@ -51,6 +56,8 @@ const (
 	Watched                       // Watcher has begun to watch the topic
 	Unwatched                     // Watcher has stopped watching the topic
 	Dropped                       // nobody watches the topic, so the region has forgotten its rows
+	Emptied                       // the topic is known to have no machine
+	Filled                        // it has a machine again
 )
 
 // Order is an instruction for a region. Orders about a topic have only Change.Topic.
@@ -66,11 +73,12 @@ type OrderKind uint8
 
 // The kinds of orders.
 const (
-	Pass     OrderKind = iota + 1 // send the change to all
-	TakeBack                      // send Watcher the version that all others have
-	Deny                          // nobody gets the row until it changes
-	Wait                          // the topic waits
-	Resume                        // the topic's wait is over
+	Pass       OrderKind = iota + 1 // send the change to all
+	TakeBack                        // send Watcher the version that all others have
+	Deny                            // nobody gets the row until it changes
+	Wait                            // the topic waits
+	Resume                          // the topic's wait is over
+	PassAtHome                      // send the change to all whose home is its region
 )
 
 // Event is something for the log. Exactly one of Missed, Began and Ended is set.
@@ -87,6 +95,8 @@ type Core struct {
 	restUntil time.Duration // Advance does nothing earlier
 	resumedAt time.Duration // end of the last time in which the router did not run
 	off       bool
+	hasHomes  bool // some watcher has had a home; this only saves work
+	regions   map[fleet.Region]Region
 
 	watchers map[Watcher]*watcher
 	left     map[string]*watcher // canaries whose connection ended within giveUpAfter, by name

@@ -17,10 +17,15 @@ const (
 	maxKnownVisits = 100_000     // apps of canaries that Known looks at, so that it is quick
 )
 
+// expects reports whether a topic waits for a group of proxies in which no canary works.
+func (c *Core) expects(t *topic, group func(*watcher) bool) bool {
+	return c.expectsReturn(t, group) || c.expectsSubscriber(t, group)
+}
+
 // expectsReturn reports whether a topic without a working canary waits for those that are late or
 // have just left. A bad row costs two proxies. If more are missing, the cause is probably a slow
 // host or the network, and they will be back soon.
-func (c *Core) expectsReturn(t *topic) bool {
+func (c *Core) expectsReturn(t *topic, group func(*watcher) bool) bool {
 	var names []string
 	var since time.Duration
 	missing := func(name string, at time.Duration) {
@@ -30,12 +35,12 @@ func (c *Core) expectsReturn(t *topic) bool {
 		since = max(since, at)
 	}
 	for _, w := range t.watchers {
-		if w.isCanary() {
+		if w.isCanary() && group(w) {
 			missing(w.Name, w.askedAt)
 		}
 	}
 	for _, w := range c.left { // in any order
-		if w.wants(t.App) {
+		if w.wants(t.App) && group(w) {
 			missing(w.Name, w.silentSince)
 		}
 	}
@@ -44,12 +49,12 @@ func (c *Core) expectsReturn(t *topic) bool {
 
 // expectsSubscriber reports whether a new topic waits for a canary that watches its app. When an
 // app appears in a region, each connection subscribes there by itself, in any order.
-func (c *Core) expectsSubscriber(t *topic) bool {
+func (c *Core) expectsSubscriber(t *topic, group func(*watcher) bool) bool {
 	if c.hasWaited(t.watchedAt, subscribeWithin) {
 		return false
 	}
 	for _, w := range c.watchers { // in any order
-		if _, subscribed := w.topics[t]; !subscribed && w.isCanary() && w.wants(t.App) {
+		if _, subscribed := w.topics[t]; !subscribed && w.isCanary() && w.wants(t.App) && group(w) {
 			return true
 		}
 	}
@@ -75,13 +80,14 @@ func (c *Core) forgetLeft() {
 
 // Known is a canary that a router remembers over its restart.
 type Known struct {
-	Name    string      `json:"name"`
-	AllApps bool        `json:"all_apps,omitempty"`
-	Apps    []fleet.App `json:"apps,omitempty"` // in any order
+	Name    string       `json:"name"`
+	Home    fleet.Region `json:"home,omitempty"`
+	AllApps bool         `json:"all_apps,omitempty"`
+	Apps    []fleet.App  `json:"apps,omitempty"` // in any order
 }
 
-// Known returns the canaries that are connected or have just left, sorted by name. For each app it
-// names only as many as make the app wait.
+// Known returns the canaries that are connected or have just left, sorted by name. For each app and
+// home it names only as many as make the app wait.
 func (c *Core) Known() (out []Known) {
 	byName := maps.Clone(c.left)
 	for _, w := range c.allWatchers() {
@@ -89,25 +95,28 @@ func (c *Core) Known() (out []Known) {
 			byName[w.Name] = w
 		}
 	}
-	ofAll, ofApp, visits := 0, map[fleet.App]int{}, 0
+	ofAll := map[fleet.Region]int{} // by home
+	ofApp := map[Topic]int{}
+	visits := 0
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		k := Known{Name: name, AllApps: byName[name].AllApps}
-		for app := range byName[name].apps { // in any order
-			if ofAll+ofApp[app] < waitForAtLeast {
+		w := byName[name]
+		if ofAll[w.Home] == waitForAtLeast || visits >= maxKnownVisits {
+			continue
+		}
+		k := Known{Name: name, Home: w.Home, AllApps: w.AllApps}
+		for app := range w.apps { // in any order
+			if key := (Topic{w.Home, app}); ofAll[w.Home]+ofApp[key] < waitForAtLeast {
 				k.Apps = append(k.Apps, app)
-				ofApp[app]++
+				ofApp[key]++
 			}
 		}
 		if k.AllApps || len(k.Apps) > 0 {
 			out = append(out, k)
 		}
 		if k.AllApps {
-			ofAll++
+			ofAll[w.Home]++
 		}
-		visits += len(byName[name].apps)
-		if ofAll == waitForAtLeast || visits >= maxKnownVisits {
-			break
-		}
+		visits += len(w.apps)
 	}
 	return out
 }
@@ -116,10 +125,11 @@ func (c *Core) Known() (out []Known) {
 // watcher without a check that reconnects before them would let untried rows pass.
 func (c *Core) Expect(known []Known) {
 	for _, k := range known {
-		w := &watcher{Hello: Hello{Name: k.Name, Checks: true, AllApps: k.AllApps}, apps: map[fleet.App]struct{}{}}
+		w := &watcher{Hello: Hello{Name: k.Name, Checks: true, AllApps: k.AllApps, Home: k.Home}, apps: map[fleet.App]struct{}{}}
 		for _, app := range k.Apps {
 			w.apps[app] = struct{}{}
 		}
+		c.hasHomes = c.hasHomes || k.Home != ""
 		c.rememberLeft(w)
 	}
 	c.reviewSoon()

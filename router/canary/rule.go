@@ -33,11 +33,15 @@ type trial struct {
 	overdue  bool          // at some time, every proxy that had its rows was late or gone
 	alarmed  bool
 
+	home   fleet.Region // the topic's region if the trial began at home; otherwise empty
+	risked []risk
+
 	due time.Duration       // since when it needs a further proxy; never if it needs none
 	may func(*watcher) bool // which proxy that may be
 
-	others  int // further proxies that rule 4 has tried
-	working int // proxies that worked before the first of them
+	others        int // further proxies that rule 4 has tried
+	working       int // proxies that worked before the first of them
+	workingAtHome int // those of them whose home is the topic's region
 }
 
 // review does for some topics what the rules say now.
@@ -82,10 +86,11 @@ func (c *Core) deactivate(topics []*topic) {
 // candidates returns the proxies that may get a topic's rows next. If no proxy is left to try
 // them, it passes them.
 func (c *Core) candidates(t *topic) []*watcher {
-	switch {
-	case len(t.rows) == 0 || len(t.watchers) == 0:
+	if len(t.rows) == 0 || len(t.watchers) == 0 {
 		return nil
-	case t.trial == nil:
+	}
+	c.reviewHome(t)
+	if t.trial == nil {
 		return c.chooseFirst(t)
 	}
 	c.reviewWait(t)
@@ -101,17 +106,22 @@ func (c *Core) chooseFirst(t *topic) []*watcher {
 		return w.isIdle() || w.Checks && w.failures == 0 && !c.isDue(min(w.askedAt, t.since)+secondAfter)
 	}
 	t.first = nil
+	t.group = c.firstGroup(t)
 	for _, w := range t.watchers {
-		if (t.first == nil || compareWatchers(w, t.first) < 0) && soonFree(w) {
+		if (t.first == nil || compareWatchers(w, t.first) < 0) && t.group(w) && soonFree(w) {
 			t.first = w
 		}
 	}
+	if c.hasHomes && (t.first == nil || !t.first.isIdle()) && c.giveEarly(t) {
+		return nil
+	}
 	if t.first != nil {
+		c.pingPair(t, t.first)
 		return []*watcher{t.first}
 	}
 	switch {
-	case slices.ContainsFunc(t.watchers, c.works):
-	case c.expectsReturn(t) || c.expectsSubscriber(t):
+	case c.anyWorks(t, t.group):
+	case c.expects(t, t.group):
 		c.beginWait(t)
 	default:
 		c.pass(t, t.newest())
@@ -123,8 +133,9 @@ func (c *Core) chooseFirst(t *topic) []*watcher {
 func (c *Core) planNextTry(t *topic) {
 	tr := t.trial
 	tr.holders = slices.DeleteFunc(tr.holders, func(w *watcher) bool { return !w.holds(t) })
-	tried := func(w *watcher) bool { return slices.Contains(tr.names, w.Name) && c.works(w) && !w.holds(t) }
-	other := func(w *watcher) bool { return !slices.Contains(tr.names, w.Name) && c.works(w) }
+	t.group = c.nextGroup(t)
+	tried := func(w *watcher) bool { return tr.hasTried(w) && c.works(w) && !w.holds(t) && t.group(w) }
+	other := func(w *watcher) bool { return !tr.hasTried(w) && c.works(w) && t.group(w) }
 	hasTried, hasOther := slices.ContainsFunc(t.watchers, tried), slices.ContainsFunc(t.watchers, other)
 	after := func(d time.Duration, may func(*watcher) bool) {
 		if tr.may = may; c.isDue(tr.triedAt + d) {
@@ -152,10 +163,7 @@ func (c *Core) planNextTry(t *topic) {
 	case hasOther:
 		after(tr.otherPause(), other)
 	default: // tr.due stays, so that a late answer to its ping counts
-		tr.aloneAt = min(tr.aloneAt, c.now)
-		if c.hasWaited(tr.aloneAt, giveUpAfter) {
-			c.pass(t, t.newest())
-		}
+		c.giveUp(t)
 	}
 }
 
@@ -185,105 +193,4 @@ func (w *watcher) holds(t *topic) bool {
 
 func (t *topic) hasChanged(rows []Change) bool {
 	return slices.ContainsFunc(rows, func(ch Change) bool { return !t.isNewest(ch) })
-}
-
-// fill gives an idle proxy its next batch: all new changes that are for it, or one app that
-// another proxy has not answered for. The two kinds take turns.
-func (c *Core) fill(w *watcher) {
-	if !w.isIdle() || c.off {
-		return
-	}
-	var fresh, again []*topic
-	rows, ping, brakes := map[fleet.Region]int{}, false, c.brakes()
-	for _, t := range c.active {
-		if _, watches := w.topics[t]; !watches || len(t.rows) == 0 {
-			continue
-		}
-		switch tr := t.trial; {
-		case tr == nil:
-			if (t.first == nil || t.first == w) && rows[t.Region] < maxBatchRows {
-				fresh, rows[t.Region] = append(fresh, t), rows[t.Region]+len(t.rows)
-			}
-		case tr.due == never || !tr.may(w) || tr.isOther(w) && brakes:
-		case w.provenAt < tr.due: // it may have died with the first
-			ping = true
-		case again == nil: // alone, so that a bad app takes no other with it
-			again = []*topic{t}
-		}
-	}
-	w.repeats = again != nil && (!w.repeats || len(fresh) == 0)
-	if w.repeats {
-		fresh = again
-	}
-	for _, t := range fresh {
-		c.give(w, t)
-	}
-	if len(fresh) > 0 || ping {
-		c.ask(w)
-	}
-}
-
-// restartIfLarge lets the apps of a proxy that has left begin anew, if trying them one at a time
-// would take too long. It does so once for each app.
-func (c *Core) restartIfLarge(w *watcher) {
-	if len(w.has) <= maxAlone || time.Duration(len(w.has))*w.pace < firstPause {
-		return
-	}
-	for _, one := range w.has {
-		if t := one.topic; t.trial != nil && t.trial.tries == 1 && !t.restarted && !t.isHeld() {
-			t.trial, t.restarted = nil, true
-		}
-	}
-}
-
-// give adds a topic to the batch of a proxy. The second proxy gets what the first one got.
-func (c *Core) give(w *watcher, t *topic) {
-	if t.trial == nil {
-		t.trial = &trial{}
-	}
-	tr := t.trial
-	if tr.isOther(w) {
-		tr.others, tr.working = tr.others+1, max(tr.working, c.countWorking())
-	}
-	if tr.tries != 1 || t.forgot {
-		tr.rows, tr.holders, t.forgot = t.newest(), nil, false
-	}
-	if tr.tries < 2 || t.hasChanged(tr.suspects) {
-		tr.suspects = tr.rows
-	}
-	if !slices.Contains(tr.names, w.Name) {
-		tr.names = append(tr.names, w.Name)
-	}
-	tr.holders, tr.tries = append(tr.holders, w), tr.tries+1
-	tr.triedAt, tr.aloneAt, tr.due = c.now, c.now, never
-	w.has, w.unsent.Changes = append(w.has, try{t, tr.rows}), append(w.unsent.Changes, tr.rows)
-	c.isDue(c.now + secondAfter)
-}
-
-// isOther reports whether w would be a further proxy of rule 4.
-func (tr *trial) isOther(w *watcher) bool {
-	return len(tr.names) > 1 && !slices.Contains(tr.names, w.Name)
-}
-
-// brakes reports whether rule 4 has lost a quarter of the proxies. A proxy that is back or
-// replaced, under any name, is not lost.
-func (c *Core) brakes() bool {
-	tried, before := 0, 0
-	for _, t := range c.active {
-		if tr := t.trial; tr != nil {
-			tried, before = tried+tr.others, max(before, tr.working)
-		}
-	}
-	return tried > 0 && 4*min(tried, before-c.countWorking()) >= before
-}
-
-// countWorking counts the proxies that work, without those that rule 4 is trying.
-func (c *Core) countWorking() (n int) {
-	for _, w := range c.watchers { // in any order
-		risked := len(w.has) == 1 && w.has[0].topic.trial != nil && w.has[0].topic.trial.tries > 2
-		if c.works(w) && !risked {
-			n++
-		}
-	}
-	return n
 }

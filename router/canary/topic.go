@@ -18,12 +18,14 @@ type topic struct {
 	since     time.Duration // of the oldest change in rows
 	watchedAt time.Duration // since when it has watchers
 	isActive  bool          // it is in Core.active
+	empty     bool          // see Emptied
 
-	first     *watcher // without a trial: the busy proxy that gets rows next; nil means any
-	trial     *trial   // nil until a proxy gets rows, and again once one has answered for them
-	restarted bool     // see restartIfLarge
-	forgot    bool     // its region may have forgotten a version in trial.rows, so no further proxy can get those
-	waits     bool     // its region has the order Wait
+	first     *watcher            // without a trial: the busy proxy that gets rows next; nil means any of group
+	group     func(*watcher) bool // the proxies that may get rows next, as of the last review
+	trial     *trial              // nil until a proxy gets rows, and again once one has answered for them
+	restarted bool                // see restartTrials
+	forgot    bool                // its region may have forgotten a version in trial.rows, so no further proxy can get those
+	waits     bool                // its region has the order Wait
 }
 
 // rowName identifies a row within its topic. A map has room for eight entries at least, and most
@@ -75,7 +77,10 @@ func (c *Core) note(t *topic, n Note) {
 		w.has = slices.DeleteFunc(w.has, func(one try) bool {
 			return one.topic == t && slices.ContainsFunc(one.rows, func(ch Change) bool { return ch.Machine != packed.None })
 		})
+	case n.Kind == Emptied || n.Kind == Filled:
+		t.empty = n.Kind == Emptied
 	case n.Kind == Dropped:
+		t.empty = false
 		t.rows, t.forgot, t.waits, t.since = nil, true, false, c.now
 		for _, h := range t.denied { // in any order
 			h.Version = 0
@@ -104,13 +109,26 @@ func (t *topic) remove(w *watcher) {
 }
 
 // newest returns the untried rows, in the order of their changes.
-func (t *topic) newest() []Change {
-	out := make([]Change, 0, len(t.rows))
+func (t *topic) newest() []Change { return t.selectRows(anyChange) }
+
+// selectRows is like newest, for some rows.
+func (t *topic) selectRows(which func(*Change) bool) (out []Change) {
 	for _, ch := range t.rows { // in any order
-		out = append(out, *ch)
+		if which(ch) {
+			out = append(out, *ch)
+		}
 	}
 	slices.SortFunc(out, func(a, b Change) int { return cmp.Compare(a.Version, b.Version) })
 	return out
+}
+
+func (t *topic) hasRow(which func(*Change) bool) bool {
+	for _, ch := range t.rows { // in any order
+		if which(ch) {
+			return true
+		}
+	}
+	return false
 }
 
 // isNewest reports whether a change is the untried version of its row.
@@ -139,6 +157,7 @@ func (c *Core) pass(t *topic, rows []Change) {
 func (c *Core) retire(t *topic) {
 	c.endWait(t)
 	t.rows = nil
+	t.group = nil
 	if t.trial != nil {
 		t.trial.due, t.trial.aloneAt = never, never
 		if c.isDue(t.trial.triedAt + keepTrial) {

@@ -33,18 +33,23 @@ type watcher struct {
 	Hello
 	id     Watcher
 	topics map[*topic]struct{}
-	apps   map[fleet.App]struct{} // that it watches, in whichever regions run them; empty unless it is a canary
+	apps   map[fleet.App]struct{} // that it watches, in whichever regions run them; empty unless canCheck
 
-	batch   uint64 // that it has not answered; 0 while it is idle
-	askedAt time.Duration
-	has     []try // what that batch has; nothing for a ping
-	unsent  Batch
-	repeats bool // its last batch had changes that another proxy had got before
+	canCheck    bool // Checks as its hello says; SetChecks changes only Checks
+	saidGoodbye bool
 
-	provenAt time.Duration // when the last batch that it passed was asked
-	pace     time.Duration // usual time of its answers; 0 before the first
-	failure  string        // of its last answer
-	failures int           // answers in a row
+	batch     uint64 // that it has not answered; 0 while it is idle
+	askedAt   time.Duration
+	has       []try // what that batch has; nothing for a ping
+	earlyRows int   // that it got since that batch was asked
+	unsent    Batch
+	repeats   bool // its last batch had changes that another proxy had got before
+
+	provenAt   time.Duration // when the last batch that it passed was asked
+	answeredAt time.Duration // when it last passed a batch
+	pace       time.Duration // usual time of its answers; 0 before the first
+	failure    string        // of its last answer
+	failures   int           // answers in a row
 
 	silentSince time.Duration // only in Core.left: since its last batch if it owed an answer, or else since it left
 }
@@ -53,20 +58,23 @@ type watcher struct {
 type try struct {
 	topic *topic
 	rows  []Change
+	early bool // the rows were sent after the end of the batch; see giveEarly
 }
 
 // Hello is what is known of a new connection.
 type Hello struct {
-	Name     string        // in its certificate; empty if it does not answer
-	Patience time.Duration // within which it answers; zero means DefaultPatience
-	Checks   bool          // it tests its proxy before it answers; no other watcher is a canary
-	AllApps  bool          // it watches every app
+	Name     string         // in its certificate; empty if it does not answer
+	Patience time.Duration  // within which it answers; zero means DefaultPatience
+	Checks   bool           // it tests its proxy before it answers; no other watcher is a canary
+	AllApps  bool           // it watches every app
+	Home     fleet.Region   // empty for none
+	Failover []fleet.Region // as in catalog.Config
 }
 
 // Batch is what a watcher must send to its client.
 type Batch struct {
 	Changes [][]Change // those of one topic in each element
-	End     uint64     // number of the batch; 0 if there is none
+	End     uint64     // number of the batch; 0 if it ends later
 }
 
 // Join adds a connection.
@@ -74,15 +82,32 @@ func (c *Core) Join(h Hello) Watcher {
 	c.lastID++
 	h.Patience, h.Checks = min(cmp.Or(h.Patience, DefaultPatience), MaxPatience), h.Checks && h.Name != ""
 	w := &watcher{Hello: h, id: Watcher(c.lastID), topics: map[*topic]struct{}{}, apps: map[fleet.App]struct{}{}}
+	w.canCheck = h.Checks
+	c.hasHomes = c.hasHomes || h.Home != ""
 	c.watchers[w.id] = w
 	c.ask(w)
 	c.isDue(max(c.pingedAt+pingEvery, c.now+1))
 	return w.id
 }
 
+// SetChecks says whether a connection has a proxy to test now. One that loses its proxy gives its
+// changes back.
+func (c *Core) SetChecks(id Watcher, checks bool) {
+	w := c.watchers[id]
+	if w == nil || !w.canCheck || w.Checks == checks {
+		return
+	}
+	w.Checks = checks
+	c.missed(w, "its proxy has disconnected")
+	c.takeBack(w, w.has)
+	w.has = nil
+	w.unsent.Changes = nil
+	c.reviewSoon()
+}
+
 // AddApp says that a connection watches an app. It will subscribe in each region that runs the app.
 func (c *Core) AddApp(id Watcher, app fleet.App) {
-	if w := c.watchers[id]; w != nil && w.Checks && !w.AllApps {
+	if w := c.watchers[id]; w != nil && w.canCheck && !w.AllApps {
 		w.apps[app] = struct{}{}
 	}
 }
@@ -111,7 +136,7 @@ func (c *Core) Leave(id Watcher) {
 	}
 	if w.Checks {
 		c.missed(w, "its connection closed")
-		c.restartIfLarge(w)
+		c.restartTrials(w)
 		c.rememberLeft(w)
 		w.has = nil
 		c.reviewSoon()
@@ -163,67 +188,7 @@ func (c *Core) Take(id Watcher) (b Batch) {
 	return b
 }
 
-// Answer processes a watcher's answer to a batch. failure is empty if its check has passed.
-func (c *Core) Answer(id Watcher, batch uint64, failure string) {
-	w := c.watchers[id]
-	if w == nil || batch == 0 || batch != w.batch || w.unsent.End != 0 {
-		return
-	}
-	took := max(c.now-w.askedAt, 1)
-	w.pace = (3*cmp.Or(w.pace, took) + took) / 4
-	if failure != "" {
-		c.failed(w, failure)
-		return
-	}
-	if c.isLate(w) {
-		c.missed(w, "it answered after "+took.Round(time.Millisecond).String())
-	}
-	if !c.works(w) {
-		c.reviewSoon()
-	}
-	var passed []*topic
-	for _, one := range w.has {
-		if t := one.topic; !t.isOutdated(w, one.rows) {
-			c.pass(t, one.rows)
-			passed = append(passed, t)
-		}
-	}
-	w.batch, w.has, w.failure, w.failures = 0, nil, "", 0
-	w.provenAt, c.provenAt = w.askedAt, max(c.provenAt, w.askedAt)
-	c.deactivate(passed) // their later changes go behind those of other apps
-	c.review(passed)
-	c.fill(w)
-}
-
-// isOutdated reports whether an answer is about an earlier trial. It must not end the present one,
-// or a bad row would get two more proxies.
-func (t *topic) isOutdated(w *watcher, rows []Change) bool {
-	return t.trial != nil && !slices.Contains(t.trial.holders, w) && !slices.ContainsFunc(rows, t.isNewest)
-}
-
-// failed takes back the changes of a proxy whose check has failed, and asks it whether that helped.
-func (c *Core) failed(w *watcher, failure string) {
-	c.missed(w, "its check failed: "+failure)
-	for _, one := range w.has {
-		if tr := one.topic.trial; tr != nil && slices.Contains(tr.holders, w) {
-			tr.failed++
-		}
-		for _, ch := range one.rows {
-			c.order(Order{Kind: TakeBack, Change: ch, Watcher: w.id})
-		}
-	}
-	w.batch, w.has, w.failure = 0, nil, failure
-	if w.failures++; w.failures == 1 {
-		c.ask(w)
-	}
-	c.reviewSoon()
-}
-
-func (c *Core) missed(w *watcher, why string) {
-	if len(w.has) > 0 {
-		c.events = append(c.events, Event{Missed: w.Name, Why: why})
-	}
-}
+func (w *watcher) hasAnswered() bool { return w.pace > 0 }
 
 func (w *watcher) isIdle() bool { return w.Checks && w.batch == 0 && w.failures == 0 }
 

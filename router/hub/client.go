@@ -20,6 +20,7 @@ const TickEvery = 500 * time.Millisecond
 
 const (
 	maxWatchApps    = 100_000
+	maxFailover     = 256 // a client is no canary for the later regions of its list
 	eventsPerRegion = 256 // events taken from one region before the next region's
 	regionsPerStep  = 8   // so that requests and batches do not wait for a long step
 )
@@ -46,6 +47,7 @@ type Client struct {
 	hub        *Hub
 	id         watch.Subscriber
 	role       watch.Role
+	home       fleet.Region
 	inbox      *inbox
 	subscribed func()
 
@@ -78,6 +80,8 @@ func (h *Hub) Join(conn Connection) *Client {
 	hello := canary.Hello{
 		Patience: time.Duration(conn.Hello.GetAnswerWithinMs()) * time.Millisecond, Checks: conn.Hello.GetChecks(), AllApps: c.inbox.allApps,
 	}
+	hello.Home, hello.Failover = homeOf(conn.Hello)
+	c.home = hello.Home
 	if c.role == watch.Answering {
 		hello.Name = conn.Name
 	}
@@ -95,6 +99,23 @@ func (h *Hub) Join(conn Connection) *Client {
 	return c
 }
 
+// homeOf returns a client's home and its failover list. An invalid home counts as none.
+func homeOf(hello *routerv1.WatchHello) (home fleet.Region, failover []fleet.Region) {
+	home = fleet.Region(hello.GetHome())
+	if home.Check() != nil {
+		return "", nil
+	}
+	if hello.GetFailover() == nil {
+		return home, nil
+	}
+	names := hello.GetFailover().GetRegions()
+	failover = make([]fleet.Region, min(len(names), maxFailover))
+	for i := range failover {
+		failover[i] = fleet.Region(names[i])
+	}
+	return home, failover
+}
+
 // Close ends the watch.
 func (c *Client) Close() {
 	c.hub.Canaries(func(core *canary.Core) {
@@ -106,8 +127,8 @@ func (c *Client) Close() {
 	}
 }
 
-// Handle processes a request that adds an app, removes one, or answers a batch. It ignores all
-// others. An error ends the watch.
+// Handle processes a request that adds an app, removes one, answers a batch or says goodbye. It
+// ignores all others. An error ends the watch.
 func (c *Client) Handle(req *routerv1.WatchRequest) error {
 	switch part := req.GetPart().(type) {
 	case *routerv1.WatchRequest_AddApp:
@@ -130,7 +151,12 @@ func (c *Client) Handle(req *routerv1.WatchRequest) error {
 		delete(c.denied, app)
 		c.remove(app)
 	case *routerv1.WatchRequest_Answer:
-		c.hub.Canaries(func(core *canary.Core) { core.Answer(c.id, part.Answer.GetBatch(), part.Answer.GetFailure()) })
+		c.hub.Canaries(func(core *canary.Core) {
+			core.SetChecks(c.id, !part.Answer.GetUnchecked())
+			core.Answer(c.id, part.Answer.GetBatch(), part.Answer.GetFailure())
+		})
+	case *routerv1.WatchRequest_Goodbye:
+		c.hub.Canaries(func(core *canary.Core) { core.Goodbye(c.id) })
 	}
 	return nil
 }

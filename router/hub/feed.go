@@ -106,6 +106,9 @@ func (f *Feed) join(c *Client) {
 	f.Read(func(core *watch.Region) {
 		f.inboxes[c.id] = c.inbox
 		core.SetRole(c.id, c.role)
+		if c.home == f.name {
+			core.SetAtHome(c.id)
+		}
 	})
 }
 

@@ -91,13 +91,24 @@ func New(cfg Config) *Hub {
 // Advance does what is due, and returns how soon it must be called again: within a second. off
 // switches the canaries off.
 func (h *Hub) Advance(off bool) (wait time.Duration) {
+	regions := h.regionSettings()
 	h.Canaries(func(core *canary.Core) {
+		core.SetRegions(regions)
 		core.SetOff(off || h.cfg.NoCanary)
 		now := h.cfg.Now().Mono
 		h.timerAt = min(core.Next(), now+time.Second)
 		wait = max(h.timerAt-now, 0)
 	})
 	return wait
+}
+
+func (h *Hub) regionSettings() map[fleet.Region]canary.Region {
+	out := map[fleet.Region]canary.Region{}
+	for _, name := range h.cfg.Directory.Regions() {
+		st, _ := h.cfg.Directory.AppStatus(name, "")
+		out[name] = canary.Region{Locality: st.Locality, HomeOnly: st.HomeOnly, Draining: st.Draining}
+	}
+	return out
 }
 
 // Canaries calls fn with the canaries, and carries out what follows.

@@ -13,11 +13,12 @@ import (
 // outbox holds the events that wait for one subscriber. It holds at most one per machine,
 // with the machine's latest state.
 type outbox struct {
-	apps  map[fleet.App]*pendingApp
-	order []fleet.App // in the order in which they got their first event
-	later []fleet.App // apps whose events only say that their machines are on their way; these wait for order
-	role  Role
-	large bool // apps has had many entries, and a map never shrinks
+	apps   map[fleet.App]*pendingApp
+	order  []fleet.App // in the order in which they got their first event
+	later  []fleet.App // apps whose events only say that their machines are on their way; these wait for order
+	role   Role
+	atHome bool // see SetAtHome
+	large  bool // apps has had many entries, and a map never shrinks
 }
 
 // pendingApp holds the events of one app.

@@ -67,6 +67,7 @@ type interest struct {
 	waitsSince time.Duration    // of the monotonic clock
 	waits      bool             // the canaries keep its changes back
 	unreported bool             // the canaries have not got the changes of the current snapshot
+	toldEmpty  bool             // see reportEmpty
 
 	position     []byte        // last position that the gateway sent, encoded for subscribers
 	bookmarkedAt time.Duration // of the monotonic clock

@@ -182,6 +182,7 @@ func (r *Region) reconcile(it *interest, now instant.Instant) {
 		}
 	}
 	r.restoreLastKnown(it)
+	r.reportEmpty(it)
 	r.updateStatus(it, now)
 	r.advanceCatchups(it, now)
 }

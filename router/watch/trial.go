@@ -93,6 +93,11 @@ func (r *Region) change(it *interest, k Key, m packed.Machine, ended bool) {
 		u.state = awaited
 		r.queueStatus(it, it.subscribers)
 	}
+	if it.waits {
+		r.queueStatusAtHome(it) // they may have had all changes so far
+	}
+	ch.Withdraws = withdraws(u.passed.machine, m)
+	ch.HomeOnly = staysHome(u.passed.machine) && staysHome(m)
 	u.newest = ch
 	switch {
 	case u.passed.machine == m:
@@ -138,6 +143,8 @@ func (r *Region) Obey(orders []canary.Order) {
 		case u == nil:
 		case o.Kind == canary.Pass:
 			r.pass(it, k, u, o.Change)
+		case o.Kind == canary.PassAtHome:
+			r.passAtHome(it, k, u, o.Change)
 		case o.Kind == canary.TakeBack:
 			r.takeBack(it, k, u, o.Watcher)
 		case o.Kind == canary.Deny && o.Version == u.newest.Version:
@@ -171,7 +178,7 @@ func (r *Region) pass(it *interest, k Key, u *untried, ch canary.Change) {
 		it.untried.delete(k.compareUntried)
 	}
 	for _, sub := range it.subscribers {
-		has := u.of(sub)
+		has := r.versionFor(u, sub)
 		// A subscriber may have a machine from another router, so it always hears of an end.
 		if r.outboxes[sub].role != Exposed && has.number < ch.Version && (has.machine != ch.Machine || ch.Machine == packed.None) {
 			r.touch(it, sub).add(k, goneChange(ch.Ended))
@@ -197,7 +204,7 @@ func (r *Region) announce(it *interest) {
 }
 
 func (r *Region) takeBack(it *interest, k Key, u *untried, sub Subscriber) {
-	if has := u.of(sub); has != u.passed && !has.brought {
+	if has := r.versionFor(u, sub); has != u.passed && !has.brought {
 		delete(u.ahead, sub)
 		d := r.touch(it, sub)
 		d.add(k, changed)
@@ -222,7 +229,10 @@ func (r *Region) Try(sub Subscriber, changes []canary.Change) (events []Event) {
 		if u == nil || u.state == denied || !it.has(sub) {
 			continue
 		}
-		if has := u.of(sub); has.brought && has.number == ch.Version {
+		if has := r.versionFor(u, sub); has.brought && has.number == ch.Version {
+			continue
+		}
+		if u.atHome.number > ch.Version && r.outboxes[sub].atHome {
 			continue
 		}
 		u.lead(sub, ch, false)
@@ -241,7 +251,7 @@ func (r *Region) Try(sub Subscriber, changes []canary.Change) (events []Event) {
 // machineFor returns the version of a machine that a subscriber gets, or None.
 func (r *Region) machineFor(it *interest, k Key, sub Subscriber) packed.Machine {
 	if u := it.untriedOf(k); u != nil && r.outboxes[sub].role != Exposed {
-		return u.of(sub).machine
+		return r.versionFor(u, sub).machine
 	}
 	return it.machine(k)
 }
@@ -291,7 +301,7 @@ func (r *Region) statusFor(it *interest, sub Subscriber, missing []Key, now inst
 	}
 	switch {
 	case e.Part.State != coverage.Live:
-	case it.waits && role != Exposed:
+	case it.waits && role != Exposed && !r.hasAllAtHome(it, sub):
 		stale(now.Mono-it.waitsSince, "its changes wait for a canary (one proxy that tries them first): see 'firebreak canary list'")
 		e.Waits = !listWaits || it.hasWaitedLong(now) // a proxy should not start with a part of the list, if it can wait
 	case listWaits || !slices.Contains(it.subscribers, sub): // or it catches up

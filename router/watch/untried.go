@@ -8,10 +8,11 @@ import (
 )
 
 // untried is a machine whose newest version has not passed a canary. A subscriber has the passed
-// version, unless it is ahead as a canary. All other machines are the same for everybody.
+// version, unless it is ahead as a canary or at home. All other machines are the same for everybody.
 type untried struct {
 	newest canary.Change
 	passed version
+	atHome version                // passed for the subscribers at home; it counts only if it is later than passed
 	ahead  map[Subscriber]version // those that are not later than passed do not count
 	state  untriedState
 }
@@ -58,12 +59,16 @@ type version struct {
 	brought bool           // the subscriber had it before this watch, so it is never taken back
 }
 
-// of returns the version that a subscriber gets, unless it asks for the newest.
-func (u *untried) of(sub Subscriber) version {
-	if v := u.ahead[sub]; v.number > u.passed.number {
-		return v
+// versionFor returns the version that a subscriber gets, unless it asks for the newest.
+func (r *Region) versionFor(u *untried, sub Subscriber) version {
+	v := u.passed
+	if u.atHome.number > v.number && r.outboxes[sub].atHome {
+		v = u.atHome
 	}
-	return u.passed
+	if ahead := u.ahead[sub]; ahead.number > v.number {
+		return ahead
+	}
+	return v
 }
 
 func (u *untried) lead(sub Subscriber, ch canary.Change, brought bool) {

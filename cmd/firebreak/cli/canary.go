@@ -69,7 +69,7 @@ func canaryListCommand(e *env) *cobra.Command {
 proxies. The proxies are listed in the order in which the router picks them as
 the canary, the proxy that tries a change first. A proxy is "ready", "late" (it
 did not answer in time) or "failed" (its own check fails). A proxy without a
-check is never a canary.
+check is never a canary. A region's changes go first to proxies with that home.
 
 Exits with 4 if some routers did not answer.`,
 		Annotations: jsonhelp.Section(canaryRoutersJSON, canaryProxiesJSON, holdJSON),
@@ -117,7 +117,7 @@ func printCanaries(p *printer, a canary.Answer) error {
 				checks = "yes"
 			}
 			proxies = append(proxies, []string{
-				r.String(), c.Name, c.State, strconv.Itoa(int(c.Connections)), usual, limit, checks, c.Failure,
+				r.String(), c.Name, c.State, strconv.Itoa(int(c.Connections)), usual, limit, checks, c.Home, c.Failure,
 			})
 		}
 	}
@@ -135,7 +135,7 @@ func printCanaries(p *printer, a canary.Answer) error {
 	if len(proxies) == 0 {
 		return p.line("%s has a proxy that can be a canary.", who)()
 	}
-	heading = []string{"ROUTER", "PROXY", "STATE", "CONNECTIONS", "ANSWERS IN", "LIMIT", "CHECKS", "FAILURE"}
+	heading = []string{"ROUTER", "PROXY", "STATE", "CONNECTIONS", "ANSWERS IN", "LIMIT", "CHECKS", "HOME", "FAILURE"}
 	return p.table(heading, proxies)
 }
 
@@ -211,6 +211,7 @@ const canaryProxiesJSON = `
 Each router also has:
 canaries | one object for each proxy:
   name | the name in its certificate
+  home | its home region, if it has one
   state | ready, late or failed; older routers also report barred
   connections | number of its connections
   answer_time_us | its usual response time

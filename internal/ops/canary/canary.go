@@ -62,6 +62,7 @@ func (h Hold) RowText() string {
 // Proxy is one proxy that answers its router: all connections of one certificate.
 type Proxy struct {
 	Name           string `json:"name"`
+	Home           string `json:"home,omitempty"`
 	State          string `json:"state"`
 	Connections    uint32 `json:"connections"`
 	AnswerTimeUS   int64  `json:"answer_time_us"`
@@ -78,7 +79,7 @@ func list(ctx context.Context, service routerpb.RouterServiceClient, r *Router) 
 	r.Off, r.Holds = reply.GetOff(), HoldsOf(reply.GetHolds())
 	for _, c := range reply.GetCanaries() {
 		r.Canaries = append(r.Canaries, Proxy{
-			Name: c.GetName(), State: c.GetState(), Connections: c.GetConnections(),
+			Name: c.GetName(), Home: c.GetHome(), State: c.GetState(), Connections: c.GetConnections(),
 			AnswerTimeUS: c.GetAnswerTimeUs(), AnswerWithinMS: c.GetAnswerWithinMs(),
 			Checks: c.GetChecks(), Failure: c.GetFailure(),
 		})

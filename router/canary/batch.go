@@ -1,0 +1,125 @@
+package canary
+
+import (
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+)
+
+// fill gives an idle proxy its next batch: all new changes that are for it, or one app that
+// another proxy has not answered for. The two kinds take turns.
+func (c *Core) fill(w *watcher) {
+	if !w.isIdle() || c.off {
+		return
+	}
+	var fresh, again []*topic
+	rows := map[fleet.Region]int{}
+	ping := len(w.has) > 0 // it has got rows early
+	brakes := c.brakes("")
+	brakesAtHome := w.Home != "" && c.brakes(w.Home)
+	for _, t := range c.active {
+		if _, watches := w.topics[t]; !watches || len(t.rows) == 0 {
+			continue
+		}
+		switch tr := t.trial; {
+		case tr == nil:
+			if (t.first == w || t.first == nil && t.group != nil && t.group(w)) && rows[t.Region] < maxBatchRows {
+				fresh, rows[t.Region] = append(fresh, t), rows[t.Region]+len(t.rows)
+			}
+		case tr.due == never || !tr.may(w):
+		case tr.isOther(w) && (t.isHome(w) && brakesAtHome || !t.isHome(w) && brakes):
+		case w.provenAt < tr.due: // it may have died with the first
+			ping = true
+		case again == nil || t.isHome(w) && !again[0].isHome(w): // alone, so that a bad app takes no other with it
+			again = []*topic{t}
+		}
+	}
+	w.repeats = again != nil && len(w.has) == 0 && (!w.repeats || len(fresh) == 0)
+	if w.repeats {
+		fresh = again
+	}
+	for _, t := range fresh {
+		c.give(w, t)
+	}
+	if len(fresh) > 0 || ping {
+		c.ask(w)
+	}
+}
+
+// restartTrials lets the apps of a proxy that has left begin anew, if it said goodbye, or if trying
+// them one at a time would take too long. It does so once for each app.
+func (c *Core) restartTrials(w *watcher) {
+	large := len(w.has) > maxAlone && time.Duration(len(w.has))*w.pace >= firstPause
+	if !large && !w.saidGoodbye {
+		return
+	}
+	for _, one := range w.has {
+		if t := one.topic; t.trial != nil && t.trial.tries == 1 && !t.restarted && !t.isHeld() {
+			t.trial, t.restarted = nil, true
+		}
+	}
+}
+
+// give adds a topic to the batch of a proxy. The second proxy gets what the first one got.
+func (c *Core) give(w *watcher, t *topic) {
+	if t.trial == nil {
+		t.trial = &trial{}
+		if t.isHome(w) {
+			t.trial.home = w.Home
+		}
+	}
+	t.noteRisk(w)
+	tr := t.trial
+	if tr.isOther(w) {
+		tr.others, tr.working = tr.others+1, max(tr.working, c.countWorking(""))
+		tr.workingAtHome = max(tr.workingAtHome, c.countWorking(t.Region))
+	}
+	if tr.tries != 1 || t.forgot {
+		tr.rows, tr.holders, t.forgot = t.newest(), nil, false
+	}
+	if tr.tries < 2 || t.hasChanged(tr.suspects) {
+		tr.suspects = tr.rows
+	}
+	if !tr.hasTried(w) {
+		tr.names = append(tr.names, w.Name)
+	}
+	tr.holders, tr.tries = append(tr.holders, w), tr.tries+1
+	tr.triedAt, tr.aloneAt, tr.due = c.now, c.now, never
+	w.has, w.unsent.Changes = append(w.has, try{topic: t, rows: tr.rows}), append(w.unsent.Changes, tr.rows)
+	c.isDue(c.now + secondAfter)
+}
+
+// isOther reports whether w would be a further proxy of rule 4.
+func (tr *trial) isOther(w *watcher) bool {
+	return len(tr.names) > 1 && !tr.hasTried(w)
+}
+
+// brakes reports whether rule 4 has lost a quarter of the proxies. A proxy that is back or
+// replaced, under any name, is not lost. With a home, only its trials and proxies count.
+func (c *Core) brakes(home fleet.Region) bool {
+	tried, before := 0, 0
+	for _, t := range c.active {
+		switch tr := t.trial; {
+		case tr == nil:
+		case home == "":
+			tried += tr.others
+			before = max(before, tr.working)
+		case home == tr.home:
+			tried += tr.others
+			before = max(before, tr.workingAtHome)
+		}
+	}
+	return tried > 0 && 4*min(tried, before-c.countWorking(home)) >= before
+}
+
+// countWorking counts the proxies that work, without those that rule 4 is trying. An empty home
+// means all proxies.
+func (c *Core) countWorking(home fleet.Region) (n int) {
+	for _, w := range c.watchers { // in any order
+		risked := len(w.has) == 1 && w.has[0].topic.trial != nil && w.has[0].topic.trial.tries > 2
+		if c.works(w) && !risked && (home == "" || w.Home == home) {
+			n++
+		}
+	}
+	return n
+}

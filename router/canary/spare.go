@@ -1,0 +1,132 @@
+package canary
+
+import (
+	"slices"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+)
+
+// firstGroup returns a test for the proxies that may begin a topic's trial. It takes the first of
+// these groups in which a canary works: proxies at home, proxies without a home, proxies whose home
+// has another canary, and all that load the change.
+func (c *Core) firstGroup(t *topic) func(*watcher) bool {
+	if c.homeHasCanary(t) {
+		return t.isHome
+	}
+	loads := c.loaders(t)
+	homeless := func(w *watcher) bool { return w.Home == "" && loads(w) }
+	if c.anyWorks(t, homeless) {
+		return homeless
+	}
+	safe := c.countSafe(t)
+	hasPeer := func(w *watcher) bool { return safe[w.Home] > 1 && loads(w) }
+	if c.anyWorks(t, hasPeer) {
+		return hasPeer
+	}
+	return loads
+}
+
+// nextGroup returns a test for the proxies that may continue a topic's trial.
+func (c *Core) nextGroup(t *topic) func(*watcher) bool {
+	tr := t.trial
+	loads := c.loaders(t)
+	spared := c.spared(t)
+	allowed := func(w *watcher) bool { return loads(w) && !spared(w) }
+	isNext := func(w *watcher) bool { return !w.holds(t) && (tr.tries == 1 || !tr.hasTried(w)) }
+	if tr.home == "" {
+		if c.anyWorks(t, func(w *watcher) bool { return w.Home == "" && !tr.hasTried(w) }) {
+			return func(w *watcher) bool { return w.Home == "" && allowed(w) }
+		}
+		return allowed
+	}
+	atHome := func(w *watcher) bool { return t.isHome(w) && allowed(w) }
+	switch {
+	case !tr.overdue,
+		c.anyWorks(t, func(w *watcher) bool { return atHome(w) && isNext(w) }),
+		t.hasRow(func(ch *Change) bool { return ch.HomeOnly }):
+		return atHome
+	case c.anyWorks(t, t.isHome):
+		return func(w *watcher) bool { return atHome(w) || w.Home == "" && allowed(w) }
+	}
+	return allowed
+}
+
+// spared returns a test for the proxies that a trial must not risk: rules 6 and 7.
+func (c *Core) spared(t *topic) func(*watcher) bool {
+	tr := t.trial
+	safe := c.countSafe(t)
+	changed := t.hasChanged(tr.suspects)
+	remain := t.suspectsRemain()
+	return func(w *watcher) bool {
+		tried := tr.hasTried(w)
+		switch {
+		case w.Home == "", !remain, tried && changed:
+			return false
+		case !t.isHome(w) && (tr.home != "" || tr.lost() > 1 || !tried && len(tr.names) > 1):
+			return true
+		}
+		isPeer := func(o risk) bool { return o.home == w.Home && o.name != w.Name }
+		return safe[w.Home] < 2 && tr.lost() > 0 && slices.ContainsFunc(tr.risked, isPeer)
+	}
+}
+
+// risk is a proxy with a home that was known to work when it got the rows of a trial.
+type risk struct {
+	name string
+	home fleet.Region
+}
+
+// noteRisk records w in the topic's trial, if it has answered since the rows changed.
+func (t *topic) noteRisk(w *watcher) {
+	r := risk{w.Name, w.Home}
+	if w.Home != "" && w.answeredAt >= t.since && !slices.Contains(t.trial.risked, r) {
+		t.trial.risked = append(t.trial.risked, r)
+	}
+}
+
+// pingPair pings both canaries of a home that has two, before first gets a topic's rows. If first
+// were dead already, the router would blame the rows, and keep them from the other canary.
+func (c *Core) pingPair(t *topic, first *watcher) {
+	if first.Home == "" || first.answeredAt >= t.since || c.countSafe(t)[first.Home] != 2 {
+		return
+	}
+	for _, w := range t.watchers {
+		if w.Home == first.Home && w.isIdle() && w.answeredAt < t.since {
+			c.ask(w)
+		}
+	}
+	c.isDue(max(t.since+secondAfter, c.now+secondAfter/2))
+}
+
+// countSafe counts, for each home, the canaries of a topic that work and do not have its rows.
+func (c *Core) countSafe(t *topic) (safe map[fleet.Region]int) {
+	for _, w := range t.watchers {
+		if w.Home == "" || !c.works(w) || t.trial != nil && w.holds(t) {
+			continue
+		}
+		if safe == nil {
+			safe = map[fleet.Region]int{}
+		}
+		safe[w.Home]++
+	}
+	return safe
+}
+
+// suspectsRemain reports whether a machine that may have hurt a proxy still has an untried version.
+// A dying host often takes a proxy and machines with it, so a withdrawal counts only if it has
+// cost two proxies itself.
+func (t *topic) suspectsRemain() bool {
+	return slices.ContainsFunc(t.trial.suspects, func(ch Change) bool {
+		newest := t.rows[ch.name()]
+		return newest != nil && (!newest.Withdraws || t.isNewest(ch) && t.trial.lost() > 1)
+	})
+}
+
+// lost counts the tries without any answer. A proxy that fails its check is not lost.
+func (tr *trial) lost() int { return tr.tries - tr.failed }
+
+func (tr *trial) hasTried(w *watcher) bool { return slices.Contains(tr.names, w.Name) }
+
+func (c *Core) anyWorks(t *topic, among func(*watcher) bool) bool {
+	return slices.ContainsFunc(t.watchers, func(w *watcher) bool { return among(w) && c.works(w) })
+}

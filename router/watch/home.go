@@ -1,0 +1,83 @@
+package watch
+
+import (
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/canary"
+	"github.com/firebreak-dev/firebreak/router/packed"
+)
+
+// SetAtHome says that this region is the home of a subscriber. Call it before the subscriber's first app.
+func (r *Region) SetAtHome(sub Subscriber) { r.outbox(sub).atHome = true }
+
+// passAtHome gives a version to the subscribers at home.
+func (r *Region) passAtHome(it *interest, k Key, u *untried, ch canary.Change) {
+	for _, sub := range it.subscribers {
+		if r.outboxes[sub].atHome && r.versionFor(u, sub).number < ch.Version {
+			r.touch(it, sub).add(k, goneChange(ch.Ended))
+		}
+	}
+	u.atHome = version{number: ch.Version, machine: ch.Machine}
+	if it.waits || u.state != unnoticed {
+		r.queueStatusAtHome(it)
+	}
+}
+
+func (r *Region) queueStatusAtHome(it *interest) {
+	for _, sub := range it.subscribers {
+		if r.outboxes[sub].atHome {
+			r.queueStatus(it, []Subscriber{sub})
+		}
+	}
+}
+
+// hasAllAtHome reports whether a subscriber is at home, and all changes of an app have passed there.
+func (r *Region) hasAllAtHome(it *interest, sub Subscriber) bool {
+	if !r.outboxes[sub].atHome {
+		return false
+	}
+	for _, u := range it.allUntried() {
+		if u.atHome.number < u.newest.Version {
+			return false
+		}
+	}
+	return true
+}
+
+// reportEmpty tells the canaries whether the app is known to have no machine in this region.
+func (r *Region) reportEmpty(it *interest) {
+	empty := it.everComplete && it.machines.isEmpty()
+	if empty == it.toldEmpty {
+		return
+	}
+	it.toldEmpty = empty
+	if empty {
+		r.note(canary.Emptied, it, 0)
+	} else {
+		r.note(canary.Filled, it, 0)
+	}
+}
+
+// withdraws reports whether a change takes traffic away from a machine, and brings no new address.
+func withdraws(before, after packed.Machine) bool {
+	if before == packed.None || after == packed.None {
+		return after == packed.None
+	}
+	is := after.Unpack()
+	if is.GetRoutable() && !is.GetSuspect() {
+		return false
+	}
+	was := before.Unpack()
+	return was.GetRoutable() && slices.Equal(was.GetAddresses(), is.GetAddresses()) &&
+		slices.EqualFunc(was.GetServices(), is.GetServices(), func(a, b *regionv1.Service) bool { return proto.Equal(a, b) })
+}
+
+// staysHome reports whether only proxies at home can load a version of a machine.
+func staysHome(m packed.Machine) bool {
+	return m == packed.None || strings.Contains(string(m), "home_only") && trait.HomeOnly(m.Unpack().GetMetadata())
+}
