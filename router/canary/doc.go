@@ -25,6 +25,26 @@
 // for 2 s, or for 10 s if neither returns. A bad row costs two proxies per router, and one more
 // after each pause if those never return.
 //
+// # Homes
+//
+// A proxy is at home for the changes of its home region, and foreign for all others. These rules
+// override the first four. Without homes they do nothing.
+//
+//  5. A trial begins at home if a canary works there, else at a proxy without a home, else at a
+//     foreign proxy that would load the change (Core.loaders). It leaves home only when it is
+//     overdue, and no further proxy at home may try it.
+//  6. No foreign proxy gets rows that were tried at home, or by two other proxies.
+//  7. The last working canary of a home does not get rows with which another one was lost. A
+//     failed check or a goodbye is no loss. Nor is a proxy that may have been dead before: see
+//     Core.pingPair.
+//  8. A home waits for nobody else. Without a working canary, its proxies get changes at once. A
+//     canary that returns begins their trials anew. A busy canary gets changes after 400 ms, or at
+//     once if it is the only one. All proxies at home get a withdrawal (a machine has failed or
+//     ended) after 750 ms.
+//
+// Rules 6 and 7 have no timeout. They hold until a proxy passes the rows, their machines are
+// withdrawn, or an operator decides. They apply to a withdrawal only once it has cost two proxies.
+//
 // # When no canary works
 //
 // A canary does not work if its last two checks have failed, or while it is late. It is late when
@@ -75,7 +95,10 @@
 //   - Two things never have a trial: the coverage of regions, and the end of a machine that the
 //     router learns from a first list or from the directory.
 //   - A dishonest proxy can let a bad row through. Two dishonest certificates can make an app wait
-//     until an operator releases it.
+//     until an operator releases it. One is enough if it claims a home with at most one other canary.
+//   - A withdrawal that crashes proxies costs all of them at home.
+//   - A proxy at home counts as loading its region's rows, also while that region is drained. An
+//     edge counts as loading every app that it watches.
 //
 // # Use
 //

@@ -9,6 +9,10 @@
 //   - A proxy knows when an app is stale.
 //   - No proxy loses a running machine.
 //   - All proxies converge in the end, without an operator.
+//   - A bad row of region A hurts no proxy of B, if A has canaries or B runs the app itself.
+//   - B's proxies get B's changes within a second, whatever happens elsewhere.
+//
+// TestSeedsWithHomes checks the last two.
 //
 // TestSeeds runs 100 random seeds, TestHistories one scenario for each rule of package canary, and
 // TestDays the ordinary failures of a healthy fleet. TestMutantsAreCaught shows that the

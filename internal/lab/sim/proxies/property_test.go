@@ -19,7 +19,7 @@ const settled = 30 * time.Second
 // pause only for a proxy that has tried the app before.
 func (c *conn) checkSent(m *routerv1.WatchResponse) {
 	w, v := c.router.world, c.router.world.valueOf(m.GetMachine())
-	if v == nil || v.spell == nil || v.spell.excused || w.liars || c.proxy.kind == inspects {
+	if v == nil || v.spell == nil || v.spell.isExcusedAt(c.proxy) || w.liars || c.proxy.kind == inspects {
 		return
 	}
 	if !m.GetOnTrial() {
@@ -30,7 +30,11 @@ func (c *conn) checkSent(m *routerv1.WatchResponse) {
 		return
 	}
 	before := v.spell.tries[c.router]
-	v.spell.tries[c.router] = append(before, try{w.Now(), c.proxy.name})
+	atHome := c.proxy.home == string(v.row.Region)
+	if atHome && !slices.ContainsFunc(before, func(t try) bool { return t.atHome }) {
+		before = nil // the trial begins anew
+	}
+	v.spell.tries[c.router] = append(before, try{w.Now(), c.proxy.name, atHome})
 	n := len(before)
 	if n < 2 || !slices.ContainsFunc(before, func(t try) bool { return t.proxy != before[0].proxy }) && c.proxy.name != before[0].proxy {
 		return // it is the first or the second
@@ -61,8 +65,11 @@ func (l *routerLife) checkProtection() {
 		watches := func(c *conn) bool { return slices.Contains(c.apps, string(s.row.App)) }
 		able := func(c *conn) bool {
 			late := c.askedAt != 0 && w.Now() > c.askedAt+max(c.proxy.patience, time.Second)-ms
-			return watches(c) && c.proxy.isHonest() && !c.failed && !late
+			loads := c.proxy.home == "" || c.proxy.home == string(s.row.Region) || s.row.App != webA.App // web runs in every home
+			return watches(c) && loads && c.proxy.isHonest() && !c.failed && !late
 		}
+		atHome := slices.DeleteFunc(slices.Clone(l.conns), func(c *conn) bool { return c.proxy.home != string(s.row.Region) || !watches(c) })
+		s.excusedAtHome = s.excusedAtHome || len(atHome) > 0 && !slices.ContainsFunc(atHome, able)
 		if l.off || slices.ContainsFunc(l.conns, watches) && !slices.ContainsFunc(l.conns, able) {
 			s.excused = true
 			w.reached["a bad row has no canary"]++
@@ -75,6 +82,9 @@ func (l *routerLife) checkProtection() {
 // version.
 func (p *proxy) checkKept(lost *value) {
 	w, now := p.world, p.world.newest[lost.row]
+	if p.home != "" && p.home != string(lost.row.Region) || !now.orNil().GetRoutable() {
+		return // it need not be in the pool
+	}
 	if !p.tried[lost.row] && !lost.denied && now != nil && now.born == lost.born && w.Now() > now.born+settled {
 		w.failf("kept: %s has lost %v, which runs", p.name, lost.row)
 	}
@@ -83,7 +93,7 @@ func (p *proxy) checkKept(lost *value) {
 // checkSaved holds the property Saved: no proxy starts with a bad row from its own file.
 func (p *proxy) checkSaved() {
 	for _, row := range sortedRows(p.has) {
-		if s := p.has[row].spell; s != nil && p.isHonest() && !s.excused && !p.world.liars {
+		if s := p.has[row].spell; s != nil && p.isHonest() && !s.isExcusedAt(p) && !p.world.liars {
 			p.world.failf("saved: %s starts with %v from its own file", p.name, row)
 		}
 	}

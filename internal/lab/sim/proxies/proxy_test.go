@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/canary"
@@ -34,15 +35,18 @@ type proxy struct {
 	kind  kind
 	apps  []string
 
-	allApps    bool          // it gets its apps by a watch of all apps
-	flaky      int           // every so many checks fail without a cause; 0 for none
-	cert       string        // empty means name
-	delay      time.Duration // to and from the routers
-	checkTime  time.Duration
-	reloadTime time.Duration // more, for a batch with changes
-	patience   time.Duration
-	home       int           // the router that it tries first
-	restarts   time.Duration // a supervisor starts it so long after a crash; 0 for never
+	allApps     bool          // it gets its apps by a watch of all apps
+	flaky       int           // every so many checks fail without a cause; 0 for none
+	cert        string        // empty means name
+	delay       time.Duration // to and from the routers
+	checkTime   time.Duration
+	reloadTime  time.Duration // more, for a batch with changes
+	patience    time.Duration
+	home        string
+	failover    []string
+	detached    bool          // it is an edge whose xDS client is not connected
+	firstRouter int           // the router that it tries first
+	restarts    time.Duration // a supervisor starts it so long after a crash; 0 for never
 
 	file   []byte
 	life   *kernel.Life // nil while it is down
@@ -89,8 +93,9 @@ func (p *proxy) start() {
 		return
 	}
 	p.life, p.core, p.hung, p.has = &kernel.Life{}, core.New(""), false, map[canary.Row]*value{}
+	p.core.Place = endpoint.Place{Home: p.home, Failover: p.failover, OneHost: true}
 	p.byApp, p.bad = map[string][]*value{}, 0
-	if p.router = p.home; p.file != nil {
+	if p.router = p.firstRouter; p.file != nil {
 		_, err := p.core.Load(p.file, "sim", p.clock())
 		p.world.Fail(err)
 		for _, app := range p.core.Apps() {
@@ -127,6 +132,23 @@ func (p *proxy) stop() {
 		c.toRouter(c.end)
 	}
 	p.life, p.conn = nil, nil
+}
+
+// shutDown ends the process in good order.
+func (p *proxy) shutDown() {
+	if c := p.conn; c != nil {
+		c.toRouter(func() {
+			c.request(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Goodbye{Goodbye: &routerv1.Goodbye{}}})
+		})
+	}
+	p.stop()
+}
+
+// detach takes the xDS client from an edge, or gives it back.
+func (p *proxy) detach(detached bool) {
+	c := p.conn
+	p.detached = detached
+	c.toRouter(func() { c.answer(0, "") })
 }
 
 // losePower ends the process without a word. The router notices after 15 s.
@@ -297,7 +319,9 @@ func (p *proxy) installApp(name string, app *core.App, from *conn) {
 	var now []*value
 	if app != nil {
 		for _, e := range app.Endpoints {
-			now = append(now, p.world.values[e.Services[0].Port-1])
+			if !e.Failing {
+				now = append(now, p.world.values[e.Services[0].Port-1])
+			}
 		}
 		p.views[name] = app
 		p.checkComplete(name, app)

@@ -23,7 +23,7 @@ type router struct {
 	known []canary.Known // saved together with the file
 }
 
-// routerLife is one start of a router. Its directory has every app in every region.
+// routerLife is one start of a router.
 type routerLife struct {
 	world       *world
 	life, timer *kernel.Life
@@ -127,8 +127,11 @@ func (l *routerLife) Regions() (out []fleet.Region) {
 }
 
 func (l *routerLife) AppStatus(region fleet.Region, app fleet.App) (directory.AppStatus, bool) {
-	if app == "" {
-		return directory.AppStatus{Region: region, Part: coverage.Part{Region: region, State: coverage.Pruned}}, true
+	if only, ok := l.world.onlyIn[app]; app == "" || ok && only != region {
+		st := l.world.settings[region]
+		st.Region = region
+		st.Part = coverage.Part{Region: region, State: coverage.Pruned}
+		return st, true
 	}
 	return directory.AppStatus{Region: region, Class: 1}, true
 }
@@ -169,14 +172,18 @@ func (l *routerLife) accept(c *conn, positions []byte) {
 	p, w := c.proxy, l.world
 	from, _ := position.DecodeAll(positions)
 	w.reached["a watch resumes"] += len(from)
-	w.tracef("router %v: %s (%s, %v) joins for %v", l.started, p.name, p.kind, p.checkTime, p.apps)
+	w.tracef("router %v: %s (%q, %s, %v) joins for %v", l.started, p.name, p.home, p.kind, p.checkTime, p.apps)
 	if l.conns = append(l.conns, c); p.allApps {
 		c.apps = slices.Clone(p.apps)
 	}
-	c.client = l.hub.Join(hub.Connection{Name: p.certificate(), Positions: from, Wake: c.wake, Hello: &routerv1.WatchHello{
+	hello := &routerv1.WatchHello{
 		Answers: p.certificate() != "", Newest: p.kind == inspects, Checks: p.kind != unchecked || w.mutant == uncheckedCounts,
-		AnswerWithinMs: uint32(p.patience / ms), AllApps: p.allApps,
-	}})
+		AnswerWithinMs: uint32(p.patience / ms), AllApps: p.allApps, Failover: p.core.Place.Proto().GetFailover(),
+	}
+	if w.mutant != ignoresHomes {
+		hello.Home = p.home
+	}
+	c.client = l.hub.Join(hub.Connection{Name: p.certificate(), Positions: from, Wake: c.wake, Hello: hello})
 	c.tick()
 }
 
@@ -216,7 +223,7 @@ func (c *conn) answer(batch uint64, failure string) {
 		return slices.Contains(c.tries, h.Topic) && !slices.ContainsFunc(c.values, isNewest) // an outdated answer must end no trial
 	})
 	c.askedAt, c.tries, c.values, c.failed = 0, nil, nil, failure != ""
-	c.request(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Answer{Answer: &routerv1.BatchAnswer{Batch: batch, Failure: failure}}})
+	c.request(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Answer{Answer: &routerv1.BatchAnswer{Batch: batch, Failure: failure, Unchecked: c.proxy.detached}}})
 	after := c.router.holds()
 	for _, h := range before { // an answer for the newest rows ends a trial, however late it is
 		if failure == "" && !slices.ContainsFunc(after, func(o canary.Hold) bool { return o.Topic == h.Topic }) {

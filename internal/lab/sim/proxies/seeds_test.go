@@ -94,15 +94,20 @@ type life struct {
 	past       map[canary.Row]*value // the value before the newest
 }
 
-// live plays one seed: work and faults, a calm, and then the repair of everything.
-func live(seed uint64, m mutant) (*world, error) {
+// live plays one seed: work and faults, a calm, and then the repair of everything. With homes, there
+// is one region, and each proxy gets one of them.
+func live(seed uint64, m mutant, homes ...string) (*world, error) {
 	rnd := rand.New(rand.NewPCG(seed, 25))
 	apps := []string{"a", "b", "c", "d"}[:1+rnd.IntN(4)]
+	regions := 1 + rnd.IntN(2)
+	if homes != nil {
+		regions = 1
+	}
 	l := &life{
-		world: newWorld(seed, 1+rnd.IntN(2), 1+rnd.IntN(2), apps, m), rnd: rnd, past: map[canary.Row]*value{},
+		world: newWorld(seed, regions, 1+rnd.IntN(2), apps, m), rnd: rnd, past: map[canary.Row]*value{},
 		apps: apps, badWorkers: pick(rnd, 0, 1, 1, 1, 2, 4),
 	}
-	l.addProxies()
+	l.addProxies(homes)
 	for range 20 + rnd.IntN(100) {
 		l.act()
 		_ = l.wait(pick(rnd, 0, 0, 100*time.Microsecond, 2*ms, 30*ms, 300*ms, 3*time.Second, 12*time.Second))
@@ -117,11 +122,11 @@ func live(seed uint64, m mutant) (*world, error) {
 
 func pick[T any](rnd *rand.Rand, of ...T) T { return of[rnd.IntN(len(of))] }
 
-func (l *life) addProxies() {
+func (l *life) addProxies(homes []string) {
 	usual, others := pick(l.rnd, hangs, crashes, fails), pick(l.rnd, nil, nil, []kind{observes, inspects, unchecked}, []kind{observes, reloads, stalls}, []kind{saysYes, stalls})
 	for i := range 2 + l.rnd.IntN(12) {
 		p := &proxy{
-			name: fmt.Sprint("p", i), kind: pick(l.rnd, usual, usual, hangs, crashes, fails), home: l.rnd.IntN(2),
+			name: fmt.Sprint("p", i), kind: pick(l.rnd, usual, usual, hangs, crashes, fails), firstRouter: l.rnd.IntN(2),
 			delay: pick(l.rnd, 100*time.Microsecond, ms, 5*ms, 40*ms, 75*ms, 150*ms), restarts: pick(l.rnd, 0, time.Second, 5*time.Second),
 			checkTime: pick(l.rnd, 0, 0, 0, ms, 20*ms, 20*ms, 400*ms),
 		}
@@ -136,6 +141,9 @@ func (l *life) addProxies() {
 			if p.allApps || l.rnd.IntN(5) > 0 {
 				p.apps = append(p.apps, app)
 			}
+		}
+		if homes != nil {
+			p.home = pick(l.rnd, homes...)
 		}
 		l.add(p)
 	}
@@ -219,7 +227,7 @@ func (l *life) repair() {
 			l.write(row, false)
 		}
 	}
-	if l.liars || slices.ContainsFunc(l.spells, func(s *spell) bool { return s.excused }) {
+	if l.liars || slices.ContainsFunc(l.spells, func(s *spell) bool { return s.excused || s.excusedAtHome }) {
 		l.switchOff(15 * time.Second) // a bad row has passed, so it hurts proxies before they can try its fix
 	}
 	for range 3 {

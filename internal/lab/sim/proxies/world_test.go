@@ -7,11 +7,14 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/canary"
+	"github.com/firebreak-dev/firebreak/router/directory"
 )
 
 const ms = time.Millisecond
@@ -27,6 +30,7 @@ const (
 	trustsFirstList mutant = "a router that starts counts its first lists as survived"
 	uncheckedCounts mutant = "a proxy without a check is a canary"
 	dropsHeld       mutant = "a list without a held machine removes it"
+	ignoresHomes    mutant = "a router does not know the homes"
 )
 
 // world is regions, routers and proxies.
@@ -37,8 +41,11 @@ type world struct {
 	routers []*router
 	proxies []*proxy
 
-	apps    []fleet.App // in the directory
-	starved bool        // everything stops for 200 ms and runs for 4 ms, in turns
+	apps     []fleet.App                          // in the directory
+	onlyIn   map[fleet.App]fleet.Region           // the directory has all other apps in every region
+	settings map[fleet.Region]directory.AppStatus // of the regions; only routers know them
+	metadata string                               // of the machines that are written
+	starved  bool                                 // everything stops for 200 ms and runs for 4 ms, in turns
 
 	values   []*value // by the port of their machine, which counts from 1
 	newest   map[canary.Row]*value
@@ -66,12 +73,19 @@ type spell struct {
 	endedAt time.Duration
 	tries   map[*routerLife][]try
 	excused bool // no canary could try it, or an operator let it through
+
+	excusedAtHome bool // no canary in its region could try it
+}
+
+func (s *spell) isExcusedAt(p *proxy) bool {
+	return s.excused || s.excusedAtHome && p.home == string(s.row.Region)
 }
 
 // try is one time that a router sent a bad row.
 type try struct {
-	at    time.Duration
-	proxy string
+	at     time.Duration
+	proxy  string
+	atHome bool
 }
 
 // orNil returns the machine of a value, or nil if there is no value.
@@ -140,7 +154,7 @@ func (w *world) write(row canary.Row, bad bool) {
 	v := &value{row: row, number: len(w.writes[row]) + 1, born: w.Now(), machine: &regionv1.Machine{
 		Worker: string(row.Worker), Id: string(row.ID), App: string(row.App), Addresses: []string{"127.0.0.1"},
 		Services: []*regionv1.Service{{Name: "http", Protocol: "tcp", Port: uint32(len(w.values) + 1)}},
-		State:    regionv1.MachineState_MACHINE_STATE_STARTED, Epoch: 1, Current: true, Routable: true,
+		State:    regionv1.MachineState_MACHINE_STATE_STARTED, Epoch: 1, Current: true, Routable: true, Metadata: w.metadata,
 	}}
 	before := w.newest[row]
 	if before != nil {
@@ -154,6 +168,16 @@ func (w *world) write(row canary.Row, bad bool) {
 	}
 	w.values = append(w.values, v)
 	w.set(row, v)
+}
+
+// failChecks makes the health checks of a machine fail. It keeps its port, and so its value.
+func (w *world) failChecks(row canary.Row) {
+	v := *w.newest[row]
+	v.machine = proto.CloneOf(v.machine)
+	v.machine.Health = regionv1.HealthStatus_HEALTH_STATUS_FAILING
+	v.machine.Routable = false
+	v.born = w.Now() // proxies may drop it
+	w.set(row, &v)
 }
 
 // set makes v the newest value of a row; nil ends the machine.
