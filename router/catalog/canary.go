@@ -8,13 +8,23 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/statefile"
+	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/internal/scope"
 )
 
 const (
 	maxAliveWithin = fleet.MaxPatience
 	maxFailure     = 256 // bytes of the error of Config.Alive that the router gets
 )
+
+// SetChecking says whether Config.Alive has a proxy to test now. Without one, the catalog is no
+// canary. The default is true. Routers of release 0.4 and older ignore it.
+func (c *Client) SetChecking(checking bool) {
+	if n := c.pauses.Load(); checking != (n%2 == 0) && c.pauses.CompareAndSwap(n, n+1) {
+		wakeup.Send(c.reported)
+	}
+}
 
 // checker answers the batches of one stream. It also decides when the last-good file is
 // written, because the file gets only what has passed a check. Only drive uses it.
@@ -26,6 +36,10 @@ type checker struct {
 	batch   uint64 // of the last check; 0 until the router has asked
 	saveDue bool   // the next check decides about a save
 	file    []byte // the content at the start of the running check, if it decides about a save
+
+	pauses uint64 // Client.pauses at the start of the running check
+	passed bool   // the last check of this stream has passed
+	tried  Cursor // after the last change that came on trial
 
 	// The last save that waited for no check.
 	saved      Cursor    // the changes that it has
@@ -41,6 +55,10 @@ func newChecker(c *Client, nextSave *time.Timer) *checker {
 func (ch *checker) start(ctx context.Context, batch uint64) {
 	c := ch.catalog
 	ch.batch = batch
+	ch.pauses = c.pauses.Load()
+	if c.cfg.Home != "" && ch.passed {
+		ctx = scope.UpTo(ctx, uint64(ch.tried))
+	}
 	if ch.saveDue {
 		ch.file = ch.encode()
 	}
@@ -63,15 +81,18 @@ func (ch *checker) finish(err error) *routerv1.BatchAnswer {
 	c, file := ch.catalog, ch.file
 	ch.file = nil
 	c.core.EndCheck(err == nil)
+	ch.passed = err == nil
+	answer := &routerv1.BatchAnswer{Batch: ch.batch, Unchecked: ch.pauses%2 == 1 || ch.pauses != c.pauses.Load()}
 	if err != nil {
 		c.metrics.checks.WithLabelValues("failed").Inc()
 		c.cfg.Logger.Warn("the proxy's own health check (Alive) failed", "err", err)
 		text := cmp.Or(err.Error(), "no reason given")
-		return &routerv1.BatchAnswer{Batch: ch.batch, Failure: strings.ToValidUTF8(text[:min(len(text), maxFailure)], "?")}
+		answer.Failure = strings.ToValidUTF8(text[:min(len(text), maxFailure)], "?")
+		return answer
 	}
 	c.metrics.checks.WithLabelValues("ok").Inc()
 	c.file.Offer(file)
-	return &routerv1.BatchAnswer{Batch: ch.batch}
+	return answer
 }
 
 // save writes the last-good file: at once, or after the next check if a change is on trial.

@@ -293,3 +293,22 @@ func TestAnAppWithOnlyHeldMachinesIsNotComplete(t *testing.T) {
 	c.Send(live)
 	until(t, c.catalog, "complete", func(v catalog.View) bool { return v.Complete && v.Idle == 0 })
 }
+
+func TestACheckCountsOnlyIfTheProxyWasThereThroughout(t *testing.T) {
+	c := startCanary(t)
+	next := func(batch uint64, unchecked bool) {
+		t.Helper()
+		if got := c.Next().GetAnswer(); got.GetBatch() != batch || got.GetUnchecked() != unchecked {
+			t.Fatalf("got %v, want batch %d with unchecked %v", got, batch, unchecked)
+		}
+	}
+	c.Send(batchEnd(1))
+	result := c.called()
+	c.catalog.SetChecking(false)
+	next(0, true)
+	c.catalog.SetChecking(true)
+	next(0, false)
+	result <- nil
+	next(1, true)
+	next(0, false)
+}

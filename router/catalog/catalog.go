@@ -237,7 +237,9 @@ type Client struct {
 	wanted   *wanted
 	file     *statefile.Writer // of the last-good file
 	reported chan struct{}     // of size 1: report has changed
-	checking chan struct{}     // of size 1: full during a call of Config.Alive, which may outlast its connection
+
+	pauses   atomic.Uint64 // rises when SetChecking changes the state; odd while Config.Alive tests nothing
+	checking chan struct{} // of size 1: full during a call of Config.Alive, which may outlast its connection
 
 	home    homeLink
 	changes changeLog

@@ -290,6 +290,9 @@ func (c *Client) drive(ctx context.Context, requests chan<- []*routerv1.WatchReq
 		}
 		c.install()
 		pace.spend(c.core.Work(), time.Now())
+		if r.onTrial {
+			checks.tried = c.changes.last()
+		}
 		r.installed()
 		if batch, asked := c.core.BeginCheck(); asked {
 			checks.start(ctx, batch)

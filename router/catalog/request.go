@@ -20,6 +20,8 @@ type requester struct {
 	queue   []*routerv1.WatchRequest // not sent yet; drive adds changes of the wanted apps only while it is empty
 
 	confirm   bool                   // the router waits for a confirmation that is not queued yet
+	onTrial   bool                   // a change on trial has come, and is not installed yet
+	unchecked bool                   // as the router was last told
 	answered  bool                   // the router has sent a message
 	sendsAll  bool                   // the router watches all apps for this stream
 	sendsList bool                   // the router sends the settings of the regions on this stream
@@ -48,7 +50,12 @@ func newRequester(c *Client) *requester {
 		Answers: !c.cfg.NoCanary, Checks: c.cfg.Alive != nil, AnswerWithinMs: uint32((c.cfg.AliveWithin + time.Millisecond - 1).Milliseconds()),
 	}
 	hello.RegionList = true
+	hello.Home = c.cfg.Home
+	if c.cfg.Failover != nil {
+		hello.Failover = &routerv1.Regions{Regions: c.cfg.Failover}
+	}
 	r.queue = append(r.queue, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Hello{Hello: hello}})
+	r.reportChecking()
 	for _, app := range apps {
 		r.add(app)
 	}
@@ -62,11 +69,21 @@ func (r *requester) add(app string) {
 
 func (r *requester) answer(a *routerv1.BatchAnswer) {
 	r.queue = append(r.queue, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Answer{Answer: a}})
+	r.unchecked = a.GetUnchecked()
+	r.reportChecking()
+}
+
+// reportChecking tells the router the state of Client.SetChecking, if it has another.
+func (r *requester) reportChecking() {
+	if unchecked := r.catalog.pauses.Load()%2 == 1; unchecked != r.unchecked {
+		r.answer(&routerv1.BatchAnswer{Unchecked: unchecked})
+	}
 }
 
 // installed must be called once all accepted messages are visible to Lookup. A confirmation waits
 // until the queue is empty, so the queue is bounded.
 func (r *requester) installed() {
+	r.onTrial = false
 	if r.confirm && len(r.queue) == 0 {
 		r.confirm = false
 		r.queue = append(r.queue, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Confirmation{Confirmation: &routerv1.Confirmation{}}})
@@ -74,6 +91,7 @@ func (r *requester) installed() {
 }
 
 func (r *requester) report() {
+	r.reportChecking()
 	if report := r.catalog.currentReport(); report != nil {
 		r.catalog.core.Describe(report)
 		r.queue = append(r.queue, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Report{Report: report}})
@@ -104,6 +122,7 @@ func (r *requester) accepts(msg *routerv1.WatchResponse) bool {
 		}
 	}
 	r.sendsList = r.sendsList || msg.GetRegionList() != nil
+	r.onTrial = r.onTrial || msg.GetOnTrial()
 	r.confirm = r.confirm || msg.GetConfirm()
 	_, now := r.forgotten[0][msg.GetApp()]
 	_, before := r.forgotten[1][msg.GetApp()]

@@ -12,8 +12,8 @@
 // The edge reports its facts to the router that it follows, for `firebreak status`. As a
 // canary, it answers the router once its proxy has taken a change.
 //
-// An edge can be a canary if it has xDS, or a template with a check or a reload. An edge that also
-// fails without the change is not a canary until it works again.
+// An edge can be a canary if it has an xDS client, or a template with a check or a reload. An edge that
+// also fails without the change is not a canary until it works again.
 //
 // With "*", an edge follows at most 250,000 apps. While a region has more than 50,000 (10,000 if
 // its gateway runs an older release), no further app of that region is added, and the router raises
@@ -206,7 +206,12 @@ func (e *Edge) openXDS() (_ io.Closer, err error) {
 	if e.cfg.XDS == "" {
 		return nil, nil
 	}
-	e.xds, err = xds.Open(xds.Config{Listen: e.cfg.XDS, Limits: e.cfg.XDSLimits, Apps: e.cfg.Apps, Partial: e.cfg.Partial, Catalog: e.catalog, Logger: e.cfg.Logger, Metrics: e.cfg.Registry})
+	onlyCheck := !template.ReachesProxy(e.cfg.Templates)
+	e.catalog.SetChecking(!onlyCheck) // no client is connected yet
+	e.xds, err = xds.Open(xds.Config{
+		OnlyCheck: onlyCheck, Listen: e.cfg.XDS, Limits: e.cfg.XDSLimits, Apps: e.cfg.Apps, Partial: e.cfg.Partial,
+		Catalog: e.catalog, Logger: e.cfg.Logger, Metrics: e.cfg.Registry,
+	})
 	return e.xds, err
 }
 

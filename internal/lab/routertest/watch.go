@@ -66,7 +66,7 @@ func (r *Router) Watch(stream routerv1.RouterService_WatchServer) error {
 			if req.GetReport() != nil {
 				r.change(func(*state) { r.report = req.GetReport() })
 			}
-			if req.GetAnswer() != nil {
+			if req.GetAnswer().GetBatch() != 0 {
 				r.change(func(*state) { r.answer = req.GetAnswer() })
 			}
 			w.take(req)

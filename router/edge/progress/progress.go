@@ -10,13 +10,18 @@ import (
 	"sync"
 
 	"github.com/firebreak-dev/firebreak/router/catalog"
+	"github.com/firebreak-dev/firebreak/router/internal/scope"
 )
 
 // All is after every change. A Mark that is set to it keeps nobody waiting.
 const All = catalog.Cursor(math.MaxUint64)
 
-// Installed returns the cursor after the last change that a catalog shows.
-func Installed(c *catalog.Client) catalog.Cursor {
+// Due returns the cursor that a check waits for: the end of its scope, or else of all changes that
+// the catalog shows.
+func Due(ctx context.Context, c *catalog.Client) catalog.Cursor {
+	if cursor, limited := scope.Of(ctx); limited {
+		return catalog.Cursor(cursor)
+	}
 	_, _, next := c.ChangedApps(0)
 	return next
 }

@@ -33,9 +33,9 @@ func (r *Renderer) Alive(ctx context.Context) error {
 	if r.catalog == nil {
 		return nil
 	}
-	installed := progress.Installed(r.catalog)
+	due := progress.Due(ctx, r.catalog)
 	for _, j := range r.jobs {
-		if reached, err := j.done.Wait(ctx, installed); !reached {
+		if reached, err := j.done.Wait(ctx, due); !reached {
 			return fmt.Errorf("%s: %w", filepath.Base(j.files[0].To), err)
 		} else if err != nil {
 			return err

@@ -21,14 +21,14 @@ const replyWithin = 2 * time.Second
 func (s *Server) Alive(ctx context.Context) error { return s.alive(ctx, replyWithin) }
 
 func (s *Server) alive(ctx context.Context, within time.Duration) error {
-	installed := progress.Installed(s.cfg.Catalog)
+	due := progress.Due(ctx, s.cfg.Catalog)
 	limited, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	for _, c := range s.connected() {
 		if c.silent.Load() {
 			continue
 		}
-		switch replied, err := c.done.Wait(limited, installed); {
+		switch replied, err := c.done.Wait(limited, due); {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case !replied:
@@ -38,6 +38,13 @@ func (s *Server) alive(ctx context.Context, within time.Duration) error {
 		}
 	}
 	return nil
+}
+
+// updateChecking tells the catalog whether Alive tests anything. The caller holds s.mu.
+func (s *Server) updateChecking() {
+	if s.cfg.OnlyCheck {
+		s.cfg.Catalog.SetChecking(len(s.clients) > 0)
+	}
 }
 
 // markDone tells Alive how far the client has replied. It has heard of no change after the cursor.

@@ -57,7 +57,6 @@ type client struct {
 }
 
 func (c *client) run(ctx context.Context) error {
-	defer c.done.Set(progress.All, nil)
 	defer func() {
 		for _, sub := range c.subscriptions {
 			sub.setNames(nil, c.server.cfg.Catalog)

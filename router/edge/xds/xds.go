@@ -23,6 +23,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
+	"github.com/firebreak-dev/firebreak/router/edge/progress"
 )
 
 // maxStreams bounds the streams of all clients, and their connections. Envoy opens a stream
@@ -38,6 +39,8 @@ type Config struct {
 	Catalog *catalog.Client       // run by the caller; required
 	Logger  *slog.Logger          // nil discards
 	Metrics prometheus.Registerer // nil leaves metrics unregistered
+
+	OnlyCheck bool // Alive is the catalog's only check, so the catalog is a canary only while a client is connected
 }
 
 // Limits are the circuit breakers of a cluster: a client fails the requests beyond them. Zero
@@ -141,17 +144,20 @@ func (s *Server) serve(stream stream, standardType string) error {
 	full := len(s.clients) >= maxStreams
 	if !full {
 		s.clients[c] = struct{}{}
+		s.updateChecking()
 	}
 	s.mu.Unlock()
 	if full {
 		return status.Errorf(codes.ResourceExhausted, "more than %d xDS streams: use ADS, which needs only one stream per proxy", maxStreams)
 	}
 	s.metrics.streams.Inc()
+	defer c.done.Set(progress.All, nil) // after updateChecking, so that a client that crashes approves nothing
 	defer func() {
 		s.metrics.streams.Dec()
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		delete(s.clients, c)
+		s.updateChecking()
 	}()
 	return c.run(stream.Context())
 }
