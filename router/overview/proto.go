@@ -61,6 +61,7 @@ func (f *Fleet) Proto(req *routerv1.FleetRequest) *routerv1.FleetResponse {
 		report := &routerv1.EdgeReport{
 			Name: e.Name, Version: e.Version, Alarms: e.Report.GetAlarms(), AlarmKinds: e.Report.GetAlarmKinds(),
 			CertificateEndsUnixMs: e.CertificateEnds, NotReady: !e.Ready, Permanent: !e.ShortLived, MapAgeMs: e.MapAgeMS,
+			Place: e.Report.GetPlace(),
 		}
 		p := e.proto()
 		p.EdgeReport, out.Processes = report, append(out.Processes, p)

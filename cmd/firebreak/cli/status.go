@@ -36,6 +36,9 @@ remove it: see 'leave', 'worker evict', 'edge forget' and 'router forget'.
 If processes renew their certificates automatically, one line says how long the
 fleet would keep running with all global nodes down.
 
+The REGION of an edge is its home. A warning names the edges that have no home,
+or whose settings name an unknown region. Warnings do not change the exit code.
+
 Exits with 0 if nothing needs attention, with 4 if something does, and with 5 if
 no process answered.`,
 		Annotations: jsonhelp.Section(statusJSON, processJSON, alarmJSON),
@@ -67,7 +70,8 @@ func printStatus(p *printer, s survey.Survey) error {
 		Versions  []release.Version `json:"versions"`
 		Waiting   []release.Wait    `json:"waiting"`
 		Runway    *overview.Runway  `json:"runway,omitempty"`
-	}{asked, append([]alarm.Alarm{}, s.Alarms...), versions, waits, s.Runway}
+		Warnings  []survey.Warning  `json:"warnings"`
+	}{asked, append([]alarm.Alarm{}, s.Alarms...), versions, waits, s.Runway, s.Warnings()}
 	return p.printList(document, linesOf(asked), func() error {
 		urgent := s.Runway != nil && s.Runway.GlobalDown
 		if urgent {
@@ -80,11 +84,22 @@ func printStatus(p *printer, s survey.Survey) error {
 			fmt.Fprintln(p.out)
 		}
 		err := errors.Join(printProcesses(p, s.Processes), printCheckpoints(p, s.Processes), printVersions(p, versions, waits))
+		printWarnings(p, document.Warnings)
 		if s.Runway != nil && !urgent {
 			fmt.Fprintf(p.out, "\n%s\n", printable.Line(s.Runway.Text(time.Now())))
 		}
 		return err
 	})
+}
+
+func printWarnings(p *printer, all []survey.Warning) {
+	for _, w := range all {
+		who := "edge "
+		if len(w.Edges) > 1 {
+			who = "edges "
+		}
+		fmt.Fprintf(p.out, "\nwarning: %s: %s.\n", printable.Line(who+alarm.Abbreviate(w.Edges)), printable.Line(w.Text))
+	}
 }
 
 func printProcesses(p *printer, all []survey.Process) error {
@@ -158,7 +173,7 @@ func processRow(s survey.Process) []string {
 	}
 	n := func(v uint64) string { return strconv.FormatUint(v, 10) }
 	if !s.Answers || s.Role == "edge" {
-		return []string{s.Role, s.Region, s.Name, s.Address, state, "", "", "", "", ""}
+		return []string{s.Role, cmp.Or(s.Region, s.Home), s.Name, s.Address, state, "", "", "", "", ""}
 	}
 	machines := "" // machines that would be lost with this host; older nodes do not report them
 	if s.Own != nil {
@@ -199,6 +214,8 @@ func printVersions(p *printer, versions []release.Version, waits []release.Wait)
 const statusJSON = `
 nodes | processes, as described below
 attention | alarms, as described below
+warnings | risks in the settings of edges:
+  edges, text |
 versions | one object for each version that runs:
   version, processes |
 waiting | features that wait for an upgrade:
@@ -259,5 +276,6 @@ regions | one object for each region:
   region, locality, apps, gateways, coverage |
 
 Edges add:
+home | the edge's home region; absent if it reports none
 map_age_ms | how long the edge's proxy has been using outdated routes
 `

@@ -217,6 +217,9 @@ func chooseRole(cfg join.Config, given config.Role, unread error) (config.Role, 
 func logChecks(ctx context.Context, cfg join.Config, f config.File, log *slog.Logger) {
 	limited, cancel := context.WithTimeout(ctx, checkWithin)
 	defer cancel()
+	for _, w := range join.HomeWarnings(limited, f) {
+		log.Warn("check the configuration of this edge", "warning", w)
+	}
 	warnings, err := join.Wait(limited, join.WaitConfig{
 		Layout: cfg.Layout, Role: cfg.Token.Role, File: f,
 		Note: func(text string) { log.Warn("this process is not ready yet", "why", text) },

@@ -3,8 +3,11 @@ package join
 import (
 	"context"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet/home"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
 func homeOf(f config.File) string {
@@ -44,4 +47,24 @@ func (cfg Config) addHome(ctx context.Context, e *Enrolled) error {
 	e.File = f
 	e.Changed = true
 	return cfg.whileStopped(ctx, func() error { return cfg.Layout.Write(config.RoleEdge, text) })
+}
+
+// HomeWarnings says what an edge risks by its home, failover list and locality. It checks names only
+// if a router answers. Other roles get no warning.
+func HomeWarnings(ctx context.Context, f config.File) []string {
+	edge, ok := f.(*config.Edge)
+	if !ok {
+		return nil
+	}
+	replies, _ := askAll(ctx, edge.TLS.Files(), knownTo(f).routers, // Wait names the routers that do not answer
+		func(ctx context.Context, conn *client.Conn) (*routerv1.ListRegionsResponse, error) {
+			return conn.Router().ListRegions(ctx, &routerv1.ListRegionsRequest{})
+		})
+	localities := map[string]string{}
+	for _, reply := range replies {
+		for _, r := range reply.GetRegions() {
+			localities[r.GetRegion()] = r.GetLocality()
+		}
+	}
+	return home.Settings{Home: edge.Home, Failover: edge.FailoverList(), Locality: edge.Locality}.Warnings(localities)
 }

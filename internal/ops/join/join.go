@@ -81,6 +81,7 @@ func Start(ctx context.Context, cfg Config, e Enrolled) (Result, error) {
 	if err := l.Start(ctx, role); err != nil {
 		return r, err
 	}
+	r.Warnings = append(r.Warnings, HomeWarnings(ctx, e.File)...)
 	runs := host.InUse(c.Data)
 	if !l.Units && (!runs || e.Changed) {
 		if r.Run = l.RunCommand(role); runs {

@@ -2,6 +2,7 @@ package survey
 
 import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/home"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 )
@@ -56,7 +57,9 @@ type Process struct {
 	Regions        []Region `json:"regions,omitempty"` // routers and global nodes report them
 
 	// Edges.
-	MapAgeMS int64 `json:"map_age_ms,omitempty"` // how long its proxy has routed by an old map
+	MapAgeMS int64          `json:"map_age_ms,omitempty"` // how long its proxy has routed by an old map
+	Home     string         `json:"home,omitempty"`
+	Settings *home.Settings `json:"-"` // nil if the edge or the router is too old to report them
 }
 
 // Checkpoints describes the checkpoints of a node. Times are Unix milliseconds.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/home"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	globalpb "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
@@ -54,6 +55,10 @@ func processOf(from *routerpb.Process) Process {
 func (p *Process) fillEdge(r *routerpb.EdgeReport) {
 	p.Ready, p.Version, p.MapAgeMS = !r.GetNotReady(), r.GetVersion(), r.GetMapAgeMs()
 	p.Alarms, p.CertificateEnds = append(p.Alarms, r.GetAlarms()...), r.GetCertificateEndsUnixMs()
+	if place := r.GetPlace(); place != nil {
+		p.Home = place.GetHome()
+		p.Settings = &home.Settings{Home: p.Home, Failover: place.GetFailover().GetRegions(), Locality: place.GetLocality()}
+	}
 }
 
 func (p *Process) fillRegion(r *regionpb.StatusResponse) {

@@ -1,0 +1,70 @@
+package join_test
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/ops/join"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+)
+
+func TestAnEdgeIsWarnedUntilItHasAHome(t *testing.T) {
+	newFleet(t)
+	for flag, want := range map[string]string{"--ttl=1h": "no home", "--region=ida": "has no region ida"} {
+		r := exectest.Run(t, command("token", "create", "--role", "edge", flag))
+		if r.Code != 0 || strings.Count(r.Out, "\n") != 1 || !strings.Contains(r.Err, want) {
+			t.Errorf("%s: %v", flag, r)
+		}
+	}
+	if out := operator(t, "region", "list"); strings.Contains(out, "ida") {
+		t.Errorf("an edge's token has added a region:\n%s", out)
+	}
+	awaitStatus(t, "region iad h1")
+
+	h := newHost(t, "e1")
+	cfg := h.config(newToken(t, "--role", "edge"))
+	cfg.Locality = "iad"
+	patiently.Until(t, "join warns", func() error { // of the locality only once a router answers
+		r, err := join.Join(h.enter(), cfg)
+		if err != nil || !slices.EqualFunc(r.Warnings, []string{"no home", "locality iad"}, strings.Contains) {
+			return errors.Join(err, errors.New(strings.Join(r.Warnings, "\n")))
+		}
+		return nil
+	})
+	if strings.Contains(h.read("edge.toml"), "home =") {
+		t.Error("edge.toml has a key that the previous release refuses")
+	}
+	awaitStatus(t, "edge e1: no home")
+
+	h.edit("edge.toml", `locality = "iad"`, `home = ""`)
+	if r := h.join(newToken(t, "--role", "edge", "--region", "iad")); r.Home != "iad" || !r.Changed || len(r.Warnings) > 0 {
+		t.Errorf("%+v", r)
+	}
+	if out := awaitStatus(t, "edge iad e1"); strings.Contains(out, "warning") {
+		t.Error(out)
+	}
+	_, err := join.Join(h.enter(), h.config(newToken(t, "--role", "edge", "--region", "ams")))
+	wantError(t, err, "for the home ams", "says iad")
+
+	h.edit("edge.toml", "\napps =", "\nfailover = ['odr']\napps =")
+	h.systemctl("stop", config.RoleEdge)
+	h.systemctl("start", config.RoleEdge)
+	awaitStatus(t, "edge e1: the failover region odr")
+}
+
+// awaitStatus returns the output of status, once that exits with 0 and has some words in a row.
+func awaitStatus(t *testing.T, words string) (out string) {
+	t.Helper()
+	patiently.Until(t, "status says "+words, func() error {
+		r := exectest.Run(t, command("status"))
+		out = r.Out
+		if r.Code != 0 || !strings.Contains(strings.Join(strings.Fields(out), " "), words) {
+			return errors.New(r.String())
+		}
+		return nil
+	})
+	return out
+}
