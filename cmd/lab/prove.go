@@ -19,7 +19,7 @@ import (
 var experiments = map[string]func(context.Context, proof.Config) (proof.Table, error){
 	"lost": proof.Lost, "deleted": proof.Deleted, "complete": proof.Complete, "down": proof.Down,
 	"speed": proof.Speed, "growth": proof.Growth, "cold": proof.Cold,
-	"canaries": proof.Canaries, "starved": proof.Starved,
+	"canaries": proof.Canaries, "starved": proof.Starved, "deploy": proof.Deploy,
 }
 
 // runProve runs the experiment that its first argument names, and fails if the claim does not hold.

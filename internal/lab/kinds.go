@@ -25,6 +25,7 @@ const (
 	Stop       Kind = "stop"
 	Poison     Kind = "poison"
 	PoisonEdge Kind = "poison-edge"
+	BadDeploy  Kind = "bad-deploy"
 	Storm      Kind = "storm"
 	MassDelete Kind = "mass-delete"
 	Upgrade    Kind = "upgrade"
@@ -37,6 +38,7 @@ const Usage = `  partition TARGET              cut the network between TARGET an
   loss TARGET PERCENT           drop some of its traffic: loss region iad 5%
   kill TARGET                   kill nodes abruptly (SIGKILL with --processes)
   stop TARGET                   shut nodes down cleanly
+  bad-deploy region R           run an app everywhere that answers 500 in R
   storm region R                write at 100 times the normal rate in a region
   mass-delete region R          withdraw all machines of a region
   mass-delete node R/N          withdraw all machines of a worker
@@ -103,6 +105,11 @@ func kinds() []kind {
 				how = "crashes"
 			}
 			return nameOf(in.nodes[0]) + " publishes a machine that " + how + " every edge that receives it"
+		},
+	}, {
+		name: BadDeploy, targets: oneRegion, inject: (*Faults).badDeploy, writes: true,
+		effect: func(in injection) string {
+			return fmt.Sprintf("starting app %s on every worker; in %s it passes its checks, but answers 500", DeployApp, in.who())
 		},
 	}, {
 		name: Storm, targets: oneRegion, inject: (*Faults).storm, writes: true,

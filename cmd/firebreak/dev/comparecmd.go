@@ -32,8 +32,8 @@ func compareCommand(version string) *cobra.Command {
 		RunE:    func(cmd *cobra.Command, _ []string) error { return c.run(cmd, version) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&c.fault, "fault", "", "fault to inject: storm, mass-delete, poison, poison-edge, upgrade, kill, stop or partition")
-	faults := []string{"storm", "mass-delete", "poison", "poison-edge", "upgrade", "kill", "stop", "partition"}
+	f.StringVar(&c.fault, "fault", "", "fault to inject: bad-deploy, storm, mass-delete, poison, poison-edge, upgrade, kill, stop or partition")
+	faults := []string{"bad-deploy", "storm", "mass-delete", "poison", "poison-edge", "upgrade", "kill", "stop", "partition"}
 	offered := cobra.FixedCompletions(faults, cobra.ShellCompDirectiveNoFileComp)
 	if err := cmd.RegisterFlagCompletionFunc("fault", offered); err != nil {
 		panic(err) // only if there is no such flag
@@ -71,6 +71,9 @@ func (c *comparison) config() (session.Config, lab.Command, error) {
 		if cmd, err = lab.Parse(slices.Insert(words, 1, "region", string(cfg.Spec.Regions[0]))); err != nil {
 			errs = append(errs, fmt.Errorf("--fault: %w", err))
 		}
+	}
+	if cmd.Kind == lab.BadDeploy && len(cfg.Spec.Regions) < 2 {
+		errs = append(errs, errors.New("--fault bad-deploy counts requests in another region: give at least two --regions"))
 	}
 	return cfg, cmd, errors.Join(errs...)
 }

@@ -126,6 +126,10 @@ const compareHelp = `Run the same nodes, traffic and fault twice: first as separ
 one flat cluster. Print the effects of the fault side by side. The fault hits
 the first region after a quarter of --duration.
 
+With bad-deploy, an app runs on every worker, and answers 500 in the first
+region. Two proxies in the last region request it through the Go catalog: one
+has a home, and one has none. A flat cluster is a single home.
+
 With poison-edge, the flat cluster also runs without canaries. The bad machine
 hangs the edges that receive it; with --fault 'poison-edge crash' they crash.
 
@@ -146,7 +150,9 @@ JSON output:
   requests, requests_failed      requests through the edges, and failed ones
   requests_failed_at_lost_edges  failures at edges that had hung or crashed
   tries_of_stopped_machines      attempts on a machine that had stopped over
-                                 2 s earlier`
+                                 2 s earlier
+  deploy                         with bad-deploy: requests (at each proxy),
+                                 failed_with_home and failed_without_home`
 
 const upgradeHelp = `Start a dev fleet with an older Firebreak binary. Upgrade its processes to this
 binary one at a time, then roll them back the same way. Meanwhile machines

@@ -150,6 +150,7 @@ func TestBadFaultsAreRefusedBeforeAnythingStarts(t *testing.T) {
 		{[]string{"--edges", "haproxy"}, "to run that proxy, write firebreak dev --edge haproxy"},
 		{[]string{"--edges", "0"}, `--edges "0": want a number from 1 to 256`},
 		{[]string{"compare", "--fault", "poison-edge burn"}, `"burn": want hang or crash`},
+		{[]string{"compare", "--fault", "bad-deploy", "--regions", "iad"}, "at least two"},
 		{[]string{"compare"}, "--fault is required"},
 		{[]string{"compare", "--fault", "explode", "--duration", "1s", "-o", "xml", "--traffic", "x"}, `unknown fault "explode"`},
 		{[]string{"compare", "--fault", "delay"}, "want a delay"},

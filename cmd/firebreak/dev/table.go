@@ -25,6 +25,9 @@ func (t table) write(w io.Writer) error {
 		title = fmt.Sprintf("%s, %d edges", t.Fault, t.TwoLevels.Edges)
 		head, rows = []string{title, "two levels, canaries", "one flat cluster, no canaries"}, edgeRows()
 	}
+	if t.TwoLevels.Deploy != nil {
+		rows = deployRows()
+	}
 	cells := [][]string{head}
 	for _, row := range rows {
 		cells = append(cells, []string{row.what, row.cell(t.TwoLevels), row.cell(t.Flat)})
@@ -54,6 +57,18 @@ func edgeRows() []row {
 		{"failed requests", served},
 		{"of those, at working edges", func(s session.Side) string { return fmt.Sprint(s.Failed - s.AtLost) }},
 		{"requests sent to stopped machines", func(s session.Side) string { return fmt.Sprint(s.Stopped) }},
+	}
+}
+
+// deployRows are the rows for a bad deploy.
+func deployRows() []row {
+	return []row{
+		{"failed requests elsewhere, edge with a home", func(s session.Side) string {
+			return lab.OutOf(s.Deploy.FailedWithHome, s.Deploy.Requests)
+		}},
+		{"failed requests elsewhere, edge without one", func(s session.Side) string {
+			return lab.OutOf(s.Deploy.FailedWithoutHome, s.Deploy.Requests)
+		}},
 	}
 }
 

@@ -2,13 +2,15 @@ package edge
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 )
 
-// CheckCatalog checks the endpoints of every app in one catalog.
-func CheckCatalog(l *lab.Look, check string, from Catalog) lab.Check {
+// CheckCatalog checks the endpoints of every app in one catalog. With a home, the machines of other
+// regions need only be candidates.
+func CheckCatalog(l *lab.Look, check string, from Catalog, home fleet.Region) lab.Check {
 	var differs []string
 	routable := l.Truth.Routable()
 	want := map[fleet.App]lab.Snapshot{}
@@ -23,7 +25,7 @@ func CheckCatalog(l *lab.Look, check string, from Catalog) lab.Check {
 			continue
 		}
 		var got []lab.Machine
-		for _, e := range view.Endpoints {
+		for _, e := range slices.Concat(view.Endpoints, reserves(view, home)) {
 			if e.Failing {
 				continue // offered because there is no better one
 			}
@@ -35,7 +37,10 @@ func CheckCatalog(l *lab.Look, check string, from Catalog) lab.Check {
 		if d := want[app].Diff(got); d != "" {
 			differs = append(differs, fmt.Sprintf("app %s: %s", app, d))
 		}
-		if !view.Complete && view.Idle == 0 && !l.IsBraked(app) {
+		if len(want[app]) > 0 && len(view.Endpoints) == 0 {
+			differs = append(differs, fmt.Sprintf("app %s has no endpoint", app))
+		}
+		if !view.Complete && (view.Idle == 0 || len(view.Endpoints) > 0) && !l.IsBraked(app) {
 			differs = append(differs, fmt.Sprintf("the catalog's view of app %s is incomplete", app))
 		}
 	}

@@ -45,7 +45,7 @@ func TestACatalogMustShowEveryEndpointAndNoOther(t *testing.T) {
 			"old": {Complete: true},
 		}
 		c.change(e)
-		got := CheckCatalog(&lab.Look{Truth: truth, Apps: []fleet.App{"api", "old", "web"}}, "catalog", e)
+		got := CheckCatalog(&lab.Look{Truth: truth, Apps: []fleet.App{"api", "old", "web"}}, "catalog", e, "")
 		if got.OK != (c.want == "") || !strings.Contains(got.Detail, c.want) {
 			t.Errorf("%s: ok %v: %s", c.name, got.OK, got.Detail)
 		}

@@ -35,7 +35,7 @@ type Catalog interface {
 // Config of an Edge.
 type Config struct {
 	Region  fleet.Region // where it is
-	Catalog Catalog      // of the region's locality; run by the caller
+	Catalog Catalog      // whose home is Region; run by the caller
 	Tally   *Tally
 	Pulse   *Pulse // of this process, in which the hosts run too
 	Seed    uint64 // of its choices

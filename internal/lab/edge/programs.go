@@ -50,7 +50,7 @@ func (all Programs) Restart(ctx context.Context, name string) error {
 // first edge there that fails, if any does.
 func (all Programs) CheckCatalogs(l *lab.Look) (checks []lab.Check) {
 	for _, p := range all {
-		c := CheckCatalog(l, "edge "+string(p.Region())+" catalog", p)
+		c := CheckCatalog(l, "edge "+string(p.Region())+" catalog", p, p.Region())
 		if !c.OK {
 			c.Detail = p.Name() + ": " + c.Detail
 		}

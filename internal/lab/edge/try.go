@@ -20,7 +20,7 @@ import (
 const (
 	maxSilent = 3               // machines of one request that do not answer
 	maxTries  = 32              // machines of one request: a refusal costs nothing
-	spill     = 8               // one of this many requests goes to a random machine, near or far
+	spill     = 8               // one of this many requests goes to any machine of the pool
 	forgiven  = 2 * time.Second // how long an edge may still choose a machine after the machine's node knew of its stop
 	httpPort  = "http"          // name of the service that is asked
 )
@@ -67,21 +67,17 @@ func elsewhereFirst(silent catalog.Endpoint, rest []catalog.Endpoint) {
 }
 
 // choose returns the machines of an app in the order in which to try them: one
-// of the best by chance, then the others as the catalog has them. Machines that
-// somebody published by hand lie elsewhere and are not asked.
+// of the best by chance, then the others as the catalog has them, then the reserves.
+// Machines that somebody published by hand lie elsewhere and are not asked.
 func (e *Edge) choose(app string) []catalog.Endpoint {
 	view, known := e.cfg.Catalog.Lookup(app)
 	if !known {
 		e.cfg.Catalog.Watch(app) // the next request finds it
 	}
-	var out []catalog.Endpoint
-	for _, ep := range view.Endpoints {
-		if _, ok := target(ep); ok {
-			out = append(out, ep)
-		}
-	}
+	out := simulated(view.Endpoints)
+	last := simulated(reserves(view, e.cfg.Region))
 	if len(out) == 0 {
-		return nil
+		return last
 	}
 	best := 1
 	for best < len(out) && alike(out[0], out[best]) {
@@ -94,6 +90,34 @@ func (e *Edge) choose(app string) []catalog.Endpoint {
 	i := e.rnd.IntN(best)
 	e.mu.Unlock()
 	out[0], out[i] = out[i], out[0]
+	return append(out, last...)
+}
+
+// reserves returns the working machines of other regions that are not in the pool of a proxy with a
+// home. A simulated machine stops without draining, so the last one at home refuses requests until
+// the catalog hears of that.
+func reserves(view catalog.View, home fleet.Region) (out []catalog.Endpoint) {
+	if home == "" {
+		return nil
+	}
+	pooled := map[string]bool{string(home): true}
+	for _, ep := range view.Endpoints {
+		pooled[ep.Region] = true
+	}
+	for _, ep := range view.Candidates {
+		if !pooled[ep.Region] && !ep.Failing {
+			out = append(out, ep)
+		}
+	}
+	return out
+}
+
+func simulated(all []catalog.Endpoint) (out []catalog.Endpoint) {
+	for _, ep := range all {
+		if _, ok := target(ep); ok {
+			out = append(out, ep)
+		}
+	}
 	return out
 }
 

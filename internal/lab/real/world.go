@@ -64,7 +64,7 @@ func NewWorld(ctx context.Context, cfg WorldConfig) (*World, error) {
 	}
 	w.Platform = worker.NewPlatform(worker.PlatformConfig{
 		Places: places, Daemons: w.Daemons, Truth: w.truth, Shown: cfg.Shown, Seed: cfg.Seed,
-		Fixed: []fleet.App{lab.StormApp, lab.BesideApp, poison.App, poison.HangApp, poison.CrashApp},
+		Fixed: []fleet.App{lab.StormApp, lab.BesideApp, lab.DeployApp, poison.App, poison.HangApp, poison.CrashApp},
 	})
 	return w, nil
 }

@@ -43,6 +43,15 @@ type Side struct {
 	AtLost   int  `json:"requests_failed_at_lost_edges"` // among Failed
 	Stopped  int  `json:"tries_of_stopped_machines"`     // that had stopped over 2 s before
 	Canaries bool `json:"canaries"`                      // the router had them
+
+	Deploy *Deploy `json:"deploy,omitempty"` // only with the fault bad-deploy
+}
+
+// Deploy counts the requests for a badly deployed app at two proxies outside the broken region.
+type Deploy struct {
+	Requests          int `json:"requests"` // at each proxy
+	FailedWithHome    int `json:"failed_with_home"`
+	FailedWithoutHome int `json:"failed_without_home"`
 }
 
 // poisonedEdges is the default number of edges with the fault poison-edge.
@@ -91,6 +100,11 @@ var errInterrupted = errors.New("interrupted")
 func measure(ctx context.Context, cfg Config, fault lab.Command, say *progress) (Side, error) {
 	s := &session{Config: cfg, say: say, throwAway: true}
 	s.steps = lab.Script{{At: cfg.ExitAfter / 4, Command: fault, Line: 1}}
+	var deploy *Deploy
+	if fault.Kind == lab.BadDeploy {
+		deploy = &Deploy{}
+		s.beforeHeal = deploy.measure
+	}
 	if err := s.run(ctx); err != nil {
 		return Side{}, err
 	}
@@ -101,11 +115,22 @@ func measure(ctx context.Context, cfg Config, fault lab.Command, say *progress) 
 	out := Side{
 		Nodes: len(s.fleet.Plan().Of(lab.Region)), Touched: v.Nodes, Rows: v.Written, Withheld: v.Withholding,
 		Requests: e.Requests, Failed: e.Errors, AtLost: e.LostEdge, Stopped: e.StoppedMachine,
-		Edges: len(s.edges), Lost: v.Edges, Canaries: !cfg.NoCanary,
+		Edges: len(s.edges), Lost: v.Edges, Canaries: !cfg.NoCanary, Deploy: deploy,
 	}
 	for _, r := range v.Regions {
 		out.Bytes += r.Bytes
 		out.Restarts += r.Restarts
 	}
 	return out, nil
+}
+
+// measure sends the requests. The home is the last region, which in a flat fleet is the only one.
+func (d *Deploy) measure(ctx context.Context, s *session) error {
+	with, err := s.world.TryDeploy(ctx, s.Spec.Regions[len(s.Spec.Regions)-1])
+	if err != nil {
+		return err
+	}
+	without, err := s.world.TryDeploy(ctx, "")
+	*d = Deploy{Requests: with.Requests, FailedWithHome: with.Failed, FailedWithoutHome: without.Failed}
+	return err
 }

@@ -22,7 +22,8 @@ const MaxEdges = 256
 
 const defaultEdges = 3 // or one for each region, if those are fewer
 
-// openEdges makes the edges, each with a certificate of its own. The regions get them in turn.
+// openEdges makes the edges, each with a certificate of its own. The regions get them in turn,
+// and are their homes.
 func (s *session) openEdges(ctx context.Context, plan lab.Plan, routers []string) error {
 	regions := plan.Spec.Regions
 	s.tally = edge.NewTally(regions)
@@ -35,7 +36,7 @@ func (s *session) openEdges(ctx context.Context, plan lab.Plan, routers []string
 		}
 		p, err := edge.OpenProgram(ctx, edge.ProgramConfig{
 			Proxy:   edge.Config{Region: region, Tally: s.tally, Pulse: &s.pulse, Seed: s.Seed + uint64(i)},
-			Catalog: catalog.Config{Routers: routers, TLS: tls, Client: name, Locality: string(region)},
+			Catalog: catalog.Config{Routers: routers, TLS: tls, Client: name, Home: string(region)},
 			Sees:    s.edgeCatalog,
 		})
 		if err != nil {
@@ -77,7 +78,7 @@ func (s *session) checkEdges(l *lab.Look) []lab.Check {
 		lost = append(lost, name+" has hung or crashed")
 	}
 	checks := []lab.Check{
-		edge.CheckCatalog(l, "catalog", s.catalog),
+		edge.CheckCatalog(l, "catalog", s.catalog, ""),
 		lab.NewCheck("edges", lost, fmt.Sprintf("%d edges are running", len(s.edges))),
 	}
 	checks = append(checks, s.edges.CheckCatalogs(l)...)
@@ -107,6 +108,7 @@ func (s *session) users() edge.UsersConfig {
 		apps := s.world.Hosts.Serving(func(r fleet.Region) time.Time { return before(s.faults.Heard(r, at)) })
 		delete(apps, poison.HangApp) // no edge that works can know these
 		delete(apps, poison.CrashApp)
+		delete(apps, lab.DeployApp) // a failure in its broken region would count against all regions
 		return apps
 	}
 	// Users do not ask for the new apps of a faulted region. If those of other regions counted

@@ -94,6 +94,11 @@ func (s *session) inject(ctx context.Context, c lab.Command, say func(string)) e
 		s.say.say("  " + line)
 		say(line)
 	})
+	if err == nil && c.Kind == lab.BadDeploy {
+		for _, e := range s.edges[:min(len(s.edges), len(s.fleet.Plan().Spec.Regions))] {
+			say(fmt.Sprintf("try the edge in %s: curl -H 'Host: %s' http://%s/", e.Region(), lab.DeployApp, e.Addr()))
+		}
+	}
 	if err != nil && ctx.Err() == nil {
 		s.say.sayf("  %v", err)
 	}

@@ -41,7 +41,7 @@ func (s *session) shown(ctx context.Context, m lab.Machine) error {
 func shows(e edge.Catalog, m lab.Machine) bool {
 	view, known := e.Lookup(string(m.App))
 	m.Failing = false // endpoints of failing machines count too
-	return !known || slices.ContainsFunc(view.Endpoints, func(ep catalog.Endpoint) bool { return lab.MachineOf(ep) == m })
+	return !known || slices.ContainsFunc(view.Candidates, func(ep catalog.Endpoint) bool { return lab.MachineOf(ep) == m })
 }
 
 // migrate moves an app's machines, or one, to other workers: of a region, or of their own

@@ -28,7 +28,7 @@ func (s *session) startProxy(ctx context.Context) error {
 	s.world.Hosts.Drain(drainFor)
 	s.proxyHost, err = proxy.Start(ctx, proxy.Config{
 		Fleet: s.fleet, Binary: s.binary, Dir: filepath.Join(s.fleet.Dir(), "edge_host"), // no region has this name
-		Locality: string(s.fleet.Plan().Spec.Regions[0]), Proxies: map[proxy.Kind]string{kind: listen},
+		Home: string(s.fleet.Plan().Spec.Regions[0]), Proxies: map[proxy.Kind]string{kind: listen},
 	})
 	return err
 }

@@ -53,6 +53,11 @@ func (s *session) judge(ctx context.Context) error {
 	if s.beforeCheck != nil {
 		s.beforeCheck(s.world.Truth())
 	}
+	if s.beforeHeal != nil {
+		if err := s.beforeHeal(ctx, s); err != nil {
+			return err
+		}
+	}
 	if err := s.healAll(ctx); err != nil {
 		return err
 	}

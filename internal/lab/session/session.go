@@ -35,9 +35,10 @@ type session struct {
 	say *progress
 
 	// Only Compare, Rehearse and tests set these.
-	throwAway bool                                  // the caller removes the directory, so no hints are printed
-	binary    string                                // program of the processes; empty for this one
-	drive     func(context.Context, *session) error // runs beside the traffic, and ends it; nil for none
+	throwAway  bool                                  // the caller removes the directory, so no hints are printed
+	binary     string                                // program of the processes; empty for this one
+	drive      func(context.Context, *session) error // runs beside the traffic, and ends it; nil for none
+	beforeHeal func(context.Context, *session) error // runs after the traffic, while faults are active; nil for none
 
 	// Only tests set these.
 	warm        bool                            // start with machines; the script waits for a request

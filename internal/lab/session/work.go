@@ -81,7 +81,7 @@ func (s *session) work(ctx context.Context) error {
 
 // apps lists the apps that are known beforehand.
 func (s *session) apps() []fleet.App {
-	out := []fleet.App{lab.StormApp, lab.BesideApp, poison.App, poison.HangApp, poison.CrashApp}
+	out := []fleet.App{lab.StormApp, lab.BesideApp, lab.DeployApp, poison.App, poison.HangApp, poison.CrashApp}
 	if s.Rate > 0 {
 		out = append(out, traffic.Apps()...)
 	}

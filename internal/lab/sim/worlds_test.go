@@ -25,6 +25,7 @@ var both = []string{
 	"kill routers",
 	"upgrade region ams at-once",
 	"storm region iad",
+	"bad-deploy region iad",
 	"poison region ams",
 	"mass-delete node ams/ams-2",
 }

@@ -61,6 +61,9 @@ func (h *Hosts) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if !m.told.IsZero() {
 			w.Header().Set(StoppedHeader, strconv.FormatInt(m.told.UnixNano(), 10))
 		}
+	case m.Broken():
+		status = http.StatusInternalServerError
+		a.Refused = "the machine runs a broken version"
 	}
 	if known != nil {
 		judge.Machine{App: m.App, Region: m.Region, Worker: m.Worker, ID: m.ID}.Identify(w.Header())

@@ -248,7 +248,7 @@ func TestGuidesForTheDemoWorkAsPasted(t *testing.T) {
 	dir := workplace(t)
 	cmd := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", terminals+script(t, demoPages))
 	cmd.Dir, cmd.Env = dir, append(patient(t, dir), "XDG_STATE_HOME="+dir, "FIREBREAK_DEV=")
-	run(t, cmd, "| storm region iad", "the node is up to date")
+	run(t, cmd, "| bad-deploy region iad", "edge with a home  | 0 of 900", "the node is up to date")
 }
 
 // A page with commands belongs to one of the lists above, or to the test of

@@ -76,6 +76,7 @@ func find(t *testing.T, text, pattern string) string {
 func TestTheManualHasItsCommandsAndPlaceholders(t *testing.T) {
 	m := readManual(t)
 	find(t, m.token, "(iad)")
+	find(t, m.edgeToken, "(--region iad)")
 	find(t, m.join, "(fb1_…)")
 	find(t, m.dockerRun, "(=web .*IMAGE)")
 	find(t, m.curl, "(edge-1)")

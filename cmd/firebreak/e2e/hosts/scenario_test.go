@@ -46,13 +46,15 @@ func TestARollingDeployWithComposeFailsNoRequest(t *testing.T) {
 }
 
 func TestABadDeployFailsNoRequestInAnotherRegion(t *testing.T) {
-	knownFault(t, "every proxy uses the machines of all regions")
 	w, iad, fra := newShop(t)
 	results := w.judge(shopApps, deploy(iad, broken))
 	if results.Where(through(iad)).Count().Failed == 0 {
 		t.Error("the deploy has done no harm in its own region")
 	}
 	must(t, results.Where(through(fra)).Check())
+	if counts := results.Where(through(fra)).Count(); counts.LeftRegion > 0 {
+		t.Errorf("at the proxy of the healthy region: %v", counts)
+	}
 }
 
 // At a boot, Docker assigns the published ports in the order in which the containers happen to start.
