@@ -53,6 +53,9 @@ func (c *Core) nextGroup(t *topic) func(*watcher) bool {
 
 // spared returns a test for the proxies that a trial must not risk: rules 6 and 7.
 func (c *Core) spared(t *topic) func(*watcher) bool {
+	if !c.hasHomes {
+		return func(*watcher) bool { return false }
+	}
 	tr := t.trial
 	safe := c.countSafe(t)
 	changed := t.hasChanged(tr.suspects)

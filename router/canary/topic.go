@@ -37,6 +37,12 @@ type rowName struct {
 
 func (r Row) name() rowName { return rowName{r.Worker, r.ID} }
 
+// With homes, the review of a trial reads all untried rows. So a burst of changes shares one review.
+const (
+	largeTopic       = 100 // rows
+	largeReviewAfter = 20 * time.Millisecond
+)
+
 // Note processes reports of a region.
 func (c *Core) Note(notes ...Note) {
 	var changed []*topic
@@ -47,6 +53,10 @@ func (c *Core) Note(notes ...Note) {
 			c.topics[n.Topic] = t
 		}
 		c.note(t, n)
+		if c.hasHomes && n.Kind == Changed && t.trial != nil && len(t.rows) > largeTopic {
+			c.isDue(c.now + largeReviewAfter)
+			continue
+		}
 		if len(changed) == 0 || changed[len(changed)-1] != t {
 			changed = append(changed, t)
 		}

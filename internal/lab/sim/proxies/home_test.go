@@ -177,12 +177,13 @@ func asEdge(reload time.Duration) func(*proxy) {
 }
 
 func TestABusyProxyGetsChangesOfItsHome(t *testing.T) {
-	h := beginHomes(t, fails, "b1 c1", asEdge(3*time.Second))
+	h := beginHomes(t, fails, "b1 c1", asEdge(0))
+	h.p(1).checkTime = 3 * time.Second
 	h.write(jobA, false)
 	h.after(500*ms).write(apiB, false)
 	h.after(30*ms).wantAt(apiB, "b1")
-	h.after(2400*ms).write(webB, true) // the answer for job must not approve it
-	h.after(time.Minute).wantAt(apiB, h.names(func(p *proxy) bool { return !p.isLost() })...)
+	h.after(3*time.Second).wantAt(apiB, "b1") // the answer for job does not approve it
+	h.after(3*time.Second).wantAt(apiB, "b1", "c1")
 }
 
 func TestAHomeWithoutACanaryWaitsForNobody(t *testing.T) {
