@@ -37,7 +37,8 @@ If processes renew their certificates automatically, one line says how long the
 fleet would keep running with all global nodes down.
 
 The REGION of an edge is its home. A warning names the edges that have no home,
-or whose settings name an unknown region. Warnings do not change the exit code.
+or whose settings name an unknown region. Another names the nodes whose locality
+differs from their region's. Warnings do not change the exit code.
 
 Exits with 0 if nothing needs attention, with 4 if something does, and with 5 if
 no process answered.`,
@@ -94,11 +95,15 @@ func printStatus(p *printer, s survey.Survey) error {
 
 func printWarnings(p *printer, all []survey.Warning) {
 	for _, w := range all {
-		who := "edge "
-		if len(w.Edges) > 1 {
-			who = "edges "
+		who := "edge"
+		if len(w.Nodes) > 0 {
+			who = "node"
 		}
-		fmt.Fprintf(p.out, "\nwarning: %s: %s.\n", printable.Line(who+alarm.Abbreviate(w.Edges)), printable.Line(w.Text))
+		names := slices.Concat(w.Edges, w.Nodes)
+		if len(names) > 1 {
+			who += "s"
+		}
+		fmt.Fprintf(p.out, "\nwarning: %s: %s.\n", printable.Line(who+" "+alarm.Abbreviate(names)), printable.Line(w.Text))
 	}
 }
 
@@ -214,8 +219,8 @@ func printVersions(p *printer, versions []release.Version, waits []release.Wait)
 const statusJSON = `
 nodes | processes, as described below
 attention | alarms, as described below
-warnings | risks in the settings of edges:
-  edges, text |
+warnings | risks in the settings of edges or region nodes:
+  edges, nodes, text |
 versions | one object for each version that runs:
   version, processes |
 waiting | features that wait for an upgrade:
@@ -258,6 +263,7 @@ Region nodes add:
 machines, gateway, propagation_p50_ms, propagation_p99_ms |
 generation | changes when the region is restored from a backup
 draining | the region's workers that are being drained
+locality | the value in the node's configuration
 own_machines | number of machines on the node's own worker
 reporter | true if the node reports the region's apps to the global nodes
 root | a hash that is equal on nodes that have received the same data

@@ -5,13 +5,14 @@ import (
 	"slices"
 )
 
-// Warning is a risk in the settings of some edges. Unlike an alarm, it changes no exit code.
+// Warning is a risk in the settings of some edges or nodes. Unlike an alarm, it changes no exit code.
 type Warning struct {
-	Edges []string `json:"edges"`
+	Edges []string `json:"edges,omitempty"`
+	Nodes []string `json:"nodes,omitempty"` // REGION/NAME
 	Text  string   `json:"text"`
 }
 
-// Warnings returns the warnings about the edges that answer and report their settings.
+// Warnings returns the warnings about the edges and nodes that answer and report their settings.
 func (s Survey) Warnings() []Warning {
 	localities := map[string]string{}
 	for _, p := range s.Processes {
@@ -33,5 +34,5 @@ func (s Survey) Warnings() []Warning {
 			all[i].Edges = append(all[i].Edges, p.Name)
 		}
 	}
-	return all
+	return append(all, s.localityWarnings(localities)...)
 }

@@ -32,7 +32,8 @@ type Process struct {
 	Boot       uint64   `json:"boot,omitempty"`
 	Bits       string   `json:"bits,omitempty"` // hex
 	Generation string   `json:"generation,omitempty"`
-	Root       string   `json:"root,omitempty"` // region node: hash, equal on nodes with equal content
+	Locality   string   `json:"locality,omitempty"` // region node: from its configuration
+	Root       string   `json:"root,omitempty"`     // region node: hash, equal on nodes with equal content
 	Machines   uint64   `json:"machines"`
 	Own        *uint64  `json:"own_machines,omitempty"` // machines of the node's own worker
 	Rows       uint64   `json:"rows"`

@@ -63,6 +63,7 @@ func (p *Process) fillEdge(r *routerpb.EdgeReport) {
 
 func (p *Process) fillRegion(r *regionpb.StatusResponse) {
 	p.Region, p.Name = r.GetRegion(), r.GetNode()
+	p.Locality = r.GetLocality()
 	p.Ready, p.Because, p.Version = r.GetFit(), r.GetUnfitBecause(), r.GetVersion()
 	p.Protocol = release.Of(r.GetProtocol())
 	p.Boot, p.Bits = r.GetBoot(), fmt.Sprintf("%016x", r.GetBits())
