@@ -290,6 +290,7 @@ func (r *Router) Run(ctx context.Context) error {
 	g.Go(func() error { return r.monitor.run(ctx) })
 	g.Go(func() error { return r.monitor.roster.Run(ctx) })
 	g.Go(func() error { return r.monitor.watchCoverage(ctx) })
+	g.Go(func() error { return r.monitor.watchSpills(ctx) })
 	g.Go(func() error { return r.monitor.changes.Run(ctx) })
 	if r.http != nil {
 		g.Go(func() error { return r.http.Run(ctx) })

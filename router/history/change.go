@@ -14,10 +14,10 @@ import (
 type Change struct {
 	Number uint64 `json:"number" doc:"rises with each change, also across restarts of the router, and may skip; each router has its own numbers"`
 	AtMS   int64  `json:"at_unix_ms" doc:"when it happened; for an action, by the clock of the process that carried it out"`
-	What   string `json:"what" doc:"alarm: an alarm began, changed, spread or cleared; action: an operator did something; router: the router started, or could not read its history; region: a region's data became unavailable or outdated, or is current again; node: a node's state changed; app: an app appeared in a region or left it; apps: ten or more apps appeared or left within a second"`
+	What   string `json:"what" doc:"alarm: an alarm began, changed, spread or cleared; action: an operator did something; router: the router started, or could not read its history; region: a region's data became unavailable or outdated, or is current again; node: a node's state changed; app: an app appeared in a region or left it; apps: ten or more apps appeared or left within a second; spill: the edges of a region began or ceased to send an app's traffic to other regions"`
 	Region string `json:"region" doc:"empty if the change concerns no region, or several"`
 	Name   string `json:"name" doc:"the app, node or router; if 'what' is alarm or apps, the first place affected; for an action, the process that carried it out"`
-	Text   string `json:"text" doc:"what happened, in words; if 'what' is app, the name of the region completes the sentence"`
+	Text   string `json:"text" doc:"what happened, in words; if 'what' is app or spill, the name of the region completes the sentence"`
 	Good   bool   `json:"good" doc:"false if the change is a problem; for an alarm, true means that it cleared"`
 
 	SinceMS int64 `json:"since_unix_ms,omitempty" doc:"for an alarm, when it began; for a router, its last sign of life before this start (absent on the first start)"`
@@ -35,12 +35,14 @@ type Change struct {
 }
 
 // Whats returns the values of Change.What.
-func Whats() []string { return []string{"app", "apps", "region", "node", "alarm", "action", "router"} }
+func Whats() []string {
+	return []string{"app", "apps", "region", "node", "alarm", "action", "router", "spill"}
+}
 
 // String returns the change as a sentence.
 func (c Change) String() string {
 	switch c.What {
-	case "app":
+	case "app", "spill":
 		return "app " + c.Name + " " + c.Text + " " + c.Region
 	case "region":
 		return "region " + c.Region + " " + c.Text

@@ -21,6 +21,7 @@
 //	region     a region stops being covered, or is covered again
 //	node       the state of a node changes
 //	app, apps  an app appears in a region or leaves it; apps if ten or more do within a second
+//	spill      the edges of a region begin or cease to send an app's traffic to other regions
 //
 // An alarm that only follows from another one is not recorded. An alarm clears when the router finds it
 // neither as a root cause nor as an effect. It stays open while its region or process does not answer,
@@ -58,7 +59,7 @@
 //
 // # Size
 //
-// The budgets are 4 MiB for alarm and region, 2 MiB for action, 4 MiB for app and apps, 1 MiB for node,
+// The budgets are 4 MiB for alarm and region, 2 MiB for action, 4 MiB for app, apps and spill, 1 MiB for node,
 // and 256 KiB for router. A region has at most 256 open alarms in the history.
 //
 // # The file

@@ -2,6 +2,7 @@ package history
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -22,6 +23,9 @@ const (
 
 // encode returns the record's line.
 func (r record) encode() []byte {
+	if r.Change != nil && r.Change.What == "spill" {
+		r = record{Spill: r.Change, Number: r.Change.Number}
+	}
 	line, _ := json.Marshal(r) // cannot fail: it has only strings and finite numbers
 	return append(line, '\n')
 }
@@ -55,7 +59,9 @@ func decode(from io.Reader, s *state) (damage error) {
 			return err
 		}
 		var r record
-		if json.Unmarshal(line, &r) == nil && r.follows(s) {
+		err = json.Unmarshal(line, &r)
+		r.Change = cmp.Or(r.Change, r.Spill)
+		if err == nil && r.follows(s) {
 			s.apply(r, len(line))
 		} else if damage == nil {
 			damage = fmt.Errorf("line %d is damaged", n)

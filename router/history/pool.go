@@ -8,7 +8,7 @@ type class string
 
 // classes has the class of each value of Change.What. It is constant.
 var classes = map[string]class{
-	"alarm": "troubles", "region": "troubles", "action": "actions", "router": "starts", "node": "nodes", "app": "apps", "apps": "apps",
+	"alarm": "troubles", "region": "troubles", "action": "actions", "router": "starts", "node": "nodes", "app": "apps", "apps": "apps", "spill": "apps",
 }
 
 // budgets has the bytes that the lines of each class may take. It is constant.

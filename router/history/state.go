@@ -17,6 +17,7 @@ const Retention = 7 * 24 * time.Hour
 type record struct {
 	Header  *header    `json:"header,omitempty"`
 	Change  *Change    `json:"change,omitempty"`
+	Spill   *Change    `json:"spill,omitempty"` // in the file, in place of Change: release 0.4 refuses a change of this type
 	Point   *Point     `json:"point,omitempty"`
 	Opened  *openAlarm `json:"opened,omitempty"`
 	Closed  string     `json:"closed,omitempty"` // ID of an alarm

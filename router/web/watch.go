@@ -16,6 +16,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/fleet/poolview"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpapi"
 	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
@@ -216,8 +217,16 @@ func (h *handler) explain(ctx context.Context, r *http.Request, routable bool) (
 	if len(g.found) == 0 {
 		more["near"] = h.NearApps(app)
 	}
+	service := r.URL.Query().Get("service")
+	machines := g.machines(regions)
+	if edge := r.URL.Query().Get("edge"); edge != "" && !routable {
+		more["pool"], err = h.pool(ctx, poolview.Query{Edge: edge, Service: service, Tag: tag}, machines)
+		if err != nil {
+			return nil, err
+		}
+	}
 	c := Claims{Coverage: g.parts, Complete: g.complete}
-	chosen, idle := endpoint.Choose(g.machines(regions), endpoint.Place{Locality: h.locality}, r.URL.Query().Get("service"), tag)
+	chosen, idle := endpoint.Choose(machines, endpoint.Place{Locality: h.locality}, service, tag)
 	for _, m := range chosen {
 		key := [3]string{m.Region, m.GetWorker(), m.GetId()}
 		if routable {

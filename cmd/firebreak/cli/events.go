@@ -16,8 +16,8 @@ func eventsCommand(e *env) *cobra.Command {
 		Use:   "events",
 		Short: "Show recent events in the fleet, or follow new ones",
 		Long: `Show recent events, the newest last: alarms that were raised or cleared, actions
-of operators, apps that appeared in a region or left it, and state changes of
-regions and nodes. "!" marks problems.
+of operators, apps that appeared in a region or left it, traffic that spilled to
+other regions, and state changes of regions and nodes. "!" marks problems.
 
 Each router keeps its own history for a week, also across restarts. Without
 --since, the last 1,000 events are shown. A note on standard error says if the
@@ -67,6 +67,7 @@ what | the type of event:
  | node: the state of a node has changed
  | app: an app has appeared in a region or left it
  | apps: ten or more apps appeared or left within a second
+ | spill: the edges of a region send an app's traffic to other regions; if 'good' is true, that has ended
 apps | for the types "app" and "apps": the names of the apps, up to 1 MiB
 since_unix_ms | for an alarm: when it began. For a router: when it was last known to run, which it records every 30 s
 

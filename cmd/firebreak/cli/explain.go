@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -13,12 +14,13 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/fleet/poolview"
 	"github.com/firebreak-dev/firebreak/internal/ops/explain"
 	"github.com/firebreak-dev/firebreak/internal/ops/machine"
 )
 
 func explainCommand(e *env) *cobra.Command {
-	var service string
+	var q explain.Query
 	c := e.withTargetFlags(&cobra.Command{
 		Use:   "explain APP",
 		Short: "Explain which machines of an app get traffic, and why",
@@ -27,21 +29,25 @@ each region answered, whether each machine is routable or why not, how old this
 information is, and the next command for each problem. If the queried router
 holds back changes of the app from its proxies, the output lists them too.
 
-Machines are listed in the order in which a proxy near that router tries them
-for the service http, or for --service. APP+TAG explains the traffic for the
+--edge shows the pool of one edge: the share of each region and machine, and the
+reasons. Without it, machines are listed in the order in which an edge without a
+home tries them, near that router.
+
+The service is http, or that of --service. APP+TAG explains the traffic for the
 machines with a tag. Weights, tags, sources and the last result of each check
 are shown if machines have them.
 
 The exit codes are the same as for 'firebreak where'.`,
 		Annotations: jsonhelp.Section(explainJSON, coverageJSON, machineJSON, alarmJSON),
-		Example:     `  firebreak explain web`,
-		Args:        cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+		Example: `  firebreak explain web
+  firebreak explain web --edge edge-iad-1`,
+		Args: cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
-			app, tag := endpoint.SplitTag(args[0])
-			if err := checkAppArgument(app); err != nil {
+			q.App, q.Tag = endpoint.SplitTag(args[0])
+			if err := checkAppArgument(q.App); err != nil {
 				return err
 			}
-			a, err := explain.App(c.Context(), e.client, app, tag, service)
+			a, err := explain.App(c.Context(), e.client, q)
 			if err != nil {
 				return err
 			}
@@ -52,11 +58,15 @@ The exit codes are the same as for 'firebreak where'.`,
 			if len(a.Near) > 0 {
 				e.note("apps with similar names: %s", strings.Join(a.Near, ", "))
 			}
+			if a.EdgeWithHome != "" && len(a.Machines) > 0 && e.forPeople() {
+				e.note("each edge prefers its home region: add --edge %s to see the pool of that edge", a.EdgeWithHome)
+			}
 			return client.AnswerError(len(a.Machines) > 0, a.Complete)
 		},
 	}, aRouter)
-	c.Flags().StringVar(&service, "service", "",
+	c.Flags().StringVar(&q.Service, "service", "",
 		"the service whose traffic to explain, as `NAME` or NAME/udp (default http)")
+	c.Flags().StringVar(&q.Edge, "edge", "", "show the pool of the edge or Go proxy with this `NAME`")
 	return c
 }
 
@@ -91,6 +101,9 @@ func printExplanation(p *printer, a explain.Answer) error {
 	if err := p.table([]string{"REGION", "MACHINES", "ROUTABLE", "BECAUSE", "AS OF"}, regions); err != nil {
 		return err
 	}
+	if err := printPool(p, a.Pool); err != nil {
+		return err
+	}
 	if len(machines) > 0 {
 		fmt.Fprintln(p.out)
 		heading := []string{"MACHINE", "WORKER", "TRAFFIC", "DURATION"}
@@ -100,6 +113,18 @@ func printExplanation(p *printer, a explain.Answer) error {
 		printChecks(p, listed)
 	}
 	return printAttention(p, a.Attention)
+}
+
+func printPool(p *printer, pool *poolview.Pool) error {
+	if pool == nil || len(pool.Regions) == 0 {
+		return nil
+	}
+	var rows [][]string
+	for _, r := range pool.Regions {
+		rows = append(rows, []string{r.Region, poolview.Percent(r.Share), fmt.Sprintf("%d of %d", r.Healthy, r.Started), r.Because})
+	}
+	fmt.Fprintf(p.out, "\nThe pool of edge %s (home: %s):\n", pool.Edge, cmp.Or(pool.Home, "none"))
+	return p.table([]string{"REGION", "SHARE", "HEALTHY", "BECAUSE"}, rows)
 }
 
 const explainJSON = `
@@ -114,6 +139,10 @@ regions | one object for each region:
 machines | machines as described below, which also have:
   traffic | true if proxies list the machine for this service
   because, age_ms | why the machine does or does not get traffic, and for how long
+pool | with --edge:
+  edge, home, service |
+  regions | each with region, share (0 to 1), healthy, started and because
+  machines | each with region, worker, id, listed, share and because; a listed machine with share 0 is a backup
 attention | alarms, as described below
 changes | for an app without machines: its recent events, as in 'firebreak events'
 near | for an app without machines: apps with similar names

@@ -115,40 +115,51 @@ var trafficCases = []trafficCase{{
 // TestEveryInterfaceGivesTheSameMachines runs one table of cases against everything that says
 // where traffic goes. The fleet and the servers are real; no machine is dialed.
 func TestEveryInterfaceGivesTheSameMachines(t *testing.T) {
-	f := newTrafficFleet(t, trafficCases)
+	f := newTrafficFleet(t, "", trafficCases)
 	for _, c := range trafficCases {
 		t.Run(c.app, func(t *testing.T) {
-			check := func(name, got, want string) {
-				t.Helper()
-				if got != want {
-					t.Errorf("%s:\ngot  %s\nwant %s", name, got, want)
-				}
-			}
+			f.checkEdge(t, c)
+			check := checker(t)
 			inOrder := strings.ReplaceAll(c.want, "| ", "")
-			best, rest, _ := strings.Cut(c.want, " | ")
-			check("catalog", f.lookup(c), c.offered)
 			check("where of a router", f.where(t, f.routerHTTP, c, ""), c.offered)
 			check("where of a router, by service", f.where(t, f.routerHTTP, c, c.name()), inOrder)
 			if !slices.ContainsFunc(c.machines, func(m string) bool { return !strings.HasPrefix(m, "iad ") }) {
 				check("where of a region", f.where(t, f.regionHTTP, c, ""), c.offered)
 				check("where of a region, by service", f.where(t, f.regionHTTP, c, c.name()), inOrder)
 			}
-			check("explain", f.explain(t, c), inOrder)
-			check("template", f.render(t, c), strings.TrimSuffix(best+" | "+strings.ReplaceAll(rest, "| ", ""), " | "))
-			check("SRV", c.ranked(f.srv(t, c)), c.want)
-			check("A and AAAA", f.hosts(t, c.app), c.hosts)
-			if strings.HasSuffix(c.service, "/udp") {
-				return
-			}
-			check("Transport", c.ranked(f.attempts(t, c)), c.want)
-			check("resolver", f.resolve(t, c), inOrder)
-			check("xDS for gRPC", f.priorities(t, c, "gRPC Go"), c.want)
-			check("xDS for Envoy", f.priorities(t, c, "envoy"), c.want)
 		})
 	}
 	if got := f.hosts(t, "ams.two-regions") + ", " + strings.Join(f.srv(t, trafficCase{app: "ams.two-regions"}), " "); got != "10.0.0.1, 10.0.0.1:80 10.0.0.1:81" {
 		t.Errorf("a region's own name lacks a machine that another region repeats: %s", got)
 	}
+}
+
+func checker(t *testing.T) func(name, got, want string) {
+	return func(name, got, want string) {
+		t.Helper()
+		if got != want {
+			t.Errorf("%s:\ngot  %s\nwant %s", name, got, want)
+		}
+	}
+}
+
+// checkEdge runs a case against every interface of the edge, and against explain.
+func (f *trafficFleet) checkEdge(t *testing.T, c trafficCase) {
+	check := checker(t)
+	inOrder := strings.ReplaceAll(c.want, "| ", "")
+	best, rest, _ := strings.Cut(c.want, " | ")
+	check("catalog", f.lookup(c), c.offered)
+	check("explain", f.explain(t, c), inOrder)
+	check("template", f.render(t, c), strings.TrimSuffix(best+" | "+strings.ReplaceAll(rest, "| ", ""), " | "))
+	check("SRV", c.ranked(f.srv(t, c)), c.want)
+	check("A and AAAA", f.hosts(t, c.app), c.hosts)
+	if strings.HasSuffix(c.service, "/udp") {
+		return
+	}
+	check("Transport", c.ranked(f.attempts(t, c)), c.want)
+	check("resolver", f.resolve(t, c), inOrder)
+	check("xDS for gRPC", f.priorities(t, c, "gRPC Go"), c.want)
+	check("xDS for Envoy", f.priorities(t, c, "envoy"), c.want)
 }
 
 func (c trafficCase) name() string { return cmp.Or(c.service, "http") }

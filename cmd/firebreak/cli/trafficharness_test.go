@@ -46,7 +46,7 @@ type trafficFleet struct {
 }
 
 // newTrafficFleet publishes the machines of the cases, and waits until the catalog has them.
-func newTrafficFleet(t *testing.T, cases []trafficCase) *trafficFleet {
+func newTrafficFleet(t *testing.T, home string, cases []trafficCase) *trafficFleet {
 	f := &trafficFleet{fleet: newFleet(t)}
 	g, _ := f.Global("g1")
 	operator := f.as(identity.Operator)
@@ -81,7 +81,7 @@ func newTrafficFleet(t *testing.T, cases []trafficCase) *trafficFleet {
 	comesTo(t, func(o outcome) bool {
 		return ok(o) && strings.Count(o.out, `"near"`)+strings.Count(o.out, `"far"`) == 4
 	}, words("where ranks --json", f.flags...)...)
-	f.startEdge(r.Addresses().GRPC)
+	f.startEdge(r.Addresses().GRPC, home)
 	for _, c := range cases {
 		routertest.Eventually(t, len(c.machines), func() int {
 			view, _ := f.catalog.Get(t.Context(), c.app)
@@ -95,10 +95,10 @@ func newTrafficFleet(t *testing.T, cases []trafficCase) *trafficFleet {
 	return f
 }
 
-func (f *trafficFleet) startEdge(router string) {
+func (f *trafficFleet) startEdge(router, home string) {
 	t, files := f.t, f.Files(identity.ID{Fleet: "acme", Role: identity.Client, Name: "edge"})
 	var err error
-	if f.catalog, err = catalog.New(catalog.Config{Routers: []string{router}, Cert: files.Cert, Key: files.Key, CA: files.CA, Locality: "near"}); err != nil {
+	if f.catalog, err = catalog.New(catalog.Config{Routers: []string{router}, Cert: files.Cert, Key: files.Key, CA: files.CA, Locality: "near", Home: home}); err != nil {
 		t.Fatal(err)
 	}
 	f.Go(f.catalog.Run)
@@ -153,6 +153,9 @@ func (f *trafficFleet) where(t *testing.T, host string, c trafficCase, service s
 
 func (f *trafficFleet) explain(t *testing.T, c trafficCase) string {
 	ask := words("explain "+c.target(), f.flags...)
+	if f.catalog.Home() != "" {
+		ask = append(ask, "--edge", "edge")
+	}
 	if c.service != "" {
 		ask = append(ask, "--service", c.service)
 	}

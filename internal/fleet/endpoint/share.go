@@ -44,7 +44,13 @@ func (r *region) isHealthyHome() bool {
 // region gets no share, because it may be dead. divide reports whether any region has a share.
 func divide(regions []region) (shared bool) {
 	left := 1.0
-	for equals := range runs(regions, func(a, b region) bool { return level(a.first()) == level(b.first()) }) {
+	for len(regions) > 0 {
+		n := 1
+		for n < len(regions) && level(regions[n].first()) == level(regions[0].first()) {
+			n++
+		}
+		equals := regions[:n]
+		regions = regions[n:]
 		healthy := 0
 		passedOn := left
 		for _, r := range equals {
@@ -69,8 +75,8 @@ func divide(regions []region) (shared bool) {
 }
 
 // runs yields the longest parts of a list whose elements are all alike.
-func runs[T any](list []T, alike func(a, b T) bool) iter.Seq[[]T] {
-	return func(yield func([]T) bool) {
+func runs(list []Target, alike func(a, b Target) bool) iter.Seq[[]Target] {
+	return func(yield func([]Target) bool) {
 		for len(list) > 0 {
 			n := 1
 			for n < len(list) && alike(list[0], list[n]) {

@@ -19,6 +19,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/poolview"
 	"github.com/firebreak-dev/firebreak/internal/ops/canary"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/history"
@@ -40,6 +41,9 @@ type Answer struct {
 	Attention []alarm.Alarm    `json:"attention"` // problems that keep traffic away, each with the next command
 	Coverage  coverage.Entries `json:"coverage"`
 	Complete  bool             `json:"complete"`
+
+	Pool         *poolview.Pool `json:"pool,omitempty"` // of the edge in the query
+	EdgeWithHome string         `json:"-"`              // if the query names no edge: one whose pool may differ from this answer
 
 	// Set only if no machine of the app is known.
 	Changes []history.Change `json:"changes,omitempty"` // recent changes of the app, the newest first
@@ -72,7 +76,7 @@ func (a *Answer) isUnknown() bool { return len(a.Machines) == 0 && len(a.silentR
 func (a *Answer) trafficSummary() string {
 	routable, failing := 0, false
 	for _, m := range a.Machines {
-		if m.Traffic && m.Routable {
+		if m.Traffic && m.Routable && !m.backup {
 			routable++
 		}
 		failing = failing || m.Traffic && !m.Routable
@@ -81,22 +85,45 @@ func (a *Answer) trafficSummary() string {
 	if a.Tag != "" {
 		text += fmt.Sprintf(" for the tag %q", a.Tag)
 	}
+	if a.Pool != nil {
+		text += " from edge " + a.Pool.Edge
+	}
 	if routable == 0 && failing {
 		text += "; no healthy machine is available, so edges try those whose checks fail"
 	}
 	return text
 }
 
-// App explains the traffic of one service of an app, as the first router to answer sees it. An
-// empty service means http, and an empty tag all machines.
-func App(ctx context.Context, c *client.Client, app, tag, service string) (a Answer, err error) {
+// Query names the traffic to explain.
+type Query struct {
+	App     string
+	Tag     string // empty means all machines
+	Service string // empty means http
+	Edge    string // empty means an edge without a home, near the router
+}
+
+// path returns the part of the router's API that answers the query.
+func (q Query) path() string {
+	if q.Edge == "" {
+		return "apps/" + url.PathEscape(q.App)
+	}
+	name := q.App
+	if q.Tag != "" {
+		name += "+" + q.Tag
+	}
+	return "apps/" + url.PathEscape(name) + "?" + url.Values{"edge": {q.Edge}, "service": {q.Service}}.Encode()
+}
+
+// App explains the traffic of one service of an app, as the first router to answer sees it.
+func App(ctx context.Context, c *client.Client, q Query) (a Answer, err error) {
+	app := q.App
 	err = c.AskRouter(ctx, func(ctx context.Context, conn *client.Conn) error {
-		v, err := fetch(ctx, conn, app)
+		v, err := fetch(ctx, conn, q)
 		if err != nil {
 			return err
 		}
-		a = Answer{App: app, Tag: tag, Router: conn.At.Name}
-		if err := a.explain(v, service); err != nil {
+		a = Answer{App: app, Tag: q.Tag, Router: conn.At.Name}
+		if err := a.explain(v, q.Service); err != nil {
 			return fmt.Errorf("%v: %w", conn.At, err)
 		}
 		if !a.isUnknown() {
@@ -121,6 +148,7 @@ type view struct {
 		Coverage       coverage.Entries
 		Complete       bool
 		Near           []string
+		Pool           *poolview.Pool
 	}
 	fleet overview.Fleet
 	holds []canary.Hold
@@ -134,10 +162,10 @@ type appRegion struct {
 }
 
 // fetch makes three requests to a router at once. The first error ends the others.
-func fetch(ctx context.Context, conn *client.Conn, app string) (*view, error) {
+func fetch(ctx context.Context, conn *client.Conn, q Query) (*view, error) {
 	var v view
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return conn.Get(ctx, "apps/"+url.PathEscape(app), &v.app) })
+	group.Go(func() error { return conn.Get(ctx, q.path(), &v.app) })
 	group.Go(func() error { return conn.Get(ctx, "fleet", &v.fleet) })
 	group.Go(func() error {
 		reply, err := conn.Router().ListCanaries(ctx, &routerpb.ListCanariesRequest{})
@@ -152,6 +180,9 @@ func fetch(ctx context.Context, conn *client.Conn, app string) (*view, error) {
 	}
 	if len(v.app.Coverage) == 0 {
 		return nil, client.ErrNoRegions
+	}
+	if q.Edge != "" && v.app.Pool == nil {
+		return nil, fmt.Errorf("%v runs an older release that cannot explain the pool of an edge: upgrade it", conn.At)
 	}
 	return &v, nil
 }
@@ -177,6 +208,11 @@ func (a *Answer) explain(v *view, service string) error {
 	a.chooseMachines(v.app.Locality, service)
 	a.explainRegions(reports, v.fleet)
 	a.findAttention(v.fleet, v.holds)
+	if v.app.Pool != nil {
+		a.applyPool(v.app.Pool)
+	} else if i := slices.IndexFunc(v.fleet.Edges, func(e overview.Edge) bool { return e.Home != "" }); i >= 0 {
+		a.EdgeWithHome = v.fleet.Edges[i].Name
+	}
 	return nil
 }
 

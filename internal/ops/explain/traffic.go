@@ -13,6 +13,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/fleet/poolview"
 	"github.com/firebreak-dev/firebreak/internal/ops/machine"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/overview"
@@ -27,6 +28,7 @@ type Machine struct {
 
 	listed       endpoint.Machine
 	lacksService bool // the machine is routable, but lacks the service
+	backup       bool // the edge of the query lists it only as a backup
 	meantIdle    bool // it gets no traffic because it has weight 0, or lacks the tag
 }
 
@@ -126,6 +128,27 @@ func (a *Answer) chooseMachines(locality, service string) {
 		default:
 			socket := cmp.Or(sockets(m.listed, selector)...)
 			m.Because, m.AgeMS = fmt.Sprintf("machine %s also uses %s, and takes precedence", owners[socket], socket), 0
+		}
+	}
+	slices.SortStableFunc(a.Machines, func(x, y Machine) int { return place(x) - place(y) })
+}
+
+// applyPool replaces the traffic and the order of the machines by those at one edge.
+func (a *Answer) applyPool(pool *poolview.Pool) {
+	a.Pool = pool
+	places := map[[3]string]int{} // from 1
+	for i, m := range pool.Machines {
+		places[[3]string{m.Region, m.Worker, m.ID}] = i + 1
+	}
+	place := func(m Machine) int {
+		return cmp.Or(places[[3]string{m.Region, m.Worker, m.ID}], len(pool.Machines)+1)
+	}
+	for i := range a.Machines {
+		if m := &a.Machines[i]; place(*m) <= len(pool.Machines) {
+			atEdge := pool.Machines[place(*m)-1]
+			m.Traffic = atEdge.Listed
+			m.Because = atEdge.Because
+			m.backup = atEdge.Listed && atEdge.Share == 0
 		}
 	}
 	slices.SortStableFunc(a.Machines, func(x, y Machine) int { return place(x) - place(y) })

@@ -188,7 +188,7 @@ func (r *reader) emit(c history.Change) error {
 	if i := slices.Index(c.Apps, r.App); i >= 0 {
 		c = c.Each()[i]
 	}
-	if r.App != "" && (c.What != "app" || c.Name != r.App) || r.Region != "" && !concerns(c, r.Region) {
+	if r.App != "" && (c.What != "app" && c.What != "spill" || c.Name != r.App) || r.Region != "" && !concerns(c, r.Region) {
 		return nil
 	}
 	if r.Brief && r.alarms.cover(c) {

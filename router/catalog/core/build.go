@@ -82,7 +82,6 @@ func (c *Core) choose(name string, a *app, claims int) choice {
 	c.work += claims
 	out := choice{claims: claims, regionsVersion: c.regionsVersion}
 	candidates, addresses := slices.Grow([]Endpoint(nil), claims), make([]string, 0, claims)
-	runsAtHome := false
 	for _, region := range slices.Sorted(maps.Keys(a.parts)) {
 		p := a.parts[region]
 		p.claims, p.isChosen, p.wasSilent = shrink(p.claims), true, p.isSilent()
@@ -90,20 +89,17 @@ func (c *Core) choose(name string, a *app, claims int) choice {
 			continue
 		}
 		common := Endpoint{App: name, Region: region, Locality: c.localities[region], Suspect: c.drained[region], Silent: p.wasSilent}
-		before := len(candidates)
 		var idle uint32
 		candidates, idle = p.endpoints(candidates, common, &addresses)
 		out.idle += idle
-		runsAtHome = runsAtHome || region == c.Place.Home && (idle > 0 || len(candidates) > before)
 	}
 	started := len(candidates)
 	candidates = shrink(c.place().Arrange(candidates))
 	out.endpoints, out.unhealthy = endpoint.Offered(candidates)
 	out.idle += uint32(started - len(out.endpoints))
-	if runsAtHome {
+	a.ranAtHome = a.ranAtHome || len(endpoint.HomeOf(candidates)) > 0
+	if a.ranAtHome {
 		c.setSpill(name, endpoint.Abroad(out.endpoints))
-	} else {
-		c.setSpill(name, 0)
 	}
 	if len(out.endpoints) < len(candidates) || len(candidates) > 0 && &out.endpoints[0] != &candidates[0] {
 		out.candidates = candidates

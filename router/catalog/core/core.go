@@ -74,6 +74,7 @@ type app struct {
 	announced         bool     // the router sent AppSynced on this stream
 	everAnnounced     bool     // the router sent AppSynced on any stream
 	wasCovered        bool     // see App.WasCovered
+	ranAtHome         bool     // it has had a started machine in the home, so traffic abroad is a spill
 	announcedComplete bool     // Complete of the last AppSynced
 	regions           []string // regions in the last AppSynced
 	chosen            choice

@@ -8,7 +8,7 @@ import (
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-// setSpill stores which percentage of an app's traffic leaves a home that has machines of the app.
+// setSpill stores which percentage of an app's traffic leaves the home.
 func (c *Core) setSpill(name string, percent int) {
 	if c.spills[name] == percent {
 		return

@@ -269,6 +269,7 @@ func TestEveryPageShowsWhatIsTrue(t *testing.T) {
 
 	pages := []struct{ path, text string }{
 		{"/app/web", "14 machines in 2 regions. All of them can take traffic."},
+		{"/app/web?edge=edge-iad-1", "home, and at least half of its machines are healthy"},
 		{"/app/hell", wild[0]},
 		{"/app/wbe", "Similar names: web."},
 		{"/apps", "worker"},

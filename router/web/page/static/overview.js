@@ -73,6 +73,7 @@ const roleOf = c => fleet.nodes.get('')?.find(n => n.name === c.name)?.role;
 
 const subjects = {
   app: c => ['App ', appLink(c.name), ' ', c.text, ' ', regionLink(c.region)],
+  spill: c => subjects.app(c),
   apps: c => h('details', {}, h('summary', {}, name(c.text)), c.apps.map((a, i) => [i > 0 && ', ', appLink(a)])),
   region: c => ['Region ', regionLink(c.region), ' ', c.text],
   node: c => [c.region || roleOf(c) ? nodeLink(c.region, c.name, roleOf(c)) : name(c.name), ' ', c.text],

@@ -1,0 +1,69 @@
+package poolview
+
+import "github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+
+// regionReason says why a region has its share. m is one of its machines.
+func (q Query) regionReason(r Region, m endpoint.Machine) string {
+	home := r.Region == q.Place.Home
+	switch {
+	case r.Healthy == 0 && r.Share > 0:
+		return "last resort: no region that answers has a healthy machine"
+	case m.Drained:
+		return "it is being drained"
+	case r.Healthy == 0:
+		return "it has no healthy machine"
+	case q.Place.Home == "":
+		return "the edge has no home, so the best machines of all regions share its traffic"
+	case home && 2*r.Healthy < r.Started:
+		return "home, but fewer than half of its machines are healthy"
+	case home && m.Silent:
+		return "home; it does not answer, and keeps its traffic"
+	case home:
+		return "home, and at least half of its machines are healthy"
+	case m.Silent:
+		return "it does not answer, so it comes last"
+	case r.Share > 0:
+		return "it takes traffic that the home cannot serve"
+	case r.listed:
+		return "it is the next region, so it is the backup"
+	}
+	return "it is not needed"
+}
+
+// machineReason says what a machine gets, and why it gets no traffic.
+func (q Query) machineReason(m endpoint.Machine, listed bool, r Region) string {
+	e, _ := m.Endpoint()
+	switch {
+	case m.Share > 0 && e.Failing:
+		return Percent(m.Share) + ", as a last resort: its health checks fail"
+	case m.Share > 0:
+		return Percent(m.Share)
+	case listed:
+		return "backup: " + flaw(m, "other regions come first")
+	case q.whyBarred(m) != "":
+		return "none: " + q.whyBarred(m)
+	case !r.listed && !e.Failing:
+		return "none: its region is not needed"
+	}
+	return "none: " + flaw(m, "another machine has its address and port")
+}
+
+// flaw returns the worst condition of a machine, or otherwise if it has none.
+func flaw(m endpoint.Machine, otherwise string) string {
+	e, _ := m.Endpoint()
+	switch {
+	case e.Failing:
+		return "its health checks fail"
+	case m.Drained:
+		return "its region is being drained"
+	case m.GetDraining():
+		return "its worker is being drained"
+	case e.Restarting:
+		return "its node is restarting"
+	case e.Suspect:
+		return "its node does not answer"
+	case e.Warning:
+		return "its health checks give a warning"
+	}
+	return otherwise
+}
