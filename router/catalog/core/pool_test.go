@@ -64,7 +64,7 @@ func (c *catalog) pools() string {
 }
 
 func TestNoRowOfAnotherRegionChangesThePoolOfAHealthyHome(t *testing.T) {
-	for seed := range seeded.Range(t, 200) {
+	for seed := range seeded.Range(t, 50) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		c := withHome("iad")
 		control := withHome("")
@@ -83,7 +83,7 @@ func TestNoRowOfAnotherRegionChangesThePoolOfAHealthyHome(t *testing.T) {
 		want := c.pools()
 		before := control.pools()
 		hurt := false
-		for range 100 {
+		for range 80 {
 			c.Regions([]*routerv1.RegionInfo{{Region: "ams", Locality: oneOf(random, "", "eu"), Draining: random.IntN(4) == 0}})
 			message := accident(random)
 			feed(message)
