@@ -1,30 +1,24 @@
 package catalog
 
 import (
-	"errors"
 	"fmt"
 	"net"
 	"os"
 	"slices"
 	"strings"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/fleet/home"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 )
 
 func (c Config) validateHome() error {
-	if c.Home == "" && c.Failover != nil {
-		return errors.New("the field Failover needs the field Home")
+	if err := home.Check(c.Home); err != nil {
+		return fmt.Errorf("field Home: %w", err)
 	}
-	if c.Home == "" {
-		return nil
-	}
-	for _, region := range append([]string{c.Home}, c.Failover...) {
-		if err := fleet.Region(region).Check(); err != nil {
-			return fmt.Errorf("field Home or Failover: %w", err)
-		}
+	if err := home.CheckFailover(c.Home, c.Failover); err != nil {
+		return fmt.Errorf("field Failover: %w", err)
 	}
 	return nil
 }
