@@ -140,13 +140,15 @@ func manual(t *testing.T) map[string]string {
 	return pages
 }
 
+// A page's generated tables follow a comment that names their generator. They do not count.
 func TestManualStaysShort(t *testing.T) {
 	words := 0
 	for _, text := range manual(t) {
-		words += len(strings.Fields(text))
+		written, _, _ := strings.Cut(text, "\n<!-- ")
+		words += len(strings.Fields(written))
 	}
-	if words > 35000 {
-		t.Errorf("the manual has %d words, want at most 35,000: move details to --help or to package comments", words)
+	if words > 32000 {
+		t.Errorf("the manual has %d words, want at most 32,000: move details to --help or to package comments", words)
 	}
 }
 
