@@ -100,6 +100,7 @@ type Node struct {
 // Edge is one edge, or one catalog inside a proxy.
 type Edge struct {
 	Name            string `json:"name"`
+	Home            string `json:"home"`         // its region; empty if it has none, or has not reported one
 	State           string `json:"state"`        // alive, or unreachable if it follows no router
 	StateAgeMS      int64  `json:"state_age_ms"` // time since it was last seen; zero if it is alive
 	ShortLived      bool   `json:"short_lived"`  // it leaves the roster by itself

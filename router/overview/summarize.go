@@ -88,7 +88,7 @@ func edgeOf(p health.Process, reason string) Edge {
 	return Edge{
 		Name: p.Name, State: stateOf(p.Process), StateAgeMS: p.Quiet.Milliseconds(), ShortLived: p.ShortLived, Ready: p.Answers && p.Report.Ready,
 		Reason: reason, Router: p.Router, MapAgeMS: report.GetMapAgeMs() + p.Quiet.Milliseconds(), Version: p.Report.Version,
-		CertificateEnds: p.CertificateEnds, Joined: p.Joined, Metrics: p.Address, Report: report,
+		CertificateEnds: p.CertificateEnds, Joined: p.Joined, Metrics: p.Address, Report: report, Home: report.GetPlace().GetHome(),
 	}
 }
 

@@ -1,5 +1,5 @@
 // Edges: a few on the overview, and all of them in a view of their own.
-import {count, edgeLink, expiry, h, inOrder, name, plural, span, state, table} from './dom.js';
+import {count, edgeLink, expiry, h, inOrder, name, plural, regionLink, span, state, table} from './dom.js';
 import {fleet, placeLink, watchFleet} from './fleet.js';
 import {alarmsAt} from './alarms.js';
 
@@ -60,8 +60,8 @@ export function edges(place) {
         h('p', {class: 'quiet'}, spread())),
       alarmsAt(where => names.has(where)),
       found.length === 0 ? h('p', {}, text ? 'No edge matches.' : 'No edge is connected to a router.')
-        : table('Edges', [...heads, 'Certificate expires', 'Lifetime'], found.slice(0, most).map(e => ({key: e.name,
-          cells: [...cells(e), expiry(e.certificate_ends_unix_ms), e.short_lived ? 'short-lived' : 'permanent']})), {class: 'scroll edges'}),
+        : table('Edges', [...heads, 'Home', 'Certificate expires', 'Lifetime'], found.slice(0, most).map(e => ({key: e.name,
+          cells: [...cells(e), e.home ? regionLink(e.home) : 'none', expiry(e.certificate_ends_unix_ms), e.short_lived ? 'short-lived' : 'permanent']})), {class: 'scroll edges'}),
       found.length > most && h('p', {}, h('button', {type: 'button', onclick: () => { most = Infinity; again(); }}, `Show ${plural(found.length - most, 'more edge')}`)));
   });
 }
