@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -138,11 +139,13 @@ func (c *Client) session(ctx context.Context, addr string, takeCore func()) (err
 	router := routerv1.NewRouterServiceClient(conn)
 	streamCtx, endStream := context.WithCancel(context.WithoutCancel(ctx)) // it outlives ctx for the goodbye
 	defer endStream()
-	opened := context.AfterFunc(ctx, endStream)
+	opening, cancel := c.limitOpening(ctx)
+	defer cancel()
+	opened := context.AfterFunc(opening, endStream)
 	stream, err := router.Watch(streamCtx)
 	opened()
 	if err != nil {
-		return fmt.Errorf("watch: %w", err)
+		return fmt.Errorf("watch: %w", cmp.Or(opening.Err(), err))
 	}
 	if p, ok := peer.FromContext(stream.Context()); ok && c.cfg.Guard != nil {
 		var distrusted atomic.Bool
@@ -170,7 +173,7 @@ func (c *Client) session(ctx context.Context, addr string, takeCore func()) (err
 	g.Go(func() error { return receive(ctx, stream, messages) })
 	requests := make(chan []*routerv1.WatchRequest)
 	g.Go(func() error { return send(ctx, stream, requests, stopping) })
-	g.Go(func() error { return listRegions(ctx, router, regions, c.home.relist) })
+	g.Go(func() error { return c.listRegions(ctx, router, regions) })
 	probe := newProber()
 	g.Go(func() error { return probe.run(ctx, conn) })
 	takeCore()
@@ -198,8 +201,8 @@ func receive(ctx context.Context, stream watchStream, messages chan<- *routerv1.
 
 // listRegions regularly asks for the locality of each region, and whether it is being drained.
 // Routers of release 0.4 and older do not send that on the stream. The answer also names the home's gateways.
-func listRegions(ctx context.Context, router routerv1.RouterServiceClient, out chan<- []*routerv1.RegionInfo, again <-chan struct{}) error {
-	for {
+func (c *Client) listRegions(ctx context.Context, router routerv1.RouterServiceClient, out chan<- []*routerv1.RegionInfo) error {
+	for soon := 250 * time.Millisecond; ; soon = min(2*soon, listEvery) {
 		call, cancel := context.WithTimeout(ctx, listTime)
 		resp, err := router.ListRegions(call, &routerv1.ListRegionsRequest{})
 		cancel()
@@ -210,9 +213,13 @@ func listRegions(ctx context.Context, router routerv1.RouterServiceClient, out c
 				return ctx.Err()
 			}
 		}
+		pause := listEvery
+		if c.cfg.Home != "" && !c.learnHome(resp.GetRegions()) {
+			pause = soon
+		}
 		select {
-		case <-time.After(listEvery - rand.N(listEvery/2)): // proxies that connected together do not ask together
-		case <-again:
+		case <-time.After(pause - rand.N(pause/2)): // proxies that connected together do not ask together
+		case <-c.home.relist:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -260,7 +267,6 @@ func (c *Client) drive(ctx context.Context, requests chan<- []*routerv1.WatchReq
 			if !r.sendsList { // the answer may be older than the stream
 				c.core.Regions(list)
 			}
-			c.learnHome(list)
 		case e := <-c.home.events:
 			c.stepNode(e)
 		case <-c.ticks():

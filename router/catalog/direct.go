@@ -46,13 +46,25 @@ func (c *Client) openHome(nodes *tls.Config) {
 	}
 }
 
-// learnHome takes the addresses of the home's gateways from a router's list of regions.
-func (c *Client) learnHome(list []*routerv1.RegionInfo) {
+// limitOpening limits the time in which a router must accept a stream. With a home, the next router
+// must have its turn before the catalog is settled.
+func (c *Client) limitOpening(ctx context.Context) (context.Context, context.CancelFunc) {
+	if c.cfg.Home == "" {
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeout(ctx, pingTimeout)
+}
+
+// learnHome takes the addresses of the home's gateways from a router's list of regions, and reports
+// whether it has any.
+func (c *Client) learnHome(list []*routerv1.RegionInfo) bool {
 	for _, r := range list {
-		if c.home.watcher != nil && r.GetRegion() == c.cfg.Home {
+		if r.GetRegion() == c.cfg.Home {
 			c.home.watcher.Book.FromRouter(r.GetGateways())
+			return len(r.GetGateways()) > 0
 		}
 	}
+	return false
 }
 
 // ticks returns the channel of the core's ticks, or nil while it needs none.

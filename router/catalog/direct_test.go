@@ -77,14 +77,9 @@ func awaitSaved(t *testing.T, cfg catalog.Config, file, text string) {
 	})
 }
 
-func TestAHomedCatalogNeedsNothingOutsideItsRegion(t *testing.T) {
-	t.Parallel()
-	f := fleettest.New(t)
-	global, _ := f.Global("g1")
-	w1 := f.Node("iad", "w1", func(c *region.Config) { c.Globals = []string{global.GRPC} })
-	runOnly(t, w1, "web", "1")
-	router, _ := f.Router("r1", global.GRPC)
-	relay, err := link.OpenRelay(t.Context(), router, 0)
+func relayTo(t *testing.T, f *fleettest.Fleet, address string) *link.Relay {
+	t.Helper()
+	relay, err := link.OpenRelay(t.Context(), address, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,6 +87,40 @@ func TestAHomedCatalogNeedsNothingOutsideItsRegion(t *testing.T) {
 		relay.Run(ctx)
 		return nil
 	})
+	return relay
+}
+
+func TestAHomedCatalogPassesARouterThatCannotReachItsHome(t *testing.T) {
+	t.Parallel()
+	f := fleettest.New(t)
+	global, _ := f.Global("g1")
+	listen := fleettest.Nowhere(t)
+	w1 := f.Node("iad", "w1", func(c *region.Config) {
+		c.GRPC = listen
+		c.Globals = []string{global.GRPC}
+		c.GRPCAdvertise = fleettest.Nowhere(t)
+	})
+	runOnly(t, w1, "web", "1")
+	router, _ := f.Router("r1", global.GRPC)
+	cfg := homedConfig(t, f, router)
+	cfg.HomeNodes = []string{listen}
+	c, _ := runHomed(t, cfg)
+	awaitSaved(t, cfg, home.File, `"from_router":["`)
+	runOnly(t, w1, "web", "2")
+	awaitMachines(t, c, "web/2")
+	if view, _ := c.Lookup("web"); view.Complete {
+		t.Errorf("%+v", view)
+	}
+}
+
+func TestAHomedCatalogNeedsNothingOutsideItsRegion(t *testing.T) {
+	t.Parallel()
+	f := fleettest.New(t)
+	global, _ := f.Global("g1")
+	w1 := f.Node("iad", "w1", func(c *region.Config) { c.Globals = []string{global.GRPC} })
+	runOnly(t, w1, "web", "1")
+	router, _ := f.Router("r1", global.GRPC)
+	relay := relayTo(t, f, router)
 	cfg := homedConfig(t, f, relay.Addr())
 	c, stop := runHomed(t, cfg)
 	awaitMachines(t, c, "web/1")

@@ -52,7 +52,8 @@ type routerLink struct {
 	quiet       int       // ticks without a sign of life, while one was expected
 	wasLost     bool      // an attempt to connect, or a stream, has ended
 	gone        bool
-	listsHome   bool // its directory has a current list of the home's apps
+	directory   sight                   // whether its directory has a current list of the home's apps
+	homeState   clusterv1.CoverageState // of the home in that directory
 }
 
 // sight is what the router has said on this stream about an app in the home.
@@ -186,6 +187,20 @@ func sightOf(status *routerv1.RegionStatus, firstList bool) sight {
 	return sees // also if it refuses the app, or has fenced the region: an operator decides that
 }
 
+func (c *Core) directorySight() sight {
+	switch {
+	case c.home.router.heardAt.IsZero():
+		return untold
+	case !c.listOutdatedSince.IsZero():
+		return blind
+	case len(c.otherStates) == 0:
+		return untold
+	case c.otherStates[c.Place.Home] == clusterv1.CoverageState_COVERAGE_STATE_PRUNED:
+		return sees
+	}
+	return blind
+}
+
 // compareAll makes every app due.
 func (c *Core) compareAll() {
 	for name := range c.home.apps { // in any order
@@ -204,9 +219,9 @@ func (c *Core) mergeHome() {
 		return
 	}
 	h := &c.home
-	lists := !h.router.heardAt.IsZero() && covered(c.otherStates[c.Place.Home]) && c.listOutdatedSince.IsZero()
-	if lists != h.router.listsHome {
-		h.router.listsHome = lists
+	if seen := c.directorySight(); seen != h.router.directory || c.otherStates[c.Place.Home] != h.router.homeState {
+		h.router.homeState = c.otherStates[c.Place.Home]
+		h.router.directory = seen
 		c.compareAll()
 	}
 	if len(h.due) > 0 {

@@ -225,8 +225,11 @@ func TestADirectChangeIsSavedOnlyAfterACheck(t *testing.T) {
 
 func TestANewAppPassesARouterWithoutGlobalNodes(t *testing.T) {
 	h := coldHomed(t)
-	h.connect()
+	h.answers = true
 	h.watchNode(true, "1")
+	h.pass(3 * time.Second)
+	h.want("") // the router has not described its directory yet
+	h.connect()
 	h.pass(15 * time.Second)
 	h.want("")
 	h.router(&routerv1.WatchResponse{Event: &routerv1.WatchResponse_List{List: &routerv1.ListStatus{}}})

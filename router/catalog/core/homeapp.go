@@ -93,12 +93,12 @@ func (c *Core) sightOf(name string) sight {
 		return untold
 	case a != nil && a.sight != untold:
 		return a.sight
+	case c.otherStates[c.Place.Home] == clusterv1.CoverageState_COVERAGE_STATE_LIVE: // the home has never reported
+		return blind
 	case c.homePart(name) != nil: // its list is on the way
 		return untold
-	case h.router.listsHome:
-		return sees
 	}
-	return blind
+	return h.router.directory
 }
 
 // updateDirect decides whether an app follows the node.

@@ -85,7 +85,8 @@ func (c *Core) advanceStart() {
 	if s.settled || !s.overdue {
 		return
 	}
-	if !h.router.listsHome && (!s.answered || !h.node.ready) || !c.lacksRouter() && !c.routerHasAnswered() {
+	homeCovered := h.router.directory == sees || s.answered && h.node.ready
+	if !homeCovered || !c.lacksRouter() && !c.routerHasAnswered() {
 		return
 	}
 	s.settled = true
