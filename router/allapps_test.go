@@ -42,6 +42,49 @@ func awaitApps(t *testing.T, c *catalog.Client, want string) {
 	})
 }
 
+func TestARegionCountsFromItsFirstReport(t *testing.T) {
+	w := newWorld(t, "iad")
+	w.global.change(func() { w.global.unused = "bso" })
+	w.runs("iad", "web", 1)
+	api, r, _ := w.router(t.TempDir(), w.global.addr)
+	c, _ := w.catalog(catalog.Config{Routers: []string{r.Addresses().GRPC}, AllApps: true})
+	c.Watch("none")
+	eventually(t, "complete answers", func() bool {
+		all, _ := c.Lookup(catalog.AllApps)
+		none, _ := c.Lookup("none")
+		return all.Covered && none.Complete && lookup(t, api, "none").GetComplete()
+	})
+}
+
+func TestARegionThatIsListedAgainKeepsItsMachinesUntilItReports(t *testing.T) {
+	w := newWorld(t, "iad", "ams")
+	w.runs("iad", "web", 1)
+	w.runs("ams", "web", 1)
+	_, r, _ := w.router(t.TempDir(), w.global.addr)
+	cfg := catalog.Config{Routers: []string{r.Addresses().GRPC}, AllApps: true, Dir: t.TempDir()}
+	c, stop := w.catalog(cfg)
+	eventually(t, "both machines", func() bool {
+		web, _ := c.Lookup("web")
+		return web.Complete && len(web.Endpoints) == 2
+	})
+	stop()
+
+	w = newWorld(t, "iad")
+	w.global.change(func() { w.global.unused = "ams" })
+	w.runs("iad", "web", 1)
+	api, r, _ := w.router(t.TempDir(), w.global.addr)
+	ready(t, api, 1)
+	cfg.Routers = []string{r.Addresses().GRPC}
+	c, _ = w.catalog(cfg)
+	eventually(t, "a complete list", func() bool {
+		all, _ := c.Lookup(catalog.AllApps)
+		return all.Covered
+	})
+	if web, _ := c.Lookup("web"); web.Complete || len(web.Endpoints) != 2 {
+		t.Errorf("%+v", web)
+	}
+}
+
 func TestAWatchOfAllAppsFollowsThoseThatComeAndGo(t *testing.T) {
 	w := newWorld(t, "iad", "ams")
 	w.runs("iad", "web", 2)

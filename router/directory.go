@@ -71,6 +71,22 @@ func (c *directoryCopy) load(f directory.File) {
 // names returns the names of the regions, sorted.
 func (c *directoryCopy) names() []fleet.Region { return slices.Sorted(maps.Keys(*c.regions.Load())) }
 
+// counted returns the names of the regions that a complete answer must cover, sorted. A region
+// counts from its first report. If none has reported, all count, so that no answer is complete.
+func (c *directoryCopy) counted() []fleet.Region {
+	if names := slices.DeleteFunc(c.names(), func(name fleet.Region) bool { return !c.hasReported(name) }); len(names) > 0 {
+		return names
+	}
+	return c.names()
+}
+
+func (c *directoryCopy) hasReported(name fleet.Region) (reported bool) {
+	if h, ok := c.get(name); ok {
+		h.with(func(r *directory.Region) { reported = r.HasReported() })
+	}
+	return reported
+}
+
 func (c *directoryCopy) get(name fleet.Region) (*lockedRegion, bool) {
 	h, ok := (*c.regions.Load())[name]
 	return h, ok
@@ -229,9 +245,9 @@ func (c *directoryCopy) following() string {
 	return c.followed
 }
 
-// appStatuses returns every region's status for an app, sorted by region.
+// appStatuses returns every counted region's status for an app, sorted by region.
 func (c *directoryCopy) appStatuses(app fleet.App) []directory.AppStatus {
-	names := c.names()
+	names := c.counted()
 	out := make([]directory.AppStatus, 0, len(names))
 	for _, name := range names {
 		if s, ok := c.appStatus(name, app); ok {
@@ -333,7 +349,13 @@ func (d hubDirectory) Regions() []fleet.Region              { return d.copy.name
 func (d hubDirectory) Apps(region fleet.Region) []fleet.App { return d.copy.apps(region) }
 
 func (d hubDirectory) AppStatus(region fleet.Region, app fleet.App) (directory.AppStatus, bool) {
-	return d.copy.appStatus(region, app)
+	h, ok := d.copy.get(region)
+	if !ok {
+		return directory.AppStatus{}, false
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.region.WatchStatus(app, d.copy.now()), true
 }
 
 func (d hubDirectory) AppCount(region fleet.Region) int {

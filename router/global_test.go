@@ -23,6 +23,7 @@ type global struct {
 	mu        sync.Mutex
 	hidden    map[string]bool // regions that do not confirm
 	removed   string          // a region that an operator removed
+	unused    string          // a region that is listed, and has never reported
 	classes   map[[2]string]uint32
 	braked    map[string]bool            // apps whose withdrawal the brake holds
 	blank     bool                       // its disk was lost
@@ -59,6 +60,9 @@ func (g *global) entries() []*globalv1.DirectoryEntry {
 	}
 	rank := []byte(fmt.Sprintf("%020d", g.timestamp+1))
 	var out []*globalv1.DirectoryEntry
+	if g.unused != "" {
+		out = append(out, &globalv1.DirectoryEntry{Region: g.unused, Rank: rank, Generation: &globalv1.RegionGeneration{Region: g.unused, Generation: testGeneration}})
+	}
 	for _, name := range slices.Sorted(maps.Keys(g.world.regions)) {
 		removed := name == g.removed
 		out = append(out, &globalv1.DirectoryEntry{Region: name, Rank: rank, Generation: &globalv1.RegionGeneration{

@@ -120,7 +120,7 @@ func (s *service) planQuery(req *routerv1.QueryRequest) (plan.Plan, time.Duratio
 		}
 		return plan.ForRegions(wanted, known), 0, nil
 	}
-	return plan.ForRegions(names, known), ever, nil
+	return plan.ForRegions(s.directory.counted(), known), ever, nil
 }
 
 func withQueryTime(ctx context.Context, ms int64) (context.Context, context.CancelFunc) {

@@ -39,7 +39,7 @@ const maxListed = 10_000
 
 // Machine implements [web.Router]. It asks every region.
 func (v webRouter) Machine(ctx context.Context, id string) (web.Claims, error) {
-	out, err := v.machineClaims(ctx, v.directory.names(), func(ctx context.Context, api regionv1.RegionServiceClient) ([]*regionv1.Machine, error) {
+	out, err := v.machineClaims(ctx, v.directory.counted(), func(ctx context.Context, api regionv1.RegionServiceClient) ([]*regionv1.Machine, error) {
 		resp, err := api.GetMachine(ctx, &regionv1.GetMachineRequest{Id: id})
 		return resp.GetClaims(), err
 	})

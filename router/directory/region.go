@@ -93,6 +93,12 @@ func NewRegion(fleetName string, name fleet.Region, now instant.Instant) *Region
 // Name returns the region's name.
 func (r *Region) Name() fleet.Region { return r.name }
 
+// HasReported reports whether anything shows that the region has ever run. A token adds a region to
+// the list before its first host joins.
+func (r *Region) HasReported() bool {
+	return r.recordRank != "" || len(r.rows) > 0 || r.everConfirmed || r.generation.Number > 1
+}
+
 // BeginSnapshot must be called when the global node source starts a snapshot. If replace is
 // set, the snapshot replaces all rows, whatever their rank.
 func (r *Region) BeginSnapshot(source string, replace bool) {

@@ -12,19 +12,20 @@ import (
 
 // AppStatus says whether a region runs an app, according to this copy.
 type AppStatus struct {
-	Region   fleet.Region
-	Class    presence.Class // 0: the copy has no machine of the app there
-	Braked   bool           // the brake holds the app's withdrawal
-	Missing  bool           // the last snapshot lacked the app, and the region has not confirmed that it is gone
-	Draining bool           // the region is being drained
-	HomeOnly bool           // only proxies whose home is the region use its machines
-	Locality string
-	Part     coverage.Part
+	Region     fleet.Region
+	Class      presence.Class // 0: the copy has no machine of the app there
+	Braked     bool           // the brake holds the app's withdrawal
+	Missing    bool           // the last snapshot lacked the app, and the region has not confirmed that it is gone
+	Draining   bool           // the region is being drained
+	HomeOnly   bool           // only proxies whose home is the region use its machines
+	Unreported bool           // see Region.WatchStatus
+	Locality   string
+	Part       coverage.Part
 }
 
 // MayPrune reports whether the region provably does not run the app, so that it need not be
 // asked.
-func (s AppStatus) MayPrune() bool { return s.Part.State == coverage.Pruned }
+func (s AppStatus) MayPrune() bool { return s.Part.State == coverage.Pruned || s.Unreported }
 
 // AppStatus returns the region's status for app at the time now. The coverage is Live if a
 // fresh confirmation proves that the region runs the app, and Stale without one or if too
@@ -57,6 +58,18 @@ func (r *Region) AppStatus(app fleet.App, now instant.Instant) AppStatus {
 		s.Part.Detail = fmt.Sprintf("it reports generation %v, but the directory has generation %v (restoring a region changes its generation)", fenced.Generation, r.generation)
 	}
 	s.Part = s.Cover(s.Part)
+	return s
+}
+
+// WatchStatus is AppStatus for watches. A region that has never reported is covered. Its state is Live,
+// because Pruned would remove its machines at clients: after the loss of all global nodes, they may
+// know more than the directory.
+func (r *Region) WatchStatus(app fleet.App, now instant.Instant) AppStatus {
+	s := r.AppStatus(app, now)
+	if !r.HasReported() {
+		s.Unreported = true
+		s.Part = coverage.Part{Region: r.name, State: coverage.Live, AsOf: now.Time(), Detail: "it counts from its first report"}
+	}
 	return s
 }
 
