@@ -77,6 +77,9 @@ func (cfg Config) enrollFirst(ctx context.Context) (config.File, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := cfg.seedHome(ctx, f); err != nil {
+		return nil, err
+	}
 	return f, cfg.Layout.Write(plan.Role, text)
 }
 

@@ -6,7 +6,10 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/home"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
+	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
@@ -32,6 +35,28 @@ func (cfg Config) checkSameHome(f config.File) error {
 			"add home = %[1]q at the top of %s, and restart the process", want, path)
 	}
 	return nil
+}
+
+// seedHome saves the addresses of the home's gateways, so that an edge can start without a router.
+// If no global node knows them, the edge learns them from its first router.
+func (cfg Config) seedHome(ctx context.Context, f config.File) error {
+	if homeOf(f) == "" {
+		return nil
+	}
+	files := f.Shared().TLS.Files()
+	lists, _ := askAll(ctx, files, cfg.Token.Globals, func(ctx context.Context, conn *client.Conn) (gateways []string, _ error) {
+		list, err := conn.Directory().ListRegions(ctx, &globalv1.ListRegionsRequest{})
+		for _, r := range list.GetRegions() {
+			if r.GetRegion() != homeOf(f) {
+				continue
+			}
+			for _, g := range r.GetRecord().GetGateways() {
+				gateways = append(gateways, g.GetAddress())
+			}
+		}
+		return gateways, err
+	})
+	return member.SetSeeds(files, network.Distinct(lists...))
 }
 
 // addHome gives the token's home to an edge that has joined without one.

@@ -22,6 +22,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/ops/bootstrap"
 	"github.com/firebreak-dev/firebreak/internal/ops/join"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/token"
 )
 
@@ -40,6 +41,11 @@ func TestAllRolesJoinOneHostAndLeaveAgain(t *testing.T) {
 		if r := h.join(made); !r.Changed || len(r.Warnings) > 0 {
 			t.Errorf("%+v", r)
 		}
+	}
+	edge, err := h.layout.Load(config.RoleEdge)
+	must(t, err)
+	if learned, err := member.ReadLearned(edge.Shared().TLS.Files()); len(learned.Seeds) == 0 {
+		t.Errorf("the edge knows no node of its home: %v", err)
 	}
 
 	before := h.state()

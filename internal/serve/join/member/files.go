@@ -30,8 +30,8 @@ func beside(f identity.Files, suffix string) string {
 type Learned struct {
 	Globals     []string  `json:"globals"`
 	Routers     []string  `json:"routers"`
-	Seeds       []string  `json:"seeds"`
-	Gone        []string  `json:"gone"` // addresses of the configuration file whose processes were taken out
+	Seeds       []string  `json:"seeds"` // for an edge, the gRPC addresses of its home's gateways when it joined
+	Gone        []string  `json:"gone"`  // addresses of the configuration file whose processes were taken out
 	TrustNumber uint64    `json:"trust_number"`
 	Revoked     []Revoked `json:"revoked"` // the oldest first
 }
@@ -57,6 +57,16 @@ func ReadLearned(f identity.Files) (Learned, error) {
 	}
 	l.Globals, l.Routers, l.Seeds = dialable(l.Globals), dialable(l.Routers), dialable(l.Seeds)
 	return l, nil
+}
+
+// SetSeeds replaces the seeds in the file of a process that does not run.
+func SetSeeds(f identity.Files, seeds []string) error {
+	l, err := ReadLearned(f)
+	if err != nil {
+		return err
+	}
+	l.Seeds = dialable(seeds)
+	return identity.ReplaceFile(LearnedFile(f), l.encode(), 0o600)
 }
 
 func (l Learned) encode() []byte {

@@ -134,4 +134,5 @@ func (a *Agent) Globals() ([]string, <-chan struct{}) { return a.book.globals.ge
 func (a *Agent) Routers() ([]string, <-chan struct{}) { return a.book.routers.get() }
 
 // Seeds implements network.Addresses for the gossip ports of some nodes of this process's cluster.
+// For an edge, see Learned.Seeds.
 func (a *Agent) Seeds() ([]string, <-chan struct{}) { return a.book.seeds.get() }
