@@ -72,8 +72,7 @@ func TestARegionThatIsListedAgainKeepsItsMachinesUntilItReports(t *testing.T) {
 	w = newWorld(t, "iad")
 	w.global.change(func() { w.global.unused = "ams" })
 	w.runs("iad", "web", 1)
-	api, r, _ := w.router(t.TempDir(), w.global.addr)
-	ready(t, api, 1)
+	_, r, _ = w.router(t.TempDir(), w.global.addr)
 	cfg.Routers = []string{r.Addresses().GRPC}
 	c, _ = w.catalog(cfg)
 	eventually(t, "a complete list", func() bool {

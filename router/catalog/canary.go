@@ -106,7 +106,7 @@ func (ch *checker) save() {
 		ch.saved, ch.freshUntil = changes, time.Now().Add(time.Duration(len(data))*time.Second/idleSaveRate)
 		c.file.Offer(data)
 		return
-	case ch.saveDue && ch.batch == 0: // the change came from another router, and this one may never ask
+	case ch.saveDue && (ch.batch == 0 || c.Direct()): // the change did not come from this router, which may never ask
 		c.core.AskCheck()
 	}
 	ch.nextSave.Reset(saveEvery)
