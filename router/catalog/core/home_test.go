@@ -22,7 +22,7 @@ type homed struct {
 	probes  int
 }
 
-func numbered(id string) *regionv1.Machine { return machine(id, "10.0.0."+id) }
+func withDigit(id string) *regionv1.Machine { return machine(id, "10.0.0."+id) }
 
 func ended(id string) *regionv1.MachineGone {
 	return &regionv1.MachineGone{Worker: "w1", Id: id, Ended: true}
@@ -70,7 +70,7 @@ func (h *homed) loseRouter() {
 func (h *homed) list(region string, ids ...string) {
 	h.router(in(region, &routerv1.RegionReset{}))
 	for _, id := range ids {
-		h.router(in(region, numbered(id)))
+		h.router(in(region, withDigit(id)))
 	}
 	h.router(in(region, live), in(region, &routerv1.RegionSynced{}))
 }
@@ -83,12 +83,12 @@ func (h *homed) node(e core.NodeEvent) {
 
 func (h *homed) watchNode(ready bool, id string) {
 	h.node(core.NodeEvent{Kind: core.NodeConnected, Ready: ready})
-	h.node(core.NodeEvent{Kind: core.NodeList, Machines: []*regionv1.Machine{numbered(id)}})
+	h.node(core.NodeEvent{Kind: core.NodeList, Machines: []*regionv1.Machine{withDigit(id)}})
 	h.node(core.NodeEvent{Kind: core.NodeSynced, All: true})
 }
 
 func (h *homed) publish(id string) {
-	h.node(core.NodeEvent{Kind: core.NodeChange, Machines: []*regionv1.Machine{numbered(id)}})
+	h.node(core.NodeEvent{Kind: core.NodeChange, Machines: []*regionv1.Machine{withDigit(id)}})
 }
 
 func (h *homed) deploy(from, to string) {
@@ -150,7 +150,7 @@ func TestADeployPassesAVanishedRouterAndStaysWhenItReturns(t *testing.T) {
 	h.want("2")
 	h.router(in("iad", ended("1")))
 	h.want("2")
-	h.router(in("iad", numbered("2")), in("iad", numbered("3")))
+	h.router(in("iad", withDigit("2")), in("iad", withDigit("3")))
 	h.want("2 3")
 	h.router(in("iad", ended("2"))) // the node lags
 	h.want("3")
