@@ -12,12 +12,12 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
-	"github.com/firebreak-dev/firebreak/router/catalog/internal/home"
+	"github.com/firebreak-dev/firebreak/router/catalog/internal/homewatch"
 )
 
 // homeLink connects a catalog to a node of its home. It is zero without a home.
 type homeLink struct {
-	watcher *home.Watcher
+	watcher *homewatch.Watcher
 	events  chan core.NodeEvent // if it is full, the node's stream waits
 	relist  chan struct{}       // of size 1: the regions have changed, so the home may have its first gateway
 	ticker  *time.Ticker
@@ -39,8 +39,8 @@ func (c *Client) openHome(nodes *tls.Config) {
 	c.home.events = make(chan core.NodeEvent, queueLength)
 	c.home.relist = make(chan struct{}, 1)
 	c.home.ticker = time.NewTicker(core.TickEvery)
-	c.home.watcher = &home.Watcher{
-		Book: home.OpenBook(cfg.Dir, cfg.Home, cfg.HomeNodes, cfg.Logger), Client: cfg.Client, Logger: cfg.Logger,
+	c.home.watcher = &homewatch.Watcher{
+		Book: homewatch.OpenBook(cfg.Dir, cfg.Home, cfg.HomeNodes, cfg.Logger), Client: cfg.Client, Logger: cfg.Logger,
 		TLS: nodes, Dial: dial, Guard: cfg.Guard,
 		AllApps: cfg.AllApps, Apps: c.wanted.all, AppsChanged: c.wanted.changedForHome, Events: c.home.events,
 	}
@@ -153,7 +153,7 @@ func (p prober) run(ctx context.Context, conn *grpc.ClientConn) error {
 		case <-ctx.Done():
 			return nil
 		case <-p.ask:
-			if home.Answers(ctx, conn) {
+			if homewatch.Answers(ctx, conn) {
 				wakeup.Send(p.answered)
 			}
 		}

@@ -17,7 +17,7 @@ import (
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region"
 	"github.com/firebreak-dev/firebreak/router/catalog"
-	"github.com/firebreak-dev/firebreak/router/catalog/internal/home"
+	"github.com/firebreak-dev/firebreak/router/catalog/internal/homewatch"
 )
 
 // runOnly makes a node's worker run one machine of an app, and no other.
@@ -105,7 +105,7 @@ func TestAHomedCatalogPassesARouterThatCannotReachItsHome(t *testing.T) {
 	cfg := homedConfig(t, f, router)
 	cfg.HomeNodes = []string{listen}
 	c, _ := runHomed(t, cfg)
-	awaitSaved(t, cfg, home.File, `"from_router":["`)
+	awaitSaved(t, cfg, homewatch.File, `"from_router":["`)
 	runOnly(t, w1, "web", "2")
 	awaitMachines(t, c, "web/2")
 	if view, _ := c.Lookup("web"); view.Complete {
@@ -124,7 +124,7 @@ func TestAHomedCatalogNeedsNothingOutsideItsRegion(t *testing.T) {
 	cfg := homedConfig(t, f, relay.Addr())
 	c, stop := runHomed(t, cfg)
 	awaitMachines(t, c, "web/1")
-	awaitSaved(t, cfg, home.File, w1.GRPC)
+	awaitSaved(t, cfg, homewatch.File, w1.GRPC)
 
 	relay.Silence()
 	begun := time.Now()
@@ -167,7 +167,7 @@ func TestAHomedCatalogFollowsReplacedNodes(t *testing.T) {
 	cfg.AllApps = false
 	c, _ := runHomed(t, cfg)
 	w2 := f.Node("iad", "w2", func(c *region.Config) { c.Seeds = []string{w1.Gossip} })
-	awaitSaved(t, cfg, home.File, w2.GRPC)
+	awaitSaved(t, cfg, homewatch.File, w2.GRPC)
 	w1.Stop()
 	runOnly(t, w2, "web", "1")
 	c.Watch("web")

@@ -1,7 +1,7 @@
-// Package home watches one node of a catalog's home region at a time, and learns the addresses of
+// Package homewatch watches one node of a catalog's home region at a time, and learns the addresses of
 // the others. The watch also runs while a router answers. So the catalog notices a change that its
 // router does not deliver, and the loss of a router puts no new load on the nodes.
-package home
+package homewatch
 
 import (
 	"context"
