@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -39,6 +40,9 @@ missing, and with 5 if no process answers.`,
 			if exampleName != "" {
 				return printExample(e.out, exampleName, args)
 			}
+			if slices.Equal(job.Failover, []string{"[]"}) { // as in edge.toml; no flag accepts an empty value
+				job.Failover = []string{}
+			}
 			job.Templates, job.Out, job.Log = args, e.out, e.err
 			return job.Run(c.Context(), e.client)
 		},
@@ -50,7 +54,7 @@ missing, and with 5 if no process answers.`,
 		"shell command that validates the new file; {} stands for its path. A command without {} runs after the new file has replaced the old one")
 	flags.StringVar(&job.Home, "home", "", "region of this proxy; without one, a bad deploy in any region fails requests here")
 	flags.StringSliceVar(&job.Failover, "failover", nil,
-		`regions, in order, for the traffic that the home cannot serve; "" for none (default all)`)
+		"regions, in order, for the traffic that the home cannot serve; '[]' for none (default all)")
 	flags.StringVar(&job.Locality, "locality", "", "list machines first if their region has this locality (a label shared by nearby regions)")
 	flags.BoolVar(&job.Once, "once", false, "render once and exit")
 	flags.BoolVar(&job.Partial, "partial", false,
