@@ -4,7 +4,9 @@ import (
 	"context"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/router/canary"
+	"github.com/firebreak-dev/firebreak/router/health"
 )
 
 // runCanaries keeps the time of the canaries until ctx ends.
@@ -20,6 +22,17 @@ func (r *Router) runCanaries(ctx context.Context) error {
 		}
 		t.Reset(r.service.hub.Advance(r.control.NoCanary()))
 	}
+}
+
+// noteMovedProxies tells the canaries which proxies follow other routers.
+func (s *service) noteMovedProxies(view *health.View) {
+	names := map[string]bool{}
+	for _, p := range view.Processes {
+		if p.Role == alarm.RoleEdge && p.Answers && p.Router != string(s.cfg.Node) {
+			names[p.Name] = true
+		}
+	}
+	s.hub.Canaries(func(core *canary.Core) { core.SeenElsewhere(names) })
 }
 
 func (s *service) logCanaryEvent(e canary.Event) {

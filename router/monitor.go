@@ -207,7 +207,9 @@ func (l *monitor) round(ctx context.Context, whole bool) {
 	if starved() {
 		l.starvedAt = time.Now()
 	}
-	f := overview.Summarize(l.collector.Judge(time.Since(l.starvedAt) < doubtFor), l.address)
+	view := l.collector.Judge(time.Since(l.starvedAt) < doubtFor)
+	l.service.noteMovedProxies(view)
+	f := overview.Summarize(view, l.address)
 	for i := range f.Regions { // otherwise a region that is down would block the list of Prometheus targets forever
 		f.Regions[i].MembersComplete = f.Regions[i].MembersComplete || time.Since(l.startedAt) > maxListWait
 	}

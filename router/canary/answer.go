@@ -12,7 +12,7 @@ func (c *Core) Answer(id Watcher, batch uint64, failure string) {
 	if w == nil || batch == 0 || batch != w.batch || w.unsent.End != 0 {
 		return
 	}
-	if w.Home != "" && !w.hasAnswered() {
+	if w.Home != "" && (!w.hasAnswered() || w.failures > 0) {
 		c.reviewSoon() // it may take over trials
 	}
 	took := max(c.now-w.askedAt, 1)

@@ -68,7 +68,8 @@ func (c *Core) give(w *watcher, t *topic) {
 			t.trial.home = w.Home
 		}
 	}
-	t.noteRisk(w)
+	c.noteReserve(t, w)
+	t.trial.survived = false
 	tr := t.trial
 	if tr.isOther(w) {
 		tr.others, tr.working = tr.others+1, max(tr.working, c.countWorking(""))

@@ -43,7 +43,8 @@
 //     ended) after 750 ms.
 //
 // Rules 6 and 7 have no timeout. They hold until a proxy passes the rows, their machines are
-// withdrawn, or an operator decides. They apply to a withdrawal only once it has cost two proxies.
+// withdrawn, the lost proxies appear at another router, or an operator decides.
+// They apply to a withdrawal only once it has cost two proxies.
 //
 // # When no canary works
 //

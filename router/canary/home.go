@@ -26,7 +26,7 @@ func (c *Core) reviewHome(t *topic) {
 	case !c.homeHasCanary(t):
 		c.passAtHome(t, anyChange)
 		return
-	case tr != nil && c.anyWorks(t, func(w *watcher) bool { return t.isHome(w) && w.hasAnswered() }):
+	case tr != nil && c.anyWorks(t, func(w *watcher) bool { return t.isHome(w) && w.hasAnswered() && w.failures == 0 }):
 		c.pass(t, nil) // the trial begins anew, at home
 	}
 	if c.isDue(t.since+withdrawWithin) && !t.withdrawalsFail() {

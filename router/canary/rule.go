@@ -33,8 +33,9 @@ type trial struct {
 	overdue  bool          // at some time, every proxy that had its rows was late or gone
 	alarmed  bool
 
-	home   fleet.Region // the topic's region if the trial began at home; otherwise empty
-	risked []risk
+	home     fleet.Region // the topic's region if the trial began at home; otherwise empty
+	reserves []string     // names of the proxies that rule 7 may spare
+	survived bool         // see SeenElsewhere; until the next try
 
 	due time.Duration       // since when it needs a further proxy; never if it needs none
 	may func(*watcher) bool // which proxy that may be

@@ -68,22 +68,37 @@ func (c *Core) spared(t *topic) func(*watcher) bool {
 		case !t.isHome(w) && (tr.home != "" || tr.lost() > 1 || !tried && len(tr.names) > 1):
 			return true
 		}
-		isPeer := func(o risk) bool { return o.home == w.Home && o.name != w.Name }
-		return safe[w.Home] < 2 && tr.lost() > 0 && slices.ContainsFunc(tr.risked, isPeer)
+		return safe[w.Home] < 2 && tr.lost() > 0 && slices.Contains(tr.reserves, w.Name)
 	}
 }
 
-// risk is a proxy with a home that was known to work when it got the rows of a trial.
-type risk struct {
-	name string
-	home fleet.Region
+// noteReserve is called before w gets a topic's rows. If w has answered since they changed, and its
+// home has exactly one other working canary, that one becomes a reserve of the trial.
+func (c *Core) noteReserve(t *topic, w *watcher) {
+	if w.Home == "" || w.answeredAt < t.since || c.countSafe(t)[w.Home] != 2 {
+		return
+	}
+	for _, o := range t.watchers {
+		if o.Home == w.Home && o.Name != w.Name && c.works(o) && !slices.Contains(t.trial.reserves, o.Name) {
+			t.trial.reserves = append(t.trial.reserves, o.Name)
+		}
+	}
 }
 
-// noteRisk records w in the topic's trial, if it has answered since the rows changed.
-func (t *topic) noteRisk(w *watcher) {
-	r := risk{w.Name, w.Home}
-	if w.Home != "" && w.answeredAt >= t.since && !slices.Contains(t.trial.risked, r) {
-		t.trial.risked = append(t.trial.risked, r)
+// SeenElsewhere names the proxies that follow other routers now. A proxy that has only changed its
+// router will not return, and the rows that it had are probably harmless. So one more proxy may try them.
+func (c *Core) SeenElsewhere(names map[string]bool) {
+	for _, t := range c.active {
+		tr := t.trial
+		if tr == nil || c.now < tr.triedAt+giveUpAfter { // the names may be older than the try
+			continue
+		}
+		some := slices.ContainsFunc(tr.names, func(name string) bool { return names[name] })
+		all := !slices.ContainsFunc(tr.names, func(name string) bool { return !names[name] })
+		if all && tr.lost() <= len(tr.names) || some && t.hasChanged(tr.suspects) {
+			tr.survived = true
+			c.reviewSoon()
+		}
 	}
 }
 
@@ -119,7 +134,7 @@ func (c *Core) countSafe(t *topic) (safe map[fleet.Region]int) {
 // A dying host often takes a proxy and machines with it, so a withdrawal counts only if it has
 // cost two proxies itself.
 func (t *topic) suspectsRemain() bool {
-	return slices.ContainsFunc(t.trial.suspects, func(ch Change) bool {
+	return !t.trial.survived && slices.ContainsFunc(t.trial.suspects, func(ch Change) bool {
 		newest := t.rows[ch.name()]
 		return newest != nil && (!newest.Withdraws || t.isNewest(ch) && t.trial.lost() > 1)
 	})

@@ -152,6 +152,25 @@ func TestTheLastProxyGetsAChangeOnceTheOtherHasReturned(t *testing.T) {
 	h.after(2900*ms).wantAt(apiB).after(500*ms).wantAt(apiB, "b1", "b2")
 }
 
+func TestAProxyThatMovesOrIsReplacedLeavesNoHold(t *testing.T) {
+	for name, leave := range map[string]func(*proxy){
+		"moves":       func(p *proxy) { p.lost(p.conn) },
+		"is replaced": func(p *proxy) { p.replace(time.Second) },
+	} {
+		for _, proxies := range []string{"b1 b2", "b1 a1"} {
+			t.Run(name+"/"+proxies, func(t *testing.T) {
+				h := beginHomes(t, hangs, proxies)
+				h.p(1).reloadTime = 200 * ms
+				h.routers = append(h.routers, &router{world: h.world})
+				h.routers[1].start()
+				h.write(apiB, false)
+				leave(h.after(100 * ms).p(1))
+				h.after(20 * time.Second).wantHolds().wantEverywhere(apiB)
+			})
+		}
+	}
+}
+
 func TestAHomeLearnsOfFailedMachinesWhileTheirAppWaits(t *testing.T) {
 	for _, withdraw := range []func(*world, canary.Row){(*world).failChecks, func(w *world, row canary.Row) { w.set(row, nil) }} {
 		h := beginHomes(t, hangs, "b1 b2 b3 b4")

@@ -19,6 +19,9 @@ const settled = 30 * time.Second
 // pause only for a proxy that has tried the app before.
 func (c *conn) checkSent(m *routerv1.WatchResponse) {
 	w, v := c.router.world, c.router.world.valueOf(m.GetMachine())
+	if v != nil && v.spell != nil && m.GetOnTrial() && v.spell.excusedAtHome && c.proxy.home == string(v.row.Region) {
+		w.passedAt[v.row.Topic] = w.Now() // the trial may have begun anew, at home
+	}
 	if v == nil || v.spell == nil || v.spell.isExcusedAt(c.proxy) || w.liars || c.proxy.kind == inspects {
 		return
 	}

@@ -142,7 +142,14 @@ func (r *router) save() {
 	for name, feed := range l.feeds {
 		feed.Read(func(core *watch.Region) { r.file[name] = core.LastKnown() })
 	}
-	l.hub.Canaries(func(c *canary.Core) { r.known = c.Known() })
+	elsewhere := map[string]bool{}
+	for _, p := range r.world.proxies {
+		elsewhere[p.name] = p.conn != nil && p.conn.router != l
+	}
+	l.hub.Canaries(func(c *canary.Core) {
+		r.known = c.Known()
+		c.SeenElsewhere(elsewhere)
+	})
 	r.world.After(10*time.Second, l.life, r.save)
 }
 
