@@ -62,6 +62,9 @@ func (c *Core) restartTrials(w *watcher) {
 
 // give adds a topic to the batch of a proxy. The second proxy gets what the first one got.
 func (c *Core) give(w *watcher, t *topic) {
+	if t.trial != nil && t.trial.home == "" && t.isHome(w) {
+		c.pass(t, nil) // the trial begins anew, at home
+	}
 	if t.trial == nil {
 		t.trial = &trial{}
 		if t.isHome(w) {

@@ -183,6 +183,9 @@ func (l *routerLife) accept(c *conn, positions []byte) {
 	if l.conns = append(l.conns, c); p.allApps {
 		c.apps = slices.Clone(p.apps)
 	}
+	if p.home != "" {
+		l.checkProtection() // it may be the first proxy at home, and no canary
+	}
 	hello := &routerv1.WatchHello{
 		Answers: p.certificate() != "", Newest: p.kind == inspects, Checks: p.kind != unchecked || w.mutant == uncheckedCounts,
 		AnswerWithinMs: uint32(p.patience / ms), AllApps: p.allApps, Failover: p.core.Place.Proto().GetFailover(),
