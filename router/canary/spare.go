@@ -40,9 +40,11 @@ func (c *Core) nextGroup(t *topic) func(*watcher) bool {
 		return allowed
 	}
 	atHome := func(w *watcher) bool { return t.isHome(w) && allowed(w) }
+	// While no further proxy at home may be risked, only a proxy that has tried before can end the wait.
+	braked := c.anyWorks(t, func(w *watcher) bool { return w.Home == "" && tr.hasTried(w) }) && c.brakes(tr.home)
 	switch {
 	case !tr.overdue,
-		c.anyWorks(t, func(w *watcher) bool { return atHome(w) && isNext(w) }),
+		!braked && c.anyWorks(t, func(w *watcher) bool { return atHome(w) && isNext(w) }),
 		t.hasRow(func(ch *Change) bool { return ch.HomeOnly }):
 		return atHome
 	case c.anyWorks(t, t.isHome):
