@@ -141,8 +141,10 @@ machines | machines as described below, which also have:
   because, age_ms | why the machine does or does not get traffic, and for how long
 pool | with --edge:
   edge, home, service |
-  regions | each with region, share (0 to 1), healthy, started and because
-  machines | each with region, worker, id, listed, share and because; a listed machine with share 0 is a backup
+  regions, machines | those that have the service, each with its name and these keys:
+  share, because | its part of the traffic, from 0 to 1, and the reason
+  healthy, started | of a region: numbers of machines
+  listed | of a machine: it is in the pool; with a share of 0 it is a backup
 attention | alarms, as described below
 changes | for an app without machines: its recent events, as in 'firebreak events'
 near | for an app without machines: apps with similar names
