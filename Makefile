@@ -224,6 +224,12 @@ test-hosts: ## As root, follow the README on hosts with real systemd and Docker 
 	$(MAKE) package
 	$(GO) test -vet=off -count=1 -v -timeout 1h -run '$(ONLY)' ./cmd/firebreak/e2e/hosts
 
+.PHONY: test-accidents
+test-accidents: export ACCIDENTS := 1
+test-accidents: export NEED_ALL := 1
+test-accidents: ## As root, after make deps, play 20 accidents outside a region, and judge its requests and deploy times (ONLY=pattern)
+	cd cmd/firebreak/e2e/home && $(GO) test -vet=off -count=1 -timeout 30m -run 'InTime/$(ONLY)'
+
 $(TOOLS)/nfpm: internal/tools/nfpm/go.mod
 	@mkdir -p $(TOOLS)
 	$(GO) build -C internal/tools/nfpm -o $@ github.com/goreleaser/nfpm/v2/cmd/nfpm

@@ -54,6 +54,7 @@ type Host struct {
 	DNS, XDS, Admin string // host:port of the edge's listeners
 
 	cfg       Config
+	prefix    []string // of each proxy's command
 	templates []config.Template
 	edge      *process // nil while it is down
 	proxies   []*process
@@ -127,7 +128,8 @@ func (h *Host) startProxy(ctx context.Context, kind Kind) ([]config.Template, er
 	if kinds[kind].prepare(s); s.err != nil {
 		return nil, s.err
 	}
-	p, err := start(s.dir, s.env, program, s.args...)
+	words := slices.Concat(h.prefix, []string{program}, s.args)
+	p, err := start(s.dir, s.env, words[0], words[1:]...)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,137 @@
+package home
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+)
+
+var kinds = []proxy.Kind{proxy.Nginx, proxy.HAProxy, proxy.Envoy, proxy.Caddy, proxy.Traefik}
+
+// The apps that b deploys during each accident. Transport has its own, or it would be a quicker
+// canary than the edge, and hide the edge's delays.
+const (
+	edgeApp      = "shop"
+	transportApp = "cart"
+)
+
+// refusedApp fails the check of every nginx, whose owner has an upstream with the same name.
+const refusedApp = "legacy"
+
+// edge is a host with an edge and its proxies.
+type edge struct {
+	*host
+	fronts []front
+	files  []string // of its proxies
+}
+
+func (w *world) addEdges() {
+	const list = "{{range apps}}{{range endpoints .}}{{.App}} {{.Region}} {{.Machine}} {{.Locality}}\n{{end}}{{end}}"
+	listing := w.write(filepath.Join(w.dir, "list.tmpl"), list)
+	for _, region := range []string{"a", "c"} {
+		e := w.joinEdge(region, "edge-"+region, region)
+		w.startEdge(e, nil, config.Template{From: listing, To: e.path("list"), Check: "test ! -e " + e.path("broken")})
+		w.foreignEdges = append(w.foreignEdges, e)
+	}
+	w.control = w.joinEdge("b", "control", "")
+	w.startEdge(w.control, []proxy.Kind{proxy.Nginx, proxy.Envoy}, config.Template{From: listing, To: w.control.path("list")})
+	w.edge, w.fronts = w.addHomeProxies("1")
+	w.awaitReady(w.control.host, 7702)
+	w.awaitHome(w.control.fronts, "api")
+}
+
+// addHomeProxies starts all six proxies with the home b, and waits until they serve.
+func (w *world) addHomeProxies(suffix string) (*edge, []front) {
+	e := w.joinEdge("b", "edge-b"+suffix, "b", "--locality", localityOfB)
+	w.startEdge(e, kinds)
+	h := w.joinEdge("b", "transport-b"+suffix, "b").host
+	transport := front{name: "Transport", host: h, address: "127.0.0.1:8080", deployed: transportApp}
+	w.start(h, "proxy", w.proxyBinary, "--listen", transport.address, "--home", "b", "--routers", w.global.IP+":7601",
+		"--apps", "web,api,"+failoverApp+","+transportApp,
+		"--cert", h.path("tls/edge.pem"), "--key", h.path("tls/edge.key"), "--ca", h.path("tls/edge-ca.pem"))
+	fronts := append(slices.Clone(e.fronts), transport)
+	w.awaitHome(fronts, "web")
+	w.awaitHome(fronts, "api")
+	return e, fronts
+}
+
+func (w *world) joinEdge(site, name, home string, flags ...string) *edge {
+	h := w.addHost(site, name)
+	role := []string{"--role", "edge"}
+	if home != "" {
+		role = append(role, "--region", home)
+	}
+	w.join(h, w.token(role...), flags...)
+	return &edge{host: h}
+}
+
+// startEdge starts proxies, appends their templates to the file that join wrote, and starts the edge.
+func (w *world) startEdge(e *edge, kinds []proxy.Kind, more ...config.Template) {
+	listen := map[proxy.Kind]string{}
+	for i, kind := range kinds {
+		listen[kind] = fmt.Sprint("127.0.0.1:", 8080+i)
+		e.fronts = append(e.fronts, front{name: string(kind), host: e.host, address: listen[kind], deployed: edgeApp})
+	}
+	w.write(e.path("nginx/firebreak-own.conf"), "upstream app_"+refusedApp+" { server 127.0.0.1:9; }\n")
+	templates, stop, err := proxy.StartBeside(w.t.Context(), e.dir, e.Prefix(), listen)
+	w.must(err)
+	w.t.Cleanup(stop)
+	for _, t := range templates {
+		e.files = append(e.files, t.To)
+	}
+	text := read(e.path("edge.toml"))
+	for _, t := range append(templates, more...) {
+		text += fmt.Sprintf("\n[[template]]\nfrom = %q\nto = %q\ncheck = %q\nreload = %q\n", t.From, t.To, t.Check, t.Reload)
+	}
+	w.write(e.path("edge.toml"), text)
+	w.startRole(e.host, "edge")
+}
+
+// list returns a line for each endpoint of the control: app, region, machine and locality.
+func (w *world) list() string { return read(w.control.path("list")) }
+
+// awaitListed waits until a row of region a has reached the control.
+func (w *world) awaitListed(row *regionv1.Machine) {
+	w.t.Helper()
+	w.awaitText(row.App+" a "+row.Id+" ", w.list)
+}
+
+// awaitFailedCheck waits until an edge cannot update a file.
+func (w *world) awaitFailedCheck(e *edge) {
+	w.t.Helper()
+	w.awaitText(`firebreak_edge_template_failing\{.*\} 1`, func() string {
+		metrics, _ := e.admin(7702, "/metrics") // the next try may work
+		return metrics
+	})
+}
+
+// lastWrite returns when the edge last wrote a file of a proxy. Every reload follows a write.
+func (w *world) lastWrite(e *edge) (last time.Time) {
+	for _, file := range e.files {
+		info, err := os.Stat(file)
+		w.must(err)
+		if info.ModTime().After(last) {
+			last = info.ModTime()
+		}
+	}
+	return last
+}
+
+// awaitUnlisted waits until the control's list lacks a text.
+func (w *world) awaitUnlisted(text string) {
+	w.t.Helper()
+	w.until("the control has forgotten "+text, func() error {
+		if strings.Contains(w.list(), text) {
+			return errors.New("it is still listed")
+		}
+		return nil
+	})
+}
