@@ -59,6 +59,9 @@ func (ch *checker) start(ctx context.Context, batch uint64) {
 	if c.cfg.Home != "" && ch.passed {
 		ctx = scope.UpTo(ctx, uint64(ch.tried))
 	}
+	if c.cfg.Home != "" && !c.core.ChecksForeignChange() {
+		ctx = scope.HomeOnly(ctx)
+	}
 	if ch.saveDue {
 		ch.file = ch.encode()
 	}

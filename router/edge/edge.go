@@ -140,7 +140,7 @@ func (e *Edge) openCatalog() (err error) {
 	cfg, id := e.cfg, e.cfg.Identity.ID()
 	var alive func(context.Context) error
 	if template.ReachesProxy(cfg.Templates) || cfg.XDS != "" {
-		alive = func(ctx context.Context) error { return e.templates.Hurry(ctx, e.alive) }
+		alive = e.alive
 	}
 	e.catalog, err = catalog.New(catalog.Config{
 		Routers: cfg.Routers, TLS: cfg.Identity.Client(identity.HasRole(id.Fleet, identity.Router)), Fleet: id.Fleet, Client: id.Name,

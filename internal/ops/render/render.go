@@ -106,7 +106,7 @@ func (j Job) Run(ctx context.Context, c *client.Client) (err error) {
 	}
 	var r *template.Renderer // set before the catalog runs
 	if needs.Catalog {
-		alive := func(ctx context.Context) error { return r.Hurry(ctx, r.Alive) }
+		alive := func(ctx context.Context) error { return r.Alive(ctx) }
 		if cfg.Catalog, err = j.catalog(routers, cfg, alive); err != nil {
 			return err
 		}

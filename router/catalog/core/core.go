@@ -165,7 +165,7 @@ func (c *Core) Apps() []string {
 
 // Step processes one message of the stream.
 func (c *Core) Step(resp *routerv1.WatchResponse, now time.Time) {
-	c.trial.step(resp)
+	c.trial.step(resp, c.Place.Home)
 	c.beforeStep(resp, now)
 	if resp.GetApp() == "" {
 		if st := resp.GetStatus(); st != nil {

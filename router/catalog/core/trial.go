@@ -10,9 +10,13 @@ type trial struct {
 	ahead    bool // a change on trial came after the last check began
 	unproven bool // one came before it, and the check has not passed
 	failed   bool // the router was told so, and takes the changes back
+
+	foreignAhead bool // as ahead, for a change outside the home
+	foreign      bool // the last check began after such a change
 }
 
-func (t *trial) step(resp *routerv1.WatchResponse) {
+func (t *trial) step(resp *routerv1.WatchResponse, home string) {
+	t.foreignAhead = t.foreignAhead || resp.GetOnTrial() && resp.GetRegion() != home
 	t.ahead = t.ahead || resp.GetOnTrial()
 	if end := resp.GetBatchEnd(); end != nil {
 		t.asked = end.GetBatch()
@@ -33,9 +37,12 @@ func (c *Core) BeginCheck() (batch uint64, asked bool) {
 		return 0, false
 	}
 	batch = t.asked
-	*t = trial{checking: true, own: batch == 0, unproven: t.ahead || t.unproven && !t.failed}
+	*t = trial{checking: true, own: batch == 0, unproven: t.ahead || t.unproven && !t.failed, foreign: t.foreignAhead || t.foreign && t.unproven && !t.failed}
 	return batch, true
 }
+
+// ChecksForeignChange reports whether the running check decides about a change outside the home.
+func (c *Core) ChecksForeignChange() bool { return c.trial.foreign }
 
 // EndCheck records the result of a check.
 func (c *Core) EndCheck(passed bool) {

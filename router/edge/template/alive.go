@@ -10,6 +10,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 	"github.com/firebreak-dev/firebreak/router/edge/progress"
+	"github.com/firebreak-dev/firebreak/router/internal/scope"
 )
 
 // AliveWithin is the catalog.Config.AliveWithin that suits Alive: it leaves 3 s for the check
@@ -24,7 +25,8 @@ func ReachesProxy(templates []Spec) bool {
 
 // Alive suits catalog.Config.Alive. It returns once every template has dealt with the changes
 // that the catalog shows now. It fails while the last rendering, check or reload of a template
-// has failed, whatever the cause: so a router can tell a broken proxy from a bad change.
+// has failed, whatever the cause: so a router can tell a broken proxy from a bad change. The
+// exception is a failure that foreign changes cause, while none of them is on trial.
 //
 // It waits for the first rendering, or a restart would let an untried change through. It never waits
 // for an answer that a template lacks: the router may send that only after Alive has returned.
@@ -37,6 +39,8 @@ func (r *Renderer) Alive(ctx context.Context) error {
 	for _, j := range r.jobs {
 		if reached, err := j.done.Wait(ctx, due); !reached {
 			return fmt.Errorf("%s: %w", filepath.Base(j.files[0].To), err)
+		} else if _, foreign := errors.AsType[foreignError](err); foreign && scope.IsHomeOnly(ctx) {
+			continue // after a failure, the router would take the changes at home back
 		} else if err != nil {
 			return err
 		}
@@ -44,23 +48,16 @@ func (r *Renderer) Alive(ctx context.Context) error {
 	return nil
 }
 
-// Hurry calls alive for a router, one call at a time. Meanwhile foreign changes postpone no
-// rendering, because the router sends the next change at home only after the answer.
-func (r *Renderer) Hurry(ctx context.Context, alive func(context.Context) error) error {
-	for _, j := range r.jobs {
-		j.hurried.Store(true)
-		defer j.hurried.Store(false)
-	}
-	return alive(ctx)
-}
+// foreignError is a failure that does not occur without the foreign changes.
+type foreignError struct{ error }
 
 // markDone tells Alive that the changes up to the job's cursor are dealt with.
 func (j *job) markDone() {
-	if j.home.bypassed { // after a failure, the router would take the changes at home back
-		j.done.Set(j.cursor, nil)
-		return
+	err := j.failure()
+	if err != nil && j.home.bypassed {
+		err = foreignError{err}
 	}
-	j.done.Set(j.cursor, j.failure())
+	j.done.Set(j.cursor, err)
 }
 
 // failure returns why the last update has failed, or nil. Waiting for an answer is no failure.

@@ -44,7 +44,7 @@
 //     two reloads.
 //   - If an update fails, it is repeated with only the apps that changed at home. The other apps
 //     stay as the proxy has them, and the alarm stays too. This needs one successful update since
-//     the process started. As a canary, the edge approves such changes if the failure is older.
+//     the process started. As a canary, the edge then fails only trials that have foreign changes.
 //
 // # Metadata that fails the check
 //

@@ -20,7 +20,7 @@ type home struct {
 	loaded   *snapshot                     // what the proxy's files show; nil before the first files
 
 	nextReload time.Time // no reload for a change at home begins earlier
-	bypassed   bool      // the last update installed changes at home, although an older foreign change still fails
+	bypassed   bool      // the last update failed, and then succeeded without the foreign changes
 }
 
 func newHome() home {
@@ -109,7 +109,7 @@ func (j *job) homeSnapshot() *snapshot {
 // updateHome follows a failed update. It installs only the changes at home, because a foreign
 // change may have caused the failure. It reports whether it has succeeded.
 func (j *job) updateHome(ctx context.Context, failed []*change, now time.Time) bool {
-	if len(j.home.pending) == 0 || j.home.loaded == nil {
+	if j.home.loaded == nil {
 		return false
 	}
 	for _, t := range j.targets {
@@ -119,6 +119,9 @@ func (j *job) updateHome(ctx context.Context, failed []*change, now time.Time) b
 	seen := j.homeSnapshot()
 	changes, errs := j.render(ctx, seen)
 	if errors.Join(errs...) != nil || len(needed(failed)) > 0 && slices.EqualFunc(changes, failed, sameText) {
+		return false
+	}
+	if len(needed(changes)) == 0 && j.files.check(ctx) != nil { // the proxy fails by itself
 		return false
 	}
 	_ = j.install(ctx, changes, errs, now) // errs has it

@@ -1,12 +1,14 @@
 package template
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/lab/routertest"
 	"github.com/firebreak-dev/firebreak/router/catalog"
+	"github.com/firebreak-dev/firebreak/router/internal/scope"
 )
 
 // homeProxy is a proxy in iad. Its check refuses the app bad.
@@ -22,7 +24,7 @@ func newHomeProxy(t *testing.T, minInterval time.Duration) *homeProxy {
 	f.set("web", healthy("iad", "a", "10.0.0.1"))
 	routertest.Located(t, f.catalog, "web")
 	r := f.renderer(Config{}, addresses, Spec{
-		To: f.path("to"), Check: "! grep bad: {}", Reload: "cp " + f.path("to") + " " + f.path("proxy"), MinInterval: minInterval,
+		To: f.path("to"), Check: "! grep bad: {} && test ! -e " + f.path("broken"), Reload: "cp " + f.path("to") + " " + f.path("proxy"), MinInterval: minInterval,
 	})
 	p := &homeProxy{f, r, r.jobs[0]}
 	t.Cleanup(p.job.close)
@@ -49,9 +51,8 @@ func (p *homeProxy) want(hour int64, text string) {
 }
 
 // approves reports whether the last update lets Alive succeed.
-func (p *homeProxy) approves() bool {
-	_, err := p.job.done.Wait(p.t.Context(), p.job.cursor)
-	return err == nil
+func (p *homeProxy) approves(ctx context.Context) bool {
+	return p.r.Alive(scope.UpTo(ctx, uint64(p.job.cursor))) == nil
 }
 
 func TestForeignChangesPostponeOnlyEachOther(t *testing.T) {
@@ -94,16 +95,18 @@ func TestAForeignReloadDoesNotUseUpTheIntervalAtHome(t *testing.T) {
 
 func TestAForeignAppThatFailsTheCheckStopsNoChangeAtHome(t *testing.T) {
 	p := newHomeProxy(t, 0)
+	atHome := scope.HomeOnly(t.Context())
 	p.set("bad", healthy("ams", "c", "10.1.0.1"))
 	p.set("api", healthy("iad", "b", "10.0.0.2"))
 	p.want(1, "api: 10.0.0.2:80;web: 10.0.0.1:80;")
-	if p.approves() {
-		t.Error("the canary approves the batch with the bad app")
+	if p.approves(t.Context()) || !p.approves(atHome) {
+		t.Error("the canary must fail a trial with the bad app, and pass one without")
 	}
 	p.set("web")
 	p.want(2, "api: 10.0.0.2:80;")
-	if !p.approves() || len(p.r.Alarms()) != 1 {
-		t.Errorf("a later change at home: approved %v, alarms %v", p.approves(), p.r.Alarms())
+	p.want(2, "api: 10.0.0.2:80;")
+	if !p.approves(atHome) || len(p.r.Alarms()) != 1 {
+		t.Errorf("after a retry: approved %v, alarms %v", p.approves(atHome), p.r.Alarms())
 	}
 	p.set("bad")
 	if _, foreign := p.job.takeChanges(); !foreign {
@@ -111,7 +114,16 @@ func TestAForeignAppThatFailsTheCheckStopsNoChangeAtHome(t *testing.T) {
 	}
 	p.set("bad", healthy("iad", "d", "10.0.0.3"))
 	p.want(3, "api: 10.0.0.2:80;")
-	if p.approves() {
+	if p.approves(atHome) {
 		t.Error("the canary approves a bad app at home")
+	}
+}
+
+func TestABrokenProxyIsNotAForeignFailure(t *testing.T) {
+	p := newHomeProxy(t, 0)
+	write(t, p.path("broken"), "")
+	p.set("job", healthy("ams", "c", "10.1.0.1"))
+	if p.update(1) == nil || p.approves(scope.HomeOnly(t.Context())) {
+		t.Error("the canary works")
 	}
 }

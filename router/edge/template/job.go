@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
@@ -27,8 +26,7 @@ type job struct {
 	minInterval time.Duration // between two reloads
 	rowsChanged chan struct{} // of size 1: a query has news
 
-	done    progress.Mark // how far the changes of the catalog are dealt with
-	hurried atomic.Bool   // a router waits for done
+	done progress.Mark // how far the changes of the catalog are dealt with
 
 	// Owned by run or once.
 	cursor     catalog.Cursor
@@ -70,7 +68,7 @@ func (j *job) run(ctx context.Context) {
 		changed := j.catalogChanged()
 		if own, foreign := j.takeChanges(); own {
 			note()
-		} else if foreign && (changes.empty() || !j.hurried.Load()) {
+		} else if foreign {
 			due.Reset(changes.addForeign(time.Now()))
 		}
 		if changes.empty() || j.waitsForFirstAnswers() {

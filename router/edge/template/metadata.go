@@ -134,8 +134,7 @@ func (j *job) update(ctx context.Context, now time.Time) []error {
 	seen, templates := newSnapshot(), j.templateFingerprints()
 	changes, errs := j.render(ctx, seen)
 	refusal := j.install(ctx, changes, errs, now)
-	installedHome := errors.Join(errs...) != nil && j.updateHome(ctx, changes, now) // before the search, which takes many checks
-	j.home.bypassed = installedHome && j.failure() != nil
+	j.home.bypassed = errors.Join(errs...) != nil && j.updateHome(ctx, changes, now) // before the search, which takes many checks
 	// After an edit, the mistake may be the template's. Then a search could leave out every machine.
 	if refusal != nil && templates == j.accepted.templates && j.search(ctx, seen) {
 		changes, errs = j.render(ctx, seen)
