@@ -25,10 +25,16 @@ func (l *monitor) watchSpills(ctx context.Context) error {
 		reports := slices.DeleteFunc(l.allReports(), func(r *routerv1.EdgeReport) bool {
 			return !slices.Contains(regions, fleet.Region(r.GetPlace().GetHome()))
 		})
-		for _, change := range spills.Observe(reports) {
+		for _, change := range spills.Observe(reports, l.runs) {
 			l.changes.Add(change)
 		}
 	}
+}
+
+// runs reports whether the directory has machines of an app in a region.
+func (l *monitor) runs(region, app string) bool {
+	status, _ := l.service.directory.appStatus(fleet.Region(region), fleet.App(app))
+	return status.Class > 0
 }
 
 // allReports returns the reports of this router's edges, and those of other routers' edges as of the

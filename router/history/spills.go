@@ -9,6 +9,9 @@ import (
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
+// maxOpenSpills bounds the spills of one home that wait for their app to return.
+const maxOpenSpills = 1000
+
 // Spills finds the apps whose traffic begins or ceases to leave a home region. All edges of one home
 // cause one change. The zero value knows no spill. Not safe for concurrent use.
 type Spills struct {
@@ -16,8 +19,9 @@ type Spills struct {
 }
 
 // Observe returns the changes since its last call, given the reports of all connected edges. A spill
-// ends only if an edge of its home is connected, and no list of spills from there is cut off.
-func (s *Spills) Observe(reports []*routerv1.EdgeReport) (changes []Change) {
+// ends only if an edge of its home is connected, and no list of spills from there is cut off. The
+// home must also run the app, because an edge that restarts forgets where an app once ran.
+func (s *Spills) Observe(reports []*routerv1.EdgeReport, runs func(region, app string) bool) (changes []Change) {
 	if s.apps == nil {
 		s.apps = map[string]map[string]bool{}
 	}
@@ -40,7 +44,13 @@ func (s *Spills) Observe(reports []*routerv1.EdgeReport) (changes []Change) {
 	}
 	for home, apps := range now {
 		for app := range s.apps[home] {
-			if !apps[app] && !cut[home] {
+			switch {
+			case apps[app] || cut[home]:
+			case !runs(home, app):
+				if len(apps) < maxOpenSpills {
+					apps[app] = true
+				}
+			default:
 				changes = append(changes, Change{What: "spill", Region: home, Name: app, Text: "no longer spills out of", Good: true})
 			}
 		}

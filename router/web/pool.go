@@ -41,7 +41,7 @@ func (h *handler) placeOf(ctx context.Context, edge string) (*routerv1.Place, er
 	}
 	edges := snapshot.Fleet.Edges
 	if len(edges) == 0 {
-		return nil, status.Errorf(codes.InvalidArgument, "the fleet has no edge %q, and no other edge", edge)
+		return nil, status.Errorf(codes.FailedPrecondition, "the fleet has no edge %q, and no other edge", edge)
 	}
 	i := slices.IndexFunc(edges, func(e overview.Edge) bool { return e.Name == edge })
 	if i < 0 {
@@ -49,7 +49,7 @@ func (h *handler) placeOf(ctx context.Context, edge string) (*routerv1.Place, er
 		for _, e := range edges {
 			names = append(names, e.Name)
 		}
-		return nil, status.Errorf(codes.InvalidArgument, "the fleet has no edge %q, only %s", edge, alarm.Abbreviate(names))
+		return nil, status.Errorf(codes.FailedPrecondition, "the fleet has no edge %q, only %s", edge, alarm.Abbreviate(names))
 	}
 	if edges[i].Report.GetPlace() == nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "edge %s has not reported its home: start it, or upgrade it and its router", edge)

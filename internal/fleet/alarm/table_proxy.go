@@ -101,7 +101,7 @@ var proxyRows = []Row{
 	},
 	{
 		Cause: EdgeHasNoRouter, Kind: NodeSilent, Severity: Critical, Title: "No router answers",
-		Text:  []string{"No router answers the edge, so the proxy keeps its last known machines: {detail}.", "An edge with a home still follows that region."},
+		Text:  []string{"No router answers the edge, so the proxy keeps its last known machines: {detail}.", "An edge with a home still follows that region, if it reaches its nodes."},
 		Steps: []Step{{Text: "Start a router. If routers are running, check the key 'routers' in the edge's configuration file, the edge's certificate, and the network."}},
 	},
 }

@@ -10,14 +10,18 @@ import (
 // machine cannot crowd out the others.
 const MaxHosts = 8
 
-// Unranked returns the targets for a client that ignores ranks: those of the best rank. If all of
-// these are in silent regions, it adds the ranks down to the first machine that is not.
+// Unranked returns the targets for a client that ignores ranks: those of the best rank. So a silent
+// home keeps its traffic. Without a home, if the whole rank is in silent regions, it adds the ranks
+// down to the first machine that is not.
 func Unranked(targets []Target) []Target {
 	return unranked(targets, func(Target) bool { return true })
 }
 
 // unranked is Unranked for a client that can use only some targets.
 func unranked(targets []Target, usable func(Target) bool) []Target {
+	if len(targets) > 0 && targets[0].Distance != noHome {
+		return Best(targets)
+	}
 	last := slices.IndexFunc(targets, func(t Target) bool { return !t.Silent && usable(t) })
 	if last < 0 {
 		last = slices.IndexFunc(targets, usable)

@@ -180,3 +180,13 @@ func TestAHealthyHomeCostsNoAllocation(t *testing.T) {
 		t.Errorf("%v allocations", n)
 	}
 }
+
+func TestPlainDNSHasNoBackupOfASilentHome(t *testing.T) {
+	candidates := arranged(homeB, "b 1 silent, a 6")
+	candidates[1].Addresses = []string{"fd00::1"}
+	targets := endpoint.Select(candidates, endpoint.HTTP, "")
+	hosts := endpoint.AppendHosts(endpoint.AppendHosts(nil, targets, false), targets, true)
+	if fmt.Sprint(hosts) != "[10.0.0.0]" || len(endpoint.Unranked(targets)) != 1 {
+		t.Errorf("hosts %v, unranked %s", hosts, text(endpoint.Unranked(targets)))
+	}
+}

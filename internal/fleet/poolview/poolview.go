@@ -99,7 +99,7 @@ func (q Query) whyBarred(m endpoint.Machine) string {
 	case !q.Place.MayUse(m.Region, slices.Contains(q.HomeOnly, m.Region)):
 		return "the region is home-only"
 	case !q.Place.MayUse(m.Region, trait.HomeOnly(m.GetMetadata())):
-		return "the app is home-only there"
+		return "it is home-only"
 	case len(q.Place.Reachable(&e)) == 0:
 		return "a loopback address is served only on its own host"
 	}

@@ -50,7 +50,7 @@ func TestEveryRegionAndMachineHasItsReason(t *testing.T) {
 		"dead-1 backup: its node does not answer",
 		"dead-2 backup: its node does not answer",
 		"loopback none: a loopback address is served only on its own host",
-		"own none: the app is home-only there",
+		"own none: it is home-only",
 		"staging-1 none: the region is home-only",
 		"third-1 none: its region is not needed",
 		"unlisted-1 none: the region is not in the edge's failover list",

@@ -7,7 +7,7 @@ func (q Query) regionReason(r Region, m endpoint.Machine) string {
 	home := r.Region == q.Place.Home
 	switch {
 	case r.Healthy == 0 && r.Share > 0:
-		return "last resort: no region that answers has a healthy machine"
+		return "last resort: the edge has no healthy machine in a region that answers"
 	case m.Drained:
 		return "it is being drained"
 	case r.Healthy == 0:

@@ -175,14 +175,15 @@ func fetch(ctx context.Context, conn *client.Conn, q Query) (*view, error) {
 		v.holds = canary.HoldsOf(reply.GetHolds())
 		return err
 	})
-	if err := group.Wait(); err != nil {
+	err := group.Wait()
+	if q.Edge != "" && status.Code(err) == codes.InvalidArgument { // it does not know the parameter
+		return nil, fmt.Errorf("%v cannot explain the pool of an edge: upgrade it to release 0.5", conn.At)
+	}
+	if err != nil {
 		return nil, err
 	}
 	if len(v.app.Coverage) == 0 {
 		return nil, client.ErrNoRegions
-	}
-	if q.Edge != "" && v.app.Pool == nil {
-		return nil, fmt.Errorf("%v runs an older release that cannot explain the pool of an edge: upgrade it", conn.At)
 	}
 	return &v, nil
 }

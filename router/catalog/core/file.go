@@ -38,7 +38,7 @@ func (c *Core) Append(b []byte, fleet string, current time.Time) []byte {
 		regions := slices.DeleteFunc(slices.Sorted(maps.Keys(a.parts)), func(region string) bool { return !c.mayUse(region) })
 		b = binary.AppendUvarint(b, uint64(len(regions)))
 		for _, region := range regions {
-			b = appendPart(b, region, c.localities[region], a.parts[region])
+			b = c.appendPart(b, region, a.parts[region])
 		}
 	}
 	return binary.BigEndian.AppendUint64(b, xxh3.Hash(b[begin:]))
@@ -68,14 +68,22 @@ func (a *app) worthSaving() bool {
 	return a.everAnnounced && (a.wasCovered || hasClaims)
 }
 
-func appendPart(b []byte, region, locality string, p *part) []byte {
-	b = varint.AppendString(varint.AppendString(b, region), locality)
+// drainMark is a record that says that its region is drained. It has the form of a claim without a
+// name, flags, addresses or services, which older releases ignore.
+const drainMark = "\x00\x00\x00\x00\x00"
+
+func (c *Core) appendPart(b []byte, region string, p *part) []byte {
+	b = varint.AppendString(varint.AppendString(b, region), c.localities[region])
+	claims := p.claims
+	if c.drained[region] {
+		claims = append([]claim{{data: drainMark}}, claims...)
+	}
 	var records uint64
-	for _, cl := range p.claims {
+	for _, cl := range claims {
 		records += cl.records()
 	}
 	b = binary.AppendUvarint(b, records)
-	for _, cl := range p.claims {
+	for _, cl := range claims {
 		b = append(b, cl.data...)
 	}
 	return b
@@ -102,13 +110,19 @@ func (c *Core) Load(data []byte, fleet string, now time.Time) (current time.Time
 		return time.Time{}, fmt.Errorf("%w: it belongs to fleet %q, not %q", ErrFile, of, fleet)
 	}
 	apps, localities := map[string]*app{}, map[string]string{}
+	drained := map[string]bool{}
 	for n := d.Uvarint(); n > 0 && d.Err == nil; n-- {
 		name := d.String()
 		a := &app{parts: map[string]*part{}, everAnnounced: true, wasCovered: true}
 		for m := d.Uvarint(); m > 0 && d.Err == nil; m-- {
 			region, locality := d.String(), d.String()
 			localities[region] = locality
-			a.parts[region] = readPart(d, current)
+			p := readPart(d, current)
+			if len(p.claims) > 0 && p.claims[0].data == drainMark {
+				drained[region] = true
+				p.claims = p.claims[1:]
+			}
+			a.parts[region] = p
 		}
 		apps[name] = a
 	}
@@ -119,6 +133,7 @@ func (c *Core) Load(data []byte, fleet string, now time.Time) (current time.Time
 		return time.Time{}, fmt.Errorf("%w: %w", ErrFile, d.Err)
 	}
 	c.apps, c.localities = apps, localities
+	c.drained = drained
 	for name := range maps.Keys(apps) {
 		c.dirty[name] = struct{}{}
 	}

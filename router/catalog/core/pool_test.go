@@ -132,3 +132,22 @@ func TestHomeOnlyMachinesStayHomeAfterAColdStart(t *testing.T) {
 		}
 	}
 }
+
+func TestADrainOutlastsAColdStart(t *testing.T) {
+	c := withHome("iad")
+	c.Regions([]*routerv1.RegionInfo{{Region: "iad", Draining: true}})
+	c.feed(in("iad", numbered(1)), in("ams", numbered(2)), in("", announced(true, nil)))
+	restarted := withHome("iad")
+	if _, err := restarted.Load(c.Append(nil, "acme", now), "acme", now); err != nil {
+		t.Fatal(err)
+	}
+	restarted.feed()
+	if got := restarted.ids(); !slices.Equal(got, []string{"ams/m2", "iad/m1"}) {
+		t.Errorf("after the start: %v", got)
+	}
+	restarted.Regions([]*routerv1.RegionInfo{{Region: "iad"}})
+	restarted.feed()
+	if got := restarted.ids(); !slices.Equal(got, []string{"iad/m1"}) {
+		t.Errorf("after the end of the drain: %v", got)
+	}
+}
