@@ -33,6 +33,8 @@ type Change struct {
 	Machine packed.Machine // None if the machine is gone
 	Ended   bool           // it is gone because its owner ended it
 
+	Serves    bool // the machine takes traffic, so it may replace another
+	Reverts   bool // it equals a version that has passed, so it needs no trial
 	Withdraws bool // compared with the passed version, it only takes traffic away from the machine
 	HomeOnly  bool // only proxies at home load it, or the passed version
 

@@ -39,12 +39,19 @@
 //     Core.pingPair.
 //  8. A home waits for nobody else. Without a working canary, its proxies get changes at once. A
 //     canary that returns begins their trials anew. A busy canary gets changes after 400 ms, or at
-//     once if it is the only one. All proxies at home get a withdrawal (a machine has failed or
-//     ended) after 750 ms.
+//     once if it is the only one, unless their app is on trial already. All proxies at home get a
+//     withdrawal (a machine has failed or ended) after 750 ms, if the order of changes allows it.
 //
 // Rules 6 and 7 have no timeout. They hold until a proxy passes the rows, their machines are
 // withdrawn, the lost proxies appear at another router, or an operator decides.
 // They apply to a withdrawal only once it has cost two proxies.
+//
+// # The order of changes
+//
+// A trial has all untried rows of its app, so proxies move from one state of the region to a later
+// one. Two kinds of change can overtake a trial: a withdrawal at home, and a row that returns to its
+// passed version. They do so only if no untried machine takes traffic, or if the app waits (rule 3).
+// So a deploy that starts a machine before it withdraws another always leaves a proxy one of them.
 //
 // # When no canary works
 //
@@ -97,6 +104,8 @@
 //     router learns from a first list or from the directory.
 //   - A dishonest proxy can let a bad row through. Two dishonest certificates can make an app wait
 //     until an operator releases it. One is enough if it claims a home with at most one other canary.
+//   - A watch merges the unsent changes of a machine. If it falls two deploys behind, its proxy may
+//     have no machine between two messages.
 //   - A withdrawal that crashes proxies costs all of them at home.
 //   - A proxy at home counts as loading its region's rows, also while that region is drained. An
 //     edge counts as loading every app that it watches.

@@ -63,6 +63,7 @@ func (c *Core) hasOthers(tr *trial) bool {
 func (c *Core) beginWait(t *topic) {
 	if !t.waits && c.isDue(t.since+minLate) {
 		t.waits = true
+		c.reviewSoon() // see mayOvertake
 		c.order(Order{Kind: Wait, Change: Change{Row: Row{Topic: t.Topic}}, Since: t.since})
 	}
 }
@@ -80,7 +81,7 @@ func (c *Core) endWait(t *topic) {
 
 // holds describes the suspects of a topic's trial.
 func (t *topic) holds() (out []Hold) {
-	for _, ch := range t.trial.suspects {
+	for _, ch := range slices.SortedFunc(slices.Values(t.trial.suspects), oldestFirst) {
 		out = append(out, Hold{Change: ch, Proxies: t.trial.names, Rows: len(t.rows), Since: t.since, Trouble: t.trial.alarmed})
 	}
 	return out

@@ -29,7 +29,7 @@ func (c *Core) reviewHome(t *topic) {
 	case tr != nil && c.anyWorks(t, func(w *watcher) bool { return t.isHome(w) && w.hasAnswered() && w.failures == 0 }):
 		c.pass(t, nil) // the trial begins anew, at home
 	}
-	if c.isDue(t.since+withdrawWithin) && !t.withdrawalsFail() {
+	if c.isDue(t.since+withdrawWithin) && t.mayOvertake() && !t.withdrawalsFail() {
 		c.passAtHome(t, func(ch *Change) bool { return ch.Withdraws })
 	}
 }

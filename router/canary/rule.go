@@ -53,6 +53,7 @@ func (c *Core) review(topics []*topic) {
 		if c.off {
 			c.passAll(t)
 		}
+		c.passReverts(t)
 		for _, w := range c.candidates(t) {
 			if w.isIdle() && !seen[w] {
 				if seen == nil {

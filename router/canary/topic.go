@@ -1,7 +1,6 @@
 package canary
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -19,6 +18,8 @@ type topic struct {
 	watchedAt time.Duration // since when it has watchers
 	isActive  bool          // it is in Core.active
 	empty     bool          // see Emptied
+
+	hasReverts bool // a row may have Reverts; this only saves work
 
 	first     *watcher            // without a trial: the busy proxy that gets rows next; nil means any of group
 	group     func(*watcher) bool // the proxies that may get rows next, as of the last review
@@ -109,6 +110,7 @@ func (c *Core) change(t *topic, ch Change) {
 		t.rows, t.since = map[rowName]*Change{}, c.now
 	}
 	t.rows[ch.name()] = new(ch)
+	t.hasReverts = t.hasReverts || ch.Reverts
 }
 
 func (t *topic) remove(w *watcher) {
@@ -118,7 +120,7 @@ func (t *topic) remove(w *watcher) {
 	}
 }
 
-// newest returns the untried rows, in the order of their changes.
+// newest returns the untried rows, in the order in which a proxy must get them.
 func (t *topic) newest() []Change { return t.selectRows(anyChange) }
 
 // selectRows is like newest, for some rows.
@@ -128,7 +130,7 @@ func (t *topic) selectRows(which func(*Change) bool) (out []Change) {
 			out = append(out, *ch)
 		}
 	}
-	slices.SortFunc(out, func(a, b Change) int { return cmp.Compare(a.Version, b.Version) })
+	slices.SortFunc(out, servingFirst)
 	return out
 }
 

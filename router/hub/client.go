@@ -240,8 +240,10 @@ func (c *Client) tryBatch() uint64 {
 	c.hub.Canaries(func(core *canary.Core) { b = core.Take(c.id) })
 	for _, changes := range b.Changes {
 		region := changes[0].Region
-		events := c.feeds[region].try(c.id, changes)
+		earlier, events := c.feeds[region].try(c.id, changes)
+		c.session.Handle(region, earlier)
 		c.session.HandleTrial(region, events)
+		c.recheckGone(region, earlier)
 		c.recheckGone(region, events)
 	}
 	return b.End

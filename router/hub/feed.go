@@ -93,13 +93,14 @@ func (f *Feed) takeOrders() []canary.Order {
 	return f.hub.canaries.Orders(f.name)
 }
 
-// try returns the events that give changes of one app to a canary.
-func (f *Feed) try(sub watch.Subscriber, changes []canary.Change) (events []watch.Event) {
+// try returns the events that give changes of one app to a canary, and those that must precede them.
+func (f *Feed) try(sub watch.Subscriber, changes []canary.Change) (earlier, events []watch.Event) {
 	f.exchange(func(core *watch.Region) {
 		core.Obey(f.takeOrders()) // one may take back an earlier version
+		earlier = core.DrainApp(sub, changes[0].App, eventsPerRegion)
 		events = core.Try(sub, changes)
 	})
-	return events
+	return earlier, events
 }
 
 func (f *Feed) join(c *Client) {

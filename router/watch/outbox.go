@@ -162,6 +162,17 @@ func (r *Region) Drain(buffer []Event, sub Subscriber, limit int, now instant.In
 	return events, q != nil
 }
 
+// DrainApp is like Drain, for the machines of one app. Call it before Try, so that a trial does not
+// overtake changes that have passed.
+func (r *Region) DrainApp(sub Subscriber, app fleet.App, limit int) []Event {
+	c := r.outboxes[sub]
+	it := r.interests[app]
+	if c == nil || it == nil || c.apps[app] == nil {
+		return nil
+	}
+	return r.drainMachines(nil, sub, c.apps[app], it, limit)
+}
+
 // drainMachines appends the app's Reset and the events of its machines.
 func (r *Region) drainMachines(events []Event, sub Subscriber, d *pendingApp, it *interest, limit int) []Event {
 	if d.reset {

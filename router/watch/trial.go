@@ -96,11 +96,13 @@ func (r *Region) change(it *interest, k Key, m packed.Machine, ended bool) {
 	if it.waits {
 		r.queueStatusAtHome(it) // they may have had all changes so far
 	}
-	ch.Withdraws = withdraws(u.passed.machine, m)
+	ch.Serves = serves(m)
+	ch.Reverts = u.passed.machine == m
+	ch.Withdraws = !ch.Serves && withdraws(u.passed.machine, m)
 	ch.HomeOnly = staysHome(u.passed.machine) && staysHome(m)
 	u.newest = ch
 	switch {
-	case u.passed.machine == m:
+	case ch.Reverts && it.untried.len() == 1: // it overtakes no other change
 		r.pass(it, k, u, ch)
 		r.notes = append(r.notes, canary.Note{Kind: canary.Reverted, Change: ch})
 	case it.synced:

@@ -12,7 +12,8 @@
 //   - A bad row of region A hurts no proxy of B, if A has canaries or B runs the app itself.
 //   - B's proxies get B's changes within a second, whatever happens elsewhere.
 //
-// TestSeedsWithHomes checks the last two.
+// TestSeedsWithHomes checks the last two. TestSeedsWithDeploys checks that a deploy with overlapping
+// machines never leaves a proxy without one.
 //
 // TestSeeds runs 100 random seeds, TestHistories one scenario for each rule of package canary, and
 // TestDays the ordinary failures of a healthy fleet. TestMutantsAreCaught shows that the

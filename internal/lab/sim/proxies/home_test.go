@@ -176,7 +176,7 @@ func TestAHomeLearnsOfFailedMachinesWhileTheirAppWaits(t *testing.T) {
 		h := beginHomes(t, hangs, "b1 b2 b3 b4")
 		h.write(rowOf(1, "w", "web", "bad"), true)
 		withdraw(h.after(100*ms).world, webB)
-		h.after(time.Second).wantLost("b1", "b2").wantAt(webA, "b3", "b4")
+		h.after(1300*ms).wantLost("b1", "b2").wantAt(webA, "b3", "b4") // the app waits once both are late
 		h.want("the failed machine at b4", h.p(4).has[webB].String(), "nothing")
 	}
 }

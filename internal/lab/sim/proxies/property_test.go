@@ -85,7 +85,7 @@ func (l *routerLife) checkProtection() {
 // version.
 func (p *proxy) checkKept(lost *value) {
 	w, now := p.world, p.world.newest[lost.row]
-	if p.home != "" && p.home != string(lost.row.Region) || !now.orNil().GetRoutable() {
+	if p.home != "" && p.home != string(lost.row.Region) || !now.orNil().GetRoutable() || now.machine.GetMetadata() == noWeight {
 		return // it need not be in the pool
 	}
 	if !p.tried[lost.row] && !lost.denied && now != nil && now.born == lost.born && w.Now() > now.born+settled {

@@ -249,6 +249,9 @@ func (p *proxy) receive(msgs []*routerv1.WatchResponse) {
 		if (m.GetApp() == "" || slices.Contains(p.apps, m.GetApp())) && (m.GetHeld() == nil || w.mutant != dropsHeld) {
 			p.core.Step(m, p.clock())
 		}
+		if w.served.App != "" { // a catalog may install after any message
+			p.install(c)
+		}
 		if end := m.GetBatchEnd(); end != nil && w.mutant == answersEarly {
 			c.toRouter(func() { c.answer(end.GetBatch(), "") })
 		}
@@ -325,6 +328,7 @@ func (p *proxy) installApp(name string, app *core.App, from *conn) {
 		}
 		p.views[name] = app
 		p.checkComplete(name, app)
+		p.checkServed(name, app)
 	}
 	before := p.byApp[name]
 	p.byApp[name] = now

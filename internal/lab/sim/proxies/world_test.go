@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
@@ -45,6 +43,7 @@ type world struct {
 	onlyIn   map[fleet.App]fleet.Region           // the directory has all other apps in every region
 	settings map[fleet.Region]directory.AppStatus // of the regions; only routers know them
 	metadata string                               // of the machines that are written
+	served   canary.Topic                         // see checkServed
 	starved  bool                                 // everything stops for 200 ms and runs for 4 ms, in turns
 
 	values   []*value // by the port of their machine, which counts from 1
@@ -149,13 +148,20 @@ func rowOf(region int, worker, app, id string) canary.Row {
 	return canary.Row{Topic: canary.Topic{Region: fleet.Region(fmt.Sprint("r", region)), App: fleet.App(app)}, Worker: fleet.Worker(worker), ID: fleet.MachineID(id)}
 }
 
-// write gives a row a new value. A bad one hurts each proxy that installs it.
-func (w *world) write(row canary.Row, bad bool) {
+// newValue returns a routable machine with a port of its own.
+func (w *world) newValue(row canary.Row) *value {
 	v := &value{row: row, number: len(w.writes[row]) + 1, born: w.Now(), machine: &regionv1.Machine{
 		Worker: string(row.Worker), Id: string(row.ID), App: string(row.App), Addresses: []string{"127.0.0.1"},
 		Services: []*regionv1.Service{{Name: "http", Protocol: "tcp", Port: uint32(len(w.values) + 1)}},
 		State:    regionv1.MachineState_MACHINE_STATE_STARTED, Epoch: 1, Current: true, Routable: true, Metadata: w.metadata,
 	}}
+	w.values = append(w.values, v)
+	return v
+}
+
+// write gives a row a new value. A bad one hurts each proxy that installs it.
+func (w *world) write(row canary.Row, bad bool) {
+	v := w.newValue(row)
 	before := w.newest[row]
 	if before != nil {
 		v.born = before.born
@@ -166,18 +172,14 @@ func (w *world) write(row canary.Row, bad bool) {
 		v.spell = &spell{row: row, tries: map[*routerLife][]try{}}
 		w.spells = append(w.spells, v.spell)
 	}
-	w.values = append(w.values, v)
 	w.set(row, v)
 }
 
 // failChecks makes the health checks of a machine fail. It keeps its port, and so its value.
 func (w *world) failChecks(row canary.Row) {
 	v := *w.newest[row]
-	v.machine = proto.CloneOf(v.machine)
-	v.machine.Health = regionv1.HealthStatus_HEALTH_STATUS_FAILING
-	v.machine.Routable = false
 	v.born = w.Now() // proxies may drop it
-	w.set(row, &v)
+	w.setEdited(v, failing)
 }
 
 // set makes v the newest value of a row; nil ends the machine.

@@ -1,0 +1,37 @@
+package canary
+
+import "cmp"
+
+// mayOvertake reports whether a change may pass before the other untried rows of its topic. It may
+// not while one of them could replace its machine, or a proxy would have neither of the two. Once
+// the topic waits, that replacement may never pass.
+func (t *topic) mayOvertake() bool {
+	return t.waits || !t.hasRow(func(ch *Change) bool { return ch.Serves && !ch.Reverts })
+}
+
+// passReverts passes the rows that are back at a passed version. The trial of the others goes on.
+func (c *Core) passReverts(t *topic) {
+	if !t.hasReverts || !t.mayOvertake() {
+		return
+	}
+	t.hasReverts = false
+	for _, ch := range t.selectRows(func(ch *Change) bool { return ch.Reverts }) {
+		c.order(Order{Kind: Pass, Change: ch})
+		delete(t.rows, ch.name())
+		t.forgot = true
+	}
+}
+
+// servingFirst sorts the changes that a proxy gets together. It may install after any of them, so
+// a replacement must arrive before the machine that it replaces is gone.
+func servingFirst(a, b Change) int {
+	switch {
+	case a.Serves == b.Serves:
+		return oldestFirst(a, b)
+	case a.Serves:
+		return -1
+	}
+	return 1
+}
+
+func oldestFirst(a, b Change) int { return cmp.Compare(a.Version, b.Version) }
