@@ -4,14 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
 
+	"github.com/firebreak-dev/firebreak/internal/host/configfile"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 )
 
@@ -102,11 +101,6 @@ func (l Layout) LocalKeys(a Address) *config.Region {
 	return &config.Region{Common: config.Common{Admin: admin}, Socket: l.socket()}
 }
 
-// Write writes the configuration file of a role.
-func (l Layout) Write(role config.Role, text []byte) error {
-	return identity.ReplaceFile(l.ConfigFile(role), text, 0o644)
-}
-
 // Origin says where a configuration file and its address come from.
 type Origin struct {
 	Drafted  bool // by Draft, though somebody may have edited it since
@@ -115,7 +109,7 @@ type Origin struct {
 
 // OriginOf returns the origin of a role's configuration file.
 func (l Layout) OriginOf(role config.Role) Origin {
-	text, _ := os.ReadFile(l.ConfigFile(role)) // a file that cannot be read counts as hand-made
+	text, _ := configfile.ReadText(l.ConfigFile(role)) // a file that cannot be read counts as hand-made
 	drafted := strings.HasPrefix(string(text), heading)
 	f, _ := config.Parse(role, "", text)
 	return Origin{drafted, drafted && strings.Contains(string(text), detectedLine(grpcOf(f).Advertise))}
@@ -130,7 +124,7 @@ func detectedLine(advertise string) string {
 // Readdress returns the text of a drafted configuration file with another address, and its values.
 // Ports and all other lines stay.
 func (l Layout) Readdress(role config.Role, to Address) ([]byte, config.File, error) {
-	old, err := os.ReadFile(l.ConfigFile(role))
+	old, err := configfile.ReadText(l.ConfigFile(role))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -159,7 +153,7 @@ func (l Layout) Readdress(role config.Role, to Address) ([]byte, config.File, er
 // AddHome returns the text of an edge's drafted configuration file with the key home, and its values.
 func (l Layout) AddHome(home string) ([]byte, config.File, error) {
 	path := l.ConfigFile(config.RoleEdge)
-	old, err := os.ReadFile(path)
+	old, err := configfile.ReadText(path)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -6,11 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/configfile"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/ops/host"
 	"github.com/firebreak-dev/firebreak/internal/ops/source"
@@ -149,7 +149,7 @@ func (cfg Config) writeWorker(ctx context.Context) (d workerDraft, changed bool,
 	if d, err = cfg.draftWorker(ctx, node.(*config.Region)); err != nil || !cfg.Sources.Any() {
 		return d, false, err
 	}
-	old, _ := os.ReadFile(l.ConfigFile(config.RoleWorker)) // empty if there is none
+	old, _ := configfile.ReadText(l.ConfigFile(config.RoleWorker)) // empty if there is none
 	return d, !bytes.Equal(old, d.text), l.WriteWorker(d.text, d.file, d.secrets)
 }
 
