@@ -2,6 +2,7 @@ package join_test
 
 import (
 	"errors"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -12,7 +13,7 @@ import (
 )
 
 func TestAnEdgeIsWarnedUntilItHasAHome(t *testing.T) {
-	newFleet(t)
+	first := newFleet(t)
 	for flag, want := range map[string]string{"--ttl=1h": "no home", "--region=ida": "has no region ida"} {
 		r := exectest.Run(t, command("token", "create", "--role", "edge", flag))
 		if r.Code != 0 || strings.Count(r.Out, "\n") != 1 || !strings.Contains(r.Err, want) {
@@ -53,6 +54,15 @@ func TestAnEdgeIsWarnedUntilItHasAHome(t *testing.T) {
 	h.systemctl("stop", config.RoleEdge)
 	h.systemctl("start", config.RoleEdge)
 	awaitStatus(t, "edge e1: the failover region odr")
+
+	first.systemctl("stop", config.RoleRegion)
+	silent, err := net.Listen("tcp", first.ip+":7401") // like a firewall, it never answers
+	must(t, err)
+	defer silent.Close()
+	warnings := strings.Join(h.join(cfg.Token).Warnings, "\n")
+	if !strings.Contains(warnings, "TCP port 7401 from this host to the home region's gateway") {
+		t.Errorf("join does not name the blocked port:\n%s", warnings)
+	}
 }
 
 // awaitStatus returns the output of status, once that exits with 0 and has some words in a row.

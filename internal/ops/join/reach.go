@@ -58,6 +58,20 @@ func (w WaitConfig) reachesRegions(ctx context.Context) ([]string, error) {
 	return unreached("gateway", gateways, handshakes(ctx, w.files(), gateways)), nil
 }
 
+// reachesHome warns of gateways of its home that an edge cannot call. It needs one when no router answers.
+func (w WaitConfig) reachesHome(ctx context.Context) ([]string, error) {
+	home := homeOf(w.File)
+	if home == "" {
+		return nil, nil
+	}
+	k := knownTo(w.File)
+	gateways := gatewaysOf(ctx, w.files(), k.routers, home)
+	if len(gateways) == 0 {
+		gateways = k.seeds
+	}
+	return unreached("home region's gateway", gateways, handshakes(ctx, w.files(), gateways)), nil
+}
+
 // reachedByRouter checks the process's gRPC port from outside, which only a router can do.
 func (w WaitConfig) reachedByRouter(ctx context.Context) (warnings []string, _ error) {
 	routers := knownTo(w.File).routers

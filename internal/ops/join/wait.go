@@ -41,7 +41,7 @@ func Wait(ctx context.Context, w WaitConfig) (warnings []string, _ error) {
 		config.RoleRegion: {w.regionCaughtUp, w.reachedByRouter, w.reachesGlobals},
 		config.RoleGlobal: {w.globalCaughtUp, w.reachedByRouter, w.reachesGlobals},
 		config.RoleRouter: {w.routerFollows, w.reachedByRouter, w.reachesGlobals, w.reachesRegions},
-		config.RoleEdge:   {w.edgeFollows, w.reachesGlobals},
+		config.RoleEdge:   {w.edgeFollows, w.reachesGlobals, w.reachesHome},
 	}
 	for _, c := range checks[w.Role] {
 		more, err := w.repeat(ctx, c)
