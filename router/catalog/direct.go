@@ -29,6 +29,10 @@ type homeLink struct {
 // delivers them. No canary tries such changes.
 func (c *Client) Direct() bool { return c.home.direct.Load() }
 
+// HomeUnreachable reports whether the catalog has tried all known nodes of its home, and none answers.
+// Changes then arrive only through a router.
+func (c *Client) HomeUnreachable() bool { return c.home.watcher != nil && c.home.watcher.Lost() }
+
 // Settled reports whether a catalog with a home has stopped waiting for other regions: its home was
 // covered, and the others have had 10 s since the start of Run. Answers may still be incomplete.
 func (c *Client) Settled() bool { return c.home.settled.Load() }

@@ -66,14 +66,29 @@ func TestANewEdgeServesItsHomeWithoutARouter(t *testing.T) {
 		t.Errorf("the older file was replaced after %v", took)
 	}
 	for path, want := range map[string]string{"/readyz": "ready\nThe edge follows its home region iad directly", "/metrics": "firebreak_catalog_direct 1"} {
-		fleettest.Eventually(t, want, func() bool {
-			resp, err := http.Get("http://" + e.Addresses().Admin + path)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer resp.Body.Close()
-			text, _ := io.ReadAll(resp.Body)
-			return strings.Contains(string(text), want)
-		})
+		awaitAdmin(t, e, path, want)
 	}
+}
+
+func TestReadyzSaysThatNoNodeOfTheHomeAnswers(t *testing.T) {
+	cfg := config(t, routertest.Start(t))
+	cfg.Admin = "127.0.0.1:0"
+	cfg.Home = "iad"
+	cfg.HomeNodes = []string{fleettest.Nowhere(t)}
+	e, _ := run(t, cfg)
+	awaitAdmin(t, e, "/readyz", "ready\nNo node of the home region iad answers")
+}
+
+// awaitAdmin waits until a page of the admin port contains a text.
+func awaitAdmin(t *testing.T, e *edge.Edge, path, want string) {
+	t.Helper()
+	fleettest.Eventually(t, want, func() bool {
+		resp, err := http.Get("http://" + e.Addresses().Admin + path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer resp.Body.Close()
+		text, _ := io.ReadAll(resp.Body)
+		return strings.Contains(string(text), want)
+	})
 }

@@ -58,6 +58,10 @@ func (e *Edge) remarks() (lines []string) {
 	if e.catalog.Direct() {
 		lines = append(lines, "The edge follows its home region "+e.cfg.Home+" directly, without a canary, because no router delivers its changes.")
 	}
+	if e.catalog.HomeUnreachable() {
+		lines = append(lines, "No node of the home region "+e.cfg.Home+" answers, so changes arrive only through a router. "+
+			"Check that this host reaches their gRPC port (TCP 7401 by default).")
+	}
 	return append(lines, e.allAlarms().Texts()...)
 }
 

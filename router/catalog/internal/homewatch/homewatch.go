@@ -43,24 +43,28 @@ type Watcher struct {
 	Apps        func() []string // the apps to watch by name
 	AppsChanged <-chan struct{}
 	Events      chan<- core.NodeEvent // if it is full, the stream waits
+
+	lost atomic.Bool
 }
+
+// Lost reports whether the last attempt has reached none of the known nodes. Safe for concurrent use.
+func (w *Watcher) Lost() bool { return w.lost.Load() }
 
 // Run watches until ctx ends, and returns nil.
 func (w *Watcher) Run(ctx context.Context) error {
 	wait := backoff.New(backoff.Config{Base: 100 * time.Millisecond, Max: 2 * time.Second}, rand.Uint64())
 	state := newWatch(w.AllApps)
-	lost := false
 	for ctx.Err() == nil {
 		begun := time.Now()
 		nodes := w.Book.addresses()
 		l, err := w.pick(ctx, nodes)
-		if err != nil && !lost && ctx.Err() == nil {
-			lost = true
+		if err != nil && !w.Lost() && ctx.Err() == nil {
+			w.lost.Store(true)
 			w.Logger.Warn("no node of the home region answers, so changes arrive only through a router", "err", err)
 			w.emit(ctx, core.NodeEvent{Kind: core.NodeLost})
 		}
 		for l != nil {
-			lost = false
+			w.lost.Store(false)
 			l = w.follow(ctx, l, state)
 		}
 		if time.Since(begun) > stableAfter {
