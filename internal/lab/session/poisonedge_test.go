@@ -10,31 +10,43 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/alone"
 )
 
-// Ten seconds after two edges have crashed, the router tries a third. On a busy machine that can
-// come before the heal.
-func TestARowThatPoisonsEdgesCostsTwoWithCanariesAndAllWithout(t *testing.T) {
+// poisonCase is a bad row, and how many edges it costs.
+type poisonCase struct {
+	how                 string
+	noCanary, processes bool
+	lost                int
+}
+
+const edgesOfCase = 6
+
+// An edge bypasses a router that stalls for 0.7 s, so this test needs a quiet machine.
+func TestARowThatPoisonsEdgesCostsTwoWithCanaries(t *testing.T) {
+	alone.Require(t)
+	poisonEdges(t, poisonCase{how: "hang", lost: 2}, poisonCase{how: "crash", lost: 2})
+}
+
+func TestARowThatPoisonsEdgesCostsAllWithoutCanaries(t *testing.T) {
 	if testing.Short() {
-		t.Skip("runs four fleets")
+		t.Skip("runs two fleets")
 	}
 	t.Parallel()
-	const edges = 6
-	for _, c := range []struct {
-		how                 string
-		noCanary, processes bool
-		lost                int
-	}{
-		{how: "hang", lost: 2},
-		{how: "crash", lost: 2},
-		{how: "hang", noCanary: true, lost: edges},
-		{how: "crash", noCanary: true, processes: true, lost: edges},
-	} {
+	poisonEdges(t,
+		poisonCase{how: "hang", noCanary: true, lost: edgesOfCase},
+		poisonCase{how: "crash", noCanary: true, processes: true, lost: edgesOfCase})
+}
+
+// poisonEdges plays each case in a fleet. Ten seconds after two edges have crashed, the router may
+// try a third. On a busy machine that can come before the heal.
+func poisonEdges(t *testing.T, cases ...poisonCase) {
+	for _, c := range cases {
 		t.Run(fmt.Sprintf("%s/lost=%d", c.how, c.lost), func(t *testing.T) {
 			t.Parallel()
 			s := small(t, filepath.Join(t.TempDir(), "dev"))
 			s.Spec.Regions, s.Spec.Workers, s.Requests = []fleet.Region{"iad", "ams"}, 1, 100
-			s.Edges, s.NoCanary = edges, c.noCanary
+			s.Edges, s.NoCanary = edgesOfCase, c.noCanary
 			if s.Processes = c.processes; c.processes {
 				s.binary = nodeBinary(t)
 			}

@@ -178,9 +178,13 @@ func sightOf(status *routerv1.RegionStatus, firstList bool) sight {
 	case clusterv1.CoverageState_COVERAGE_STATE_UNREACHABLE, clusterv1.CoverageState_COVERAGE_STATE_TIMEOUT:
 		return blind
 	case clusterv1.CoverageState_COVERAGE_STATE_STALE:
-		// A first list that lacks held machines is stale without the mark "waits".
-		if status.GetWaits() || status.GetHeld() > 0 && firstList {
+		// A list that is still on its way has no age. If it lacks held machines, it has no mark "waits".
+		coming := status.GetCoverage().GetAgeMs() < 0
+		if status.GetWaits() || status.GetHeld() > 0 && (firstList || coming) {
 			return holds
+		}
+		if coming {
+			return untold
 		}
 		return blind
 	}

@@ -274,3 +274,16 @@ func TestWithoutARouterTheHomeSettlesLaterThanItAnswers(t *testing.T) {
 		t.Error("not settled")
 	}
 }
+
+func TestARouterThatStillSendsItsListIsNotBypassed(t *testing.T) {
+	for held := range uint32(2) {
+		h := warmHomed(t)
+		sending := in("iad", stale)
+		sending.GetStatus().Held = held
+		sending.GetStatus().Coverage.AgeMs = -1
+		h.publish("2")
+		h.router(sending)
+		h.pass(5 * time.Second)
+		h.want("1")
+	}
+}
