@@ -297,7 +297,9 @@ func manyApps(w *world) effect {
 		rows = append(rows, newRow(fmt.Sprint("preview-", i), w.a[0].IP, uint32(closed+i)))
 	}
 	rows = append(rows, w.newMachine(w.a[0], "preview-last").row)
-	w.t.Cleanup(func() { w.awaitUnlisted("preview-") })
+	w.t.Cleanup(func() { // the proxies unload the apps before the next accident
+		w.each(w.edge.fronts, time.Now(), func(f front) error { return w.probe(f.route("preview-last"), 1, judge.Result.Failed) })
+	})
 	w.publish(w.a[0], rows...)
 	return func() string {
 		w.until("nginx in b has all apps", func() error {

@@ -42,6 +42,10 @@ func (w *world) addEdges() {
 		w.foreignEdges = append(w.foreignEdges, e)
 	}
 	w.control = w.joinEdge("b", "control", "")
+	// The control shares the processors with b's proxies, so it does not load thousands of apps too.
+	apps := fmt.Sprintf(`["web", "api", "job", "newcomer", %q, %q, %q]`, edgeApp, failoverApp, refusedApp)
+	file := w.control.path("edge.toml")
+	w.write(file, strings.Replace(read(file), `["*"]`, apps, 1))
 	w.startEdge(w.control, []proxy.Kind{proxy.Nginx, proxy.Envoy}, config.Template{From: listing, To: w.control.path("list")})
 	w.edge, w.fronts = w.addHomeProxies("1")
 	w.awaitReady(w.control.host, 7702)
@@ -86,6 +90,9 @@ func (w *world) startEdge(e *edge, kinds []proxy.Kind, more ...config.Template) 
 	w.t.Cleanup(stop)
 	for _, t := range templates {
 		e.files = append(e.files, t.To)
+		if !w.long { // while a region is dead, a new edge keeps an older file for 10 s
+			w.write(t.To, "")
+		}
 	}
 	text := read(e.path("edge.toml"))
 	for _, t := range append(templates, more...) {

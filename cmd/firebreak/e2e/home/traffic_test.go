@@ -40,7 +40,7 @@ func describe(r judge.Result) error {
 func (w *world) probe(route *judge.Route, n int, match func(judge.Result) bool) error {
 	return w.eventually(func() error {
 		for range n {
-			if r := route.Try(w.t.Context()); !match(r) {
+			if r := route.Try(context.Background()); !match(r) {
 				return describe(r)
 			}
 		}
