@@ -95,7 +95,7 @@ func TestHAProxyByDNSTakesWeightsAndATag(t *testing.T) {
 	text, _ := example.Text("haproxy-dns")
 	text = strings.NewReplacer(
 		":8080", "LISTEN", "127.0.0.1:7753", h.startEdge().Addresses().DNS, "user haproxy", "", "group haproxy", "",
-		"# balance roundrobin", "balance roundrobin", "_tcp._best.web", "_tcp._best.blue._tag.web",
+		"# balance roundrobin", "balance roundrobin", "_tcp.web", "_tcp.blue._tag.web",
 	).Replace(text)
 	a, b, green := h.machine("a"), h.machine("b"), h.machine("green", routertest.Weighing(9, "green"))
 	h.Set("web", green)
