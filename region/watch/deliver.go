@@ -10,6 +10,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
 )
@@ -147,6 +148,7 @@ func machineEvents(in *interest, b batch, answers []machineAnswer) []*regionv1.W
 			out = append(out, ev)
 		}
 	}
+	endpoint.ServingFirst(out, func(e *regionv1.WatchResponse) bool { return endpoint.Serves(e.GetMachine()) })
 	return out
 }
 

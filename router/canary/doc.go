@@ -104,8 +104,8 @@
 //     router learns from a first list or from the directory.
 //   - A dishonest proxy can let a bad row through. Two dishonest certificates can make an app wait
 //     until an operator releases it. One is enough if it claims a home with at most one other canary.
-//   - A watch merges the unsent changes of a machine. If it falls two deploys behind, its proxy may
-//     have no machine between two messages.
+//   - A watch sends up to 256 machines of an app at a time, the serving ones first. If a withdrawal
+//     and its replacement fall into different batches, a proxy may have neither for one trial.
 //   - A withdrawal that crashes proxies costs all of them at home.
 //   - A proxy at home counts as loading its region's rows, also while that region is drained. An
 //     edge counts as loading every app that it watches.

@@ -7,9 +7,11 @@ package packed
 import (
 	"fmt"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -64,4 +66,34 @@ func cutField(s string, tag byte) (value, rest string) {
 		return "", ""
 	}
 	return s[start : start+size], s[start+size:]
+}
+
+// The numbers of the fields that endpoint.Serves reads.
+const (
+	metadataField = 10
+	routableField = 21
+	suspectField  = 22
+)
+
+// Serves returns the result of endpoint.Serves, and decodes only the fields that it needs.
+func (m Machine) Serves() bool {
+	var part regionv1.Machine
+	for rest := []byte(m); len(rest) > 0; {
+		field, _, size := protowire.ConsumeField(rest)
+		if size < 0 {
+			return false
+		}
+		switch field {
+		case metadataField:
+			text, _ := protowire.ConsumeBytes(rest[1:size])
+			end := len(m) - len(rest) + size
+			part.Metadata = string(m[end-len(text) : end]) // shares m's memory
+		case routableField: // Pack leaves out a field that is false
+			part.Routable = true
+		case suspectField:
+			part.Suspect = true
+		}
+		rest = rest[size:]
+	}
+	return endpoint.Serves(&part)
 }

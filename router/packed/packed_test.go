@@ -34,6 +34,23 @@ func TestAMachineKeepsItsNameAndContent(t *testing.T) {
 	}
 }
 
+func TestOnlyARoutableMachineWithAWeightServes(t *testing.T) {
+	long := strings.Repeat(" ", 16_000)
+	for m, want := range map[*regionv1.Machine]bool{
+		{}:                              false,
+		{Id: "m", Current: true}:        false,
+		{Routable: true}:                true,
+		{Routable: true, Suspect: true}: false,
+		{Routable: true, Id: "m", Metadata: `{"firebreak":{"weight":2}}`}:    true,
+		{Routable: true, Id: "m", Metadata: `{"firebreak":{"weight":0}}`}:    false,
+		{Routable: true, Metadata: `{` + long + `"firebreak":{"weight":0}}`}: false,
+	} {
+		if p, err := packed.Pack(m); err != nil || p.Serves() != want {
+			t.Errorf("%.100v: want %v; error: %v", m, want, err)
+		}
+	}
+}
+
 func FuzzName(f *testing.F) {
 	for _, seed := range []string{"\x0a\x02w1\x12\x01m", "\x0a\xff\xff", "\x12\x80\x01"} {
 		f.Add(seed)
@@ -42,6 +59,7 @@ func FuzzName(f *testing.F) {
 		if worker, id := packed.Machine(s).Name(); len(worker)+len(id) > len(s) { // any bytes may come from a file
 			t.Errorf("%q has the name %q of %q", s, id, worker)
 		}
+		packed.Machine(s).Serves() // must not panic
 		m := packed.Machine(s).Unpack()
 		if fleet.Worker(m.GetWorker()).Check() != nil || fleet.MachineID(m.GetId()).Check() != nil {
 			return

@@ -63,16 +63,6 @@ func (r *Region) reportEmpty(it *interest) {
 	}
 }
 
-// serves reports whether a version of a machine takes traffic.
-func serves(m packed.Machine) bool {
-	if m == packed.None {
-		return false
-	}
-	is := m.Unpack()
-	weight, _ := trait.Traffic(is.GetMetadata())
-	return is.GetRoutable() && !is.GetSuspect() && weight > 0
-}
-
 // withdraws reports whether a change takes traffic away from a machine, and brings no new address.
 func withdraws(before, after packed.Machine) bool {
 	if before == packed.None || after == packed.None {

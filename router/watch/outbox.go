@@ -6,6 +6,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/router/packed"
 )
@@ -173,13 +174,15 @@ func (r *Region) DrainApp(sub Subscriber, app fleet.App, limit int) []Event {
 	return r.drainMachines(nil, sub, c.apps[app], it, limit)
 }
 
-// drainMachines appends the app's Reset and the events of its machines.
+// drainMachines appends the app's Reset and up to limit events of its machines. Merging has lost the
+// order of their changes, so machines that serve come first.
 func (r *Region) drainMachines(events []Event, sub Subscriber, d *pendingApp, it *interest, limit int) []Event {
 	if d.reset {
 		events = append(events, Event{App: it.app, Kind: Reset})
 		d.reset = false
 	}
-	for len(d.keys) > 0 && len(events) < limit {
+	first := len(events)
+	for len(d.keys) > 0 && len(events)-first < limit {
 		k := d.keys[0]
 		d.keys = d.keys[1:]
 		if c := d.changes.find(k.compareChange); c != nil { // unless Try has sent it
@@ -187,6 +190,7 @@ func (r *Region) drainMachines(events []Event, sub Subscriber, d *pendingApp, it
 			d.changes.delete(k.compareChange)
 		}
 	}
+	endpoint.ServingFirst(events[first:], func(e Event) bool { return e.Machine.Serves() })
 	return events
 }
 

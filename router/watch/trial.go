@@ -96,7 +96,7 @@ func (r *Region) change(it *interest, k Key, m packed.Machine, ended bool) {
 	if it.waits {
 		r.queueStatusAtHome(it) // they may have had all changes so far
 	}
-	ch.Serves = serves(m)
+	ch.Serves = m.Serves()
 	ch.Reverts = u.passed.machine == m
 	ch.Withdraws = !ch.Serves && withdraws(u.passed.machine, m)
 	ch.HomeOnly = staysHome(u.passed.machine) && staysHome(m)

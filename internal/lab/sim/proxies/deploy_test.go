@@ -142,11 +142,9 @@ func liveWithDeploys(seed uint64) error {
 	if rnd.IntN(3) > 0 {
 		churn()
 	}
-	// No machine begins and ends within one step of a watch: see the limits of package canary.
-	overlap := func() time.Duration { return max(pause(), ms) }
 	r := rollout{
 		first: pick(rnd, nil, starting, failing, weightless), last: pick(rnd, nil, stopping, failing, weightless),
-		overlap: overlap, pause: pause,
+		overlap: pause, pause: pause,
 	}
 	return r.play(w, pick(rnd, webB, apiB))
 }

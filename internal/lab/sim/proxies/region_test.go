@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -125,6 +126,7 @@ func (s *stream) tell(id uint64, synced bool) {
 			out = append(out, &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Machine{Machine: is[row]}})
 		}
 	}
+	endpoint.ServingFirst(out, func(e *regionv1.WatchResponse) bool { return endpoint.Serves(e.GetMachine()) })
 	if synced {
 		out = append(out, &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Synced{Synced: &regionv1.WatchSynced{}}})
 	}
