@@ -14,18 +14,20 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 )
 
 // proxy runs the example proxy of a release, which embeds that release's catalog. It returns
 // the proxy's address.
-func (m *mixed) proxy(r release, dir string) (address string, stop func()) {
+func (m *mixed) proxy(r release, dir string, flags ...string) (address string, stop func()) {
 	m.t.Helper()
 	address = loopback.Host() + ":8080"
 	ctx, cancel := context.WithCancel(m.t.Context())
 	ca := filepath.Join(m.Dir(), "ca")
 	cmd := exec.CommandContext(ctx, r.proxy, "-listen", address, "-routers", m.router.GRPC, "-apps", "web", "-dir", dir,
 		"-cert", ca+"/client/cert.pem", "-key", ca+"/client/key.pem", "-ca", ca+"/ca.pem")
+	cmd.Args = append(cmd.Args, flags...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	m.check(cmd.Start())
 	stop = func() {
@@ -39,11 +41,16 @@ func (m *mixed) proxy(r release, dir string) (address string, stop func()) {
 // deploy replaces the only machine of the app with one that answers with its own name.
 func (m *mixed) deploy(cli release, name string) {
 	m.t.Helper()
+	m.deployOn(m.w1, cli, name)
+}
+
+func (m *mixed) deployOn(worker lab.Node, cli release, name string) {
+	m.t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, name) }))
 	m.t.Cleanup(server.Close)
 	list := fmt.Sprintf(`{"id":%q,"app":"web","state":"started","addresses":["127.0.0.1"],"services":[{"name":"http","protocol":"tcp","port":%d}]}`,
 		name, server.Listener.Addr().(*net.TCPAddr).Port)
-	m.prints("", cli, "machine", "reconcile", "-f", write(m.t, "list.ndjson", list+"\n"), "--allow-shrink", "--socket", m.Socket(m.w1))
+	m.prints("", cli, "machine", "reconcile", "-f", write(m.t, "list.ndjson", list+"\n"), "--allow-shrink", "--socket", m.Socket(worker))
 }
 
 // reaches waits until a proxy passes requests to a machine.

@@ -56,7 +56,7 @@ func releases(t *testing.T) (previous, this release) {
 	return both[0], both[1]
 }
 
-// mixed is a fleet of one region, whose processes can each run either release.
+// mixed is a fleet whose processes can each run either release. w1 and w2 are in region iad.
 type mixed struct {
 	*real.Fleet
 	t              *testing.T
@@ -64,9 +64,9 @@ type mixed struct {
 	global, router lab.Node
 }
 
-func start(t *testing.T, r release) *mixed {
+func start(t *testing.T, r release, others ...fleet.Region) *mixed {
 	t.Helper()
-	spec := lab.Spec{Regions: []fleet.Region{"iad"}, Workers: 2, Globals: 1, Routers: 1}
+	spec := lab.Spec{Regions: append([]fleet.Region{"iad"}, others...), Workers: 2, Globals: 1, Routers: 1}
 	f, err := real.Open(real.Config{Spec: spec, Processes: true, Portable: true, Binary: r.firebreak})
 	if err != nil {
 		t.Fatal(err)
