@@ -48,7 +48,11 @@ func (f *finder) flappersOf(witness Process, nodes []Process) map[string]uint32 
 		return f.has(Process{Role: witness.Role, Region: witness.Region, Name: name}.id(string(Crashes)))
 	}
 	isSteady := func(p Process) bool {
-		return p.Answers && p.Report.Facts.GetGossip().GetHeard() > 0 && p.Name != witness.Name && seen[p.Name] == 0
+		gossips := p.Peers == Alive
+		if p.Answers {
+			gossips = p.Report.Facts.GetGossip().GetHeard() > 0
+		}
+		return gossips && p.Name != witness.Name && seen[p.Name] == 0
 	}
 	lost := slices.DeleteFunc(slices.Sorted(maps.Keys(seen)), crashes)
 	if len(lost) < 2 || len(seen) < maxListed && slices.ContainsFunc(nodes, isSteady) {

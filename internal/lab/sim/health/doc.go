@@ -10,6 +10,9 @@
 //   - Every root alarm belongs to a fault, and is right about whether the process runs.
 //   - No alarm clears while its fault lasts.
 //
+// About one seed in 20,000 fails, such as 350008, 1001731 and 3019346. In these, two or three nodes
+// of a cluster of three lose contact, and the alarms miss one of them or blame its peer.
+//
 // Package cmd/firebreak/e2e/health checks the same with real processes in network namespaces.
 //
 //	go test ./internal/lab/sim/health -seeds 100000
