@@ -80,7 +80,7 @@ func (d *difference) update(node, routed string, now time.Time) {
 // override serves the node's version if it may, and reports whether that is a change. A node that is
 // not ready may have old state, so only its changes count.
 func (d *difference) override(ready bool) bool {
-	if d.withheld && d.node != "" || !ready && !d.nodeIsLater || d.overrides && d.served == d.node {
+	if d.withheld || !ready && !d.nodeIsLater || d.overrides && d.served == d.node {
 		return false
 	}
 	d.overrides = true
@@ -88,10 +88,12 @@ func (d *difference) override(ready bool) bool {
 	return true
 }
 
-// awaitRouter notes whether a router that answered at heardAt keeps the node's version back.
+// awaitRouter notes whether a router that answered at heardAt keeps the node's version back. An app's
+// wait for a canary does not keep the end of a machine back.
 func (d *difference) awaitRouter(seen sight, heardAt time.Time) {
 	waited := heardAt.Sub(d.since)
-	d.withheld = d.withheld || seen == holds && waited >= 0 || seen != blind && waited >= verdictAfter
+	held := seen == holds && d.node != ""
+	d.withheld = d.withheld || held && waited >= 0 || seen != blind && waited >= verdictAfter
 }
 
 // key returns what keyOf returned for the claim's machine.

@@ -287,3 +287,50 @@ func TestARouterThatStillSendsItsListIsNotBypassed(t *testing.T) {
 		h.want("1")
 	}
 }
+
+func TestADeployPassesARouterThatKnowsNoRegion(t *testing.T) {
+	h := warmHomed(t)
+	h.loseRouter()
+	h.Connected()
+	h.answers = true
+	h.router(&routerv1.WatchResponse{Event: &routerv1.WatchResponse_List{List: &routerv1.ListStatus{}}})
+	h.pass(time.Minute)
+	h.deploy("1", "2")
+	h.want("2 direct")
+}
+
+func TestARoutersRestartKeepsADeniedAppAsItWas(t *testing.T) {
+	h := warmHomed(t)
+	h.deploy("1", "2")
+	h.pass(time.Minute)
+	h.loseRouter()
+	h.want("1 direct")
+	h.connect()
+	h.pass(time.Minute)
+	h.want("1")
+}
+
+func TestAnEndThatAWaitingRouterStillOwedArrivesWithoutIt(t *testing.T) {
+	h := warmHomed(t)
+	waits := in("iad", stale)
+	waits.GetStatus().Waits = true
+	h.router(waits)
+	h.node(core.NodeEvent{Kind: core.NodeChange, Gone: ended("1")})
+	h.pass(500 * time.Millisecond)
+	h.loseRouter()
+	h.want("9 direct")
+}
+
+// After a power cut, no node is ready while one of them is missing.
+func TestTheListOfAStaleNodeAddsToTheSavedFile(t *testing.T) {
+	saved := warmHomed(t).Append(nil, "", now)
+	h := coldHomed(t)
+	if _, err := h.Load(saved, "", h.now); err != nil {
+		t.Fatal(err)
+	}
+	h.watchNode(false, "2")
+	h.loseRouter()
+	h.want("1 2 direct")
+	h.watchNode(true, "2")
+	h.want("2 direct")
+}

@@ -95,7 +95,7 @@ func (c *Core) sightOf(name string) sight {
 		return a.sight
 	case c.otherStates[c.Place.Home] == clusterv1.CoverageState_COVERAGE_STATE_LIVE: // the home has never reported
 		return blind
-	case c.homePart(name) != nil: // its list is on the way
+	case c.homePart(name) != nil && !c.lacksRouter(): // its list is on the way
 		return untold
 	}
 	return h.router.directory

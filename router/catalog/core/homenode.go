@@ -72,7 +72,7 @@ func (c *Core) stepNodeApp(e NodeEvent) {
 		ha.node = part{}
 		ha.watched = e.Kind == NodeList
 		ha.listed = ha.watched
-		isNews = c.homePart(e.App) == nil // even an old list is better than none
+		isNews = c.lacksBetterList(e.App)
 	}
 	if e.Kind == NodeUnwatch && !e.All {
 		ha.differences = nil
@@ -89,6 +89,12 @@ func (c *Core) stepNodeApp(e NodeEvent) {
 			ha.noteNews(keyOf(e.Gone))
 		}
 	}
+}
+
+// lacksBetterList reports whether the catalog has no machines of an app in the home, or only those of
+// its saved file. The list of a node then counts although the node is not ready.
+func (c *Core) lacksBetterList(name string) bool {
+	return c.homePart(name) == nil || !c.apps[name].homeListed && c.home.node.readyAt.IsZero()
 }
 
 func (h *home) app(name string) *homeApp {
