@@ -39,7 +39,7 @@ type checker struct {
 
 	pauses uint64 // Client.pauses at the start of the running check
 	passed bool   // the last check of this stream has passed
-	tried  Cursor // after the last change that came on trial
+	tried  Cursor // after the last change that no other proxy has checked
 
 	// The last save that waited for no check.
 	saved      Cursor    // the changes that it has
@@ -48,6 +48,14 @@ type checker struct {
 
 func newChecker(c *Client, nextSave *time.Timer) *checker {
 	return &checker{catalog: c, nextSave: nextSave, done: make(chan error, 1)}
+}
+
+// installed must be called after changes became visible. The next check must cover them if they came
+// on trial, or directly from a node.
+func (ch *checker) installed(onTrial bool) {
+	if onTrial || ch.catalog.Direct() {
+		ch.tried = ch.catalog.changes.last()
+	}
 }
 
 // start begins the check of a batch that is installed. Nobody waits for its goroutine, as

@@ -296,9 +296,7 @@ func (c *Client) drive(ctx context.Context, requests chan<- []*routerv1.WatchReq
 		}
 		c.install()
 		pace.spend(c.core.Work(), time.Now())
-		if r.onTrial {
-			checks.tried = c.changes.last()
-		}
+		checks.installed(r.onTrial)
 		r.installed()
 		if batch, asked := c.core.BeginCheck(); asked {
 			checks.start(ctx, batch)

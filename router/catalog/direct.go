@@ -137,6 +137,7 @@ func (c *Client) driveHome(ctx context.Context) {
 			checks.save()
 		}
 		c.install()
+		checks.installed(false)
 		if batch, asked := c.core.BeginCheck(); asked {
 			checks.start(ctx, batch)
 		}

@@ -3,9 +3,11 @@ package catalog_test
 import (
 	"context"
 	"crypto/x509"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,6 +20,7 @@ import (
 	"github.com/firebreak-dev/firebreak/region"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/catalog/internal/homewatch"
+	"github.com/firebreak-dev/firebreak/router/internal/scope"
 )
 
 // runOnly makes a node's worker run one machine of an app, and no other.
@@ -156,6 +159,32 @@ func TestAHomedCatalogNeedsNothingOutsideItsRegion(t *testing.T) {
 		}
 		return view.Complete && !c.Direct()
 	})
+}
+
+func TestTheCheckBeforeASaveWaitsForDirectChanges(t *testing.T) {
+	t.Parallel()
+	f := fleettest.New(t)
+	w1 := f.Node("iad", "w1", nil)
+	cfg := homedConfig(t, f, fleettest.Nowhere(t))
+	cfg.HomeNodes = []string{w1.GRPC}
+	var checkedUpTo atomic.Uint64
+	cfg.Alive = func(ctx context.Context) error {
+		cursor, limited := scope.Of(ctx)
+		if !limited {
+			cursor = math.MaxUint64
+		}
+		checkedUpTo.Store(cursor)
+		return nil
+	}
+	c, _ := runHomed(t, cfg)
+	runOnly(t, w1, "web", "1")
+	awaitSaved(t, cfg, catalog.LastGood, "192.0.2.1")
+	_, _, before := c.ChangedApps(0)
+	runOnly(t, w1, "web", "2")
+	awaitSaved(t, cfg, catalog.LastGood, "192.0.2.2")
+	if got := catalog.Cursor(checkedUpTo.Load()); got <= before {
+		t.Errorf("the check waited for the changes up to %d, but the deploy came after %d", got, before)
+	}
 }
 
 func TestAHomedCatalogFollowsReplacedNodes(t *testing.T) {
