@@ -148,7 +148,7 @@ groups:
         keep_firing_for: 5m
         labels: {severity: critical, kind: edge-silent}
         annotations:
-          summary: "Edge {{ $labels.node }} is not connected to any router, so its proxy receives no changes."
+          summary: "Edge {{ $labels.node }} is not connected to any router, so its proxy receives at most its home's changes."
           description: >-
             The edge has stopped, its certificate has expired, or it cannot reach the routers. On its host,
             check 'systemctl status firebreak-edge' and start it. If the edge is permanently gone, 'firebreak
