@@ -11,7 +11,6 @@ var untested = map[string]string{
 	"internal/engine/mesh":   "an interface and its types; its implementations are tested",
 	"internal/host/screen":   "calls of the terminal; the test of top runs them in a pseudo-terminal",
 	"internal/serve/finding": "copies the engine's problems into findings, and has no rule of its own",
-	"router/edge/example":    "embedded files, which the tests of proxies run",
 }
 
 // A test in the package's folder tells whoever changes it, within seconds, that a rule broke.

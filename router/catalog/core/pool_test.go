@@ -151,3 +151,13 @@ func TestADrainOutlastsAColdStart(t *testing.T) {
 		t.Errorf("after the end of the drain: %v", got)
 	}
 }
+
+// join gives an edge no locality of its own.
+func TestTheRegionsOfTheHomesLocalityComeNext(t *testing.T) {
+	c := withHome("iad")
+	c.Regions([]*routerv1.RegionInfo{{Region: "iad", Locality: "us"}, {Region: "ams", Locality: "eu"}, {Region: "ord", Locality: "us"}})
+	c.feed(in("ams", numbered(1)), in("ord", numbered(2)), in("", announced(true, nil)))
+	if got := c.ids(); !slices.Equal(got, []string{"ord/m2", "ams/m1"}) || !c.app.Endpoints[1].Backup {
+		t.Errorf("got %+v", c.app.Endpoints)
+	}
+}
