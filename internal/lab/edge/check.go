@@ -49,7 +49,7 @@ func CheckCatalog(l *lab.Look, check string, from Catalog, home fleet.Region) la
 
 // Check checks that no request went to a wrong machine, or to one that had stopped long
 // before. Broken says that there were faults: edges then use what they knew before, so
-// such requests are no error.
+// such requests are no error. No fault excuses an answer of the wrong app.
 func (t *Tally) Check(broken bool) lab.Check {
 	const name = "edge requests"
 	c := t.Report()
@@ -60,13 +60,16 @@ func (t *Tally) Check(broken bool) lab.Check {
 	if c.LostEdge > 0 {
 		said += fmt.Sprintf("; %d failed at hung or crashed edges", c.LostEdge)
 	}
-	if c.Errors > c.LostEdge {
-		said += fmt.Sprintf("; %d failed (allowed, because a machine may stop during a request)", c.Errors-c.LostEdge)
+	if c.WrongApp > 0 {
+		said += fmt.Sprintf("; %d reached the wrong app", c.WrongApp)
+	}
+	if allowed := c.Errors - c.LostEdge - c.WrongApp; allowed > 0 {
+		said += fmt.Sprintf("; %d failed (allowed, because a machine may stop during a request)", allowed)
 	}
 	if c.Failure != "" {
 		said += "; first failure: " + c.Failure
 	}
-	if broken || c.WrongMachine == 0 && c.StoppedMachine == 0 {
+	if c.WrongApp == 0 && (broken || c.WrongMachine == 0 && c.StoppedMachine == 0) {
 		return lab.NewCheck(name, nil, said)
 	}
 	return lab.NewCheck(name, append([]string{said}, c.Mistakes...), "")

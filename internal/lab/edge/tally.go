@@ -15,6 +15,7 @@ type Counts struct {
 	Excused        int `json:"excused"`         // of them: not answered, while this process itself hardly ran
 	Errors         int `json:"errors"`          // of them: not answered by a machine of the app
 	LostEdge       int `json:"lost_edge"`       // of the errors: sent to an edge that hung or had crashed
+	WrongApp       int `json:"-"`               // of the errors: answered by a machine of another app
 	Retries        int `json:"retries"`         // further machines that an edge has tried
 	WrongMachine   int `json:"wrong_machine"`   // answers of another machine than the chosen one
 	StoppedMachine int `json:"stopped_machine"` // tries of one that had stopped long before
@@ -22,7 +23,7 @@ type Counts struct {
 
 func (c Counts) plus(o Counts) Counts {
 	return Counts{
-		c.Requests + o.Requests, c.Excused + o.Excused, c.Errors + o.Errors, c.LostEdge + o.LostEdge,
+		c.Requests + o.Requests, c.Excused + o.Excused, c.Errors + o.Errors, c.LostEdge + o.LostEdge, c.WrongApp + o.WrongApp,
 		c.Retries + o.Retries, c.WrongMachine + o.WrongMachine, c.StoppedMachine + o.StoppedMachine,
 	}
 }
@@ -34,7 +35,7 @@ type Report struct {
 	Regions map[fleet.Region]Counts `json:"regions"`
 
 	Failure  string   `json:"-"` // describes the first failed request; empty for none
-	Mistakes []string `json:"-"` // describe the first answer of a wrong machine, and the first try of a stopped one
+	Mistakes []string `json:"-"` // describe the first answer of a wrong app, that of a wrong machine, and the first try of a stopped one
 }
 
 // Tally counts for all edges. Safe for concurrent use.
@@ -61,7 +62,7 @@ func (t *Tally) Add(c Counts, why string, regions ...fleet.Region) {
 	if c.Errors > 0 && r.Errors == 0 {
 		r.Failure = why
 	}
-	if c.WrongMachine > 0 && r.WrongMachine == 0 || c.StoppedMachine > 0 && r.StoppedMachine == 0 {
+	if c.WrongApp > 0 && r.WrongApp == 0 || c.WrongMachine > 0 && r.WrongMachine == 0 || c.StoppedMachine > 0 && r.StoppedMachine == 0 {
 		r.Mistakes = append(r.Mistakes, why)
 	}
 	r.Counts = r.plus(c)

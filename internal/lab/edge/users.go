@@ -1,14 +1,13 @@
 package edge
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"maps"
 	"math/rand/v2"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -22,7 +21,6 @@ const (
 	maxUnderWay   = 256                    // requests at one time; further ones are not sent
 	requestWithin = 5 * time.Second        // of one request
 	excusable     = time.Second            // a failure after a shorter wait is never excused
-	maxBody       = 1 << 10                // bytes of an answer that are looked at
 	appsEvery     = 250 * time.Millisecond // between two calls of Found
 )
 
@@ -86,49 +84,52 @@ func SendRequests(ctx context.Context, cfg UsersConfig) error {
 	return nil
 }
 
-// ask sends one request and counts what became of it. A failed one counts for every region
-// that has a machine that should have answered. It does not count if the app has lost its
-// last such machine meanwhile. It is excused if this process hardly ran while it waited.
-// Neither applies at a lost edge, where it fails in any case.
+// ask sends one request through an edge, and counts its result.
 func (u *users) ask(ctx context.Context, app fleet.App, at string) {
-	begun, lost := time.Now(), u.Lost(at)
-	region, err := u.get(ctx, app, at)
-	if err == nil {
-		u.Tally.Add(Counts{Requests: 1}, "", region)
-		return
-	}
-	regions, lost := u.Found(begun)[app], lost || u.Lost(at)
-	if len(regions) == 0 && !lost {
-		return
-	}
-	if u.Judged != nil {
-		regions = u.Judged(begun)[app]
-	}
-	now, c := time.Now(), Counts{Requests: 1, Errors: 1}
-	waited := now.Sub(begun)
-	if lost {
-		c.LostEdge = 1
-	} else if waited > excusable && 2*u.Pulse.Lost(begun, now) > waited {
-		c = Counts{Requests: 1, Excused: 1}
-	}
-	u.Tally.Add(c, fmt.Sprintf("app %s, after %v: %v", app, waited.Round(time.Millisecond), err), regions...)
+	lost := u.Lost(at)
+	route := judge.Route{Proxy: at, App: app, Send: u.sender(at)}
+	result := route.Try(ctx)
+	u.count(result, lost || u.Lost(at))
 }
 
-// get returns the region of the machine that answered.
-func (u *users) get(ctx context.Context, app fleet.App, at string) (fleet.Region, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+at+"/", nil)
-	if err != nil {
-		return "", err
+// sender returns the Sender for an edge. Its errors include the body of the answer, in which an
+// edge says why it found no machine.
+func (u *users) sender(at string) judge.Sender {
+	return func(ctx context.Context, app fleet.App) (judge.Machine, error) {
+		m, body, err := judge.Request{Host: string(app), Client: u.client}.Do(ctx, at, app)
+		if err != nil && body != "" {
+			err = fmt.Errorf("%w: %s", err, strings.TrimSpace(body))
+		}
+		return m, err
 	}
-	req.Host = string(app)
-	resp, err := u.client.Do(req)
-	if err != nil {
-		return "", err
+}
+
+// count adds a result to the tally. A failed request counts for every region that has a machine
+// that should have answered. It does not count if the app has lost its last such machine
+// meanwhile. It is excused if this process hardly ran while it waited. Neither applies at a lost
+// edge, where it fails in any case. An answer of the wrong app is always an error.
+func (u *users) count(r judge.Result, lostEdge bool) {
+	if !r.Failed() && !r.WrongApp() {
+		u.Tally.Add(Counts{Requests: 1}, "", r.Machine.Region)
+		return
 	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxBody))
-	if err == nil && resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("status %s: %s", resp.Status, bytes.TrimSpace(body))
+	app := r.Route.App
+	regions := u.Found(r.Sent)[app]
+	c := Counts{Requests: 1, Errors: 1}
+	err := r.Err
+	switch {
+	case r.WrongApp():
+		c.WrongApp = 1
+		err = r.Check()
+	case lostEdge:
+		c.LostEdge = 1
+	case len(regions) == 0:
+		return
+	case r.Took > excusable && 2*u.Pulse.Lost(r.Sent, r.Sent.Add(r.Took)) > r.Took:
+		c = Counts{Requests: 1, Excused: 1}
 	}
-	return judge.MachineOf(resp.Header).Region, err
+	if u.Judged != nil {
+		regions = u.Judged(r.Sent)[app]
+	}
+	u.Tally.Add(c, fmt.Sprintf("app %s, after %v: %v", app, r.Took.Round(time.Millisecond), err), regions...)
 }

@@ -33,7 +33,7 @@ func (a *apps) Found(time.Time) map[fleet.App][]fleet.Region {
 	return out
 }
 
-// proxy is an edge that fails for some apps and holds others up.
+// proxy is an edge that fails for some apps, holds some up, and sends others to the app web.
 type proxy struct {
 	hold chan struct{}
 
@@ -50,7 +50,11 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if strings.HasPrefix(r.Host, "slow") {
 		<-p.hold
 	}
-	w.Header().Set(judge.MachineHeader, "iad/iad-1/m")
+	m := judge.Machine{App: fleet.App(r.Host), Region: "iad", Worker: "iad-1", ID: "m"}
+	if strings.HasPrefix(r.Host, "astray") {
+		m.App = "web"
+	}
+	m.Identify(w.Header())
 	if strings.HasPrefix(r.Host, "bad") {
 		w.WriteHeader(http.StatusBadGateway)
 	}
@@ -94,6 +98,16 @@ func TestFailedRequestsAreErrorsUnlessTheirAppIsOver(t *testing.T) {
 	}
 	if len(p.asked) != 3 {
 		t.Errorf("asked for %v", p.asked)
+	}
+}
+
+func TestAnAnswerOfAnotherAppIsAnError(t *testing.T) {
+	p, r := send(t, map[fleet.App]bool{"web": true, "astray": true}, 20, nil)
+	if want := p.asked["astray"]; want == 0 || r.Errors != want || r.Regions["iad"].Errors != want {
+		t.Errorf("asked %v, counted %+v", p.asked, r)
+	}
+	if !strings.Contains(r.Failure, `wrong app "web"`) {
+		t.Errorf("the first failure is %q", r.Failure)
 	}
 }
 

@@ -29,6 +29,7 @@ var oneShot = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 
 // Request describes an HTTP request. The zero value is a GET of / on a new connection.
 type Request struct {
+	Host   string // empty means the app's name below example.com
 	Path   string
 	Body   string // if set, the request is a POST, and the machine must echo the body
 	Header http.Header
@@ -51,7 +52,7 @@ func (r Request) Open(ctx context.Context, address string, app fleet.App) (*http
 	if err != nil {
 		return nil, err
 	}
-	req.Host = string(app) + ".example.com"
+	req.Host = cmp.Or(r.Host, string(app)+".example.com")
 	if r.Header != nil {
 		req.Header = r.Header
 	}
