@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -62,7 +63,7 @@ func (w *world) drivers(t *testing.T, phase, want string) {
 	}
 	for _, d := range goDrivers {
 		t.Run(d.name, func(t *testing.T) {
-			prints(t, want, func() string { return w.play(t, d, phase) })
+			prints(t, want, writeLimit.retry(t, func() string { return w.play(t, d, phase) }))
 		})
 	}
 }
@@ -74,25 +75,38 @@ func (w *world) check(t *testing.T, p program, want string, args ...string) {
 		if _, err := os.Stat(filepath.Join(installed, p.needs)); err != nil {
 			need.Missing(t, "the driver %s (run make deps)", p.needs)
 		}
-		prints(t, want, func() string { return w.run(t, append(p.command, args...)) })
+		prints(t, want, writeLimit.retry(t, func() string { return w.run(t, append(p.command, args...)) }))
 	})
 }
 
-// prints compares what a script prints. On a busy machine a transaction can exceed the write
-// limit, or a living region the time of a query; the script then runs again, as an application would.
-func prints(t *testing.T, want string, script func() string) {
+// prints compares what a script has printed.
+func prints(t *testing.T, want, got string) {
 	t.Helper()
-	got := script()
-	for try := 0; got != want && wasSlow(got) && try < 5; try++ {
-		got = script()
-	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("printed (-want +got):\n%s\n%s", diff, got)
 	}
 }
 
-func wasSlow(output string) bool {
-	return strings.Contains(output, "25P04") || strings.Contains(output, "write limit") || strings.Contains(output, "timeout")
+// fixedLimit is a time limit that has no setting, and that a correct script can exceed on a busy host.
+type fixedLimit struct {
+	name  string
+	error *regexp.Regexp
+}
+
+// writeLimit is the second for which a transaction may hold the write lock. It includes the time
+// that the client takes between statements. Some scripts print the error's code, others its text.
+var writeLimit = fixedLimit{"the write limit", regexp.MustCompile(`\b25P04\b|it held the write lock for more than`)}
+
+// retry returns the output of a script. It runs the script again only after the limit's error, at
+// most five times, and logs each time.
+func (l fixedLimit) retry(t *testing.T, script func() string) string {
+	t.Helper()
+	got := script()
+	for try := 0; try < 5 && l.error.MatchString(got); try++ {
+		t.Logf("the script exceeded %s, and runs again. It printed:\n%s", l.name, got)
+		got = script()
+	}
+	return got
 }
 
 // run returns the output of a script, and its errors if it fails.
@@ -113,12 +127,12 @@ func (w *world) run(t *testing.T, command []string) string {
 	return r.Out
 }
 
-// environment returns that of this process, without the settings of PostgreSQL's clients.
+// environment returns that of this process, with our options as the only setting of PostgreSQL's clients.
 func environment() (env []string) {
 	for _, v := range os.Environ() {
 		if !strings.HasPrefix(v, "PG") {
 			env = append(env, v)
 		}
 	}
-	return env
+	return append(env, "PGOPTIONS="+options)
 }

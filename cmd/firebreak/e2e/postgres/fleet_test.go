@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -20,6 +21,9 @@ import (
 )
 
 const token = "0fba11ed0fba11ed"
+
+// options of every session give a statement the longest time allowed, so that a busy host fails no test.
+const options = "-c statement_timeout=1min"
 
 var poll = exectest.Poll{Within: 2 * time.Minute, Every: 100 * time.Millisecond}
 
@@ -101,11 +105,20 @@ func (w *world) firebreak(t *testing.T, args ...string) {
 }
 
 // plain returns the URL of a port without TLS.
-func plain(address string) string { return "postgres://me@" + address + "/fleet?sslmode=disable" }
+func plain(address string) string { return fleetURL(address) + "&sslmode=disable" }
+
+func fleetURL(address string) string {
+	return "postgres://me@" + address + "/fleet?" + optionsParameter("")
+}
+
+// optionsParameter returns the parameter of a URL with our options and more. psql uses the last one.
+func optionsParameter(more string) string {
+	return "options=" + strings.NewReplacer(" ", "%20", "=", "%3D").Replace(options+more)
+}
 
 // verified returns the URL of a port with TLS, without credentials.
 func (w *world) verified(n lab.Node) string {
-	return "postgres://me@" + n.Postgres + "/fleet?sslmode=verify-full&sslrootcert=" + w.file("ca.pem")
+	return fleetURL(n.Postgres) + "&sslmode=verify-full&sslrootcert=" + w.file("ca.pem")
 }
 
 func (w *world) withToken(n lab.Node) string { return w.verified(n) + "&password=" + token }

@@ -80,8 +80,8 @@ func selected(t *testing.T, results []*pgconn.Result) (rows [][]any) {
 	return rows
 }
 
-// provisioned returns the connection string that Grafana makes of datasource.yml. With remote, it
-// first edits the file as its comment says.
+// provisioned returns the connection string that Grafana makes of datasource.yml, plus our options.
+// With remote, it first edits the file as its comment says.
 func (w *world) provisioned(t *testing.T, remote bool) string {
 	data, err := os.ReadFile(deployed + "datasource.yml")
 	must(t, err)
@@ -101,8 +101,8 @@ func (w *world) provisioned(t *testing.T, remote bool) string {
 	s := file.Datasources[0]
 	host, port, err := net.SplitHostPort(s.URL)
 	must(t, err)
-	return fmt.Sprintf("user='%s' password='%s' host='%s' dbname='%s' port=%s sslmode='%s' sslrootcert='%s'",
-		s.User, s.Secure["password"], host, s.Data["database"], port, s.Data["sslmode"], s.Data["sslRootCertFile"])
+	return fmt.Sprintf("user='%s' password='%s' host='%s' dbname='%s' port=%s sslmode='%s' sslrootcert='%s' options='%s'",
+		s.User, s.Secure["password"], host, s.Data["database"], port, s.Data["sslmode"], s.Data["sslRootCertFile"], options)
 }
 
 // dashboard returns the queries of machines.json by the name of their variable or the title of
@@ -149,21 +149,23 @@ func shows(t *testing.T, query source, queries, want map[string]string) {
 		t.Errorf("%d queries, want %d", len(queries), len(want))
 	}
 	for name, sql := range queries {
-		prints(t, name+": "+want[name], func() string {
-			rows, err := query(sql)
-			if err != nil {
-				return name + ": " + regexp.MustCompile(`.*\bsyd\b.*`).ReplaceAllString(err.Error(), "syd is missing")
-			}
-			for _, row := range rows {
-				for i, v := range row {
-					if text, ok := v.(string); ok && strings.Trim(text, "0123456789.") == "" {
-						row[i] = "text " + text
-					}
-				}
-			}
-			return name + ": " + regexp.MustCompile(`\b\d{13}\b`).ReplaceAllString(format(rows), "TIME")
-		})
+		prints(t, name+": "+want[name], name+": "+shown(query(sql)))
 	}
+}
+
+// shown returns the result of a query in the form that shows compares.
+func shown(rows [][]any, err error) string {
+	if err != nil {
+		return regexp.MustCompile(`.*\bsyd\b.*`).ReplaceAllString(err.Error(), "syd is missing")
+	}
+	for _, row := range rows {
+		for i, v := range row {
+			if text, ok := v.(string); ok && strings.Trim(text, "0123456789.") == "" {
+				row[i] = "text " + text
+			}
+		}
+	}
+	return regexp.MustCompile(`\b\d{13}\b`).ReplaceAllString(format(rows), "TIME")
 }
 
 // publish starts machines. Their ids begin with the name of their app.
@@ -209,13 +211,10 @@ func editor(t *testing.T, query source) {
 		if !found {
 			continue
 		}
-		prints(t, want, func() string {
-			rows, err := query(sql)
-			if got := format(rows); err != nil || !regexp.MustCompile(strings.TrimSpace(want)).MatchString(got) {
-				return fmt.Sprintf("%s\ngot %s, %v", sql, got, err)
-			}
-			return want
-		})
+		rows, err := query(sql)
+		if got := format(rows); err != nil || !regexp.MustCompile(strings.TrimSpace(want)).MatchString(got) {
+			t.Errorf("%s\ngot %s, %v\nwant a match of %s", sql, got, err, want)
+		}
 	}
 }
 

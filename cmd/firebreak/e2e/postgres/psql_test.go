@@ -30,22 +30,28 @@ type session struct {
 
 func (s session) check(t *testing.T) {
 	t.Run(s.name, func(t *testing.T) {
-		prints(t, s.want, func() string {
+		got := writeLimit.retry(t, func() string {
 			cmd := psql(t, s.url)
 			cmd.Stdin = strings.NewReader(s.input)
 			out, _ := cmd.CombinedOutput() // the output has the errors
-			if regexp.MustCompile("(?s)" + s.want).Match(out) {
-				return s.want
-			}
 			return string(out)
 		})
+		matches(t, "(?s)"+s.want, got)
 	})
+}
+
+func matches(t *testing.T, want, got string) {
+	t.Helper()
+	if !regexp.MustCompile(want).MatchString(got) {
+		t.Errorf("printed:\n%s\nwant a match of %s", got, want)
+	}
 }
 
 func (w *world) psqlWhileAlive(t *testing.T) {
 	const cats, threeCats = "SELECT name FROM pets WHERE legs = 4;", `ams\|cat\niad\|cat\nsyd\|cat\n$`
 	const write = "REPLACE INTO things (owner, id) VALUES ('psql', 'a');"
 	node, router := plain(w.node.Postgres), plain(w.router.Postgres)
+	onlyIAD := router + "&" + optionsParameter(" -c firebreak.regions=iad")
 	for name, url := range map[string]string{"node": node, "router": router} {
 		session{name + " lists tables", url, `\dt`, `public\|fleet_machines\|table.*public\|things\|table`}.check(t)
 		session{name + " describes a table", url, `\d things`, `^owner\|text\|\|not null\|\nid\|text.*\nn\|bigint.*\ndata\|bytea.*\nnote\|text\|\|\|\n$`}.check(t)
@@ -60,7 +66,7 @@ func (w *world) psqlWhileAlive(t *testing.T) {
 	for _, s := range []session{
 		{"transaction", node, "BEGIN;" + write + "COMMIT; SELECT id FROM things WHERE owner = 'psql';", `^BEGIN\nINSERT 0 1\nCOMMIT\na\n$`},
 		{"reduce", router, "SET firebreak.reduce = 'SELECT count(*), min(region) FROM rows';" + cats, `^SET\n3\|ams\n$`},
-		{"regions as an option", router + "&options=-c%20firebreak.regions%3Diad", cats, `^iad\|cat\n$`},
+		{"regions as an option", onlyIAD, cats, `^iad\|cat\n$`},
 		{"a router does not write", router, write, "^ERROR:  25006"},
 		{"a read-only port reads", plain(w.readOnly), write + cats, "^ERROR:  25006.*\ncat\n$"},
 		{"token", w.withToken(w.tlsRouter), cats, "^" + threeCats},
@@ -73,31 +79,33 @@ func (w *world) psqlWhileAlive(t *testing.T) {
 	} {
 		s.check(t)
 	}
-	t.Run("Ctrl-C at a node", func(t *testing.T) { w.interrupt(t, node) })
-	t.Run("Ctrl-C at a router", func(t *testing.T) { w.interrupt(t, router+"&options=-c%20firebreak.regions%3Diad") })
+	const canceled = `Cancel request sent\nERROR:  57014: [^\n]*canceled`
+	t.Run("Ctrl-C at a node", func(t *testing.T) { matches(t, canceled, w.interrupt(t, node)) })
+	t.Run("Ctrl-C at a router", func(t *testing.T) {
+		matches(t, canceled, regionLimit.retry(t, func() string { return w.interrupt(t, onlyIAD) }))
+	})
 }
 
-// interrupt presses Ctrl-C while the node of iad runs an endless query.
-func (w *world) interrupt(t *testing.T, url string) {
-	prints(t, "canceled", func() string {
-		var out strings.Builder
-		cmd := psql(t, url, "-c", "WITH RECURSIVE up(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM up) SELECT count(*) FROM pets, up")
-		cmd.Stdout, cmd.Stderr = &out, &out
-		before := w.cpu(w.node)
-		must(t, cmd.Start())
-		poll.Until(t, "the query runs", func() error {
-			if w.cpu(w.node)-before < 300*time.Millisecond {
-				return errors.New("the node is idle")
-			}
-			return nil
-		})
-		_ = cmd.Process.Signal(os.Interrupt) // if psql has ended, its output says why
-		_ = cmd.Wait()
-		if regexp.MustCompile(`Cancel request sent\nERROR:  57014: [^\n]*canceled`).MatchString(out.String()) {
-			return "canceled"
+// regionLimit is the 5 s for which a region runs a router's SELECT, whatever statement_timeout says.
+// Only the endless query comes near it: a starved node may not get its CPU time before that.
+var regionLimit = fixedLimit{"the time of a SELECT in a region", regexp.MustCompile(`58000: [^\n]*over the limit of 5s`)}
+
+// interrupt presses Ctrl-C while the node of iad runs an endless query, and returns what psql prints.
+func (w *world) interrupt(t *testing.T, url string) string {
+	var out strings.Builder
+	cmd := psql(t, url, "-c", "WITH RECURSIVE up(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM up) SELECT count(*) FROM pets, up")
+	cmd.Stdout, cmd.Stderr = &out, &out
+	before := w.cpu(w.node)
+	must(t, cmd.Start())
+	poll.Until(t, "the query runs", func() error {
+		if w.cpu(w.node)-before < 300*time.Millisecond {
+			return errors.New("the node is idle")
 		}
-		return out.String()
+		return nil
 	})
+	_ = cmd.Process.Signal(os.Interrupt) // if psql has ended, its output says why
+	_ = cmd.Wait()
+	return out.String()
 }
 
 func (w *world) cpu(n lab.Node) time.Duration {

@@ -5,7 +5,9 @@ import java.util.*;
 
 public class Catalog {
     public static void main(String[] args) throws SQLException {
-        Connection node = DriverManager.getConnection("jdbc:postgresql://127.0.0.1:" + System.getenv("NODE") + "/fleet?user=me");
+        Properties properties = new Properties();
+        properties.setProperty("options", System.getenv("PGOPTIONS"));
+        Connection node = DriverManager.getConnection("jdbc:postgresql://127.0.0.1:" + System.getenv("NODE") + "/fleet?user=me", properties);
         DatabaseMetaData meta = node.getMetaData();
         System.out.println("current: " + node.getCatalog() + "." + node.getSchema());
         show("catalogs", meta.getCatalogs(), "TABLE_CAT");

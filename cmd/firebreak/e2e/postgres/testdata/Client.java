@@ -71,7 +71,9 @@ public class Client {
     }
 
     static Connection connect(String port, String more) throws SQLException {
-        return DriverManager.getConnection("jdbc:postgresql://127.0.0.1:" + env.get(port) + "/fleet?user=" + NAME + more);
+        Properties properties = new Properties();
+        properties.setProperty("options", env.get("PGOPTIONS"));
+        return DriverManager.getConnection("jdbc:postgresql://127.0.0.1:" + env.get(port) + "/fleet?user=" + NAME + more, properties);
     }
 
     static PreparedStatement prepare(Connection c, String sql, Object... args) throws SQLException {
