@@ -83,7 +83,7 @@ func TestBadReportsAreRefusedWithTheReasonAndTheRestIsTaken(t *testing.T) {
 		"a class beyond all":          {bad(func(r *presence.Record) { r.Class = 99 }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "class"},
 		"another reporter":            {bad(func(r *presence.Record) { r.Rank.Reporter = "iad-2" }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "iad-2"},
 		"the maximum timestamp":       {bad(func(r *presence.Record) { r.Rank.Timestamp = math.MaxInt64 }), globalv1.RefusalCode_REFUSAL_CODE_NODE, "in the future"},
-		"a timestamp beyond integers": {bad(func(r *presence.Record) { r.Rank.Timestamp = math.MaxUint64 }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "stamp"},
+		"a timestamp beyond integers": {bad(func(r *presence.Record) { r.Rank.Timestamp = math.MaxUint64 }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "timestamp"},
 		"a timestamp a second ahead":  {bad(func(r *presence.Record) { r.Rank.Timestamp += 60_000 }), globalv1.RefusalCode_REFUSAL_CODE_NODE, "in the future"},
 		"the maximum generation":      {bad(func(r *presence.Record) { r.Rank.Generation.Number = math.MaxInt64 }), globalv1.RefusalCode_REFUSAL_CODE_NODE, "generation"},
 		"a withdrawal without age":    {bad(func(r *presence.Record) { r.Class = 0 }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "withdrawal time"},
@@ -119,7 +119,7 @@ func TestALosingReportIsAnsweredWithTheWinningTimestamp(t *testing.T) {
 	b.accepted()
 	b.presence(b.record("web", 2, now+1))
 	if got := b.accepted(); got != 1 {
-		t.Errorf("stamped above the winner: %d accepted, want 1", got)
+		t.Errorf("with a timestamp above the winner's: %d accepted, want 1", got)
 	}
 	w.wantClass([]*running{g1}, "web", "iad", 2)
 }

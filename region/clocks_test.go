@@ -83,7 +83,7 @@ func TestNextWriteWinsOverANodeAYearAhead(t *testing.T) {
 	other.set("by another again")
 	r, err := adminv1.NewAdminServiceClient(bad.conns[0]).ResetClock(minute(t), &adminv1.ResetClockRequest{})
 	if err != nil || r.GetAgain() != 0 {
-		t.Errorf("a reset answers %v, %v; want that nothing was stamped again", r, err)
+		t.Errorf("a reset answers %v, %v; want that nothing got a new timestamp", r, err)
 	}
 	for _, n := range c.nodes {
 		eventually(t, n.name+" withholds nothing and has no alarm of clocks", func() bool {

@@ -64,7 +64,7 @@ func (n *Node) serve(ctx context.Context) error {
 		start("checkpoints", n.checkpoints.Run)
 	}
 	start("reseed", n.reseeder.Run)
-	start("fitness", n.afterLoad(n.readiness.Run))
+	start("readiness", n.afterLoad(n.readiness.Run))
 	start("members", n.members.Run)
 	start("facts", n.facts.Run)
 	start("probes", n.probes.Run)

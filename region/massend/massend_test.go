@@ -46,7 +46,7 @@ func TestABulkRemovalOutlastsARestartUntilItIsOver(t *testing.T) {
 	}{
 		"nothing":               {func(*worker, *massend.Recorder) {}, 1},
 		"a list of the daemon":  {func(_ *worker, r *massend.Recorder) { r.ListAccepted(false) }, 1},
-		"another mass end":      {func(_ *worker, r *massend.Recorder) { r.MassEnded("a call", loss("m2")) }, 2},
+		"another bulk removal":  {func(_ *worker, r *massend.Recorder) { r.MassEnded("a call", loss("m2")) }, 2},
 		"a person confirms":     {func(_ *worker, r *massend.Recorder) { r.ListAccepted(true) }, 0},
 		"over an hour":          {func(w *worker, _ *massend.Recorder) { w.now = noon.Add(61 * time.Minute) }, 0},
 		"the machines are back": {func(w *worker, _ *massend.Recorder) { w.claims = 100 }, 0},

@@ -96,7 +96,7 @@ func TestDeletingAnUnknownRowNamesItsKey(t *testing.T) {
 }
 
 // An index depends only on its current rows, not on earlier ones.
-func TestRosterDependsOnItsRowsAlone(t *testing.T) {
+func TestIndexDependsOnItsRowsAlone(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := machineindex.New()
 		last := map[machineindex.Key]claim.Row{}

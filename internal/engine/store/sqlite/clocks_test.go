@@ -107,7 +107,7 @@ func TestWallThatGoesBackOverARestartLosesNoWrite(t *testing.T) {
 	sound(t, db)
 }
 
-// A write that was stamped far in the future, shown or withheld, is overwritten
+// A write with a timestamp far in the future, shown or withheld, is overwritten
 // by the next one, on every node.
 func TestWriteAboveATimestampOfTheFarFutureWinsAtOnce(t *testing.T) {
 	wall := newClock()
