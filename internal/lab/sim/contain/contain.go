@@ -136,10 +136,16 @@ func play(k kind, seed uint64, m Mutant) (with, without *log, err error) {
 func compare(k kind, with, without *log) (Row, error) {
 	row := newRow(k)
 	row.measure(with, without)
+	if err := firstBreach(with, without); err != nil { // first, because a hang also makes records differ
+		return row, fmt.Errorf("%w: %w", ErrLeak, err)
+	}
 	if row.Differed > 0 {
 		return row, fmt.Errorf("%w: %d of %d records differ so far; the first is\n%s", ErrLeak, row.Differed, row.Compared, firstDifference(with.outside, without.outside))
 	}
 	if err := row.compareTopics(with, without); err != nil {
+		return row, fmt.Errorf("%w: %w", ErrLeak, err)
+	}
+	if err := row.compareHomes(with, without); err != nil {
 		return row, fmt.Errorf("%w: %w", ErrLeak, err)
 	}
 	if err := checkEvidence(k, row, with, without); err != nil {
@@ -162,6 +168,9 @@ func checkEvidence(k kind, row Row, with, without *log) error {
 	}
 	if !with.hasTopicAfter(latestEvent) {
 		errs = append(errs, fmt.Errorf("no change of %s has passed a router with canaries after the event", observed))
+	}
+	if with.homes.keptOutAt < latestEvent {
+		errs = append(errs, fmt.Errorf("no healthy pool in %s has left out a machine of %s after the event", observed, faulted))
 	}
 	for _, s := range streams {
 		if !slices.ContainsFunc(with.outside, func(r record) bool { return r.stream == s && r.at >= latestEvent }) {

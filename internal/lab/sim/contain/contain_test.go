@@ -48,6 +48,8 @@ var caughtBy = map[Mutant]struct {
 	watchesEverything: {"deadlock", ""},
 	reconnectsAll:     {"region-dies", atCanaryRouters},
 	hangHoldsAll:      {"deadlock", atCanaries},
+	losesHome:         {"poison-row", atHomes},
+	ignoresHomes:      {"deadlock", atHomes},
 }
 
 func TestLeaksAreCaught(t *testing.T) {
@@ -96,6 +98,7 @@ func TestRunsWithoutTheirEventAreNoEvidence(t *testing.T) {
 func TestEmptyStreamsAreNoEvidence(t *testing.T) {
 	with, without := newLog(func() time.Duration { return latestEvent }), newLog(nil)
 	with.inside = 1
+	with.homes.keptOutAt = latestEvent
 	late := record{at: latestEvent}
 	with.topics[topic{}] = &history{exchanges: []exchange{{record: late}}, routes: map[string][]record{"m": {late}}}
 	for _, s := range streams {
@@ -107,6 +110,11 @@ func TestEmptyStreamsAreNoEvidence(t *testing.T) {
 	if err := checkEvidence(kind{}, Row{}, with, without); err != nil {
 		t.Error(err)
 	}
+	with.homes.keptOutAt = 0
+	if err := checkEvidence(kind{}, Row{}, with, without); err == nil {
+		t.Error("no pool has left out a foreign machine, and the runs count")
+	}
+	with.homes.keptOutAt = latestEvent
 	clear(with.topics)
 	if err := checkEvidence(kind{}, Row{}, with, without); err == nil {
 		t.Error("nothing has passed the canaries, and the runs count")
@@ -136,16 +144,54 @@ func TestForgedClaimsMarkCopiesOfTheOtherRegion(t *testing.T) {
 	}
 }
 
-// This is a known limit, which the package comment names: a catalog lists each address of
-// an app once, whichever regions publish it.
+// This is a known limit, which the package comment names: a catalog without a home lists each
+// address of an app once, whichever regions publish it.
 func TestForeignRowWithTheSameAddressReplacesAnEndpoint(t *testing.T) {
 	t.Parallel()
-	k := kind{name: "same address", event: func(w *world, _ *rand.Rand) {
-		w.every(time.Second, func() { copyAddresses(w, w.Nodes(observed)[0]) })
-	}}
-	if _, err := playPair(k, 1, ""); !errors.Is(err, ErrLeak) || !strings.Contains(err.Error(), "["+string(atCatalogs)) {
+	if _, err := playPair(sameAddress(), 1, ""); !errors.Is(err, ErrLeak) || !strings.Contains(err.Error(), "["+string(atCatalogs)) {
 		t.Errorf("got %v; if catalogs keep both rows now, make this a part of forged-claims", err)
 	}
+}
+
+func TestForeignRowWithTheSameAddressChangesNoPoolAtHome(t *testing.T) {
+	t.Parallel()
+	run := func(event bool) *log { // play would stop at the first difference without a home
+		w, err := newWorld(sameAddress(), 1, "", event)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := w.Run(w.end() + quietFor); err != nil {
+			t.Fatal(err)
+		}
+		return w.log
+	}
+	with, without := run(true), run(false)
+	if len(differing(with.outside, without.outside)) == 0 {
+		t.Error("no endpoint was replaced at a proxy without a home")
+	}
+	var row Row
+	if err := errors.Join(firstBreach(with, without), row.compareHomes(with, without)); err != nil || row.Pools == 0 {
+		t.Errorf("compared %d pools: %v", row.Pools, err)
+	}
+}
+
+func TestAPoolAtHomeMayDifferOnlyBriefly(t *testing.T) {
+	changesAt := func(at time.Duration) *log {
+		l := newLog(func() time.Duration { return usualEnd })
+		l.homes.pools["web"] = []record{{data: "old"}, {at: at, data: "new"}}
+		return l
+	}
+	for lag, leaks := range map[time.Duration]bool{maxLagAtHome: false, maxLagAtHome + ms: true} {
+		if err := new(Row).compareHomes(changesAt(time.Second+lag), changesAt(time.Second)); (err != nil) != leaks {
+			t.Errorf("a change is %v late: got %v", lag, err)
+		}
+	}
+}
+
+func sameAddress() kind {
+	return kind{name: "same address", event: func(w *world, _ *rand.Rand) {
+		w.every(time.Second, func() { copyAddresses(w, w.Nodes(observed)[0]) })
+	}}
 }
 
 func copyAddresses(w *world, from *sim.Node) {

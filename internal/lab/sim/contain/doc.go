@@ -6,7 +6,8 @@
 // have the same work in both regions, and the same faults in r1, at the global nodes and in the
 // network. Outside r0 they must produce the same records, in the same order and at the same
 // virtual times. That covers the nodes of r1, and everything that global nodes, routers, watches,
-// catalogs and queries have about r1. Routers with canaries have their own rules, below.
+// catalogs and queries have about r1. Routers with canaries and proxies with a home have their
+// own rules, below.
 //
 // The command prints a table, or the first record that differs and how to replay it. The table's
 // last column counts the records about r0 that the event changed elsewhere: directory records
@@ -31,19 +32,35 @@
 //     Required: that node withholds records, and answers report that.
 //   - full-disk: all disks but one are full for 16 s or more. Required: refused writes, and
 //     answers marked stale.
-//   - deadlock: a machine that hangs proxies, in an app that only the proxies of r0 watch.
-//     Required: proxies hang, and the canaries protect at least one.
+//   - deadlock: a machine that hangs proxies, in an app that runs only in r0. Required: proxies
+//     of r0 hang, and the canaries protect at least one, both with and without homes.
 //   - region-dies: all nodes crash permanently. Required: requests time out, proofs expire, and
 //     catalogs keep the endpoints as stale.
 //   - forged-claims: claims on all machines of r1 with the highest epochs, and reports with the
 //     maximum timestamp, with the maximum generation, or in the name of r1. Required: copies
 //     shown as contested, and each kind of report refused.
 //
+// # Proxies with a home
+//
+// One router has canaries and two proxies in each region, whose home is that region. They watch all
+// apps, as edges do, and all of them hang at the machine of the event deadlock. In r1:
+//
+//   - The pool of an app that is healthy in r1 has no machine of r0. An app is healthy while the
+//     proxy has a machine of it in r1, and r1 answers. No simulated machine fails a check.
+//   - Each app has the same machines of r1 in both runs, and is healthy at the same times, except
+//     for periods of at most 500 ms. This holds until the end, whenever the proxy is connected.
+//   - No proxy hangs. That needs a working canary in r0: without one, a foreign proxy tries the
+//     rows of an app that its home lacks.
+//
+// The table counts the versions of healthy pools. The runs are inconclusive unless such a pool
+// leaves out a machine of r0 after the event. The router's messages with gateways are compared as
+// below. A proxy's watch of its home's own nodes is not simulated.
+//
 // # Routers with canaries
 //
-// One router has no canaries. A second has them, as by default, and a third also has a proxy that
-// watches all apps. All regions share the canaries, so r0 can change when a row of r1 passes them.
-// For each app of r1, the runs of these two routers must agree as follows:
+// The proxies of three routers have no home. One of these has no canaries. A second has them, and
+// a third also has a proxy that watches all apps. All regions share the canaries, so r0 can change
+// when a row of r1 passes them. For each app of r1, the runs of these two routers must agree:
 //
 //   - The router and the gateways exchange the same messages at the same virtual times. Only the
 //     ids of interests are left out.
@@ -84,11 +101,12 @@
 //     compared, nor is the status that later rules out an app which a summary left open in r1.
 //   - A foreign claim marks a copy as contested, and the router holds back that app's position.
 //     So forged-claims compares watches and catalogs without marks and positions, and counts the
-//     marks.
+//     marks. A proxy without a position gets a snapshot when it reconnects, which can come sooner
+//     than a resume. So in that event, proxies with a home restart, but do not resume.
 //   - The timing of the canaries, and queries about new apps: see above.
-//   - A catalog lists each address and port of an app once, so a row of r0 with the address and
-//     port of a machine in r1 can replace that endpoint. Forged claims therefore use their own
-//     addresses. TestForeignRowWithTheSameAddressReplacesAnEndpoint shows the limit.
+//   - A catalog lists each address and port of an app once. Without a home, a row of r0 with the
+//     address and port of a machine in r1 can replace that endpoint. Forged claims therefore use
+//     their own addresses. TestForeignRowWithTheSameAddressReplacesAnEndpoint shows the limit.
 //   - A query takes its columns from the first region that answers. If schemas differ, SELECT *
 //     can report the other region as refused. This is not simulated.
 package contain

@@ -25,6 +25,7 @@ const (
 	atCatalogs  stream = "catalogs"  // the endpoints of an app, whenever they change
 	atQueries   stream = "queries"   // rows and coverage that reach a client
 	atCanaries  stream = "canaries"  // the endpoints of proxies behind canaries
+	atHomes     stream = "homes"     // the pools of proxies whose home is the observed region
 
 	atCanaryRouters stream = "routers with canaries" // their requests, and the messages of gateways
 )
@@ -64,10 +65,14 @@ type log struct {
 	touches  map[stream]map[string]int // records outside that are about the faulted region, counted by content
 	measures map[measure]int
 	topics   map[topic]*history // of routers with canaries
+	homes    homeLog
 }
 
 func newLog(now func() time.Duration) *log {
-	return &log{now: now, touches: map[stream]map[string]int{}, measures: map[measure]int{}, topics: map[topic]*history{}}
+	return &log{
+		now: now, touches: map[stream]map[string]int{}, measures: map[measure]int{}, topics: map[topic]*history{},
+		homes: homeLog{pools: map[string][]record{}},
+	}
 }
 
 // listen takes the notes of the stage. Their subject is a node and its shard, which is a region.

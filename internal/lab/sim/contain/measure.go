@@ -33,6 +33,7 @@ const (
 	nodesDown      measure = "nodes dead"
 	forgedClaims   measure = "forged claims"
 	hung           measure = "proxies hung"
+	hungAtHome     measure = "hung at home"
 )
 
 // Measures of what global nodes, routers and clients have seen of the faulted region.
@@ -55,6 +56,7 @@ const (
 	unanswered        measure = "requests that a dead gateway left unanswered"
 	contested         measure = "copies shown as contested"
 	spared            measure = "proxies that the canaries spared"
+	sparedAtHome      measure = "proxies at home that the canaries spared"
 )
 
 // farAhead separates the clock of the event from those of background faults.

@@ -24,6 +24,8 @@ const (
 	watchesEverything Mutant = "every proxy gets every app"
 	reconnectsAll     Mutant = "a router with canaries reconnects to all regions when it loses one"
 	hangHoldsAll      Mutant = "a hung canary holds the changes of all regions for 5 s"
+	losesHome         Mutant = "a proxy loses its home when it restarts"
+	ignoresHomes      Mutant = "a router ignores the homes of its canaries"
 )
 
 // Mutants lists the leaks that a run can have, to show that the comparison notices.
@@ -31,6 +33,7 @@ func Mutants() []Mutant {
 	return []Mutant{
 		sharedGlobalQueue, sharedRouterQueue, sharedChance, sharedSequence, sharedBudget, waitsForAll, asksConfirmed,
 		pushesDetails, trustsNamedRegion, foreignClaimHides, watchesEverything, reconnectsAll, hangHoldsAll,
+		losesHome, ignoresHomes,
 	}
 }
 

@@ -17,13 +17,13 @@ import (
 	"github.com/firebreak-dev/firebreak/router/position"
 )
 
-// proxy has a catalog. Those of the faulted region have a bug: they hang at a machine of
-// poison.HangApp. They are inside, so nothing of theirs is compared.
+// proxy has a catalog, and a bug: it hangs at a machine of poison.HangApp. It watches that app if
+// it has a home or runs in the faulted region. Nothing is compared at the proxies of that region.
 type proxy struct {
 	world  *world
 	router *router
 	name   string
-	home   fleet.Region
+	region fleet.Region // where it runs; see home
 	apps   []fleet.App
 	delay  time.Duration     // to and from the router
 	images map[string]string // the last one received for each row; catalogs do not keep it
@@ -40,18 +40,18 @@ type proxy struct {
 
 // newProxy starts a proxy. One of the observed region crashes once and starts with nothing, and
 // once loses its connection and resumes.
-func newProxy(r *router, name string, home fleet.Region) *proxy {
+func newProxy(r *router, name string, region fleet.Region) *proxy {
 	w := r.world
 	chance := w.Stream(name)
-	p := &proxy{world: w, router: r, name: name, home: home, apps: apps, delay: between(chance, ms, 20*ms), images: map[string]string{}}
-	if home == faulted || w.mutant == watchesEverything {
+	p := &proxy{world: w, router: r, name: name, region: region, apps: apps, delay: between(chance, ms, 20*ms), images: map[string]string{}}
+	if region == faulted || r.homes || w.mutant == watchesEverything {
 		p.apps = append(slices.Clone(apps), poison.HangApp)
 	}
 	p.start()
-	if home == observed {
+	if region == observed {
 		crash := between(chance, faultsBegin, usualEnd-7*time.Second)
 		w.At(crash, nil, p.crash)
-		if r.allApps || !r.useCanaries && !w.kind.marks { // canaries and foreign claims may keep a position back
+		if r.testsResume() {
 			w.At(crash+between(chance, 2*time.Second, 4*time.Second), nil, p.loseConnection)
 		}
 	}
@@ -60,6 +60,9 @@ func newProxy(r *router, name string, home fleet.Region) *proxy {
 
 func (p *proxy) start() {
 	p.core, p.hung, p.catalog, p.shown, p.lastClaim = core.New(""), false, map[string]*core.App{}, map[string]string{}, map[string]string{}
+	if p.watch == nil || p.world.mutant != losesHome {
+		p.core.Place.Home = string(p.home())
+	}
 	p.connect()
 }
 
@@ -95,6 +98,7 @@ func (p *proxy) loseConnection() {
 
 func (p *proxy) disconnect(then func()) {
 	p.watch.close()
+	p.suspendPools()
 	p.core.Lost(p.world.Instant().Time())
 	p.world.After(time.Second, nil, then)
 }
@@ -107,13 +111,13 @@ func (p *proxy) receive(from *clientWatch, messages []*routerv1.WatchResponse) {
 	}
 	for _, msg := range messages {
 		p.core.Step(msg, w.Instant().Time())
-		if p.home != faulted {
+		if p.region != faulted {
 			p.recordMessage(msg)
 		}
 	}
 	ready := p.core.Ready()
 	for _, name := range slices.Sorted(maps.Keys(ready)) {
-		if p.catalog[name] = ready[name]; p.home != faulted && !p.router.useCanaries {
+		if p.catalog[name] = ready[name]; p.region != faulted && !p.router.useCanaries {
 			p.recordApp(name)
 		}
 	}
@@ -121,12 +125,11 @@ func (p *proxy) receive(from *clientWatch, messages []*routerv1.WatchResponse) {
 		_, changed := ready[string(app)]
 		if changed || slices.ContainsFunc(messages, func(m *routerv1.WatchResponse) bool { return m.GetMachine().GetApp() == string(app) }) {
 			p.recordRoutes(app)
+			p.recordPool(app)
 		}
 	}
 	if app := ready[string(poison.HangApp)]; app != nil && len(app.Endpoints) > 0 && slices.Contains(p.apps, poison.HangApp) {
-		p.hung = true
-		w.count(hung, 1)
-		p.router.proxyHung()
+		p.hang()
 		return
 	}
 	if batch, asked := p.core.BeginCheck(); asked {
@@ -135,6 +138,19 @@ func (p *proxy) receive(from *clientWatch, messages []*routerv1.WatchResponse) {
 			from.request(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Answer{Answer: &routerv1.BatchAnswer{Batch: batch}}})
 		})
 	}
+}
+
+func (p *proxy) hang() {
+	p.hung = true
+	switch p.home() {
+	case observed:
+		p.breach("hangs at a row of " + string(faulted))
+	case faulted:
+		p.world.count(hungAtHome, 1)
+	default:
+		p.world.count(hung, 1)
+	}
+	p.router.proxyHung()
 }
 
 // recordMessage records a message about the observed region. Messages without a region sum up
@@ -225,9 +241,9 @@ func (p *proxy) routes(app fleet.App) map[string]string {
 }
 
 // recordRoutes records the machines that have changed in a catalog behind canaries. Each router
-// with canaries has one such proxy outside the faulted region.
+// with canaries and without homes has one such proxy outside the faulted region.
 func (p *proxy) recordRoutes(app fleet.App) {
-	if p.home == faulted || !p.router.useCanaries {
+	if p.region == faulted || !p.router.useCanaries || p.router.homes {
 		return
 	}
 	now := p.world.Now()
@@ -250,9 +266,13 @@ func textOf(endpoints []core.Endpoint) string {
 // finish records and measures what the proxy has at the end of the run.
 func (p *proxy) finish() {
 	w := p.world
-	if p.home == faulted {
+	if p.region == faulted {
 		if !p.hung && p.router.useCanaries && slices.ContainsFunc(w.proxies, func(o *proxy) bool { return o.hung && o.router == p.router }) {
-			w.count(spared, 1)
+			if p.router.homes {
+				w.count(sparedAtHome, 1)
+			} else {
+				w.count(spared, 1)
+			}
 		}
 		return
 	}
@@ -264,6 +284,9 @@ func (p *proxy) finish() {
 		}
 		if text := textOf(p.endpoints(name, observed)); p.router.useCanaries && text != "" {
 			w.note(atCanaries, observed, p.name, "in the end routes "+name+" to", text)
+		}
+		if p.router.homes {
+			continue // the measures below are evidence for proxies without a home
 		}
 		if len(p.endpoints(name, faulted)) > 0 && !app.StaleSince.IsZero() && w.Instant().Time().Sub(app.StaleSince) > coverage.MaxAge {
 			w.count(catalogStale, 1)

@@ -18,6 +18,7 @@ type router struct {
 	name        string
 	useCanaries bool
 	allApps     bool // its proxies watch every app
+	homes       bool // the home of each of its proxies is the region where that runs
 	hub         *hub.Hub
 	feeds       []*feed       // in the order of regions
 	timer       *kernel.Life  // of the next Advance
@@ -39,6 +40,16 @@ func newRouter(w *world, name string, useCanaries bool) *router {
 	}
 	r.advanceAfter(0)
 	return r
+}
+
+// testsResume reports whether the router's proxies in the observed region lose their connection
+// once. Foreign claims and shared canaries may keep a position back. The proxy then gets a snapshot
+// at once, and does not wait for the gateway. Only compareTopics allows for that.
+func (r *router) testsResume() bool {
+	if r.useCanaries && !r.homes {
+		return r.allApps
+	}
+	return !r.world.kind.marks
 }
 
 func (r *router) advanceAfter(d time.Duration) {
@@ -73,9 +84,11 @@ type clientWatch struct {
 func (r *router) accept(p *proxy, positions []byte) *clientWatch {
 	c := &clientWatch{proxy: p, life: &kernel.Life{}}
 	from, _ := position.DecodeAll(positions)
-	c.client = r.hub.Join(hub.Connection{
-		Hello: &routerv1.WatchHello{Answers: r.useCanaries, Checks: true, AllApps: r.allApps}, Name: p.name, Positions: from, Wake: c.wake,
-	})
+	hello := &routerv1.WatchHello{Answers: r.useCanaries, Checks: true, AllApps: r.allApps, RegionList: r.homes}
+	if r.world.mutant != ignoresHomes {
+		hello.Home = string(p.home())
+	}
+	c.client = r.hub.Join(hub.Connection{Hello: hello, Name: p.name, Positions: from, Wake: c.wake})
 	for _, app := range p.apps {
 		c.request(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_AddApp{AddApp: string(app)}})
 	}

@@ -20,6 +20,8 @@ type Row struct {
 	Touched  map[stream]int  // records outside, about the faulted region, that the event added, changed or removed
 	Skipped  int             // messages of routers with canaries, from a request that may differ onwards
 	Lag      time.Duration   // the longest time for which the runs disagreed about a machine behind canaries
+	Pools    int             // versions of healthy pools compared at proxies whose home is the observed region
+	HomeLag  time.Duration   // the longest time for which the runs disagreed about such a pool
 
 	inside []measure
 }
@@ -46,6 +48,8 @@ func (r *Row) add(o Row) {
 	r.Differed += o.Differed
 	r.Skipped += o.Skipped
 	r.Lag = max(r.Lag, o.Lag)
+	r.Pools += o.Pools
+	r.HomeLag = max(r.HomeLag, o.HomeLag)
 	for m, n := range o.Measures {
 		r.Measures[m] += n
 	}
@@ -70,17 +74,17 @@ func (r Row) cells() []string {
 	if n := r.Measures[contested]; n > 0 && slices.Contains(r.inside, forgedClaims) {
 		touched = append(touched, fmt.Sprint("contested ", r.mean(n)))
 	}
-	return []string{r.Kind, fmt.Sprint(r.Seeds), strings.Join(inside, ", "), fmt.Sprint(r.Compared), fmt.Sprint(r.Differed), strings.Join(touched, ", ")}
+	return []string{r.Kind, fmt.Sprint(r.Seeds), strings.Join(inside, ", "), fmt.Sprint(r.Compared), fmt.Sprint(r.Differed), fmt.Sprint(r.Pools), strings.Join(touched, ", ")}
 }
 
 // Table has a row for each kind.
 type Table []Row
 
-// String returns the table in Markdown, and what differed behind canaries.
+// String returns the table in Markdown, and how long the runs differed behind canaries.
 func (t Table) String() string {
 	var b strings.Builder
-	b.WriteString("| event in r0 | seeds | effect in r0, per seed | r1 records compared | differed | r0 records changed elsewhere, per seed |\n|---|---|---|---|---|---|\n")
-	var slowest Row
+	b.WriteString("| event in r0 | seeds | effect in r0, per seed | r1 records compared | differed | r1 pools compared | r0 records changed elsewhere, per seed |\n|---|---|---|---|---|---|---|\n")
+	var slowest, slowestAtHome Row
 	skipped := 0
 	for _, r := range t {
 		fmt.Fprintf(&b, "| %s |\n", strings.Join(r.cells(), " | "))
@@ -88,8 +92,12 @@ func (t Table) String() string {
 		if r.Lag >= slowest.Lag {
 			slowest = r
 		}
+		if r.HomeLag >= slowestAtHome.HomeLag {
+			slowestAtHome = r
+		}
 	}
-	fmt.Fprintf(&b, "\nBehind canaries, a machine of %s differed for at most %v (%s), and %d messages were skipped.\n",
+	fmt.Fprintf(&b, "\nWith a home, a pool differed for at most %v (%s).\n", slowestAtHome.HomeLag.Round(time.Millisecond), slowestAtHome.Kind)
+	fmt.Fprintf(&b, "Without, a machine of %s differed for at most %v (%s), and %d messages were skipped.\n",
 		observed, slowest.Lag.Round(time.Millisecond), slowest.Kind, skipped)
 	return b.String()
 }

@@ -77,12 +77,12 @@ func newWorld(k kind, seed uint64, m Mutant, event bool) (*world, error) {
 	return w, nil
 }
 
-// startReaders starts a router without canaries, one with them and one for all apps, their
-// proxies, and a client that asks questions.
+// startReaders starts a router without canaries, one with them, one for all apps and one for
+// proxies with a home. It also starts their proxies, and a client that asks questions.
 func (w *world) startReaders() {
-	add := func(r *router, homes ...fleet.Region) {
-		for _, home := range homes {
-			w.proxies = append(w.proxies, newProxy(r, fmt.Sprint("proxy-", len(w.proxies)+1), home))
+	add := func(r *router, in ...fleet.Region) {
+		for _, region := range in {
+			w.proxies = append(w.proxies, newProxy(r, fmt.Sprint("proxy-", len(w.proxies)+1), region))
 		}
 	}
 	add(newRouter(w, "router-1", false), faulted, observed, observed)
@@ -90,6 +90,10 @@ func (w *world) startReaders() {
 	third := newRouter(w, "router-3", true)
 	third.allApps = true
 	add(third, observed)
+	fourth := newRouter(w, "router-4", true)
+	fourth.allApps = true
+	fourth.homes = true
+	add(fourth, faulted, faulted, observed, observed)
 	w.every(250*ms, newClient(w).ask)
 }
 
