@@ -347,10 +347,16 @@ func newEdge(w *world) effect {
 }
 
 func lostRouter(w *world) effect {
+	cold := w.joinEdge("b", "edge-cold", "b")
 	w.cut("hq")
 	m := w.addMachines(w.b, "newcomer", 1)[0]
 	return func() string {
 		w.awaitHome(w.edge.fronts, m.App)
+		w.subtest("an edge starts for the first time", func(w *world) {
+			w.startEdge(cold, []proxy.Kind{proxy.Nginx})
+			w.awaitHome(cold.fronts, "web")
+			w.awaitHome(cold.fronts, m.App)
+		})
 		return w.hurtsControl(proxy.Nginx, m.App, "b's new app never arrives", judge.Result.Failed)()
 	}
 }

@@ -114,7 +114,13 @@ func (w *world) awaitListed(row *regionv1.Machine) {
 // awaitFailedCheck waits until an edge cannot update a file.
 func (w *world) awaitFailedCheck(e *edge) {
 	w.t.Helper()
-	w.awaitText(`firebreak_edge_template_failing\{.*\} 1`, func() string {
+	w.awaitMetric(e, `firebreak_edge_template_failing\{.*\} 1`)
+}
+
+// awaitMetric waits until the metrics of an edge match a pattern.
+func (w *world) awaitMetric(e *edge, pattern string) {
+	w.t.Helper()
+	w.awaitText(pattern, func() string {
 		metrics, _ := e.admin(7702, "/metrics") // the next try may work
 		return metrics
 	})

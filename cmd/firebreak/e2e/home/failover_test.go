@@ -133,8 +133,10 @@ func nineFail(w *world) outcome {
 	w.setHealth(machines[1:], failing)
 	times := w.awaitTakeover(tr, known)
 	share := w.awaitShare(25, 55)
+	w.awaitMetric(w.edge, "firebreak_catalog_spilling_apps 1")
 	w.setHealth(machines[1:], passing)
 	w.awaitHome(w.fronts, failoverApp)
+	w.awaitMetric(w.edge, "firebreak_catalog_spilling_apps 0")
 	return outcome{w.finish(tr, succeeded), times, fmt.Sprintf("%d %% stay in b; traffic returns", share)}
 }
 
