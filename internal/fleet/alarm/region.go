@@ -91,6 +91,9 @@ func (f *finder) regionArgs(r Region, nodes []Process) Args {
 	if r.Machines > 0 {
 		args["machines"] = strconv.FormatUint(r.Machines, 10)
 	}
+	if r.Machines > 0 && len(others) > 0 {
+		args["drain"] = r.Name
+	}
 	if r.Known && (r.Reports != ReportsArrive || f.regionCause(r, false) == RegionDown) {
 		args["remove"] = r.Name
 	}

@@ -30,6 +30,12 @@ func outageRow(cause Cause, kind Kind, title, first string, steps ...Step) Row {
 	}
 }
 
+// The region's own edges keep their traffic at home while it is silent.
+var drainStep = Step{
+	Text:    "If its machines are down too, send the traffic of its edges to other regions, until you undrain it",
+	Command: firebreak("region", "drain", "{drain}"),
+}
+
 var removeStep = Step{Text: "If the region is permanently closed", Command: firebreak("region", "remove", "{remove}"), Destroys: true}
 
 // nodeKinds are the alarms of nodes that keep their region from being covered.
@@ -37,9 +43,9 @@ var nodeKinds = []Kind{Reseed, NodeSilent, Alone, NodeUnreachable, NodeDenied, D
 
 var regionRows = []Row{
 	outageRow(RegionDown, RegionSilent, "Region down", "No node of region {region} is running: all its hosts refuse connections.",
-		Step{Text: "Start the region's nodes: {nodes}."}, removeStep),
+		Step{Text: "Start the region's nodes: {nodes}."}, drainStep, removeStep),
 	outageRow(RegionQuiet, RegionSilent, "Region not answering", "No node of region {region} answers {observer}.",
-		Step{Text: "Start the region's nodes: {nodes}."}, Step{Text: "If the region's nodes are running, check the network to them."}, removeStep),
+		Step{Text: "Start the region's nodes: {nodes}."}, Step{Text: "If the region's nodes are running, check the network to them."}, drainStep, removeStep),
 	outageRow(RegionCutOff, RegionSilent, "Region running but unreachable", "Region {region} reports to the global nodes, but {observer} cannot reach it.",
 		Step{Text: "Check the network from {observer} to the TCP ports of the region's gateways."}),
 	outageRow(RegionNeverSeen, RegionUnknown, "Region not seen yet", "No node of region {region} has ever answered {observer}.",

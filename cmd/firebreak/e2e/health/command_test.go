@@ -48,6 +48,7 @@ var remedies = map[string][]remedy{
 	},
 	"g1 iad/w1 ams/w1 r1": {
 		{cause: alarm.RegionNotHeard, command: "status", fault: kill, victim: "ams/w1", place: "region ams", via: "g1", prints: "Start the region's nodes"},
+		{cause: alarm.RegionDown, command: "region drain", fault: kill, victim: "ams/w1", place: "region ams", prints: "left to take traffic: iad"},
 		{cause: alarm.RegionDown, command: "region remove", fault: kill, victim: "ams/w1", place: "region ams", guard: "--force", ends: true},
 	},
 	"g1 iad/w1 fra/w1 r1": {
