@@ -194,7 +194,7 @@ func TestADrainSaysWhichRegionsAreLeft(t *testing.T) {
 		{"region set stagign --home-only", "", "not in the list"},
 		{"region set staging --home-only", "is home-only", ""},
 		{"region list", "home-only", ""},
-		{"region drain ams", "2 apps; left to take traffic: iad\n", ""},
+		{"region drain ams", "2 apps; left to take traffic: iad\n", "traffic stays if"},
 		{"region drain iad", "other drained regions: ams\n", "no region is left"},
 		{"region set staging --home-only=false", "is open", ""},
 		{"region undrain ams", "other drained regions: iad; left to take traffic: ams, staging\n", ""},

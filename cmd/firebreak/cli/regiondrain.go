@@ -49,8 +49,8 @@ traffic. It warns if none is left.`,
 		summary := summarizeDrains(list.GetRegions(), region)
 		fields["also_drained"] = summary.drained
 		fields["left"] = summary.left
-		if len(summary.left) == 0 && !undo {
-			e.note("warning: no region is left to take the traffic, so proxies keep using drained regions")
+		if !undo {
+			e.note("%s", summary.note())
 		}
 		return text + summary.text(), fields, nil
 	}
@@ -75,6 +75,14 @@ func summarizeDrains(regions []*globalpb.RegionInfo, changed string) drainSummar
 		}
 	}
 	return s
+}
+
+// note says which traffic stays in a drained region.
+func (s drainSummary) note() string {
+	if len(s.left) == 0 {
+		return "warning: no region is left to take the traffic, so proxies keep using drained regions"
+	}
+	return "an app's traffic stays if it runs in no other region that the edge may use: see 'firebreak explain APP --edge NAME'"
 }
 
 // text returns the clauses that follow the command's sentence.

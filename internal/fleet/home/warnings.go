@@ -25,7 +25,7 @@ func (s Settings) Warnings(localities map[string]string) (out []string) {
 		out = append(out, `no home is set, so a bad deploy in any region can fail requests at the proxy. `+
 			`Add home = "REGION" at the top of edge.toml (in Go: catalog.Config.Home), and restart the edge`)
 	} else if lacks(s.Home) {
-		out = append(out, fmt.Sprintf("the home %s is not a region of the fleet, so it serves no request. "+
+		out = append(out, fmt.Sprintf("the home %s is not a region of the fleet, so all traffic goes to other regions. "+
 			"Correct the key 'home' and restart the edge, or let a host join that region", s.Home))
 	}
 	for _, region := range s.Failover {

@@ -2,6 +2,7 @@ package poolview_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -57,5 +58,14 @@ func TestEveryRegionAndMachineHasItsReason(t *testing.T) {
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
+	}
+}
+
+// The edge then follows the home's own nodes, so the router cannot know its pool.
+func TestAHomeThatTheRouterCannotSeeIsOnlyLastKnown(t *testing.T) {
+	m := &regionv1.Machine{Id: "1", Current: true, Routable: true, Addresses: []string{"10.0.0.1"}}
+	pool := poolview.Of(poolview.Query{Place: endpoint.Place{Home: "iad"}}, []endpoint.Machine{{Machine: m, Region: "iad", Silent: true}})
+	if got := pool.Regions[0].Because; !strings.Contains(got, "may have another pool") {
+		t.Errorf("the reason is %q", got)
 	}
 }

@@ -6,6 +6,8 @@ import "github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 func (q Query) regionReason(r Region, m endpoint.Machine) string {
 	home := r.Region == q.Place.Home
 	switch {
+	case home && m.Silent && !m.Drained:
+		return "home, as last known to the router; an edge that still reaches its nodes may have another pool"
 	case r.Healthy == 0 && r.Share > 0:
 		return "last resort: the edge has no healthy machine in a region that answers"
 	case m.Drained:
@@ -16,8 +18,6 @@ func (q Query) regionReason(r Region, m endpoint.Machine) string {
 		return "the edge has no home, so the best machines of all regions share its traffic"
 	case home && 2*r.Healthy < r.Started:
 		return "home, but fewer than half of its machines are healthy"
-	case home && m.Silent:
-		return "home; it does not answer, and keeps its traffic"
 	case home:
 		return "home, and at least half of its machines are healthy"
 	case m.Silent:
