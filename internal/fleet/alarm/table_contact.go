@@ -127,7 +127,7 @@ var contactRows = []Row{
 	{
 		Cause: NodeFlaps, Kind: Flapping, Severity: Warning, Alert: "FirebreakNodeFlapping", Title: "Node flapping",
 		Text:        []string{"The node lost contact with its peers {count} times in ten minutes. Each time, its machines became the last choice for traffic."},
-		Steps:       []Step{{Text: "Check its host for overload, and its network for packet loss."}},
+		Steps:       []Step{{Text: "If the node is down now, start it."}, {Text: "Check its host for overload, and its network for packet loss."}},
 		FollowsHere: []Kind{Restarts},
 	},
 	{
