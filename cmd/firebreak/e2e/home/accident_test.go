@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -27,6 +28,8 @@ type accident struct {
 // effect waits for proof that an accident has happened, and describes it.
 type effect func() string
 
+const manyNewApps = "many new apps"
+
 // The outages come last.
 var accidents = []accident{
 	{"a closed port", closedPort},
@@ -45,7 +48,7 @@ var accidents = []accident{
 	{"a wrong locality", wrongLocality},
 	{"a wrong protocol", wrongProtocol},
 	{"churn", churn},
-	{"many new apps", manyApps},
+	{manyNewApps, manyApps},
 	{"a is dead", deadRegion},
 	{"a new edge while a is dead", newEdge},
 	{"the router's host is lost", lostRouter},
@@ -185,7 +188,7 @@ func addressOfEdgeHost(ip string) func(*world) effect {
 	return func(w *world) effect {
 		const port = 8700
 		var stranger *machine
-		for _, h := range []*host{w.edge.host, w.fronts[len(kinds)].host, w.control.host} {
+		for _, h := range []*host{w.edge.host, w.fronts[len(w.kinds)].host, w.control.host} {
 			w.must(h.Configure("address replace " + ip + "/8 dev lo"))
 			stranger = w.newMachineAt(h, "stranger", ip, port)
 		}
@@ -291,6 +294,8 @@ func (w *world) reloadsOnlyControl(n int) error {
 	return nil
 }
 
+var previewName = regexp.MustCompile(`app_preview-\w+`)
+
 func manyApps(w *world) effect {
 	var rows []*regionv1.Machine
 	for i := range w.many() - 1 {
@@ -302,12 +307,16 @@ func manyApps(w *world) effect {
 	})
 	w.publish(w.a[0], rows...)
 	return func() string {
-		w.until("nginx in b has all apps", func() error {
-			if n := strings.Count(read(w.edge.path("nginx/firebreak.conf")), "upstream app_preview-"); n < len(rows) {
-				return fmt.Errorf("it has %d", n)
-			}
-			return nil
-		})
+		for _, file := range w.edge.files {
+			w.until(file+" has all apps", func() error {
+				names := previewName.FindAllString(read(file), -1)
+				slices.Sort(names)
+				if n := len(slices.Compact(names)); n < len(rows) {
+					return fmt.Errorf("it has %d", n)
+				}
+				return nil
+			})
+		}
 		w.awaitForeignApp("preview-last")
 		return fmt.Sprint("b's edge serves ", len(rows), " more apps")
 	}

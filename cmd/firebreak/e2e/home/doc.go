@@ -10,5 +10,6 @@
 // happened, and what harm it can do.
 //
 // The short form runs in make test, and judges no time. The long form, make test-accidents, has
-// larger accidents, judges times, and prints a table. Keep the machine otherwise idle for it.
+// larger accidents, judges times, and prints a table. It plays the accident with 2,000 apps once for
+// each proxy alone. Keep the machine otherwise idle for it.
 package home

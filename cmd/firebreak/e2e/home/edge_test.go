@@ -14,7 +14,7 @@ import (
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
-var kinds = []proxy.Kind{proxy.Nginx, proxy.HAProxy, proxy.Envoy, proxy.Caddy, proxy.Traefik}
+var allKinds = []proxy.Kind{proxy.Nginx, proxy.HAProxy, proxy.Envoy, proxy.Caddy, proxy.Traefik}
 
 // The apps that b deploys during each accident. Transport has its own, or it would be a quicker
 // canary than the edge, and hide the edge's delays.
@@ -52,10 +52,10 @@ func (w *world) addEdges() {
 	w.awaitHome(w.control.fronts, "api")
 }
 
-// addHomeProxies starts all six proxies with the home b, and waits until they serve.
+// addHomeProxies starts the world's proxies and Transport with the home b, and waits until they serve.
 func (w *world) addHomeProxies(suffix string) (*edge, []front) {
 	e := w.joinEdge("b", "edge-b"+suffix, "b", "--locality", localityOfB)
-	w.startEdge(e, kinds)
+	w.startEdge(e, w.kinds)
 	h := w.joinEdge("b", "transport-b"+suffix, "b").host
 	transport := front{name: "Transport", host: h, address: "127.0.0.1:8080", deployed: transportApp}
 	w.start(h, "proxy", w.proxyBinary, "--listen", transport.address, "--home", "b", "--routers", w.global.IP+":7601",

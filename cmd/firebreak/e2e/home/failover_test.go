@@ -19,10 +19,13 @@ const (
 	failing = regionv1.HealthStatus_HEALTH_STATUS_FAILING
 )
 
-var failovers = []struct {
+// failover is a fault in b, after which other regions must take its traffic.
+type failover struct {
 	name string
 	play func(*world) outcome
-}{
+}
+
+var failovers = []failover{
 	{"failover: all machines die", allDie},
 	{"failover: nine of ten fail", nineFail},
 	{"failover: b is drained", drain},

@@ -17,6 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
 	"github.com/firebreak-dev/firebreak/internal/lab/need"
+	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/internal/lab/wan"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
@@ -33,6 +34,7 @@ const localityOfB = "west"
 type world struct {
 	t           *testing.T
 	long        bool
+	kinds       []proxy.Kind // of the proxies at the edge of b
 	dir         string
 	binary      string
 	proxyBinary string
@@ -59,9 +61,9 @@ type host struct {
 
 func (h *host) path(name string) string { return filepath.Join(h.dir, name) }
 
-func newWorld(t *testing.T, long bool) *world {
+func newWorld(t *testing.T, long bool, kinds ...proxy.Kind) *world {
 	needTools(t)
-	w := &world{t: t, long: long, sites: map[string]*wan.Site{}}
+	w := &world{t: t, long: long, kinds: kinds, sites: map[string]*wan.Site{}}
 	var err error
 	w.binary, err = real.Build(t.Context(), "cmd/firebreak")
 	w.must(err)
@@ -109,7 +111,7 @@ func needTools(t *testing.T) {
 	if _, err := os.Stat(wan.Device); err != nil {
 		need.Missing(t, "the device %s", wan.Device)
 	}
-	for _, kind := range kinds {
+	for _, kind := range allKinds {
 		if _, err := kind.Program(); err != nil {
 			need.Missing(t, "%v", err)
 		}
