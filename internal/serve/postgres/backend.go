@@ -26,6 +26,7 @@ type Scope struct {
 	App     string   // if set, only the regions where this app may run
 	Partial bool     // a region that does not answer is a warning, not an error
 	Any     bool     // the first region that answers is enough
+	Merged  bool     // run the statement once, over the rows of all regions
 }
 
 // Reader runs statements that read: a node or a router. Safe for concurrent use.

@@ -296,11 +296,14 @@ type QueryRequest struct {
 	//	*QueryRequest_Regions
 	Where isQueryRequest_Where `protobuf_oneof:"where"`
 	// none of them: all regions
-	Policy        Policy `protobuf:"varint,6,opt,name=policy,proto3,enum=firebreak.router.v1.Policy" json:"policy,omitempty"`
-	Quorum        uint32 `protobuf:"varint,7,opt,name=quorum,proto3" json:"quorum,omitempty"`                        // POLICY_QUORUM: regions that must be covered
-	TimeoutMs     int64  `protobuf:"varint,8,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"` // zero means 5000
-	MaxRows       uint64 `protobuf:"varint,9,opt,name=max_rows,json=maxRows,proto3" json:"max_rows,omitempty"`       // per region, zero means its limit
-	Reduce        string `protobuf:"bytes,10,opt,name=reduce,proto3" json:"reduce,omitempty"`                        // SELECT over the union, which is the table "rows"
+	Policy    Policy `protobuf:"varint,6,opt,name=policy,proto3,enum=firebreak.router.v1.Policy" json:"policy,omitempty"`
+	Quorum    uint32 `protobuf:"varint,7,opt,name=quorum,proto3" json:"quorum,omitempty"`                        // POLICY_QUORUM: regions that must be covered
+	TimeoutMs int64  `protobuf:"varint,8,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"` // zero means 5000
+	MaxRows   uint64 `protobuf:"varint,9,opt,name=max_rows,json=maxRows,proto3" json:"max_rows,omitempty"`       // per region, zero means its limit
+	Reduce    string `protobuf:"bytes,10,opt,name=reduce,proto3" json:"reduce,omitempty"`                        // SELECT over the union, which is the table "rows"; it may name the column "region"
+	// Run the statement once, over the rows of all regions, instead of in each region:
+	// docs/reference/merged.md. It excludes reduce, and max_rows limits the result.
+	Merged        bool `protobuf:"varint,11,opt,name=merged,proto3" json:"merged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -418,6 +421,13 @@ func (x *QueryRequest) GetReduce() string {
 	return ""
 }
 
+func (x *QueryRequest) GetMerged() bool {
+	if x != nil {
+		return x.Merged
+	}
+	return false
+}
+
 type isQueryRequest_Where interface {
 	isQueryRequest_Where()
 }
@@ -485,11 +495,14 @@ func (x *Regions) GetRegions() []string {
 }
 
 type QueryResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Columns       []string               `protobuf:"bytes,1,rep,name=columns,proto3" json:"columns,omitempty"` // in the first message
-	Region        string                 `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`   // where the rows come from; empty after a reduce
-	Rows          []*v1.Row              `protobuf:"bytes,3,rep,name=rows,proto3" json:"rows,omitempty"`
-	End           *QueryEnd              `protobuf:"bytes,4,opt,name=end,proto3" json:"end,omitempty"` // in the last message
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Columns []string               `protobuf:"bytes,1,rep,name=columns,proto3" json:"columns,omitempty"` // in the first message
+	Region  string                 `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`   // where the rows come from; empty if they are merged or reduced
+	Rows    []*v1.Row              `protobuf:"bytes,3,rep,name=rows,proto3" json:"rows,omitempty"`
+	End     *QueryEnd              `protobuf:"bytes,4,opt,name=end,proto3" json:"end,omitempty"` // in the last message
+	// Set in the first message of a merged answer. A router of release 0.4 ignores the
+	// request's field, and answers for each region.
+	Merged        bool `protobuf:"varint,5,opt,name=merged,proto3" json:"merged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -552,12 +565,20 @@ func (x *QueryResponse) GetEnd() *QueryEnd {
 	return nil
 }
 
+func (x *QueryResponse) GetMerged() bool {
+	if x != nil {
+		return x.Merged
+	}
+	return false
+}
+
 type QueryEnd struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Complete      bool                   `protobuf:"varint,1,opt,name=complete,proto3" json:"complete,omitempty"`
 	Satisfied     bool                   `protobuf:"varint,2,opt,name=satisfied,proto3" json:"satisfied,omitempty"` // by the policy
 	Coverage      []*v1.Coverage         `protobuf:"bytes,3,rep,name=coverage,proto3" json:"coverage,omitempty"`
 	Rows          uint64                 `protobuf:"varint,4,opt,name=rows,proto3" json:"rows,omitempty"`
+	Notices       []string               `protobuf:"bytes,5,rep,name=notices,proto3" json:"notices,omitempty"` // of a merged answer, for people: how the regions' tables differ
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -618,6 +639,13 @@ func (x *QueryEnd) GetRows() uint64 {
 		return x.Rows
 	}
 	return 0
+}
+
+func (x *QueryEnd) GetNotices() []string {
+	if x != nil {
+		return x.Notices
+	}
+	return nil
 }
 
 type WatchRequest struct {
@@ -4511,7 +4539,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x04held\x18\x04 \x01(\bR\x04held\x12\x1a\n" +
 	"\bdraining\x18\x05 \x01(\bR\bdraining\x12\x19\n" +
 	"\bat_least\x18\x06 \x01(\rR\aatLeast\x12\x1b\n" +
-	"\thome_only\x18\a \x01(\bR\bhomeOnly\"\xe1\x02\n" +
+	"\thome_only\x18\a \x01(\bR\bhomeOnly\"\xf9\x02\n" +
 	"\fQueryRequest\x12\x10\n" +
 	"\x03sql\x18\x01 \x01(\tR\x03sql\x12/\n" +
 	"\x04args\x18\x02 \x03(\v2\x1b.firebreak.cluster.v1.ValueR\x04args\x12\x18\n" +
@@ -4524,20 +4552,23 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"timeout_ms\x18\b \x01(\x03R\ttimeoutMs\x12\x19\n" +
 	"\bmax_rows\x18\t \x01(\x04R\amaxRows\x12\x16\n" +
 	"\x06reduce\x18\n" +
-	" \x01(\tR\x06reduceB\a\n" +
+	" \x01(\tR\x06reduce\x12\x16\n" +
+	"\x06merged\x18\v \x01(\bR\x06mergedB\a\n" +
 	"\x05where\"#\n" +
 	"\aRegions\x12\x18\n" +
-	"\aregions\x18\x01 \x03(\tR\aregions\"\xa1\x01\n" +
+	"\aregions\x18\x01 \x03(\tR\aregions\"\xb9\x01\n" +
 	"\rQueryResponse\x12\x18\n" +
 	"\acolumns\x18\x01 \x03(\tR\acolumns\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12-\n" +
 	"\x04rows\x18\x03 \x03(\v2\x19.firebreak.cluster.v1.RowR\x04rows\x12/\n" +
-	"\x03end\x18\x04 \x01(\v2\x1d.firebreak.router.v1.QueryEndR\x03end\"\x94\x01\n" +
+	"\x03end\x18\x04 \x01(\v2\x1d.firebreak.router.v1.QueryEndR\x03end\x12\x16\n" +
+	"\x06merged\x18\x05 \x01(\bR\x06merged\"\xae\x01\n" +
 	"\bQueryEnd\x12\x1a\n" +
 	"\bcomplete\x18\x01 \x01(\bR\bcomplete\x12\x1c\n" +
 	"\tsatisfied\x18\x02 \x01(\bR\tsatisfied\x12:\n" +
 	"\bcoverage\x18\x03 \x03(\v2\x1e.firebreak.cluster.v1.CoverageR\bcoverage\x12\x12\n" +
-	"\x04rows\x18\x04 \x01(\x04R\x04rows\"\xfc\x03\n" +
+	"\x04rows\x18\x04 \x01(\x04R\x04rows\x12\x18\n" +
+	"\anotices\x18\x05 \x03(\tR\anotices\"\xfc\x03\n" +
 	"\fWatchRequest\x127\n" +
 	"\x05hello\x18\x01 \x01(\v2\x1f.firebreak.router.v1.WatchHelloH\x00R\x05hello\x12\x19\n" +
 	"\aadd_app\x18\x02 \x01(\tH\x00R\x06addApp\x12\x1f\n" +
