@@ -116,8 +116,12 @@ func (db *DB) prepared(sql string) (*sqlite3.SQLiteStmt, error) {
 // Stored runs a statement and calls fn for each row, with the values as they
 // are stored, whatever type their columns are declared to have. It returns the
 // names of the columns.
-func (db *DB) Stored(sql string, fn func([]record.Value) error) ([]string, error) {
-	rows, err := db.c.QueryContext(context.Background(), sql, nil)
+func (db *DB) Stored(sql string, fn func([]record.Value) error, args ...record.Value) ([]string, error) {
+	bound := make([]driver.NamedValue, len(args))
+	for i, arg := range args {
+		bound[i] = driver.NamedValue{Ordinal: i + 1, Value: arg.Any()}
+	}
+	rows, err := db.c.QueryContext(context.Background(), sql, bound)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", sql, err)
 	}
