@@ -24,6 +24,7 @@ func (h *Hub) applyChange(seq uint64, c store.Change, now time.Time, wake wakeup
 		counted = h.applyMachine(&m, c, now, wake)
 	case table.Health:
 		if k, err := machineKey(c.Key); err == nil {
+			h.machineIndex.SetFailing(k, isFailing(c.New))
 			h.queueMachine(k, wake)
 			if app, ok := h.machineIndex.AppOf(k); ok {
 				h.changedApps[app] = true
@@ -77,6 +78,9 @@ func (h *Hub) indexRow(x *machineindex.Index, row store.Row) (machineindex.Effec
 	effect := x.Set(m.Claim(h.cfg.Region), machineindex.SocketsOf(m, h.cfg.OneHost))
 	if len(trait.Routes(m.Metadata)) > 0 {
 		x.MarkRouted(machineindex.Key{Worker: m.Worker, ID: m.ID})
+	}
+	if machineindex.IsExcluded(m) {
+		x.MarkExcluded(machineindex.Key{Worker: m.Worker, ID: m.ID})
 	}
 	return effect, nil
 }

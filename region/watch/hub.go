@@ -159,6 +159,11 @@ func (h *Hub) load(ctx context.Context, first bool) error {
 		_, err := h.indexRow(r, row)
 		return err
 	})
+	scan(table.Health, func(row store.Row) error {
+		health, err := table.HealthOf(row)
+		r.SetFailing(machineindex.Key{Worker: health.Worker, ID: health.ID}, isFailing(row))
+		return err
+	})
 	scan(table.Probe, func(row store.Row) error {
 		r.SetHeard(table.ProbeOf(row))
 		return nil

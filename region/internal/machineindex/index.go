@@ -37,6 +37,9 @@ type Index struct {
 	routed     groups[fleet.App] // claims with a route
 	routedApps *AppSet           // last result of RoutedApps; nil if an app was added since
 
+	excluded map[*entry]bool // see MarkExcluded
+	failing  map[Key]bool    // see SetFailing
+
 	displacement
 }
 
@@ -51,6 +54,8 @@ func New() *Index {
 		counts:    map[fleet.App]int{},
 		states:    map[claim.State]int{},
 		handovers: map[fleet.MachineID][]claim.Verdict{},
+		excluded:  map[*entry]bool{},
+		failing:   map[Key]bool{},
 
 		displacement: displacement{heard: map[fleet.Worker]int64{}, displaced: map[Key]Key{}},
 	}
@@ -154,6 +159,7 @@ func (x *Index) remove(k Key) {
 	}
 	x.apps.remove(old.App, e)
 	x.routed.remove(old.App, e)
+	delete(x.excluded, e)
 	x.workers.remove(k.Worker, e)
 	x.removable.remove(k.Worker, e)
 }
