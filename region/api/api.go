@@ -88,6 +88,8 @@ type Server struct {
 	Instruct func(ctx context.Context, send func(*regionv1.InstructionsResponse) error) error
 	// AskForList makes Instruct ask the daemon for its list.
 	AskForList func()
+
+	routers routerQueue
 }
 
 // barrierTimeout limits how long a read waits for its points if the request sets no

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -14,6 +16,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/serve/ownquery"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
@@ -40,10 +43,19 @@ func (s *Server) Query(req *regionv1.QueryRequest, stream regionv1.RegionService
 	if err := s.WaitAfter(stream.Context(), req.GetAfter()); err != nil {
 		return grpcError(err)
 	}
-	q := sqlite.Query{Caller: caller(stream.Context()), SQL: req.GetSql(), MaxRows: int(min(req.GetMaxRows(), 1<<31-1))}
+	q := sqlite.Query{Caller: caller(stream.Context()), SQL: req.GetSql(), MaxRows: int(min(req.GetMaxRows(), 1<<31-1)), Bulk: true}
 	q.Args = make([]record.Value, len(req.GetArgs()))
 	for i, a := range req.GetArgs() {
 		q.Args[i] = sqlvalue.FromProto(a)
+	}
+	id, _ := rpc.PeerID(stream.Context())
+	q.Routing = id.Role == identity.Router && ownquery.Received(stream.Context())
+	leave := func() {}
+	if id.Role == identity.Router && !q.Routing {
+		var err error
+		if leave, err = s.routers.enter(stream.Context(), timeout(req.GetTimeoutMs(), maxQueryTime)); err != nil {
+			return err
+		}
 	}
 	limit := min(timeout(req.GetTimeoutMs(), maxQueryTime), maxQueryTime)
 	ctx, cancel := context.WithTimeout(stream.Context(), limit)
@@ -52,10 +64,12 @@ func (s *Server) Query(req *regionv1.QueryRequest, stream regionv1.RegionService
 	// current as it says.
 	end := &regionv1.QueryEnd{Coverage: s.Coverage(), NewestEndAgeMs: s.newestEndMs(about)}
 	a := &queryAnswer{done: ctx.Done(), out: make(chan *regionv1.QueryResponse, queuedMessages)}
+	a.encode = grpc.ServerTransportStreamFromContext(ctx) != nil
 	ended := make(chan error, 1)
 	go func() {
 		defer close(a.out)
 		res, err := s.SQL.Query(ctx, q, a.row)
+		leave()
 		if err == nil {
 			end.Rows = uint64(res.Rows)
 			err = a.finish(end)
@@ -70,7 +84,6 @@ func (s *Server) Query(req *regionv1.QueryRequest, stream regionv1.RegionService
 		}
 	}
 	err := queryError(stream.Context(), <-ended, limit)
-	id, _ := rpc.PeerID(stream.Context())
 	if id.Role == identity.Router && status.Code(err) == codes.InvalidArgument && end.Coverage.GetState() != clusterv1.CoverageState_COVERAGE_STATE_LIVE {
 		// This node may lack a table. After InvalidArgument a router of protocol 2 asks no other gateway.
 		return status.Error(codes.FailedPrecondition, status.Convert(err).Message())
@@ -103,8 +116,14 @@ const valueOverhead = 16
 type queryAnswer struct {
 	done <-chan struct{} // closed when the query is over
 	out  chan *regionv1.QueryResponse
-	next regionv1.QueryResponse
-	size int
+	// encode is set if gRPC marshals the messages. Their rows are then encoded in advance, and
+	// attached as unknown fields. The JSON API reads the messages directly.
+	encode bool
+
+	// The next message.
+	next       regionv1.QueryResponse
+	encoded    []byte
+	rows, size int
 }
 
 func (a *queryAnswer) row(columns []string, r store.Row) error {
@@ -116,14 +135,19 @@ func (a *queryAnswer) row(columns []string, r store.Row) error {
 	for _, v := range r {
 		size += valueOverhead + len(v.Data)
 	}
-	if len(a.next.Rows) > 0 && a.size+size > bytesPerMessage {
+	if a.rows > 0 && a.size+size > bytesPerMessage {
 		if err := a.flush(); err != nil { // a large row gets a message of its own
 			return err
 		}
 	}
 	a.size += size
-	a.next.Rows = append(a.next.Rows, sqlvalue.ToRow(r))
-	if a.size < bytesPerMessage && len(a.next.Rows) < rowsPerMessage {
+	a.rows++
+	if a.encode {
+		a.encoded = appendRow(a.encoded, r)
+	} else {
+		a.next.Rows = append(a.next.Rows, sqlvalue.ToRow(r))
+	}
+	if a.size < bytesPerMessage && a.rows < rowsPerMessage {
 		return nil
 	}
 	return a.flush()
@@ -131,7 +155,11 @@ func (a *queryAnswer) row(columns []string, r store.Row) error {
 
 func (a *queryAnswer) flush() error {
 	msg := &regionv1.QueryResponse{Columns: a.next.Columns, Rows: a.next.Rows, End: a.next.End}
-	a.next.Columns, a.next.Rows, a.size = nil, nil, 0
+	msg.ProtoReflect().SetUnknown(slices.Clone(a.encoded))
+	a.next.Reset()
+	a.encoded = a.encoded[:0]
+	a.rows = 0
+	a.size = 0
 	select {
 	case a.out <- msg:
 		return nil

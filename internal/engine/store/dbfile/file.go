@@ -24,8 +24,9 @@ type Config struct {
 }
 
 const (
-	watchReaders = 4  // queries of watches at once
-	maxSnapshots = 16 // snapshots, and feeds that read from the file, at once
+	watchReaders   = 4  // queries of watches at once
+	routingReaders = 2  // routers' own queries at once
+	maxSnapshots   = 16 // snapshots, and feeds that read from the file, at once
 )
 
 // File is an open database file: its connections, its write-ahead log, and whether it
@@ -37,6 +38,7 @@ type File struct {
 	Writer  *Conn // the connection that writes; it belongs to the holder of the store's write lock
 	Users   *Pool // for queries of users
 	Watches *Pool // for queries of watches
+	Routing *Pool // for routers' own queries, such as lookups
 	Inside  *Pool // for the engine
 	Log     *Log
 	Fsync   func() error // has the disk take the log; a test replaces it
@@ -80,6 +82,7 @@ func (f *File) OpenReaders() (err error) {
 		})
 	}
 	f.Users, f.Watches, f.Inside = pool(f.cfg.Readers, true), pool(watchReaders, true), pool(maxSnapshots, false)
+	f.Routing = pool(routingReaders, true)
 	f.Log, err = newLog(f)
 	return err
 }
@@ -107,7 +110,7 @@ func (f *File) Release() error { return f.lock.Release() }
 // Close closes all connections, but keeps the lock.
 func (f *File) Close() error {
 	var errs []error
-	for _, p := range []*Pool{f.Users, f.Watches, f.Inside} {
+	for _, p := range []*Pool{f.Users, f.Watches, f.Routing, f.Inside} {
 		if p != nil {
 			errs = append(errs, p.Close())
 		}

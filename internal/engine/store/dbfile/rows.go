@@ -11,11 +11,25 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile/native"
 )
 
 // ReadRows runs a statement and calls fn for each row. Columns is called before that with the
 // column names, unless it is nil.
 func ReadRows(ctx context.Context, s *sqlite3.SQLiteStmt, args []driver.Value, columns func([]string) error, fn func([]record.Value) error) error {
+	return readRows(ctx, s, args, columns, fn, false)
+}
+
+// ReadBulk is ReadRows for large results. It reads some kilobytes ahead of fn, and a row is valid
+// only until fn returns.
+func ReadBulk(ctx context.Context, s *sqlite3.SQLiteStmt, args []driver.Value, columns func([]string) error, fn func([]record.Value) error) error {
+	return readRows(ctx, s, args, columns, fn, true)
+}
+
+// bulkAfter is the number of rows that ReadBulk leaves to the driver, which is as fast for a few.
+const bulkAfter = 8
+
+func readRows(ctx context.Context, s *sqlite3.SQLiteStmt, args []driver.Value, columns func([]string) error, fn func([]record.Value) error, bulk bool) error {
 	named := make([]driver.NamedValue, len(args))
 	for i, a := range args {
 		named[i] = driver.NamedValue{Ordinal: i + 1, Value: a}
@@ -36,7 +50,7 @@ func ReadRows(ctx context.Context, s *sqlite3.SQLiteStmt, args []driver.Value, c
 	// declared types it returns values as they are stored.
 	clear(rows.DeclTypes())
 	dest := make([]driver.Value, len(names))
-	for {
+	for n := 0; !bulk || n < bulkAfter; n++ {
 		err := rows.Next(dest)
 		if errors.Is(err, io.EOF) {
 			return nil
@@ -54,6 +68,11 @@ func ReadRows(ctx context.Context, s *sqlite3.SQLiteStmt, args []driver.Value, c
 			return err
 		}
 	}
+	running, err := native.Of(s)
+	if err != nil {
+		return err
+	}
+	return running.ReadRest(ctx, fn)
 }
 
 func fromDriver(v driver.Value) (record.Value, error) {

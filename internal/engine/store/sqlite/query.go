@@ -22,6 +22,8 @@ type Query struct {
 	MaxRows int                     // cut the result after so many rows; zero, or more than the store's limit, means an error beyond that limit
 	Timeout time.Duration           // zero means the store's limit; it may be raised up to Limits.Pin
 	Watch   bool                    // use the connections for watches, which queries of users do not occupy
+	Routing bool                    // use the connections for routers' own queries, which are separate too
+	Bulk    bool                    // faster for many rows, but they come in bursts, and each is valid only during its callback
 
 	// Begin is called with the column names before the first row is computed, which may take long.
 	// May be nil.
@@ -117,7 +119,11 @@ func read(ctx context.Context, c *dbfile.Conn, q Query, limit Limits, cut bool, 
 		return res, err
 	}
 	var columns []string
-	err = dbfile.ReadRows(ctx, u.Stmt, dbfile.ToDriver(args), func(names []string) error {
+	readRows := dbfile.ReadRows
+	if q.Bulk && !cut { // to read beyond a cut may be slow, or fail
+		readRows = dbfile.ReadBulk
+	}
+	err = readRows(ctx, u.Stmt, dbfile.ToDriver(args), func(names []string) error {
 		if q.Begin != nil && !slices.Equal(names, begun) {
 			return errors.New("the schema changed while the query was starting: try again")
 		}
@@ -161,8 +167,11 @@ func (q Query) begin(u *dbfile.UserStatement) (columns []string, err error) {
 
 // poolOf returns the pool of connections for a query.
 func (db *DB) poolOf(q Query) *dbfile.Pool {
-	if q.Watch {
+	switch {
+	case q.Watch:
 		return db.file.Watches
+	case q.Routing:
+		return db.file.Routing
 	}
 	return db.file.Users
 }

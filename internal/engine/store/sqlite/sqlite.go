@@ -179,7 +179,7 @@ func (db *DB) Stats() Stats {
 	s := Stats{
 		Rows: map[string]int64{}, Withheld: db.withheld().all(), WALBytes: db.file.Log.Size(),
 		Pinned: db.file.Log.Pinned(), Paused: db.file.Log.Paused(),
-		Queue: int(db.writer.waiting.Load()), Readers: db.file.Users.Busy() + db.file.Watches.Busy() + db.file.Inside.Busy(),
+		Queue: int(db.writer.waiting.Load()), Readers: db.file.Users.Busy() + db.file.Watches.Busy() + db.file.Routing.Busy() + db.file.Inside.Busy(),
 	}
 	ctx, stop := context.WithTimeout(context.Background(), db.cfg.Limits.Time)
 	defer stop()

@@ -187,7 +187,7 @@ func (t *tender) releaseMemory() {
 	now, f := t.db.feed.readByAll(), t.db.file
 	t.db.feed.release(min(t.read, now))
 	t.read, t.readAt = now, time.Now()
-	if err := errors.Join(f.Users.Shrink(), f.Watches.Shrink(), f.Inside.Shrink()); err != nil {
+	if err := errors.Join(f.Users.Shrink(), f.Watches.Shrink(), f.Routing.Shrink(), f.Inside.Shrink()); err != nil {
 		t.db.cfg.Logger.Warn("cannot close an idle database connection", "err", err)
 	}
 }

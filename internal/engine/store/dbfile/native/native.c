@@ -11,6 +11,7 @@ SQLITE(int) sqlite3_bind_blob(sqlite3_stmt *, int, const void *, int, void (*)(v
 SQLITE(int) sqlite3_bind_parameter_count(sqlite3_stmt *);
 SQLITE(int) sqlite3_clear_bindings(sqlite3_stmt *);
 SQLITE(int) sqlite3_step(sqlite3_stmt *);
+SQLITE(void) sqlite3_interrupt(sqlite3 *);
 SQLITE(int) sqlite3_reset(sqlite3_stmt *);
 SQLITE(int) sqlite3_column_count(sqlite3_stmt *);
 SQLITE(const char *) sqlite3_column_name(sqlite3_stmt *, int);
@@ -140,15 +141,19 @@ static int put_byte(native_out *out, unsigned char b) {
 	return 0;
 }
 
+static int put_row(sqlite3_stmt *s, native_out *out) {
+	int rc = put_byte(out, 1);
+	out->columns = sqlite3_column_count(s);
+	for (int i = 0; i < out->columns && !rc; i++) rc = put_value(out, sqlite3_column_value(s, i));
+	return rc;
+}
+
 // put_rows steps s to its end, or to the limit: each row after a 1, then a 0.
 static int put_rows(sqlite3_stmt *s, size_t limit, native_out *out) {
 	int rc;
 	while ((rc = sqlite3_step(s)) == ROW) {
 		if ((out->cut = limit && out->n > limit)) return put_byte(out, 0);
-		out->columns = sqlite3_column_count(s);
-		rc = put_byte(out, 1);
-		for (int i = 0; i < out->columns && !rc; i++) rc = put_value(out, sqlite3_column_value(s, i));
-		if (rc) return rc;
+		if ((rc = put_row(s, out))) return rc;
 	}
 	return rc == DONE ? put_byte(out, 0) : rc;
 }
@@ -184,6 +189,20 @@ int native_run(sqlite3_stmt *s, int params, const unsigned char *args, int runs,
 	sqlite3_clear_bindings(s);
 	return rc;
 }
+
+int native_more(sqlite3_stmt *s, size_t limit, native_out *out) {
+	out->n = out->cut = 0;
+	while (out->n < limit) {
+		int rc = sqlite3_step(s);
+		if (rc == DONE) return 0;
+		if (rc == ROW) rc = put_row(s, out);
+		if (rc) return failed(s, rc, out);
+	}
+	out->cut = 1;
+	return 0;
+}
+
+void native_stop(sqlite3_stmt *s) { sqlite3_interrupt(sqlite3_db_handle(s)); }
 
 static void flag(sqlite3_context *c, int n, sqlite3_value **args) {
 	(void)n, (void)args;

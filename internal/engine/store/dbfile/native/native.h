@@ -32,6 +32,13 @@ typedef struct native_state {
 // out has more than limit bytes, unless that is 0.
 int native_run(sqlite3_stmt *s, int params, const unsigned char *args, int runs, size_t limit, native_out *out);
 
+// native_more steps a running statement until out has limit bytes, and sets
+// out->cut unless the statement has ended. It returns a code as native_run does.
+int native_more(sqlite3_stmt *s, size_t limit, native_out *out);
+
+// native_stop interrupts s if it runs. Any thread may call it.
+void native_stop(sqlite3_stmt *s);
+
 // native_attach gives the connection of s a function flag() that returns
 // st->flag, and a function log(...) that adds its arguments to st->log, and
 // keeps st->frames. st must outlive the connection.
