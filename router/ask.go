@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/serve/ownquery"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/health"
@@ -57,33 +58,34 @@ func (c *regionClient) ask(ctx context.Context, try request) (a answer) {
 		a.part.Region = c.name
 		c.metrics.asks.WithLabelValues(string(c.name), a.part.State.String()).Inc()
 	}()
+	limits := c.bulkheadOf(ctx)
 	select {
-	case c.inFlight <- struct{}{}:
-		defer func() { <-c.inFlight }()
+	case limits.inFlight <- struct{}{}:
+		defer func() { <-limits.inFlight }()
 	default:
 		return failed(coverage.Refused, "too many requests to this region are in progress")
 	}
-	if !c.allow() {
+	if !c.allow(limits) {
 		return failed(coverage.Unreachable, "skipped for now after several failures in a row")
 	}
 	begun := c.now()
 	a = c.askGateways(ctx, try)
 	switch {
 	case errors.Is(context.Cause(ctx), context.Canceled) && a.code == codes.Canceled:
-		c.recordOutcome(true) // the caller stopped waiting, which says nothing about the region
+		c.recordOutcome(limits, true) // the caller stopped waiting, which says nothing about the region
 	case a.part.State == coverage.Timeout && c.now().Since(begun) < time.Second:
-		c.recordOutcome(true) // the caller's deadline was too short to blame the region
+		c.recordOutcome(limits, true) // the caller's deadline was too short to blame the region
 	case a.gaveUp:
-		c.recordOutcome(true) // a slow statement must not take the region from other callers
+		c.recordOutcome(limits, true) // a slow statement must not take the region from other callers
 	default:
-		c.recordOutcome(a.part.State != coverage.Timeout && a.part.State != coverage.Unreachable)
+		c.recordOutcome(limits, a.part.State != coverage.Timeout && a.part.State != coverage.Unreachable)
 	}
 	return a
 }
 
 // askGateways asks one gateway after the other until one gives a live answer. It asks the
 // next gateway if one fails or answers from stale state, and once more (a hedged request)
-// if an answer takes longer than usual for this region. Without a live answer it returns
+// if the first gateway is late: see whenLate. Without a live answer it returns
 // the best one. An error in the SQL is no exception: a gateway on an empty disk lacks tables
 // that the others have.
 func (c *regionClient) askGateways(ctx context.Context, ask request) answer {
@@ -103,8 +105,8 @@ func (c *regionClient) askGateways(ctx context.Context, ask request) answer {
 		}
 	}
 	try()
-	hedge := time.NewTimer(c.hedgeAfter())
-	defer hedge.Stop()
+	late, stop := c.whenLate(ctx, list)
+	defer stop()
 	var best answer
 	for pending > 0 {
 		select {
@@ -116,11 +118,12 @@ func (c *regionClient) askGateways(ctx context.Context, ask request) answer {
 			if best.part.State == 0 || a.rank() < best.rank() {
 				best = a
 			}
-			if ctx.Err() == nil {
+			if ctx.Err() == nil && (ownquery.Marked(ctx) || !a.tooCostly()) {
 				try()
 			}
-		case <-hedge.C:
-			if next < len(list) && c.hedges.Allow() {
+		case <-late:
+			late = nil
+			if next < len(list) && c.bulkheadOf(ctx).hedges.Allow() {
 				c.metrics.hedges.WithLabelValues(string(c.name)).Inc()
 				try()
 			}
@@ -143,12 +146,7 @@ func (c *regionClient) askGateway(ctx context.Context, g gateway, ask request) a
 		deadline, _ := ctx.Deadline()
 		a.gaveUp = a.code == codes.DeadlineExceeded && time.Until(deadline) > 0
 	}
-	switch a.part.State {
-	case coverage.Timeout, coverage.Unreachable:
-		c.recordAttempt(g.address, 0, cancelled(ctx, err))
-	default:
-		c.recordAttempt(g.address, c.now().Since(begun), nil)
-	}
+	c.recordAnswer(ctx, g, a, c.now().Since(begun), err)
 	return a
 }
 
@@ -208,7 +206,7 @@ func (c *regionClient) readAnswer(ctx context.Context, g gateway, req *regionv1.
 // that is nil. The answer's message is the response of more, or the status without it. The
 // answer of a gateway that is not ready is stale.
 func (c *regionClient) askStatus(ctx context.Context, req *regionv1.StatusRequest, more func(context.Context, regionv1.RegionServiceClient) (any, error)) answer {
-	return c.ask(ctx, func(ctx context.Context, g gateway) (a answer, err error) {
+	return c.ask(ownquery.Mark(ctx), func(ctx context.Context, g gateway) (a answer, err error) {
 		defer c.recoverPanic(&err)
 		api := regionv1.NewRegionServiceClient(g.conn)
 		asked := c.now().Time()

@@ -33,7 +33,7 @@ func TestOnlyASilentRegionIsLeftAloneAfterTimeouts(t *testing.T) {
 				})
 				cancel()
 			}
-			if got := c.allow(); got != wantAllowed {
+			if got := c.allow(c.users); got != wantAllowed {
 				t.Errorf("after timeouts that came in %v of 5s, the region is asked: %v", answersAfter, got)
 			}
 		})

@@ -225,7 +225,9 @@ func (r *region) coverage() *clusterv1.Coverage {
 
 func (r *region) Query(req *regionv1.QueryRequest, stream regionv1.RegionService_QueryServer) error {
 	r.mu.Lock()
-	r.asked++
+	if !strings.HasSuffix(req.GetSql(), " AS ping") {
+		r.asked++
+	}
 	mode, cov := r.mode, r.coverage()
 	newestEnd := int64(-1)
 	if r.ends[req.GetApp()] || req.GetApp() == "" && len(r.ends) > 0 {

@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/serve/ownquery"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -117,7 +118,7 @@ func (s *service) askOneUnproven(ctx context.Context, app fleet.App, region flee
 		st.Part.Detail = "not queried: the router's rate limit for lookups in this region was reached"
 		return plan.LookupAnswer{Part: st.Part}
 	}
-	got := c.query(ctx, &regionv1.QueryRequest{
+	got := c.query(ownquery.Mark(ctx), &regionv1.QueryRequest{
 		App: string(app), Sql: countSQL,
 		Args: []*clusterv1.Value{{Kind: &clusterv1.Value_Text{Text: []byte(app)}}}, TimeoutMs: lookupTime.Milliseconds(),
 	})

@@ -24,7 +24,7 @@ import (
 
 // Limits per region. No region uses up the limits of another.
 const (
-	maxAsks     = 64 // concurrent requests; more are refused at once
+	maxAsks     = 64 // concurrent requests in each bulkhead; more are refused at once
 	lookupRate  = 50 // lookups per second for apps that the directory cannot rule out in the region
 	lookupBurst = 100
 	hedgeRate   = 10 // hedged requests per second
@@ -35,34 +35,34 @@ const (
 // regionClient sends requests to the gateways of one region. Safe for concurrent use.
 type regionClient struct {
 	// Set by newRegionClient, then constant.
-	name     fleet.Region
-	self     string // the router's name: routers try the gateways in different orders
-	dial     func(addr string) (*grpc.ClientConn, error)
-	record   func() presence.Region // the region's current record in the directory
-	now      func() instant.Instant
-	log      *slog.Logger
-	metrics  *metrics
-	inFlight chan struct{} // one element per running request, at most maxAsks
+	name    fleet.Region
+	self    string // the router's name: routers try the gateways in different orders
+	dial    func(addr string) (*grpc.ClientConn, error)
+	record  func() presence.Region // the region's current record in the directory
+	now     func() instant.Instant
+	log     *slog.Logger
+	metrics *metrics
+	ping    func(ctx context.Context, g gateway, within time.Duration) bool
 
 	// Set by newRegionClient; safe for concurrent use.
-	hedges          *rate.Limiter
+	own, users      *bulkhead
 	unprovenLookups *rate.Limiter // of apps that the directory cannot rule out
 
 	mu          sync.Mutex // guards the fields below; never held during I/O
 	conns       map[string]*grpc.ClientConn
 	failed      map[string]instant.Instant // time of the last failure by address
-	breaker     plan.Breaker
-	latency     plan.Latency
+	latency     plan.Latency               // of the router's own requests
 	lookupCache plan.LookupCache
 	closed      bool
 }
 
 // newRegionClient initializes c, whose constant fields are set.
 func newRegionClient(c *regionClient) *regionClient {
-	c.inFlight = make(chan struct{}, maxAsks)
+	c.ping = pingGateway
 	c.conns = map[string]*grpc.ClientConn{}
 	c.failed = map[string]instant.Instant{}
-	c.hedges = rate.NewLimiter(hedgeRate, hedgeBurst)
+	c.own = newBulkhead()
+	c.users = newBulkhead()
 	c.unprovenLookups = rate.NewLimiter(lookupRate, lookupBurst)
 	return c
 }
@@ -172,18 +172,24 @@ func (c *regionClient) close() {
 	c.closeUnlisted(nil)
 }
 
-// allow reports whether the circuit breaker lets a request through.
-func (c *regionClient) allow() bool {
+// allow reports whether the circuit breaker lets a request through. Failures of the router's
+// own requests stop users' queries too, but not the reverse.
+func (c *regionClient) allow(b *bulkhead) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.breaker.Allow(c.now())
+	return !c.own.breaker.Open(c.now()) && b.breaker.Allow(c.now())
 }
 
-// recordOutcome tells the circuit breaker the outcome of a request.
-func (c *regionClient) recordOutcome(ok bool) {
+// recordOutcome tells the circuit breaker the outcome of a request. A success closes both
+// breakers.
+func (c *regionClient) recordOutcome(b *bulkhead, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.breaker.Record(ok, c.now(), rand.Float64())
+	for _, each := range []*bulkhead{c.own, c.users} {
+		if ok || each == b {
+			each.breaker.Record(ok, c.now(), rand.Float64())
+		}
+	}
 }
 
 // recordAttempt records the latency or the failure of one attempt at a gateway.

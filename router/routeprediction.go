@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/routeview"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpapi"
+	"github.com/firebreak-dev/firebreak/internal/serve/ownquery"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
@@ -69,7 +70,7 @@ func (s *service) predictRoutes(ctx context.Context, named *overview.Edge, q *ro
 func (s *service) readClaims(ctx context.Context) (claims labelClaims, gap string, err error) {
 	claims = labelClaims{}
 	req := &routerv1.QueryRequest{Sql: routedSQL, TimeoutMs: askTimeout.Milliseconds()}
-	err = s.Query(req, httpapi.SendTo(ctx, func(resp *routerv1.QueryResponse) error {
+	err = s.Query(req, httpapi.SendTo(ownquery.Mark(ctx), func(resp *routerv1.QueryResponse) error {
 		for _, row := range resp.GetRows() {
 			if v := row.GetValues(); len(v) == 3 {
 				claims.add(resp.GetRegion(), string(v[0].GetText()), string(v[1].GetText()), v[2].GetText())

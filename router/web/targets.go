@@ -14,6 +14,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpapi"
+	"github.com/firebreak-dev/firebreak/internal/serve/ownquery"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/overview"
@@ -67,7 +68,7 @@ func (h *handler) machineTargets(ctx context.Context, r *http.Request) (any, err
 	service := cmp.Or(r.URL.Query().Get("service"), "metrics")
 	found, parts := map[string][]target{}, []coverage.Part(nil)
 	req := &routerv1.QueryRequest{Sql: targetSQL, Args: []*clusterv1.Value{{Kind: &clusterv1.Value_Text{Text: []byte(service)}}}}
-	err := h.Query(req, httpapi.SendTo(ctx, func(resp *routerv1.QueryResponse) error {
+	err := h.Query(req, httpapi.SendTo(ownquery.Mark(ctx), func(resp *routerv1.QueryResponse) error {
 		for _, row := range resp.GetRows() {
 			v := row.GetValues()
 			found[resp.GetRegion()] = append(found[resp.GetRegion()], target{
