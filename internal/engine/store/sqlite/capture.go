@@ -22,6 +22,9 @@ type capture struct {
 	touched map[touchKey]*touch
 	size    int // of the touched rows as they were before, in bytes
 
+	savepoints []Savepoint // of a Transaction, oldest first
+	undo       []undoEntry // changes of touched since the first savepoint
+
 	any  native.Stmt  // a statement of the connection, to reach it by
 	last record.Value // last integer key that the current statement has inserted; NULL for none
 }
@@ -56,6 +59,8 @@ func (c *capture) stop() []*touch {
 	c.state.Set(false)
 	_, _ = c.state.Calls(nothing) // discards what a failed statement has left
 	c.touched = nil
+	c.savepoints = nil
+	c.undo = nil
 	slices.SortFunc(out, func(a, b *touch) int {
 		if n := strings.Compare(a.table, b.table); n != 0 {
 			return n
@@ -170,7 +175,8 @@ func (c *capture) add(t *layout.Table, key, old []record.Value) (*touch, error) 
 // take returns the touch of a row. Old is the row before, if this is the first touch.
 func (c *capture) take(at touchKey, cols, old []record.Value) (*touch, error) {
 	x := c.touched[at]
-	if x == nil {
+	first := x == nil
+	if first {
 		if len(c.touched) >= store.MaxRows {
 			return nil, store.ErrTooManyRows
 		}
@@ -179,6 +185,9 @@ func (c *capture) take(at touchKey, cols, old []record.Value) (*touch, error) {
 		}
 		x = &touch{touchKey: at, cols: cols, old: old, more: at.key}
 		c.touched[at] = x
+	}
+	if len(c.savepoints) > 0 {
+		c.undo = append(c.undo, undoEntry{touch: x, more: x.more, first: first})
 	}
 	return x, nil
 }

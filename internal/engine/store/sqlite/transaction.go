@@ -15,8 +15,10 @@ import (
 )
 
 // Transaction is a transaction whose statements come one by one. It holds the write lock from its
-// start. It is rolled back after any error, after the time limit of Exec, and after a pause of
-// Limits.Exec. Not safe for concurrent use.
+// start. It is rolled back after the time limit of Exec, and after a pause of Limits.Exec. A statement
+// that fails undoes the writes since the latest [Savepoint]. It rolls the whole transaction back if
+// there is none, or if the cause is a canceled context, the disk or OR ROLLBACK. Not safe for
+// concurrent use.
 type Transaction struct {
 	db    *DB
 	steps chan txStep   // to the goroutine that holds the lock; a nil step commits
@@ -136,14 +138,14 @@ func (t *Transaction) do(ctx context.Context, fn txStep) error {
 
 // Exec runs a statement that writes, as [DB.Exec] does.
 func (t *Transaction) Exec(ctx context.Context, s Statement) (out Affected, err error) {
-	err = t.do(ctx, func(ctx context.Context, x *tx) error { return x.exec(ctx, s, false, false, &out) })
+	err = t.statement(ctx, func(ctx context.Context, x *tx) error { return x.exec(ctx, s, false, false, &out) })
 	return out, err
 }
 
 // Query runs a SELECT that sees the transaction's writes. It calls row as [DB.Query] does, under
 // the write lock.
 func (t *Transaction) Query(ctx context.Context, s Statement, row func(columns []string, r store.Row) error) error {
-	return t.do(ctx, func(ctx context.Context, x *tx) error {
+	return t.statement(ctx, func(ctx context.Context, x *tx) error {
 		p, err := x.c.PrepareUser(s.SQL, "SELECT", "WITH", "VALUES")
 		if err != nil {
 			return err
