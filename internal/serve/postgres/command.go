@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
@@ -12,53 +11,9 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/postgres/sqlstate"
 )
 
-// words are the remaining tokens of a command.
-type words []dialect.Token
-
-// skip removes a phrase from the front, and reports whether it was there.
-func (w *words) skip(phrase ...string) bool {
-	if len(*w) < len(phrase) || !slices.EqualFunc((*w)[:len(phrase)], phrase, dialect.Token.Is) {
-		return false
-	}
-	*w = (*w)[len(phrase):]
-	return true
-}
-
-// name removes a name from the front, which may have dots.
-func (w *words) name() (name string) {
-	for len(*w) > 0 {
-		name, *w = name+strings.ToLower((*w)[0].Ident()), (*w)[1:]
-		if !w.skip(".") {
-			break
-		}
-		name += "."
-	}
-	return name
-}
-
-// value removes the rest, and returns it without quotes.
-func (w *words) value() (value string) {
-	var b strings.Builder
-	for i, t := range *w {
-		if i > 0 && t.Pos > (*w)[i-1].End {
-			b.WriteByte(' ')
-		}
-		b.WriteString(t.Ident())
-	}
-	*w = nil
-	return b.String()
-}
-
-// end returns an error if tokens are left.
-func (w words) end() error {
-	if len(w) > 0 {
-		return sqlstate.SyntaxError.Errorf("near %.40q: syntax error", w[0].Text)
-	}
-	return nil
-}
-
 // command runs a statement about the session, and returns its tag.
-func (s *session) command(ctx context.Context, st *statement) (tag string, err error) {
+func (s *session) command(ctx context.Context, p *portal) (tag string, err error) {
+	st := p.statement
 	w := words(st.tokens[1:])
 	switch st.verb {
 	case "BEGIN", "START":
@@ -79,15 +34,16 @@ func (s *session) command(ctx context.Context, st *statement) (tag string, err e
 		if w.skip("ALL") {
 			s.settings.resetAll()
 			s.closeStatements()
+			s.closePortalsAfter(0)
 			return "DISCARD ALL", w.end()
 		}
 		return "DISCARD", nil // there are no plans, sequences or temporary tables
+	case "FETCH":
+		return "", s.fetch(ctx, p)
+	case "MOVE":
+		return s.move(ctx, p)
 	case "CLOSE":
-		if w.skip("ALL") {
-			s.closePortals()
-			return "CLOSE CURSOR ALL", w.end()
-		}
-		return "", refusal("DECLARE")
+		return s.closeCursor(w)
 	}
 	return st.verb, nil // UNLISTEN, which pools send; nothing can listen
 }
@@ -116,6 +72,8 @@ func (s *session) setModes(w words, prefix string) (err error) {
 			err = s.settings.set(prefix+"read_only", "on", false)
 		case w.skip("READ", "WRITE"):
 			err = s.settings.set(prefix+"read_only", "off", false)
+		case w.skip("ISOLATION", "LEVEL", "SERIALIZABLE"):
+			err = s.settings.set(prefix+"isolation", "serializable", false)
 		case w.skip("ISOLATION", "LEVEL"):
 			err = s.settings.set(prefix+"isolation", w.name()+" "+w.name(), false)
 		default:
@@ -140,8 +98,11 @@ func (s *session) end(ctx context.Context, w words, commit bool) (tag string, er
 	if commit && !s.transaction.failed {
 		return "COMMIT", s.commit(ctx)
 	}
+	if commit {
+		err = s.transaction.commitError
+	}
 	s.rollback()
-	return "ROLLBACK", nil
+	return "ROLLBACK", err
 }
 
 func (s *session) set(w words) error {
@@ -216,7 +177,7 @@ func (s *session) show(w words, out *Result) error {
 	var name string
 	switch {
 	case w.skip("TRANSACTION", "ISOLATION", "LEVEL"):
-		name = "transaction_isolation"
+		name = transactionIsolation
 	case w.skip("TIME", "ZONE"):
 		name = "timezone"
 	default:

@@ -59,7 +59,8 @@ func (s *session) parse(ctx context.Context, m *pgproto3.Parse) error {
 	if len(statements) > 1 {
 		return sqlstate.SyntaxError.Errorf("a prepared statement must contain one statement, not %d", len(statements))
 	}
-	st, err := s.prepare(ctx, m.Query, slices.Concat(statements...))
+	tokens := slices.Concat(statements...)
+	st, err := s.prepare(ctx, m.Query, tokens)
 	if err != nil {
 		return err
 	}
@@ -72,7 +73,7 @@ func (s *session) parse(ctx context.Context, m *pgproto3.Parse) error {
 			st.params[i] = pgvalue.Type(oid)
 		}
 	}
-	st.size = int64(objectSize + len(m.Name) + 2*len(m.Query) + tokenSize*len(st.tokens) + 8*len(st.params))
+	st.size = int64(objectSize + len(m.Name) + 2*len(m.Query) + tokenSize*len(tokens) + 8*len(st.params))
 	if err := s.memory.reserve(st.size); err != nil {
 		return err
 	}
@@ -110,7 +111,7 @@ func (s *session) bind(m *pgproto3.Bind) error {
 	if err := p.reserve(s.memory, int64(size)+st.size); err != nil { // the portal may outlive its statement
 		return err
 	}
-	s.portals[m.DestinationPortal] = p
+	s.addPortal(m.DestinationPortal, p)
 	s.send(&pgproto3.BindComplete{})
 	return nil
 }
@@ -158,7 +159,7 @@ func (s *session) describePortal(ctx context.Context, name string) error {
 	case st.kind == write:
 		p.columns, err = s.describe(ctx, st)
 	default:
-		if err = s.execute(ctx, p); err == nil {
+		if err = s.runPortal(ctx, p); err == nil {
 			p.columns = p.result.describe()
 		}
 	}
@@ -174,17 +175,31 @@ func (s *session) describePortal(ctx context.Context, name string) error {
 
 func (s *session) executePortal(ctx context.Context, m *pgproto3.Execute) error {
 	p, err := s.portal(m.Portal)
-	if err == nil && !p.ran {
-		err = s.execute(ctx, p)
+	if err != nil {
+		return err
+	}
+	if st := p.statement; p.ran && !st.returnsRows() && st.kind != empty { // its tag would report a second write
+		return sqlstate.WrongState.Errorf("portal %.60q has already run", m.Portal).WithHint("Bind the statement again.")
+	}
+	if err := s.runOnce(ctx, p); err != nil {
+		return err
+	}
+	return s.sendResult(ctx, p, m.MaxRows)
+}
+
+// runOnce makes sure that a portal has a result that its client can read.
+func (s *session) runOnce(ctx context.Context, p *portal) (err error) {
+	if !p.ran {
+		err = s.runPortal(ctx, p)
 	}
 	if err == nil && p.statement.returnsRows() && !p.checked {
 		p.checked = true
 		err = s.checkColumns(ctx, p)
 	}
 	if err != nil {
-		return err
+		p.close(s.memory)
 	}
-	return s.sendResult(ctx, p, m.MaxRows)
+	return err
 }
 
 // checkColumns returns an error unless the result of a portal has the columns that its client expects.
@@ -217,10 +232,26 @@ func (s *session) statement(name string) (*statement, error) {
 }
 
 func (s *session) portal(name string) (*portal, error) {
-	if p := s.portals[name]; p != nil {
-		return p, nil
+	p := s.portals[name]
+	switch {
+	case p == nil:
+		return nil, unknownPortal(name)
+	case s.transaction.failed && !p.statement.endsTransaction():
+		return nil, errFailed
+	case p.closed:
+		return nil, errClosedPortal
 	}
-	return nil, sqlstate.UnknownPortal.Errorf("portal %.60q does not exist", name).WithHint("A portal is closed when its transaction ends.")
+	return p, nil
+}
+
+func unknownPortal(name string) error {
+	return sqlstate.UnknownPortal.Errorf("cursor or portal %.60q does not exist", name).WithHint("It is closed when its transaction ends, unless it was declared WITH HOLD.")
+}
+
+func (s *session) addPortal(name string, p *portal) {
+	s.lastPortal++
+	p.number = s.lastPortal
+	s.portals[name] = p
 }
 
 func (s *session) closeStatement(name string) {
@@ -243,8 +274,11 @@ func (s *session) closeStatements() {
 	}
 }
 
-func (s *session) closePortals() {
-	for name := range s.portals {
-		s.closePortal(name)
+// closePortalsAfter closes the portals that are newer than the one with this number. Zero closes all.
+func (s *session) closePortalsAfter(number int64) {
+	for name, p := range s.portals {
+		if p.number > number {
+			s.closePortal(name)
+		}
 	}
 }

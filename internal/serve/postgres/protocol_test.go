@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -96,6 +97,30 @@ func TestWhatASessionHoldsIsLimitedAndFreed(t *testing.T) {
 	}
 	_, err := c.PgConn().ReceiveMessage(t.Context())
 	wantCode(t, "54000", err)
+}
+
+func TestNewerMinorVersionIsNegotiatedDown(t *testing.T) {
+	p := serveNode(t)
+	for _, version := range []uint32{3<<16 | 1, 3<<16 | 2, 3<<16 | 3, 3<<16 | 9999} {
+		conn, err := net.Dial("tcp", p.addr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { conn.Close() })
+		f := pgproto3.NewFrontend(conn, conn)
+		f.Send(&pgproto3.StartupMessage{ProtocolVersion: version, Parameters: map[string]string{"user": "me", "_pq_.new": ""}})
+		if err := f.Flush(); err != nil {
+			t.Fatal(err)
+		}
+		for _, want := range []pgproto3.BackendMessage{
+			&pgproto3.NegotiateProtocolVersion{NewestMinorProtocol: 3 << 16, UnrecognizedOptions: []string{"_pq_.new"}},
+			&pgproto3.AuthenticationOk{},
+		} {
+			if got, err := f.Receive(); !reflect.DeepEqual(got, want) {
+				t.Errorf("version %x: got %+v, %v; want %+v", version, got, err, want)
+			}
+		}
+	}
 }
 
 // failOnLog fails a test at the first line of a log.

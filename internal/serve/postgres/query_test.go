@@ -125,7 +125,7 @@ func TestErrorsHaveTheirCodesAndTheSessionGoesOn(t *testing.T) {
 			{"42501", "INSERT INTO mine VALUES ('w2', 'a')"},
 			{"42501", "SELECT load_extension('x')"},
 			{"42704", "SET firebreak.regions = 'iad'"},
-			{"0A000", "BEGIN ISOLATION LEVEL SERIALIZABLE"},
+			{"22023", "BEGIN ISOLATION LEVEL READ NOTHING"},
 			{"0A000", "SET client_encoding = 'LATIN1'"},
 			{"0A000", "SELECT 1::interval"},
 			{"22023", "SET statement_timeout = 'soon'"},
@@ -135,7 +135,7 @@ func TestErrorsHaveTheirCodesAndTheSessionGoesOn(t *testing.T) {
 			c.fails(e[0], e[1])
 			c.want("[1]", "SELECT count(*) FROM things")
 		}
-		for _, sql := range []string{"COPY things TO STDOUT", "LISTEN x", "CREATE TABLE t (a)", "TRUNCATE things", "DECLARE c CURSOR FOR SELECT 1"} {
+		for _, sql := range []string{"COPY things FROM STDIN", "LISTEN x", "CREATE TABLE t (a)", "TRUNCATE things", "DECLARE c SCROLL CURSOR FOR SELECT 1"} {
 			if e := c.fails("0A000", sql); !strings.HasPrefix(e.Message, strings.Fields(sql)[0]) || e.Hint == "" {
 				t.Errorf("%s: %q, with the hint %q", sql, e.Message, e.Hint)
 			}

@@ -35,7 +35,7 @@ func (s *session) execute(ctx context.Context, p *portal) (err error) {
 	case empty:
 		return nil
 	case command:
-		p.tag, err = s.command(ctx, st)
+		p.tag, err = s.command(ctx, p)
 		return err
 	}
 	p.result, s.transaction.unusedLocal = s.newResult(), false
@@ -58,6 +58,9 @@ func (s *session) execute(ctx context.Context, p *portal) (err error) {
 
 // describe returns the columns of a statement with their expected types. It writes nothing.
 func (s *session) describe(ctx context.Context, st *statement) ([]pgvalue.Column, error) {
+	if st.verb == "FETCH" {
+		return s.describeFetch(ctx, st)
+	}
 	out := s.newResult()
 	defer out.close()
 	err := s.read(ctx, st, nil, out)
@@ -225,6 +228,7 @@ func (s *session) readCatalog(ctx context.Context, st *statement, args []record.
 	scope := Scope{Regions: s.settings.scope().Regions, Partial: true}
 	result, err := pgcatalog.Query(ctx, pgcatalog.Session{
 		User: s.user, Database: s.database, Process: int32(s.key.ProcessID), Release: s.server.cfg.Release, Settings: s.settings.all(),
+		Cursors: s.cursors(),
 		Read: func(ctx context.Context, sql string) (rows [][]record.Value, err error) {
 			rows, out.warnings, err = s.readAll(ctx, sql, scope)
 			return rows, err

@@ -1,9 +1,11 @@
 package postgres
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/serve/postgres/sqlstate"
 )
 
@@ -12,33 +14,47 @@ const (
 	maxSavepointName = 255
 )
 
-// savepoint is a place in a transaction. Drivers set one before statements that may fail. A node
-// cannot undo a part of a transaction's writes, so a client can return only to one before the first.
+// savepoint is a place in a transaction. Drivers set one before statements that may fail.
 type savepoint struct {
 	name           string
-	afterWrite     bool
+	writes         *sqlite.Savepoint // nil if the transaction did not have the write lock yet
+	lastPortal     int64             // number of the latest portal before it
 	current, local map[string]string // the settings
 }
 
 func (s *session) setSavepoint(w words) error {
-	name, t := w.name(), &s.transaction
+	t := &s.transaction
+	name, err := w.lastIdentifier()
 	switch {
+	case err != nil:
+		return err
 	case !t.block:
 		return sqlstate.NoTransaction.Errorf("SAVEPOINT needs a transaction").WithHint("Send BEGIN first.")
 	case len(t.savepoints) == maxSavepoints || len(name) > maxSavepointName:
 		return sqlstate.OverLimit.Errorf("a transaction may have at most %d savepoints, with names of at most %d bytes", maxSavepoints, maxSavepointName)
 	}
-	t.savepoints = append(t.savepoints, savepoint{name, t.writes != nil, maps.Clone(s.settings.current), maps.Clone(s.settings.local)})
-	return w.end()
+	point := savepoint{name: name, lastPortal: s.lastPortal, current: maps.Clone(s.settings.current), local: maps.Clone(s.settings.local)}
+	if t.writes != nil {
+		stored, err := t.writes.Savepoint()
+		if err != nil {
+			return err
+		}
+		point.writes = &stored
+	}
+	t.savepoints = append(t.savepoints, point)
+	return nil
 }
 
 // findSavepoint returns the index of the latest savepoint that w names.
 func (s *session) findSavepoint(w words) (int, error) {
 	w.skip("SAVEPOINT")
-	name := w.name()
+	name, err := w.lastIdentifier()
+	if err != nil {
+		return 0, err
+	}
 	for i, point := range slices.Backward(s.transaction.savepoints) {
 		if point.name == name {
-			return i, w.end()
+			return i, nil
 		}
 	}
 	return 0, sqlstate.UnknownSavepoint.Errorf("savepoint %.60q does not exist", name)
@@ -46,23 +62,52 @@ func (s *session) findSavepoint(w words) (int, error) {
 
 func (s *session) releaseSavepoint(w words) error {
 	i, err := s.findSavepoint(w)
-	if err == nil {
-		s.transaction.savepoints = s.transaction.savepoints[:i]
-	}
-	return err
-}
-
-func (s *session) rollbackTo(w words) error {
-	i, err := s.findSavepoint(w)
 	if err != nil {
 		return err
 	}
-	kept := s.transaction.savepoints[:i+1]
-	if kept[i].afterWrite {
-		return sqlstate.NotSupported.Errorf("ROLLBACK TO is not supported for a savepoint that was created after a write").WithHint("Roll back the whole transaction.")
+	t := &s.transaction
+	released := t.savepoints[i:]
+	if first := slices.IndexFunc(released, func(p savepoint) bool { return p.writes != nil }); first >= 0 {
+		if err := t.writes.Release(*released[first].writes); err != nil {
+			return err
+		}
 	}
-	s.rollback()
-	s.transaction = transaction{block: true, savepoints: kept}
-	s.settings.current, s.settings.local = maps.Clone(kept[i].current), maps.Clone(kept[i].local)
+	t.savepoints = t.savepoints[:i]
 	return nil
+}
+
+// rollbackTo runs ROLLBACK TO. Some drivers only log its error and then commit, so the transaction
+// keeps the error for COMMIT.
+func (s *session) rollbackTo(w words) error {
+	t := &s.transaction
+	i, err := s.findSavepoint(w)
+	if err != nil {
+		t.commitError = lostTransaction(err)
+		return err
+	}
+	point := t.savepoints[i]
+	if point.writes == nil {
+		t.unlock()
+	} else if err := t.writes.RollbackTo(*point.writes); err != nil {
+		t.commitError = lostTransaction(err)
+		return t.commitError
+	}
+	t.savepoints = t.savepoints[:i+1]
+	t.failed = false
+	t.commitError = nil
+	s.closePortalsAfter(point.lastPortal)
+	s.settings.current = maps.Clone(point.current)
+	s.settings.local = maps.Clone(point.local)
+	return nil
+}
+
+// lostTransaction returns the error for a transaction that could not return to a savepoint. It does
+// not have the code of a statement's error, which the application may expect and ignore.
+func lostTransaction(cause error) error {
+	e := errorOf(cause)
+	if e.Code == sqlstate.TransactionTimeout {
+		return e
+	}
+	return sqlstate.RolledBack.Errorf("ROLLBACK TO failed, and the whole transaction was rolled back: %s", e.Message).
+		WithHint("%s", cmp.Or(e.Hint, "Nothing was written. Fix the cause, and run the transaction again."))
 }

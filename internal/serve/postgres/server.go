@@ -7,7 +7,8 @@
 //     is sent: see [Result].
 //   - A transaction holds nothing until its first write. From then on it holds the node's write
 //     lock, at most for the node's write limit.
-//   - An error ends a statement and its transaction. Only a broken protocol ends the session.
+//   - An error ends a statement, and its transaction up to a savepoint. Only a broken protocol ends
+//     the session.
 //   - Connections, messages, what a session holds, and every wait are bounded.
 //
 // # Login
@@ -35,12 +36,22 @@
 //
 // Statements of one query commit together, and an error rolls the whole transaction back. Until its first
 // write, each SELECT of a transaction sees the latest rows (READ COMMITTED). BEGIN IMMEDIATE takes the write
-// lock immediately; it locks no other node. ROLLBACK TO works only for a savepoint from before the first write.
+// lock immediately; it locks no other node.
+//
+// ROLLBACK TO fails if the writes before the savepoint are gone: after the time limit, a canceled
+// statement or INSERT OR ROLLBACK. COMMIT is then an error too. Ownership and the size of rows are checked
+// at the commit, so no savepoint catches these errors.
 //
 // A transaction that holds the lock for more than a second is rolled back, and its next statement fails with
 // 25P04. One that writes many replicated rows gets more time, until it pauses for a second. However many
 // clients sleep in transactions, the node's other writes wait for only one of them. A node that has not
 // caught up with its region answers with a warning.
+//
+// # Cursors and COPY
+//
+// DECLARE and COPY TO STDOUT run their query as any SELECT, with its coverage and limits. A cursor holds the
+// result, so it sees no later write and occupies no connection to the database. It moves only forward.
+// Binary COPY has the types that Describe reports for its query.
 //
 // # Types
 //

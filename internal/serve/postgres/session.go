@@ -46,7 +46,10 @@ type session struct {
 	transaction transaction
 	tables      tables
 	statements  map[string]*statement
-	portals     map[string]*portal
+	portals     map[string]*portal // including cursors
+
+	lastPortal      int64 // number of the latest portal
+	committedPortal int64 // lastPortal at the latest commit
 }
 
 func newSession(server *Server, conn net.Conn) *session {
@@ -108,6 +111,7 @@ func (s *session) run(ctx context.Context) (err error) {
 // release frees all that the session holds.
 func (s *session) release() {
 	s.rollback()
+	s.closePortalsAfter(0)
 	s.closeStatements()
 }
 
@@ -151,7 +155,7 @@ func (s *session) handle(ctx context.Context, message pgproto3.FrontendMessage) 
 		s.report(s.endImplicit(ctx))
 		return s.ready()
 	case *pgproto3.CopyData, *pgproto3.CopyDone, *pgproto3.CopyFail:
-		return nil // some clients send these before they learn that COPY was refused
+		return nil // some clients send these before they learn that COPY FROM was refused
 	}
 	if s.skipping {
 		return nil

@@ -19,6 +19,9 @@ const (
 	statementTimeout    = "statement_timeout"
 	transactionReadOnly = "transaction_read_only"
 	defaultReadOnly     = "default_transaction_read_only"
+
+	transactionIsolation = "transaction_isolation"
+	defaultIsolation     = "default_transaction_isolation"
 )
 
 const (
@@ -35,15 +38,15 @@ type setting struct {
 }
 
 var known = map[string]setting{
-	settingRegions:                  {"", regionList, ""},
-	settingApp:                      {"", appName, ""},
-	settingReduce:                   {},
-	settingPartial:                  {"off", boolean, ""},
-	statementTimeout:                {"0", duration, ""},
-	transactionReadOnly:             {"", boolean, ""}, // the default is that of the next setting
-	defaultReadOnly:                 {"off", boolean, defaultReadOnly},
-	"transaction_isolation":         {"read committed", isolation, ""},
-	"default_transaction_isolation": {"read committed", isolation, ""},
+	settingRegions:       {"", regionList, ""},
+	settingApp:           {"", appName, ""},
+	settingReduce:        {},
+	settingPartial:       {"off", boolean, ""},
+	statementTimeout:     {"0", duration, ""},
+	transactionReadOnly:  {"", boolean, ""}, // the default is that of the next setting
+	defaultReadOnly:      {"off", boolean, defaultReadOnly},
+	transactionIsolation: {"", isolation, ""}, // the default is that of the next setting
+	defaultIsolation:     {"read committed", isolation, ""},
 
 	"application_name":            {"", nil, "application_name"},
 	"client_encoding":             {"UTF8", only("UTF8", "UTF-8", "UNICODE", "SQL_ASCII"), "client_encoding"},
@@ -90,11 +93,11 @@ func boolean(v string) (string, error) {
 }
 
 func isolation(v string) (string, error) {
-	if v = strings.ToLower(v); v != "read committed" && v != "read uncommitted" {
-		return "", sqlstate.NotSupported.Errorf("only read committed is supported").
-			WithHint("One SELECT sees one snapshot. To read a row and then change it, use BEGIN IMMEDIATE.")
+	switch v = strings.ToLower(v); v {
+	case "read uncommitted", "read committed", "repeatable read", "serializable":
+		return v, nil
 	}
-	return v, nil
+	return "", sqlstate.BadSetting.Errorf("want read committed, repeatable read or serializable")
 }
 
 func duration(v string) (string, error) {

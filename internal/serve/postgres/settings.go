@@ -68,8 +68,8 @@ func (s *settings) get(name string) string {
 			return v
 		}
 	}
-	if name == transactionReadOnly {
-		return s.get(defaultReadOnly)
+	if isMode(name) {
+		return s.get("default_" + name)
 	}
 	return known[name].value
 }

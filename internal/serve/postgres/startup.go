@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/tls"
+	"encoding/binary"
 	"errors"
 	"io"
 	"net"
@@ -66,7 +67,7 @@ func (s *session) readStartup() (*pgproto3.StartupMessage, error) {
 		}
 	}
 	for range 3 { // GSS, TLS, and the message itself
-		message, err := s.in.ReceiveStartupMessage()
+		message, err := receiveStartup(s.conn)
 		if err != nil {
 			return nil, sqlstate.ProtocolViolation.Errorf("this port supports only version 3 of the PostgreSQL protocol: %v", err)
 		}
@@ -92,6 +93,26 @@ func (s *session) readStartup() (*pgproto3.StartupMessage, error) {
 	return nil, errHangUp
 }
 
+// receiveStartup reads exactly one of the messages that can begin a connection. All minor versions of
+// protocol 3 have the same startup message, but pgproto3 decodes only those that it knows.
+func receiveStartup(conn io.Reader) (pgproto3.FrontendMessage, error) {
+	var head [8]byte
+	if _, err := io.ReadFull(conn, head[:]); err != nil {
+		return nil, err
+	}
+	size := int64(binary.BigEndian.Uint32(head[:]))
+	version := binary.BigEndian.Uint32(head[4:])
+	if version>>16 == 3 {
+		binary.BigEndian.PutUint32(head[4:], pgproto3.ProtocolVersion30)
+	}
+	whole := io.LimitReader(io.MultiReader(bytes.NewReader(head[:]), conn), size)
+	message, err := pgproto3.NewBackend(whole, nil).ReceiveStartupMessage()
+	if hello, ok := message.(*pgproto3.StartupMessage); ok {
+		hello.ProtocolVersion = version
+	}
+	return message, err
+}
+
 // replayedConn is a connection whose first byte is read again.
 type replayedConn struct {
 	net.Conn
@@ -100,8 +121,8 @@ type replayedConn struct {
 
 func (c replayedConn) Read(b []byte) (int, error) { return c.reader.Read(b) }
 
-// use makes the session read and write conn. It drops what was read ahead, so plain text that
-// someone has added before the handshake never counts as encrypted.
+// use makes the session read and write conn. Nothing was read ahead, so plain text that someone has
+// added before the handshake never counts as encrypted.
 func (s *session) use(conn net.Conn) {
 	s.conn, s.in = conn, pgproto3.NewBackend(conn, nil)
 	s.in.SetMaxBodyLen(maxPassword)

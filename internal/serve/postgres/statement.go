@@ -38,10 +38,17 @@ type statement struct {
 	// their values in binary. Those of Describe for the statement count, else those of its last portal.
 	columns   []pgvalue.Column
 	described bool
+
+	// If one of these is set, the fields above are those of the query inside of DECLARE or COPY.
+	declares *declaration
+	copies   *copyFormat
 }
 
 func (st *statement) returnsRows() bool {
-	return st.kind == show || st.kind == catalog || st.kind == read || st.kind == write && st.sqlite.Returning != ""
+	if st.declares != nil || st.copies != nil {
+		return false
+	}
+	return st.verb == "FETCH" || st.kind == show || st.kind == catalog || st.kind == read || st.kind == write && st.sqlite.Returning != ""
 }
 
 // readsSchema reports whether the statement is about tables, and not about their rows.
@@ -49,7 +56,7 @@ func (st *statement) readsSchema() bool { return st.verb == "PRAGMA" || st.verb 
 
 // endsTransaction reports whether the statement may run in a failed transaction.
 func (st *statement) endsTransaction() bool {
-	return len(st.tokens) == 0 || st.verb == "COMMIT" || st.verb == "END" || st.verb == "ROLLBACK" || st.verb == "ABORT"
+	return st.kind == empty || st.verb == "COMMIT" || st.verb == "END" || st.verb == "ROLLBACK" || st.verb == "ABORT"
 }
 
 // split returns the tokens of each statement of a text.
@@ -76,9 +83,13 @@ func (s *session) prepare(ctx context.Context, text string, tokens []dialect.Tok
 	}
 	switch st.verb {
 	case "BEGIN", "START", "COMMIT", "END", "ROLLBACK", "ABORT", "SAVEPOINT", "RELEASE",
-		"SET", "RESET", "DEALLOCATE", "DISCARD", "CLOSE", "UNLISTEN":
+		"SET", "RESET", "DEALLOCATE", "DISCARD", "FETCH", "MOVE", "CLOSE", "UNLISTEN":
 		st.kind = command
 		return st, nil
+	case "DECLARE":
+		return s.prepareDeclare(ctx, text, tokens[1:])
+	case "COPY":
+		return s.prepareCopy(ctx, text, tokens[1:])
 	case "SHOW":
 		st.kind = show
 		return st, nil
@@ -112,16 +123,12 @@ func (s *session) prepare(ctx context.Context, text string, tokens []dialect.Tok
 func refusal(verb string) error {
 	unsupported := sqlstate.NotSupported.Errorf("%s is not supported", verb)
 	switch verb {
-	case "COPY":
-		return unsupported.WithHint("To export rows, run a SELECT with psql --csv. To load a file, use 'firebreak import csv'.")
 	case "LISTEN", "NOTIFY":
 		return unsupported.WithHint("Follow changes with 'firebreak watch'.")
 	case "CREATE", "ALTER", "DROP", "COMMENT":
 		return unsupported.WithHint("Tables come from schema files: see 'firebreak schema apply'.")
 	case "TRUNCATE":
 		return unsupported.WithHint("Use DELETE FROM.")
-	case "DECLARE", "FETCH", "MOVE":
-		return unsupported.WithHint("Run the SELECT without a cursor. The server keeps the result's rows until you have read them.")
 	case "PREPARE", "EXECUTE":
 		return unsupported.WithHint("Use the prepared statements of the driver.")
 	case "ANALYZE", "CALL", "CHECKPOINT", "CLUSTER", "DO", "GRANT", "LOCK", "MERGE", "REFRESH", "REINDEX", "REVOKE", "TABLE", "VACUUM":

@@ -6,6 +6,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/throttle"
+	"github.com/firebreak-dev/firebreak/internal/serve/postgres/dialect"
 	"github.com/firebreak-dev/firebreak/internal/serve/postgres/sqlstate"
 )
 
@@ -13,15 +14,25 @@ import (
 // simple query or at Sync.
 type transaction struct {
 	block  bool                // BEGIN has opened it
-	failed bool                // an error has rolled the block back, and the client has not ended it yet
+	failed bool                // an error has aborted the block, and the client has not rolled back yet
 	writes *sqlite.Transaction // nil before the first write
 
 	savepoints  []savepoint
-	unusedLocal bool // no statement has followed SET LOCAL
+	unusedLocal bool  // no statement has followed SET LOCAL
+	reads       int   // statements that have read tables
+	commitError error // set while the latest ROLLBACK TO has failed
+}
+
+// unlock undoes all writes, and gives up the write lock.
+func (t *transaction) unlock() {
+	if t.writes != nil {
+		t.writes.Rollback()
+		t.writes = nil
+	}
 }
 
 // status returns the state as ReadyForQuery has it.
-func (t transaction) status() byte {
+func (t *transaction) status() byte {
 	switch {
 	case t.failed:
 		return 'E'
@@ -40,12 +51,35 @@ func (s *session) lock(ctx context.Context, verb string) (err error) {
 		return sqlstate.ReadOnly.Errorf("cannot run %s in a read-only session", verb).WithHint("%s", s.readOnly)
 	case s.settings.get(transactionReadOnly) == "on":
 		return sqlstate.ReadOnly.Errorf("cannot run %s in a read-only transaction", verb)
+	case s.wantsSnapshot():
+		return sqlstate.NotSupported.Errorf("cannot run %s at the isolation level %s", verb, s.settings.get(transactionIsolation)).
+			WithHint("Use READ COMMITTED. To read a row and then change it, use BEGIN IMMEDIATE.")
 	case s.transaction.writes == nil:
 		wait, cancel := context.WithTimeout(ctx, s.settings.timeout())
 		defer cancel()
 		s.transaction.writes, err = s.server.cfg.Writer.Transaction(s.withClient(wait))
 	}
 	return err
+}
+
+// wantsSnapshot reports whether the client asked for one snapshot for the whole transaction. Reading
+// tools always do. The port has one only for each statement, so it refuses to write in such a
+// transaction, and warns when the difference begins to matter.
+func (s *session) wantsSnapshot() bool {
+	level := s.settings.get(transactionIsolation)
+	return level == "repeatable read" || level == "serializable"
+}
+
+// countRead warns at the second read of a transaction that wants one snapshot.
+func (s *session) countRead(st *statement) {
+	if st.kind != read || !s.wantsSnapshot() || !dialect.ReadsTables(st.tokens) {
+		return
+	}
+	s.transaction.reads++
+	if s.transaction.reads == 2 {
+		s.warn(sqlstate.Warning.Errorf("each statement sees the latest rows, even at the isolation level %s", s.settings.get(transactionIsolation)).
+			WithHint("Read rows that must be consistent in one SELECT."))
+	}
 }
 
 // withClient names this session as the client of writes.
@@ -67,25 +101,40 @@ func (s *session) commit(ctx context.Context) error {
 		writes.AwaitLimit(s.withClient(ctx))
 	}
 	s.settings.commit()
-	s.closePortals()
+	for name, p := range s.portals {
+		if !p.hold {
+			s.closePortal(name)
+		}
+	}
+	s.committedPortal = s.lastPortal
 	s.transaction = transaction{}
 	return nil
 }
 
 func (s *session) rollback() {
-	if writes := s.transaction.writes; writes != nil {
-		writes.Rollback()
-	}
+	s.transaction.unlock()
 	s.settings.rollback()
-	s.closePortals()
+	s.closePortalsAfter(s.committedPortal)
 	s.transaction = transaction{}
 }
 
-// abort rolls back after an error. A block stays open until the client ends it.
+// abort follows an error. A block stays open until the client ends it, and keeps what a return to one
+// of its savepoints needs.
 func (s *session) abort() {
-	was := s.transaction
-	s.rollback()
-	s.transaction = transaction{block: was.block, failed: was.block, savepoints: was.savepoints}
+	t := &s.transaction
+	if !t.block {
+		s.rollback()
+		return
+	}
+	t.failed = true
+	latest := savepoint{lastPortal: s.committedPortal}
+	if len(t.savepoints) > 0 {
+		latest = t.savepoints[len(t.savepoints)-1]
+	}
+	s.closePortalsAfter(latest.lastPortal)
+	if latest.writes == nil {
+		t.unlock()
+	}
 }
 
 // endImplicit commits, unless a block is open.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 )
@@ -39,7 +40,7 @@ func TestTransactionIsWholeAndSeesItsOwnWrites(t *testing.T) {
 	other.want("[a] [b] [c]", ids)
 }
 
-func TestOnlyASavepointBeforeTheFirstWriteCanBeReturnedTo(t *testing.T) {
+func TestRollbackToKeepsEarlierWrites(t *testing.T) {
 	c := serveNode(t).connect(simple)
 	c.run("BEGIN; SET LOCAL application_name = kept; SAVEPOINT a; INSERT INTO things (id) VALUES ('undone')")
 	c.fails("42P01", "SELECT * FROM nope")
@@ -48,13 +49,47 @@ func TestOnlyASavepointBeforeTheFirstWriteCanBeReturnedTo(t *testing.T) {
 	c.run("INSERT INTO things (id) VALUES ('a'); SAVEPOINT b; INSERT INTO things (id) VALUES ('b'); RELEASE SAVEPOINT a; COMMIT")
 	c.want("[a] [b]", ids)
 
-	c.run("BEGIN; DELETE FROM things WHERE id = 'a'; SAVEPOINT a; DELETE FROM things")
-	c.fails("0A000", "ROLLBACK TO SAVEPOINT a")
-	c.fails("3B001", "ROLLBACK TO b")
-	if tag := c.run("COMMIT"); tag != "ROLLBACK" {
-		t.Errorf("COMMIT answers %q", tag)
+	c.run(`BEGIN; DELETE FROM things WHERE id = 'a'; SAVEPOINT "A"; INSERT INTO things (id) VALUES ('c'); SAVEPOINT a`)
+	for _, e := range [][2]string{
+		{"23505", "INSERT OR FAIL INTO things (id) VALUES ('d'), ('b')"},
+		{"42P01", "SELECT * FROM nope"},
+		{"42501", "SELECT load_extension('x')"},
+		{"3B001", "ROLLBACK TO nope"},
+	} {
+		c.run("DELETE FROM things WHERE id = 'c'")
+		c.fails(e[0], e[1])
+		c.fails("25P02", "RELEASE a")
+		c.run("ROLLBACK TO a")
+		c.want("[b] [c]", ids)
 	}
-	c.want("[a] [b]", ids)
+	c.wantTag("COMMIT", `ROLLBACK TO "A"; COMMIT`)
+	c.want("[b]", ids)
+}
+
+func TestCommitIsAnErrorAfterRollbackToHasFailed(t *testing.T) {
+	inEachMode(t, func(t *testing.T, c *client) {
+		for savepoint, code := range map[string]string{"a": "40000", "nope": "3B001"} {
+			c.run("BEGIN; INSERT INTO things (id) VALUES ('a'); SAVEPOINT a")
+			c.fails("23505", "INSERT OR ROLLBACK INTO things (id) VALUES ('a')")
+			c.fails(code, "ROLLBACK TO "+savepoint)
+			c.fails("25P02", "RELEASE a")
+			c.fails("40000", "COMMIT")
+			c.want("", ids)
+		}
+	})
+}
+
+func TestPortalReportsNoWriteThatItDidNotMake(t *testing.T) {
+	c := serveNode(t).connect(simple)
+	run := &pgproto3.Execute{Portal: "p"}
+	bind := &pgproto3.Bind{DestinationPortal: "p"}
+	c.wantAnswers("INSERT 0 1 55000", &pgproto3.Parse{Query: "INSERT INTO things (id) VALUES ('a')"}, bind, run, run)
+	c.run("BEGIN")
+	c.wantAnswers("", &pgproto3.Parse{Query: "INSERT INTO things (id, n) VALUES ('a', 13) RETURNING id"}, bind)
+	c.run("SAVEPOINT a")
+	c.wantAnswers("23514", run)
+	c.run("ROLLBACK TO a")
+	c.wantAnswers("55000", run)
 }
 
 func TestStatementsThatAreSentTogetherCommitTogether(t *testing.T) {
@@ -96,15 +131,18 @@ func TestWriteThatFailsAtItsCommitIsAnError(t *testing.T) {
 func TestSleepingTransactionIsRolledBack(t *testing.T) {
 	db := openDB(t, 200*time.Millisecond)
 	p := serve(t, nodeOf(db))
-	for _, next := range []string{"COMMIT", "DELETE FROM things", ids} {
+	for _, next := range []string{"COMMIT", "DELETE FROM things", ids, "ROLLBACK TO a"} {
 		c := p.connect(simple)
 		for { // on a busy host the time may be over before the client sleeps
-			if _, err := c.Exec(t.Context(), "ROLLBACK; BEGIN; INSERT INTO things (id) VALUES ('a')"); err == nil {
+			if _, err := c.Exec(t.Context(), "ROLLBACK; BEGIN; INSERT INTO things (id) VALUES ('a'); SAVEPOINT a"); err == nil {
 				break
 			}
 		}
 		_, _, _ = db.Exec(t.Context(), sqlite.Request{Statements: []sqlite.Statement{{SQL: "DELETE FROM mine"}}}) // returns after the sleeper's end
 		c.fails("25P04", next)
+		if next == "ROLLBACK TO a" {
+			c.fails("25P04", "COMMIT")
+		}
 		c.run("ROLLBACK")
 		c.want("", ids)
 	}

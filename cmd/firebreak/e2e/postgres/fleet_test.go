@@ -156,12 +156,14 @@ func TestClients(t *testing.T) {
 	})
 	t.Run("alive", func(t *testing.T) {
 		w.drivers(t, "alive", whileAlive)
+		t.Run("tools", w.toolsWhileAlive)
 		t.Run("psql", w.psqlWhileAlive)
 		t.Run("grafana", w.grafanaWhileAlive)
 	})
 	must(t, w.Kill(t.Context(), w.Plan().In("syd")...))
 	t.Run("dead", func(t *testing.T) {
 		w.drivers(t, "dead", whileDead)
+		t.Run("tools", w.toolsWhileDead)
 		t.Run("psql", w.psqlWhileDead)
 		t.Run("grafana", w.grafanaWhileDead)
 	})

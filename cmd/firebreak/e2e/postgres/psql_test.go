@@ -56,7 +56,7 @@ func (w *world) psqlWhileAlive(t *testing.T) {
 		session{name + " lists tables", url, `\dt`, `public\|fleet_machines\|table.*public\|things\|table`}.check(t)
 		session{name + " describes a table", url, `\d things`, `^owner\|text\|\|not null\|\nid\|text.*\nn\|bigint.*\ndata\|bytea.*\nnote\|text\|\|\|\n$`}.check(t)
 		session{name + " describes a view", url, `\dv \d fleet_current`, `^public\|fleet_current\|view.*\napp\|text`}.check(t)
-		session{name + " refuses COPY and goes on", url, "COPY pets TO STDOUT;\nLISTEN news;\nSELECT 'on';", `^ERROR:  0A000: [^\n]*COPY.*ERROR:  0A000: [^\n]*LISTEN.*\non\n$`}.check(t)
+		session{name + " refuses COPY to a file and goes on", url, "COPY pets TO 'file';\nLISTEN news;\nSELECT 'on';", `^ERROR:  0A000: [^\n]*COPY.*ERROR:  0A000: [^\n]*LISTEN.*\non\n$`}.check(t)
 		t.Run(name+" answers what tools say first", func(t *testing.T) {
 			if r := exectest.Run(t, psql(t, url, "-v", "ON_ERROR_STOP=1", "-f", "testdata/session.sql")); r.Code != 0 || r.Err != "" {
 				t.Error(r)

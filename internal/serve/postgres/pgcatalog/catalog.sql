@@ -81,6 +81,9 @@ SELECT current_user usename, 10 usesysid, false usecreatedb, false usesuper, fal
 CREATE VIEW pg_settings AS
 SELECT name, value setting, NULL unit, NULL category, NULL short_desc FROM base.setting;
 
+CREATE VIEW pg_cursors AS
+SELECT name, held is_holdable, false is_scrollable FROM base.portal;
+
 CREATE VIEW pg_get_keywords AS
 SELECT word FROM base.keyword;
 

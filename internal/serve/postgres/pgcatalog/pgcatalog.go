@@ -37,6 +37,7 @@ type Session struct {
 	Process        int32             // for pg_backend_pid()
 	Release        string            // version of Firebreak
 	Settings       map[string]string // as SHOW has them, by their names in lower case
+	Cursors        map[string]bool   // by name; true if declared WITH HOLD
 
 	// Read runs a SELECT in SQLite's dialect: at the node, or in each region of the session. The
 	// rows of regions follow each other, without a column for the region.

@@ -53,6 +53,7 @@ var bases = map[string]string{
 	"part":     "oid:int name:text kind:text relation:int width:int is_unique:bool contype:text keys:vector options:vector condition:text",
 	"type":     "oid:int name:text shown:text size:int category:text array_oid:int element:int",
 	"setting":  "name:text value:text",
+	"portal":   "name:text held:bool",
 	"keyword":  "word:text",
 }
 
@@ -88,6 +89,9 @@ func (c *catalog) baseTables() ([]reduce.Table, error) {
 	settings := c.settings()
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		rows.add("setting", name, settings[name])
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.session.Cursors)) {
+		rows.add("portal", name, c.session.Cursors[name])
 	}
 	for _, word := range keywords {
 		rows.add("keyword", word)

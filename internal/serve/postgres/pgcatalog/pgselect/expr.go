@@ -145,8 +145,12 @@ func (p *parser) call(name string) Expr {
 	case name == "count" && p.take("*"), p.sees(")"):
 	default:
 		args = list(p, p.expr)
-		for _, word := range []string{"FROM", "FOR"} {
-			if name == "substring" && (word == "FROM" || len(args) == 2) && p.take(word) {
+		if name == "substring" && len(args) == 1 && (p.sees("FROM") || p.sees("FOR")) {
+			args = append(args, Expr{SQL: "1", Kind: Int})
+			if p.take("FROM") {
+				args[1] = p.expr()
+			}
+			if p.take("FOR") {
 				args = append(args, p.expr())
 			}
 		}
