@@ -44,7 +44,7 @@ func FromText(t Type, s string) (v record.Value, err error) {
 	}
 	var texts pgtype.FlatArray[*string]
 	// An array may begin with its bounds, for which the library would allocate unchecked.
-	if !strings.HasPrefix(s, "{") || types().Scan(pgtype.TextArrayOID, pgtype.TextFormatCode, []byte(s), &texts) != nil {
+	if !strings.HasPrefix(s, "{") || types().Scan(pgtype.TextArrayOID, pgtype.TextFormatCode, []byte(trimElements(s)), &texts) != nil {
 		return record.Value{}, sqlstate.BadText.Errorf("%.40q is not a valid array, such as {1,2}", s)
 	}
 	values := make([]record.Value, len(texts))

@@ -44,7 +44,10 @@ func (s *scope) find(alias, name string) (Expr, bool) {
 			}
 		}
 	}
-	return void, alias == "" && s.isEmpty()
+	// postgres_fdw joins the empty pg_collation, and names its columns without an alias.
+	isCollation := s != nil && (name == "collname" || name == "collnamespace") &&
+		slices.ContainsFunc(s.sources, func(src source) bool { return src.columns == nil })
+	return void, alias == "" && (s.isEmpty() || isCollation)
 }
 
 // isEmpty reports whether a SELECT, or one around it, reads no row. Then its unknown names change no result.
