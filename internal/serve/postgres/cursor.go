@@ -28,7 +28,7 @@ type declaration struct {
 }
 
 // prepareDeclare prepares the words that follow DECLARE in a text.
-func (s *session) prepareDeclare(ctx context.Context, text string, w words) (*statement, error) {
+func (s *session) prepareDeclare(ctx context.Context, text string, w words, declared []pgvalue.Type) (*statement, error) {
 	name, err := w.identifier()
 	if err != nil {
 		return nil, err
@@ -52,7 +52,7 @@ func (s *session) prepareDeclare(ctx context.Context, text string, w words) (*st
 	if tail := w[max(0, len(w)-3):]; tail.skip("FOR", "READ", "ONLY") {
 		w = w[:len(w)-3]
 	}
-	st, err := s.prepareQuery(ctx, "DECLARE", text, w)
+	st, err := s.prepareQuery(ctx, "DECLARE", text, w, declared...)
 	if err == nil {
 		st.declares = d
 	}
@@ -60,14 +60,14 @@ func (s *session) prepareDeclare(ctx context.Context, text string, w words) (*st
 }
 
 // prepareQuery prepares the query inside of a DECLARE or COPY.
-func (s *session) prepareQuery(ctx context.Context, command, text string, w words) (*statement, error) {
+func (s *session) prepareQuery(ctx context.Context, command, text string, w words, declared ...pgvalue.Type) (*statement, error) {
 	if len(w) == 0 {
 		return nil, w.unexpected()
 	}
 	if verb := sqltext.Verb(w); verb != "SELECT" && verb != "VALUES" && verb != "" {
 		return nil, sqlstate.NotSupported.Errorf("%s needs a SELECT, not %.40s", command, verb).WithHint("Run the statement without %s.", command)
 	}
-	return s.prepare(ctx, text, w)
+	return s.prepare(ctx, text, w, declared...)
 }
 
 // declare moves the result of p into a new cursor.

@@ -10,6 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/throttle"
+	"github.com/firebreak-dev/firebreak/internal/serve/postgres/dialect"
 	"github.com/firebreak-dev/firebreak/internal/serve/postgres/sqlstate"
 )
 
@@ -73,6 +74,9 @@ func errorOf(err error) *sqlstate.Error {
 		return sqlstate.OutOfResources.Errorf("%s", text)
 	case errors.As(err, &owner):
 		return sqlstate.NotPermitted.Errorf("%s", text)
+	}
+	if e := dialect.Failure(text); e != nil {
+		return e
 	}
 	for _, e := range sqliteErrors {
 		if strings.Contains(text, e.text) {

@@ -60,7 +60,11 @@ func (s *session) parse(ctx context.Context, m *pgproto3.Parse) error {
 		return sqlstate.SyntaxError.Errorf("a prepared statement must contain one statement, not %d", len(statements))
 	}
 	tokens := slices.Concat(statements...)
-	st, err := s.prepare(ctx, m.Query, tokens)
+	declared := make([]pgvalue.Type, len(m.ParameterOIDs))
+	for i, oid := range m.ParameterOIDs {
+		declared[i] = pgvalue.Type(oid)
+	}
+	st, err := s.prepare(ctx, m.Query, tokens, declared...)
 	if err != nil {
 		return err
 	}
@@ -74,6 +78,9 @@ func (s *session) parse(ctx context.Context, m *pgproto3.Parse) error {
 		}
 	}
 	st.size = int64(objectSize + len(m.Name) + 2*len(m.Query) + tokenSize*len(tokens) + 8*len(st.params))
+	if st.sqlite != nil { // conversions make it longer, and the names of its columns repeat it
+		st.size += int64(3 * max(0, len(st.sqlite.SQL)-len(m.Query)))
+	}
 	if err := s.memory.reserve(st.size); err != nil {
 		return err
 	}
@@ -102,6 +109,9 @@ func (s *session) bind(m *pgproto3.Bind) error {
 			p.args[i], err = pgvalue.FromBinary(st.params[i], data)
 		default:
 			p.args[i], err = pgvalue.FromText(st.params[i], string(data))
+		}
+		if err == nil && st.sqlite != nil {
+			p.args[i], err = st.sqlite.Bind(i+1, p.args[i], st.params[i])
 		}
 		if err != nil {
 			return errorOf(err).In("parameter $" + strconv.Itoa(i+1))

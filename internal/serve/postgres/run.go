@@ -142,9 +142,7 @@ func expect(st *dialect.Statement, out *Result, nested bool) {
 			names[i] = first
 		}
 	}
-	for i, t := range st.Columns(names) {
-		out.columns[i] = pgvalue.Column{Name: names[i], Type: t}
-	}
+	copy(out.columns, st.Columns(names))
 }
 
 // compute runs a SELECT over rows in memory.

@@ -72,8 +72,8 @@ func split(text string) ([][]dialect.Token, error) {
 	return dialect.Split(tokens), err
 }
 
-// prepare prepares the statement that has these tokens of a text.
-func (s *session) prepare(ctx context.Context, text string, tokens []dialect.Token) (*statement, error) {
+// prepare prepares the statement that has these tokens of a text, and these types of parameters.
+func (s *session) prepare(ctx context.Context, text string, tokens []dialect.Token, declared ...pgvalue.Type) (*statement, error) {
 	if len(tokens) == 0 {
 		return &statement{}, nil
 	}
@@ -87,7 +87,7 @@ func (s *session) prepare(ctx context.Context, text string, tokens []dialect.Tok
 		st.kind = command
 		return st, nil
 	case "DECLARE":
-		return s.prepareDeclare(ctx, text, tokens[1:])
+		return s.prepareDeclare(ctx, text, tokens[1:], declared)
 	case "COPY":
 		return s.prepareCopy(ctx, text, tokens[1:])
 	case "SHOW":
@@ -110,12 +110,13 @@ func (s *session) prepare(ctx context.Context, text string, tokens []dialect.Tok
 		schema, err = s.schema(ctx)
 	}
 	if err == nil {
-		st.sqlite, err = dialect.Translate(tokens, schema)
+		st.sqlite, err = dialect.Translate(tokens, schema, declared...)
 	}
 	if err != nil {
 		return nil, err
 	}
 	st.params = st.sqlite.Params
+	st.sqlite.PostgresColumns = s.settings.scope().Merged
 	return st, nil
 }
 
@@ -165,7 +166,7 @@ func (s *session) schema(ctx context.Context) (dialect.Schema, error) {
 		if len(row) != 3 {
 			return nil, sqlstate.Internal.Errorf("a region returned %d columns, want 3", len(row))
 		}
-		schema[row[0].Data] = append(schema[row[0].Data], pgvalue.Column{Name: row[1].Data, Type: pgvalue.OfDeclared(row[2].Data)})
+		schema[row[0].Data] = append(schema[row[0].Data], pgvalue.Column{Name: row[1].Data, Type: pgvalue.OfColumn(row[2].Data)})
 	}
 	s.tables = tables{schema, regions, time.Now()}
 	return schema, nil

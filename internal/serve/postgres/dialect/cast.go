@@ -1,7 +1,8 @@
 package dialect
 
 import (
-	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
+	"strconv"
+
 	"github.com/firebreak-dev/firebreak/internal/serve/postgres/pgvalue"
 	"github.com/firebreak-dev/firebreak/internal/serve/postgres/sqlstate"
 )
@@ -12,21 +13,37 @@ var sqliteTypes = map[pgvalue.Type]string{
 }
 
 // castType returns the type that follows the :: or AS at i, and the index after it.
-func (t *tree) castType(i int) (typ pgvalue.Type, end int, ok bool) {
+func (t *tree) castType(i int) (c pgvalue.Cast, end int, ok bool) {
 	name := ""
 	for n := 1; n <= 4 && isName(t.at(i+n)); n++ { // "timestamp with time zone"
 		name += " " + t.at(i+n).Ident()
 		if named, known := pgvalue.Named(name[1:]); known {
-			typ, end, ok = named, i+n+1, true
+			c.Type = named
+			end = i + n + 1
 		}
 	}
-	if ok && t.is(end, "(") { // a length, which SQLite ignores
+	switch {
+	case c.Type == pgvalue.Unknown:
+		return c, 0, false
+	case t.is(end, "("):
+		sizes := t.split(t.inside(end), ",")
+		size, err := strconv.ParseUint(t.at(sizes[len(sizes)-1].from).Text, 10, 31)
+		if err != nil {
+			return c, 0, false
+		}
+		c.Sized = true
+		if c.Type != pgvalue.Numeric || len(sizes) > 1 { // numeric(5) has no decimal places
+			c.Size = int(size)
+		}
 		end = t.match[end] + 1
+	case t.is(end-1, "char", "character"):
+		c.Sized = true
+		c.Size = 1
 	}
-	if ok && t.is(end, "[") {
-		typ, end = typ.Array(), t.match[end]+1
+	if t.is(end, "[") {
+		return pgvalue.Cast{Type: c.Type.Array()}, t.match[end] + 1, true
 	}
-	return typ, end, ok
+	return c, end, true
 }
 
 // casts reports whether the token at i begins the type of a cast that SQLite does not know. It takes
@@ -35,43 +52,133 @@ func (t *tree) casts(i int) bool {
 	if !t.is(i, "AS") || t.parent[i] < 0 || !t.is(t.parent[i]-1, "CAST") {
 		return t.is(i, "::")
 	}
-	typ, _, ok := t.castType(i)
-	return ok && (sqliteTypes[typ] == "" || t.is(i+1, "bytea"))
+	c, _, ok := t.castType(i)
+	return ok && (sqliteTypes[c.Type] == "" || t.is(i+1, "bytea"))
+}
+
+// castOperand returns what the :: or AS at i casts.
+func (t *tree) castOperand(i int) span {
+	if t.is(i, "AS") {
+		return span{t.parent[i] + 1, i}
+	}
+	return span{t.operandStart(i - 1), i}
+}
+
+// castOf returns the translated cast of which s is the operand; the zero value if there is none.
+func (t *tree) castOf(s span) (c pgvalue.Cast) {
+	if t.casts(s.to) && t.castOperand(s.to) == s {
+		c, _, _ = t.castType(s.to)
+	}
+	return c
 }
 
 // cast translates the :: or AS at i.
 func (x *translation) cast(i int) error {
-	t, end, ok := x.castType(i)
+	c, end, ok := x.castType(i)
 	if !ok {
-		return sqlstate.NotSupported.Errorf("SQLite has no type %.40s", x.at(i+1).Text).WithHint("Use text, integer, real, numeric or blob.")
+		return sqlstate.NotSupported.Errorf("SQLite has no such type: %.40s", x.at(i+1).Text).WithHint("Use text, integer, real, numeric or blob.")
 	}
-	whole := span{x.lastCast.from, end}
-	if x.lastCast.to != i {
-		whole.from = x.operandStart(i - 1)
-	}
-	last := x.at(i - 1)
-	isValue := last.Kind == sqltext.Parameter || isText(last) || last.Is("]") || last.Is("NULL")
+	operand := x.castOperand(i)
+	whole := span{operand.from, end}
 	if x.is(i, "AS") {
-		isValue = isValue && whole.from == x.parent[i]+1
 		whole = span{x.parent[i] - 1, x.match[x.parent[i]] + 1}
 	}
-	x.lastCast = whole
+	switch {
+	case operand.from == i:
+		return sqlstate.SyntaxError.Errorf("a cast has no operand").WithHint("Put the operand in parentheses.")
+	case len(x.edits[whole.from].wrappers) > maxDepth:
+		return errTooManyCasts
+	case c.Type.IsTime() && x.expected(whole, 0) == pgvalue.Int8:
+		return pgvalue.ErrTimeForInteger
+	}
+	converted := x.isConverted(operand) || x.is(i+1, "blob")
+	if !converted {
+		if err := x.convert(operand, whole, c); err != nil {
+			return err
+		}
+	}
 	x.remove(span{i, end})
-	switch name := sqliteTypes[t]; {
+	switch name := sqliteTypes[c.Type]; {
 	case name != "" && x.is(i, "AS"):
 		x.replace(i, "AS "+name)
-	case len(x.edits[whole.from].before) > maxDepth:
-		return sqlstate.OverLimit.Errorf("one value has more casts (::) than the limit allows: remove some")
-	case name != "" && whole.from < i:
-		x.edits[whole.from].before += "CAST("
+	case name != "":
+		x.addWrapper(whole.from, wrapper{to: end, inName: true, rewrite: func(sql string) string { return "CAST(" + sql }})
 		x.replace(i, " AS "+name+")")
-	case !isValue:
-		return sqlstate.NotSupported.Errorf("only a string or a parameter can be cast to %.40s", x.at(i+1).Text).
-			WithHint("Use SQLite's functions, such as datetime() or json().")
-	case t.IsTime() && x.expected(whole, 0) == pgvalue.Int8:
-		return pgvalue.ErrTimeForInteger
-	case x.is(i, "AS"): // the value gets the type when it is decoded
+	case x.is(i, "AS"):
 		x.replace(whole.from, "")
 	}
+	if !converted {
+		x.wrap(whole, resize(c))
+	}
 	return nil
+}
+
+var errTooManyCasts = sqlstate.OverLimit.Errorf("the statement has more casts (::) than the limit allows: remove some")
+
+// isConverted reports whether the operand of a cast gets its type before the statement runs.
+func (x *translation) isConverted(operand span) bool {
+	if n := x.parameterAt(operand); n > 0 {
+		return x.bound[n].Type != pgvalue.Unknown
+	}
+	return x.isValue(operand)
+}
+
+// convert makes the statement convert the operand of a cast while it runs.
+func (x *translation) convert(operand, whole span, c pgvalue.Cast) error {
+	if c.Type == pgvalue.Text {
+		x.jsonAsText(operand)
+	}
+	if x.is(operand.to, "AS") {
+		x.wrap(operand, "(@)")
+	}
+	isParameter := x.parameterAt(operand) > 0
+	switch template := x.conversion(operand, c); {
+	case template != "":
+		x.wrap(operand, template)
+	case c.Type == pgvalue.JSON && x.is(whole.to, "->", "->>"): // these refuse what is not JSON
+	case c.Type == pgvalue.Date && isParameter:
+		x.wrap(operand, "substr(@, 1, 10)")
+	case x.is(operand.from, "ARRAY") && x.is(operand.from+1, "["):
+		return x.convertElements(operand.from+1, c.Type.Element())
+	case !isParameter && !x.is(operand.to-1, "]"):
+		return sqlstate.NotSupported.Errorf("only a string or a parameter can be cast to %.40s", x.at(operand.to+1).Text).
+			WithHint("Use SQLite's functions, such as datetime() or json().")
+	}
+	return nil
+}
+
+// convertElements converts the elements of the ARRAY[…] whose bracket is at open.
+func (x *translation) convertElements(open int, to pgvalue.Type) error {
+	for _, item := range x.split(x.inside(open), ",") {
+		template := x.conversion(item, pgvalue.Cast{Type: to})
+		if x.valueType(item) == to || template == "" {
+			continue
+		}
+		if isText(x.at(item.from)) && x.isValue(item) {
+			if err := x.castString(item.from, pgvalue.Cast{Type: to}); err != nil {
+				return err
+			}
+			continue
+		}
+		if name := sqliteTypes[to]; name != "" {
+			template = "CAST(" + template + " AS " + name + ")"
+		}
+		x.wrap(item, fill(template, "(@)"))
+	}
+	return nil
+}
+
+// divide translates the / or % at i. SQLite holds a whole numeric as an integer, which keeps all of
+// its digits, but would make the division drop the remainder.
+func (x *translation) divide(i int) {
+	left := x.chainBefore(i, "*", "/", "%", "->", "->>")
+	right := x.chainAfter(i, "->", "->>")
+	switch {
+	case (x.originOf(left)|x.originOf(right))&fromNumeric == 0:
+	case x.is(i, "/"):
+		x.wrap(span{i, i + 1}, "* 1.0 /")
+	default: // SQLite's % drops the fractions of its operands
+		x.wrap(left, fill(checkInteger, "(@)"))
+		x.wrap(right, fill(checkInteger, "(@)"))
+	}
 }

@@ -28,7 +28,7 @@ var translations = [][2]string{
 	{"SELECT $2, $1, '$1', \"$1\" -- $3", "SELECT ?2, ?1, '$1', `$1`"},
 	{"SELECT a/**/b, [my col], x'ff', a->>'$.b', - -1, 1<<2 FROM t", "SELECT a b, [my col], x'ff', a->>'$.b', - -1, 1<<2 FROM t"},
 	{`SELECT E'a\'b\\\n\u00e4', $$it's$$, $q$ $$ $q$`, "SELECT 'a''b\\\nä', 'it''s', ' $$ '"},
-	{"SELECT 1 + t.n::text, count(*)::double precision::int, (n)::varchar(5)", "SELECT 1 + CAST(t.n AS TEXT), CAST(CAST(count(*) AS REAL) AS INTEGER), CAST((n) AS TEXT)"},
+	{"SELECT 1 + t.n::text, count(*)::double precision::numeric, (n)::varchar", "SELECT 1 + CAST(t.n AS TEXT), CAST(CAST(count(*) AS REAL) AS NUMERIC), CAST((n) AS TEXT)"},
 	{`SELECT '\x00ff'::bytea, 'Infinity'::float, 'f'::bool, 1-'-1'::int`, "SELECT CAST(x'00ff' AS BLOB), CAST(9e999 AS REAL), 0, 1-CAST((-1) AS INTEGER)"},
 	{"SELECT '2020-01-02T03:04:05+01:00'::timestamptz, '2020-01-02'::date, $1::jsonb", "SELECT '2020-01-02 02:04:05', '2020-01-02', ?1"},
 	{"SELECT * FROM public.t, \"public\".u", "SELECT * FROM t, u"},
@@ -37,7 +37,12 @@ var translations = [][2]string{
 	{"WITH v(n) AS (VALUES ('007')) SELECT 1 FROM v, t WHERE v.n = '007'", "WITH v(n) AS (VALUES ('007')) SELECT 1 FROM v, t WHERE v.n = '007'"},
 	{"SELECT '2026-01-01T10:00+02'::timestamp, '2026-01-01 10:00:00'::date", "SELECT '2026-01-01 08:00:00', '2026-01-01'"},
 	{"SELECT CAST('2024-01-05 10:00' AS timestamp), CAST('true' AS boolean), CAST($1 AS jsonb)", "SELECT ('2024-01-05 10:00:00' ), (1 ), (?1 )"},
-	{"SELECT CAST(id AS bytea), CAST('1x' AS integer) FROM t LIMIT ALL", "SELECT CAST(id AS BLOB ), CAST('1x' AS integer) FROM t LIMIT -1"},
+	{"SELECT CAST($1 AS bytea), CAST('1x' AS integer) FROM t LIMIT ALL", "SELECT CAST(?1 AS BLOB ), CAST('1x' AS integer) FROM t LIMIT -1"},
+	// These forms let SQLite use an index, and a router pass the condition on to the regions.
+	{"SELECT 1 FROM t WHERE n > $1::int AND id = $2::varchar(9) AND r < '1.5' AND n IN ($3, '2') AND x->>'a' IN ('gold')",
+		"SELECT 1 FROM t WHERE n > CAST(?1 AS INTEGER) AND id = CAST(?2 AS TEXT) AND r < 1.5 AND n IN (?3, 2) AND x->>'a' IN ('gold')"},
+	{"SELECT 1 FROM t WHERE ok AND (id=ANY($1) OR ok)", "SELECT 1 FROM t WHERE ok AND (id IN (" + pgvalue.ElementsBefore + "?1" + pgvalue.ElementsAfter + ") OR ok)"},
+	{"SELECT end BETWEEN 'a' AND 't', id BETWEEN end AND 't', end IS NOT 't'", "SELECT end BETWEEN 'a' AND 't', id BETWEEN end AND 't', end IS NOT 't'"},
 	{"SELECT ARRAY[1, 2]", "SELECT json_array(1, 2)"},
 	{"SELECT 1 FROM t HAVING count(*) > '5' AND id = '5' AND x = '5' AND id || n = '5'", "SELECT 1 FROM t HAVING count(*) > 5 AND id = '5' AND x = '5' AND id || n = '5'"},
 	{`INSERT INTO t VALUES ('\x41', 'two', '1', '\x41', 't', 't')`, `INSERT INTO t VALUES ('\x41', 'two', 1.0, x'41', 1, 't')`},
@@ -56,7 +61,7 @@ func TestTranslate(t *testing.T) {
 
 func TestTranslateRefusesWhatItWouldGetWrong(t *testing.T) {
 	for _, sql := range []string{
-		"SELECT id::bool FROM t", "SELECT n::timestamp FROM t", "SELECT 1::point", "SELECT :a", "SELECT $0", "SELECT $40000", "SELECT $$a", `SELECT E'\000'`,
+		"SELECT id::jsonb FROM t", "SELECT n::timestamp FROM t", "SELECT 1::point", "SELECT :a", "SELECT $0", "SELECT $40000", "SELECT $$a", `SELECT E'\000'`,
 		"SELECT CAST(id AS date) FROM t", "SELECT CAST(id || '1' AS date) FROM t", "SELECT 1 FROM t WHERE n > '2020-01-01'::timestamp",
 		"SELECT 'now'::timestamptz", "SELECT 'maybe'::bool", "SELECT x ->> 'port'::int", "SELECT 'NaN'::float", "SELECT 1 WHERE 1 = ANY('1,2')", "SELECT " + strings.Repeat("(", 300),
 	} {
@@ -84,10 +89,10 @@ func TestTypesOfParameters(t *testing.T) {
 		"SELECT 1 FROM t WHERE n NOT BETWEEN $1 AND $2 AND b IS NOT $3 AND id LIKE $4 LIMIT $5":                  "iibti",
 		"SELECT 1 FROM t a JOIN u AS c ON a.id = $1 AND c.id = $2 AND id = $3":                                   "ti?",
 		"SELECT 1 FROM t WHERE n NOT IN ($1, $2) AND n = ANY($3) AND id <> ALL($4) OR x = ANY($5)":               "iiITA",
-		"SELECT 1 FROM t WHERE x ->> 'a' = $1 AND n + 1 > $2 AND n = $3 || 'a' AND n = CAST($4 AS REAL)":         "?itf",
+		"SELECT 1 FROM t WHERE x ->> 'a' = $1 AND n + 1 > $2 AND n = $3 || 'a' AND n = CAST($4 AS REAL)":         "titf",
 		"SELECT count(*) AS c FROM t GROUP BY id HAVING c > $1":                                                  "i",
 		"INSERT OR REPLACE INTO public.t (b, \"N\") VALUES ($1, $2), ($3, $4) ON CONFLICT DO UPDATE SET ok = $5": "bibio",
-		"UPDATE t SET b = coalesce($1, b), ok = CASE WHEN n THEN iif($2, $3, 0) END":                             "b?o",
+		"UPDATE t SET b = coalesce($1, b), ok = CASE WHEN n THEN iif($2, $3, 0) END":                             "boo",
 		"INSERT INTO t (n, id, b) SELECT $1, $1, $2 AS b":                                                        "tb",
 		"UPDATE t SET r = r * $1, ok = $2 WHERE id = $3":                                                         "not",
 	} {
@@ -107,7 +112,11 @@ func TestTypesOfColumns(t *testing.T) {
 		{"DELETE FROM u RETURNING id, 1.0 AS one", "id one", "if"},
 	} {
 		s, err := translate(c[0])
-		if got := spell(s.Columns(strings.Fields(c[1]))); err != nil || got != c[2] {
+		var types []pgvalue.Type
+		for _, column := range s.Columns(strings.Fields(c[1])) {
+			types = append(types, column.Type)
+		}
+		if got := spell(types); err != nil || got != c[2] {
 			t.Errorf("%s: types are %s, %v; want %s", c[0], got, err, c[2])
 		}
 	}
@@ -121,6 +130,9 @@ func TestLargeStatementsAreTranslated(t *testing.T) {
 		{"SELECT '1'", " + '1' = '1'", ""},
 		{"SELECT (SELECT 1 AS a", " UNION SELECT a + '1' AS a", ") = '1'"},
 		{"SELECT '1'", "::int", ""},
+		{"SELECT " + strings.Repeat("(", 50) + "x" + strings.Repeat(" * 0.5)::int", 50), " ", ""},
+		{"SELECT x->>'a' IN ($1", ", x->>'a'", ")"},
+		{"SELECT 1::numeric", " % 2", ""},
 		{"SELECT CAST($1", ",$1", ")"},
 		{"SELECT coalesce($1", ",$1", ")"},
 		{"SELECT " + strings.Repeat("a.", 50_000) + "a IN (''", ",''", ")"},
@@ -139,6 +151,8 @@ func FuzzTranslate(f *testing.F) {
 		f.Add(c[0])
 	}
 	f.Add("UPDATE OR IGNORE t SET n = CASE WHEN $1 THEN iif(1, $2, 2) END RETURNING *")
+	f.Add("DELETE FROM t WHERE (n, x->>'a') IN (($1, '1')) OR x NOT BETWEEN '2020-01-01' AND $2::date OR n IS NOT DISTINCT FROM nullif(r, '1')")
+	f.Add("WITH v(a) AS (SELECT x->>-1) SELECT *, a::numeric(5,2) / 2 % 3, CASE a WHEN '1' THEN ARRAY[a]::int[] END, a || 'b' COLLATE nocase FROM v")
 	f.Fuzz(func(t *testing.T, sql string) {
 		if s, err := translate(sql); err == nil {
 			s.Columns([]string{"a", "n", "id"})

@@ -8,16 +8,18 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/postgres/pgvalue"
 )
 
-// maxWrappers is how many calls and CASEs around a value pass the expected type on to it.
-const maxWrappers = 4
+// maxWrappers is how many calls, CASEs and parentheses around a value pass the expected type on to it.
+const maxWrappers = 8
 
 // expected returns the type that its place expects of an operand, which is in so many wrappers.
 func (y *typer) expected(s span, wrappers int) pgvalue.Type {
 	before, after := s.from-1, s.to
-	switch {
-	case y.casts(after):
-		t, _, _ := y.castType(after)
-		return t
+	place, compared := y.places[s]
+	switch cast := y.castOf(s); {
+	case cast.Type != pgvalue.Unknown && wrappers > 0:
+		return cmp.Or(storedAs(y.valueType(s)), cast.Type)
+	case cast.Type != pgvalue.Unknown:
+		return cast.Type
 	case y.is(before, "||", "LIKE", "GLOB"), y.is(after, "||", "LIKE", "GLOB", "->", "->>"):
 		return pgvalue.Text
 	case y.is(before, "->", "->>"):
@@ -26,16 +28,12 @@ func (y *typer) expected(s span, wrappers int) pgvalue.Type {
 		return pgvalue.Numeric
 	case y.is(before, "LIMIT", "OFFSET"):
 		return pgvalue.Int8
-	case y.is(before, comparisons...), y.is(before, "IS", "BETWEEN"):
-		return y.ofSideBefore(before)
-	case y.is(before, "NOT") && y.is(before-1, "IS"):
-		return y.ofSideBefore(before - 1)
-	case y.is(after, comparisons...) && !y.quantifies(after+1):
-		return y.of(y.sideAfter(after))
-	case y.is(before, "AND"):
-		if low := y.sideBefore(before); y.is(low.from-1, "BETWEEN") {
-			return y.ofSideBefore(low.from - 1)
-		}
+	case compared:
+		return place
+	case y.isCondition(s):
+		return pgvalue.Bool
+	case y.is(after, "COLLATE") && wrappers < maxWrappers:
+		return y.expected(span{s.from, min(after+2, len(y.ts))}, wrappers+1)
 	case y.parent[s.from] < 0:
 		if at := slices.Index(y.insertedItems, s); at >= 0 && at < len(y.inserted) {
 			return y.inserted[at]
@@ -46,34 +44,36 @@ func (y *typer) expected(s span, wrappers int) pgvalue.Type {
 	return pgvalue.Unknown
 }
 
-// ofSideBefore returns the type of what is compared by the operator at i.
-func (y *typer) ofSideBefore(i int) pgvalue.Type {
-	if y.is(i-1, "NOT") {
-		i--
+// isCondition reports whether the place of s needs a boolean.
+func (y *typer) isCondition(s span) bool {
+	before := s.from - 1
+	if _, compared := y.places[s]; compared || !y.endsCondition(s.to) {
+		return false
 	}
-	return y.of(y.sideBefore(i))
+	return y.is(before, "WHERE", "ON", "HAVING", "WHEN", "AND", "OR", "NOT") && !y.is(s.to, "PRECEDING", "FOLLOWING") ||
+		y.is(s.to, "AND", "OR") && y.is(before, "(", ",", "SELECT", "THEN", "ELSE") ||
+		y.is(before, "(") && y.is(before-1, "iif", "if")
 }
 
 // expectedIn returns the type that the group which starts at open expects of one of its items.
 func (y *typer) expectedIn(open int, item span, wrappers int) pgvalue.Type {
 	whole, place := span{open, y.match[open] + 1}, y.commas[item.from]
 	switch {
-	case y.is(open-1, "IN") && !y.beginsSelect(open+1):
-		return y.ofSideBefore(open - 1)
-	case y.quantifies(open-1) && !y.beginsSelect(open+1):
-		return y.ofSideBefore(open - 2).Array()
-	case y.is(open-1, "ARRAY") && y.quantifies(open-3):
-		return y.ofSideBefore(open - 4)
 	case y.is(open-1, "CAST") && y.is(item.to, "AS") && y.at(item.from).Kind == sqltext.Parameter:
 		return pgvalue.OfDeclared(y.at(item.to + 1).Text)
-	case y.parent[open] < 0 && y.is(open-1, "VALUES", ",") && place < len(y.inserted):
+	case y.parent[open] < 0 && y.clause[open] < 0 && y.is(open-1, "VALUES", ",") && place < len(y.inserted):
 		return y.inserted[place]
 	case wrappers == maxWrappers:
 	case y.is(open-1, "coalesce", "ifnull", "nullif", "min", "max"), y.is(open-1, "iif", "if") && place > 0:
 		whole.from--
 		fallthrough
 	case y.is(open, "CASE"):
-		return cmp.Or(y.expected(whole, wrappers+1), y.of(whole))
+		if y.valueType(whole) == pgvalue.Float8 && y.originOf(whole)&fromFloat != 0 {
+			return pgvalue.Float8 // a whole number must not turn a division into an integer division
+		}
+		return cmp.Or(y.expected(whole, wrappers+1), storedAs(y.valueType(whole)))
+	case y.isOperand(whole) && item == y.inside(open): // in parentheses
+		return y.expected(whole, wrappers+1)
 	}
 	return pgvalue.Unknown
 }
@@ -92,7 +92,7 @@ func (y *typer) insertedTypes() (types []pgvalue.Type) {
 	}
 	if !y.is(list, "(") {
 		for _, c := range columns {
-			types = append(types, c.Type)
+			types = append(types, storedAs(c.Type))
 		}
 		return types
 	}
@@ -100,7 +100,7 @@ func (y *typer) insertedTypes() (types []pgvalue.Type) {
 		if len(types) == maxColumns {
 			break
 		}
-		types = append(types, y.ofName(y.name(table), y.name(item.from)))
+		types = append(types, storedAs(y.ofName(y.name(table), y.name(item.from))))
 	}
 	return types
 }

@@ -23,7 +23,7 @@ func (y *typer) ofCall(function string, inside span) pgvalue.Type {
 	args := y.split(inside, ",")
 	switch function {
 	case "cast":
-		return pgvalue.OfDeclared(y.at(y.find(inside, "AS") + 1).Text)
+		return pgvalue.OfColumn(y.at(y.find(inside, "AS") + 1).Text)
 	case "sum", "abs", "ceil", "ceiling", "floor", "trunc":
 		return arithmetic(y.ofAll(args))
 	case "min", "max", "coalesce", "ifnull":

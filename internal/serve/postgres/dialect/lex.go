@@ -2,6 +2,10 @@
 // SQLite's dialect, except for what drivers write by themselves: $1, casts with ::, arrays for ANY
 // and ALL, E” and dollar-quoted strings, and the schema public.
 //
+// What the package translates keeps PostgreSQL's meaning, or is refused. Strings and parameters are
+// converted before the statement runs, so that SQLite can use its indexes. Other operands are
+// converted by SQL that the package puts around them.
+//
 // Clients ask for the types of parameters and columns before a statement runs, and SQLite knows
 // none. So the package infers them from the declared types of the tables. A wrong guess for a
 // column costs an error, never a wrong value: see package pgvalue.

@@ -1,7 +1,6 @@
 package dialect
 
 import (
-	"strconv"
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
@@ -29,30 +28,42 @@ type Statement struct {
 	Params    []pgvalue.Type // by number, from $1
 	Returning string         // of a write with RETURNING: a SELECT with the same columns
 
+	// PostgresColumns gives the result's columns PostgreSQL's names, such as count, and types for times.
+	PostgresColumns bool
+
 	types *typer
+	names map[string]columnName
+	bound map[int]pgvalue.Cast
 }
 
 // maxParameter is SQLite's highest parameter.
 const maxParameter = 32766
 
-// Translate translates one statement. Errors of SQLite's own syntax are left to SQLite.
-func Translate(ts []Token, schema Schema) (*Statement, error) {
+// Translate translates one statement, given the types that the client has declared for its
+// parameters. Errors of SQLite's own syntax are left to SQLite.
+func Translate(ts []Token, schema Schema, declared ...pgvalue.Type) (*Statement, error) {
 	t, err := parse(ts)
 	if err != nil {
 		return nil, err
 	}
-	x := &translation{typer: newTyper(t, schema), edits: make([]edit, len(ts))}
-	for i := 0; i < len(ts) && err == nil; i++ {
-		err = x.token(i)
-	}
-	if err != nil {
+	x := newTranslation(newTyper(t, schema, declared))
+	if err := x.translate(); err != nil {
 		return nil, err
 	}
-	s := &Statement{SQL: x.render(span{0, len(ts)}), Params: x.params, types: x.typer}
+	s := &Statement{SQL: x.render(span{0, len(ts)}), Params: x.params, types: x.typer, names: x.columnNames(), bound: x.bound}
 	if at, table := t.find(span{0, len(ts)}, "RETURNING"), t.target(); at >= 0 && table >= 0 {
 		s.Returning = "SELECT " + x.render(span{at + 1, len(ts)}) + " FROM " + x.render(span{table, table + 1})
 	}
+	if x.tooLarge {
+		return nil, errTooManyCasts
+	}
+	x.dropAnalysis()
 	return s, nil
+}
+
+// Bind returns the argument for the parameter $n, given its value and the type with which it came.
+func (s *Statement) Bind(n int, v record.Value, t pgvalue.Type) (record.Value, error) {
+	return s.bound[n].Apply(v, t)
 }
 
 // Params returns the types of the parameters of a statement that is not translated. Only casts tell them.
@@ -61,7 +72,7 @@ func Params(ts []Token) []pgvalue.Type {
 	if err != nil {
 		return nil
 	}
-	x := &translation{typer: newTyper(t, nil), edits: make([]edit, len(ts))}
+	x := newTranslation(newTyper(t, nil, nil))
 	for i := range ts {
 		if ts[i].Kind == sqltext.Parameter {
 			_ = x.parameter(i) // who runs the statement reports the error
@@ -69,9 +80,6 @@ func Params(ts []Token) []pgvalue.Type {
 	}
 	return x.params
 }
-
-// Columns returns the expected type of each column of the result, given their names.
-func (s *Statement) Columns(names []string) []pgvalue.Type { return s.types.ofResult(names) }
 
 // ReadsTables reports whether a statement has a FROM clause.
 func ReadsTables(ts []Token) bool {
@@ -87,50 +95,57 @@ func ReadsTables(ts []Token) bool {
 // from what the client wrote.
 type translation struct {
 	*typer
+	writes   bool
 	edits    []edit // one for each token
 	params   []pgvalue.Type
-	lastCast span // with its operand
+	bound    map[int]pgvalue.Cast // for each parameter, the cast that all its uses have; Bind applies it
+	madeText map[span]bool        // by jsonAsText
+
+	rewritten int // bytes that the wrappers have produced
+	tooLarge  bool
 }
 
-// edit changes a token.
-type edit struct {
-	before   string
-	text     string
-	replaced bool // by text
+func newTranslation(y *typer) *translation {
+	return &translation{typer: y, writes: y.target() >= 0, edits: make([]edit, len(y.ts)), bound: map[int]pgvalue.Cast{}, madeText: map[span]bool{}}
 }
 
-var removed = edit{replaced: true}
-
-func (x *translation) replace(i int, text string) { x.edits[i].text, x.edits[i].replaced = text, true }
-
-func (x *translation) remove(s span) {
-	for i := s.from; i < s.to; i++ {
-		x.replace(i, "")
-	}
-}
-
-func (x *translation) render(s span) string {
-	var b strings.Builder
-	for i := s.from; i < s.to; i++ {
-		if i > s.from && x.ts[i].Pos > x.ts[i-1].End && (x.edits[i] != removed || x.edits[i-1] != removed) {
-			b.WriteByte(' ')
-		}
-		b.WriteString(x.edits[i].before)
-		if x.edits[i].replaced {
-			b.WriteString(x.edits[i].text)
-		} else {
-			b.WriteString(x.ts[i].Text)
+// translate makes all edits. Parameters come first, because all uses of one decide its type.
+func (x *translation) translate() (err error) {
+	for i := 0; i < len(x.ts) && err == nil; i++ {
+		if x.ts[i].Kind == sqltext.Parameter {
+			err = x.parameter(i)
 		}
 	}
-	return b.String()
+	for i := 0; i < len(x.ts) && err == nil; i++ {
+		err = x.token(i)
+	}
+	for i, item := range x.insertedItems {
+		if x.inserted[i] == pgvalue.Text {
+			x.jsonAsText(item)
+		}
+	}
+	for i := 0; i < len(x.compared) && err == nil; i++ {
+		err = x.compare(x.compared[i])
+	}
+	return err
 }
 
 // token translates the token at i, unless it was replaced with an earlier one.
 func (x *translation) token(i int) error {
+	for _, s := range x.textOperands(i) {
+		x.jsonAsText(s)
+	}
+	if s := (span{i, i + 1}); x.isValue(s) {
+		if err := x.checkPlace(s); err != nil {
+			return err
+		}
+	}
 	switch t := x.ts[i]; {
 	case x.edits[i].replaced:
-	case t.Kind == sqltext.Parameter:
-		return x.parameter(i)
+	case t.Is("/"), t.Is("%"):
+		x.divide(i)
+	case t.Is("[") && !isName(x.at(i+1)): // SQLite would take it for an alias
+		return sqlstate.NotSupported.Errorf("subscripts are not supported").WithHint("Use ->>, which counts from 0.")
 	case isText(t):
 		return x.literal(i)
 	case t.Is("ALL") && x.is(i-1, "LIMIT"):
@@ -152,12 +167,24 @@ func (x *translation) token(i int) error {
 	return nil
 }
 
+// checkPlace refuses text in a condition or in arithmetic, where SQLite would read it as 0.
+func (x *translation) checkPlace(value span) error {
+	switch {
+	case x.isCondition(value):
+		return x.require(value, pgvalue.Bool)
+	case x.casts(value.to):
+	case (x.is(value.from-1, arithmetics...) || x.is(value.to, arithmetics...)) && x.expected(value, 0) == pgvalue.Numeric:
+		return x.require(value, pgvalue.Numeric)
+	}
+	return nil
+}
+
 func isText(t Token) bool { return t.Kind == sqltext.String && t.Text[0] == '\'' }
 
 func (x *translation) parameter(i int) error {
 	text := x.ts[i].Text
-	n, err := strconv.Atoi(text[1:])
-	if text[0] != '$' || err != nil || n < 1 || n > maxParameter {
+	n := x.parameterAt(span{i, i + 1})
+	if n == 0 {
 		return sqlstate.SyntaxError.Errorf("%.40s is not a valid parameter", text).WithHint("Write $1, $2 and so on, up to $%d.", maxParameter)
 	}
 	if n > len(x.params) {
@@ -166,19 +193,13 @@ func (x *translation) parameter(i int) error {
 	if t := x.expected(span{i, i + 1}, 0); t == pgvalue.Text || x.params[n-1] == pgvalue.Unknown {
 		x.params[n-1] = t // of several uses text wins, because it loses nothing
 	}
-	x.setValue(i, "?"+text[1:])
-	return nil
-}
-
-// setValue replaces the parameter or string at i. A value that is tested for equality with a part
-// of a JSON text matches both 80 and "80", as in PostgreSQL, where ->> gives text.
-func (x *translation) setValue(i int, sql string) {
-	if x.is(i-1, "=", "==", "<>", "!=") && !x.is(i+1, "::") && !x.is(i+1, binders...) {
-		if side := x.sideBefore(i - 1); x.find(side, "->>") >= 0 || x.is(side.from, "json_extract") {
-			sql = "CAST(" + sql + " AS TEXT)"
-		}
+	cast := x.castOf(span{i, i + 1})
+	if earlier, ok := x.bound[n]; ok && earlier != cast {
+		cast = pgvalue.Cast{}
 	}
-	x.replace(i, sql)
+	x.bound[n] = cast
+	x.replace(i, "?"+text[1:])
+	return nil
 }
 
 // literal gives a string the type that its place expects, as PostgreSQL does. Drivers that put
@@ -187,21 +208,37 @@ func (x *translation) literal(i int) error {
 	if x.ts[i].End-x.ts[i].Pos < 2 || !strings.HasSuffix(x.ts[i].Text, "'") {
 		return errOpenString
 	}
-	t, text, cast := x.expected(span{i, i + 1}, 0), x.ts[i].Ident(), x.casts(i+1)
-	if t == pgvalue.Unknown || t == pgvalue.Text || t == pgvalue.Bytea && !cast && !strings.HasPrefix(text, `\x`) {
-		x.setValue(i, x.ts[i].Text)
+	if cast := x.castOf(span{i, i + 1}); cast.Type != pgvalue.Unknown {
+		return x.castString(i, cast)
+	}
+	t := x.expected(span{i, i + 1}, 0)
+	text := x.ts[i].Ident()
+	if t == pgvalue.Unknown || t == pgvalue.Text || t == pgvalue.Bytea && !strings.HasPrefix(text, `\x`) {
 		return nil
 	}
 	v, err := pgvalue.FromText(t, text)
-	if err != nil && (cast || v.Type != record.Text) { // without a cast it stays text, as a column of SQLite allows
+	if err != nil && (v.Type != record.Text || t.Element() != pgvalue.Unknown) { // else it stays text, as a column of SQLite allows
 		return err
 	}
+	x.setValue(i, v)
+	return nil
+}
+
+// castString replaces the string at i by the result of a cast.
+func (x *translation) castString(i int, c pgvalue.Cast) error {
+	v, err := c.Apply(record.Of(x.ts[i].Ident()), pgvalue.Text)
+	if err == nil {
+		x.setValue(i, v)
+	}
+	return err
+}
+
+func (x *translation) setValue(i int, v record.Value) {
 	if literal := pgvalue.Literal(v); literal[0] == '-' {
 		x.replace(i, "("+literal+")") // two minus signs would begin a comment
 	} else {
 		x.replace(i, literal)
 	}
-	return nil
 }
 
 // quantifier translates = ANY (…) and <> ALL (…), whose keyword is at i.
@@ -220,5 +257,9 @@ func (x *translation) quantifier(i int) {
 	default:
 		x.replace(i+1, "("+pgvalue.ElementsBefore)
 		x.replace(x.match[i+1], pgvalue.ElementsAfter+")")
+		// An array that is NULL gives NULL. Without elements, <> ALL would hold for every row.
+		if x.is(i, "ALL") || !x.filters(span{x.sideBefore(i - 1).from, x.match[i+1] + 1}) {
+			x.wrap(x.inside(i+1), "coalesce(@, '[null]')")
+		}
 	}
 }

@@ -1,7 +1,6 @@
 package dialect
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
@@ -16,6 +15,9 @@ type tree struct {
 	match  []int // the other end of a group; for other tokens their own index
 	parent []int // the start of the group that a token is in; -1 for none
 	commas []int // how many commas of its group come before a token
+	clause []int // the last keyword before a token that begins a clause in its group; -1 for none
+	starts []int // the start of the operand that ends with a token; the next index for none
+	ends   []int // the end of the operand that starts with a token; its own index for none
 }
 
 // span is the tokens from one index up to another.
@@ -23,7 +25,7 @@ type span struct{ from, to int }
 
 const (
 	maxDepth = 200 // of groups
-	maxChain = 50  // tokens of an expression that one look for its start or end passes
+	maxChain = 50  // operands of an expression that one look for its start or end passes
 )
 
 func parse(ts []Token) (*tree, error) {
@@ -49,7 +51,25 @@ func parse(ts []Token) (*tree, error) {
 	if len(open) > 1 {
 		return nil, sqlstate.SyntaxError.Errorf("%q is not closed", ts[open[len(open)-1]].Text)
 	}
+	t.findClauses()
+	t.findOperands()
 	return t, nil
+}
+
+func (t *tree) findClauses() {
+	t.clause = make([]int, len(t.ts))
+	for i := range t.ts {
+		switch {
+		case t.match[i] < i:
+			t.clause[i] = t.clause[t.match[i]]
+		case t.parent[i] == i-1:
+			t.clause[i] = -1
+		case t.is(i-1, "SELECT", "SET", "ON", "WHERE", "HAVING", "BY", "RETURNING"):
+			t.clause[i] = i - 1
+		default:
+			t.clause[i] = t.clause[i-1]
+		}
+	}
 }
 
 // at returns the token at i; outside of the statement, one that is nothing.
@@ -61,7 +81,21 @@ func (t *tree) at(i int) Token {
 }
 
 // is reports whether the token at i is one of these words or operators.
-func (t *tree) is(i int, words ...string) bool { return slices.ContainsFunc(words, t.at(i).Is) }
+func (t *tree) is(i int, words ...string) bool {
+	if i < 0 || i >= len(t.ts) {
+		return false
+	}
+	token := &t.ts[i]
+	if token.Kind != sqltext.Word && token.Kind != sqltext.Other {
+		return false
+	}
+	for _, word := range words {
+		if len(word) == len(token.Text) && word[0]|' ' == token.Text[0]|' ' && token.Is(word) { // the cheap tests come first
+			return true
+		}
+	}
+	return false
+}
 
 // name returns the name at i in lower case; empty if the token is no name.
 func (t *tree) name(i int) string {
@@ -136,61 +170,4 @@ func (t *tree) target() int {
 		return -1
 	}
 	return at + 1
-}
-
-// operandStart returns the start of the operand that ends with the token at last: a value, a name,
-// a call or a group, with its casts. It returns last+1 if no operand ends there.
-func (t *tree) operandStart(last int) int {
-	i := last
-	for range 8 { // casts, FILTER and OVER
-		switch token := t.at(i); {
-		case i < 0:
-			return last + 1
-		case t.match[i] < i:
-			i = t.match[i]
-			if t.is(i-1, "FILTER", "OVER") && t.is(i-2, ")") {
-				i -= 2
-				continue
-			}
-			if !t.is(i, "CASE") && t.name(i-1) != "" {
-				i--
-			}
-		case t.name(i) != "":
-			for n := 0; n < 2 && t.is(i-1, ".") && t.name(i-2) != ""; n++ {
-				i -= 2
-			}
-		case token.Kind == sqltext.Other || token.Kind == sqltext.Word:
-			return last + 1
-		}
-		if !t.is(i-1, "::") {
-			break
-		}
-		i -= 2
-	}
-	return max(i, 0)
-}
-
-// binders are the operators that bind more tightly than a comparison.
-var binders = []string{"+", "-", "*", "/", "%", "||", "->", "->>", "&", "|", "<<", ">>"}
-
-// sideBefore returns the side of a comparison that ends before the token at i.
-func (t *tree) sideBefore(i int) span {
-	from := t.operandStart(i - 1)
-	for t.is(from-1, binders...) && i-from < maxChain {
-		from = t.operandStart(from - 2)
-	}
-	return span{from, i}
-}
-
-// sideAfter returns the side of a comparison that starts after the token at i.
-func (t *tree) sideAfter(i int) span {
-	to := i + 1
-	for to < len(t.ts) && to-i < maxChain && t.match[to] >= to {
-		token := t.ts[to]
-		if token.Kind == sqltext.Other && !t.is(to, binders...) && !t.is(to, "(", ".", "::") || token.Kind == sqltext.Word && t.name(to) == "" && !token.Is("CASE") {
-			break
-		}
-		to = t.match[to] + 1
-	}
-	return span{i + 1, to}
 }

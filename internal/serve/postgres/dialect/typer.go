@@ -21,14 +21,24 @@ type typer struct {
 	inserted      []pgvalue.Type // of the columns of an INSERT
 	insertedItems []span         // the columns of its SELECT
 
-	known map[span]pgvalue.Type
-	depth int // of the calls of the method of
+	declared    []pgvalue.Type    // the types that the client gave its parameters
+	definitions map[string][]span // like aliases, with all parts of a UNION and the names of WITH t(a, b)
+	compared    []comparison
+	places      map[span]pgvalue.Type // for each operand of a comparison, the type of the other side
+
+	// The results of the methods of, valueType and originOf.
+	known      map[span]pgvalue.Type
+	valueTypes map[span]pgvalue.Type
+	origins    map[span]origin
+	depth      int // of the calls of these methods
 }
 
-func newTyper(t *tree, all Schema) *typer {
+func newTyper(t *tree, all Schema, declared []pgvalue.Type) *typer {
 	y := &typer{
 		tree: t, tables: Schema{}, columns: map[string][]pgvalue.Type{},
 		aliases: map[string][]span{}, results: map[string][]span{}, known: map[span]pgvalue.Type{},
+		declared: declared, definitions: map[string][]span{}, places: map[span]pgvalue.Type{},
+		valueTypes: map[span]pgvalue.Type{}, origins: map[span]origin{},
 	}
 	for i := range t.ts {
 		switch name := t.name(i); {
@@ -41,6 +51,11 @@ func newTyper(t *tree, all Schema) *typer {
 			for _, item := range t.split(t.inside(i), ",") {
 				y.addColumn(t.name(item.from), pgvalue.Unknown)
 			}
+			if body := t.find(span{t.match[i] + 2, min(t.match[i]+5, len(t.ts))}, "("); body >= 0 {
+				y.define(t.split(t.inside(i), ","), t.inside(body))
+			}
+		case t.is(i, "(") && t.beginsSelect(i+1):
+			y.define(y.selected(t.inside(i)), t.inside(i))
 		case t.is(i, "SELECT") && t.parent[i] >= 0:
 			y.addAliases(y.aliases, span{i, t.match[t.parent[i]]})
 		}
@@ -52,7 +67,16 @@ func newTyper(t *tree, all Schema) *typer {
 			y.insertedItems = append(y.insertedItems, y.withoutAlias(item))
 		}
 	}
+	y.findComparisons()
 	return y
+}
+
+// dropAnalysis frees what ofResult does not need. A prepared statement keeps its typer.
+func (y *typer) dropAnalysis() {
+	y.compared = nil
+	y.places = nil
+	y.valueTypes = nil
+	y.origins = nil
 }
 
 // addTable adds the table whose name is at i.
@@ -107,7 +131,7 @@ func (y *typer) withoutAlias(item span) span {
 	case last <= item.from || y.name(last) == "":
 	case y.is(last-1, "AS"):
 		item.to -= 2
-	case y.operandStart(last-1) < last && !y.is(last-2, "::"):
+	case y.operandStart(last-1) < last && y.operandStart(last) == last:
 		item.to--
 	}
 	return item
@@ -190,10 +214,12 @@ func (y *typer) of(s span) pgvalue.Type {
 	return t
 }
 
-// ofAll returns the types of these expressions, except for NULL and parameters, which adapt.
+// ofAll returns the types of these expressions, except for NULL and untyped parameters, which adapt.
 func (y *typer) ofAll(exprs []span) (types []pgvalue.Type) {
 	for _, s := range exprs {
-		if s.to-s.from > 1 || s.to > s.from && !y.is(s.from, "NULL") && y.at(s.from).Kind != sqltext.Parameter {
+		if n := y.parameterAt(s); n > 0 && n <= len(y.declared) && y.declared[n-1].Plain().IsNumber() {
+			types = append(types, y.declared[n-1].Plain())
+		} else if s.to-s.from > 1 || s.to > s.from && !y.is(s.from, "NULL") && y.at(s.from).Kind != sqltext.Parameter {
 			types = append(types, y.of(s))
 		}
 	}
@@ -204,20 +230,20 @@ var comparisons = []string{"=", "==", "<>", "!=", "<", "<=", ">", ">="}
 
 func (y *typer) ofOperators(s span) pgvalue.Type {
 	switch {
-	case y.find(s, comparisons...) >= 0, y.find(s, "AND", "OR", "NOT", "IS", "IN", "LIKE", "GLOB", "BETWEEN", "EXISTS", "ISNULL", "NOTNULL") >= 0:
+	case y.find(s, comparisons...) >= 0, y.find(s, "AND", "OR", "NOT", "IS", "IN", "LIKE", "GLOB", "BETWEEN", "ISNULL", "NOTNULL") >= 0:
 		return pgvalue.Bool
 	case y.find(s, "&", "|", "<<", ">>", "~") >= 0:
 		return pgvalue.Int8
-	case y.find(s, "+", "-", "*", "/", "%") >= 0:
-		return arithmetic(y.ofAll(y.split(s, "+", "-", "*", "/", "%")))
+	case y.find(s, arithmetics...) >= 0 && !y.extracts(s):
+		return arithmetic(y.ofAll(y.split(s, arithmetics...)))
 	case y.find(s, "->>") >= 0 && y.find(s, "||") < 0:
 		return pgvalue.Unknown
 	case y.find(s, "||", "->") >= 0:
 		return pgvalue.Text
 	}
 	if parts := y.split(s, "::"); len(parts) > 1 {
-		if t, _, _ := y.castType(parts[len(parts)-1].from - 1); t == pgvalue.Bool || sqliteTypes[t] != "" {
-			return t
+		if c, _, _ := y.castType(parts[len(parts)-1].from - 1); c.Type == pgvalue.Bool || c.Type.IsTime() || sqliteTypes[c.Type] != "" {
+			return c.Type
 		}
 		return pgvalue.Text
 	}
@@ -245,11 +271,10 @@ func (y *typer) ofOperand(s span) pgvalue.Type {
 		return pgvalue.Float8
 	case first.Kind == sqltext.Number:
 		return pgvalue.Int8
-	case first.Is("TRUE"), first.Is("FALSE"):
+	case first.Is("TRUE"), first.Is("FALSE"), first.Is("EXISTS"):
 		return pgvalue.Bool
 	case first.Is("CASE"):
-		results := y.split(y.inside(s.from), "WHEN", "THEN", "ELSE")
-		return common(y.ofAll(slices.DeleteFunc(results, func(r span) bool { return !y.is(r.from-1, "THEN", "ELSE") })))
+		return common(y.ofAll(y.partsAfter(s.from, "THEN", "ELSE")))
 	case first.Is("(") && y.beginsSelect(s.from+1):
 		if items := y.selected(y.inside(s.from)); len(items) == 1 {
 			return y.of(y.withoutAlias(items[0]))

@@ -65,10 +65,10 @@ func scalarFromText(t Type, s string) (record.Value, error) {
 	case Unknown:
 		return sqlvalue.ParsePlain(s), nil
 	case Int8, Float8, Numeric, pgtype.Int2OID, pgtype.Int4OID, pgtype.OIDOID, pgtype.Float4OID:
-		if i, err := strconv.ParseInt(s, 10, 64); err == nil && t != Float8 && t != pgtype.Float4OID {
+		if i, err := strconv.ParseInt(strings.TrimSpace(s), 10, 64); err == nil && t != Float8 && t != pgtype.Float4OID {
 			return record.Int(i), nil
 		}
-		if f, err := strconv.ParseFloat(s, 64); err == nil && !math.IsNaN(f) && !strings.ContainsAny(s, "xX_") {
+		if f, err := strconv.ParseFloat(strings.TrimSpace(s), 64); err == nil && !math.IsNaN(f) && !strings.ContainsAny(s, "xX_") {
 			return record.Of(f), nil
 		}
 		if t == Int8 && (s == "t" || s == "true" || s == "f" || s == "false") { // SQLite's tables keep these as integers
@@ -108,7 +108,13 @@ var ErrTimeForInteger = sqlstate.TypeMismatch.Errorf("got a timestamp where an i
 
 // parseTime reads a time in the forms of ISO 8601 that drivers write. One without a zone is in UTC.
 func parseTime(s string) (time.Time, bool) {
+	if len(s) < len(time.DateOnly) || len(s) > 50 || s[4] != '-' || s[7] != '-' { // every text of a result comes here
+		return time.Time{}, false
+	}
 	s = strings.Replace(s, "T", " ", 1)
+	if len(s) == len(time.DateOnly) {
+		s += " 00:00:00"
+	}
 	for _, clock := range [...]string{time.DateTime, "2006-01-02 15:04", time.DateOnly} {
 		for _, zone := range [...]string{"", "Z07:00", "Z07", "Z0700", " Z07:00", " Z07"} {
 			if at, err := time.Parse(clock+zone, s); err == nil {

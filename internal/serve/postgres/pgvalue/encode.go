@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"math"
 	"strconv"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgtype"
 
@@ -16,6 +17,13 @@ func AppendText(b []byte, t Type, v record.Value) []byte {
 	switch {
 	case t == Bool:
 		return append(b, "ft"[v.Int])
+	case t == Timestamp, t == Timestamptz:
+		at, _ := parseTime(v.Data)
+		b = at.UTC().AppendFormat(b, time.DateTime+".999999")
+		if t == Timestamptz {
+			b = append(b, "+00"...)
+		}
+		return b
 	case v.Type == record.Integer:
 		return strconv.AppendInt(b, v.Int, 10)
 	case v.Type == record.Real:
@@ -51,6 +59,9 @@ func AppendBinary(b []byte, t Type, v record.Value) ([]byte, error) {
 			v.Real = float64(v.Int)
 		}
 		return binary.BigEndian.AppendUint64(b, math.Float64bits(v.Real)), nil
+	case Date, Timestamp, Timestamptz:
+		at, _ := parseTime(v.Data)
+		return types().Encode(uint32(t), pgtype.BinaryFormatCode, at.UTC(), b)
 	case Bytea:
 		return append(b, v.Data...), nil
 	case Numeric:

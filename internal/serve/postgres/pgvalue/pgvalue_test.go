@@ -89,7 +89,11 @@ func FuzzDecode(f *testing.F) {
 	f.Add(uint16(pgtype.NumericOID), []byte("\x00\x01\x7f\xff\x00\x00\x00\x00\x00\x01"))
 	f.Add(uint16(pgtype.TimestamptzOID), []byte("2020-01-02 03:04:05Z"))
 	f.Fuzz(func(t *testing.T, oid uint16, data []byte) {
-		_, _ = pgvalue.FromText(pgvalue.Type(oid), string(data))
+		if v, err := pgvalue.FromText(pgvalue.Type(oid), string(data)); err == nil {
+			for _, to := range append(resultTypes, pgvalue.Timestamp, pgvalue.JSON) {
+				_, _ = pgvalue.Cast{Type: to, Sized: true, Size: len(data) / 2}.Apply(v, pgvalue.Type(oid))
+			}
+		}
 		_, _ = pgvalue.FromBinary(pgvalue.Type(oid), data)
 	})
 }

@@ -6,6 +6,7 @@ package pgvalue
 
 import (
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/jackc/pgx/v5/pgtype"
@@ -25,7 +26,14 @@ const (
 	Text    Type = pgtype.TextOID
 	Float8  Type = pgtype.Float8OID
 	Numeric Type = pgtype.NumericOID // integers and real numbers
+
+	Date        Type = pgtype.DateOID
+	Timestamp   Type = pgtype.TimestampOID
+	Timestamptz Type = pgtype.TimestamptzOID
 )
+
+// JSON is the type of casts to json and jsonb.
+const JSON Type = pgtype.JSONOID
 
 // anyArray is an array whose elements have an unknown type.
 const anyArray Type = 2277
@@ -52,6 +60,42 @@ func OfDeclared(declared string) Type {
 		}
 	}
 	return Unknown
+}
+
+// OfColumn is [OfDeclared] with the types for times, which SQLite lacks.
+func OfColumn(declared string) Type {
+	name, _, _ := strings.Cut(declared, "(")
+	if t, _ := Named(name); t.IsTime() {
+		return t
+	}
+	if strings.EqualFold(name, "datetime") {
+		return Timestamp
+	}
+	return OfDeclared(declared)
+}
+
+// Plain returns the type of a result that holds the values of a parameter of type t.
+func (t Type) Plain() Type {
+	switch t {
+	case Unknown, pgtype.UnknownOID:
+		return Unknown
+	case pgtype.Int2OID, pgtype.Int4OID, pgtype.OIDOID:
+		return Int8
+	case pgtype.Float4OID:
+		return Float8
+	case pgtype.VarcharOID, pgtype.BPCharOID, pgtype.NameOID, pgtype.IntervalOID, pgtype.TimeOID, pgtype.UUIDOID, JSON, pgtype.JSONBOID:
+		return Text
+	}
+	return t
+}
+
+// IsNumber reports whether SQLite holds the values of a result's type as numbers. That includes booleans.
+func (t Type) IsNumber() bool { return t == Int8 || t == Float8 || t == Numeric || t == Bool }
+
+// Element returns the type of the elements of an array; Unknown if t is no array.
+func (t Type) Element() Type {
+	element, _ := t.element()
+	return element
 }
 
 // Named returns the type that a cast names, if a value of SQLite can have it.
@@ -96,6 +140,12 @@ func (t Type) String() string {
 		return "double precision"
 	case Numeric:
 		return "numeric"
+	case Date:
+		return "date"
+	case Timestamp:
+		return "timestamp without time zone"
+	case Timestamptz:
+		return "timestamp with time zone"
 	}
 	return "text"
 }
@@ -105,7 +155,9 @@ func (t Type) Size() int16 {
 	switch t {
 	case Bool:
 		return 1
-	case Int8, Float8:
+	case Date:
+		return 4
+	case Int8, Float8, Timestamp, Timestamptz:
 		return 8
 	}
 	return -1
@@ -136,7 +188,7 @@ func (t Type) OrText() Type {
 }
 
 // Kinds is the set of the kinds of values that a column has. NULL fits every type, and is no kind.
-type Kinds uint8
+type Kinds uint16
 
 const (
 	zeroOrOne Kinds = 1 << iota
@@ -147,6 +199,8 @@ const (
 	badText
 	blob
 	plainText // not in braces, as the text form of an array is
+	dateText  // such as 2006-01-02, and no other kind
+	timeText  // a date with a time, and no other kind
 )
 
 // Add adds the kind of v.
@@ -164,6 +218,13 @@ func (k *Kinds) Add(v record.Value) {
 	case record.Real:
 		*k |= realNumber
 	case record.Text:
+		if _, isTime := parseTime(v.Data); isTime && len(v.Data) == len(time.DateOnly) {
+			*k |= dateText
+			return
+		} else if isTime {
+			*k |= timeText
+			return
+		}
 		if *k |= text; !utf8.ValidString(v.Data) || strings.IndexByte(v.Data, 0) >= 0 {
 			*k |= badText
 		}
@@ -189,7 +250,11 @@ func (k Kinds) Fit(t Type) bool {
 	case Float8:
 		return k&^(zeroOrOne|smallInteger|realNumber) == 0
 	case Numeric:
-		return k&(text|blob) == 0
+		return k&(text|dateText|timeText|blob) == 0
+	case Date:
+		return k&^dateText == 0
+	case Timestamp, Timestamptz:
+		return k&^(dateText|timeText) == 0
 	case Bytea:
 		return k&^blob == 0
 	case pgtype.TextArrayOID, pgtype.Int8ArrayOID, pgtype.BoolArrayOID: // the catalog has such columns, in their text form
