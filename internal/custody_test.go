@@ -8,11 +8,10 @@ import (
 )
 
 // opens lists the functions that open databases, each with the copy of SQLite
-// that it does so with. There is one for files of each; the others open what
-// lies in memory, or belongs to a benchmark.
+// that it does so with. There is one for files of each; the other
+// belongs to a benchmark.
 var opens = []string{
 	"internal/engine/store/dbfile.OpenDSN Cgo",
-	"internal/engine/store/sqlite/reduce.Tables Cgo",
 	"internal/lab/store/plain.Open Cgo",
 	"internal/engine/checkpoint/child.openDatabase Modernc",
 }

@@ -17,17 +17,12 @@ import (
 	"github.com/firebreak-dev/firebreak/router/health"
 )
 
-// Limits of one region's answer.
-const (
-	maxAnswerRows  = 100_000
-	maxAnswerBytes = 32 << 20
-)
-
 // answer is a region's answer. If the region gave none, part says why.
 type answer struct {
 	part      coverage.Part
 	columns   []string
-	rows      encodedRows
+	rows      receiver  // nil if the region gave none
+	limit     error     // set if the rows exceeded a limit of the router for statements
 	newestEnd time.Time // when the newest ended machine of the app ended there; zero for none
 	message   any       // response to another call than Query: see askStatus
 	code      codes.Code
@@ -43,12 +38,18 @@ func (a answer) rank() coverage.State {
 	return a.part.State
 }
 
+// invalid reports whether the region has refused the query itself. A gateway that is not ready
+// says so with FailedPrecondition.
+func (a answer) invalid() bool {
+	return a.code == codes.InvalidArgument || a.code == codes.FailedPrecondition
+}
+
 // request sends a request to one gateway and reads the response.
 type request func(ctx context.Context, g gateway) (answer, error)
 
-// query runs one SELECT in the region.
-func (c *regionClient) query(ctx context.Context, req *regionv1.QueryRequest) answer {
-	return c.ask(ctx, func(ctx context.Context, g gateway) (answer, error) { return c.readAnswer(ctx, g, req) })
+// query runs one SELECT in the region. Each gateway that it asks gets a new receiver.
+func (c *regionClient) query(ctx context.Context, req *regionv1.QueryRequest, newReceiver func() receiver) answer {
+	return c.ask(ctx, func(ctx context.Context, g gateway) (answer, error) { return c.readAnswer(ctx, g, req, newReceiver()) })
 }
 
 // ask sends a request to the region, subject to the region's limits. It returns when ctx
@@ -160,7 +161,7 @@ func cancelled(ctx context.Context, err error) error {
 
 // readAnswer runs a SELECT at one gateway and reads the whole answer. A truncated answer is
 // an error.
-func (c *regionClient) readAnswer(ctx context.Context, g gateway, req *regionv1.QueryRequest) (a answer, err error) {
+func (c *regionClient) readAnswer(ctx context.Context, g gateway, req *regionv1.QueryRequest, rows receiver) (a answer, err error) {
 	defer c.recoverPanic(&err)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -169,35 +170,35 @@ func (c *regionClient) readAnswer(ctx context.Context, g gateway, req *regionv1.
 	if err != nil {
 		return answer{}, err
 	}
+	count := 0
 	for {
-		resp, err := a.rows.receive(stream)
+		resp, err := stream.Recv()
 		switch {
 		case errors.Is(err, io.EOF):
 			return answer{}, status.Error(codes.DataLoss, "the region's answer is truncated")
 		case err != nil:
 			return answer{}, err
 		}
-		if len(resp.GetColumns()) > 0 {
+		if len(resp.GetColumns()) > 0 && count == 0 {
 			a.columns = resp.GetColumns()
 		}
-		for _, row := range resp.GetRows() {
-			if len(row.GetValues()) != len(a.columns) {
-				return answer{}, status.Errorf(codes.DataLoss, "a row has %d values, but the answer has %d columns", len(row.GetValues()), len(a.columns))
-			}
+		if err := addRows(rows, resp.GetRows(), len(a.columns)); err != nil {
+			return answer{}, err
 		}
-		if a.rows.count > maxAnswerRows || a.rows.size > maxAnswerBytes {
-			return answer{}, status.Errorf(codes.ResourceExhausted, "the answer is over the router's limit of %d rows or %d bytes", maxAnswerRows, maxAnswerBytes)
-		}
+		count += len(resp.GetRows())
 		if end := resp.GetEnd(); end != nil {
-			if end.GetRows() != uint64(a.rows.count) {
-				return answer{}, status.Errorf(codes.DataLoss, "received %d rows, but the region reports that it sent %d", a.rows.count, end.GetRows())
+			if end.GetRows() != uint64(count) {
+				return answer{}, status.Errorf(codes.DataLoss, "received %d rows, but the region reports that it sent %d", count, end.GetRows())
 			}
 			a.part = fromRegion(end.GetCoverage(), sent)
 			if ms := end.GetNewestEndAgeMs(); ms >= 0 {
 				a.newestEnd = c.now().Time().Add(-coverage.AgeFromMS(ms))
 			}
 			_, _ = stream.Recv() // reading the end of the stream is cheaper than resetting it
-			return a, nil
+			if a.part.State != coverage.Refused {
+				a.rows = rows
+			}
+			return a, rows.Finish()
 		}
 	}
 }
@@ -258,6 +259,10 @@ func (c *regionClient) classify(err error) answer {
 		a.part.State = coverage.Unreachable
 	case codes.Unknown:
 		a.part.Detail = err.Error()
+	}
+	if overLimit(err) {
+		a.code = codes.ResourceExhausted
+		a.limit = err
 	}
 	return a
 }

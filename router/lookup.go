@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/store/spool"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
@@ -121,10 +122,10 @@ func (s *service) askOneUnproven(ctx context.Context, app fleet.App, region flee
 	got := c.query(ownquery.Mark(ctx), &regionv1.QueryRequest{
 		App: string(app), Sql: countSQL,
 		Args: []*clusterv1.Value{{Kind: &clusterv1.Value_Text{Text: []byte(app)}}}, TimeoutMs: lookupTime.Milliseconds(),
-	})
+	}, spoolIn(spool.InMemory()))
 	a := plan.LookupAnswer{Part: got.part, NewestEnd: got.newestEnd}
-	if count := got.rows.single(); count != nil {
-		a.Machines = int(count.GetInteger())
+	if count, ok := got.single(); ok {
+		a.Machines = int(count.Int)
 	} else if got.part.State.Covered() || got.part.State == coverage.Stale {
 		a.Part.State, a.Part.Detail = coverage.Refused, "it did not return a valid number of machines"
 	}

@@ -27,7 +27,8 @@ func (r *Router) openPostgres() (err error) {
 	}
 	r.postgres, err = postgres.Open(postgres.Config{
 		Port: r.cfg.Postgres, Name: "postgres", Identity: r.cfg.Identity, Release: r.cfg.Version, Dir: r.cfg.Data,
-		Reader: postgresReader{r.service}, Router: true, Logger: r.cfg.Logger, Metrics: registerer(r.cfg.Registry),
+		Reader: postgresReader{r.service}, Router: true, Statements: r.service.statements,
+		Logger: r.cfg.Logger, Metrics: registerer(r.cfg.Registry),
 	})
 	return err
 }
@@ -43,21 +44,28 @@ func (p postgresReader) Read(ctx context.Context, q postgres.Query, out *postgre
 	}
 	answer := &postgresAnswer{out: out, oneRegion: q.Scope.Any}
 	err = p.service.query(ctx, req, answer.add)
+	for _, notice := range answer.end.GetNotices() {
+		out.Warn(sqlstate.Warning.Errorf("%s", notice))
+	}
 	switch st, isStatus := status.FromError(err); {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case st.Code() == codes.InvalidArgument:
-		return statementError(st.Message())
+		return statementError(st.Message(), q.Scope)
+	case st.Code() == codes.ResourceExhausted:
+		return sqlstate.OverLimit.Errorf("%s", strings.TrimPrefix(st.Message(), refusedStatement))
+	case st.Code() == codes.DeadlineExceeded:
+		return context.DeadlineExceeded
 	case err != nil && isStatus:
 		return sqlstate.Partial.Errorf("%s", st.Message())
 	case err != nil, answer.end.GetComplete(), q.Scope.Any && answer.answered:
 		return err
 	}
-	return answer.incomplete(q.Scope.Partial)
+	return answer.incomplete(q.Scope)
 }
 
 func (p postgresReader) request(q postgres.Query) (*routerv1.QueryRequest, error) {
-	req := &routerv1.QueryRequest{Sql: q.SQL, Args: sqlvalue.ToRow(q.Args).GetValues(), TimeoutMs: max(1, q.Timeout.Milliseconds())}
+	req := &routerv1.QueryRequest{Sql: q.SQL, Args: sqlvalue.ToRow(q.Args).GetValues(), TimeoutMs: max(1, q.Timeout.Milliseconds()), Merged: q.Scope.Merged}
 	if q.Scope.Any {
 		req.Policy = routerv1.Policy_POLICY_ANY
 	}
@@ -83,12 +91,15 @@ func (p postgresReader) request(q postgres.Query) (*routerv1.QueryRequest, error
 const refusedStatement = "query: "
 
 // statementError returns a region's error for a statement.
-func statementError(message string) error {
-	switch message = strings.TrimPrefix(message, refusedStatement); message {
-	case "no such column: region":
+func statementError(message string, scope postgres.Scope) error {
+	message = strings.TrimPrefix(message, refusedStatement)
+	switch {
+	case message == "no such column: region" && scope.Merged:
+		return sqlstate.UnknownColumn.Errorf("%s", message).WithHint("* leaves out the column 'region'. In a subquery, write SELECT region, *.")
+	case message == "no such column: region":
 		return sqlstate.UnknownColumn.Errorf("%s", message).
-			WithHint("The router adds the column 'region' only after the regions have answered. Choose regions with SET firebreak.regions, or use the column in firebreak.reduce.")
-	case "no such table: rows":
+			WithHint("The router adds the column 'region' only after the regions have answered. To use it in a statement, connect to the database 'merged'. Or choose regions with SET firebreak.regions.")
+	case message == "no such table: rows":
 		return sqlstate.UnknownTable.Errorf("%s", message).WithHint("Only the SELECT in the setting firebreak.reduce can read the table 'rows'.")
 	}
 	return errors.New(message)
@@ -128,11 +139,11 @@ func (a *postgresAnswer) add(m *routerv1.QueryResponse) error {
 
 // incomplete returns the error for an answer that does not cover all regions. If that is allowed,
 // it only warns.
-func (a *postgresAnswer) incomplete(allowed bool) error {
+func (a *postgresAnswer) incomplete(scope postgres.Scope) error {
 	var missing []string
 	for _, part := range coverage.FromProtos(a.end.GetCoverage()) {
 		if !a.answered && strings.HasPrefix(part.Detail, refusedStatement) {
-			return statementError(part.Detail) // more likely the cause than a region that is down
+			return statementError(part.Detail, scope) // more likely the cause than a region that is down
 		}
 		if !part.State.Covered() {
 			missing = append(missing, fmt.Sprintf("%s (%s)", part.Region, strings.TrimSuffix(part.State.String()+": "+part.Detail, ": ")))
@@ -147,7 +158,7 @@ func (a *postgresAnswer) incomplete(allowed bool) error {
 		return sqlstate.Partial.Errorf("no region has answered: %s", strings.Join(missing, ", ")).
 			WithHint("If the regions are up, the SELECT is too slow or its result too large: add a WHERE or a LIMIT.")
 	}
-	if !allowed {
+	if !scope.Partial {
 		return sqlstate.Partial.Errorf("%s", text).WithHint("%s", hint)
 	}
 	a.out.Warn(sqlstate.Warning.Errorf("%s", text))

@@ -8,14 +8,13 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/spool"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
-	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/internal/merged"
 	"github.com/firebreak-dev/firebreak/router/plan"
 )
 
@@ -23,11 +22,10 @@ const (
 	queryTime    = 5 * time.Second // if the caller gave neither a timeout nor a deadline
 	maxQueryTime = 5 * time.Minute
 	maxSQL       = 64 << 10
-	rowsPerSend  = 500
-	bytesPerSend = 1 << 20
 )
 
-// Query runs one SELECT in each region that can contribute, and streams the rows.
+// Query runs one SELECT in each region that can contribute, or once over their merged tables, and
+// streams the rows.
 func (s *service) Query(req *routerv1.QueryRequest, stream routerv1.RouterService_QueryServer) error {
 	return s.query(stream.Context(), req, stream.Send)
 }
@@ -42,14 +40,21 @@ func (s *service) query(caller context.Context, req *routerv1.QueryRequest, send
 	if err != nil {
 		return err
 	}
-	ctx, cancel := withQueryTime(caller, req.GetTimeoutMs())
-	defer cancel()
-	u := &queryResult{deliver: send, reduce: req.GetReduce(), parts: p.NotAsked}
-	if err := s.fanOut(ctx, req, p.Ask, policy, u); err != nil {
-		return err
+	u := &queryResult{querySender: querySender{deliver: send}, spool: s.statements.Spool(), reduces: req.GetReduce() != ""}
+	defer u.spool.Close()
+	end := &routerv1.QueryEnd{}
+	if req.GetMerged() {
+		var in merged.Input
+		in, err = s.queryMerged(caller, req, p, policy, u)
+		end.Notices = in.Notices
+		if in.Named {
+			listAge = 0
+		}
+	} else {
+		err = s.queryEach(caller, req, p, policy, u)
 	}
-	if st := u.commonRefusal(); st != nil {
-		return st.Err()
+	if err != nil {
+		return err
 	}
 	parts := u.parts
 	if _, byApp := req.GetWhere().(*routerv1.QueryRequest_App); byApp {
@@ -60,12 +65,27 @@ func (s *service) query(caller context.Context, req *routerv1.QueryRequest, send
 		}
 		parts = plan.RecheckPruned(parts, u.newestEnd, s.directory.now().Time())
 	}
-	if err := u.finish(caller); err != nil {
+	end.Complete = coverage.Complete(parts, listAge)
+	end.Satisfied = policy.Satisfied(parts) || len(parts) == 0 && req.GetMerged()
+	end.Coverage = coverage.Protos(parts)
+	return u.end(end)
+}
+
+// queryEach runs the statement in each region, and then the reduce statement, if there is one.
+func (s *service) queryEach(caller context.Context, req *routerv1.QueryRequest, p plan.Plan, policy plan.Policy, u *queryResult) error {
+	ctx, cancel := withQueryTime(caller, req.GetTimeoutMs())
+	defer cancel()
+	u.parts = p.NotAsked
+	if err := s.fanOut(ctx, req, p.Ask, policy, u); err != nil {
 		return err
 	}
-	return u.end(&routerv1.QueryEnd{
-		Complete: coverage.Complete(parts, listAge), Satisfied: policy.Satisfied(parts), Coverage: coverage.Protos(parts),
-	})
+	if u.asked > 0 && len(u.invalid) == u.asked {
+		return status.Error(codes.InvalidArgument, u.invalid[0].part.Detail)
+	}
+	if !u.reduces || u.columns == nil {
+		return nil
+	}
+	return s.runStatement(caller, req, reduce.Statement{SQL: req.GetReduce(), Tables: []reduce.Table{reduce.Answers(u.columns, u.kept)}}, u)
 }
 
 func checkQuery(req *routerv1.QueryRequest) (plan.Policy, error) {
@@ -74,6 +94,9 @@ func checkQuery(req *routerv1.QueryRequest) (plan.Policy, error) {
 	}
 	if n := max(len(req.GetSql()), len(req.GetReduce())); n > maxSQL {
 		return plan.Policy{}, status.Errorf(codes.InvalidArgument, "SQL of %d bytes is over the limit of %d", n, maxSQL)
+	}
+	if req.GetMerged() && req.GetReduce() != "" {
+		return plan.Policy{}, status.Error(codes.InvalidArgument, "a merged query has one result, so there is nothing to reduce: leave out one of the two")
 	}
 	switch req.GetPolicy() {
 	case routerv1.Policy_POLICY_UNSPECIFIED, routerv1.Policy_POLICY_ALL:
@@ -141,15 +164,12 @@ func (s *service) fanOut(ctx context.Context, req *routerv1.QueryRequest, region
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	answers := make(chan answer, len(regions)) // one slot per region, so that no goroutine blocks
-	ask := &regionv1.QueryRequest{Sql: req.GetSql(), Args: req.GetArgs(), MaxRows: req.GetMaxRows(), App: req.GetApp()}
-	if at, ok := ctx.Deadline(); ok {
-		ask.TimeoutMs = max(1, time.Until(at).Milliseconds())
-	}
+	ask := &regionv1.QueryRequest{Sql: req.GetSql(), Args: req.GetArgs(), MaxRows: req.GetMaxRows(), App: req.GetApp(), TimeoutMs: millisecondsLeft(ctx)}
 	if len(regions) == 1 {
-		answers <- s.regions.client(regions[0]).query(ctx, ask)
+		answers <- s.regions.client(regions[0]).query(ctx, ask, spoolIn(u.spool))
 	} else {
 		for _, region := range regions {
-			go func() { answers <- s.regions.client(region).query(ctx, ask) }()
+			go func() { answers <- s.regions.client(region).query(ctx, ask, spoolIn(u.spool)) }()
 		}
 	}
 	for left := len(regions) - 1; left >= 0; left-- {
@@ -169,15 +189,20 @@ func (s *service) fanOut(ctx context.Context, req *routerv1.QueryRequest, region
 	return nil
 }
 
+// millisecondsLeft returns the time that a region has for a request.
+func millisecondsLeft(ctx context.Context) int64 {
+	at, _ := ctx.Deadline()
+	return max(1, time.Until(at).Milliseconds())
+}
+
 // queryResult collects the regions' answers to one query and streams them to the client.
 type queryResult struct {
-	deliver   func(*routerv1.QueryResponse) error
-	reduce    string
+	querySender
+	spool     *spool.Spool
+	reduces   bool
 	parts     []coverage.Part
 	columns   []string
-	rows      []*clusterv1.Row        // the rows of all regions, kept only if there is a reduce statement
-	pending   *routerv1.QueryResponse // the next message; it waits because more may fit into it
-	sent      uint64
+	kept      []reduce.Part // the rows of all regions, only if there is a reduce statement
 	newestEnd time.Time
 	invalid   []answer // answers of regions that refused the query itself as invalid
 	asked     int
@@ -187,114 +212,31 @@ type queryResult struct {
 // statement.
 func (u *queryResult) add(a answer) error {
 	u.asked++
-	if a.part.State == coverage.Live || a.part.State == coverage.Stale {
-		if u.columns == nil {
-			u.columns = a.columns
-			if u.reduce == "" && len(a.columns) > 0 {
-				u.pending = &routerv1.QueryResponse{Columns: a.columns}
-			}
+	rows, answered := a.rows.(*answerRows)
+	if answered && u.columns == nil && len(a.columns) > 0 {
+		u.columns = a.columns
+		if !u.reduces {
+			u.pending = &routerv1.QueryResponse{Columns: a.columns}
 		}
-		if !slices.Equal(u.columns, a.columns) {
-			a.part.State, a.part.Detail = coverage.Refused, "its columns differ from those that other regions returned"
-			a.rows, a.newestEnd = encodedRows{}, time.Time{}
-		}
-	} else {
-		a.rows = encodedRows{}
 	}
-	if a.code == codes.InvalidArgument || a.code == codes.FailedPrecondition { // the latter from a gateway that is not ready
+	if answered && (len(a.columns) == 0 || !slices.Equal(u.columns, a.columns)) {
+		a.part.State = coverage.Refused
+		a.part.Detail = "its columns differ from those that other regions returned"
+		answered = false
+	}
+	if a.invalid() {
 		u.invalid = append(u.invalid, a)
 	}
-	if u.reduce != "" && len(u.rows)+a.rows.count > reduce.MaxRows {
-		a.part.State, a.part.Detail, a.rows = coverage.Refused, "its rows would exceed the row limit of the reduce query, which combines the results of all regions", encodedRows{}
-	}
 	u.parts = append(u.parts, a.part)
+	if !answered {
+		return nil
+	}
 	if a.newestEnd.After(u.newestEnd) {
 		u.newestEnd = a.newestEnd
 	}
-	return a.rows.each(func(rows []*clusterv1.Row) error {
-		if u.reduce != "" {
-			u.rows = append(u.rows, rows...)
-			return nil
-		}
-		return u.send(string(a.part.Region), rows)
-	})
-}
-
-// send sends rows in messages of limited size.
-func (u *queryResult) send(region string, rows []*clusterv1.Row) error {
-	for len(rows) > 0 {
-		n, size := 0, 0
-		for n < len(rows) && n < rowsPerSend && (n == 0 || size < bytesPerSend) {
-			size += rowSize(rows[n])
-			n++
-		}
-		if u.pending == nil || len(u.pending.Rows) > 0 { // columns go into the message of the first rows
-			if err := u.flush(); err != nil {
-				return err
-			}
-			u.pending = &routerv1.QueryResponse{}
-		}
-		u.pending.Region, u.pending.Rows = region, rows[:n]
-		u.sent += uint64(n)
-		rows = rows[n:]
-	}
-	return nil
-}
-
-// flush sends the pending message.
-func (u *queryResult) flush() error {
-	if u.pending == nil {
+	if u.reduces {
+		u.kept = append(u.kept, reduce.Part{Label: string(a.part.Region), Rows: rows.Rows})
 		return nil
 	}
-	m := u.pending
-	u.pending = nil
-	return u.deliver(m)
-}
-
-// end sends the last message, together with the pending rows.
-func (u *queryResult) end(end *routerv1.QueryEnd) error {
-	if u.pending == nil {
-		u.pending = &routerv1.QueryResponse{}
-	}
-	end.Rows = u.sent
-	u.pending.End = end
-	return u.flush()
-}
-
-func rowSize(r *clusterv1.Row) int {
-	n := 8
-	for _, v := range r.GetValues() {
-		n += 12 + len(v.GetText()) + len(v.GetBlob())
-	}
-	return n
-}
-
-// commonRefusal returns the error of an invalid query: every region that was asked refused
-// it. Otherwise it returns nil.
-func (u *queryResult) commonRefusal() *status.Status {
-	if u.asked == 0 || len(u.invalid) < u.asked {
-		return nil
-	}
-	return status.New(codes.InvalidArgument, u.invalid[0].part.Detail)
-}
-
-// finish runs the reduce statement on the rows of all regions and sends its result.
-func (u *queryResult) finish(ctx context.Context) error {
-	if u.reduce == "" || u.columns == nil {
-		return nil
-	}
-	values := make([][]record.Value, len(u.rows))
-	for i, r := range u.rows {
-		values[i] = sqlvalue.FromRow(r)
-	}
-	columns, rows, err := reduce.Rows(ctx, u.columns, values, u.reduce)
-	if err != nil {
-		return status.Errorf(codes.InvalidArgument, "reduce: %v", err)
-	}
-	u.pending = &routerv1.QueryResponse{Columns: columns}
-	reduced := make([]*clusterv1.Row, len(rows))
-	for i, r := range rows {
-		reduced[i] = sqlvalue.ToRow(r)
-	}
-	return u.send("", reduced)
+	return u.send(string(a.part.Region), rows.Rows)
 }

@@ -39,6 +39,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
@@ -62,6 +63,7 @@ import (
 	"github.com/firebreak-dev/firebreak/router/health"
 	"github.com/firebreak-dev/firebreak/router/history"
 	"github.com/firebreak-dev/firebreak/router/hub"
+	"github.com/firebreak-dev/firebreak/router/internal/merged"
 	"github.com/firebreak-dev/firebreak/router/web"
 )
 
@@ -184,7 +186,8 @@ func (r *Router) assemble(m *metrics) {
 	cfg := r.cfg
 	c := newDirectoryCopy(cfg.Fleet, now)
 	c.load(readLastGood(cfg.Data, cfg.Fleet, now(), cfg.Logger))
-	r.service = &service{cfg: cfg, control: r.control, directory: c, start: start, metrics: m}
+	r.service = &service{cfg: cfg, control: r.control, directory: c, start: start, metrics: m, statements: reduce.New(cfg.Data)}
+	r.service.fetcher = &merged.Fetcher{Engine: r.service.statements}
 	r.reschedule = make(chan struct{}, 1)
 	r.service.hub = hub.New(hub.Config{
 		Directory: hubDirectory{c}, Now: now, NoCanary: cfg.NoCanary, Report: r.service.logCanaryEvent,

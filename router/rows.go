@@ -1,68 +1,83 @@
 package router
 
 import (
-	"google.golang.org/grpc"
+	"errors"
+
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/spool"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
+	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
-	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
-// encodedRows are the rows of a region's answer. They stay encoded until they are passed on,
-// because decoded values take many times the memory.
-type encodedRows struct {
-	messages    [][]byte // of type regionv1.QueryResponse
-	count, size int      // rows and bytes
+// Limits of one region's answer to a query that is not merged.
+const (
+	maxAnswerRows  = 100_000
+	maxAnswerBytes = 32 << 20
+)
+
+// receiver takes the rows of one gateway's answer.
+type receiver interface {
+	Add(row []record.Value) error
+	Finish() error
 }
 
-// receive adds the next message of an answer, and returns it decoded.
-func (r *encodedRows) receive(stream grpc.ClientStream) (*regionv1.QueryResponse, error) {
-	var raw emptypb.Empty // knows no field, so it keeps all bytes as unknown fields
-	if err := stream.RecvMsg(&raw); err != nil {
-		return nil, err
-	}
-	message := raw.ProtoReflect().GetUnknown()
-	resp, err := decodeResponse(message)
-	if len(resp.GetRows()) > 0 {
-		r.messages = append(r.messages, message)
-	}
-	r.count, r.size = r.count+len(resp.GetRows()), r.size+len(message)
-	return resp, err
+// answerRows is the receiver of a query that is not merged.
+type answerRows struct {
+	*spool.Rows
+	size int // as on the wire, where small integers are shorter than in a spool
 }
 
-// each calls use with the rows of each message, until it fails.
-func (r *encodedRows) each(use func([]*clusterv1.Row) error) error {
-	for _, message := range r.messages {
-		resp, err := decodeResponse(message)
-		if err == nil {
-			err = use(resp.GetRows())
+// spoolIn returns a function that makes an answerRows for each attempt.
+func spoolIn(sp *spool.Spool) func() receiver {
+	return func() receiver { return &answerRows{Rows: sp.NewRows()} }
+}
+
+func (r *answerRows) Add(row []record.Value) error {
+	for _, v := range row {
+		r.size += 2 + len(v.Data)
+	}
+	if r.Count() == maxAnswerRows || r.size > maxAnswerBytes {
+		return status.Errorf(codes.ResourceExhausted, "the answer is over the router's limit of %d rows or %d bytes", maxAnswerRows, maxAnswerBytes)
+	}
+	return r.Rows.Add(row)
+}
+
+// addRows adds the rows of a message to a receiver.
+func addRows(to receiver, rows []*clusterv1.Row, columns int) error {
+	values := make([]record.Value, columns)
+	for _, row := range rows {
+		if len(row.GetValues()) != columns {
+			return status.Errorf(codes.DataLoss, "a row has %d values, but the answer has %d columns", len(row.GetValues()), columns)
 		}
-		if err != nil {
+		for i, v := range row.GetValues() {
+			values[i] = sqlvalue.FromProto(v)
+		}
+		if err := to.Add(values); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// single returns the only value of the only row, or nil if the rows have another shape.
-func (r *encodedRows) single() *clusterv1.Value {
-	if r.count != 1 {
-		return nil
+// single returns the only value of the only row, if the answer has that shape.
+func (a answer) single() (v record.Value, ok bool) {
+	rows, ok := a.rows.(*answerRows)
+	if !ok || rows.Count() != 1 || len(a.columns) != 1 {
+		return v, false
 	}
-	resp, err := decodeResponse(r.messages[0])
-	if err != nil || len(resp.GetRows()[0].GetValues()) != 1 {
+	err := rows.Each(func(row []record.Value) error {
+		v = row[0]
 		return nil
-	}
-	return resp.GetRows()[0].GetValues()[0]
+	})
+	return v, err == nil
 }
 
-func decodeResponse(message []byte) (*regionv1.QueryResponse, error) {
-	resp := new(regionv1.QueryResponse)
-	if err := proto.Unmarshal(message, resp); err != nil {
-		return nil, status.Errorf(codes.DataLoss, "the answer cannot be decoded: %v", err)
-	}
-	return resp, nil
+// overLimit reports whether an error comes from the router's limits for statements.
+func overLimit(err error) bool {
+	_, limit := errors.AsType[*reduce.LimitError](err)
+	return limit || errors.Is(err, spool.ErrNoSpace)
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
@@ -18,6 +19,7 @@ import (
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/hub"
+	"github.com/firebreak-dev/firebreak/router/internal/merged"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
 
@@ -35,6 +37,9 @@ type service struct {
 	metrics   *metrics
 	facts     *facts.Monitor
 	monitor   *monitor
+
+	statements *reduce.Engine // runs merged and reduce statements
+	fetcher    *merged.Fetcher
 
 	reports   edgeReports
 	contests  contestFinder

@@ -8,7 +8,9 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/spool"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/throttle"
 	"github.com/firebreak-dev/firebreak/internal/serve/postgres/dialect"
 	"github.com/firebreak-dev/firebreak/internal/serve/postgres/sqlstate"
@@ -52,6 +54,7 @@ func errorOf(err error) *sqlstate.Error {
 	var (
 		known   *sqlstate.Error
 		limit   *sqlite.LimitError
+		local   *reduce.LimitError
 		idle    *sqlite.TimeoutError
 		owner   *store.NotOwnerError
 		waiting *store.NotBegunError
@@ -68,9 +71,9 @@ func errorOf(err error) *sqlstate.Error {
 		return sqlstate.NotReady.Errorf("%s", text)
 	case errors.As(err, &limit) && limit.What == "time", errors.Is(err, context.DeadlineExceeded):
 		return sqlstate.Canceled.Errorf("the statement took too long").WithHint("SET statement_timeout allows up to %.0f s.", maxTimeout.Seconds())
-	case errors.As(err, &limit), errors.Is(err, store.ErrTooLarge):
+	case errors.As(err, &limit), errors.As(err, &local), errors.Is(err, store.ErrTooLarge):
 		return sqlstate.OverLimit.Errorf("%s", text)
-	case errors.Is(err, throttle.ErrFull):
+	case errors.Is(err, throttle.ErrFull), errors.Is(err, spool.ErrNoSpace):
 		return sqlstate.OutOfResources.Errorf("%s", text)
 	case errors.As(err, &owner):
 		return sqlstate.NotPermitted.Errorf("%s", text)

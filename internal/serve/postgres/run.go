@@ -1,24 +1,21 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
-	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
 	"github.com/firebreak-dev/firebreak/internal/serve/postgres/dialect"
 	"github.com/firebreak-dev/firebreak/internal/serve/postgres/pgcatalog"
 	"github.com/firebreak-dev/firebreak/internal/serve/postgres/pgvalue"
 	"github.com/firebreak-dev/firebreak/internal/serve/postgres/sqlstate"
 )
 
-// maxInMemory limits rows that are needed all at once: to reduce them, or for the catalog.
+// maxInMemory limits the rows that the catalog needs all at once.
 const maxInMemory = 64 << 20
 
 func (s *session) newResult() *Result { return &Result{dir: s.server.cfg.Dir, budget: s.disk} }
@@ -88,7 +85,7 @@ func (s *session) read(ctx context.Context, st *statement, args []record.Value, 
 	case s.transaction.writes != nil && !st.readsSchema():
 		err = s.transaction.writes.Query(ctx, sqlite.Statement{SQL: q.SQL, Args: q.Args}, out.addFromStore)
 	case s.server.cfg.Router && !regional: // so that SELECT 1 tests a connection, and gives one row
-		err = s.compute(ctx, q, []string{"none"}, nil, out)
+		err = s.compute(ctx, q, nil, out)
 	default:
 		err = s.server.cfg.Reader.Read(ctx, q, out)
 	}
@@ -143,61 +140,6 @@ func expect(st *dialect.Statement, out *Result, nested bool) {
 		}
 	}
 	copy(out.columns, st.Columns(names))
-}
-
-// compute runs a SELECT over rows in memory.
-func (s *session) compute(ctx context.Context, q Query, columns []string, rows [][]record.Value, out *Result) error {
-	ctx, cancel := context.WithTimeout(ctx, s.settings.timeout())
-	defer cancel()
-	columns, rows, err := reduce.Rows(ctx, columns, rows, q.SQL, q.Args...)
-	out.SetColumns(columns)
-	for i := 0; i < len(rows) && err == nil; i++ {
-		err = out.Add("", rows[i])
-	}
-	return err
-}
-
-// reduce replaces a result by that of a SELECT over its rows.
-func (s *session) reduce(ctx context.Context, sql string, out *Result) error {
-	all := *out
-	defer all.close()
-	*out = *s.newResult()
-	out.warnings = all.warnings
-	st, err := translateReduce(sql, all.columns)
-	if err == nil && all.rows > reduce.MaxRows {
-		err = sqlstate.OverLimit.Errorf("the regions returned %d rows, over the limit of %d", all.rows, reduce.MaxRows).WithHint("Add a WHERE or GROUP BY to your SELECT, so that the regions return fewer rows.")
-	}
-	if err == nil {
-		err = all.finish()
-	}
-	var rows [][]record.Value
-	if err == nil {
-		rows, err = all.all(maxInMemory)
-	}
-	if err == nil {
-		err = s.compute(ctx, Query{SQL: st.SQL}, all.names(), rows, out)
-	}
-	if err != nil {
-		e := errorOf(err).In(settingReduce)
-		return e.WithHint("%s", cmp.Or(e.Hint, "This setting applies to every SELECT until RESET "+settingReduce+"."))
-	}
-	expect(st, out, false)
-	return nil
-}
-
-func translateReduce(sql string, columns []pgvalue.Column) (*dialect.Statement, error) {
-	statements, err := split(sql)
-	if err != nil {
-		return nil, err
-	}
-	if len(statements) != 1 {
-		return nil, sqlstate.SyntaxError.Errorf("want a single SELECT from the table named 'rows'")
-	}
-	columns = slices.Clone(columns)
-	for i := range columns {
-		columns[i].Name = schema.Lower(columns[i].Name)
-	}
-	return dialect.Translate(statements[0], dialect.Schema{"rows": columns})
 }
 
 func (s *session) write(ctx context.Context, st *statement, args []record.Value, out *Result) (tag string, err error) {

@@ -29,8 +29,7 @@
 // A partial answer is the error 58000, before any row. With firebreak.partial on, the client gets the
 // rows, also those of a stale region, and a warning. If no region answers, that is still an error. A region
 // runs a SELECT for at most 5 s, and is left out of the answer if it has more than 100,000 rows or 32 MiB.
-// A router runs at most 64 SELECTs in one region, including those over gRPC and HTTP. firebreak.reduce
-// accepts 200,000 rows and 64 MiB.
+// A router runs at most 64 SELECTs in one region, including those over gRPC and HTTP.
 //
 // # On a node
 //
@@ -103,6 +102,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/serve/access"
@@ -145,6 +145,9 @@ type Config struct {
 	Router bool       // Reader asks regions
 	Writer *sqlite.DB // nil makes the port read-only
 
+	// Statements runs the statements that need no Reader. Nil means an engine for this port alone.
+	Statements *reduce.Engine
+
 	Network network.Network       // nil means the host's network
 	Logger  *slog.Logger          // nil discards
 	Metrics prometheus.Registerer // nil leaves metrics unregistered
@@ -170,6 +173,9 @@ type Server struct {
 
 // Open opens the listener. Call Run to serve it, or Close if it never runs.
 func Open(cfg Config) (*Server, error) {
+	if cfg.Statements == nil {
+		cfg.Statements = reduce.New(cfg.Dir)
+	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	s := &Server{
 		cfg: cfg, metrics: newMetrics(cfg.Metrics, cfg.Name), sessions: map[uint32]*session{},

@@ -73,7 +73,7 @@ func (c *catalog) Relation(schema, name string) (pgselect.Relation, bool) {
 }
 
 // baseTables returns the base tables that the statement reads.
-func (c *catalog) baseTables() ([]reduce.Table, error) {
+func (c *catalog) baseTables() ([]reduce.MemoryTable, error) {
 	rows := baseRows{}
 	if c.needed["relation"] || c.needed["field"] || c.needed["part"] {
 		m, err := c.load()
@@ -96,9 +96,9 @@ func (c *catalog) baseTables() ([]reduce.Table, error) {
 	for _, word := range keywords {
 		rows.add("keyword", word)
 	}
-	var tables []reduce.Table
+	var tables []reduce.MemoryTable
 	for name := range c.needed {
-		t := reduce.Table{Name: name, Rows: rows[name]}
+		t := reduce.MemoryTable{Name: name, Rows: rows[name]}
 		for i := range strings.Fields(bases[name]) {
 			t.Columns = append(t.Columns, "c"+strconv.Itoa(i+1))
 		}

@@ -1,61 +1,19 @@
 // The table-valued function generate_series: https://www.sqlite.org/series.html
 #include <stdlib.h>
 
-#include "native.h"
+#include "vtab.h"
 
-// The structures of https://www.sqlite.org/vtab.html, as far as they are used here.
-typedef struct {
-	const void *module;
-	int references;
-	char *error;
-} table;
-
-typedef struct {
-	int constraints;
-	struct { int column; unsigned char op, usable; int offset; } *constraint;
-	int orders;
-	struct { int column; unsigned char descending; } *order;
-	struct { int argument; unsigned char omit; } *usage;
-	int number;
-	char *text;
-	int free_text, ordered;
-	double cost;
-	long long rows;
-} plan;
+struct table {
+	table_base base;
+};
 
 enum { VALUE, START, STOP, STEP, COLUMNS };
 
-typedef struct {
+struct cursor {
 	table *table; // set by SQLite
 	long long column[COLUMNS], row;
 	int done;
-} cursor;
-
-typedef struct {
-	int version;
-	void *create;
-	int (*connect)(sqlite3 *, void *, int, const char *const *, table **, char **);
-	int (*best_index)(table *, plan *);
-	int (*disconnect)(table *);
-	void *destroy;
-	int (*open)(table *, cursor **);
-	int (*close)(cursor *);
-	int (*filter)(cursor *, int, const char *, int, sqlite3_value **);
-	int (*next)(cursor *);
-	int (*eof)(cursor *);
-	int (*column)(cursor *, sqlite3_context *, int);
-	int (*rowid)(cursor *, long long *);
-	void *unused[12];
-} module;
-
-SQLITE(sqlite3 *) sqlite3_db_handle(sqlite3_stmt *);
-SQLITE(int) sqlite3_create_module(sqlite3 *, const char *, const module *, void *);
-SQLITE(int) sqlite3_declare_vtab(sqlite3 *, const char *);
-SQLITE(int) sqlite3_value_type(sqlite3_value *);
-SQLITE(long long) sqlite3_value_int64(sqlite3_value *);
-SQLITE(void) sqlite3_result_int64(sqlite3_context *, long long);
-
-enum { NOMEM = 7, CONSTRAINT = 19, EQUALS = 2, TYPE_NULL = 5 }; // of SQLite
+};
 
 static int series_connect(sqlite3 *db, void *aux, int n, const char *const *args, table **out, char **error) {
 	int rc = sqlite3_declare_vtab(db, "CREATE TABLE x(value, start HIDDEN, stop HIDDEN, step HIDDEN)");

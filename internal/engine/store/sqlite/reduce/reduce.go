@@ -1,209 +1,149 @@
-// Package reduce runs one SELECT over rows that are in memory, so that ORDER
-// BY, LIMIT and aggregates over what several databases answered are SQL. The
-// rows are the tables of a database that touches no file and ends with the
-// call; the statement may read those tables and nothing else.
+// Package reduce runs one SELECT over rows that came from other databases. The rows stay in their
+// spool, and are the virtual tables of a database that ends with the call. The statement can read
+// those tables and nothing else.
+//
+// [Engine.Scans] tells which columns and rows a statement needs, before any are fetched.
+// [Engine.Run] runs it. An engine limits the memory, temporary files and threads of all its
+// statements together.
 package reduce
 
 import (
 	"context"
-	"database/sql/driver"
 	"errors"
 	"fmt"
-	"io"
-	"strings"
-
-	"github.com/mattn/go-sqlite3"
+	"sync/atomic"
+	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema"
-	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
-	"github.com/firebreak-dev/firebreak/internal/engine/store/custody"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/spool"
 )
 
-// The limits of one call.
+// A statement over few rows first tries a small slot. If it outgrows that, it starts again in a
+// large one. So small statements never wait for runaway ones.
 const (
-	MaxRows   = 200_000 // in, and out
-	maxBytes  = 64 << 20
-	maxMemory = 256 << 20
-	maxColumn = 2000
+	smallSlots  = 4
+	smallMemory = 3 << 20
+	smallInput  = 1 << 20 // bytes of rows
+	smallTime   = 100 * time.Millisecond
+
+	largeSlots  = 3
+	largeMemory = 32 << 20
+
+	maxWaiting = 256 // statements that have or want a slot of one size
 )
 
-// Table is a table of the database. Columns that have no name or one that is taken get another (name_2).
-type Table struct {
-	Name    string
+// The limits of rows and files.
+const (
+	maxSpooled     = 1 << 30  // bytes, for all statements
+	maxSorted      = 64 << 20 // bytes of SQLite's temporary files, for one statement
+	maxResultRows  = 1_000_000
+	maxResultBytes = 128 << 20
+)
+
+// LimitError says that a statement exceeded a limit, and what to do instead.
+type LimitError struct{ Cause, Advice string }
+
+func (e *LimitError) Error() string { return e.Cause + ": " + e.Advice }
+
+// Statement is a SELECT with the tables that it may read.
+type Statement struct {
+	SQL     string
+	Args    []record.Value
+	Tables  []Table
+	MaxRows int // cut the result after so many rows; zero means an error past the limit
+}
+
+// Result is the result of a statement.
+type Result struct {
 	Columns []string
-	Rows    [][]record.Value
+	Rows    *spool.Rows
 }
 
-// Function is an SQL function with any number of arguments. Its error ends the statement.
-type Function func(args []record.Value) (record.Value, error)
-
-// Rows runs sql over the table "rows" and returns the columns and rows that it gives.
-// Errors are the statement's fault, or ctx ended it.
-func Rows(ctx context.Context, columns []string, rows [][]record.Value, sql string, args ...record.Value) ([]string, [][]record.Value, error) {
-	return Tables(ctx, []Table{{"rows", columns, rows}}, nil, sql, args...)
+// Engine runs statements. Safe for concurrent use.
+type Engine struct {
+	space        spool.Space
+	small, large slots
 }
 
-// Tables is like [Rows] for any tables, and adds functions to those of SQLite.
-func Tables(ctx context.Context, tables []Table, functions map[string]Function, sql string, args ...record.Value) ([]string, [][]record.Value, error) {
-	if err := custody.Take(custody.Cgo); err != nil {
-		return nil, nil, err
+// New returns an engine that keeps its spools in dir.
+func New(dir string) *Engine {
+	return &Engine{
+		space: spool.Space{Dir: dir, Limit: maxSpooled},
+		small: slots{taken: make(chan struct{}, smallSlots)},
+		large: slots{taken: make(chan struct{}, largeSlots)},
 	}
-	dc, err := (&sqlite3.SQLiteDriver{}).Open("file::memory:?mode=memory&cache=private")
-	if err != nil {
-		return nil, nil, fmt.Errorf("open in-memory database: %w", err)
-	}
-	conn := dc.(*sqlite3.SQLiteConn)
-	defer conn.Close()
-	if _, err := conn.ExecContext(ctx, fmt.Sprintf("PRAGMA temp_store = MEMORY; PRAGMA max_page_count = %d", maxMemory/4096), nil); err != nil {
-		return nil, nil, fmt.Errorf("open in-memory database: %w", err)
-	}
-	for _, t := range tables {
-		if err := fill(ctx, conn, t); err != nil {
-			return nil, nil, err
-		}
-	}
-	for name, f := range functions {
-		if err := conn.RegisterFunc(name, f.call, false); err != nil {
-			return nil, nil, fmt.Errorf("add function %s: %w", name, err)
-		}
-	}
-	lockDown(conn)
-	return query(ctx, conn, sql, args)
 }
 
-func (f Function) call(args ...any) (any, error) {
-	values := make([]record.Value, len(args))
-	for i, arg := range args {
-		if b, ok := arg.([]byte); !ok || b != nil { // the driver passes NULL as a nil slice
-			values[i] = record.Of(arg)
-		}
-	}
-	v, err := f(values)
-	return v.Any(), err
-}
+// Spool returns a spool for the input and the result of a statement. The caller closes it.
+func (e *Engine) Spool() *spool.Spool { return e.space.Open() }
 
-// fill makes a table, without types: values stay as they came.
-func fill(ctx context.Context, conn *sqlite3.SQLiteConn, t Table) error {
-	if len(t.Rows) > MaxRows {
-		return fmt.Errorf("%d rows are over the limit of %d", len(t.Rows), MaxRows)
-	}
-	if len(t.Columns) == 0 || len(t.Columns) > maxColumn {
-		return fmt.Errorf("the table has %d columns, want 1 to %d", len(t.Columns), maxColumn)
-	}
-	names := unique(t.Columns)
-	for i, n := range names {
-		names[i] = schema.Quote(n)
-	}
-	setup := fmt.Sprintf("CREATE TABLE %s (%s); BEGIN", schema.Quote(t.Name), strings.Join(names, ", "))
-	if _, err := conn.ExecContext(ctx, setup, nil); err != nil {
-		return fmt.Errorf("create table %s: %w", t.Name, err)
-	}
-	ps, err := conn.Prepare("INSERT INTO " + schema.Quote(t.Name) + " VALUES (?" + strings.Repeat(", ?", len(names)-1) + ")")
-	if err != nil {
-		return fmt.Errorf("create table %s: %w", t.Name, err)
-	}
-	s := ps.(*sqlite3.SQLiteStmt)
-	defer s.Close()
-	args := make([]driver.NamedValue, len(names))
-	for i, row := range t.Rows {
-		if len(row) != len(names) {
-			return fmt.Errorf("row %d has %d values, but the table has %d columns", i, len(row), len(names))
-		}
-		for j, v := range row {
-			args[j] = driver.NamedValue{Ordinal: j + 1, Value: v.Any()}
-		}
-		if _, err := s.ExecContext(ctx, args); err != nil {
-			return fmt.Errorf("fill table %s: %w", t.Name, err)
-		}
-	}
-	_, err = conn.ExecContext(ctx, "COMMIT", nil)
-	return err
-}
-
-// lockDown leaves the statement nothing but to read.
-func lockDown(conn *sqlite3.SQLiteConn) {
-	const recursive = 33 // SQLITE_RECURSIVE, which the driver does not name
-	conn.SetLimit(sqlite3.SQLITE_LIMIT_ATTACHED, 0)
-	conn.SetLimit(sqlite3.SQLITE_LIMIT_LENGTH, maxBytes)
-	conn.RegisterAuthorizer(func(op int, _, arg2, _ string) int {
-		switch op {
-		case sqlite3.SQLITE_SELECT, sqlite3.SQLITE_READ, recursive:
-			return sqlite3.SQLITE_OK
-		case sqlite3.SQLITE_FUNCTION:
-			if strings.EqualFold(arg2, "load_extension") {
-				return sqlite3.SQLITE_DENY
+// Run runs a statement, and stores its result in out. An error is a *[LimitError],
+// [spool.ErrNoSpace], that of ctx, or the statement's fault.
+func (e *Engine) Run(ctx context.Context, s Statement, out *spool.Spool) (r Result, err error) {
+	errCut := errors.New("the result has the rows that were asked for")
+	err = e.withDatabase(ctx, s.Tables, false, func(ctx context.Context, db *database) (err error) {
+		r.Rows = out.NewRows()
+		r.Columns, err = db.query(ctx, s.SQL, s.Args, func(row []record.Value) error {
+			switch {
+			case s.MaxRows > 0 && r.Rows.Count() == s.MaxRows:
+				return errCut
+			case r.Rows.Count() == maxResultRows || r.Rows.Size() > maxResultBytes:
+				return resultTooLarge(maxResultRows, maxResultBytes)
 			}
-			return sqlite3.SQLITE_OK
-		}
-		return sqlite3.SQLITE_DENY
+			return r.Rows.Add(row)
+		})
+		return err
 	})
+	if err != nil && !errors.Is(err, errCut) {
+		return Result{}, err
+	}
+	return r, r.Rows.Finish()
 }
 
-func query(ctx context.Context, conn *sqlite3.SQLiteConn, sql string, args []record.Value) ([]string, [][]record.Value, error) {
-	stmt, keyword, err := sqltext.Single(sql)
-	switch {
-	case err != nil:
-		return nil, nil, fmt.Errorf("want one SELECT: %w", err)
-	case keyword != "SELECT" && keyword != "WITH" && keyword != "VALUES":
-		return nil, nil, fmt.Errorf("want one SELECT that only reads the table named rows: %s is not allowed", keyword)
-	}
-	bound := make([]driver.NamedValue, len(args))
-	for i, v := range args {
-		bound[i] = driver.NamedValue{Ordinal: i + 1, Value: v.Any()}
-	}
-	// Not Prepare: the driver crashes on what it makes of an empty statement.
-	dr, err := conn.QueryContext(ctx, stmt, bound)
-	if denied, ok := errors.AsType[sqlite3.Error](err); ok && denied.Code == sqlite3.ErrAuth {
-		return nil, nil, fmt.Errorf("want one SELECT that only reads the table named rows: %w", err)
-	} else if err != nil {
-		return nil, nil, err
-	}
-	defer dr.Close()
-	got := dr.(*sqlite3.SQLiteRows)
-	columns := got.Columns()
-	if len(columns) == 0 {
-		return nil, nil, errors.New("want one SELECT")
-	}
-	conn.SetLimit(sqlite3.SQLITE_LIMIT_LENGTH, max(maxBytes/len(columns), 2*record.MaxRow)) // a row is in memory before it is counted
-	clear(got.DeclTypes())                                                                  // so that values come out as stored
-	var out [][]record.Value
-	dest, size := make([]driver.Value, len(columns)), 0
-	for {
-		err := got.Next(dest)
-		switch {
-		case errors.Is(err, io.EOF):
-			return columns, out, nil
-		case ctx.Err() != nil:
-			return nil, nil, ctx.Err()
-		case err != nil:
-			return nil, nil, err
-		}
-		row := make([]record.Value, len(dest))
-		for i, v := range dest {
-			row[i] = record.Of(v)
-			size += len(row[i].Data) + 16
-		}
-		if out = append(out, row); len(out) > MaxRows || size > maxBytes {
-			return nil, nil, fmt.Errorf("the result is over the limit of %d rows or %d bytes", MaxRows, maxBytes)
-		}
-	}
+func resultTooLarge(rows, bytes int) error {
+	return &LimitError{fmt.Sprintf("the result is over the limit of %d rows or %d MiB", rows, bytes>>20), "add a WHERE, GROUP BY or LIMIT"}
 }
 
-// unique gives every column a name of its own.
-func unique(columns []string) []string {
-	taken := map[string]bool{}
-	out := make([]string, len(columns))
-	for i, c := range columns {
-		if c == "" {
-			c = "column"
+// withDatabase calls use in a slot, and perhaps again in a larger one.
+func (e *Engine) withDatabase(ctx context.Context, tables []Table, describe bool, use func(context.Context, *database) error) error {
+	if sizeOf(tables) <= smallInput {
+		outgrown := false
+		err := e.small.do(ctx, func() error {
+			ctx, cancel := context.WithTimeout(ctx, smallTime)
+			defer cancel()
+			err := withDatabase(ctx, tables, describe, smallMemory, use)
+			outgrown = errors.Is(err, errMemory) || errors.Is(err, context.DeadlineExceeded)
+			return err
+		})
+		if !outgrown {
+			return err
 		}
-		name := c
-		for n := 2; taken[schema.Lower(name)]; n++ {
-			name = fmt.Sprintf("%s_%d", c, n)
-		}
-		taken[schema.Lower(name)] = true
-		out[i] = name
 	}
-	return out
+	return e.large.do(ctx, func() error { return withDatabase(ctx, tables, describe, largeMemory, use) })
+}
+
+// slots limits how many statements run at once. The others wait in turn.
+type slots struct {
+	taken  chan struct{}
+	wanted atomic.Int64
+}
+
+func (s *slots) do(ctx context.Context, fn func() error) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	defer s.wanted.Add(-1)
+	if s.wanted.Add(1) > maxWaiting {
+		return &LimitError{fmt.Sprintf("the statements in progress are over the limit of %d", maxWaiting), "try again later"}
+	}
+	select {
+	case s.taken <- struct{}{}:
+		defer func() { <-s.taken }()
+		return fn()
+	case <-ctx.Done():
+		if errors.Is(ctx.Err(), context.Canceled) {
+			return ctx.Err()
+		}
+		return &LimitError{fmt.Sprintf("the statement timed out while it waited for %d others to finish", cap(s.taken)), "try again later, or raise the timeout"}
+	}
 }

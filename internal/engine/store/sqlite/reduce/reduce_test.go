@@ -2,8 +2,10 @@ package reduce_test
 
 import (
 	"context"
+	"errors"
 	"math"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -26,9 +28,32 @@ func rows(vals ...[]any) [][]record.Value {
 	return out
 }
 
+// reduceRows runs sql over the answer of the region iad.
+func reduceRows(ctx context.Context, columns []string, in [][]record.Value, sql string) (_ []string, out [][]record.Value, err error) {
+	engine := reduce.New("")
+	sp := engine.Spool()
+	defer sp.Close()
+	part := reduce.Part{Label: "iad", Rows: sp.NewRows()}
+	for _, row := range in {
+		err = errors.Join(err, part.Rows.Add(row))
+	}
+	if err = errors.Join(err, part.Rows.Finish()); err != nil {
+		return nil, nil, err
+	}
+	result, err := engine.Run(ctx, reduce.Statement{SQL: sql, Tables: []reduce.Table{reduce.Answers(columns, []reduce.Part{part})}}, sp)
+	if err != nil {
+		return nil, nil, err
+	}
+	err = result.Rows.Each(func(row []record.Value) error {
+		out = append(out, slices.Clone(row))
+		return nil
+	})
+	return result.Columns, out, err
+}
+
 func TestAggregatesAcrossRows(t *testing.T) {
 	in := rows([]any{"web", 3}, []any{"db", 1}, []any{"web", 4})
-	columns, got, err := reduce.Rows(t.Context(), []string{"app", "n"}, in, "SELECT app, sum(n) AS n FROM rows GROUP BY app ORDER BY 2 DESC LIMIT 1")
+	columns, got, err := reduceRows(t.Context(), []string{"app", "n"}, in, "SELECT app, sum(n) AS n FROM rows GROUP BY app ORDER BY 2 DESC LIMIT 1")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +67,7 @@ func TestAggregatesAcrossRows(t *testing.T) {
 
 func TestValuesComeOutAsTheyWentIn(t *testing.T) {
 	in := rows([]any{nil}, []any{int64(math.MinInt64)}, []any{math.Copysign(0, -1)}, []any{"1"}, []any{"a\x00b\xff"}, []any{[]byte{}}, []any{[]byte{0, 1}})
-	_, got, err := reduce.Rows(t.Context(), []string{"v"}, in, "SELECT v FROM rows ORDER BY rowid")
+	_, got, err := reduceRows(t.Context(), []string{"v"}, in, "SELECT v FROM rows ORDER BY rowid")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,7 +79,7 @@ func TestValuesComeOutAsTheyWentIn(t *testing.T) {
 }
 
 func TestColumnsThatShareANameGetOthers(t *testing.T) {
-	columns, _, err := reduce.Rows(t.Context(), []string{"id", "ID", "", `a"b`}, nil, "SELECT * FROM rows")
+	columns, _, err := reduceRows(t.Context(), []string{"id", "ID", "", `a"b`}, nil, "SELECT * FROM rows")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +96,7 @@ func TestOnlyReadingIsAllowed(t *testing.T) {
 		"PRAGMA user_version", "SELECT load_extension('x')", "VACUUM INTO '" + file + "'", "BEGIN", "", "SELECT 1 WHERE ?", "nonsense", "SELECT 1; SELECT 2", "SELECT 1;; DELETE FROM rows", "SELECT 1; --\n x",
 		"SELECT 'a\x00b'", "-- nothing", "COMMIT", "EXPLAIN SELECT 1", "SELECT zeroblob(1000000000)", "WITH x AS (SELECT 1) DELETE FROM rows",
 	} {
-		if _, _, err := reduce.Rows(t.Context(), []string{"a"}, rows([]any{1}), sql); err == nil {
+		if _, _, err := reduceRows(t.Context(), []string{"a"}, rows([]any{1}), sql); err == nil {
 			t.Errorf("%q was allowed", sql)
 		} else if strings.HasPrefix(sql, "DELETE") && !strings.Contains(err.Error(), "only reads") {
 			t.Errorf("%q: %v, want what is allowed", sql, err)
@@ -81,13 +106,15 @@ func TestOnlyReadingIsAllowed(t *testing.T) {
 
 // Whatever a statement is, it answers with rows of its columns, or an error.
 func FuzzRows(f *testing.F) {
-	for _, sql := range []string{"SELECT * FROM rows", "SELECT a, count(*) FROM rows GROUP BY 1;", "VALUES (1, 'x'), (2, NULL) -- ;", "SELECT 1; SELECT 2", "DELETE FROM rows"} {
+	for _, sql := range []string{"SELECT * FROM rows", "SELECT a, count(*) FROM rows GROUP BY 1;", "VALUES (1, 'x'), (2, NULL) -- ;", "SELECT 1; SELECT 2", "DELETE FROM rows",
+		"SELECT a FROM rows WHERE b IN (CAST(1 AS INTEGER), 'x') LIMIT 1", "SELECT CAST('"} {
 		f.Add(sql)
 	}
 	f.Fuzz(func(t *testing.T, sql string) {
 		ctx, stop := context.WithTimeout(t.Context(), time.Second)
 		defer stop()
-		columns, out, err := reduce.Rows(ctx, []string{"a", "b"}, rows([]any{1, "x"}, []any{nil, []byte{}}), sql)
+		_, _ = reduce.New("").Scans(ctx, reduce.Statement{SQL: sql, Tables: []reduce.Table{reduce.Answers([]string{"a", "b"}, nil)}})
+		columns, out, err := reduceRows(ctx, []string{"a", "b"}, rows([]any{1, "x"}, []any{nil, []byte{}}), sql)
 		for _, r := range out {
 			if err != nil || len(r) != len(columns) {
 				t.Errorf("%q: a row of %d under %d columns, %v", sql, len(r), len(columns), err)
@@ -99,9 +126,56 @@ func FuzzRows(f *testing.F) {
 func TestEndlessStatementIsCut(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	begun := time.Now()
-	_, _, err := reduce.Rows(ctx, []string{"a"}, rows([]any{1}), "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n) SELECT count(*) FROM n")
-	if err == nil || time.Since(begun) > time.Minute {
-		t.Errorf("err %v after %v", err, time.Since(begun))
+	_, _, err := reduceRows(ctx, []string{"a"}, rows([]any{1}), "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n) SELECT count(*) FROM n")
+	if err == nil {
+		t.Error("it has a result")
+	}
+}
+
+func TestTheRegionIsAColumnUnlessTheAnswerHasItsOwn(t *testing.T) {
+	for column, sql := range map[string]string{"n": "SELECT region, * FROM rows", "Region": "SELECT fleet_region, region FROM rows"} {
+		_, got, err := reduceRows(t.Context(), []string{column}, rows([]any{1}), sql)
+		if diff := cmp.Diff(rows([]any{"iad", 1}), got); diff != "" {
+			t.Errorf("%s: %v\n%s", sql, err, diff)
+		}
+	}
+}
+
+// manyRows returns rows with the columns id, app and pad.
+func manyRows(n int) (in [][]record.Value) {
+	pad := strings.Repeat("x", 250)
+	for i := range n {
+		in = append(in, []record.Value{record.Of(i), record.Of(i % 50), record.Of(pad[i%30:])})
+	}
+	return in
+}
+
+// Without an index, each of the joins would take an hour.
+func TestLargeInputsAreSortedAndJoinedFromTheFile(t *testing.T) {
+	in := manyRows(200_000)
+	for sql, want := range map[string]int{
+		"SELECT count(*) FROM rows a JOIN rows b ON b.id = a.id * 7919 % 200000 WHERE length(b.pad) = 250 - b.id % 30": 200_000,
+		"SELECT count(*) FROM rows a WHERE NOT EXISTS (SELECT 1 FROM rows WHERE id = a.id + 50 AND region = a.region)": 50,
+		"SELECT max(n) FROM (SELECT row_number() OVER (PARTITION BY app ORDER BY pad) AS n FROM rows)":                 4000,
+	} {
+		_, got, err := reduceRows(t.Context(), []string{"id", "app", "pad"}, in, sql)
+		if diff := cmp.Diff(rows([]any{want}), got); diff != "" {
+			t.Errorf("%s: %v\n%s", sql, err, diff)
+		}
+	}
+}
+
+func TestRunawayStatementsAreRefusedWithAdvice(t *testing.T) {
+	in := manyRows(15_000)
+	for sql, want := range map[string]string{
+		"SELECT * FROM rows a JOIN rows b USING (app) ORDER BY a.id":                         "64 MiB of temporary space",
+		"SELECT length(json_group_array(a.pad)) FROM rows a JOIN rows b USING (app)":         "32 MiB of memory",
+		"SELECT randomblob(1e7), randomblob(1e7), randomblob(1e7) || soundex(zeroblob(9e6))": "32 MiB of memory",
+		"SELECT a.id FROM rows a, rows b":                                                    "1000000 rows",
+	} {
+		_, _, err := reduceRows(t.Context(), []string{"id", "app", "pad"}, in, sql)
+		if limit, ok := errors.AsType[*reduce.LimitError](err); !ok || !strings.Contains(limit.Cause, want) || limit.Advice == "" {
+			t.Errorf("%s: %v, want the limit of %s", sql, err, want)
+		}
 	}
 }
