@@ -12,6 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/serve/ownquery"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/internal/merged"
@@ -42,6 +43,9 @@ func (s *service) query(caller context.Context, req *routerv1.QueryRequest, send
 	}
 	u := &queryResult{querySender: querySender{deliver: send}, spool: s.statements.Spool(), reduces: req.GetReduce() != ""}
 	defer u.spool.Close()
+	if ownquery.Marked(caller) {
+		u.spool = spool.InMemory() // the router's own queries must work when users have filled the space
+	}
 	end := &routerv1.QueryEnd{}
 	if req.GetMerged() {
 		var in merged.Input
