@@ -16,7 +16,7 @@ import (
 )
 
 // prepareCopy prepares the words that follow COPY in a text.
-func (s *session) prepareCopy(ctx context.Context, text string, w words) (*statement, error) {
+func (s *session) prepareCopy(ctx context.Context, text string, w words, declared []pgvalue.Type) (*statement, error) {
 	query, isQuery := w.group()
 	if !isQuery {
 		var err error
@@ -39,7 +39,7 @@ func (s *session) prepareCopy(ctx context.Context, text string, w words) (*state
 	if err != nil {
 		return nil, err
 	}
-	st, err := s.prepareQuery(ctx, "COPY", text, query)
+	st, err := s.prepareQuery(ctx, "COPY", text, query, declared...)
 	if err == nil {
 		st.copies = format
 	}

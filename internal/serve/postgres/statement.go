@@ -89,7 +89,7 @@ func (s *session) prepare(ctx context.Context, text string, tokens []dialect.Tok
 	case "DECLARE":
 		return s.prepareDeclare(ctx, text, tokens[1:], declared)
 	case "COPY":
-		return s.prepareCopy(ctx, text, tokens[1:])
+		return s.prepareCopy(ctx, text, tokens[1:], declared)
 	case "SHOW":
 		st.kind = show
 		return st, nil
