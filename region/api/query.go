@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -173,6 +172,9 @@ func (a *queryAnswer) finish(finish *regionv1.QueryEnd) error {
 	return a.flush()
 }
 
+// askForLess is the advice for a query that has exceeded a limit.
+const askForLess = "add a WHERE, or check that each JOIN has a condition that matches few rows"
+
 // queryError returns InvalidArgument for errors of the statement that have no other
 // code.
 func queryError(caller context.Context, err error, limit time.Duration) error {
@@ -182,7 +184,9 @@ func queryError(caller context.Context, err error, limit time.Duration) error {
 	case err == nil || caller.Err() != nil:
 		return grpcError(err)
 	case errors.Is(err, context.DeadlineExceeded):
-		return status.Error(codes.ResourceExhausted, fmt.Sprintf("query cancelled: over the limit of %v, which includes the time to read the result", limit))
+		return status.Errorf(codes.ResourceExhausted, "query cancelled: over the limit of %v, which includes the time to read the result: %s", limit, askForLess)
+	case errors.As(err, new(*sqlite.LimitError)):
+		return status.Errorf(codes.ResourceExhausted, "%v: %s", err, askForLess)
 	case grpcCode(err) == codes.Internal:
 		return grpcError(&invalidError{err})
 	}
