@@ -49,6 +49,8 @@ func Benches() []bench.Bench {
 			About: "A million (app, region) pairs of one machine each, at a router whose client watches them all."},
 		{Name: "unrouted", Run: manyUnrouted, Large: true,
 			About: "Cost for an edge with routes of 100,000 unrouted machines in another region, with 200 changes a second."},
+		{Name: "merged", Run: mergedQueries, Large: true,
+			About: "Merged queries over 240,000 machines in three regions; then changes beside eight runaway queries."},
 		{Name: "crowd", Run: thousandProxies, Large: true,
 			About: "1,000 proxies at one router get 100 changes a second, each for 100 of them; then it restarts."},
 	}
