@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/serve/postgres/pgvalue"
@@ -29,6 +28,7 @@ type Result struct {
 	kinds    []pgvalue.Kinds  // of each column
 	warnings []*sqlstate.Error
 	regional bool // the first column is the region, which the rows do not store
+	regions  int  // in the coverage of a router's answer
 
 	// A row is its length in four bytes, then its values.
 	rows    int64
@@ -54,6 +54,9 @@ func (r *Result) SetColumns(names []string) {
 		r.columns[i].Name = name
 	}
 }
+
+// SetRegions records how many regions the answer is about, including those without rows.
+func (r *Result) SetRegions(n int) { r.regions = n }
 
 // Warn adds a warning for the client.
 func (r *Result) Warn(w *sqlstate.Error) { r.warnings = append(r.warnings, w) }
@@ -118,11 +121,7 @@ func (r *Result) names() []string {
 
 // addRegionColumn puts a column with the region of each row in front.
 func (r *Result) addRegionColumn() {
-	name := "region"
-	if slices.ContainsFunc(r.columns, func(c pgvalue.Column) bool { return strings.EqualFold(c.Name, name) }) {
-		name = "fleet_region"
-	}
-	r.columns = slices.Insert(r.columns, 0, pgvalue.Column{Name: name, Type: pgvalue.Text})
+	r.columns = slices.Insert(r.columns, 0, regionColumn(r.columns))
 	r.kinds, r.regional = slices.Insert(r.kinds, 0, 0), true
 }
 

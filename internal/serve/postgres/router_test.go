@@ -1,6 +1,7 @@
 package postgres_test
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -12,9 +13,11 @@ import (
 )
 
 // regions is a router for the regions nrt and ams, which have the same rows. No app runs there.
+// It answers a merged query from one of them.
 type regions struct{ db *sqlite.DB }
 
 func (r regions) Read(ctx context.Context, q postgres.Query, out *postgres.Result) error {
+	out.SetRegions(cmp.Or(len(q.Scope.Regions), 2))
 	for _, name := range []string{"nrt", "ams"} {
 		if q.Scope.App != "" || len(q.Scope.Regions) > 0 && !slices.Contains(q.Scope.Regions, name) {
 			continue
@@ -26,7 +29,7 @@ func (r regions) Read(ctx context.Context, q postgres.Query, out *postgres.Resul
 			}
 			return out.Add(name, row)
 		})
-		if err != nil || q.Scope.Any {
+		if err != nil || q.Scope.Any || q.Scope.Merged {
 			return err
 		}
 	}

@@ -99,7 +99,10 @@ func (s *session) read(ctx context.Context, st *statement, args []record.Value, 
 		return err
 	}
 	expect(st.sqlite, out, args == nil)
-	if !regional {
+	if args != nil {
+		s.explainScope(st, out)
+	}
+	if !regional || q.Scope.Merged {
 		return nil
 	}
 	out.addRegionColumn()
@@ -110,9 +113,11 @@ func (s *session) read(ctx context.Context, st *statement, args []record.Value, 
 }
 
 func (s *session) query(st *statement, args []record.Value) Query {
+	scope := s.settings.scope()
+	scope.Merged = s.settings.merged && !st.readsSchema()
 	return Query{
 		SQL: st.sqlite.SQL, Args: args[:min(len(args), len(st.sqlite.Params))],
-		Caller: s.caller, Timeout: s.settings.timeout(), Scope: s.settings.scope(),
+		Caller: s.caller, Timeout: s.settings.timeout(), Scope: scope,
 	}
 }
 
@@ -126,7 +131,7 @@ func columnsOf(st *statement, q Query) Query {
 	if !st.readsSchema() {
 		q.SQL = "SELECT * FROM (" + q.SQL + ") LIMIT 0"
 	}
-	q.Args, q.Scope = slices.Repeat([]record.Value{record.Int(0)}, count), Scope{Regions: q.Scope.Regions, Any: true}
+	q.Args, q.Scope = slices.Repeat([]record.Value{record.Int(0)}, count), Scope{Regions: q.Scope.Regions, Any: true, Merged: q.Scope.Merged}
 	return q
 }
 
@@ -169,6 +174,7 @@ func (s *session) readCatalog(ctx context.Context, st *statement, args []record.
 	result, err := pgcatalog.Query(ctx, pgcatalog.Session{
 		User: s.user, Database: s.database, Process: int32(s.key.ProcessID), Release: s.server.cfg.Release, Settings: s.settings.all(),
 		Cursors: s.cursors(),
+		Databases: s.databases(), Merged: s.settings.merged,
 		Read: func(ctx context.Context, sql string) (rows [][]record.Value, err error) {
 			rows, out.warnings, err = s.readAll(ctx, sql, scope)
 			return rows, err

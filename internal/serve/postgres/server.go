@@ -13,13 +13,16 @@
 //
 // # Login
 //
-// User and database names are ignored. A port without TLS listens only on loopback. A client with a
+// User names are ignored. A port without TLS listens only on loopback. A client with a
 // certificate of the fleet has the rights of its role, so only an operator writes. Its sessions end
 // when the certificate expires or is revoked. Other clients prove that they know the password with
 // SCRAM-SHA-256, which they may bind to the server's certificate. Failed logins are logged.
 // The password allows everything that its port allows, and is read once, when the process starts.
 //
 // # On a router
+//
+// In the database merged, a SELECT runs once over the rows of all regions, and its result gets no added
+// column. PRAGMA and EXPLAIN still run in each region. Any other database name means the following.
 //
 // Each region runs the whole SELECT, with its GROUP BY, ORDER BY and LIMIT. The router adds the column
 // region in front of each row, or fleet_region if the result has that name already, and sends the regions

@@ -12,6 +12,7 @@ import (
 // settings are the values of one session. Each map has only what differs from the default.
 type settings struct {
 	router, readOnly bool
+	merged           bool              // the session uses a router's database merged
 	startup          map[string]string // what RESET returns to
 	committed        map[string]string // what a rollback returns to
 	current          map[string]string
@@ -20,9 +21,9 @@ type settings struct {
 }
 
 // newSettings applies the parameters of a startup message.
-func newSettings(router, readOnly bool, parameters map[string]string) (*settings, error) {
+func newSettings(router, readOnly bool, database string, parameters map[string]string) (*settings, error) {
 	s := &settings{
-		router: router, readOnly: readOnly,
+		router: router, readOnly: readOnly, merged: router && database == mergedDatabase,
 		current: map[string]string{}, local: map[string]string{}, reported: map[string]string{},
 	}
 	wanted := maps.Clone(parameters)
@@ -100,6 +101,9 @@ func (s *settings) checkName(name string) error {
 
 func (s *settings) set(name, value string, local bool) (err error) {
 	if err := s.checkName(name); err != nil {
+		return err
+	}
+	if err := s.checkMerged(name, value, local); err != nil {
 		return err
 	}
 	if len(value) > maxSetting {

@@ -49,7 +49,7 @@ func (s *session) start() error {
 		return err
 	}
 	s.in.SetMaxBodyLen(maxMessage)
-	s.settings, err = newSettings(s.server.cfg.Router, s.readOnly != "", hello.Parameters)
+	s.settings, err = newSettings(s.server.cfg.Router, s.readOnly != "", s.database, hello.Parameters)
 	return err
 }
 

@@ -168,6 +168,9 @@ func (s *session) schema(ctx context.Context) (dialect.Schema, error) {
 		}
 		schema[row[0].Data] = append(schema[row[0].Data], pgvalue.Column{Name: row[1].Data, Type: pgvalue.OfColumn(row[2].Data)})
 	}
+	if s.settings.merged {
+		addRegionColumns(schema)
+	}
 	s.tables = tables{schema, regions, time.Now()}
 	return schema, nil
 }

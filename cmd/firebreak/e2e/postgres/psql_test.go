@@ -120,5 +120,5 @@ func (w *world) psqlWhileDead(t *testing.T) {
 	router := plain(w.router.Postgres)
 	session{"error", router, cats + "SELECT 'on';", `^ERROR:  58000: [^\n]*syd[^|]*\non\n$`}.check(t)
 	session{"warning", router, "SET firebreak.partial = on;" + cats, `^SET\nWARNING:  01000: [^\n]*syd.*\nams\|cat\niad\|cat\n$`}.check(t)
-	session{"other regions", router, "SET firebreak.regions = 'iad,ams';" + cats, `^SET\nams\|cat\niad\|cat\n$`}.check(t)
+	session{"other regions", router, "SET firebreak.regions = 'iad,ams';" + cats, `^SET\nNOTICE:  00000: [^\n]*'iad,ams'\nHINT: [^\n]*\nams\|cat\niad\|cat\n$`}.check(t)
 }

@@ -67,9 +67,10 @@ CREATE VIEW pg_tablespace AS
 SELECT 1663 oid, 'pg_default' spcname, 10 spcowner, NULL::text[] spcacl, NULL::text[] spcoptions;
 
 CREATE VIEW pg_database AS
-SELECT 5 oid, current_database() datname, 10 datdba, 6 encoding, 'c' datlocprovider, false datistemplate,
+SELECT oid, name datname, 10 datdba, 6 encoding, 'c' datlocprovider, false datistemplate,
 	true datallowconn, -1 datconnlimit, 1663 dattablespace, 'C' datcollate, 'C' datctype, NULL daticulocale,
-	NULL::text[] datacl;
+	NULL::text[] datacl
+FROM base.database;
 
 CREATE VIEW pg_roles AS
 SELECT current_user rolname, false rolsuper, true rolinherit, false rolcreaterole, false rolcreatedb, true rolcanlogin,

@@ -82,6 +82,9 @@ func readModel(ctx context.Context, s Session) (*model, error) {
 	m := &model{byOID: map[int64]*relation{}}
 	for _, name := range slices.Sorted(maps.Keys(tables)) {
 		t := tables[name]
+		if s.Merged {
+			t.columns = append(t.columns, regionColumn(t.columns))
+		}
 		if strings.HasPrefix(t.sql, "CREATE VIEW") {
 			m.add(&relation{name: name, kind: "v", columns: t.columns, condition: viewSelect(t.sql)})
 			continue
@@ -94,6 +97,21 @@ func readModel(ctx context.Context, s Session) (*model, error) {
 		}
 	}
 	return m, nil
+}
+
+// regionColumn returns the column that a merged table has besides its own. It ends the primary key,
+// because two regions may use the same key, and an ORM would take their rows for one.
+func regionColumn(own []column) column {
+	region := column{Name: "region", Declared: "TEXT", NotNull: 1}
+	for _, c := range own {
+		if strings.EqualFold(c.Name, "region") {
+			region.Name = "fleet_region"
+		}
+		if c.Key > 0 {
+			region.Key = max(region.Key, c.Key+1)
+		}
+	}
+	return region
 }
 
 const firstUserOID = 16384

@@ -38,6 +38,8 @@ type Session struct {
 	Release        string            // version of Firebreak
 	Settings       map[string]string // as SHOW has them, by their names in lower case
 	Cursors        map[string]bool   // by name; true if declared WITH HOLD
+	Databases      []string          // listed besides Database, which may be among them
+	Merged         bool              // each table has the rows of all regions, and a column for the region
 
 	// Read runs a SELECT in SQLite's dialect: at the node, or in each region of the session. The
 	// rows of regions follow each other, without a column for the region.

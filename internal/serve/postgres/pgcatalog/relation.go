@@ -54,6 +54,7 @@ var bases = map[string]string{
 	"type":     "oid:int name:text shown:text size:int category:text array_oid:int element:int",
 	"setting":  "name:text value:text",
 	"portal":   "name:text held:bool",
+	"database": "oid:int name:text",
 	"keyword":  "word:text",
 }
 
@@ -95,6 +96,12 @@ func (c *catalog) baseTables() ([]reduce.MemoryTable, error) {
 	}
 	for _, word := range keywords {
 		rows.add("keyword", word)
+	}
+	for i, name := range c.session.Databases {
+		rows.add("database", 6+i, name)
+	}
+	if !slices.Contains(c.session.Databases, c.session.Database) {
+		rows.add("database", 5, c.session.Database)
 	}
 	var tables []reduce.MemoryTable
 	for name := range c.needed {

@@ -9,6 +9,7 @@ type Code string
 
 // The codes in use.
 const (
+	Notice              Code = "00000"
 	Warning             Code = "01000"
 	ProtocolViolation   Code = "08P01"
 	NotSupported        Code = "0A000"
