@@ -11,6 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/ops/query"
+	"github.com/firebreak-dev/firebreak/internal/serve/sqlshape"
 	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
 )
 
@@ -23,11 +24,17 @@ func queryCommand(e *env) *cobra.Command {
 queries one region, and --app the regions that run an app. With --node or
 --socket, only that region node answers.
 
+With --merged, the fleet answers like one database: each table has the rows of
+all regions, and the statement may name their column 'region'. Without it, each
+region runs the statement on its own rows, and --reduce can combine the results.
+That moves fewer rows, so it also suits tables that are too large to merge.
+
 Rows that arrive are always printed. Exits with 4 if rows may be missing,
 because some region did not give a complete, current answer. With --policy any
 or quorum, it exits with 4 only if too few regions gave such an answer.`,
 		Annotations: jsonhelp.Section(queryJSON, coverageJSON, queryLinesJSON),
-		Example: `  firebreak query "SELECT app, count(*) AS n FROM fleet_current GROUP BY app" \
+		Example: `  firebreak query --merged "SELECT app, count(*) FROM fleet_current GROUP BY app"
+  firebreak query "SELECT app, count(*) AS n FROM fleet_current GROUP BY app" \
     --reduce "SELECT app, sum(n) AS machines FROM rows GROUP BY app ORDER BY machines DESC"
   firebreak query "SELECT worker, state FROM fleet_machines WHERE id = ?" --arg m-7 --region iad`,
 		Args:              cobra.ExactArgs(1),
@@ -41,8 +48,8 @@ or quorum, it exits with 4 only if too few regions gave such an answer.`,
 			if err := printQuery(&e.printer, answer); err != nil {
 				return err
 			}
-			if cfg.Reduce == "" && len(answer.Coverage) > 1 && query.Aggregates(cfg.SQL) && e.forPeople() {
-				e.note(`each region aggregated its own rows: to combine the results, add --reduce 'SELECT … FROM rows'`)
+			if !cfg.Merged && cfg.Reduce == "" && len(answer.Coverage) > 1 && sqlshape.CombinesRows(cfg.SQL) && e.forPeople() {
+				e.note("%s: for one answer over all regions, add --merged", sqlshape.Caveat)
 			}
 			return nil
 		},
@@ -53,8 +60,10 @@ or quorum, it exits with 4 only if too few regions gave such an answer.`,
 	f.StringArrayVar(&cfg.Args, "arg", nil, `value for a "?" placeholder, repeated in order: a number, null, {"blob":"hex"}, "quoted text" or text`)
 	f.StringVar(&cfg.Policy, "policy", "all", "which regions must answer: all, any or quorum")
 	f.Uint32Var(&cfg.Quorum, "quorum", 0, "number of regions that must answer with --policy quorum")
-	f.Uint64Var(&cfg.MaxRows, "max-rows", 0, "maximum number of rows per region; 0 means the region's own limit")
+	f.Uint64Var(&cfg.MaxRows, "max-rows", 0, "maximum number of rows per region, or of a merged result; 0 means the server's own limit")
 	f.StringVar(&cfg.Reduce, "reduce", "", `SELECT that combines the results of all regions, which it reads from the table "rows"`)
+	f.BoolVar(&cfg.Merged, "merged", false, "run the statement once, over the rows of all regions")
+	c.MarkFlagsMutuallyExclusive("merged", "reduce")
 	c.MarkFlagsMutuallyExclusive("region", "app")
 	cmdflag.Offer(c, "policy", "all", "any", "quorum")
 	return c
@@ -67,6 +76,9 @@ func printQuery(p *printer, a query.Answer) error {
 		return err
 	}
 	p.warnUncovered(a.Coverage)
+	for _, notice := range a.Notices {
+		p.note("%s", notice)
+	}
 	return cmp.Or(a.Err(), client.AnswerError(true, a.Enough()))
 }
 
@@ -74,11 +86,7 @@ func printQuery(p *printer, a query.Answer) error {
 // the first column.
 func queryTable(a query.Answer) (heading []string, rows [][]string) {
 	rows = rowTexts(a.Rows)
-	withRegion := false
-	for i := range rows {
-		withRegion = withRegion || a.Region(i) != ""
-	}
-	if !withRegion {
+	if len(a.Regions) == 0 {
 		return a.Columns, rows
 	}
 	for i := range rows {
@@ -115,6 +123,8 @@ func rowTexts(rows []sqlvalue.Row) [][]string {
 
 const queryJSON = `
 columns, rows |
+regions | the region of each row, in the order of 'rows'; absent with --merged or --reduce, and from a node
+notices | with --merged: tables or columns that differ between regions
 satisfied | with --policy any or quorum: true if enough regions are included in the answer
 `
 
@@ -122,5 +132,5 @@ const queryLinesJSON = `
 With ndjson, the lines are:
 columns | the first line: the column names
 region, row | one line for each row
-end | the last line, with the keys 'coverage', 'complete' and 'satisfied'
+end | the last line, with the keys 'coverage', 'complete', 'satisfied' and 'notices'
 `

@@ -22,11 +22,12 @@ import (
 type Answer struct {
 	Columns []string       `json:"columns"`
 	Rows    []sqlvalue.Row `json:"rows"`
+	Regions []string       `json:"regions,omitempty"` // one for each row, if a router answered for each region
 	End
 
-	regions []string // one for each row
-	ended   bool     // End has arrived
-	cut     error    // the error that ended the stream
+	merged bool  // the router ran the statement once, over all rows
+	ended  bool  // End has arrived
+	cut    error // the error that ended the stream
 }
 
 // End says which regions an answer covers.
@@ -34,11 +35,17 @@ type End struct {
 	Coverage  coverage.Entries `json:"coverage"`
 	Complete  bool             `json:"complete"`
 	Satisfied *bool            `json:"satisfied,omitempty"` // with the policy any or quorum
+	Notices   []string         `json:"notices,omitempty"`   // for people: how the regions' tables differ
 }
 
 // Region returns the region of the row at an index. It is empty for the rows of a single node, and
-// for reduced rows.
-func (a Answer) Region(row int) string { return a.regions[row] }
+// for merged or reduced rows.
+func (a Answer) Region(row int) string {
+	if row >= len(a.Regions) {
+		return ""
+	}
+	return a.Regions[row]
+}
 
 // Enough reports whether the answer is complete, or satisfies its policy.
 func (a Answer) Enough() bool { return a.Complete || a.Satisfied != nil && *a.Satisfied }
@@ -59,7 +66,7 @@ func (a Answer) unusable() error {
 	switch {
 	case a.cut != nil && len(a.Columns) == 0 && len(a.Rows) == 0:
 		return a.cut
-	case a.ended && len(a.Coverage) == 0:
+	case a.ended && len(a.Coverage) == 0 && !a.merged: // a merged statement may need no region
 		return client.ErrNoRegions
 	}
 	return nil
@@ -70,8 +77,10 @@ func FromRouter(ctx context.Context, conn *client.Conn, req *routerpb.QueryReque
 	stream, err := conn.Router().Query(ctx, req)
 	return receive(stream, err, func(a *Answer, m *routerpb.QueryResponse) {
 		a.add(m.GetColumns(), m.GetRegion(), m.GetRows())
+		a.merged = a.merged || m.GetMerged()
 		if end := m.GetEnd(); end != nil {
-			a.End, a.ended = End{coverage.EntriesOf(end.GetCoverage()), end.GetComplete(), new(end.GetSatisfied())}, true
+			a.End = End{coverage.EntriesOf(end.GetCoverage()), end.GetComplete(), new(end.GetSatisfied()), end.GetNotices()}
+			a.ended = true
 		}
 	})
 }
@@ -109,6 +118,9 @@ func (a *Answer) add(columns []string, region string, rows []*clusterpb.Row) {
 		a.Columns = append(a.Columns, columns...)
 	}
 	for _, row := range rows {
-		a.Rows, a.regions = append(a.Rows, sqlvalue.FromRow(row)), append(a.regions, region)
+		a.Rows = append(a.Rows, sqlvalue.FromRow(row))
+		if region != "" {
+			a.Regions = append(a.Regions, region)
+		}
 	}
 }

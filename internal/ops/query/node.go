@@ -89,6 +89,9 @@ func (n Node) Read(ctx context.Context, sql string, args ...record.Value) (Answe
 	return a, nil
 }
 
+// ReadSchema runs a SELECT on sqlite_schema.
+func (n Node) ReadSchema(ctx context.Context, sql string) (Answer, error) { return n.Read(ctx, sql) }
+
 // Write runs statements as one transaction. Its error has the node's gRPC status; pass it to
 // [client.PlainError] before a user sees it.
 func (n Node) Write(ctx context.Context, statements ...Statement) (Executed, error) {

@@ -3,6 +3,7 @@
 package query
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +13,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
@@ -24,14 +24,15 @@ import (
 type Config struct {
 	SQL     string
 	Args    []string // as sqlvalue.ParseArguments reads them
-	MaxRows uint64   // for each region; zero means the region's own limit
+	MaxRows uint64   // for each region, or of a merged result; zero means the server's own limit
 
 	// Only routers accept other values than Policy "all".
 	Region string // ask only this region
 	App    string // ask the regions where this app may run
 	Policy string // all, any or quorum; required
 	Quorum uint32 // regions that must answer under the policy quorum
-	Reduce string // SELECT over the rows of all regions
+	Reduce string // SELECT over the results of all regions
+	Merged bool   // run the statement once, over the rows of all regions
 }
 
 // Run runs a SELECT through a router, or on the client's node if it has no router. It returns an
@@ -44,6 +45,11 @@ func Run(ctx context.Context, c *client.Client, cfg Config) (Answer, error) {
 	if !c.HasRouter() && c.HasNode() {
 		return runOnNode(ctx, c, cfg, args)
 	}
+	return runOnRouter(ctx, c, cfg, args)
+}
+
+// runOnRouter asks the client's routers until one has a usable answer.
+func runOnRouter(ctx context.Context, c *client.Client, cfg Config, args sqlvalue.Row) (Answer, error) {
 	req, err := cfg.request(args, c.Timeout())
 	if err != nil {
 		return Answer{}, exit.With(exit.Usage, err)
@@ -54,6 +60,9 @@ func Run(ctx context.Context, c *client.Client, cfg Config) (Answer, error) {
 			return err
 		}
 		a, _ = FromRouter(ctx, conn, req)
+		if cfg.Merged {
+			return cmp.Or(checkMerged(ctx, conn, a), a.unusable())
+		}
 		return a.unusable()
 	})
 	if cfg.Policy == "all" {
@@ -64,9 +73,9 @@ func Run(ctx context.Context, c *client.Client, cfg Config) (Answer, error) {
 
 // runOnNode asks one region node. The answer covers only its region.
 func runOnNode(ctx context.Context, c *client.Client, cfg Config, args sqlvalue.Row) (a Answer, err error) {
-	if cfg.Region != "" || cfg.App != "" || cfg.Reduce != "" || cfg.Policy != "all" || cfg.Quorum > 0 {
+	if cfg.Merged || cfg.Region != "" || cfg.App != "" || cfg.Reduce != "" || cfg.Policy != "all" || cfg.Quorum > 0 {
 		return a, exit.With(exit.Usage, errors.New(
-			"--region, --app, --reduce, --policy and --quorum need a router; a node answers only for its own region"))
+			"--merged, --region, --app, --reduce, --policy and --quorum need a router; a node answers only for its own region"))
 	}
 	req := &regionpb.QueryRequest{
 		Sql: cfg.SQL, Args: sqlvalue.ToRow(args).GetValues(), MaxRows: cfg.MaxRows, TimeoutMs: c.Timeout().Milliseconds(),
@@ -96,7 +105,7 @@ func (c Config) check() error {
 func (c Config) request(args sqlvalue.Row, timeout time.Duration) (*routerpb.QueryRequest, error) {
 	req := &routerpb.QueryRequest{
 		Sql: c.SQL, Args: sqlvalue.ToRow(args).GetValues(),
-		Quorum: c.Quorum, TimeoutMs: timeout.Milliseconds(), MaxRows: c.MaxRows, Reduce: c.Reduce,
+		Quorum: c.Quorum, TimeoutMs: timeout.Milliseconds(), MaxRows: c.MaxRows, Reduce: c.Reduce, Merged: c.Merged,
 	}
 	switch c.Policy {
 	case "all":
@@ -137,15 +146,4 @@ func checkRegion(ctx context.Context, conn *client.Conn, region string) error {
 		return nil
 	}
 	return exit.With(exit.Usage, fmt.Errorf("unknown region %q: the regions are %s", region, strings.Join(names, ", ")))
-}
-
-// Aggregates reports whether a SELECT counts or groups rows.
-func Aggregates(sql string) bool {
-	for _, t := range sqltext.Lex(sql) {
-		switch strings.ToLower(t.Text) {
-		case "count", "sum", "avg", "total", "group":
-			return true
-		}
-	}
-	return false
 }

@@ -66,10 +66,11 @@ func (s *shell) tables(ctx context.Context, args []string) error {
 	if len(args) > 0 {
 		sql = strings.Replace(sql, " ORDER", " AND name LIKE "+quote(args[0])+" ORDER", 1)
 	}
-	r, err := s.DB.Read(ctx, sql)
+	r, err := s.DB.ReadSchema(ctx, sql)
 	if err != nil {
 		return err
 	}
+	s.printNotices(r)
 	for _, row := range r.Rows {
 		fmt.Fprintln(s.Out, printable.Text(sqlvalue.Text(row[0])))
 	}
@@ -85,10 +86,11 @@ func (s *shell) schema(ctx context.Context, args []string) error {
 		}
 		sql += " AND tbl_name = " + quote(name.Ident()) + " COLLATE NOCASE"
 	}
-	r, err := s.DB.Read(ctx, sql+" ORDER BY tbl_name, type DESC, name")
+	r, err := s.DB.ReadSchema(ctx, sql+" ORDER BY tbl_name, type DESC, name")
 	if err != nil {
 		return err
 	}
+	s.printNotices(r)
 	if len(args) > 0 && len(r.Rows) == 0 {
 		return fmt.Errorf("there is no table %s: see .tables", args[0])
 	}

@@ -15,6 +15,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	"github.com/firebreak-dev/firebreak/internal/ops/query"
 )
 
@@ -31,9 +33,10 @@ type Lines interface {
 // ErrDropped says that the user has cancelled the current input.
 var ErrDropped = errors.New("dropped")
 
-// Database runs statements. [query.Node] implements it.
+// Database runs statements. [query.Node] and [query.Merged] implement it.
 type Database interface {
 	Read(ctx context.Context, sql string, args ...record.Value) (query.Answer, error)
+	ReadSchema(ctx context.Context, sql string) (query.Answer, error)
 	Write(ctx context.Context, statements ...query.Statement) (query.Executed, error)
 }
 
@@ -54,7 +57,7 @@ const maxText = sqltext.MaxStatement
 type shell struct {
 	Config
 	timer  bool
-	failed int
+	failed FailedError
 	text   strings.Builder // unfinished statements
 }
 
@@ -63,7 +66,10 @@ var errQuit = errors.New("quit")
 
 // FailedError says how many statements of a script failed. The shell has
 // printed each error.
-type FailedError struct{ Count int }
+type FailedError struct {
+	Count   int
+	Partial int // how many of them failed because a region was missing
+}
 
 func (e *FailedError) Error() string { return fmt.Sprintf("%d statements failed", e.Count) }
 
@@ -80,8 +86,8 @@ func Run(ctx context.Context, cfg Config) error {
 	case err != nil:
 		return err
 	}
-	if s.Script && s.failed > 0 {
-		return &FailedError{s.failed}
+	if s.Script && s.failed.Count > 0 {
+		return &s.failed
 	}
 	return nil
 }
@@ -174,6 +180,7 @@ func (s *shell) statement(ctx context.Context, sql string) error {
 func (s *shell) execute(ctx context.Context, sql string) (Result, error) {
 	if query.IsRead(sql) {
 		a, err := s.DB.Read(ctx, sql)
+		s.printNotices(a)
 		return Result{Columns: a.Columns, Rows: a.Rows}, err
 	}
 	e, err := s.DB.Write(ctx, query.Statement{SQL: sql})
@@ -184,13 +191,22 @@ func (s *shell) execute(ctx context.Context, sql string) (Result, error) {
 	return Result{r.Columns, r.Rows, &Write{r.Affected, e.Points, e.Standing, e.Summary()}}, nil
 }
 
+func (s *shell) printNotices(a query.Answer) {
+	for _, notice := range a.Notices {
+		fmt.Fprintln(s.Err, printable.Line(notice))
+	}
+}
+
 // handleError prints and counts an error. It returns errQuit if the error ends
 // the script.
 func (s *shell) handleError(err error) error {
 	if err == nil || errors.Is(err, errQuit) {
 		return err
 	}
-	s.failed++
+	s.failed.Count++
+	if exit.Code(err) == exit.Partial {
+		s.failed.Partial++
+	}
 	fmt.Fprintln(s.Err, "error:", err)
 	if s.Script && !s.KeepGoing {
 		return errQuit

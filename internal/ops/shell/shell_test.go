@@ -22,6 +22,10 @@ func (d *database) Read(_ context.Context, sql string, _ ...record.Value) (query
 	return query.Answer{}, d.judge(sql)
 }
 
+func (d *database) ReadSchema(ctx context.Context, sql string) (query.Answer, error) {
+	return d.Read(ctx, sql)
+}
+
 func (d *database) Write(_ context.Context, statements ...query.Statement) (query.Executed, error) {
 	sql := statements[0].SQL
 	d.asked = append(d.asked, "write "+sql)

@@ -20,7 +20,7 @@ func RunInTerminal(ctx context.Context, cfg Config, greeting, history string) er
 	edit.SetCtrlCAborts(true)
 	edit.SetMultiLineMode(true)
 	words := commandNames()
-	if r, err := cfg.DB.Read(ctx, tablesSQL); err == nil {
+	if r, err := cfg.DB.ReadSchema(ctx, tablesSQL); err == nil {
 		for _, row := range r.Rows {
 			words = append(words, row[0].Data)
 		}

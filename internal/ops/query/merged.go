@@ -1,0 +1,83 @@
+package query
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+)
+
+// Merged reads the whole fleet like one database, through the client's routers.
+type Merged struct{ Client *client.Client }
+
+// Read runs a SELECT over the rows of all regions. It returns an error unless the answer is complete.
+func (m Merged) Read(ctx context.Context, sql string, args ...record.Value) (Answer, error) {
+	a, err := m.read(ctx, Config{SQL: sql, Policy: "all", Merged: true}, args)
+	if err == nil && !a.Complete {
+		return Answer{}, exit.With(exit.Partial, fmt.Errorf("%s; 'firebreak query --merged' prints partial answers", a.gaps()))
+	}
+	return a, err
+}
+
+// ReadSchema runs a SELECT on sqlite_schema in each region, and returns the distinct rows. A notice
+// names the regions that did not answer.
+func (m Merged) ReadSchema(ctx context.Context, sql string) (Answer, error) {
+	a, err := m.read(ctx, Config{SQL: sql, Policy: "all", Reduce: "SELECT DISTINCT * FROM rows"}, nil)
+	if err == nil && !a.Complete {
+		a.Notices = append(a.Notices, a.gaps())
+	}
+	return a, err
+}
+
+// Write refuses all statements, because routers only read.
+func (Merged) Write(context.Context, ...Statement) (Executed, error) {
+	return Executed{}, errors.New("--merged allows only SELECT: to write, leave it out and choose a node with --node")
+}
+
+func (m Merged) read(ctx context.Context, cfg Config, args []record.Value) (Answer, error) {
+	if err := cfg.check(); err != nil {
+		return Answer{}, err
+	}
+	a, err := runOnRouter(ctx, m.Client, cfg, args)
+	if err != nil {
+		return Answer{}, err
+	}
+	return a, a.Err()
+}
+
+// gaps says why an answer is not complete.
+func (e End) gaps() string {
+	var missing []string
+	for _, region := range slices.Sorted(maps.Keys(e.Coverage)) {
+		if entry := e.Coverage[region]; !entry.Covered() {
+			missing = append(missing, fmt.Sprintf("%s (%s)", region, entry.State))
+		}
+	}
+	if missing == nil {
+		return "the answer may be partial: no global node has confirmed the list of regions"
+	}
+	return "the answer is partial: it does not cover " + strings.Join(missing, ", ")
+}
+
+// checkMerged returns an error if a router has ignored the request to merge, as those of release
+// 0.4 do. The error's exit code makes the client try its next router.
+func checkMerged(ctx context.Context, conn *client.Conn, a Answer) error {
+	if status.Code(a.cut) == codes.InvalidArgument { // such a router also refuses the column region
+		a, _ = FromRouter(ctx, conn, &routerpb.QueryRequest{Sql: "SELECT 1", Merged: true, Policy: routerpb.Policy_POLICY_ANY})
+	}
+	if a.merged || !a.ended && len(a.Columns) == 0 {
+		return nil
+	}
+	return exit.With(exit.Unanswered, fmt.Errorf(
+		"%v is too old for --merged: upgrade it, or run 'firebreak query' without --merged for each region's own answer", conn.At))
+}
