@@ -122,6 +122,7 @@ func (a *postgresAnswer) add(m *routerv1.QueryResponse) error {
 		a.answered = true
 	}
 	a.end, a.first = m.GetEnd(), cmp.Or(a.first, m.GetRegion())
+	a.out.SetRegions(len(a.end.GetCoverage()))
 	if a.oneRegion && m.GetRegion() != a.first {
 		return nil
 	}

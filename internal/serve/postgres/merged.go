@@ -7,6 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/schema"
+	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 	"github.com/firebreak-dev/firebreak/internal/serve/postgres/dialect"
 	"github.com/firebreak-dev/firebreak/internal/serve/postgres/pgvalue"
 	"github.com/firebreak-dev/firebreak/internal/serve/postgres/sqlstate"
@@ -40,10 +42,35 @@ func regionColumn(columns []pgvalue.Column) pgvalue.Column {
 }
 
 // addRegionColumns gives each table the hidden column that it has in mergedDatabase.
-func addRegionColumns(schema dialect.Schema) {
-	for name, columns := range schema {
-		schema[name] = append(columns, regionColumn(columns))
+func addRegionColumns(tables dialect.Schema) {
+	for name, columns := range tables {
+		tables[name] = append(columns, regionColumn(columns))
 	}
+}
+
+// lacksTable reports whether a name after FROM or JOIN is neither a known table, a function nor
+// defined by WITH.
+func lacksTable(tables dialect.Schema, tokens []dialect.Token) bool {
+	is := func(i int, word string) bool { return i >= 0 && i < len(tokens) && tokens[i].Is(word) }
+	defined := map[string]bool{}
+	for i, t := range tokens {
+		if t.Kind != sqltext.Word && t.Kind != sqltext.Name || is(i+1, ".") {
+			continue
+		}
+		name := schema.Lower(t.Ident())
+		before := i - 1
+		if is(before, ".") {
+			before -= 2
+		}
+		switch {
+		case is(i+1, "("), is(i+1, "AS") && (is(i+2, "(") || is(i+2, "NOT") || is(i+2, "MATERIALIZED")):
+			defined[name] = true
+		case tables[name] != nil, defined[name]:
+		case is(before, "JOIN"), is(before, "FROM") && !is(before-1, "DISTINCT"):
+			return true
+		}
+	}
+	return false
 }
 
 // checkMerged refuses the settings that mergedDatabase lacks. No setting may leave out regions for

@@ -1,8 +1,12 @@
 package postgres_test
 
 import (
+	"context"
 	"strings"
+	"sync/atomic"
 	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/serve/postgres"
 )
 
 // wantTold runs a statement, and checks that it causes one message with a text, or none for "".
@@ -23,7 +27,7 @@ func TestMergedDatabaseAddsNoColumn(t *testing.T) {
 		c := p.connect(mode, "dbname=merged")
 		c.run("DISCARD ALL")
 		c.want("[1]", "SELECT count(*) FROM things WHERE n > $1", 1)
-		c.wantColumns("id", ids)
+		c.wantColumns("count", "SELECT count(*) FROM things")
 		c.wantTold("", ids)
 		c.wantColumns("region cid name type notnull dflt_value pk", "PRAGMA table_info(things)")
 	}
@@ -67,6 +71,32 @@ func TestTotalsPerRegionGetOneNoticeForEachStatement(t *testing.T) {
 		c.wantTold("", ids)
 	}
 	p.connect("client_min_messages=warning").wantTold("", ids)
+}
+
+// migrating is a router whose fastest region does not list the table things yet.
+type migrating struct {
+	regions
+	askedAll atomic.Bool
+}
+
+func (m *migrating) Read(ctx context.Context, q postgres.Query, out *postgres.Result) error {
+	if !q.Scope.Any && !q.Scope.Merged {
+		m.askedAll.Store(true)
+	} else {
+		q.SQL = strings.Replace(q.SQL, "sqlite_schema", "(SELECT * FROM sqlite_schema WHERE name <> 'things')", 1)
+	}
+	return m.regions.Read(ctx, q, out)
+}
+
+func TestMergedTableHasItsTypesThoughTheFastestRegionLacksIt(t *testing.T) {
+	router := &migrating{regions: regions{openDB(t, 0)}}
+	serve(t, nodeOf(router.db)).connect().run("INSERT INTO things (id, ok) VALUES ('a', true)")
+	c := serve(t, postgres.Config{Reader: router, Router: true}).connect("dbname=merged")
+	c.want("", "WITH w AS (SELECT worker FROM public.mine) SELECT 1 FROM w JOIN json_each('[]') ON 1 IS DISTINCT FROM worker")
+	if router.askedAll.Load() {
+		t.Error("all regions were asked about known tables")
+	}
+	c.want("[true]", "SELECT ok FROM public.things AS t")
 }
 
 func TestNodeWarnsThatItDoesNotMerge(t *testing.T) {

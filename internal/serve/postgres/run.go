@@ -114,7 +114,7 @@ func (s *session) read(ctx context.Context, st *statement, args []record.Value, 
 
 func (s *session) query(st *statement, args []record.Value) Query {
 	scope := s.settings.scope()
-	scope.Merged = s.settings.merged && !st.readsSchema()
+	scope.Merged = scope.Merged && !st.readsSchema()
 	return Query{
 		SQL: st.sqlite.SQL, Args: args[:min(len(args), len(st.sqlite.Params))],
 		Caller: s.caller, Timeout: s.settings.timeout(), Scope: scope,
@@ -173,7 +173,7 @@ func (s *session) readCatalog(ctx context.Context, st *statement, args []record.
 	scope := Scope{Regions: s.settings.scope().Regions, Partial: true}
 	result, err := pgcatalog.Query(ctx, pgcatalog.Session{
 		User: s.user, Database: s.database, Process: int32(s.key.ProcessID), Release: s.server.cfg.Release, Settings: s.settings.all(),
-		Cursors: s.cursors(),
+		Cursors:   s.cursors(),
 		Databases: s.databases(), Merged: s.settings.merged,
 		Read: func(ctx context.Context, sql string) (rows [][]record.Value, err error) {
 			rows, out.warnings, err = s.readAll(ctx, sql, scope)

@@ -164,5 +164,5 @@ func (s *settings) timeout() time.Duration {
 }
 
 func (s *settings) scope() Scope {
-	return Scope{Regions: splitList(s.get(settingRegions)), App: s.get(settingApp), Partial: s.get(settingPartial) == "on"}
+	return Scope{Regions: splitList(s.get(settingRegions)), App: s.get(settingApp), Partial: s.get(settingPartial) == "on", Merged: s.merged}
 }

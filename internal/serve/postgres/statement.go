@@ -107,7 +107,7 @@ func (s *session) prepare(ctx context.Context, text string, tokens []dialect.Tok
 	var schema dialect.Schema
 	var err error
 	if st.kind == write || dialect.ReadsTables(tokens) {
-		schema, err = s.schema(ctx)
+		schema, err = s.schema(ctx, tokens)
 	}
 	if err == nil {
 		st.sqlite, err = dialect.Translate(tokens, schema, declared...)
@@ -151,26 +151,41 @@ const (
 WHERE t.type IN ('table', 'view') AND t.name NOT GLOB '_fb*' ORDER BY t.name, c.hidden > 0, c.cid`
 )
 
-// schema returns the declared types, from which a statement's own types are inferred.
-func (s *session) schema(ctx context.Context) (dialect.Schema, error) {
-	regions := s.settings.get(settingRegions)
-	if s.tables.regions == regions && time.Since(s.tables.read) < tablesAge {
-		return s.tables.schema, nil
+// schema returns the declared types, from which a statement's own types are inferred. A router asks
+// one region, so that a hung region delays nobody. If that lacks a table of a merged statement, it asks all.
+func (s *session) schema(ctx context.Context, tokens []dialect.Token) (dialect.Schema, error) {
+	var err error
+	if s.tables.regions != s.settings.get(settingRegions) || time.Since(s.tables.read) >= tablesAge {
+		err = s.readTables(ctx, Scope{Any: true})
 	}
-	rows, _, err := s.readAll(ctx, tablesSQL, Scope{Regions: splitList(regions), Any: true})
+	if err == nil && s.settings.merged && lacksTable(s.tables.schema, tokens) {
+		err = s.readTables(ctx, Scope{Partial: true})
+	}
+	return s.tables.schema, err
+}
+
+// readTables reads the declared types in the session's regions. If they differ, the first counts.
+func (s *session) readTables(ctx context.Context, scope Scope) error {
+	regions := s.settings.get(settingRegions)
+	scope.Regions = splitList(regions)
+	rows, _, err := s.readAll(ctx, tablesSQL, scope)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	schema := dialect.Schema{}
+	seen := map[[2]string]bool{}
 	for _, row := range rows {
 		if len(row) != 3 {
-			return nil, sqlstate.Internal.Errorf("a region returned %d columns, want 3", len(row))
+			return sqlstate.Internal.Errorf("a region returned %d columns, want 3", len(row))
 		}
-		schema[row[0].Data] = append(schema[row[0].Data], pgvalue.Column{Name: row[1].Data, Type: pgvalue.OfColumn(row[2].Data)})
+		if column := [2]string{row[0].Data, row[1].Data}; !seen[column] {
+			seen[column] = true
+			schema[row[0].Data] = append(schema[row[0].Data], pgvalue.Column{Name: row[1].Data, Type: pgvalue.OfColumn(row[2].Data)})
+		}
 	}
 	if s.settings.merged {
 		addRegionColumns(schema)
 	}
 	s.tables = tables{schema, regions, time.Now()}
-	return schema, nil
+	return nil
 }
