@@ -81,8 +81,9 @@ func (h *handler) routes() []httpapi.Route {
 			Query: []string{"url", "edge"}, Response: routeview.Match{}, Serve: h.cached(h.matchRoute)},
 		{Method: "GET", Path: "/api/v1/machines", Summary: "List the machines of one worker (parameters 'region' and 'worker'), or each worker's record of one machine (parameter 'id')", Query: []string{"region", "worker", "id"}, Serve: h.cached(h.machines)},
 		{Method: "GET", Path: "/api/v1/machines/{id}", Summary: "List the records of one machine, one for each worker that has published it", Serve: h.cached(h.machine)},
-		{Method: "POST", Path: "/api/v1/query", Summary: "Run a SELECT in all regions, or in selected regions", SQL: true, Query: []string{"region", "app", "max_rows"},
-			Stream: `{"columns": […]}, {"region": …, "row": […]} …, {"end": {"rows", "complete", "coverage"}}`, Serve: h.query},
+		{Method: "POST", Path: "/api/v1/query", Summary: "Run a SELECT in all regions, or in selected regions", SQL: true, Query: []string{"region", "app", "max_rows", "merged"},
+			QueryDoc: map[string]string{"merged": "true runs the statement once, over the rows of all regions. The key 'region' of each row is then empty, and 'notices' says how the regions' tables differ."},
+			Stream:   `{"columns": […]}, {"region": …, "row": […]} …, {"end": {"rows", "complete", "coverage", "notices"}}`, Serve: h.query},
 		{Method: "GET", Path: "/api/v1/watch", Summary: "Watch an app's machines in all regions; app=* watches all apps", Query: []string{"app"},
 			Stream: `{"region": …, "machine": …}, …` + live + "; the event 'settled' marks the end of a batch of changes", Event: watched{}, Serve: h.watch},
 	}

@@ -289,7 +289,7 @@ func (h *handler) query(w http.ResponseWriter, r *http.Request) {
 			_ = out.Add("", "row", append(sqlvalue.AppendAPIRow(b, sqlvalue.FromRow(row)), '}'))
 		}
 		if end := resp.GetEnd(); end != nil {
-			b, err := json.Marshal(map[string]any{"end": queryEnd{end.GetRows(), end.GetSatisfied(), covered{coverage.FromProtos(end.GetCoverage()), end.GetComplete()}}})
+			b, err := json.Marshal(map[string]any{"end": queryEnd{end.GetRows(), end.GetSatisfied(), end.GetNotices(), covered{coverage.FromProtos(end.GetCoverage()), end.GetComplete()}}})
 			if err != nil {
 				return err
 			}
@@ -301,8 +301,9 @@ func (h *handler) query(w http.ResponseWriter, r *http.Request) {
 }
 
 type queryEnd struct {
-	Rows      uint64 `json:"rows"`
-	Satisfied bool   `json:"satisfied"`
+	Rows      uint64   `json:"rows"`
+	Satisfied bool     `json:"satisfied"`
+	Notices   []string `json:"notices,omitempty"`
 	covered
 }
 
@@ -320,6 +321,9 @@ func (h *handler) queryOf(w http.ResponseWriter, r *http.Request) (*routerv1.Que
 		return nil, err
 	}
 	req, q := &routerv1.QueryRequest{Sql: stmt.SQL, Args: args}, r.URL.Query()
+	if req.Merged, err = httpapi.Flag(r, "merged"); err != nil {
+		return nil, err
+	}
 	if text := q.Get("max_rows"); text != "" {
 		if req.MaxRows, err = strconv.ParseUint(text, 10, 32); err != nil {
 			return nil, status.Errorf(codes.InvalidArgument, "max_rows %q is not a valid number", text)

@@ -307,6 +307,7 @@ func TestEveryPageShowsWhatIsTrue(t *testing.T) {
 	if b.eval("document.title", &title); strings.Contains(title, "hacked") {
 		t.Error("a name of a machine did something")
 	}
+	b.mergesSQL(f.url)
 	b.keyboard(f.url)
 	for _, err := range b.alarms() {
 		if !strings.Contains(err, "404") && !strings.Contains(err, "400") { // which these pages ask for

@@ -4,27 +4,30 @@ import {get, lines} from './api.js';
 
 const examples = {
   'Machines per app': 'SELECT app, count(*) AS machines FROM fleet_current GROUP BY app ORDER BY machines DESC',
-  'Failing health checks': "SELECT worker, id, status FROM fleet_health WHERE status = 'failing'",
-  'Workers': 'SELECT worker, locality, state, gateway FROM fleet_workers',
+  'Failing health checks': "SELECT region, worker, id, status FROM fleet_health WHERE status = 'failing'",
+  'Workers': 'SELECT region, worker, locality, state, gateway FROM fleet_workers',
 };
-const maxRows = 1000;
+const maxRows = 1000; // the page asks for one more, to learn whether the result is longer
 
 export async function sql(place) {
   const query = new URLSearchParams(location.search);
   let text = query.get('q') ?? Object.values(examples)[0], where = query.get('region') ?? '';
+  // A link with a statement is merged only if it says so, because saved links must keep their meaning.
+  let merged = !query.has('q') || query.get('merged') === 'true';
   let result = null, regions = [], running = null;
 
   const run = async () => {
     running?.abort();
     const mine = running = new AbortController();
     place.signal.addEventListener('abort', () => mine.abort());
-    history.replaceState(null, '', `sql?${new URLSearchParams({q: text, ...where && {region: where}})}`);
+    const scope = {...where && {region: where}, ...merged && {merged}};
+    history.replaceState(null, '', `sql?${new URLSearchParams({q: text, ...scope})}`);
     const begun = performance.now();
-    const next = {columns: [], rows: [], end: null, error: '', took: 0};
+    const next = {merged, columns: [], rows: [], end: null, error: '', took: 0};
     result = {...result, waiting: true};
     draw();
     try {
-      await lines(`api/v1/query?max_rows=${maxRows}${where && `&region=${encodeURIComponent(where)}`}`,
+      await lines(`api/v1/query?${new URLSearchParams({max_rows: maxRows + 1, ...scope})}`,
         {method: 'POST', headers: {'Content-Type': 'application/json'}, body: JSON.stringify({sql: text}), signal: mine.signal}, line => {
           if (line.columns) next.columns = line.columns;
           else if (line.row) next.rows.push(line);
@@ -44,27 +47,41 @@ export async function sql(place) {
   const draw = () => place.show('SQL',
     h('h1', {}, 'SQL'),
     h('form', {class: 'sql', onsubmit: e => { e.preventDefault(); run(); }},
-      h('label', {for: 'sql'}, 'Enter a SELECT statement. Each region runs it on its own tables.'),
+      h('label', {for: 'sql'}, 'Enter a SELECT statement. ', merged
+        ? 'Each table has the rows of all regions, and a column “region” that * leaves out.'
+        : 'Each region runs it on its own tables.'),
       h('textarea', {id: 'sql', rows: 4, spellcheck: 'false', autocapitalize: 'none', 'data-own': true,
         oninput: e => { text = e.target.value; }, onkeydown: e => { if (e.key === 'Enter' && (e.ctrlKey || e.metaKey)) run(); }}, text),
       h('div', {class: 'row'},
         h('label', {for: 'region'}, 'Regions'),
         h('select', {id: 'region', 'data-own': regions.length > 0, onchange: e => { where = e.target.value; }},
           h('option', {value: ''}, 'all'), regions.map(r => h('option', {value: r, selected: r === where}, r))),
+        h('label', {for: 'merged'}, 'Answer'),
+        h('select', {id: 'merged', 'data-own': true, onchange: e => { merged = e.target.value === 'true'; run(); }},
+          h('option', {value: 'true', selected: merged}, 'merged'), h('option', {value: 'false', selected: !merged}, 'per region')),
         h('button', {class: 'main'}, 'Run'), h('span', {class: 'quiet'}, 'or Ctrl + Enter'))),
     h('p', {class: 'examples'}, 'Try: ', Object.entries(examples).map(([title, q], i) => [i > 0 && ' · ', h('button', {type: 'button', class: 'link', onclick: () => {
       document.getElementById('sql').value = text = q;
+      document.getElementById('merged').value = merged = true;
       run();
     }}, title)])),
-    h('div', {role: 'status'}, result && !result.waiting && !result.error && h('p', {class: 'lead'}, `${plural(result.rows.length, 'row')} in ${count(result.took)} ms`, result.end && from(result.end.coverage)),
+    h('div', {role: 'status'}, result && !result.waiting && !result.error && h('p', {class: 'lead'}, `${result.rows.length > maxRows ? 'More than ' : ''}${plural(Math.min(result.rows.length, maxRows), 'row')} in ${count(result.took)} ms`, result.end && from(result.end.coverage)),
       result?.error && h('p', {class: 'banner'}, name(result.error))),
     result?.end && gaps(result.end.coverage, result.end.complete),
-    result?.rows?.length > 0 && table('Rows', ['Region', ...result.columns.map((c, i) => result.rows.every(r => r.row[i] === null || typeof r.row[i] === 'number') ? number(c) : c)], result.rows.slice(0, maxRows).map(r => ({cells: [regionLink(r.region), ...r.row.map(value)]}))),
+    result?.end?.notices?.map(notice => h('p', {class: 'banner', role: 'note'}, name(notice))),
+    result?.rows?.length > 0 && rowTable(result),
     result?.rows?.length > maxRows && h('p', {class: 'quiet'}, `Only the first ${count(maxRows)} rows are shown.`));
 
   draw();
   get('api/v1/regions', place.signal).then(a => { regions = a.regions.map(r => r.region); draw(); }, () => {});
   run();
+}
+
+// rowTable shows a result. Unless it is merged, each row begins with its region.
+function rowTable({merged, columns, rows}) {
+  const heads = columns.map((c, i) => rows.every(r => r.row[i] === null || typeof r.row[i] === 'number') ? number(c) : c);
+  const cells = r => merged ? r.row.map(value) : [regionLink(r.region), ...r.row.map(value)];
+  return table('Rows', merged ? heads : ['Region', ...heads], rows.slice(0, maxRows).map(r => ({cells: cells(r)})));
 }
 
 // from says how many regions answered.
