@@ -185,12 +185,12 @@ func (s *session) sayReady() {
 		bin + " status",
 		bin + " where " + string(app),
 		bin + " watch " + string(app),
-		bin + ` query "SELECT app, count(*) FROM fleet_current GROUP BY app"`,
+		bin + ` query --merged "SELECT app, count(*) FROM fleet_current GROUP BY app"`,
 		"curl -H 'Host: " + string(app) + "' " + "http://" + s.edges[0].Addr() + "/",
 		"sqlite3 -readonly " + s.fleet.DB(plan.In(plan.Spec.Regions[0])[0]) + ` "SELECT * FROM fleet_machines LIMIT 3"`,
 	}
 	if address := plan.Of(lab.Router)[0].Postgres; address != "" {
-		lines = append(lines, "psql postgres://"+address+`/fleet -c "SELECT app, count(*) FROM fleet_current GROUP BY app"`)
+		lines = append(lines, "psql postgres://"+address+`/merged -c "SELECT app, count(*) FROM fleet_current GROUP BY app"`)
 	}
 	for _, line := range lines {
 		s.say.say("  " + line)

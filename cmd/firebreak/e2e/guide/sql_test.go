@@ -11,7 +11,7 @@ firebreak dev --traffic 20/s &> dev.log &
 dev=$!
 trap 'kill -INT $dev; wait' EXIT
 until line=$(grep -o 'psql .*' dev.log); do kill -0 $dev; sleep 0.2; done
-until eval "$line" | grep ' | web '; do kill -0 $dev; sleep 0.2; done
+until eval "$line" | grep '^ web '; do kill -0 $dev; sleep 0.2; done
 `
 
 func TestSQLGuideWorksAsPasted(t *testing.T) {
@@ -19,7 +19,7 @@ func TestSQLGuideWorksAsPasted(t *testing.T) {
 	dir := workplace(t)
 	text := script(t, []page{{name: "sql.md", means: []string{
 		"firebreak dev --traffic 20/s", devForSQL,
-		"postgres://127.0.0.1:24817/fleet", `$(grep -o 'postgres://[^ ]*' dev.log)`,
+		"postgres://127.0.0.1:24817/merged", `$(grep -o 'postgres://[^ ]*' dev.log)`,
 	}}})
 	cmd := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", text)
 	cmd.Dir, cmd.Env = dir, append(patient(t, dir), "XDG_STATE_HOME="+dir, "FIREBREAK_DEV=", "LC_ALL=C")

@@ -91,7 +91,7 @@ func (w *world) provisioned(t *testing.T, remote bool) string {
 			"/etc/grafana/firebreak-ca.pem", w.file("ca.pem"), "TOKEN", token).Replace(text)
 	}
 	var file struct {
-		Datasources [1]struct {
+		Datasources [2]struct {
 			URL, User string
 			Data      map[string]string `yaml:"jsonData"`
 			Secure    map[string]string `yaml:"secureJsonData"`
