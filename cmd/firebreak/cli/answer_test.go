@@ -90,16 +90,17 @@ func TestQueryJSONIsTheContract(t *testing.T) {
 	}
 	var compact strings.Builder
 	dec := json.NewDecoder(strings.NewReader(got.out))
-	var raw struct{ Columns, Rows, Coverage, Complete json.RawMessage }
+	var raw struct{ Columns, Rows, Regions, Coverage, Complete json.RawMessage }
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(&raw); err != nil {
 		t.Fatalf("%v: %v", err, got)
 	}
-	for _, part := range []json.RawMessage{raw.Columns, raw.Rows, raw.Coverage, raw.Complete} {
+	for _, part := range []json.RawMessage{raw.Columns, raw.Rows, raw.Regions, raw.Coverage, raw.Complete} {
 		compact.WriteString(strings.Join(strings.Fields(string(part)), "") + "\n")
 	}
 	want := `["a","b"]
 [[9223372036854775807,"é<&>"],[1.0,{"text":"ff00"}],[null,{"blob":"00ff"}],[{"real":"-inf"},1e+300]]
+["iad","iad","iad","iad"]
 {"ams":{"state":"pruned","age_ms":0,"as_of_unix_ms":4,"withheld":0},"iad":{"state":"live","age_ms":0,"as_of_unix_ms":5,"withheld":0}}
 true
 `

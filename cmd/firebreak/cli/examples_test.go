@@ -88,7 +88,7 @@ func TestExamplesWork(t *testing.T) {
 	router := f.ServeRouter(&fakeRouter{
 		status: &routerpb.StatusResponse{Node: "r1", Ready: true},
 		lookup: &routerpb.LookupResponse{Regions: []*routerpb.Found{{Region: "iad", Class: 1}}, Complete: true, Coverage: []*clusterpb.Coverage{live}},
-		query:  []*routerpb.QueryResponse{{Columns: []string{"n"}}, {End: &routerpb.QueryEnd{Complete: true, Coverage: []*clusterpb.Coverage{live}}}},
+		query:  []*routerpb.QueryResponse{{Columns: []string{"n"}, Merged: true}, {End: &routerpb.QueryEnd{Complete: true, Coverage: []*clusterpb.Coverage{live}}}},
 		known:  []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{node}, Coverage: live}},
 	})
 	dev := devfile.Dev{Fleet: "acme", Operator: &devfile.Identity{Cert: op.Cert, Key: op.Key, CA: op.CA}, Nodes: []devfile.Node{

@@ -14,12 +14,12 @@ ORDER BY 1
 -- matches: ^table, "Größe ""x""", bulk, crates, fleet_current, .*fleet_machines, .*pets, things$
 
 SELECT column_name AS "column", data_type AS "type" FROM information_schema.columns WHERE table_name = (parse_ident('public.pets'))[2]
--- matches: ^column\|type, (region\|text, )?name\|text, legs\|bigint, kilos\|double precision$
+-- matches: ^column\|type, name\|text, legs\|bigint, kilos\|double precision, region\|text$
 
 SELECT name, COUNT(legs) FROM pets WHERE kilos > 3 GROUP BY name ORDER BY name ASC LIMIT 50
--- matches: , ams\|cat\|1, iad\|cat\|1, syd\|cat\|1$
+-- matches: ^name\|count, cat\|3$
 
 -- The macros $__unixEpochGroupAlias(since / 1000, '1m') and $__unixEpochFilter(since / 1000).
 SELECT floor((since / 1000)/60)*60 AS "time", count(*) AS failing FROM fleet_health
 WHERE status = 'failing' AND since / 1000 >= 1700000000 AND since / 1000 <= 9700000000 GROUP BY 1
--- matches: ^region\|time\|failing, iad\|\d{10}\|1$
+-- matches: ^time\|failing, \d{10}\|1$
