@@ -13,12 +13,13 @@ const (
 	curvePoints = 720                           // an answer has at most this many, plus one for the current step
 )
 
-// Point has the fleet's figures at one time, summed over the regions that answered.
+// Point has the fleet's figures at one time.
 type Point struct {
 	AtMS     int64   `json:"at_unix_ms"`
-	Machines uint64  `json:"machines" doc:"number of machines in the regions with current data; the minimum if samples were merged"`
+	Machines uint64  `json:"machines" doc:"number of machines, with the last known number for each missing region; the minimum if samples were merged"`
 	Updates  float64 `json:"updates_per_second" doc:"updates per second in the fleet; the mean if samples were merged; negative if unknown"`
 	P99MS    int64   `json:"propagation_p99_ms" doc:"99th percentile of the propagation time in the slowest region; the maximum if samples were merged; negative if unknown"`
+	Missing  int     `json:"missing_regions,omitempty" doc:"number of regions without current data, which updates and propagation leave out; the maximum if samples were merged"`
 }
 
 // Curve has the fleet's figures over time. It has no points for a time when the router was down.
@@ -60,6 +61,7 @@ func combine(points []Point) Point {
 	var sum, known float64
 	for _, p := range points {
 		out.Machines, out.P99MS = min(out.Machines, p.Machines), max(out.P99MS, p.P99MS)
+		out.Missing = max(out.Missing, p.Missing)
 		if p.Updates >= 0 {
 			sum, known = sum+p.Updates, known+1
 		}
@@ -80,11 +82,15 @@ func (l *Log) observeFigures(f *overview.Fleet, nowMS int64) {
 		return // the router has just started and knows no region yet
 	}
 	p := Point{AtMS: nowMS, Updates: -1, P99MS: -1}
+	var previous uint64
+	if n := len(l.state.points); n > 0 {
+		previous = l.state.points[n-1].Machines
+	}
+	p.Machines, p.Missing = l.census.count(f.Regions, previous)
 	for _, r := range f.Regions {
 		if !r.Covered {
 			continue
 		}
-		p.Machines += r.Machines
 		p.P99MS = max(p.P99MS, r.P99MS)
 		if r.Updates >= 0 && r.Updates < 1e15 { // JSON has no infinity
 			p.Updates = max(p.Updates, 0) + r.Updates

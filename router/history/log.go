@@ -31,6 +31,7 @@ type Log struct {
 	mu      sync.Mutex // guards the fields below
 	state   *state
 	backlog backlog
+	census  census
 	updated chan struct{}      // closed at the next change
 	nodes   map[process]string // state of each process in the last summary
 }

@@ -175,15 +175,15 @@ func TestCurvesAreThinnedAndKeepTheWorstFigures(t *testing.T) {
 			if round == 30_002 {
 				r.Machines, r.P99MS = 0, 900
 			}
-			l.Observe(&overview.Fleet{Regions: []overview.Region{r, {Covered: true, Machines: 1, Updates: -1, P99MS: -1}, {Machines: 100, Updates: 100, P99MS: 100}}})
+			l.Observe(&overview.Fleet{Regions: []overview.Region{r, {Name: "b", ByGateway: "w1", Covered: true, Machines: 1, Updates: -1, P99MS: -1}, {Name: "c", Machines: 100, Updates: 100, P99MS: 100}}})
 			time.Sleep(15 * time.Second)
 		}
 		hour := l.Curve(time.Hour)
-		if p := hour.Points[9]; len(hour.Points) != 120 || hour.StepMS != 30_000 || p != (Point{p.AtMS, 6, 1.5, 7}) {
+		if p := hour.Points[9]; len(hour.Points) != 120 || hour.StepMS != 30_000 || p != (Point{p.AtMS, 6, 1.5, 7, 0}) {
 			t.Errorf("an hour has %d points of %d ms, such as %+v", len(hour.Points), hour.StepMS, p)
 		}
 		week := l.Curve(Retention).Points
-		outage := slices.ContainsFunc(week, func(p Point) bool { return p == Point{p.AtMS, 1, 1.5, 900} })
+		outage := slices.ContainsFunc(week, func(p Point) bool { return p == Point{p.AtMS, 1, 1.5, 900, 0} })
 		if len(week) < 720 || len(week) > 721 || !outage || len(l.state.points) > maxPoints {
 			t.Errorf("a week has %d points, made of %d; the outage is visible: %v", len(week), len(l.state.points), outage)
 		}
