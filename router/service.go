@@ -42,6 +42,7 @@ type service struct {
 	fetcher    *merged.Fetcher
 
 	reports   edgeReports
+	appList   sharedAppList
 	contests  contestFinder
 	decisions routeDecisions
 }

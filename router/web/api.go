@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strconv"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/applist"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/routeview"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpapi"
@@ -72,6 +72,8 @@ func (h *handler) routes() []httpapi.Route {
 		{Method: "GET", Path: "/api/v1/history", Summary: "Get the fleet's machine count, update rate and propagation time over the last hour, or up to 168 hours", Query: []string{"hours"}, QueryDoc: historyParameters, Response: history.Curve{}, Serve: h.curve},
 		{Method: "GET", Path: "/api/v1/changes", Summary: "List the alarms, operator actions and other changes that this router recorded in the last week", Query: []string{"since", "before", "from", "what", "app", "limit"}, QueryDoc: historyParameters, Response: history.Changes{}, Serve: h.changes},
 		{Method: "GET", Path: "/api/v1/changes/watch", Summary: "Stream the recorded changes, and then new ones as they happen", Query: []string{"since", "from", "what", "app"}, QueryDoc: historyParameters, Stream: `{"change": …}` + live, Serve: h.watchChanges},
+		{Method: "GET", Path: "/api/v1/app-health", Summary: "List the apps with their healthy machines by region, the worst first; in a large fleet, the counts are some seconds old",
+			Query: []string{"name", "status", "limit", "offset"}, QueryDoc: appHealthParameters, Response: applist.List{}, Serve: h.cached(h.appHealth)},
 		{Method: "GET", Path: "/api/v1/apps", Summary: "Search the directory for apps by part of their name", Query: []string{"name", "limit", "after", "lost"}, Response: Apps{}, Serve: h.cached(h.apps)},
 		{Method: "GET", Path: "/api/v1/apps/{app}", Summary: "List all machines of an app, and why each does or does not get traffic; with 'edge', the key 'pool' has that edge's shares", Query: []string{"edge", "service", "protocol", "skips_home"}, Serve: h.cached(h.app)},
 		{Method: "GET", Path: "/api/v1/where/{app}", Summary: "List the machines of an app that can take traffic, best first; the key 'idle' counts the other machines", Query: []string{"service"}, Serve: h.cached(h.where)},
@@ -147,13 +149,9 @@ func (h *handler) node(ctx context.Context, r *http.Request) (any, error) {
 const maxApps = 1000
 
 func (h *handler) apps(_ context.Context, r *http.Request) (any, error) {
-	most := 100
-	if text := r.URL.Query().Get("limit"); text != "" {
-		n, err := strconv.Atoi(text)
-		if err != nil || n < 1 || n > maxApps {
-			return nil, status.Errorf(codes.InvalidArgument, "limit %q: want 1 to %d", text, maxApps)
-		}
-		most = n
+	most, err := appLimit(r)
+	if err != nil {
+		return nil, err
 	}
 	return h.Apps(r.URL.Query().Get("name"), r.URL.Query().Get("after"), most, r.URL.Query().Get("lost") == "true"), nil
 }

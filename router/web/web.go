@@ -13,6 +13,7 @@ import (
 	"golang.org/x/time/rate"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/applist"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/routeview"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpapi"
@@ -41,6 +42,8 @@ type Router interface {
 	// after the app after. If lost is set, it lists only apps of which no region answers.
 	// It asks no region.
 	Apps(text, after string, most int, lost bool) Apps
+	// AppHealth asks every region for the healthy machines of all apps.
+	AppHealth(ctx context.Context) *applist.List
 	// NearApps returns the names of apps that are spelled similarly.
 	NearApps(app string) []string
 	// Routes asks one edge for its routes, or all edges if the name is empty.

@@ -75,3 +75,15 @@ func (c *Count) Add(condition Condition) {
 // All returns the number of machines that should be healthy: the 6 in "4 of 6". It leaves out those
 // that are out of service.
 func (c Count) All() uint32 { return c.Healthy + c.Failing + c.HostDown + c.Starting }
+
+// IsShort reports whether fewer than half of All are healthy. A deploy that starts a replacement for
+// every machine at once is not short.
+func (c Count) IsShort() bool { return 2*c.Healthy < c.All() }
+
+// IsDegraded reports whether a machine fails its checks or has lost its host.
+func (c Count) IsDegraded() bool { return c.Failing+c.HostDown > 0 }
+
+// Plus returns the sum of two counts.
+func (c Count) Plus(o Count) Count {
+	return Count{c.Healthy + o.Healthy, c.Failing + o.Failing, c.HostDown + o.HostDown, c.Starting + o.Starting, c.OutOfService + o.OutOfService}
+}

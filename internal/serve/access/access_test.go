@@ -54,6 +54,7 @@ var want = map[string]string{
 	"/firebreak.region.v1.RegionService/ReportProblems": "operator local",
 	"/firebreak.region.v1.RegionService/SetHealth":      "operator local",
 	"/firebreak.region.v1.RegionService/SetWorker":      "operator local",
+	"/firebreak.region.v1.RegionService/CountMachines":  "node gateway router operator client local",
 	"/firebreak.region.v1.RegionService/GetMachine":     "node gateway router operator client local",
 	"/firebreak.region.v1.RegionService/ListMachines":   "node gateway router operator client local",
 	"/firebreak.region.v1.RegionService/Query":          "node gateway router operator client local",
@@ -84,6 +85,8 @@ var want = map[string]string{
 	"/firebreak.global.v1.OperatorService/DecideRoute":     "operator",
 	"/firebreak.global.v1.OperatorService/DrainRegion":     "operator",
 	"/firebreak.global.v1.OperatorService/RaiseGeneration": "operator",
+
+	"/firebreak.router.v1.RouterService/ListAppHealth": "node gateway router operator client",
 
 	"/firebreak.router.v1.RouterService/Lookup":       "node gateway router operator client",
 	"/firebreak.router.v1.RouterService/Query":        "node gateway router operator client",

@@ -89,3 +89,15 @@ func TestTheCommandsOfEachReleaseWorkWithTheOther(t *testing.T) {
 		})
 	}
 }
+
+func TestTheHealthOfAppsIsUnknownUntilRouterAndGatewaysAreUpgraded(t *testing.T) {
+	previous, this := releases(t)
+	t.Parallel()
+	m := start(t, previous)
+	m.prints("", this, "machine", "publish", "m-1", "--app", "web", "--address", "10.0.0.7", "--socket", m.Socket(m.w1))
+	m.prints("unknown\n", this, "app", "list")
+	m.restart(this, m.router)
+	m.prints(`"iad": null`, this, "app", "list", "--json")
+	m.restart(this, m.w1, m.w2)
+	m.prints("1 of 1", this, "app", "list")
+}

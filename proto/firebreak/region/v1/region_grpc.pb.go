@@ -34,6 +34,7 @@ const (
 	RegionService_Destroy_FullMethodName        = "/firebreak.region.v1.RegionService/Destroy"
 	RegionService_Instructions_FullMethodName   = "/firebreak.region.v1.RegionService/Instructions"
 	RegionService_ReportProblems_FullMethodName = "/firebreak.region.v1.RegionService/ReportProblems"
+	RegionService_CountMachines_FullMethodName  = "/firebreak.region.v1.RegionService/CountMachines"
 	RegionService_GetMachine_FullMethodName     = "/firebreak.region.v1.RegionService/GetMachine"
 	RegionService_ListMachines_FullMethodName   = "/firebreak.region.v1.RegionService/ListMachines"
 	RegionService_Query_FullMethodName          = "/firebreak.region.v1.RegionService/Query"
@@ -93,6 +94,8 @@ type RegionServiceClient interface {
 	// ReportProblems replaces the problems of this worker's exclusive daemon. The node
 	// shows them as alarms while that daemon is connected. It writes no row.
 	ReportProblems(ctx context.Context, in *ReportProblemsRequest, opts ...grpc.CallOption) (*ReportProblemsResponse, error)
+	// CountMachines says how many machines of each app are healthy. Older nodes lack it.
+	CountMachines(ctx context.Context, in *CountMachinesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[CountMachinesResponse], error)
 	// GetMachine returns every claim of one id.
 	GetMachine(ctx context.Context, in *GetMachineRequest, opts ...grpc.CallOption) (*GetMachineResponse, error)
 	// ListMachines returns machines by app or worker.
@@ -281,6 +284,25 @@ func (c *regionServiceClient) ReportProblems(ctx context.Context, in *ReportProb
 	return out, nil
 }
 
+func (c *regionServiceClient) CountMachines(ctx context.Context, in *CountMachinesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[CountMachinesResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &RegionService_ServiceDesc.Streams[3], RegionService_CountMachines_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[CountMachinesRequest, CountMachinesResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type RegionService_CountMachinesClient = grpc.ServerStreamingClient[CountMachinesResponse]
+
 func (c *regionServiceClient) GetMachine(ctx context.Context, in *GetMachineRequest, opts ...grpc.CallOption) (*GetMachineResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(GetMachineResponse)
@@ -293,7 +315,7 @@ func (c *regionServiceClient) GetMachine(ctx context.Context, in *GetMachineRequ
 
 func (c *regionServiceClient) ListMachines(ctx context.Context, in *ListMachinesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ListMachinesResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &RegionService_ServiceDesc.Streams[3], RegionService_ListMachines_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &RegionService_ServiceDesc.Streams[4], RegionService_ListMachines_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -312,7 +334,7 @@ type RegionService_ListMachinesClient = grpc.ServerStreamingClient[ListMachinesR
 
 func (c *regionServiceClient) Query(ctx context.Context, in *QueryRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[QueryResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &RegionService_ServiceDesc.Streams[4], RegionService_Query_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &RegionService_ServiceDesc.Streams[5], RegionService_Query_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -341,7 +363,7 @@ func (c *regionServiceClient) Wait(ctx context.Context, in *WaitRequest, opts ..
 
 func (c *regionServiceClient) Watch(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WatchRequest, WatchResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &RegionService_ServiceDesc.Streams[5], RegionService_Watch_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &RegionService_ServiceDesc.Streams[6], RegionService_Watch_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -354,7 +376,7 @@ type RegionService_WatchClient = grpc.BidiStreamingClient[WatchRequest, WatchRes
 
 func (c *regionServiceClient) WatchQuery(ctx context.Context, in *WatchQueryRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchQueryResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &RegionService_ServiceDesc.Streams[6], RegionService_WatchQuery_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &RegionService_ServiceDesc.Streams[7], RegionService_WatchQuery_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -521,6 +543,8 @@ type RegionServiceServer interface {
 	// ReportProblems replaces the problems of this worker's exclusive daemon. The node
 	// shows them as alarms while that daemon is connected. It writes no row.
 	ReportProblems(context.Context, *ReportProblemsRequest) (*ReportProblemsResponse, error)
+	// CountMachines says how many machines of each app are healthy. Older nodes lack it.
+	CountMachines(*CountMachinesRequest, grpc.ServerStreamingServer[CountMachinesResponse]) error
 	// GetMachine returns every claim of one id.
 	GetMachine(context.Context, *GetMachineRequest) (*GetMachineResponse, error)
 	// ListMachines returns machines by app or worker.
@@ -609,6 +633,9 @@ func (UnimplementedRegionServiceServer) Instructions(*InstructionsRequest, grpc.
 }
 func (UnimplementedRegionServiceServer) ReportProblems(context.Context, *ReportProblemsRequest) (*ReportProblemsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReportProblems not implemented")
+}
+func (UnimplementedRegionServiceServer) CountMachines(*CountMachinesRequest, grpc.ServerStreamingServer[CountMachinesResponse]) error {
+	return status.Error(codes.Unimplemented, "method CountMachines not implemented")
 }
 func (UnimplementedRegionServiceServer) GetMachine(context.Context, *GetMachineRequest) (*GetMachineResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetMachine not implemented")
@@ -868,6 +895,17 @@ func _RegionService_ReportProblems_Handler(srv interface{}, ctx context.Context,
 	}
 	return interceptor(ctx, in, info, handler)
 }
+
+func _RegionService_CountMachines_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(CountMachinesRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(RegionServiceServer).CountMachines(m, &grpc.GenericServerStream[CountMachinesRequest, CountMachinesResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type RegionService_CountMachinesServer = grpc.ServerStreamingServer[CountMachinesResponse]
 
 func _RegionService_GetMachine_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(GetMachineRequest)
@@ -1253,6 +1291,11 @@ var RegionService_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "Instructions",
 			Handler:       _RegionService_Instructions_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "CountMachines",
+			Handler:       _RegionService_CountMachines_Handler,
 			ServerStreams: true,
 		},
 		{

@@ -2251,6 +2251,102 @@ func (x *RegionStatus) GetWaits() bool {
 	return false
 }
 
+type ListAppHealthRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListAppHealthRequest) Reset() {
+	*x = ListAppHealthRequest{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListAppHealthRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListAppHealthRequest) ProtoMessage() {}
+
+func (x *ListAppHealthRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListAppHealthRequest.ProtoReflect.Descriptor instead.
+func (*ListAppHealthRequest) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{27}
+}
+
+type ListAppHealthResponse struct {
+	state         protoimpl.MessageState       `protogen:"open.v1"`
+	App           string                       `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
+	Regions       map[string]*v11.MachineCount `protobuf:"bytes,2,rep,name=regions,proto3" json:"regions,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Unknown       []string                     `protobuf:"bytes,3,rep,name=unknown,proto3" json:"unknown,omitempty"` // regions that last reported the app, and were not counted
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListAppHealthResponse) Reset() {
+	*x = ListAppHealthResponse{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListAppHealthResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListAppHealthResponse) ProtoMessage() {}
+
+func (x *ListAppHealthResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListAppHealthResponse.ProtoReflect.Descriptor instead.
+func (*ListAppHealthResponse) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *ListAppHealthResponse) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
+func (x *ListAppHealthResponse) GetRegions() map[string]*v11.MachineCount {
+	if x != nil {
+		return x.Regions
+	}
+	return nil
+}
+
+func (x *ListAppHealthResponse) GetUnknown() []string {
+	if x != nil {
+		return x.Unknown
+	}
+	return nil
+}
+
 type ListRegionsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -2259,7 +2355,7 @@ type ListRegionsRequest struct {
 
 func (x *ListRegionsRequest) Reset() {
 	*x = ListRegionsRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2271,7 +2367,7 @@ func (x *ListRegionsRequest) String() string {
 func (*ListRegionsRequest) ProtoMessage() {}
 
 func (x *ListRegionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2284,7 +2380,7 @@ func (x *ListRegionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionsRequest.ProtoReflect.Descriptor instead.
 func (*ListRegionsRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{27}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{29}
 }
 
 type ListRegionsResponse struct {
@@ -2296,7 +2392,7 @@ type ListRegionsResponse struct {
 
 func (x *ListRegionsResponse) Reset() {
 	*x = ListRegionsResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2308,7 +2404,7 @@ func (x *ListRegionsResponse) String() string {
 func (*ListRegionsResponse) ProtoMessage() {}
 
 func (x *ListRegionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2321,7 +2417,7 @@ func (x *ListRegionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionsResponse.ProtoReflect.Descriptor instead.
 func (*ListRegionsResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{28}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ListRegionsResponse) GetRegions() []*RegionInfo {
@@ -2348,7 +2444,7 @@ type RegionInfo struct {
 
 func (x *RegionInfo) Reset() {
 	*x = RegionInfo{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2360,7 +2456,7 @@ func (x *RegionInfo) String() string {
 func (*RegionInfo) ProtoMessage() {}
 
 func (x *RegionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2373,7 +2469,7 @@ func (x *RegionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionInfo.ProtoReflect.Descriptor instead.
 func (*RegionInfo) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{29}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *RegionInfo) GetRegion() string {
@@ -2453,7 +2549,7 @@ type Transit struct {
 
 func (x *Transit) Reset() {
 	*x = Transit{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2465,7 +2561,7 @@ func (x *Transit) String() string {
 func (*Transit) ProtoMessage() {}
 
 func (x *Transit) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2478,7 +2574,7 @@ func (x *Transit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transit.ProtoReflect.Descriptor instead.
 func (*Transit) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{30}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Transit) GetTier() string {
@@ -2517,7 +2613,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2529,7 +2625,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2542,7 +2638,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{31}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{33}
 }
 
 type StatusResponse struct {
@@ -2570,7 +2666,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2582,7 +2678,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2595,7 +2691,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{32}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *StatusResponse) GetFleet() string {
@@ -2735,7 +2831,7 @@ type RosterEntry struct {
 
 func (x *RosterEntry) Reset() {
 	*x = RosterEntry{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2747,7 +2843,7 @@ func (x *RosterEntry) String() string {
 func (*RosterEntry) ProtoMessage() {}
 
 func (x *RosterEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2760,7 +2856,7 @@ func (x *RosterEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RosterEntry.ProtoReflect.Descriptor instead.
 func (*RosterEntry) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{33}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RosterEntry) GetRole() string {
@@ -2836,7 +2932,7 @@ type ForgetRequest struct {
 
 func (x *ForgetRequest) Reset() {
 	*x = ForgetRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2848,7 +2944,7 @@ func (x *ForgetRequest) String() string {
 func (*ForgetRequest) ProtoMessage() {}
 
 func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2861,7 +2957,7 @@ func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
 func (*ForgetRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{34}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ForgetRequest) GetRole() string {
@@ -2886,7 +2982,7 @@ type ForgetResponse struct {
 
 func (x *ForgetResponse) Reset() {
 	*x = ForgetResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2898,7 +2994,7 @@ func (x *ForgetResponse) String() string {
 func (*ForgetResponse) ProtoMessage() {}
 
 func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2911,7 +3007,7 @@ func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
 func (*ForgetResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{35}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{37}
 }
 
 type ReportStopRequest struct {
@@ -2922,7 +3018,7 @@ type ReportStopRequest struct {
 
 func (x *ReportStopRequest) Reset() {
 	*x = ReportStopRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2934,7 +3030,7 @@ func (x *ReportStopRequest) String() string {
 func (*ReportStopRequest) ProtoMessage() {}
 
 func (x *ReportStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2947,7 +3043,7 @@ func (x *ReportStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStopRequest.ProtoReflect.Descriptor instead.
 func (*ReportStopRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{36}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{38}
 }
 
 type ReportStopResponse struct {
@@ -2958,7 +3054,7 @@ type ReportStopResponse struct {
 
 func (x *ReportStopResponse) Reset() {
 	*x = ReportStopResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2970,7 +3066,7 @@ func (x *ReportStopResponse) String() string {
 func (*ReportStopResponse) ProtoMessage() {}
 
 func (x *ReportStopResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2983,7 +3079,7 @@ func (x *ReportStopResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStopResponse.ProtoReflect.Descriptor instead.
 func (*ReportStopResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{37}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{39}
 }
 
 type FleetRequest struct {
@@ -2996,7 +3092,7 @@ type FleetRequest struct {
 
 func (x *FleetRequest) Reset() {
 	*x = FleetRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3008,7 +3104,7 @@ func (x *FleetRequest) String() string {
 func (*FleetRequest) ProtoMessage() {}
 
 func (x *FleetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3021,7 +3117,7 @@ func (x *FleetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FleetRequest.ProtoReflect.Descriptor instead.
 func (*FleetRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{38}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *FleetRequest) GetEdges() bool {
@@ -3051,7 +3147,7 @@ type FleetResponse struct {
 
 func (x *FleetResponse) Reset() {
 	*x = FleetResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3063,7 +3159,7 @@ func (x *FleetResponse) String() string {
 func (*FleetResponse) ProtoMessage() {}
 
 func (x *FleetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3076,7 +3172,7 @@ func (x *FleetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FleetResponse.ProtoReflect.Descriptor instead.
 func (*FleetResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{39}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *FleetResponse) GetComplete() bool {
@@ -3126,7 +3222,7 @@ type Runway struct {
 
 func (x *Runway) Reset() {
 	*x = Runway{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3138,7 +3234,7 @@ func (x *Runway) String() string {
 func (*Runway) ProtoMessage() {}
 
 func (x *Runway) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3151,7 +3247,7 @@ func (x *Runway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Runway.ProtoReflect.Descriptor instead.
 func (*Runway) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{40}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Runway) GetEndsUnixMs() int64 {
@@ -3201,7 +3297,7 @@ type Process struct {
 
 func (x *Process) Reset() {
 	*x = Process{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3213,7 +3309,7 @@ func (x *Process) String() string {
 func (*Process) ProtoMessage() {}
 
 func (x *Process) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3226,7 +3322,7 @@ func (x *Process) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Process.ProtoReflect.Descriptor instead.
 func (*Process) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{41}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Process) GetRole() string {
@@ -3368,7 +3464,7 @@ type Trouble struct {
 
 func (x *Trouble) Reset() {
 	*x = Trouble{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3380,7 +3476,7 @@ func (x *Trouble) String() string {
 func (*Trouble) ProtoMessage() {}
 
 func (x *Trouble) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3393,7 +3489,7 @@ func (x *Trouble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trouble.ProtoReflect.Descriptor instead.
 func (*Trouble) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{42}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Trouble) GetKind() string {
@@ -3535,7 +3631,7 @@ type Step struct {
 
 func (x *Step) Reset() {
 	*x = Step{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3547,7 +3643,7 @@ func (x *Step) String() string {
 func (*Step) ProtoMessage() {}
 
 func (x *Step) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3560,7 +3656,7 @@ func (x *Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Step.ProtoReflect.Descriptor instead.
 func (*Step) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{43}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Step) GetText() string {
@@ -3599,7 +3695,7 @@ type ListCanariesRequest struct {
 
 func (x *ListCanariesRequest) Reset() {
 	*x = ListCanariesRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3611,7 +3707,7 @@ func (x *ListCanariesRequest) String() string {
 func (*ListCanariesRequest) ProtoMessage() {}
 
 func (x *ListCanariesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3624,7 +3720,7 @@ func (x *ListCanariesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCanariesRequest.ProtoReflect.Descriptor instead.
 func (*ListCanariesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{44}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{46}
 }
 
 type ListCanariesResponse struct {
@@ -3639,7 +3735,7 @@ type ListCanariesResponse struct {
 
 func (x *ListCanariesResponse) Reset() {
 	*x = ListCanariesResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3651,7 +3747,7 @@ func (x *ListCanariesResponse) String() string {
 func (*ListCanariesResponse) ProtoMessage() {}
 
 func (x *ListCanariesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3664,7 +3760,7 @@ func (x *ListCanariesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCanariesResponse.ProtoReflect.Descriptor instead.
 func (*ListCanariesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{45}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ListCanariesResponse) GetRouter() string {
@@ -3712,7 +3808,7 @@ type Canary struct {
 
 func (x *Canary) Reset() {
 	*x = Canary{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3724,7 +3820,7 @@ func (x *Canary) String() string {
 func (*Canary) ProtoMessage() {}
 
 func (x *Canary) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3737,7 +3833,7 @@ func (x *Canary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Canary.ProtoReflect.Descriptor instead.
 func (*Canary) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{46}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Canary) GetName() string {
@@ -3815,7 +3911,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3827,7 +3923,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3840,7 +3936,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{47}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Hold) GetRegion() string {
@@ -3918,7 +4014,7 @@ type ReleaseHoldRequest struct {
 
 func (x *ReleaseHoldRequest) Reset() {
 	*x = ReleaseHoldRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3930,7 +4026,7 @@ func (x *ReleaseHoldRequest) String() string {
 func (*ReleaseHoldRequest) ProtoMessage() {}
 
 func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3943,7 +4039,7 @@ func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHoldRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseHoldRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{48}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ReleaseHoldRequest) GetRegion() string {
@@ -3976,7 +4072,7 @@ type ReleaseHoldResponse struct {
 
 func (x *ReleaseHoldResponse) Reset() {
 	*x = ReleaseHoldResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[49]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3988,7 +4084,7 @@ func (x *ReleaseHoldResponse) String() string {
 func (*ReleaseHoldResponse) ProtoMessage() {}
 
 func (x *ReleaseHoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[49]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4001,7 +4097,7 @@ func (x *ReleaseHoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHoldResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseHoldResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{49}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ReleaseHoldResponse) GetHolds() []*Hold {
@@ -4023,7 +4119,7 @@ type DenyHoldRequest struct {
 
 func (x *DenyHoldRequest) Reset() {
 	*x = DenyHoldRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[50]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4035,7 +4131,7 @@ func (x *DenyHoldRequest) String() string {
 func (*DenyHoldRequest) ProtoMessage() {}
 
 func (x *DenyHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[50]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4048,7 +4144,7 @@ func (x *DenyHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyHoldRequest.ProtoReflect.Descriptor instead.
 func (*DenyHoldRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{50}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *DenyHoldRequest) GetRegion() string {
@@ -4081,7 +4177,7 @@ type DenyHoldResponse struct {
 
 func (x *DenyHoldResponse) Reset() {
 	*x = DenyHoldResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[51]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4093,7 +4189,7 @@ func (x *DenyHoldResponse) String() string {
 func (*DenyHoldResponse) ProtoMessage() {}
 
 func (x *DenyHoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[51]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4106,7 +4202,7 @@ func (x *DenyHoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyHoldResponse.ProtoReflect.Descriptor instead.
 func (*DenyHoldResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{51}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *DenyHoldResponse) GetHolds() []*Hold {
@@ -4126,7 +4222,7 @@ type GetRoutesRequest struct {
 
 func (x *GetRoutesRequest) Reset() {
 	*x = GetRoutesRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[52]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4138,7 +4234,7 @@ func (x *GetRoutesRequest) String() string {
 func (*GetRoutesRequest) ProtoMessage() {}
 
 func (x *GetRoutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[52]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4151,7 +4247,7 @@ func (x *GetRoutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoutesRequest.ProtoReflect.Descriptor instead.
 func (*GetRoutesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{52}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *GetRoutesRequest) GetEdge() string {
@@ -4177,7 +4273,7 @@ type GetRoutesResponse struct {
 
 func (x *GetRoutesResponse) Reset() {
 	*x = GetRoutesResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[53]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4189,7 +4285,7 @@ func (x *GetRoutesResponse) String() string {
 func (*GetRoutesResponse) ProtoMessage() {}
 
 func (x *GetRoutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[53]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4202,7 +4298,7 @@ func (x *GetRoutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoutesResponse.ProtoReflect.Descriptor instead.
 func (*GetRoutesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{53}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *GetRoutesResponse) GetTable() *RouteTable {
@@ -4223,7 +4319,7 @@ type RouteQuery struct {
 
 func (x *RouteQuery) Reset() {
 	*x = RouteQuery{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[54]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4235,7 +4331,7 @@ func (x *RouteQuery) String() string {
 func (*RouteQuery) ProtoMessage() {}
 
 func (x *RouteQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[54]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4248,7 +4344,7 @@ func (x *RouteQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteQuery.ProtoReflect.Descriptor instead.
 func (*RouteQuery) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{54}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *RouteQuery) GetHost() string {
@@ -4280,7 +4376,7 @@ type RouteTable struct {
 
 func (x *RouteTable) Reset() {
 	*x = RouteTable{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[55]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4292,7 +4388,7 @@ func (x *RouteTable) String() string {
 func (*RouteTable) ProtoMessage() {}
 
 func (x *RouteTable) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[55]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4305,7 +4401,7 @@ func (x *RouteTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteTable.ProtoReflect.Descriptor instead.
 func (*RouteTable) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{55}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RouteTable) GetHome() string {
@@ -4367,7 +4463,7 @@ type Route struct {
 
 func (x *Route) Reset() {
 	*x = Route{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[56]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4379,7 +4475,7 @@ func (x *Route) String() string {
 func (*Route) ProtoMessage() {}
 
 func (x *Route) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[56]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4392,7 +4488,7 @@ func (x *Route) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Route.ProtoReflect.Descriptor instead.
 func (*Route) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{56}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Route) GetRoute() string {
@@ -4464,7 +4560,7 @@ type RefusedClaim struct {
 
 func (x *RefusedClaim) Reset() {
 	*x = RefusedClaim{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[57]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4476,7 +4572,7 @@ func (x *RefusedClaim) String() string {
 func (*RefusedClaim) ProtoMessage() {}
 
 func (x *RefusedClaim) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[57]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4489,7 +4585,7 @@ func (x *RefusedClaim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefusedClaim.ProtoReflect.Descriptor instead.
 func (*RefusedClaim) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{57}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RefusedClaim) GetClaim() *Route {
@@ -4687,7 +4783,15 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\fRegionStatus\x12:\n" +
 	"\bcoverage\x18\x01 \x01(\v2\x1e.firebreak.cluster.v1.CoverageR\bcoverage\x12\x12\n" +
 	"\x04held\x18\x02 \x01(\rR\x04held\x12\x14\n" +
-	"\x05waits\x18\x03 \x01(\bR\x05waits\"\x14\n" +
+	"\x05waits\x18\x03 \x01(\bR\x05waits\"\x16\n" +
+	"\x14ListAppHealthRequest\"\xf5\x01\n" +
+	"\x15ListAppHealthResponse\x12\x10\n" +
+	"\x03app\x18\x01 \x01(\tR\x03app\x12Q\n" +
+	"\aregions\x18\x02 \x03(\v27.firebreak.router.v1.ListAppHealthResponse.RegionsEntryR\aregions\x12\x18\n" +
+	"\aunknown\x18\x03 \x03(\tR\aunknown\x1a]\n" +
+	"\fRegionsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x127\n" +
+	"\x05value\x18\x02 \x01(\v2!.firebreak.region.v1.MachineCountR\x05value:\x028\x01\"\x14\n" +
 	"\x12ListRegionsRequest\"P\n" +
 	"\x13ListRegionsResponse\x129\n" +
 	"\aregions\x18\x01 \x03(\v2\x1f.firebreak.router.v1.RegionInfoR\aregions\"\xb1\x02\n" +
@@ -4887,11 +4991,12 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"POLICY_ANY\x10\x01\x12\x0e\n" +
 	"\n" +
 	"POLICY_ALL\x10\x02\x12\x11\n" +
-	"\rPOLICY_QUORUM\x10\x032\xbb\b\n" +
+	"\rPOLICY_QUORUM\x10\x032\xa5\t\n" +
 	"\rRouterService\x12Q\n" +
 	"\x06Lookup\x12\".firebreak.router.v1.LookupRequest\x1a#.firebreak.router.v1.LookupResponse\x12P\n" +
 	"\x05Query\x12!.firebreak.router.v1.QueryRequest\x1a\".firebreak.router.v1.QueryResponse0\x01\x12R\n" +
-	"\x05Watch\x12!.firebreak.router.v1.WatchRequest\x1a\".firebreak.router.v1.WatchResponse(\x010\x01\x12`\n" +
+	"\x05Watch\x12!.firebreak.router.v1.WatchRequest\x1a\".firebreak.router.v1.WatchResponse(\x010\x01\x12h\n" +
+	"\rListAppHealth\x12).firebreak.router.v1.ListAppHealthRequest\x1a*.firebreak.router.v1.ListAppHealthResponse0\x01\x12`\n" +
 	"\vListRegions\x12'.firebreak.router.v1.ListRegionsRequest\x1a(.firebreak.router.v1.ListRegionsResponse\x12Q\n" +
 	"\x06Status\x12\".firebreak.router.v1.StatusRequest\x1a#.firebreak.router.v1.StatusResponse\x12N\n" +
 	"\x05Fleet\x12!.firebreak.router.v1.FleetRequest\x1a\".firebreak.router.v1.FleetResponse\x12Q\n" +
@@ -4917,104 +5022,108 @@ func file_firebreak_router_v1_router_proto_rawDescGZIP() []byte {
 }
 
 var file_firebreak_router_v1_router_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_firebreak_router_v1_router_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
+var file_firebreak_router_v1_router_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
 var file_firebreak_router_v1_router_proto_goTypes = []any{
-	(Policy)(0),                  // 0: firebreak.router.v1.Policy
-	(*LookupRequest)(nil),        // 1: firebreak.router.v1.LookupRequest
-	(*LookupResponse)(nil),       // 2: firebreak.router.v1.LookupResponse
-	(*Found)(nil),                // 3: firebreak.router.v1.Found
-	(*QueryRequest)(nil),         // 4: firebreak.router.v1.QueryRequest
-	(*Regions)(nil),              // 5: firebreak.router.v1.Regions
-	(*QueryResponse)(nil),        // 6: firebreak.router.v1.QueryResponse
-	(*QueryEnd)(nil),             // 7: firebreak.router.v1.QueryEnd
-	(*WatchRequest)(nil),         // 8: firebreak.router.v1.WatchRequest
-	(*WatchHello)(nil),           // 9: firebreak.router.v1.WatchHello
-	(*BatchAnswer)(nil),          // 10: firebreak.router.v1.BatchAnswer
-	(*Goodbye)(nil),              // 11: firebreak.router.v1.Goodbye
-	(*Confirmation)(nil),         // 12: firebreak.router.v1.Confirmation
-	(*EdgeReport)(nil),           // 13: firebreak.router.v1.EdgeReport
-	(*Place)(nil),                // 14: firebreak.router.v1.Place
-	(*Spill)(nil),                // 15: firebreak.router.v1.Spill
-	(*WatchAck)(nil),             // 16: firebreak.router.v1.WatchAck
-	(*WatchResponse)(nil),        // 17: firebreak.router.v1.WatchResponse
-	(*RegionList)(nil),           // 18: firebreak.router.v1.RegionList
-	(*BatchEnd)(nil),             // 19: firebreak.router.v1.BatchEnd
-	(*MachineHeld)(nil),          // 20: firebreak.router.v1.MachineHeld
-	(*RegionReset)(nil),          // 21: firebreak.router.v1.RegionReset
-	(*Bookmark)(nil),             // 22: firebreak.router.v1.Bookmark
-	(*AppLeft)(nil),              // 23: firebreak.router.v1.AppLeft
-	(*ListStatus)(nil),           // 24: firebreak.router.v1.ListStatus
-	(*RegionSynced)(nil),         // 25: firebreak.router.v1.RegionSynced
-	(*AppSynced)(nil),            // 26: firebreak.router.v1.AppSynced
-	(*RegionStatus)(nil),         // 27: firebreak.router.v1.RegionStatus
-	(*ListRegionsRequest)(nil),   // 28: firebreak.router.v1.ListRegionsRequest
-	(*ListRegionsResponse)(nil),  // 29: firebreak.router.v1.ListRegionsResponse
-	(*RegionInfo)(nil),           // 30: firebreak.router.v1.RegionInfo
-	(*Transit)(nil),              // 31: firebreak.router.v1.Transit
-	(*StatusRequest)(nil),        // 32: firebreak.router.v1.StatusRequest
-	(*StatusResponse)(nil),       // 33: firebreak.router.v1.StatusResponse
-	(*RosterEntry)(nil),          // 34: firebreak.router.v1.RosterEntry
-	(*ForgetRequest)(nil),        // 35: firebreak.router.v1.ForgetRequest
-	(*ForgetResponse)(nil),       // 36: firebreak.router.v1.ForgetResponse
-	(*ReportStopRequest)(nil),    // 37: firebreak.router.v1.ReportStopRequest
-	(*ReportStopResponse)(nil),   // 38: firebreak.router.v1.ReportStopResponse
-	(*FleetRequest)(nil),         // 39: firebreak.router.v1.FleetRequest
-	(*FleetResponse)(nil),        // 40: firebreak.router.v1.FleetResponse
-	(*Runway)(nil),               // 41: firebreak.router.v1.Runway
-	(*Process)(nil),              // 42: firebreak.router.v1.Process
-	(*Trouble)(nil),              // 43: firebreak.router.v1.Trouble
-	(*Step)(nil),                 // 44: firebreak.router.v1.Step
-	(*ListCanariesRequest)(nil),  // 45: firebreak.router.v1.ListCanariesRequest
-	(*ListCanariesResponse)(nil), // 46: firebreak.router.v1.ListCanariesResponse
-	(*Canary)(nil),               // 47: firebreak.router.v1.Canary
-	(*Hold)(nil),                 // 48: firebreak.router.v1.Hold
-	(*ReleaseHoldRequest)(nil),   // 49: firebreak.router.v1.ReleaseHoldRequest
-	(*ReleaseHoldResponse)(nil),  // 50: firebreak.router.v1.ReleaseHoldResponse
-	(*DenyHoldRequest)(nil),      // 51: firebreak.router.v1.DenyHoldRequest
-	(*DenyHoldResponse)(nil),     // 52: firebreak.router.v1.DenyHoldResponse
-	(*GetRoutesRequest)(nil),     // 53: firebreak.router.v1.GetRoutesRequest
-	(*GetRoutesResponse)(nil),    // 54: firebreak.router.v1.GetRoutesResponse
-	(*RouteQuery)(nil),           // 55: firebreak.router.v1.RouteQuery
-	(*RouteTable)(nil),           // 56: firebreak.router.v1.RouteTable
-	(*Route)(nil),                // 57: firebreak.router.v1.Route
-	(*RefusedClaim)(nil),         // 58: firebreak.router.v1.RefusedClaim
-	nil,                          // 59: firebreak.router.v1.Trouble.ArgsEntry
-	(*v1.Coverage)(nil),          // 60: firebreak.cluster.v1.Coverage
-	(*v1.Value)(nil),             // 61: firebreak.cluster.v1.Value
-	(*v1.Row)(nil),               // 62: firebreak.cluster.v1.Row
-	(*v1.Facts)(nil),             // 63: firebreak.cluster.v1.Facts
-	(*v1.Instance)(nil),          // 64: firebreak.cluster.v1.Instance
-	(*v11.Machine)(nil),          // 65: firebreak.region.v1.Machine
-	(*v11.MachineGone)(nil),      // 66: firebreak.region.v1.MachineGone
-	(*v12.RouteDecisions)(nil),   // 67: firebreak.global.v1.RouteDecisions
-	(*v11.StatusResponse)(nil),   // 68: firebreak.region.v1.StatusResponse
-	(*v12.StatusResponse)(nil),   // 69: firebreak.global.v1.StatusResponse
-	(*v1.Certificate)(nil),       // 70: firebreak.cluster.v1.Certificate
+	(Policy)(0),                   // 0: firebreak.router.v1.Policy
+	(*LookupRequest)(nil),         // 1: firebreak.router.v1.LookupRequest
+	(*LookupResponse)(nil),        // 2: firebreak.router.v1.LookupResponse
+	(*Found)(nil),                 // 3: firebreak.router.v1.Found
+	(*QueryRequest)(nil),          // 4: firebreak.router.v1.QueryRequest
+	(*Regions)(nil),               // 5: firebreak.router.v1.Regions
+	(*QueryResponse)(nil),         // 6: firebreak.router.v1.QueryResponse
+	(*QueryEnd)(nil),              // 7: firebreak.router.v1.QueryEnd
+	(*WatchRequest)(nil),          // 8: firebreak.router.v1.WatchRequest
+	(*WatchHello)(nil),            // 9: firebreak.router.v1.WatchHello
+	(*BatchAnswer)(nil),           // 10: firebreak.router.v1.BatchAnswer
+	(*Goodbye)(nil),               // 11: firebreak.router.v1.Goodbye
+	(*Confirmation)(nil),          // 12: firebreak.router.v1.Confirmation
+	(*EdgeReport)(nil),            // 13: firebreak.router.v1.EdgeReport
+	(*Place)(nil),                 // 14: firebreak.router.v1.Place
+	(*Spill)(nil),                 // 15: firebreak.router.v1.Spill
+	(*WatchAck)(nil),              // 16: firebreak.router.v1.WatchAck
+	(*WatchResponse)(nil),         // 17: firebreak.router.v1.WatchResponse
+	(*RegionList)(nil),            // 18: firebreak.router.v1.RegionList
+	(*BatchEnd)(nil),              // 19: firebreak.router.v1.BatchEnd
+	(*MachineHeld)(nil),           // 20: firebreak.router.v1.MachineHeld
+	(*RegionReset)(nil),           // 21: firebreak.router.v1.RegionReset
+	(*Bookmark)(nil),              // 22: firebreak.router.v1.Bookmark
+	(*AppLeft)(nil),               // 23: firebreak.router.v1.AppLeft
+	(*ListStatus)(nil),            // 24: firebreak.router.v1.ListStatus
+	(*RegionSynced)(nil),          // 25: firebreak.router.v1.RegionSynced
+	(*AppSynced)(nil),             // 26: firebreak.router.v1.AppSynced
+	(*RegionStatus)(nil),          // 27: firebreak.router.v1.RegionStatus
+	(*ListAppHealthRequest)(nil),  // 28: firebreak.router.v1.ListAppHealthRequest
+	(*ListAppHealthResponse)(nil), // 29: firebreak.router.v1.ListAppHealthResponse
+	(*ListRegionsRequest)(nil),    // 30: firebreak.router.v1.ListRegionsRequest
+	(*ListRegionsResponse)(nil),   // 31: firebreak.router.v1.ListRegionsResponse
+	(*RegionInfo)(nil),            // 32: firebreak.router.v1.RegionInfo
+	(*Transit)(nil),               // 33: firebreak.router.v1.Transit
+	(*StatusRequest)(nil),         // 34: firebreak.router.v1.StatusRequest
+	(*StatusResponse)(nil),        // 35: firebreak.router.v1.StatusResponse
+	(*RosterEntry)(nil),           // 36: firebreak.router.v1.RosterEntry
+	(*ForgetRequest)(nil),         // 37: firebreak.router.v1.ForgetRequest
+	(*ForgetResponse)(nil),        // 38: firebreak.router.v1.ForgetResponse
+	(*ReportStopRequest)(nil),     // 39: firebreak.router.v1.ReportStopRequest
+	(*ReportStopResponse)(nil),    // 40: firebreak.router.v1.ReportStopResponse
+	(*FleetRequest)(nil),          // 41: firebreak.router.v1.FleetRequest
+	(*FleetResponse)(nil),         // 42: firebreak.router.v1.FleetResponse
+	(*Runway)(nil),                // 43: firebreak.router.v1.Runway
+	(*Process)(nil),               // 44: firebreak.router.v1.Process
+	(*Trouble)(nil),               // 45: firebreak.router.v1.Trouble
+	(*Step)(nil),                  // 46: firebreak.router.v1.Step
+	(*ListCanariesRequest)(nil),   // 47: firebreak.router.v1.ListCanariesRequest
+	(*ListCanariesResponse)(nil),  // 48: firebreak.router.v1.ListCanariesResponse
+	(*Canary)(nil),                // 49: firebreak.router.v1.Canary
+	(*Hold)(nil),                  // 50: firebreak.router.v1.Hold
+	(*ReleaseHoldRequest)(nil),    // 51: firebreak.router.v1.ReleaseHoldRequest
+	(*ReleaseHoldResponse)(nil),   // 52: firebreak.router.v1.ReleaseHoldResponse
+	(*DenyHoldRequest)(nil),       // 53: firebreak.router.v1.DenyHoldRequest
+	(*DenyHoldResponse)(nil),      // 54: firebreak.router.v1.DenyHoldResponse
+	(*GetRoutesRequest)(nil),      // 55: firebreak.router.v1.GetRoutesRequest
+	(*GetRoutesResponse)(nil),     // 56: firebreak.router.v1.GetRoutesResponse
+	(*RouteQuery)(nil),            // 57: firebreak.router.v1.RouteQuery
+	(*RouteTable)(nil),            // 58: firebreak.router.v1.RouteTable
+	(*Route)(nil),                 // 59: firebreak.router.v1.Route
+	(*RefusedClaim)(nil),          // 60: firebreak.router.v1.RefusedClaim
+	nil,                           // 61: firebreak.router.v1.ListAppHealthResponse.RegionsEntry
+	nil,                           // 62: firebreak.router.v1.Trouble.ArgsEntry
+	(*v1.Coverage)(nil),           // 63: firebreak.cluster.v1.Coverage
+	(*v1.Value)(nil),              // 64: firebreak.cluster.v1.Value
+	(*v1.Row)(nil),                // 65: firebreak.cluster.v1.Row
+	(*v1.Facts)(nil),              // 66: firebreak.cluster.v1.Facts
+	(*v1.Instance)(nil),           // 67: firebreak.cluster.v1.Instance
+	(*v11.Machine)(nil),           // 68: firebreak.region.v1.Machine
+	(*v11.MachineGone)(nil),       // 69: firebreak.region.v1.MachineGone
+	(*v12.RouteDecisions)(nil),    // 70: firebreak.global.v1.RouteDecisions
+	(*v11.StatusResponse)(nil),    // 71: firebreak.region.v1.StatusResponse
+	(*v12.StatusResponse)(nil),    // 72: firebreak.global.v1.StatusResponse
+	(*v1.Certificate)(nil),        // 73: firebreak.cluster.v1.Certificate
+	(*v11.MachineCount)(nil),      // 74: firebreak.region.v1.MachineCount
 }
 var file_firebreak_router_v1_router_proto_depIdxs = []int32{
 	3,  // 0: firebreak.router.v1.LookupResponse.regions:type_name -> firebreak.router.v1.Found
-	60, // 1: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
-	61, // 2: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	63, // 1: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
+	64, // 2: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
 	5,  // 3: firebreak.router.v1.QueryRequest.regions:type_name -> firebreak.router.v1.Regions
 	0,  // 4: firebreak.router.v1.QueryRequest.policy:type_name -> firebreak.router.v1.Policy
-	62, // 5: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
+	65, // 5: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
 	7,  // 6: firebreak.router.v1.QueryResponse.end:type_name -> firebreak.router.v1.QueryEnd
-	60, // 7: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
+	63, // 7: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
 	9,  // 8: firebreak.router.v1.WatchRequest.hello:type_name -> firebreak.router.v1.WatchHello
 	16, // 9: firebreak.router.v1.WatchRequest.ack:type_name -> firebreak.router.v1.WatchAck
 	13, // 10: firebreak.router.v1.WatchRequest.report:type_name -> firebreak.router.v1.EdgeReport
 	10, // 11: firebreak.router.v1.WatchRequest.answer:type_name -> firebreak.router.v1.BatchAnswer
 	11, // 12: firebreak.router.v1.WatchRequest.goodbye:type_name -> firebreak.router.v1.Goodbye
 	12, // 13: firebreak.router.v1.WatchRequest.confirmation:type_name -> firebreak.router.v1.Confirmation
-	56, // 14: firebreak.router.v1.WatchRequest.route_table:type_name -> firebreak.router.v1.RouteTable
+	58, // 14: firebreak.router.v1.WatchRequest.route_table:type_name -> firebreak.router.v1.RouteTable
 	5,  // 15: firebreak.router.v1.WatchHello.failover:type_name -> firebreak.router.v1.Regions
-	63, // 16: firebreak.router.v1.EdgeReport.facts:type_name -> firebreak.cluster.v1.Facts
+	66, // 16: firebreak.router.v1.EdgeReport.facts:type_name -> firebreak.cluster.v1.Facts
 	14, // 17: firebreak.router.v1.EdgeReport.place:type_name -> firebreak.router.v1.Place
 	15, // 18: firebreak.router.v1.EdgeReport.spills:type_name -> firebreak.router.v1.Spill
-	64, // 19: firebreak.router.v1.EdgeReport.instance:type_name -> firebreak.cluster.v1.Instance
+	67, // 19: firebreak.router.v1.EdgeReport.instance:type_name -> firebreak.cluster.v1.Instance
 	5,  // 20: firebreak.router.v1.Place.failover:type_name -> firebreak.router.v1.Regions
-	65, // 21: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
-	66, // 22: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
+	68, // 21: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
+	69, // 22: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
 	21, // 23: firebreak.router.v1.WatchResponse.reset:type_name -> firebreak.router.v1.RegionReset
 	25, // 24: firebreak.router.v1.WatchResponse.synced:type_name -> firebreak.router.v1.RegionSynced
 	27, // 25: firebreak.router.v1.WatchResponse.status:type_name -> firebreak.router.v1.RegionStatus
@@ -5025,68 +5134,72 @@ var file_firebreak_router_v1_router_proto_depIdxs = []int32{
 	19, // 30: firebreak.router.v1.WatchResponse.batch_end:type_name -> firebreak.router.v1.BatchEnd
 	20, // 31: firebreak.router.v1.WatchResponse.held:type_name -> firebreak.router.v1.MachineHeld
 	18, // 32: firebreak.router.v1.WatchResponse.region_list:type_name -> firebreak.router.v1.RegionList
-	67, // 33: firebreak.router.v1.WatchResponse.route_decisions:type_name -> firebreak.global.v1.RouteDecisions
-	55, // 34: firebreak.router.v1.WatchResponse.route_query:type_name -> firebreak.router.v1.RouteQuery
-	30, // 35: firebreak.router.v1.RegionList.regions:type_name -> firebreak.router.v1.RegionInfo
-	60, // 36: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
-	60, // 37: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
-	30, // 38: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	60, // 39: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
-	31, // 40: firebreak.router.v1.RegionInfo.transit:type_name -> firebreak.router.v1.Transit
-	30, // 41: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	13, // 42: firebreak.router.v1.StatusResponse.edge_reports:type_name -> firebreak.router.v1.EdgeReport
-	63, // 43: firebreak.router.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
-	34, // 44: firebreak.router.v1.StatusResponse.roster:type_name -> firebreak.router.v1.RosterEntry
-	42, // 45: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
-	43, // 46: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
-	41, // 47: firebreak.router.v1.FleetResponse.runway:type_name -> firebreak.router.v1.Runway
-	68, // 48: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
-	69, // 49: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
-	33, // 50: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
-	13, // 51: firebreak.router.v1.Process.edge_report:type_name -> firebreak.router.v1.EdgeReport
-	70, // 52: firebreak.router.v1.Process.certificate:type_name -> firebreak.cluster.v1.Certificate
-	59, // 53: firebreak.router.v1.Trouble.args:type_name -> firebreak.router.v1.Trouble.ArgsEntry
-	44, // 54: firebreak.router.v1.Trouble.steps:type_name -> firebreak.router.v1.Step
-	43, // 55: firebreak.router.v1.Trouble.effects:type_name -> firebreak.router.v1.Trouble
-	47, // 56: firebreak.router.v1.ListCanariesResponse.canaries:type_name -> firebreak.router.v1.Canary
-	48, // 57: firebreak.router.v1.ListCanariesResponse.holds:type_name -> firebreak.router.v1.Hold
-	48, // 58: firebreak.router.v1.ReleaseHoldResponse.holds:type_name -> firebreak.router.v1.Hold
-	48, // 59: firebreak.router.v1.DenyHoldResponse.holds:type_name -> firebreak.router.v1.Hold
-	55, // 60: firebreak.router.v1.GetRoutesRequest.query:type_name -> firebreak.router.v1.RouteQuery
-	56, // 61: firebreak.router.v1.GetRoutesResponse.table:type_name -> firebreak.router.v1.RouteTable
-	57, // 62: firebreak.router.v1.RouteTable.routes:type_name -> firebreak.router.v1.Route
-	58, // 63: firebreak.router.v1.RouteTable.refused:type_name -> firebreak.router.v1.RefusedClaim
-	57, // 64: firebreak.router.v1.RefusedClaim.claim:type_name -> firebreak.router.v1.Route
-	57, // 65: firebreak.router.v1.RefusedClaim.holder:type_name -> firebreak.router.v1.Route
-	1,  // 66: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
-	4,  // 67: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
-	8,  // 68: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
-	28, // 69: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
-	32, // 70: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
-	39, // 71: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
-	35, // 72: firebreak.router.v1.RouterService.Forget:input_type -> firebreak.router.v1.ForgetRequest
-	37, // 73: firebreak.router.v1.RouterService.ReportStop:input_type -> firebreak.router.v1.ReportStopRequest
-	45, // 74: firebreak.router.v1.RouterService.ListCanaries:input_type -> firebreak.router.v1.ListCanariesRequest
-	49, // 75: firebreak.router.v1.RouterService.ReleaseHold:input_type -> firebreak.router.v1.ReleaseHoldRequest
-	51, // 76: firebreak.router.v1.RouterService.DenyHold:input_type -> firebreak.router.v1.DenyHoldRequest
-	53, // 77: firebreak.router.v1.RouterService.GetRoutes:input_type -> firebreak.router.v1.GetRoutesRequest
-	2,  // 78: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
-	6,  // 79: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
-	17, // 80: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
-	29, // 81: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
-	33, // 82: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
-	40, // 83: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
-	36, // 84: firebreak.router.v1.RouterService.Forget:output_type -> firebreak.router.v1.ForgetResponse
-	38, // 85: firebreak.router.v1.RouterService.ReportStop:output_type -> firebreak.router.v1.ReportStopResponse
-	46, // 86: firebreak.router.v1.RouterService.ListCanaries:output_type -> firebreak.router.v1.ListCanariesResponse
-	50, // 87: firebreak.router.v1.RouterService.ReleaseHold:output_type -> firebreak.router.v1.ReleaseHoldResponse
-	52, // 88: firebreak.router.v1.RouterService.DenyHold:output_type -> firebreak.router.v1.DenyHoldResponse
-	54, // 89: firebreak.router.v1.RouterService.GetRoutes:output_type -> firebreak.router.v1.GetRoutesResponse
-	78, // [78:90] is the sub-list for method output_type
-	66, // [66:78] is the sub-list for method input_type
-	66, // [66:66] is the sub-list for extension type_name
-	66, // [66:66] is the sub-list for extension extendee
-	0,  // [0:66] is the sub-list for field type_name
+	70, // 33: firebreak.router.v1.WatchResponse.route_decisions:type_name -> firebreak.global.v1.RouteDecisions
+	57, // 34: firebreak.router.v1.WatchResponse.route_query:type_name -> firebreak.router.v1.RouteQuery
+	32, // 35: firebreak.router.v1.RegionList.regions:type_name -> firebreak.router.v1.RegionInfo
+	63, // 36: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
+	63, // 37: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
+	61, // 38: firebreak.router.v1.ListAppHealthResponse.regions:type_name -> firebreak.router.v1.ListAppHealthResponse.RegionsEntry
+	32, // 39: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
+	63, // 40: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
+	33, // 41: firebreak.router.v1.RegionInfo.transit:type_name -> firebreak.router.v1.Transit
+	32, // 42: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
+	13, // 43: firebreak.router.v1.StatusResponse.edge_reports:type_name -> firebreak.router.v1.EdgeReport
+	66, // 44: firebreak.router.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
+	36, // 45: firebreak.router.v1.StatusResponse.roster:type_name -> firebreak.router.v1.RosterEntry
+	44, // 46: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
+	45, // 47: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
+	43, // 48: firebreak.router.v1.FleetResponse.runway:type_name -> firebreak.router.v1.Runway
+	71, // 49: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
+	72, // 50: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
+	35, // 51: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
+	13, // 52: firebreak.router.v1.Process.edge_report:type_name -> firebreak.router.v1.EdgeReport
+	73, // 53: firebreak.router.v1.Process.certificate:type_name -> firebreak.cluster.v1.Certificate
+	62, // 54: firebreak.router.v1.Trouble.args:type_name -> firebreak.router.v1.Trouble.ArgsEntry
+	46, // 55: firebreak.router.v1.Trouble.steps:type_name -> firebreak.router.v1.Step
+	45, // 56: firebreak.router.v1.Trouble.effects:type_name -> firebreak.router.v1.Trouble
+	49, // 57: firebreak.router.v1.ListCanariesResponse.canaries:type_name -> firebreak.router.v1.Canary
+	50, // 58: firebreak.router.v1.ListCanariesResponse.holds:type_name -> firebreak.router.v1.Hold
+	50, // 59: firebreak.router.v1.ReleaseHoldResponse.holds:type_name -> firebreak.router.v1.Hold
+	50, // 60: firebreak.router.v1.DenyHoldResponse.holds:type_name -> firebreak.router.v1.Hold
+	57, // 61: firebreak.router.v1.GetRoutesRequest.query:type_name -> firebreak.router.v1.RouteQuery
+	58, // 62: firebreak.router.v1.GetRoutesResponse.table:type_name -> firebreak.router.v1.RouteTable
+	59, // 63: firebreak.router.v1.RouteTable.routes:type_name -> firebreak.router.v1.Route
+	60, // 64: firebreak.router.v1.RouteTable.refused:type_name -> firebreak.router.v1.RefusedClaim
+	59, // 65: firebreak.router.v1.RefusedClaim.claim:type_name -> firebreak.router.v1.Route
+	59, // 66: firebreak.router.v1.RefusedClaim.holder:type_name -> firebreak.router.v1.Route
+	74, // 67: firebreak.router.v1.ListAppHealthResponse.RegionsEntry.value:type_name -> firebreak.region.v1.MachineCount
+	1,  // 68: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
+	4,  // 69: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
+	8,  // 70: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
+	28, // 71: firebreak.router.v1.RouterService.ListAppHealth:input_type -> firebreak.router.v1.ListAppHealthRequest
+	30, // 72: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
+	34, // 73: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
+	41, // 74: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
+	37, // 75: firebreak.router.v1.RouterService.Forget:input_type -> firebreak.router.v1.ForgetRequest
+	39, // 76: firebreak.router.v1.RouterService.ReportStop:input_type -> firebreak.router.v1.ReportStopRequest
+	47, // 77: firebreak.router.v1.RouterService.ListCanaries:input_type -> firebreak.router.v1.ListCanariesRequest
+	51, // 78: firebreak.router.v1.RouterService.ReleaseHold:input_type -> firebreak.router.v1.ReleaseHoldRequest
+	53, // 79: firebreak.router.v1.RouterService.DenyHold:input_type -> firebreak.router.v1.DenyHoldRequest
+	55, // 80: firebreak.router.v1.RouterService.GetRoutes:input_type -> firebreak.router.v1.GetRoutesRequest
+	2,  // 81: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
+	6,  // 82: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
+	17, // 83: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
+	29, // 84: firebreak.router.v1.RouterService.ListAppHealth:output_type -> firebreak.router.v1.ListAppHealthResponse
+	31, // 85: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
+	35, // 86: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
+	42, // 87: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
+	38, // 88: firebreak.router.v1.RouterService.Forget:output_type -> firebreak.router.v1.ForgetResponse
+	40, // 89: firebreak.router.v1.RouterService.ReportStop:output_type -> firebreak.router.v1.ReportStopResponse
+	48, // 90: firebreak.router.v1.RouterService.ListCanaries:output_type -> firebreak.router.v1.ListCanariesResponse
+	52, // 91: firebreak.router.v1.RouterService.ReleaseHold:output_type -> firebreak.router.v1.ReleaseHoldResponse
+	54, // 92: firebreak.router.v1.RouterService.DenyHold:output_type -> firebreak.router.v1.DenyHoldResponse
+	56, // 93: firebreak.router.v1.RouterService.GetRoutes:output_type -> firebreak.router.v1.GetRoutesResponse
+	81, // [81:94] is the sub-list for method output_type
+	68, // [68:81] is the sub-list for method input_type
+	68, // [68:68] is the sub-list for extension type_name
+	68, // [68:68] is the sub-list for extension extendee
+	0,  // [0:68] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_router_v1_router_proto_init() }
@@ -5132,7 +5245,7 @@ func file_firebreak_router_v1_router_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_router_v1_router_proto_rawDesc), len(file_firebreak_router_v1_router_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   59,
+			NumMessages:   62,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

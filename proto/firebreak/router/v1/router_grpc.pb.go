@@ -23,18 +23,19 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	RouterService_Lookup_FullMethodName       = "/firebreak.router.v1.RouterService/Lookup"
-	RouterService_Query_FullMethodName        = "/firebreak.router.v1.RouterService/Query"
-	RouterService_Watch_FullMethodName        = "/firebreak.router.v1.RouterService/Watch"
-	RouterService_ListRegions_FullMethodName  = "/firebreak.router.v1.RouterService/ListRegions"
-	RouterService_Status_FullMethodName       = "/firebreak.router.v1.RouterService/Status"
-	RouterService_Fleet_FullMethodName        = "/firebreak.router.v1.RouterService/Fleet"
-	RouterService_Forget_FullMethodName       = "/firebreak.router.v1.RouterService/Forget"
-	RouterService_ReportStop_FullMethodName   = "/firebreak.router.v1.RouterService/ReportStop"
-	RouterService_ListCanaries_FullMethodName = "/firebreak.router.v1.RouterService/ListCanaries"
-	RouterService_ReleaseHold_FullMethodName  = "/firebreak.router.v1.RouterService/ReleaseHold"
-	RouterService_DenyHold_FullMethodName     = "/firebreak.router.v1.RouterService/DenyHold"
-	RouterService_GetRoutes_FullMethodName    = "/firebreak.router.v1.RouterService/GetRoutes"
+	RouterService_Lookup_FullMethodName        = "/firebreak.router.v1.RouterService/Lookup"
+	RouterService_Query_FullMethodName         = "/firebreak.router.v1.RouterService/Query"
+	RouterService_Watch_FullMethodName         = "/firebreak.router.v1.RouterService/Watch"
+	RouterService_ListAppHealth_FullMethodName = "/firebreak.router.v1.RouterService/ListAppHealth"
+	RouterService_ListRegions_FullMethodName   = "/firebreak.router.v1.RouterService/ListRegions"
+	RouterService_Status_FullMethodName        = "/firebreak.router.v1.RouterService/Status"
+	RouterService_Fleet_FullMethodName         = "/firebreak.router.v1.RouterService/Fleet"
+	RouterService_Forget_FullMethodName        = "/firebreak.router.v1.RouterService/Forget"
+	RouterService_ReportStop_FullMethodName    = "/firebreak.router.v1.RouterService/ReportStop"
+	RouterService_ListCanaries_FullMethodName  = "/firebreak.router.v1.RouterService/ListCanaries"
+	RouterService_ReleaseHold_FullMethodName   = "/firebreak.router.v1.RouterService/ReleaseHold"
+	RouterService_DenyHold_FullMethodName      = "/firebreak.router.v1.RouterService/DenyHold"
+	RouterService_GetRoutes_FullMethodName     = "/firebreak.router.v1.RouterService/GetRoutes"
 )
 
 // RouterServiceClient is the client API for RouterService service.
@@ -47,6 +48,9 @@ type RouterServiceClient interface {
 	Query(ctx context.Context, in *QueryRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[QueryResponse], error)
 	// Watch follows apps across regions. Two-way, as in a region.
 	Watch(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WatchRequest, WatchResponse], error)
+	// ListAppHealth asks every region how many machines of each app are healthy. It sends one
+	// message for each app, the worst first. Older routers lack it.
+	ListAppHealth(ctx context.Context, in *ListAppHealthRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ListAppHealthResponse], error)
 	// ListRegions describes every region that the router knows.
 	ListRegions(ctx context.Context, in *ListRegionsRequest, opts ...grpc.CallOption) (*ListRegionsResponse, error)
 	Status(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*StatusResponse, error)
@@ -119,6 +123,25 @@ func (c *routerServiceClient) Watch(ctx context.Context, opts ...grpc.CallOption
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type RouterService_WatchClient = grpc.BidiStreamingClient[WatchRequest, WatchResponse]
+
+func (c *routerServiceClient) ListAppHealth(ctx context.Context, in *ListAppHealthRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ListAppHealthResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &RouterService_ServiceDesc.Streams[2], RouterService_ListAppHealth_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[ListAppHealthRequest, ListAppHealthResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type RouterService_ListAppHealthClient = grpc.ServerStreamingClient[ListAppHealthResponse]
 
 func (c *routerServiceClient) ListRegions(ctx context.Context, in *ListRegionsRequest, opts ...grpc.CallOption) (*ListRegionsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
@@ -220,6 +243,9 @@ type RouterServiceServer interface {
 	Query(*QueryRequest, grpc.ServerStreamingServer[QueryResponse]) error
 	// Watch follows apps across regions. Two-way, as in a region.
 	Watch(grpc.BidiStreamingServer[WatchRequest, WatchResponse]) error
+	// ListAppHealth asks every region how many machines of each app are healthy. It sends one
+	// message for each app, the worst first. Older routers lack it.
+	ListAppHealth(*ListAppHealthRequest, grpc.ServerStreamingServer[ListAppHealthResponse]) error
 	// ListRegions describes every region that the router knows.
 	ListRegions(context.Context, *ListRegionsRequest) (*ListRegionsResponse, error)
 	Status(context.Context, *StatusRequest) (*StatusResponse, error)
@@ -259,6 +285,9 @@ func (UnimplementedRouterServiceServer) Query(*QueryRequest, grpc.ServerStreamin
 }
 func (UnimplementedRouterServiceServer) Watch(grpc.BidiStreamingServer[WatchRequest, WatchResponse]) error {
 	return status.Error(codes.Unimplemented, "method Watch not implemented")
+}
+func (UnimplementedRouterServiceServer) ListAppHealth(*ListAppHealthRequest, grpc.ServerStreamingServer[ListAppHealthResponse]) error {
+	return status.Error(codes.Unimplemented, "method ListAppHealth not implemented")
 }
 func (UnimplementedRouterServiceServer) ListRegions(context.Context, *ListRegionsRequest) (*ListRegionsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListRegions not implemented")
@@ -343,6 +372,17 @@ func _RouterService_Watch_Handler(srv interface{}, stream grpc.ServerStream) err
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type RouterService_WatchServer = grpc.BidiStreamingServer[WatchRequest, WatchResponse]
+
+func _RouterService_ListAppHealth_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(ListAppHealthRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(RouterServiceServer).ListAppHealth(m, &grpc.GenericServerStream[ListAppHealthRequest, ListAppHealthResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type RouterService_ListAppHealthServer = grpc.ServerStreamingServer[ListAppHealthResponse]
 
 func _RouterService_ListRegions_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListRegionsRequest)
@@ -565,6 +605,11 @@ var RouterService_ServiceDesc = grpc.ServiceDesc{
 			Handler:       _RouterService_Watch_Handler,
 			ServerStreams: true,
 			ClientStreams: true,
+		},
+		{
+			StreamName:    "ListAppHealth",
+			Handler:       _RouterService_ListAppHealth_Handler,
+			ServerStreams: true,
 		},
 	},
 	Metadata: "firebreak/router/v1/router.proto",
