@@ -53,6 +53,7 @@ func cannedRouter(t *testing.T, f *overview.Fleet, p past) string {
 		_ = json.NewEncoder(w).Encode(f.Hosts("", r.URL.Query().Get("expired") == "true"))
 	})
 	serveRoutes(mux)
+	mux.HandleFunc("/api/v1/app-health", serveManyApps)
 	mux.Handle("/api/v1/fleet/watch", stream(parts...))
 	mux.Handle("/api/v1/changes/watch", stream())
 	return serve(t, mux)

@@ -21,6 +21,8 @@ func TestThePageShowsTheHealthThatItIsGiven(t *testing.T) {
 	b.showsAlarms(now, checker)
 	b.showsManyEdges(now, checker)
 	b.showsHosts(now, checker)
+	b.showsManyApps(now, checker)
+	b.showsABusyDay(now, checker)
 	b.showsRoutes(now, checker)
 	b.showsLastNight(now, checker)
 	b.showsAYoungFleet(now)

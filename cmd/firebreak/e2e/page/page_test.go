@@ -269,6 +269,7 @@ func TestEveryPageShowsWhatIsTrue(t *testing.T) {
 	}
 	f.run("machine", "publish", "-f", file, "--dev", f.dir, "--node", "ams/ams-1")
 	f.run("machine", "drain", "idle", "--dev", f.dir, "--node", "ams/ams-1")
+	b.listsApp(f, `^helldegraded5 of 6 1 failing, 1 out of serviceams 5 of 6`, `hell 7 ams 5 of 6 \(1 out of service\)`)
 
 	pages := []struct{ path, text string }{
 		{"/app/web", "14 machines in 2 regions. All of them can take traffic."},
@@ -389,7 +390,7 @@ func (b *browser) worksBehindAProxy(f *devFleet) {
 		b.until("the fleet's name, and that it is live", "document.getElementById('fleet').innerText !== '' && document.getElementById('live').innerText === 'Live'")
 		b.eval("document.querySelector('nav a[href$=apps]').click()", nil)
 		b.until("the apps", "document.querySelector('h1').innerText === 'Apps' && document.querySelector('table a') !== null")
-		b.eval("document.querySelector('table a').click()", nil)
+		b.eval("document.querySelector('[data-key=api] a').click()", nil)
 		b.shows("All of them can take traffic.")
 		b.must("Page.reload", nil, nil)
 		b.shows("All of them can take traffic.")
@@ -429,6 +430,7 @@ func (b *browser) regionGoesAndComes(f *devFleet) {
 	f.ctl("kill", "region", "ams")
 	b.until("what is hurt", hurt("ams"))
 	b.until("its nodes as unreachable", "document.querySelectorAll('[data-key=ams] .tile.off').length === 2 && document.querySelectorAll('[data-key=iad] .tile.up').length === 2")
+	b.listsApp(f, `^hellunreachable.*webunknown.*ams unknown`, `web \d+ iad \d+ of \d+ \(ams unknown\)`)
 	b.open(f.url + "/app/web")
 	b.shows("This answer is incomplete.")
 	b.visit(f.url+"/sql", "from 1 of 2 regions")

@@ -51,6 +51,24 @@ const pause = (ms, signal) => new Promise(done => {
   signal.addEventListener('abort', () => { clearTimeout(timer); done(); }, {once: true});
 });
 
+// poll gets a path again and again until signal ends it, but only while somebody can see the page.
+export async function poll(path, signal, every, each, lost) {
+  while (!signal.aborted) {
+    await shown();
+    try {
+      each(await get(path, signal));
+    } catch (err) {
+      if (signal.aborted) return;
+      lost(err, isFinal(err));
+      if (isFinal(err)) return;
+    }
+    await new Promise(done => setTimeout(done, every));
+  }
+}
+
+// isFinal says that the same request would fail again.
+const isFinal = err => err.status >= 400 && err.status < 500 && err.status !== 429;
+
 // follow keeps a stream open until signal ends it, and begins it anew when it is
 // lost. While nobody can see the page there is none: it would cost the fleet
 // questions. Begin is called before the first line of each.
@@ -72,7 +90,7 @@ export async function follow(path, signal, begin, each, lost) {
         each(line);
       });
     } catch (err) {
-      if (err.status >= 400 && err.status < 500 && err.status !== 429) {
+      if (isFinal(err)) {
         lost(err, true);
         return;
       }

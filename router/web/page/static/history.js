@@ -5,6 +5,7 @@ import {fleet, sum} from './fleet.js';
 const hour = 3600e3;
 const shortest = 60e3; // of the time axis
 const reloadEvery = 30e3;
+const mostChanges = 10000; // that the router gives at once
 
 export class History {
   // The kinds of changes that become events.
@@ -15,6 +16,7 @@ export class History {
   #error = '';
   #requests = 0;
   #timer = 0;
+  #due = false; // a change waits for the next load
   #signal;
   #changed;
 
@@ -30,8 +32,11 @@ export class History {
     this.#load();
   }
 
-  // reloadSoon combines the calls of a burst of changes.
-  reloadSoon() { this.#loadAfter(200); }
+  // reloadSoon combines the calls of a burst of changes. A long history waits longer, as it costs more.
+  reloadSoon() {
+    if (!this.#due) this.#loadAfter(500 + (this.#loaded?.changes.length ?? 0));
+    this.#due = true;
+  }
 
   #loadAfter(ms) {
     clearTimeout(this.#timer);
@@ -40,15 +45,16 @@ export class History {
 
   async #load() {
     const request = ++this.#requests, hours = this.hours;
+    this.#due = false;
     this.#loadAfter(reloadEvery);
     try {
       const now = fleet.head?.at_unix_ms ?? Date.now();
-      const list = await get(`api/v1/changes?from=${now - hours * hour}&what=${History.kinds}`, this.#signal);
+      const list = await get(`api/v1/changes?from=${now - hours * hour}&what=${History.kinds}&limit=${mostChanges}`, this.#signal);
       const kept = Math.max(1, Math.ceil((now - list.kept_from_unix_ms) / hour)); // fewer hours have finer points
       const curves = await get(`api/v1/history?hours=${Math.min(hours, kept)}`, this.#signal);
-      if (request !== this.#requests) return;
+      if (request < this.#loaded?.request) return;
       this.#loaded = {
-        hours, points: curves.points, step: curves.step_ms, changes: list.changes, keptFrom: list.kept_from_unix_ms,
+        request, hours, points: curves.points, step: curves.step_ms, changes: list.changes, keptFrom: list.kept_from_unix_ms,
         completeFrom: Math.max(list.kept_from_unix_ms, list.cut ? list.changes[0].at_unix_ms : 0, list.dropped_until_unix_ms ?? 0),
       };
       this.#error = '';
@@ -68,7 +74,7 @@ export class History {
     return {
       from, to, hours, step, completeFrom, incomplete: completeFrom > Math.max(from, keptFrom), short: from > earliest,
       loaded: Boolean(this.#loaded), error: this.#error,
-      points: [...points.filter(p => p.at_unix_ms >= from && p.at_unix_ms < to), currentPoint()],
+      points: [...points.filter(p => p.at_unix_ms >= from && p.at_unix_ms < to), currentPoint(points.at(-1))],
       events: [...changes.flatMap(eventOf), ...alarmEvents(changes, to)].filter(e => e.to >= from).sort((a, b) => a.from - b.from),
     };
   }
@@ -76,7 +82,7 @@ export class History {
 
 // eventOf returns the event of an action, or of the gap before a router's start.
 function eventOf(c) {
-  if (c.what === 'action') return {key: `change ${c.number}`, type: 'action', from: c.at_unix_ms, to: c.at_unix_ms, text: `${c.who} ${c.text}`};
+  if (c.what === 'action') return {key: `change ${c.number}`, type: 'action', from: c.at_unix_ms, to: c.at_unix_ms, text: `${c.who} ${c.text}`, topic: `${c.verb} by ${c.who}`};
   return c.what === 'router' && c.since_unix_ms ? {key: `change ${c.number}`, type: 'gap', from: c.since_unix_ms, to: c.at_unix_ms, text: 'This router was down'} : [];
 }
 
@@ -85,7 +91,7 @@ function eventOf(c) {
 function alarmEvents(changes, now) {
   const events = [], open = new Map();
   const begin = (t, from) => {
-    events.push({key: `${t.id} ${from} ${t.severity}`, type: 'alarm', from, to: now, end: 'open', severity: t.severity, text: t.title});
+    events.push({key: `${t.id} ${from} ${t.severity}`, type: 'alarm', from, to: now, end: 'open', severity: t.severity, text: t.title, topic: t.title?.split(':')[0]});
     open.set(t.id, events.at(-1));
   };
   for (const c of changes.filter(c => c.what === 'alarm')) {
@@ -105,10 +111,14 @@ function alarmEvents(changes, now) {
   return events;
 }
 
-function currentPoint() {
-  const covered = [...fleet.regions.values()].filter(r => r.covered);
+// currentPoint returns the figures of now. While a region is missing, the machines are those of the
+// last recorded point, in which the router keeps that region's last count.
+function currentPoint(recorded) {
+  const regions = [...fleet.regions.values()], covered = regions.filter(r => r.covered && r.gateway);
+  const scaledToZero = r => r.nodes_expired > 0 && r.nodes_up + r.nodes_suspected + r.nodes_down === 0;
+  const missing = regions.filter(r => !covered.includes(r) && r.apps > 0 && !scaledToZero(r)).length;
   return {
-    at_unix_ms: fleet.head.at_unix_ms, machines: sum(covered, 'machines'),
+    at_unix_ms: fleet.head.at_unix_ms, missing_regions: missing, machines: missing ? recorded?.machines ?? -1 : sum(covered, 'machines'),
     updates_per_second: covered.some(r => r.updates_per_second >= 0) ? sum(covered, 'updates_per_second') : -1,
     propagation_p99_ms: Math.max(-1, ...covered.map(r => r.propagation_p99_ms)),
   };

@@ -28,7 +28,9 @@ export function overview(place) {
   follow('api/v1/changes/watch', place.signal, () => { changes = []; apps = []; }, ({change}) => {
     if (History.kinds.includes(change.what)) return history.reloadSoon();
     const list = change.what === 'app' ? apps : changes;
-    list.unshift(change);
+    const same = list.findIndex(c => c.what !== 'apps' && ['what', 'region', 'name', 'text'].every(key => c[key] === change[key]));
+    const [earlier] = same < 0 ? [] : list.splice(same, 1); // repeats must not push out other changes
+    list.unshift({...change, times: (earlier?.times ?? 0) + 1, first: earlier?.first ?? change.at_unix_ms});
     list.length = Math.min(list.length, mostChanges);
     again();
   }, () => {});
@@ -85,5 +87,5 @@ function recent(title, changes) {
     h('h2', {id}, title),
     changes.length === 0 ? h('p', {class: 'quiet'}, 'No recent changes.')
       : h('ol', {class: 'changes', tabindex: 0, 'aria-labelledby': id}, changes.map(c => h('li', {'data-key': c.number, class: c.good ? '' : 'bad'},
-        moment(c.at_unix_ms), h('span', {}, subjects[c.what]?.(c) ?? c.text)))));
+        moment(c.at_unix_ms), h('span', {}, subjects[c.what]?.(c) ?? c.text, c.times > 1 && ` (${count(c.times)} times since ${minute(c.first)})`)))));
 }

@@ -1,22 +1,25 @@
 // The timeline: alarms and operators' actions above the curves, on one axis, and the same as a
 // list. A pointer, a finger or the arrow keys put a cursor on it, and the figures are of that time.
-import {clock, count, duration, h, minute, moment, name, rate, slowMS, span} from './dom.js';
+import {clock, count, duration, h, minute, moment, name, plural, rate, slowMS, span} from './dom.js';
 import {backdrop, curve, eventRows, ribbon, scale, ticks, xOf} from './chart.js';
 import {badge} from './alarms.js';
+import {fold, gravest} from './fold.js';
 
 const ranges = [[1, '1 h', 'The last hour'], [24, '24 h', 'The last 24 hours'], [168, '7 d', 'The last 7 days']];
 const curves = [
-  {key: 'machines', title: 'Machines', format: count, about: 'total of the regions that answer with current data'},
+  {key: 'machines', title: 'Machines', format: count, partial: 'last known', about: 'total of all regions; one without current data keeps its last count'},
   {key: 'updates_per_second', title: 'Updates/s', format: n => Number.isInteger(n) ? count(n) : rate(n), about: 'total of the regions that answer with current data'},
   {key: 'propagation_p99_ms', title: 'Propagation', format: duration, slow: slowMS, about: 'time until other nodes see a change: p99 over 30 minutes, in the slowest region'},
 ];
 const listed = 6; // events, until all are asked for
 const mostDrawn = 300; // events of a track
+const foldWithin = 1 / 24; // of the time shown: like events that are closer fold into one
 const snap = 12; // pixels within which the cursor jumps to an event
 
 export class Timeline {
   #cursor = null; // a time, or null for now
   #listAll = false;
+  #unfolded = null; // the key of the fold whose members are listed
   #history;
   #changed;
 
@@ -32,6 +35,7 @@ export class Timeline {
     if (!width) this.#changed(); // the first drawing tells the width
     const axis = {from: past.from, to: past.to, width: width || 300};
     if (this.#cursor < past.from) this.#cursor = null;
+    const folded = fold(past.events, (past.to - past.from) * foldWithin);
     return h('section', {class: 'timeline', 'aria-labelledby': 'timeline', 'data-key': 'timeline'},
       h('header', {},
         h('h2', {id: 'timeline'}, past.short ? `Since ${minute(past.from)}` : ranges.find(([hours]) => hours === past.hours)[2], ' ',
@@ -39,44 +43,61 @@ export class Timeline {
         h('div', {class: 'switch', role: 'group', 'aria-label': 'Time shown'}, ranges.map(([hours, text]) =>
           h('button', {type: 'button', 'aria-pressed': String(hours === this.#history.hours), onclick: () => { this.#history.choose(hours); this.#changed(); }}, text)))),
       h('div', {class: 'panel'},
-        this.#strip(axis, past),
+        this.#strip(axis, past, folded),
+        past.points.some(p => p.missing_regions) && h('p', {class: 'quiet'}, 'Dashed: a region had no current data. Its machines keep their last count, and the other curves leave it out.'),
         past.error && h('p', {class: 'banner'}, 'The history cannot be read: ', name(past.error)),
-        this.#list(past),
+        this.#list(past, folded),
         past.loaded && past.incomplete && h('p', {class: 'quiet'}, `There are too many events to show. Events before ${minute(past.completeFrom)} may be missing.`)));
   }
 
-  #strip(axis, past) {
+  #strip(axis, past, folded) {
     const at = this.#cursor ?? past.to, point = pointAt(past, at);
-    const ofType = type => past.events.filter(e => e.type === type).slice(-mostDrawn);
+    const ofType = type => gravest(folded.filter(e => e.type === type).reverse(), mostDrawn).reverse();
     const row = (label, ...content) => h('div', {class: 'track'}, label, h('div', {}, content));
     const figure = c => point?.[c.key] >= 0 ? c.format(point[c.key]) : '–', slow = c => point?.[c.key] >= c.slow;
-    const pick = e => this.#move(timeAt(e, axis, past.events));
-    const words = [this.#cursor == null ? 'now' : clock(at), ...past.events.filter(e => covers(e, at)).map(e => e.text), ...curves.map(c => `${c.title} ${figure(c)}`)];
+    const pick = e => this.#move(timeAt(e, axis, folded));
+    const words = [this.#cursor == null ? 'now' : clock(at), ...folded.filter(e => covers(e, at)).map(e => e.text), ...curves.map(c => `${c.title} ${figure(c)}`)];
+    if (point?.missing_regions) words.push(`no current data from ${plural(point.missing_regions, 'region')}`);
     return h('div', {
       class: 'strip', role: 'slider', tabindex: 0, 'aria-label': 'Time', 'aria-valuemin': axis.from, 'aria-valuemax': axis.to, 'aria-valuenow': at, 'aria-valuetext': words.join('; '),
       onpointerdown: pick, onpointermove: pick, onpointerleave: e => e.pointerType === 'mouse' && this.#move(null), onblur: () => this.#move(null),
-      onkeydown: e => this.#key(e, axis, past.events),
+      onkeydown: e => this.#key(e, axis, folded),
     },
     backdrop(axis, past.events, this.#cursor),
     row(h('p', {}, 'Alarms'), ribbon(axis, past.events, past.completeFrom), eventRows(axis, ofType('alarm'))),
     ofType('action').length > 0 && row(h('p', {}, 'Actions'), eventRows(axis, ofType('action'))),
-    curves.map(c => row(h('p', {title: c.about}, c.title, h('strong', {class: slow(c) && 'slow'}, figure(c), slow(c) && h('small', {}, ' slow'))), curve(axis, past, c.key, c.format))),
+    curves.map(c => row(h('p', {title: c.about}, c.title, h('strong', {class: slow(c) && 'slow'}, figure(c), slow(c) && h('small', {}, ' slow'),
+      point?.missing_regions > 0 && point[c.key] >= 0 && !slow(c) && h('small', {}, ' ', c.partial ?? 'partial'))), curve(axis, past, c.key, c.format))),
     row(h('p', {class: 'picked'}, this.#cursor != null && `at ${minute(at)}`), scale(axis)));
   }
 
   // list has the newest event first. It begins at the cursor, so that it shows what led up to that time.
-  #list(past) {
+  // Without a cursor, newer events do not push out critical or open alarms.
+  #list(past, folded) {
     if (past.events.length === 0) return past.loaded && h('p', {class: 'quiet'}, 'No alarms and no operator actions.');
-    const all = past.events.toReversed(), marked = e => this.#cursor != null && covers(e, this.#cursor);
-    const first = this.#cursor == null ? 0 : all.findIndex(e => e.from <= this.#cursor);
+    const all = folded.toReversed(), first = all.findIndex(e => e.from <= this.#cursor);
     const start = Math.max(0, Math.min(first < 0 ? all.length : first, all.length - listed));
+    const shown = this.#listAll ? all : this.#cursor == null ? [all[0], ...gravest(all.slice(1), listed - 1)] : all.slice(start, start + listed);
     return [
-      h('ol', {class: 'events', 'aria-label': 'Alarms and actions'}, (this.#listAll ? all : all.slice(start, start + listed)).map(e =>
-        h('li', {'data-key': e.key, class: marked(e) && 'marked'},
-          moment(e.from), badge(e.severity ?? (e.type === 'gap' ? 'unknown' : e.type)), h('span', {class: 'what'}, name(e.text)), h('span', {class: e.end === 'open' ? 'lasts' : 'quiet'}, outcome(e))))),
+      h('ol', {class: 'events', 'aria-label': 'Alarms and actions'}, shown.map(e => this.#item(e))),
       all.length > listed && h('button', {class: 'link', type: 'button', onclick: () => { this.#listAll = !this.#listAll; this.#changed(); }},
         this.#listAll ? 'Show fewer' : `Show all ${count(all.length)}`),
     ];
+  }
+
+  #item(e) {
+    const open = e.key === this.#unfolded;
+    const toggle = () => {
+      this.#unfolded = open ? null : e.key;
+      this.#changed();
+    };
+    return h('li', {'data-key': e.key, class: this.#cursor != null && covers(e, this.#cursor) && 'marked'},
+      moment(e.from), badge(e.severity ?? (e.type === 'gap' ? 'unknown' : e.type)),
+      h('div', {class: 'what'},
+        e.members ? h('button', {class: 'link', type: 'button', 'aria-expanded': String(open), onclick: toggle}, name(e.text)) : name(e.text),
+        open && h('div', {class: 'members', tabindex: 0, role: 'group', 'aria-label': e.text}, e.members.toReversed().map(member =>
+          h('p', {}, moment(member.from), name(member.text), ' ', h('span', {class: 'quiet'}, outcome(member)))))),
+      h('span', {class: e.end === 'open' ? 'lasts' : 'quiet'}, outcome(e)));
   }
 
   // key moves the cursor to the next event or round time.
@@ -98,6 +119,7 @@ export class Timeline {
 const covers = (e, at) => e.from <= at && at <= e.to;
 
 function outcome(e) {
+  if (e.members && e.end !== 'open') return `until ${minute(e.to)}`;
   if (e.type === 'action') return '';
   if (e.end === 'open') return e.from < e.to ? `open for ${span(e.to - e.from)}` : 'open';
   return `${e.type === 'gap' ? 'for' : `${e.end === 'over' ? 'cleared' : e.end} after`} ${span(e.to - e.from)}`;
