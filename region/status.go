@@ -1,6 +1,7 @@
 package region
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -30,7 +31,8 @@ func (n *Node) assembleStatus(peers *status.Peers) error {
 		DB: n.db, Index: n.hub, Facts: n.facts, Peers: peers, CatchUp: n.readiness.CatchUp,
 		Describe: n.describe, Members: n.members.List, Alarms: n.alarms, MassEnded: n.bulkRemovals.Ended,
 	})
-	if err := cfg.Registry.Register(n.status); err != nil {
+	apps := status.AppGauges{Active: func() bool { return n.gateway.Load() && n.readiness.IsFit() }, Counts: n.hub.HealthByApp}
+	if err := errors.Join(cfg.Registry.Register(n.status), cfg.Registry.Register(apps)); err != nil {
 		return fmt.Errorf("metrics: %w", err)
 	}
 	return nil

@@ -23,6 +23,8 @@ var (
 		"Age of this router's copy of the directory; -1 if it has none. Above 15 s, answers are partial: check that a global node is running.", nil, nil)
 	coveredDesc = prometheus.NewDesc("firebreak_router_region_covered",
 		"1 if the router has current data from the region; 0 if its machines are missing from answers or may be outdated. 'firebreak status' gives the reason.", []string{"region"}, nil)
+	drainingDesc = prometheus.NewDesc("firebreak_router_region_draining",
+		"1 while the region is drained; otherwise absent.", []string{"region"}, nil)
 	contestedDesc = prometheus.NewDesc("firebreak_router_contested_machines",
 		"Machines of watched apps that run in several regions under one id. 'firebreak status' lists them, where they run, and how to keep one.", nil, nil)
 	alarmsDesc = prometheus.NewDesc("firebreak_router_alarms",
@@ -44,6 +46,7 @@ var (
 func (g gauges) Describe(ch chan<- *prometheus.Desc) {
 	ch <- directoryAgeDesc
 	ch <- coveredDesc
+	ch <- drainingDesc
 	ch <- regionAgeDesc
 	ch <- contestedDesc
 	ch <- alarmsDesc
@@ -84,6 +87,9 @@ func (g gauges) Collect(ch chan<- prometheus.Metric) {
 		}
 		if !st.Part.AsOf.IsZero() {
 			age = max(0, time.Since(st.Part.AsOf))
+		}
+		if st.Draining {
+			gauge(drainingDesc, 1, string(name))
 		}
 		gauge(coveredDesc, covered, string(name))
 		gauge(regionAgeDesc, seconds(age), string(name))

@@ -391,6 +391,29 @@ groups:
             The other proxies keep the app's previous machines. 'firebreak status' names the app and the
             proxies. Restart those proxies, and fix, withdraw or deny the machine that broke them.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakchangesheld
+      # The gateway with the best view counts, because one that is cut off sees dead hosts everywhere.
+      # Short apps without series of their own are one alert for their region. While no gateway
+      # answers, firing alerts stay, and no new one begins.
+      - alert: FirebreakAppShort
+        expr: |-
+          (
+            max by (region, app) (firebreak_region_app_healthy_machines / firebreak_region_app_machines) < 0.5
+              unless on (region) firebreak_region_short_apps == 0
+            or min by (region) (firebreak_region_omitted_apps{short="true"}) > 0
+            or count by (region, app) (ALERTS{alertname="FirebreakAppShort", alertstate="firing"})
+              and on (region) up{job="firebreak"} == 0 unless on (region) firebreak_region_short_apps
+          )
+          unless on (region) firebreak_router_region_draining == 1
+        for: 10m
+        keep_firing_for: 5m
+        labels: {severity: warning, kind: apps-unroutable}
+        annotations:
+          summary: "{{ with $labels.app }}App {{ . }} is{{ else }}More than 500 apps are{{ end }} short of healthy machines in region {{ $labels.region }}."
+          description: >-
+            For ten minutes, more than half of the machines have failed their checks, been starting, or been on
+            dead hosts. Stopping and drained machines do not count. Run
+            'firebreak {{ with $labels.app }}explain {{ . }}{{ else }}app list{{ end }}' to see which.
+          runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakappshort
       # Fires for a root cause, and keeps firing if that alarm becomes the effect of another one.
       - alert: FirebreakNeedsAttention
         expr: |-

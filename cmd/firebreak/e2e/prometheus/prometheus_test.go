@@ -204,6 +204,9 @@ func (p prometheus) firing() (string, error) {
 	err := p.get("/api/v1/alerts", &out)
 	var names []string
 	for _, a := range out.Data.Alerts {
+		if a.Labels["app"] != "" {
+			continue // the rules do not wait here, so every simulated app that starts is short
+		}
 		names = append(names, a.Labels["alertname"]+" "+a.Labels["region"]+a.Labels["node"])
 	}
 	return strings.Join(names, ", "), err
@@ -303,6 +306,7 @@ func TestPrometheusFindsTheFleetAndItsAlertsFire(t *testing.T) {
 	}
 	until(t, "nothing fires while all is well", quiet)
 	p.losesEdge(dir, killEdge)
+	p.appFallsShort(dir)
 	p.doubles(dir)
 	until(t, "what was ended fires no more", quiet)
 	if out, code := firebreak(t.Context(), "dev", "ctl", "--data", dir, "kill", "region", "ams"); code != 0 {

@@ -56,6 +56,10 @@ var trips = map[string][]trip{
 	"FirebreakMachinesUnconfirmed":         {{`firebreak_region_unconfirmed_machines{role="region",region="fra"}`, 0, 1, 0, false}},
 	"FirebreakMachinesEnded":               {{`firebreak_region_machines_ended_at_once{role="region",region="fra"}`, 0, 150, 0, false}},
 	"FirebreakCertificateEnds":             {{`firebreak_certificate_not_after_seconds{role="global"}`, -30 * 86400, -86400, -86400, true}},
+	"FirebreakAppShort": {
+		{`firebreak_region_app_healthy_machines{region="fra",app="web"}`, 6, 2, none, false}, {`firebreak_region_app_machines{region="fra",app="web"}`, 6, 6, none, false},
+	},
+	"FirebreakAppShort beyond the limit of series": {{`firebreak_region_omitted_apps{region="fra",short="true"}`, 0, 7, none, false}},
 	"FirebreakDiskFull": {
 		{`firebreak_disk_free_bytes{role="router"}`, 3000, 999, 3000, false}, {`firebreak_disk_needed_bytes{role="router"}`, 1000, 1000, 1000, false},
 	},
