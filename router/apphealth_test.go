@@ -3,10 +3,12 @@ package router_test
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 	"net/http"
 	"strings"
 	"testing"
 
+	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -61,25 +63,39 @@ func TestOnlyALiveAnswerCountsTheMachinesOfARegion(t *testing.T) {
 	})
 }
 
-// The time includes the fake regions. Each round has a new router, because a router reuses its list.
+func TestADrainedRegionIsOutOfServiceAndABrakedAppStaysListed(t *testing.T) {
+	w, b := fleetOfTwo(t, "")
+	w.global.change(func() {
+		w.global.settings = &globalv1.RegionGeneration{DrainedUntilUnixMs: math.MaxInt64}
+		w.global.classes[[2]string{"ams", "gone"}] = 1
+		w.global.braked = map[string]bool{"gone": true}
+	})
+	eventually(t, "both apps", func() bool {
+		_, got := b.get("/api/v1/app-health")
+		return fmt.Sprint(got["statuses"]) == "map[out_of_service:1 unknown:1]" && strings.Contains(fmt.Sprint(got["apps"]), "held:true")
+	})
+}
+
+// The time includes the fake regions, and the directory has no apps.
+// Each round has a new router, because a router reuses its list.
 func BenchmarkAppHealthOf10000AppsIn30Regions(b *testing.B) {
 	var names []string
 	for i := range 30 {
 		names = append(names, fmt.Sprint("r", i))
 	}
-	w := newWorld(b, names...)
-	for _, r := range w.regions {
-		r.change(func() {
-			for i := range 10_000 {
-				r.apps[fmt.Sprint("app-", i)] = make([]*regionv1.Machine, 1)
-			}
-		})
-	}
 	b.ReportAllocs()
 	for b.Loop() {
 		b.StopTimer()
+		w := newWorld(b, names...)
 		c, r, stop := w.router(b.TempDir(), w.global.addr)
 		ready(b, c, 30)
+		for _, r := range w.regions {
+			r.change(func() {
+				for i := range 10_000 {
+					r.apps[fmt.Sprint("app-", i)] = make([]*regionv1.Machine, 1)
+				}
+			})
+		}
 		b.StartTimer()
 		if _, got := browse(b, r).get("/api/v1/app-health"); got["complete"] != true || fmt.Sprint(got["statuses"]) != "map[healthy:10000]" {
 			b.Fatal(got["statuses"], got["coverage"])

@@ -97,7 +97,7 @@ func TestTheHealthOfAppsIsUnknownUntilRouterAndGatewaysAreUpgraded(t *testing.T)
 	m.prints("", this, "machine", "publish", "m-1", "--app", "web", "--address", "10.0.0.7", "--socket", m.Socket(m.w1))
 	m.prints("unknown\n", this, "app", "list")
 	m.restart(this, m.router)
-	m.prints(`"iad": null`, this, "app", "list", "--json")
+	m.prints(`"iad":null`, this, "app", "list", "--json")
 	m.restart(this, m.w1, m.w2)
 	m.prints("1 of 1", this, "app", "list")
 }
