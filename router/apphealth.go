@@ -161,9 +161,9 @@ func (c *regionClient) readCounts(ctx context.Context, g gateway) (_ answer, err
 		case len(counts)+len(resp.GetApps()) > maxCountedApps:
 			return answer{}, status.Errorf(codes.ResourceExhausted, "it has more than %d apps, which is the limit of this list", maxCountedApps)
 		}
-		for name, count := range resp.GetApps() {
-			if app := fleet.App(name); app.Check() == nil {
-				counts[app] = apphealth.FromProto(count)
+		for _, one := range resp.GetApps() {
+			if app := fleet.App(one.GetApp()); app.Check() == nil {
+				counts[app] = apphealth.FromProto(one.GetCount())
 			}
 		}
 		if resp.GetCoverage() != nil {

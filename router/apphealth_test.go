@@ -18,9 +18,9 @@ func (r *region) CountMachines(req *regionv1.CountMachinesRequest, stream region
 	r.asked++
 	mode := r.mode
 	end := &regionv1.CountMachinesResponse{Coverage: r.coverage()}
-	apps := map[string]*regionv1.MachineCount{"not a name": {Failing: 1}}
+	apps := []*regionv1.CountedApp{{App: "not a name"}}
 	for app, machines := range r.apps {
-		apps[app] = &regionv1.MachineCount{Healthy: uint32(len(machines))}
+		apps = append(apps, &regionv1.CountedApp{App: app, Count: &regionv1.MachineCount{Healthy: uint32(len(machines))}})
 	}
 	r.mu.Unlock()
 	if mode == "older" {

@@ -13,7 +13,7 @@ func (s *Server) CountMachines(_ *regionv1.CountMachinesRequest, stream regionv1
 	if err := s.waitAfterIndexed(stream.Context(), nil); err != nil {
 		return grpcError(err)
 	}
-	apps := map[string]*regionv1.MachineCount{}
+	var apps []*regionv1.CountedApp
 	for app, count := range s.Hub.HealthByApp() {
 		if app.Check() != nil {
 			continue // a forged name may not even be UTF-8, which would fail the whole answer
@@ -22,9 +22,9 @@ func (s *Server) CountMachines(_ *regionv1.CountMachinesRequest, stream regionv1
 			if err := stream.Send(&regionv1.CountMachinesResponse{Apps: apps}); err != nil {
 				return err
 			}
-			apps = map[string]*regionv1.MachineCount{}
+			apps = nil
 		}
-		apps[string(app)] = count.Proto()
+		apps = append(apps, &regionv1.CountedApp{App: string(app), Count: count.Proto()})
 	}
 	return stream.Send(&regionv1.CountMachinesResponse{Apps: apps, Coverage: coverage})
 }

@@ -3471,9 +3471,9 @@ func (*CountMachinesRequest) Descriptor() ([]byte, []int) {
 }
 
 type CountMachinesResponse struct {
-	state         protoimpl.MessageState   `protogen:"open.v1"`
-	Apps          map[string]*MachineCount `protobuf:"bytes,1,rep,name=apps,proto3" json:"apps,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Coverage      *v1.Coverage             `protobuf:"bytes,2,opt,name=coverage,proto3" json:"coverage,omitempty"` // in the last message: without it the answer was cut
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Apps          []*CountedApp          `protobuf:"bytes,1,rep,name=apps,proto3" json:"apps,omitempty"`         // in no particular order
+	Coverage      *v1.Coverage           `protobuf:"bytes,2,opt,name=coverage,proto3" json:"coverage,omitempty"` // in the last message: without it the answer was cut
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3508,7 +3508,7 @@ func (*CountMachinesResponse) Descriptor() ([]byte, []int) {
 	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{50}
 }
 
-func (x *CountMachinesResponse) GetApps() map[string]*MachineCount {
+func (x *CountMachinesResponse) GetApps() []*CountedApp {
 	if x != nil {
 		return x.Apps
 	}
@@ -3518,6 +3518,58 @@ func (x *CountMachinesResponse) GetApps() map[string]*MachineCount {
 func (x *CountMachinesResponse) GetCoverage() *v1.Coverage {
 	if x != nil {
 		return x.Coverage
+	}
+	return nil
+}
+
+type CountedApp struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	App           string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
+	Count         *MachineCount          `protobuf:"bytes,2,opt,name=count,proto3" json:"count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CountedApp) Reset() {
+	*x = CountedApp{}
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[51]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CountedApp) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CountedApp) ProtoMessage() {}
+
+func (x *CountedApp) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[51]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CountedApp.ProtoReflect.Descriptor instead.
+func (*CountedApp) Descriptor() ([]byte, []int) {
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{51}
+}
+
+func (x *CountedApp) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
+func (x *CountedApp) GetCount() *MachineCount {
+	if x != nil {
+		return x.Count
 	}
 	return nil
 }
@@ -3536,7 +3588,7 @@ type MachineCount struct {
 
 func (x *MachineCount) Reset() {
 	*x = MachineCount{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[51]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3548,7 +3600,7 @@ func (x *MachineCount) String() string {
 func (*MachineCount) ProtoMessage() {}
 
 func (x *MachineCount) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[51]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3561,7 +3613,7 @@ func (x *MachineCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineCount.ProtoReflect.Descriptor instead.
 func (*MachineCount) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{51}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *MachineCount) GetHealthy() uint32 {
@@ -3609,7 +3661,7 @@ type GetMachineRequest struct {
 
 func (x *GetMachineRequest) Reset() {
 	*x = GetMachineRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[52]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3621,7 +3673,7 @@ func (x *GetMachineRequest) String() string {
 func (*GetMachineRequest) ProtoMessage() {}
 
 func (x *GetMachineRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[52]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3634,7 +3686,7 @@ func (x *GetMachineRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMachineRequest.ProtoReflect.Descriptor instead.
 func (*GetMachineRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{52}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *GetMachineRequest) GetId() string {
@@ -3660,7 +3712,7 @@ type GetMachineResponse struct {
 
 func (x *GetMachineResponse) Reset() {
 	*x = GetMachineResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[53]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3672,7 +3724,7 @@ func (x *GetMachineResponse) String() string {
 func (*GetMachineResponse) ProtoMessage() {}
 
 func (x *GetMachineResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[53]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3685,7 +3737,7 @@ func (x *GetMachineResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMachineResponse.ProtoReflect.Descriptor instead.
 func (*GetMachineResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{53}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *GetMachineResponse) GetClaims() []*Machine {
@@ -3709,7 +3761,7 @@ type ListMachinesRequest struct {
 
 func (x *ListMachinesRequest) Reset() {
 	*x = ListMachinesRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[54]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3721,7 +3773,7 @@ func (x *ListMachinesRequest) String() string {
 func (*ListMachinesRequest) ProtoMessage() {}
 
 func (x *ListMachinesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[54]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3734,7 +3786,7 @@ func (x *ListMachinesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMachinesRequest.ProtoReflect.Descriptor instead.
 func (*ListMachinesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{54}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ListMachinesRequest) GetApp() string {
@@ -3789,7 +3841,7 @@ type ListMachinesResponse struct {
 
 func (x *ListMachinesResponse) Reset() {
 	*x = ListMachinesResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[55]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3801,7 +3853,7 @@ func (x *ListMachinesResponse) String() string {
 func (*ListMachinesResponse) ProtoMessage() {}
 
 func (x *ListMachinesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[55]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3814,7 +3866,7 @@ func (x *ListMachinesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMachinesResponse.ProtoReflect.Descriptor instead.
 func (*ListMachinesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{55}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ListMachinesResponse) GetMachines() []*Machine {
@@ -3845,7 +3897,7 @@ type QueryRequest struct {
 
 func (x *QueryRequest) Reset() {
 	*x = QueryRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[56]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3857,7 +3909,7 @@ func (x *QueryRequest) String() string {
 func (*QueryRequest) ProtoMessage() {}
 
 func (x *QueryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[56]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3870,7 +3922,7 @@ func (x *QueryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryRequest.ProtoReflect.Descriptor instead.
 func (*QueryRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{56}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *QueryRequest) GetSql() string {
@@ -3926,7 +3978,7 @@ type QueryResponse struct {
 
 func (x *QueryResponse) Reset() {
 	*x = QueryResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[57]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3938,7 +3990,7 @@ func (x *QueryResponse) String() string {
 func (*QueryResponse) ProtoMessage() {}
 
 func (x *QueryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[57]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3951,7 +4003,7 @@ func (x *QueryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryResponse.ProtoReflect.Descriptor instead.
 func (*QueryResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{57}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *QueryResponse) GetColumns() []string {
@@ -3987,7 +4039,7 @@ type QueryEnd struct {
 
 func (x *QueryEnd) Reset() {
 	*x = QueryEnd{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[58]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3999,7 +4051,7 @@ func (x *QueryEnd) String() string {
 func (*QueryEnd) ProtoMessage() {}
 
 func (x *QueryEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[58]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4012,7 +4064,7 @@ func (x *QueryEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryEnd.ProtoReflect.Descriptor instead.
 func (*QueryEnd) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{58}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *QueryEnd) GetRows() uint64 {
@@ -4048,7 +4100,7 @@ type WaitRequest struct {
 
 func (x *WaitRequest) Reset() {
 	*x = WaitRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[59]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4060,7 +4112,7 @@ func (x *WaitRequest) String() string {
 func (*WaitRequest) ProtoMessage() {}
 
 func (x *WaitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[59]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4073,7 +4125,7 @@ func (x *WaitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitRequest.ProtoReflect.Descriptor instead.
 func (*WaitRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{59}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *WaitRequest) GetPoints() []*v1.Point {
@@ -4115,7 +4167,7 @@ type WaitResponse struct {
 
 func (x *WaitResponse) Reset() {
 	*x = WaitResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[60]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4127,7 +4179,7 @@ func (x *WaitResponse) String() string {
 func (*WaitResponse) ProtoMessage() {}
 
 func (x *WaitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[60]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4140,7 +4192,7 @@ func (x *WaitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitResponse.ProtoReflect.Descriptor instead.
 func (*WaitResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{60}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *WaitResponse) GetReached() bool {
@@ -4176,7 +4228,7 @@ type Lack struct {
 
 func (x *Lack) Reset() {
 	*x = Lack{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[61]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4188,7 +4240,7 @@ func (x *Lack) String() string {
 func (*Lack) ProtoMessage() {}
 
 func (x *Lack) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[61]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4201,7 +4253,7 @@ func (x *Lack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lack.ProtoReflect.Descriptor instead.
 func (*Lack) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{61}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Lack) GetNode() string {
@@ -4240,7 +4292,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[62]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4252,7 +4304,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[62]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4265,7 +4317,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{62}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *WatchRequest) GetPart() isWatchRequest_Part {
@@ -4350,7 +4402,7 @@ type WatchHello struct {
 
 func (x *WatchHello) Reset() {
 	*x = WatchHello{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[63]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4362,7 +4414,7 @@ func (x *WatchHello) String() string {
 func (*WatchHello) ProtoMessage() {}
 
 func (x *WatchHello) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[63]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4375,7 +4427,7 @@ func (x *WatchHello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchHello.ProtoReflect.Descriptor instead.
 func (*WatchHello) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{63}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *WatchHello) GetClient() string {
@@ -4413,7 +4465,7 @@ type WatchInterest struct {
 
 func (x *WatchInterest) Reset() {
 	*x = WatchInterest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[64]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4425,7 +4477,7 @@ func (x *WatchInterest) String() string {
 func (*WatchInterest) ProtoMessage() {}
 
 func (x *WatchInterest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[64]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4438,7 +4490,7 @@ func (x *WatchInterest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchInterest.ProtoReflect.Descriptor instead.
 func (*WatchInterest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{64}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *WatchInterest) GetId() uint64 {
@@ -4551,7 +4603,7 @@ type WatchKey struct {
 
 func (x *WatchKey) Reset() {
 	*x = WatchKey{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[65]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4563,7 +4615,7 @@ func (x *WatchKey) String() string {
 func (*WatchKey) ProtoMessage() {}
 
 func (x *WatchKey) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[65]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4576,7 +4628,7 @@ func (x *WatchKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchKey.ProtoReflect.Descriptor instead.
 func (*WatchKey) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{65}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *WatchKey) GetTable() string {
@@ -4605,7 +4657,7 @@ type WatchAck struct {
 
 func (x *WatchAck) Reset() {
 	*x = WatchAck{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[66]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4617,7 +4669,7 @@ func (x *WatchAck) String() string {
 func (*WatchAck) ProtoMessage() {}
 
 func (x *WatchAck) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[66]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4630,7 +4682,7 @@ func (x *WatchAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchAck.ProtoReflect.Descriptor instead.
 func (*WatchAck) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{66}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *WatchAck) GetInterest() uint64 {
@@ -4672,7 +4724,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[67]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4684,7 +4736,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[67]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4697,7 +4749,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{67}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *WatchResponse) GetInterest() uint64 {
@@ -4908,7 +4960,7 @@ type ChangeTimes struct {
 
 func (x *ChangeTimes) Reset() {
 	*x = ChangeTimes{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[68]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4920,7 +4972,7 @@ func (x *ChangeTimes) String() string {
 func (*ChangeTimes) ProtoMessage() {}
 
 func (x *ChangeTimes) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[68]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4933,7 +4985,7 @@ func (x *ChangeTimes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTimes.ProtoReflect.Descriptor instead.
 func (*ChangeTimes) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{68}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ChangeTimes) GetCommittedUnixUs() int64 {
@@ -4961,7 +5013,7 @@ type RoutedApps struct {
 
 func (x *RoutedApps) Reset() {
 	*x = RoutedApps{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[69]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4973,7 +5025,7 @@ func (x *RoutedApps) String() string {
 func (*RoutedApps) ProtoMessage() {}
 
 func (x *RoutedApps) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[69]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4986,7 +5038,7 @@ func (x *RoutedApps) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoutedApps.ProtoReflect.Descriptor instead.
 func (*RoutedApps) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{69}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RoutedApps) GetAdded() []string {
@@ -5011,7 +5063,7 @@ type WatchSnapshot struct {
 
 func (x *WatchSnapshot) Reset() {
 	*x = WatchSnapshot{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[70]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5023,7 +5075,7 @@ func (x *WatchSnapshot) String() string {
 func (*WatchSnapshot) ProtoMessage() {}
 
 func (x *WatchSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[70]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5036,7 +5088,7 @@ func (x *WatchSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchSnapshot.ProtoReflect.Descriptor instead.
 func (*WatchSnapshot) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{70}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{71}
 }
 
 type WatchSynced struct {
@@ -5047,7 +5099,7 @@ type WatchSynced struct {
 
 func (x *WatchSynced) Reset() {
 	*x = WatchSynced{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[71]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5059,7 +5111,7 @@ func (x *WatchSynced) String() string {
 func (*WatchSynced) ProtoMessage() {}
 
 func (x *WatchSynced) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[71]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5072,7 +5124,7 @@ func (x *WatchSynced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchSynced.ProtoReflect.Descriptor instead.
 func (*WatchSynced) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{71}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{72}
 }
 
 type WatchBookmark struct {
@@ -5083,7 +5135,7 @@ type WatchBookmark struct {
 
 func (x *WatchBookmark) Reset() {
 	*x = WatchBookmark{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[72]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5095,7 +5147,7 @@ func (x *WatchBookmark) String() string {
 func (*WatchBookmark) ProtoMessage() {}
 
 func (x *WatchBookmark) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[72]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5108,7 +5160,7 @@ func (x *WatchBookmark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchBookmark.ProtoReflect.Descriptor instead.
 func (*WatchBookmark) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{72}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{73}
 }
 
 type MachineGone struct {
@@ -5122,7 +5174,7 @@ type MachineGone struct {
 
 func (x *MachineGone) Reset() {
 	*x = MachineGone{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[73]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5134,7 +5186,7 @@ func (x *MachineGone) String() string {
 func (*MachineGone) ProtoMessage() {}
 
 func (x *MachineGone) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[73]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5147,7 +5199,7 @@ func (x *MachineGone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineGone.ProtoReflect.Descriptor instead.
 func (*MachineGone) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{73}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *MachineGone) GetWorker() string {
@@ -5182,7 +5234,7 @@ type WatchRow struct {
 
 func (x *WatchRow) Reset() {
 	*x = WatchRow{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[74]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5194,7 +5246,7 @@ func (x *WatchRow) String() string {
 func (*WatchRow) ProtoMessage() {}
 
 func (x *WatchRow) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[74]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5207,7 +5259,7 @@ func (x *WatchRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRow.ProtoReflect.Descriptor instead.
 func (*WatchRow) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{74}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *WatchRow) GetTable() string {
@@ -5240,7 +5292,7 @@ type WatchResync struct {
 
 func (x *WatchResync) Reset() {
 	*x = WatchResync{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[75]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5252,7 +5304,7 @@ func (x *WatchResync) String() string {
 func (*WatchResync) ProtoMessage() {}
 
 func (x *WatchResync) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[75]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5265,7 +5317,7 @@ func (x *WatchResync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResync.ProtoReflect.Descriptor instead.
 func (*WatchResync) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{75}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *WatchResync) GetReason() string {
@@ -5289,7 +5341,7 @@ type WatchStatus struct {
 
 func (x *WatchStatus) Reset() {
 	*x = WatchStatus{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[76]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5301,7 +5353,7 @@ func (x *WatchStatus) String() string {
 func (*WatchStatus) ProtoMessage() {}
 
 func (x *WatchStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[76]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5314,7 +5366,7 @@ func (x *WatchStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchStatus.ProtoReflect.Descriptor instead.
 func (*WatchStatus) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{76}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *WatchStatus) GetCoverage() *v1.Coverage {
@@ -5354,7 +5406,7 @@ type WatchRefused struct {
 
 func (x *WatchRefused) Reset() {
 	*x = WatchRefused{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[77]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5366,7 +5418,7 @@ func (x *WatchRefused) String() string {
 func (*WatchRefused) ProtoMessage() {}
 
 func (x *WatchRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[77]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5379,7 +5431,7 @@ func (x *WatchRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRefused.ProtoReflect.Descriptor instead.
 func (*WatchRefused) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{77}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *WatchRefused) GetReason() string {
@@ -5400,7 +5452,7 @@ type PrepareReseedRequest struct {
 
 func (x *PrepareReseedRequest) Reset() {
 	*x = PrepareReseedRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[78]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5412,7 +5464,7 @@ func (x *PrepareReseedRequest) String() string {
 func (*PrepareReseedRequest) ProtoMessage() {}
 
 func (x *PrepareReseedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[78]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5425,7 +5477,7 @@ func (x *PrepareReseedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareReseedRequest.ProtoReflect.Descriptor instead.
 func (*PrepareReseedRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{78}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *PrepareReseedRequest) GetFrom() string {
@@ -5461,7 +5513,7 @@ type PrepareReseedResponse struct {
 
 func (x *PrepareReseedResponse) Reset() {
 	*x = PrepareReseedResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[79]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5473,7 +5525,7 @@ func (x *PrepareReseedResponse) String() string {
 func (*PrepareReseedResponse) ProtoMessage() {}
 
 func (x *PrepareReseedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[79]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5486,7 +5538,7 @@ func (x *PrepareReseedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareReseedResponse.ProtoReflect.Descriptor instead.
 func (*PrepareReseedResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{79}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *PrepareReseedResponse) GetMomentUnixMs() int64 {
@@ -5530,7 +5582,7 @@ type TableChange struct {
 
 func (x *TableChange) Reset() {
 	*x = TableChange{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[80]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5542,7 +5594,7 @@ func (x *TableChange) String() string {
 func (*TableChange) ProtoMessage() {}
 
 func (x *TableChange) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[80]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5555,7 +5607,7 @@ func (x *TableChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableChange.ProtoReflect.Descriptor instead.
 func (*TableChange) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{80}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *TableChange) GetTable() string {
@@ -5598,7 +5650,7 @@ type ReseedRequest struct {
 
 func (x *ReseedRequest) Reset() {
 	*x = ReseedRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[81]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5610,7 +5662,7 @@ func (x *ReseedRequest) String() string {
 func (*ReseedRequest) ProtoMessage() {}
 
 func (x *ReseedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[81]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5623,7 +5675,7 @@ func (x *ReseedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReseedRequest.ProtoReflect.Descriptor instead.
 func (*ReseedRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{81}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ReseedRequest) GetGeneration() *v1.Generation {
@@ -5648,7 +5700,7 @@ type ReseedResponse struct {
 
 func (x *ReseedResponse) Reset() {
 	*x = ReseedResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[82]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5660,7 +5712,7 @@ func (x *ReseedResponse) String() string {
 func (*ReseedResponse) ProtoMessage() {}
 
 func (x *ReseedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[82]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5673,7 +5725,7 @@ func (x *ReseedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReseedResponse.ProtoReflect.Descriptor instead.
 func (*ReseedResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{82}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{83}
 }
 
 type RecoverRequest struct {
@@ -5689,7 +5741,7 @@ type RecoverRequest struct {
 
 func (x *RecoverRequest) Reset() {
 	*x = RecoverRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[83]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5701,7 +5753,7 @@ func (x *RecoverRequest) String() string {
 func (*RecoverRequest) ProtoMessage() {}
 
 func (x *RecoverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[83]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5714,7 +5766,7 @@ func (x *RecoverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverRequest.ProtoReflect.Descriptor instead.
 func (*RecoverRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{83}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RecoverRequest) GetStep() RecoverStep {
@@ -5755,7 +5807,7 @@ type RecoverResponse struct {
 
 func (x *RecoverResponse) Reset() {
 	*x = RecoverResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[84]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5767,7 +5819,7 @@ func (x *RecoverResponse) String() string {
 func (*RecoverResponse) ProtoMessage() {}
 
 func (x *RecoverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[84]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5780,7 +5832,7 @@ func (x *RecoverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverResponse.ProtoReflect.Descriptor instead.
 func (*RecoverResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{84}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RecoverResponse) GetMissing() bool {
@@ -5810,7 +5862,7 @@ type MergedCheckpoint struct {
 
 func (x *MergedCheckpoint) Reset() {
 	*x = MergedCheckpoint{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[85]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5822,7 +5874,7 @@ func (x *MergedCheckpoint) String() string {
 func (*MergedCheckpoint) ProtoMessage() {}
 
 func (x *MergedCheckpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[85]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5835,7 +5887,7 @@ func (x *MergedCheckpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergedCheckpoint.ProtoReflect.Descriptor instead.
 func (*MergedCheckpoint) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{85}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *MergedCheckpoint) GetNode() string {
@@ -5877,7 +5929,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[86]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5889,7 +5941,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[86]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5902,7 +5954,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{86}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *StatusRequest) GetNode() string {
@@ -5977,7 +6029,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[87]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5989,7 +6041,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[87]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6002,7 +6054,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{87}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *StatusResponse) GetFleet() string {
@@ -6304,7 +6356,7 @@ type ReportContactRequest struct {
 
 func (x *ReportContactRequest) Reset() {
 	*x = ReportContactRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[88]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6316,7 +6368,7 @@ func (x *ReportContactRequest) String() string {
 func (*ReportContactRequest) ProtoMessage() {}
 
 func (x *ReportContactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[88]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6329,7 +6381,7 @@ func (x *ReportContactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportContactRequest.ProtoReflect.Descriptor instead.
 func (*ReportContactRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{88}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ReportContactRequest) GetRoutersProtocol() uint32 {
@@ -6368,7 +6420,7 @@ type ReportContactResponse struct {
 
 func (x *ReportContactResponse) Reset() {
 	*x = ReportContactResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[89]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6380,7 +6432,7 @@ func (x *ReportContactResponse) String() string {
 func (*ReportContactResponse) ProtoMessage() {}
 
 func (x *ReportContactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[89]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6393,7 +6445,7 @@ func (x *ReportContactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportContactResponse.ProtoReflect.Descriptor instead.
 func (*ReportContactResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{89}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{90}
 }
 
 type Member struct {
@@ -6418,7 +6470,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[90]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6430,7 +6482,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[90]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6443,7 +6495,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{90}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *Member) GetNode() string {
@@ -6543,7 +6595,7 @@ type WatchQueryRequest struct {
 
 func (x *WatchQueryRequest) Reset() {
 	*x = WatchQueryRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[91]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6555,7 +6607,7 @@ func (x *WatchQueryRequest) String() string {
 func (*WatchQueryRequest) ProtoMessage() {}
 
 func (x *WatchQueryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[91]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6568,7 +6620,7 @@ func (x *WatchQueryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchQueryRequest.ProtoReflect.Descriptor instead.
 func (*WatchQueryRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{91}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *WatchQueryRequest) GetSql() string {
@@ -6622,7 +6674,7 @@ type WatchQueryResponse struct {
 
 func (x *WatchQueryResponse) Reset() {
 	*x = WatchQueryResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[92]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6634,7 +6686,7 @@ func (x *WatchQueryResponse) String() string {
 func (*WatchQueryResponse) ProtoMessage() {}
 
 func (x *WatchQueryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[92]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6647,7 +6699,7 @@ func (x *WatchQueryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchQueryResponse.ProtoReflect.Descriptor instead.
 func (*WatchQueryResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{92}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *WatchQueryResponse) GetEvent() isWatchQueryResponse_Event {
@@ -6747,7 +6799,7 @@ type QueryWatch struct {
 
 func (x *QueryWatch) Reset() {
 	*x = QueryWatch{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[93]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6759,7 +6811,7 @@ func (x *QueryWatch) String() string {
 func (*QueryWatch) ProtoMessage() {}
 
 func (x *QueryWatch) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[93]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6772,7 +6824,7 @@ func (x *QueryWatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryWatch.ProtoReflect.Descriptor instead.
 func (*QueryWatch) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{93}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *QueryWatch) GetId() string {
@@ -6800,7 +6852,7 @@ type QueryRow struct {
 
 func (x *QueryRow) Reset() {
 	*x = QueryRow{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[94]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6812,7 +6864,7 @@ func (x *QueryRow) String() string {
 func (*QueryRow) ProtoMessage() {}
 
 func (x *QueryRow) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[94]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6825,7 +6877,7 @@ func (x *QueryRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryRow.ProtoReflect.Descriptor instead.
 func (*QueryRow) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{94}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *QueryRow) GetId() uint64 {
@@ -6851,7 +6903,7 @@ type QueryResync struct {
 
 func (x *QueryResync) Reset() {
 	*x = QueryResync{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[95]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6863,7 +6915,7 @@ func (x *QueryResync) String() string {
 func (*QueryResync) ProtoMessage() {}
 
 func (x *QueryResync) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[95]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6876,7 +6928,7 @@ func (x *QueryResync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryResync.ProtoReflect.Descriptor instead.
 func (*QueryResync) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{95}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *QueryResync) GetReason() string {
@@ -6899,7 +6951,7 @@ type QueryChange struct {
 
 func (x *QueryChange) Reset() {
 	*x = QueryChange{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[96]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6911,7 +6963,7 @@ func (x *QueryChange) String() string {
 func (*QueryChange) ProtoMessage() {}
 
 func (x *QueryChange) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[96]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6924,7 +6976,7 @@ func (x *QueryChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryChange.ProtoReflect.Descriptor instead.
 func (*QueryChange) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{96}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *QueryChange) GetNumber() uint64 {
@@ -6958,7 +7010,7 @@ type Statement struct {
 
 func (x *Statement) Reset() {
 	*x = Statement{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[97]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6970,7 +7022,7 @@ func (x *Statement) String() string {
 func (*Statement) ProtoMessage() {}
 
 func (x *Statement) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[97]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6983,7 +7035,7 @@ func (x *Statement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Statement.ProtoReflect.Descriptor instead.
 func (*Statement) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{97}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Statement) GetSql() string {
@@ -7011,7 +7063,7 @@ type ExecRequest struct {
 
 func (x *ExecRequest) Reset() {
 	*x = ExecRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[98]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7023,7 +7075,7 @@ func (x *ExecRequest) String() string {
 func (*ExecRequest) ProtoMessage() {}
 
 func (x *ExecRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[98]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7036,7 +7088,7 @@ func (x *ExecRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecRequest.ProtoReflect.Descriptor instead.
 func (*ExecRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{98}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ExecRequest) GetStatements() []*Statement {
@@ -7070,7 +7122,7 @@ type ExecResponse struct {
 
 func (x *ExecResponse) Reset() {
 	*x = ExecResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[99]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7082,7 +7134,7 @@ func (x *ExecResponse) String() string {
 func (*ExecResponse) ProtoMessage() {}
 
 func (x *ExecResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[99]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7095,7 +7147,7 @@ func (x *ExecResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecResponse.ProtoReflect.Descriptor instead.
 func (*ExecResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{99}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ExecResponse) GetResults() []*StatementResult {
@@ -7123,7 +7175,7 @@ type StatementResult struct {
 
 func (x *StatementResult) Reset() {
 	*x = StatementResult{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[100]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7135,7 +7187,7 @@ func (x *StatementResult) String() string {
 func (*StatementResult) ProtoMessage() {}
 
 func (x *StatementResult) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[100]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7148,7 +7200,7 @@ func (x *StatementResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatementResult.ProtoReflect.Descriptor instead.
 func (*StatementResult) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{100}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *StatementResult) GetRowsAffected() int64 {
@@ -7387,13 +7439,14 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\ronly_draining\x18\x04 \x01(\bR\fonlyDraining\"K\n" +
 	"\x11SetWorkerResponse\x126\n" +
 	"\awritten\x18\x01 \x01(\v2\x1c.firebreak.region.v1.WrittenR\awritten\"\x16\n" +
-	"\x14CountMachinesRequest\"\xf9\x01\n" +
-	"\x15CountMachinesResponse\x12H\n" +
-	"\x04apps\x18\x01 \x03(\v24.firebreak.region.v1.CountMachinesResponse.AppsEntryR\x04apps\x12:\n" +
-	"\bcoverage\x18\x02 \x01(\v2\x1e.firebreak.cluster.v1.CoverageR\bcoverage\x1aZ\n" +
-	"\tAppsEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x127\n" +
-	"\x05value\x18\x02 \x01(\v2!.firebreak.region.v1.MachineCountR\x05value:\x028\x01\"\xa1\x01\n" +
+	"\x14CountMachinesRequest\"\x88\x01\n" +
+	"\x15CountMachinesResponse\x123\n" +
+	"\x04apps\x18\x01 \x03(\v2\x1f.firebreak.region.v1.CountedAppR\x04apps\x12:\n" +
+	"\bcoverage\x18\x02 \x01(\v2\x1e.firebreak.cluster.v1.CoverageR\bcoverage\"W\n" +
+	"\n" +
+	"CountedApp\x12\x10\n" +
+	"\x03app\x18\x01 \x01(\tR\x03app\x127\n" +
+	"\x05count\x18\x02 \x01(\v2!.firebreak.region.v1.MachineCountR\x05count\"\xa1\x01\n" +
 	"\fMachineCount\x12\x18\n" +
 	"\ahealthy\x18\x01 \x01(\rR\ahealthy\x12\x18\n" +
 	"\afailing\x18\x02 \x01(\rR\afailing\x12\x1b\n" +
@@ -7821,57 +7874,57 @@ var file_firebreak_region_v1_region_proto_goTypes = []any{
 	(*SetWorkerResponse)(nil),      // 55: firebreak.region.v1.SetWorkerResponse
 	(*CountMachinesRequest)(nil),   // 56: firebreak.region.v1.CountMachinesRequest
 	(*CountMachinesResponse)(nil),  // 57: firebreak.region.v1.CountMachinesResponse
-	(*MachineCount)(nil),           // 58: firebreak.region.v1.MachineCount
-	(*GetMachineRequest)(nil),      // 59: firebreak.region.v1.GetMachineRequest
-	(*GetMachineResponse)(nil),     // 60: firebreak.region.v1.GetMachineResponse
-	(*ListMachinesRequest)(nil),    // 61: firebreak.region.v1.ListMachinesRequest
-	(*ListMachinesResponse)(nil),   // 62: firebreak.region.v1.ListMachinesResponse
-	(*QueryRequest)(nil),           // 63: firebreak.region.v1.QueryRequest
-	(*QueryResponse)(nil),          // 64: firebreak.region.v1.QueryResponse
-	(*QueryEnd)(nil),               // 65: firebreak.region.v1.QueryEnd
-	(*WaitRequest)(nil),            // 66: firebreak.region.v1.WaitRequest
-	(*WaitResponse)(nil),           // 67: firebreak.region.v1.WaitResponse
-	(*Lack)(nil),                   // 68: firebreak.region.v1.Lack
-	(*WatchRequest)(nil),           // 69: firebreak.region.v1.WatchRequest
-	(*WatchHello)(nil),             // 70: firebreak.region.v1.WatchHello
-	(*WatchInterest)(nil),          // 71: firebreak.region.v1.WatchInterest
-	(*WatchKey)(nil),               // 72: firebreak.region.v1.WatchKey
-	(*WatchAck)(nil),               // 73: firebreak.region.v1.WatchAck
-	(*WatchResponse)(nil),          // 74: firebreak.region.v1.WatchResponse
-	(*ChangeTimes)(nil),            // 75: firebreak.region.v1.ChangeTimes
-	(*RoutedApps)(nil),             // 76: firebreak.region.v1.RoutedApps
-	(*WatchSnapshot)(nil),          // 77: firebreak.region.v1.WatchSnapshot
-	(*WatchSynced)(nil),            // 78: firebreak.region.v1.WatchSynced
-	(*WatchBookmark)(nil),          // 79: firebreak.region.v1.WatchBookmark
-	(*MachineGone)(nil),            // 80: firebreak.region.v1.MachineGone
-	(*WatchRow)(nil),               // 81: firebreak.region.v1.WatchRow
-	(*WatchResync)(nil),            // 82: firebreak.region.v1.WatchResync
-	(*WatchStatus)(nil),            // 83: firebreak.region.v1.WatchStatus
-	(*WatchRefused)(nil),           // 84: firebreak.region.v1.WatchRefused
-	(*PrepareReseedRequest)(nil),   // 85: firebreak.region.v1.PrepareReseedRequest
-	(*PrepareReseedResponse)(nil),  // 86: firebreak.region.v1.PrepareReseedResponse
-	(*TableChange)(nil),            // 87: firebreak.region.v1.TableChange
-	(*ReseedRequest)(nil),          // 88: firebreak.region.v1.ReseedRequest
-	(*ReseedResponse)(nil),         // 89: firebreak.region.v1.ReseedResponse
-	(*RecoverRequest)(nil),         // 90: firebreak.region.v1.RecoverRequest
-	(*RecoverResponse)(nil),        // 91: firebreak.region.v1.RecoverResponse
-	(*MergedCheckpoint)(nil),       // 92: firebreak.region.v1.MergedCheckpoint
-	(*StatusRequest)(nil),          // 93: firebreak.region.v1.StatusRequest
-	(*StatusResponse)(nil),         // 94: firebreak.region.v1.StatusResponse
-	(*ReportContactRequest)(nil),   // 95: firebreak.region.v1.ReportContactRequest
-	(*ReportContactResponse)(nil),  // 96: firebreak.region.v1.ReportContactResponse
-	(*Member)(nil),                 // 97: firebreak.region.v1.Member
-	(*WatchQueryRequest)(nil),      // 98: firebreak.region.v1.WatchQueryRequest
-	(*WatchQueryResponse)(nil),     // 99: firebreak.region.v1.WatchQueryResponse
-	(*QueryWatch)(nil),             // 100: firebreak.region.v1.QueryWatch
-	(*QueryRow)(nil),               // 101: firebreak.region.v1.QueryRow
-	(*QueryResync)(nil),            // 102: firebreak.region.v1.QueryResync
-	(*QueryChange)(nil),            // 103: firebreak.region.v1.QueryChange
-	(*Statement)(nil),              // 104: firebreak.region.v1.Statement
-	(*ExecRequest)(nil),            // 105: firebreak.region.v1.ExecRequest
-	(*ExecResponse)(nil),           // 106: firebreak.region.v1.ExecResponse
-	(*StatementResult)(nil),        // 107: firebreak.region.v1.StatementResult
-	nil,                            // 108: firebreak.region.v1.CountMachinesResponse.AppsEntry
+	(*CountedApp)(nil),             // 58: firebreak.region.v1.CountedApp
+	(*MachineCount)(nil),           // 59: firebreak.region.v1.MachineCount
+	(*GetMachineRequest)(nil),      // 60: firebreak.region.v1.GetMachineRequest
+	(*GetMachineResponse)(nil),     // 61: firebreak.region.v1.GetMachineResponse
+	(*ListMachinesRequest)(nil),    // 62: firebreak.region.v1.ListMachinesRequest
+	(*ListMachinesResponse)(nil),   // 63: firebreak.region.v1.ListMachinesResponse
+	(*QueryRequest)(nil),           // 64: firebreak.region.v1.QueryRequest
+	(*QueryResponse)(nil),          // 65: firebreak.region.v1.QueryResponse
+	(*QueryEnd)(nil),               // 66: firebreak.region.v1.QueryEnd
+	(*WaitRequest)(nil),            // 67: firebreak.region.v1.WaitRequest
+	(*WaitResponse)(nil),           // 68: firebreak.region.v1.WaitResponse
+	(*Lack)(nil),                   // 69: firebreak.region.v1.Lack
+	(*WatchRequest)(nil),           // 70: firebreak.region.v1.WatchRequest
+	(*WatchHello)(nil),             // 71: firebreak.region.v1.WatchHello
+	(*WatchInterest)(nil),          // 72: firebreak.region.v1.WatchInterest
+	(*WatchKey)(nil),               // 73: firebreak.region.v1.WatchKey
+	(*WatchAck)(nil),               // 74: firebreak.region.v1.WatchAck
+	(*WatchResponse)(nil),          // 75: firebreak.region.v1.WatchResponse
+	(*ChangeTimes)(nil),            // 76: firebreak.region.v1.ChangeTimes
+	(*RoutedApps)(nil),             // 77: firebreak.region.v1.RoutedApps
+	(*WatchSnapshot)(nil),          // 78: firebreak.region.v1.WatchSnapshot
+	(*WatchSynced)(nil),            // 79: firebreak.region.v1.WatchSynced
+	(*WatchBookmark)(nil),          // 80: firebreak.region.v1.WatchBookmark
+	(*MachineGone)(nil),            // 81: firebreak.region.v1.MachineGone
+	(*WatchRow)(nil),               // 82: firebreak.region.v1.WatchRow
+	(*WatchResync)(nil),            // 83: firebreak.region.v1.WatchResync
+	(*WatchStatus)(nil),            // 84: firebreak.region.v1.WatchStatus
+	(*WatchRefused)(nil),           // 85: firebreak.region.v1.WatchRefused
+	(*PrepareReseedRequest)(nil),   // 86: firebreak.region.v1.PrepareReseedRequest
+	(*PrepareReseedResponse)(nil),  // 87: firebreak.region.v1.PrepareReseedResponse
+	(*TableChange)(nil),            // 88: firebreak.region.v1.TableChange
+	(*ReseedRequest)(nil),          // 89: firebreak.region.v1.ReseedRequest
+	(*ReseedResponse)(nil),         // 90: firebreak.region.v1.ReseedResponse
+	(*RecoverRequest)(nil),         // 91: firebreak.region.v1.RecoverRequest
+	(*RecoverResponse)(nil),        // 92: firebreak.region.v1.RecoverResponse
+	(*MergedCheckpoint)(nil),       // 93: firebreak.region.v1.MergedCheckpoint
+	(*StatusRequest)(nil),          // 94: firebreak.region.v1.StatusRequest
+	(*StatusResponse)(nil),         // 95: firebreak.region.v1.StatusResponse
+	(*ReportContactRequest)(nil),   // 96: firebreak.region.v1.ReportContactRequest
+	(*ReportContactResponse)(nil),  // 97: firebreak.region.v1.ReportContactResponse
+	(*Member)(nil),                 // 98: firebreak.region.v1.Member
+	(*WatchQueryRequest)(nil),      // 99: firebreak.region.v1.WatchQueryRequest
+	(*WatchQueryResponse)(nil),     // 100: firebreak.region.v1.WatchQueryResponse
+	(*QueryWatch)(nil),             // 101: firebreak.region.v1.QueryWatch
+	(*QueryRow)(nil),               // 102: firebreak.region.v1.QueryRow
+	(*QueryResync)(nil),            // 103: firebreak.region.v1.QueryResync
+	(*QueryChange)(nil),            // 104: firebreak.region.v1.QueryChange
+	(*Statement)(nil),              // 105: firebreak.region.v1.Statement
+	(*ExecRequest)(nil),            // 106: firebreak.region.v1.ExecRequest
+	(*ExecResponse)(nil),           // 107: firebreak.region.v1.ExecResponse
+	(*StatementResult)(nil),        // 108: firebreak.region.v1.StatementResult
 	(*v1.Point)(nil),               // 109: firebreak.cluster.v1.Point
 	(*v1.Coverage)(nil),            // 110: firebreak.cluster.v1.Coverage
 	(*v1.Value)(nil),               // 111: firebreak.cluster.v1.Value
@@ -7920,67 +7973,67 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	1,   // 36: firebreak.region.v1.Health.status:type_name -> firebreak.region.v1.HealthStatus
 	39,  // 37: firebreak.region.v1.SetHealthResponse.written:type_name -> firebreak.region.v1.Written
 	39,  // 38: firebreak.region.v1.SetWorkerResponse.written:type_name -> firebreak.region.v1.Written
-	108, // 39: firebreak.region.v1.CountMachinesResponse.apps:type_name -> firebreak.region.v1.CountMachinesResponse.AppsEntry
+	58,  // 39: firebreak.region.v1.CountMachinesResponse.apps:type_name -> firebreak.region.v1.CountedApp
 	110, // 40: firebreak.region.v1.CountMachinesResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
-	24,  // 41: firebreak.region.v1.GetMachineRequest.after:type_name -> firebreak.region.v1.After
-	8,   // 42: firebreak.region.v1.GetMachineResponse.claims:type_name -> firebreak.region.v1.Machine
-	24,  // 43: firebreak.region.v1.ListMachinesRequest.after:type_name -> firebreak.region.v1.After
-	8,   // 44: firebreak.region.v1.ListMachinesResponse.machines:type_name -> firebreak.region.v1.Machine
-	111, // 45: firebreak.region.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
-	24,  // 46: firebreak.region.v1.QueryRequest.after:type_name -> firebreak.region.v1.After
-	112, // 47: firebreak.region.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
-	65,  // 48: firebreak.region.v1.QueryResponse.end:type_name -> firebreak.region.v1.QueryEnd
-	110, // 49: firebreak.region.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
-	109, // 50: firebreak.region.v1.WaitRequest.points:type_name -> firebreak.cluster.v1.Point
-	4,   // 51: firebreak.region.v1.WaitRequest.scope:type_name -> firebreak.region.v1.WaitScope
-	68,  // 52: firebreak.region.v1.WaitResponse.lacks:type_name -> firebreak.region.v1.Lack
-	109, // 53: firebreak.region.v1.Lack.point:type_name -> firebreak.cluster.v1.Point
-	70,  // 54: firebreak.region.v1.WatchRequest.hello:type_name -> firebreak.region.v1.WatchHello
-	71,  // 55: firebreak.region.v1.WatchRequest.add:type_name -> firebreak.region.v1.WatchInterest
-	73,  // 56: firebreak.region.v1.WatchRequest.ack:type_name -> firebreak.region.v1.WatchAck
-	72,  // 57: firebreak.region.v1.WatchInterest.key:type_name -> firebreak.region.v1.WatchKey
-	24,  // 58: firebreak.region.v1.WatchInterest.after:type_name -> firebreak.region.v1.After
-	111, // 59: firebreak.region.v1.WatchKey.key:type_name -> firebreak.cluster.v1.Value
-	77,  // 60: firebreak.region.v1.WatchResponse.snapshot:type_name -> firebreak.region.v1.WatchSnapshot
-	78,  // 61: firebreak.region.v1.WatchResponse.synced:type_name -> firebreak.region.v1.WatchSynced
-	8,   // 62: firebreak.region.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
-	80,  // 63: firebreak.region.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
-	81,  // 64: firebreak.region.v1.WatchResponse.row:type_name -> firebreak.region.v1.WatchRow
-	81,  // 65: firebreak.region.v1.WatchResponse.deleted:type_name -> firebreak.region.v1.WatchRow
-	82,  // 66: firebreak.region.v1.WatchResponse.resync:type_name -> firebreak.region.v1.WatchResync
-	83,  // 67: firebreak.region.v1.WatchResponse.status:type_name -> firebreak.region.v1.WatchStatus
-	84,  // 68: firebreak.region.v1.WatchResponse.refused:type_name -> firebreak.region.v1.WatchRefused
-	79,  // 69: firebreak.region.v1.WatchResponse.bookmark:type_name -> firebreak.region.v1.WatchBookmark
-	76,  // 70: firebreak.region.v1.WatchResponse.routed_apps:type_name -> firebreak.region.v1.RoutedApps
-	75,  // 71: firebreak.region.v1.WatchResponse.times:type_name -> firebreak.region.v1.ChangeTimes
-	112, // 72: firebreak.region.v1.WatchRow.row:type_name -> firebreak.cluster.v1.Row
-	110, // 73: firebreak.region.v1.WatchStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
-	87,  // 74: firebreak.region.v1.PrepareReseedResponse.changes:type_name -> firebreak.region.v1.TableChange
-	113, // 75: firebreak.region.v1.ReseedRequest.generation:type_name -> firebreak.cluster.v1.Generation
-	113, // 76: firebreak.region.v1.ReseedRequest.back:type_name -> firebreak.cluster.v1.Generation
-	5,   // 77: firebreak.region.v1.RecoverRequest.step:type_name -> firebreak.region.v1.RecoverStep
-	92,  // 78: firebreak.region.v1.RecoverResponse.checkpoints:type_name -> firebreak.region.v1.MergedCheckpoint
-	113, // 79: firebreak.region.v1.StatusResponse.generation:type_name -> firebreak.cluster.v1.Generation
-	97,  // 80: firebreak.region.v1.StatusResponse.members:type_name -> firebreak.region.v1.Member
-	94,  // 81: firebreak.region.v1.StatusResponse.nodes:type_name -> firebreak.region.v1.StatusResponse
-	114, // 82: firebreak.region.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
-	113, // 83: firebreak.region.v1.StatusResponse.put_aside:type_name -> firebreak.cluster.v1.Generation
-	115, // 84: firebreak.region.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
-	111, // 85: firebreak.region.v1.WatchQueryRequest.args:type_name -> firebreak.cluster.v1.Value
-	24,  // 86: firebreak.region.v1.WatchQueryRequest.after:type_name -> firebreak.region.v1.After
-	100, // 87: firebreak.region.v1.WatchQueryResponse.opened:type_name -> firebreak.region.v1.QueryWatch
-	101, // 88: firebreak.region.v1.WatchQueryResponse.row:type_name -> firebreak.region.v1.QueryRow
-	103, // 89: firebreak.region.v1.WatchQueryResponse.change:type_name -> firebreak.region.v1.QueryChange
-	102, // 90: firebreak.region.v1.WatchQueryResponse.resync:type_name -> firebreak.region.v1.QueryResync
-	112, // 91: firebreak.region.v1.QueryRow.cells:type_name -> firebreak.cluster.v1.Row
-	6,   // 92: firebreak.region.v1.QueryChange.kind:type_name -> firebreak.region.v1.QueryChangeKind
-	101, // 93: firebreak.region.v1.QueryChange.row:type_name -> firebreak.region.v1.QueryRow
-	111, // 94: firebreak.region.v1.Statement.args:type_name -> firebreak.cluster.v1.Value
-	104, // 95: firebreak.region.v1.ExecRequest.statements:type_name -> firebreak.region.v1.Statement
-	107, // 96: firebreak.region.v1.ExecResponse.results:type_name -> firebreak.region.v1.StatementResult
-	39,  // 97: firebreak.region.v1.ExecResponse.written:type_name -> firebreak.region.v1.Written
-	112, // 98: firebreak.region.v1.StatementResult.rows:type_name -> firebreak.cluster.v1.Row
-	58,  // 99: firebreak.region.v1.CountMachinesResponse.AppsEntry.value:type_name -> firebreak.region.v1.MachineCount
+	59,  // 41: firebreak.region.v1.CountedApp.count:type_name -> firebreak.region.v1.MachineCount
+	24,  // 42: firebreak.region.v1.GetMachineRequest.after:type_name -> firebreak.region.v1.After
+	8,   // 43: firebreak.region.v1.GetMachineResponse.claims:type_name -> firebreak.region.v1.Machine
+	24,  // 44: firebreak.region.v1.ListMachinesRequest.after:type_name -> firebreak.region.v1.After
+	8,   // 45: firebreak.region.v1.ListMachinesResponse.machines:type_name -> firebreak.region.v1.Machine
+	111, // 46: firebreak.region.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	24,  // 47: firebreak.region.v1.QueryRequest.after:type_name -> firebreak.region.v1.After
+	112, // 48: firebreak.region.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
+	66,  // 49: firebreak.region.v1.QueryResponse.end:type_name -> firebreak.region.v1.QueryEnd
+	110, // 50: firebreak.region.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
+	109, // 51: firebreak.region.v1.WaitRequest.points:type_name -> firebreak.cluster.v1.Point
+	4,   // 52: firebreak.region.v1.WaitRequest.scope:type_name -> firebreak.region.v1.WaitScope
+	69,  // 53: firebreak.region.v1.WaitResponse.lacks:type_name -> firebreak.region.v1.Lack
+	109, // 54: firebreak.region.v1.Lack.point:type_name -> firebreak.cluster.v1.Point
+	71,  // 55: firebreak.region.v1.WatchRequest.hello:type_name -> firebreak.region.v1.WatchHello
+	72,  // 56: firebreak.region.v1.WatchRequest.add:type_name -> firebreak.region.v1.WatchInterest
+	74,  // 57: firebreak.region.v1.WatchRequest.ack:type_name -> firebreak.region.v1.WatchAck
+	73,  // 58: firebreak.region.v1.WatchInterest.key:type_name -> firebreak.region.v1.WatchKey
+	24,  // 59: firebreak.region.v1.WatchInterest.after:type_name -> firebreak.region.v1.After
+	111, // 60: firebreak.region.v1.WatchKey.key:type_name -> firebreak.cluster.v1.Value
+	78,  // 61: firebreak.region.v1.WatchResponse.snapshot:type_name -> firebreak.region.v1.WatchSnapshot
+	79,  // 62: firebreak.region.v1.WatchResponse.synced:type_name -> firebreak.region.v1.WatchSynced
+	8,   // 63: firebreak.region.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
+	81,  // 64: firebreak.region.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
+	82,  // 65: firebreak.region.v1.WatchResponse.row:type_name -> firebreak.region.v1.WatchRow
+	82,  // 66: firebreak.region.v1.WatchResponse.deleted:type_name -> firebreak.region.v1.WatchRow
+	83,  // 67: firebreak.region.v1.WatchResponse.resync:type_name -> firebreak.region.v1.WatchResync
+	84,  // 68: firebreak.region.v1.WatchResponse.status:type_name -> firebreak.region.v1.WatchStatus
+	85,  // 69: firebreak.region.v1.WatchResponse.refused:type_name -> firebreak.region.v1.WatchRefused
+	80,  // 70: firebreak.region.v1.WatchResponse.bookmark:type_name -> firebreak.region.v1.WatchBookmark
+	77,  // 71: firebreak.region.v1.WatchResponse.routed_apps:type_name -> firebreak.region.v1.RoutedApps
+	76,  // 72: firebreak.region.v1.WatchResponse.times:type_name -> firebreak.region.v1.ChangeTimes
+	112, // 73: firebreak.region.v1.WatchRow.row:type_name -> firebreak.cluster.v1.Row
+	110, // 74: firebreak.region.v1.WatchStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
+	88,  // 75: firebreak.region.v1.PrepareReseedResponse.changes:type_name -> firebreak.region.v1.TableChange
+	113, // 76: firebreak.region.v1.ReseedRequest.generation:type_name -> firebreak.cluster.v1.Generation
+	113, // 77: firebreak.region.v1.ReseedRequest.back:type_name -> firebreak.cluster.v1.Generation
+	5,   // 78: firebreak.region.v1.RecoverRequest.step:type_name -> firebreak.region.v1.RecoverStep
+	93,  // 79: firebreak.region.v1.RecoverResponse.checkpoints:type_name -> firebreak.region.v1.MergedCheckpoint
+	113, // 80: firebreak.region.v1.StatusResponse.generation:type_name -> firebreak.cluster.v1.Generation
+	98,  // 81: firebreak.region.v1.StatusResponse.members:type_name -> firebreak.region.v1.Member
+	95,  // 82: firebreak.region.v1.StatusResponse.nodes:type_name -> firebreak.region.v1.StatusResponse
+	114, // 83: firebreak.region.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
+	113, // 84: firebreak.region.v1.StatusResponse.put_aside:type_name -> firebreak.cluster.v1.Generation
+	115, // 85: firebreak.region.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
+	111, // 86: firebreak.region.v1.WatchQueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	24,  // 87: firebreak.region.v1.WatchQueryRequest.after:type_name -> firebreak.region.v1.After
+	101, // 88: firebreak.region.v1.WatchQueryResponse.opened:type_name -> firebreak.region.v1.QueryWatch
+	102, // 89: firebreak.region.v1.WatchQueryResponse.row:type_name -> firebreak.region.v1.QueryRow
+	104, // 90: firebreak.region.v1.WatchQueryResponse.change:type_name -> firebreak.region.v1.QueryChange
+	103, // 91: firebreak.region.v1.WatchQueryResponse.resync:type_name -> firebreak.region.v1.QueryResync
+	112, // 92: firebreak.region.v1.QueryRow.cells:type_name -> firebreak.cluster.v1.Row
+	6,   // 93: firebreak.region.v1.QueryChange.kind:type_name -> firebreak.region.v1.QueryChangeKind
+	102, // 94: firebreak.region.v1.QueryChange.row:type_name -> firebreak.region.v1.QueryRow
+	111, // 95: firebreak.region.v1.Statement.args:type_name -> firebreak.cluster.v1.Value
+	105, // 96: firebreak.region.v1.ExecRequest.statements:type_name -> firebreak.region.v1.Statement
+	108, // 97: firebreak.region.v1.ExecResponse.results:type_name -> firebreak.region.v1.StatementResult
+	39,  // 98: firebreak.region.v1.ExecResponse.written:type_name -> firebreak.region.v1.Written
+	112, // 99: firebreak.region.v1.StatementResult.rows:type_name -> firebreak.cluster.v1.Row
 	25,  // 100: firebreak.region.v1.RegionService.Publish:input_type -> firebreak.region.v1.PublishRequest
 	40,  // 101: firebreak.region.v1.RegionService.PublishStream:input_type -> firebreak.region.v1.PublishStreamRequest
 	42,  // 102: firebreak.region.v1.RegionService.Withdraw:input_type -> firebreak.region.v1.WithdrawRequest
@@ -7994,18 +8047,18 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	32,  // 110: firebreak.region.v1.RegionService.Instructions:input_type -> firebreak.region.v1.InstructionsRequest
 	33,  // 111: firebreak.region.v1.RegionService.ReportProblems:input_type -> firebreak.region.v1.ReportProblemsRequest
 	56,  // 112: firebreak.region.v1.RegionService.CountMachines:input_type -> firebreak.region.v1.CountMachinesRequest
-	59,  // 113: firebreak.region.v1.RegionService.GetMachine:input_type -> firebreak.region.v1.GetMachineRequest
-	61,  // 114: firebreak.region.v1.RegionService.ListMachines:input_type -> firebreak.region.v1.ListMachinesRequest
-	63,  // 115: firebreak.region.v1.RegionService.Query:input_type -> firebreak.region.v1.QueryRequest
-	66,  // 116: firebreak.region.v1.RegionService.Wait:input_type -> firebreak.region.v1.WaitRequest
-	69,  // 117: firebreak.region.v1.RegionService.Watch:input_type -> firebreak.region.v1.WatchRequest
-	98,  // 118: firebreak.region.v1.RegionService.WatchQuery:input_type -> firebreak.region.v1.WatchQueryRequest
-	105, // 119: firebreak.region.v1.RegionService.Exec:input_type -> firebreak.region.v1.ExecRequest
-	93,  // 120: firebreak.region.v1.RegionService.Status:input_type -> firebreak.region.v1.StatusRequest
-	95,  // 121: firebreak.region.v1.RegionService.ReportContact:input_type -> firebreak.region.v1.ReportContactRequest
-	85,  // 122: firebreak.region.v1.RegionService.PrepareReseed:input_type -> firebreak.region.v1.PrepareReseedRequest
-	88,  // 123: firebreak.region.v1.RegionService.Reseed:input_type -> firebreak.region.v1.ReseedRequest
-	90,  // 124: firebreak.region.v1.RegionService.Recover:input_type -> firebreak.region.v1.RecoverRequest
+	60,  // 113: firebreak.region.v1.RegionService.GetMachine:input_type -> firebreak.region.v1.GetMachineRequest
+	62,  // 114: firebreak.region.v1.RegionService.ListMachines:input_type -> firebreak.region.v1.ListMachinesRequest
+	64,  // 115: firebreak.region.v1.RegionService.Query:input_type -> firebreak.region.v1.QueryRequest
+	67,  // 116: firebreak.region.v1.RegionService.Wait:input_type -> firebreak.region.v1.WaitRequest
+	70,  // 117: firebreak.region.v1.RegionService.Watch:input_type -> firebreak.region.v1.WatchRequest
+	99,  // 118: firebreak.region.v1.RegionService.WatchQuery:input_type -> firebreak.region.v1.WatchQueryRequest
+	106, // 119: firebreak.region.v1.RegionService.Exec:input_type -> firebreak.region.v1.ExecRequest
+	94,  // 120: firebreak.region.v1.RegionService.Status:input_type -> firebreak.region.v1.StatusRequest
+	96,  // 121: firebreak.region.v1.RegionService.ReportContact:input_type -> firebreak.region.v1.ReportContactRequest
+	86,  // 122: firebreak.region.v1.RegionService.PrepareReseed:input_type -> firebreak.region.v1.PrepareReseedRequest
+	89,  // 123: firebreak.region.v1.RegionService.Reseed:input_type -> firebreak.region.v1.ReseedRequest
+	91,  // 124: firebreak.region.v1.RegionService.Recover:input_type -> firebreak.region.v1.RecoverRequest
 	10,  // 125: firebreak.region.v1.RegionService.PlanSchema:input_type -> firebreak.region.v1.PlanSchemaRequest
 	14,  // 126: firebreak.region.v1.RegionService.ApplySchema:input_type -> firebreak.region.v1.ApplySchemaRequest
 	16,  // 127: firebreak.region.v1.RegionService.AddSchema:input_type -> firebreak.region.v1.AddSchemaRequest
@@ -8024,18 +8077,18 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	36,  // 140: firebreak.region.v1.RegionService.Instructions:output_type -> firebreak.region.v1.InstructionsResponse
 	34,  // 141: firebreak.region.v1.RegionService.ReportProblems:output_type -> firebreak.region.v1.ReportProblemsResponse
 	57,  // 142: firebreak.region.v1.RegionService.CountMachines:output_type -> firebreak.region.v1.CountMachinesResponse
-	60,  // 143: firebreak.region.v1.RegionService.GetMachine:output_type -> firebreak.region.v1.GetMachineResponse
-	62,  // 144: firebreak.region.v1.RegionService.ListMachines:output_type -> firebreak.region.v1.ListMachinesResponse
-	64,  // 145: firebreak.region.v1.RegionService.Query:output_type -> firebreak.region.v1.QueryResponse
-	67,  // 146: firebreak.region.v1.RegionService.Wait:output_type -> firebreak.region.v1.WaitResponse
-	74,  // 147: firebreak.region.v1.RegionService.Watch:output_type -> firebreak.region.v1.WatchResponse
-	99,  // 148: firebreak.region.v1.RegionService.WatchQuery:output_type -> firebreak.region.v1.WatchQueryResponse
-	106, // 149: firebreak.region.v1.RegionService.Exec:output_type -> firebreak.region.v1.ExecResponse
-	94,  // 150: firebreak.region.v1.RegionService.Status:output_type -> firebreak.region.v1.StatusResponse
-	96,  // 151: firebreak.region.v1.RegionService.ReportContact:output_type -> firebreak.region.v1.ReportContactResponse
-	86,  // 152: firebreak.region.v1.RegionService.PrepareReseed:output_type -> firebreak.region.v1.PrepareReseedResponse
-	89,  // 153: firebreak.region.v1.RegionService.Reseed:output_type -> firebreak.region.v1.ReseedResponse
-	91,  // 154: firebreak.region.v1.RegionService.Recover:output_type -> firebreak.region.v1.RecoverResponse
+	61,  // 143: firebreak.region.v1.RegionService.GetMachine:output_type -> firebreak.region.v1.GetMachineResponse
+	63,  // 144: firebreak.region.v1.RegionService.ListMachines:output_type -> firebreak.region.v1.ListMachinesResponse
+	65,  // 145: firebreak.region.v1.RegionService.Query:output_type -> firebreak.region.v1.QueryResponse
+	68,  // 146: firebreak.region.v1.RegionService.Wait:output_type -> firebreak.region.v1.WaitResponse
+	75,  // 147: firebreak.region.v1.RegionService.Watch:output_type -> firebreak.region.v1.WatchResponse
+	100, // 148: firebreak.region.v1.RegionService.WatchQuery:output_type -> firebreak.region.v1.WatchQueryResponse
+	107, // 149: firebreak.region.v1.RegionService.Exec:output_type -> firebreak.region.v1.ExecResponse
+	95,  // 150: firebreak.region.v1.RegionService.Status:output_type -> firebreak.region.v1.StatusResponse
+	97,  // 151: firebreak.region.v1.RegionService.ReportContact:output_type -> firebreak.region.v1.ReportContactResponse
+	87,  // 152: firebreak.region.v1.RegionService.PrepareReseed:output_type -> firebreak.region.v1.PrepareReseedResponse
+	90,  // 153: firebreak.region.v1.RegionService.Reseed:output_type -> firebreak.region.v1.ReseedResponse
+	92,  // 154: firebreak.region.v1.RegionService.Recover:output_type -> firebreak.region.v1.RecoverResponse
 	11,  // 155: firebreak.region.v1.RegionService.PlanSchema:output_type -> firebreak.region.v1.PlanSchemaResponse
 	15,  // 156: firebreak.region.v1.RegionService.ApplySchema:output_type -> firebreak.region.v1.ApplySchemaResponse
 	17,  // 157: firebreak.region.v1.RegionService.AddSchema:output_type -> firebreak.region.v1.AddSchemaResponse
@@ -8061,19 +8114,19 @@ func file_firebreak_region_v1_region_proto_init() {
 		(*ReconcileRequest_Options)(nil),
 		(*ReconcileRequest_Machine)(nil),
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[62].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[63].OneofWrappers = []any{
 		(*WatchRequest_Hello)(nil),
 		(*WatchRequest_Add)(nil),
 		(*WatchRequest_Remove)(nil),
 		(*WatchRequest_Ack)(nil),
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[64].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[65].OneofWrappers = []any{
 		(*WatchInterest_App)(nil),
 		(*WatchInterest_Table)(nil),
 		(*WatchInterest_Key)(nil),
 		(*WatchInterest_RoutedApps)(nil),
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[67].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[68].OneofWrappers = []any{
 		(*WatchResponse_Snapshot)(nil),
 		(*WatchResponse_Synced)(nil),
 		(*WatchResponse_Machine)(nil),
@@ -8086,10 +8139,10 @@ func file_firebreak_region_v1_region_proto_init() {
 		(*WatchResponse_Bookmark)(nil),
 		(*WatchResponse_RoutedApps)(nil),
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[87].OneofWrappers = []any{}
-	file_firebreak_region_v1_region_proto_msgTypes[90].OneofWrappers = []any{}
+	file_firebreak_region_v1_region_proto_msgTypes[88].OneofWrappers = []any{}
 	file_firebreak_region_v1_region_proto_msgTypes[91].OneofWrappers = []any{}
-	file_firebreak_region_v1_region_proto_msgTypes[92].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[92].OneofWrappers = []any{}
+	file_firebreak_region_v1_region_proto_msgTypes[93].OneofWrappers = []any{
 		(*WatchQueryResponse_Opened)(nil),
 		(*WatchQueryResponse_Row)(nil),
 		(*WatchQueryResponse_Synced)(nil),
