@@ -1,9 +1,14 @@
 package postgres_test
 
 import (
+	"database/sql"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/firebreak-dev/firebreak/internal/serve/postgres"
 )
 
 func TestTextThatIsComparedWithNumbersWidensNoWrite(t *testing.T) {
@@ -91,4 +96,34 @@ func TestFailedCastNamesTheValueAndARemedyThatWorks(t *testing.T) {
 	c.fails("22P02", "SELECT 1e30::bigint")
 	c.fails("22P02", "SELECT '2.5'::int")
 	c.fails("22P02", "SELECT 5.5::numeric % 2")
+}
+
+func TestOnlyMergedColumnsHavePostgreSQLsNamesAndTimes(t *testing.T) {
+	db := openDB(t, 0)
+	node := serve(t, nodeOf(db)).connect()
+	node.run(insertVMs)
+	node.run("UPDATE vms SET at = CASE id WHEN 1 THEN '2026-01-01T11:00:00.5+02:00' WHEN 2 THEN 1790000000 END")
+	node.want("[2026-01-01T11:00:00.5+02:00]", "SELECT at FROM vms WHERE id = 1")
+
+	url := serve(t, postgres.Config{Reader: nodeOf(db).Reader, Router: true}).url("merged")
+	for _, driver := range []string{"postgres", "pgx"} {
+		pool, err := sql.Open(driver, url)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer pool.Close()
+		var at, day time.Time
+		err = pool.QueryRow("SELECT at, '2026-01-01'::date FROM vms WHERE id = $1", 1).Scan(&at, &day)
+		if want := time.Date(2026, 1, 1, 9, 0, 0, 5e8, time.UTC); err != nil || !at.Equal(want) || !day.Equal(want.Truncate(24*time.Hour)) {
+			t.Errorf("%s reads %v and %v, %v", driver, at, day, err)
+		}
+	}
+	conn, err := pgx.Connect(t.Context(), url+"&"+simple)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close(t.Context())
+	merged := &client{Conn: conn, t: t}
+	merged.wantColumns("count count(n) r max(n) max", "SELECT count(*), count(n), r::int, max(n), 1 AS max FROM vms")
+	merged.want("[1790000000]", "SELECT at FROM vms WHERE id = 2") // its unit is unknown
 }

@@ -116,7 +116,7 @@ func (s *session) prepare(ctx context.Context, text string, tokens []dialect.Tok
 		return nil, err
 	}
 	st.params = st.sqlite.Params
-	st.sqlite.PostgresColumns = s.settings.scope().Merged
+	st.sqlite.PostgresColumns = s.settings.merged
 	return st, nil
 }
 
