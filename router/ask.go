@@ -12,6 +12,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/serve/ownquery"
+	"github.com/firebreak-dev/firebreak/internal/serve/rowwire"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/health"
@@ -170,26 +171,20 @@ func (c *regionClient) readAnswer(ctx context.Context, g gateway, req *regionv1.
 	if err != nil {
 		return answer{}, err
 	}
-	count := 0
+	d := rowwire.Decoder{Add: rows.Add}
 	for {
-		resp, err := stream.Recv()
+		end, err := d.Receive(stream)
 		switch {
 		case errors.Is(err, io.EOF):
 			return answer{}, status.Error(codes.DataLoss, "the region's answer is truncated")
 		case err != nil:
 			return answer{}, err
 		}
-		if len(resp.GetColumns()) > 0 && count == 0 {
-			a.columns = resp.GetColumns()
-		}
-		if err := addRows(rows, resp.GetRows(), len(a.columns)); err != nil {
-			return answer{}, err
-		}
-		count += len(resp.GetRows())
-		if end := resp.GetEnd(); end != nil {
-			if end.GetRows() != uint64(count) {
-				return answer{}, status.Errorf(codes.DataLoss, "received %d rows, but the region reports that it sent %d", count, end.GetRows())
+		if end != nil {
+			if end.GetRows() != uint64(d.Count) {
+				return answer{}, status.Errorf(codes.DataLoss, "received %d rows, but the region reports that it sent %d", d.Count, end.GetRows())
 			}
+			a.columns = d.Columns
 			a.part = fromRegion(end.GetCoverage(), sent)
 			if ms := end.GetNewestEndAgeMs(); ms >= 0 {
 				a.newestEnd = c.now().Time().Add(-coverage.AgeFromMS(ms))

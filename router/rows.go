@@ -9,8 +9,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/spool"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
-	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
-	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 )
 
 // Limits of one region's answer to a query that is not merged.
@@ -44,23 +42,6 @@ func (r *answerRows) Add(row []record.Value) error {
 		return status.Errorf(codes.ResourceExhausted, "the answer is over the router's limit of %d rows or %d bytes", maxAnswerRows, maxAnswerBytes)
 	}
 	return r.Rows.Add(row)
-}
-
-// addRows adds the rows of a message to a receiver.
-func addRows(to receiver, rows []*clusterv1.Row, columns int) error {
-	values := make([]record.Value, columns)
-	for _, row := range rows {
-		if len(row.GetValues()) != columns {
-			return status.Errorf(codes.DataLoss, "a row has %d values, but the answer has %d columns", len(row.GetValues()), columns)
-		}
-		for i, v := range row.GetValues() {
-			values[i] = sqlvalue.FromProto(v)
-		}
-		if err := to.Add(values); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // single returns the only value of the only row, if the answer has that shape.

@@ -16,6 +16,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/ownquery"
+	"github.com/firebreak-dev/firebreak/internal/serve/rowwire"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
@@ -25,6 +26,9 @@ import (
 // maxQueryTime limits a query, including the time that the client takes to read the
 // rows: a client that does not read must not occupy one of the few database readers.
 const maxQueryTime = 5 * time.Second
+
+// routerQueryMemory limits a user's query from a router, which reaches a gateway of every region.
+const routerQueryMemory = 128 << 20
 
 // queuedMessages is the number of messages that may wait for a client that reads more
 // slowly than the disk.
@@ -51,6 +55,7 @@ func (s *Server) Query(req *regionv1.QueryRequest, stream regionv1.RegionService
 	q.Routing = id.Role == identity.Router && ownquery.Received(stream.Context())
 	leave := func() {}
 	if id.Role == identity.Router && !q.Routing {
+		q.Memory = routerQueryMemory
 		var err error
 		if leave, err = s.routers.enter(stream.Context(), timeout(req.GetTimeoutMs(), maxQueryTime)); err != nil {
 			return err
@@ -142,7 +147,7 @@ func (a *queryAnswer) row(columns []string, r store.Row) error {
 	a.size += size
 	a.rows++
 	if a.encode {
-		a.encoded = appendRow(a.encoded, r)
+		a.encoded = rowwire.Append(a.encoded, r)
 	} else {
 		a.next.Rows = append(a.next.Rows, sqlvalue.ToRow(r))
 	}

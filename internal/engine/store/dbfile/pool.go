@@ -136,7 +136,7 @@ func OpenReader(path string, most int64, guarded bool) (*Conn, error) {
 		// a write could not be prepared.
 		s, err := c.Kept("SELECT 1")
 		if err == nil {
-			err = native.Triggers(s.Native, false)
+			err = errors.Join(native.Triggers(s.Native, false), native.ObeyHeapLimit(s.Native))
 		}
 		if err != nil {
 			return nil, errors.Join(err, c.Close())

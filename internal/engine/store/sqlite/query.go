@@ -21,6 +21,7 @@ type Query struct {
 	Named   map[string]record.Value // arguments by name, instead of Args: see [Statement]
 	MaxRows int                     // cut the result after so many rows; zero, or more than the store's limit, means an error beyond that limit
 	Timeout time.Duration           // zero means the store's limit; it may be raised up to Limits.Pin
+	Memory  int64                   // bytes that SQLite may allocate for it; zero means no limit
 	Watch   bool                    // use the connections for watches, which queries of users do not occupy
 	Routing bool                    // use the connections for routers' own queries, which are separate too
 	Bulk    bool                    // faster for many rows, but they come in bursts, and each is valid only during its callback
@@ -39,7 +40,7 @@ type Result struct {
 
 // LimitError says that a query was ended because it exceeded a limit.
 type LimitError struct {
-	What  string // "rows", "bytes", "time" or "temporary space"
+	What  string // "rows", "bytes", "time", "memory" or "temporary space"
 	Limit string
 }
 
@@ -88,7 +89,10 @@ func (db *DB) query(ctx context.Context, q Query, row func([]string, store.Row) 
 		return Result{}, tooLong(outer, err, limit)
 	}
 	defer pool.Put(c)
-	res, err := read(ctx, c, q, limit, cut, row)
+	var res Result
+	if native.LimitHeap(q.Memory, func() { res, err = read(ctx, c, q, limit, cut, row) }) {
+		err = &LimitError{"memory", fmt.Sprintf("%d MiB", q.Memory>>20)}
+	}
 	if err != nil && c.Temp.Over() {
 		err = &LimitError{"temporary space", fmt.Sprintf("%d bytes", limit.Temp)}
 	}

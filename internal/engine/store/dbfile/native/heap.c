@@ -20,10 +20,13 @@ typedef struct {
 SQLITE(int) sqlite3_config(int, ...);
 SQLITE(int) sqlite3_create_function(sqlite3 *, const char *, int, int, void *, void (*)(sqlite3_context *, int, sqlite3_value **), void *, void *);
 SQLITE(void) sqlite3_result_error_nomem(sqlite3_context *);
+SQLITE(void) sqlite3_result_error_toobig(sqlite3_context *);
+SQLITE(sqlite3 *) sqlite3_context_db_handle(sqlite3_context *);
+SQLITE(int) sqlite3_limit(sqlite3 *, int, int);
+SQLITE(void) sqlite3_progress_handler(sqlite3 *, int, int (*)(void *), void *);
 
-enum { UTF8 = 1, DETERMINISTIC = 0x800 };      // of SQLite
-enum { SET_ALLOCATOR = 4, GET_ALLOCATOR = 5 }; // of SQLite
-enum { LARGE = 8 << 20 };                      // bytes that are worth returning to the system
+enum { LIMIT_LENGTH = 0, UTF8 = 1, DETERMINISTIC = 0x800, INNOCUOUS = 0x200000, SET_ALLOCATOR = 4, GET_ALLOCATOR = 5 }; // of SQLite
+enum { LARGE = 8 << 20 }; // bytes that are worth returning to the system
 
 static allocator plain;
 
@@ -98,6 +101,10 @@ int native_unlimit_heap(void) {
 static void zeroblob(sqlite3_context *c, int n, sqlite3_value **args) {
 	long long size = sqlite3_value_int64(args[0]);
 	if (size < 0) size = 0;
+	if (size > sqlite3_limit(sqlite3_context_db_handle(c), LIMIT_LENGTH, -1)) {
+		sqlite3_result_error_toobig(c);
+		return;
+	}
 	void *p = sqlite3_malloc64(size + 1ULL);
 	if (p) {
 		sqlite3_result_blob(c, memset(p, 0, (size_t)size), (int)size, sqlite3_free);
@@ -106,6 +113,9 @@ static void zeroblob(sqlite3_context *c, int n, sqlite3_value **args) {
 	}
 }
 
-int native_eager_zeroblob(sqlite3_stmt *s) {
-	return sqlite3_create_function(sqlite3_db_handle(s), "zeroblob", 1, UTF8 | DETERMINISTIC, 0, zeroblob, 0, 0);
+static int is_over(void *unused) { return heap.limit && heap.over; }
+
+int native_obey_heap_limit(sqlite3_stmt *s) {
+	sqlite3_progress_handler(sqlite3_db_handle(s), 1000, is_over, 0);
+	return sqlite3_create_function(sqlite3_db_handle(s), "zeroblob", 1, UTF8 | DETERMINISTIC | INNOCUOUS, 0, zeroblob, 0, 0);
 }

@@ -3,7 +3,7 @@ package native
 /*
 #include "native.h"
 
-int native_eager_zeroblob(sqlite3_stmt *s);
+int native_obey_heap_limit(sqlite3_stmt *s);
 void native_limit_heap(long long limit);
 int native_unlimit_heap(void);
 */
@@ -15,10 +15,14 @@ import (
 	"github.com/mattn/go-sqlite3"
 )
 
-// LimitHeap calls fn, and lets SQLite hold at most limit bytes of memory for it. Fn must open, use
-// and close its connection on the calling goroutine. Over reports whether an allocation was
-// refused.
+// LimitHeap calls fn, and lets SQLite take at most limit more bytes of memory for it; zero means no
+// limit. Fn must use its connection on the calling goroutine. Over reports whether an allocation
+// was refused.
 func LimitHeap(limit int64, fn func()) (over bool) {
+	if limit == 0 {
+		fn()
+		return false
+	}
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	C.native_limit_heap(C.longlong(limit))
@@ -27,11 +31,12 @@ func LimitHeap(limit int64, fn func()) (over bool) {
 	return false
 }
 
-// EagerZeroblob makes zeroblob() allocate its result at once on the connection of s. A connection
-// under [LimitHeap] needs that: the driver crashes if the allocation fails later, while it passes
-// the blob to a function in Go.
-func EagerZeroblob(s Stmt) error {
-	if rc := C.native_eager_zeroblob(s.s); rc != 0 {
+// ObeyHeapLimit prepares the connection of s for [LimitHeap]. A statement then stops soon after an
+// allocation is refused, which some aggregates would report only at their end. And zeroblob()
+// allocates its result at once: the driver crashes if that fails while it passes the blob to a
+// function in Go.
+func ObeyHeapLimit(s Stmt) error {
+	if rc := C.native_obey_heap_limit(s.s); rc != 0 {
 		return sqlite3.Error{Code: sqlite3.ErrNo(rc)}
 	}
 	return nil

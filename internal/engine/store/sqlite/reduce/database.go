@@ -76,7 +76,7 @@ func (db *database) setUp(pins *runtime.Pinner) error {
 	for i, t := range db.tables {
 		tables[i] = t.toNative(db.describe)
 	}
-	return errors.Join(native.EagerZeroblob(s.Native), native.AddTables(s.Native, tables, pins))
+	return errors.Join(native.ObeyHeapLimit(s.Native), native.AddTables(s.Native, tables, pins))
 }
 
 // oneSelect returns the only statement of sql, if it is a SELECT.
@@ -118,7 +118,7 @@ func (db *database) checkRead(table, column string) error {
 	return nil
 }
 
-// query runs a SELECT, and calls fn with each row.
+// query runs a SELECT, and calls fn with each row, which is valid until fn returns.
 func (db *database) query(ctx context.Context, sql string, args []record.Value, fn func([]record.Value) error) (columns []string, err error) {
 	if sql, err = oneSelect(sql); err != nil {
 		return nil, err
@@ -131,7 +131,7 @@ func (db *database) query(ctx context.Context, sql string, args []record.Value, 
 	if args, err = dbfile.Bind(s, dbfile.Statement{Args: args}); err != nil {
 		return nil, err
 	}
-	err = dbfile.ReadRows(ctx, s, dbfile.ToDriver(args), func(names []string) error {
+	err = dbfile.ReadBulk(ctx, s, dbfile.ToDriver(args), func(names []string) error {
 		columns = slices.Clone(names)
 		// Many columns can share one value in SQLite's memory, but each is a copy in Go's.
 		db.conn.Driver.SetLimit(sqlite3.SQLITE_LIMIT_LENGTH, max(largeMemory/max(len(names), 2), 2*record.MaxRow))

@@ -169,7 +169,7 @@ func TestRunawayStatementsAreRefusedWithAdvice(t *testing.T) {
 	in := manyRows(15_000)
 	for sql, want := range map[string]string{
 		"SELECT * FROM rows a JOIN rows b USING (app) ORDER BY a.id":                         "64 MiB of temporary space",
-		"SELECT length(json_group_array(a.pad)) FROM rows a JOIN rows b USING (app)":         "32 MiB of memory",
+		"SELECT length(json_group_array(a.pad)) FROM rows a, rows b, rows c":                 "32 MiB of memory",
 		"SELECT randomblob(1e7), randomblob(1e7), randomblob(1e7) || soundex(zeroblob(9e6))": "32 MiB of memory",
 		"SELECT a.id FROM rows a, rows b":                                                    "1000000 rows",
 	} {

@@ -1,4 +1,4 @@
-package api
+package rowwire
 
 import (
 	"bytes"
@@ -9,14 +9,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
 func TestRowsAreEncodedAsByTheGeneratedCode(t *testing.T) {
-	row := store.Row{{}, record.Of(0.0), record.Of(-1.5), record.Of(math.Inf(1))}
+	row := []record.Value{{}, record.Of(0.0), record.Of(-1.5), record.Of(math.Inf(1))}
 	for _, n := range []int64{0, -1, 127, 128, math.MinInt64, math.MaxInt64} {
 		row = append(row, record.Of(n))
 	}
@@ -26,7 +25,7 @@ func TestRowsAreEncodedAsByTheGeneratedCode(t *testing.T) {
 	}
 	for n := range len(row) + 1 {
 		want, err := proto.Marshal(&regionv1.QueryResponse{Rows: []*clusterv1.Row{sqlvalue.ToRow(row[:n])}})
-		if got := appendRow(nil, row[:n]); err != nil || !bytes.Equal(got, want) {
+		if got := Append(nil, row[:n]); err != nil || !bytes.Equal(got, want) {
 			t.Fatalf("%d values: got %x, want %x (%v)", n, got, want, err)
 		}
 	}

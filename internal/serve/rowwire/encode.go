@@ -1,4 +1,6 @@
-package api
+// Package rowwire encodes and decodes the rows of a node's QueryResponse. The generated code builds
+// a message for each value, which costs more than SQLite's work on the query.
+package rowwire
 
 import (
 	"math"
@@ -6,22 +8,24 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/store"
 )
 
 // Protobuf tags of the fields that hold rows. A test compares them with the generated code.
 const (
-	tagRow     = 2<<3 | byte(protowire.BytesType) // QueryResponse.rows
-	tagValue   = 1<<3 | byte(protowire.BytesType) // Row.values
-	tagInteger = 1<<3 | byte(protowire.VarintType)
-	tagReal    = 2<<3 | byte(protowire.Fixed64Type)
-	tagText    = 3<<3 | byte(protowire.BytesType)
-	tagBlob    = 4<<3 | byte(protowire.BytesType)
+	wireVarint  = 0
+	wireFixed64 = 1
+	wireBytes   = 2
+
+	tagRow     = 2<<3 | wireBytes // QueryResponse.rows
+	tagValue   = 1<<3 | wireBytes // Row.values
+	tagInteger = 1<<3 | wireVarint
+	tagReal    = 2<<3 | wireFixed64
+	tagText    = 3<<3 | wireBytes
+	tagBlob    = 4<<3 | wireBytes
 )
 
-// appendRow appends a row to an encoded QueryResponse. To build and marshal a message for each
-// value would cost more than SQLite's work.
-func appendRow(out []byte, r store.Row) []byte {
+// Append appends a row to an encoded QueryResponse.
+func Append(out []byte, r []record.Value) []byte {
 	size := 0
 	for _, v := range r {
 		size += 1 + protowire.SizeBytes(valueSize(v))
