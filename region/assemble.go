@@ -24,6 +24,7 @@ import (
 	"github.com/firebreak-dev/firebreak/region/evict"
 	"github.com/firebreak-dev/firebreak/region/fitness"
 	"github.com/firebreak-dev/firebreak/region/handover/driver"
+	"github.com/firebreak-dev/firebreak/region/internal/recorder"
 	"github.com/firebreak-dev/firebreak/region/internal/standin"
 	"github.com/firebreak-dev/firebreak/region/ledger"
 	"github.com/firebreak-dev/firebreak/region/massend"
@@ -76,9 +77,7 @@ func (n *Node) assemble(start *reseed.Start) error {
 		Self: cfg.Node, Ledger: rows, Index: n.hub, Machines: reader.Machines,
 		Doubts: n.daemons.Doubts, OnWrite: n.handovers.AskForList, Logger: n.log,
 	})
-	n.outages = outage.New(outage.Config{
-		Region: cfg.Region, Index: n.hub, Machines: reader.Machines, Now: cfg.Now, AlarmsEarlier: cfg.AlarmsEarlier,
-	})
+	n.assembleAppMonitors(reader)
 	clocks := &clock.Peers{Mesh: n.mesh, Now: cfg.Now, Frozen: n.control.FreezeEgress}
 	n.clock = clock.New(clock.Config{Now: cfg.Now, Ask: clocks.Ask, Logger: n.log, Metrics: cfg.Registry})
 	n.roster = n.newRoster()
@@ -117,6 +116,18 @@ func (n *Node) assemble(start *reseed.Start) error {
 		return err
 	}
 	return n.openAdmin()
+}
+
+// assembleAppMonitors creates the parts that follow the health of each app.
+func (n *Node) assembleAppMonitors(reader *read.Reader) {
+	cfg := n.cfg
+	n.outages = outage.New(outage.Config{
+		Region: cfg.Region, Index: n.hub, Machines: reader.Machines, Now: cfg.Now, AlarmsEarlier: cfg.AlarmsEarlier,
+	})
+	n.recorder = recorder.New(recorder.Config{
+		Data: cfg.Data, Index: n.hub, Machines: reader.Machines, IsGateway: n.gateway.Load, Readiness: n.readiness,
+		Now: cfg.Now, Logger: n.log,
+	})
 }
 
 func (n *Node) openFacts(actions *action.Journal) (err error) {

@@ -56,6 +56,7 @@ import (
 	"github.com/firebreak-dev/firebreak/region/fitness"
 	"github.com/firebreak-dev/firebreak/region/handover/driver"
 	"github.com/firebreak-dev/firebreak/region/internal/expiry"
+	"github.com/firebreak-dev/firebreak/region/internal/recorder"
 	"github.com/firebreak-dev/firebreak/region/internal/recovery"
 	"github.com/firebreak-dev/firebreak/region/internal/standin"
 	"github.com/firebreak-dev/firebreak/region/ledger"
@@ -136,6 +137,7 @@ type Node struct {
 	daemons      *daemon.Registry
 	bulkRemovals *massend.Recorder
 	outages      *outage.Monitor
+	recorder     *recorder.Recorder
 	status       *status.Service
 	checkpoints  *checkpoint.Supervisor // nil without a checkpoint storage
 

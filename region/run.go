@@ -74,6 +74,7 @@ func (n *Node) serve(ctx context.Context) error {
 	start("probes", n.probes.Run)
 	start("unconfirmed machines", n.unconfirmed.Run)
 	start("apps without traffic", n.afterLoad(n.outages.Run))
+	start("history of apps", n.afterLoad(n.recorder.Run))
 	start("hand-overs", n.afterLoad(n.handovers.Run))
 	start("daemon", n.afterLoad(n.daemons.Run))
 	start("stand-in for the daemon", n.afterLoad(n.standIn.Run))

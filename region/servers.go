@@ -53,6 +53,7 @@ func (n *Node) newAPI(rows *ledger.Ledger, reader *read.Reader, waits *barrier.B
 		Barrier: waits, Reseeds: n.reseeder, Recovery: n.recovery,
 		Coverage: n.readiness.Coverage, Describe: n.status.Status, Contact: n.expiry.ReportContact,
 		Daemons: n.daemons, Instruct: n.handovers.Instruct, AskForList: n.handovers.AskForList,
+		AppHistory: n.recorder.Record,
 	}
 	service.Watches = &watch.Server{
 		Hub: n.hub, Reader: reader, WaitAfter: service.WaitAfter,

@@ -19,6 +19,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/apphistory"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/actor"
@@ -82,6 +83,8 @@ type Server struct {
 	Coverage func() *clusterv1.Coverage
 	// Describe returns the status of this node, or of other nodes of its region.
 	Describe func(ctx context.Context, req *regionv1.StatusRequest) (*regionv1.StatusResponse, error)
+	// AppHistory returns what this node has recorded of an app from a time on.
+	AppHistory func(app fleet.App, fromMS int64) apphistory.Record
 	// Contact applies a router's report of the hosts that it reaches.
 	Contact func(context.Context, *regionv1.ReportContactRequest) error
 	// Instruct sends instructions to this worker's daemon until ctx ends.

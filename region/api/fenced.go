@@ -34,6 +34,14 @@ func (f Fenced) GetMachine(ctx context.Context, req *regionv1.GetMachineRequest)
 	return f.Server.GetMachine(ctx, req)
 }
 
+// GetAppHistory implements the service.
+func (f Fenced) GetAppHistory(ctx context.Context, req *regionv1.GetAppHistoryRequest) (*regionv1.GetAppHistoryResponse, error) {
+	if err := f.check(ctx); err != nil {
+		return nil, err
+	}
+	return f.Server.GetAppHistory(ctx, req)
+}
+
 // ListMachines implements the service.
 func (f Fenced) ListMachines(req *regionv1.ListMachinesRequest, stream regionv1.RegionService_ListMachinesServer) error {
 	if err := f.check(stream.Context()); err != nil {

@@ -160,7 +160,7 @@ func outageAlarms(region fleet.Region, all map[fleet.App]outage, now time.Time) 
 		}
 		named := alarm.NameFew("app", slices.Values(apps))
 		out.Raise(alarm.AppsUnroutable, alarm.Args{
-			"apps": named, "region": string(region), "reason": reason, "app": string(apps[0]),
+			"apps": named, "region": string(region), "reason": reason, "app": string(apps[0]), "app_list": alarm.ListApps(apps),
 		})
 	}
 	return out

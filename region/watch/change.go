@@ -76,6 +76,7 @@ func (h *Hub) indexRow(x *machineindex.Index, row store.Row) (machineindex.Effec
 		return machineindex.Effect{}, err
 	}
 	effect := x.Set(m.Claim(h.cfg.Region), machineindex.SocketsOf(m, h.cfg.OneHost))
+	x.SetImage(machineindex.Key{Worker: m.Worker, ID: m.ID}, m.Image)
 	if len(trait.Routes(m.Metadata)) > 0 {
 		x.MarkRouted(machineindex.Key{Worker: m.Worker, ID: m.ID})
 	}
@@ -115,6 +116,7 @@ func (h *Hub) applyWorker(c store.Change, wake wakeups) {
 
 func (h *Hub) queueEffect(t machineindex.Effect, wake wakeups) {
 	for _, app := range t.Apps {
+		h.touchApp(app)
 		h.lastChanges.note(app, h.position.Sequence)
 	}
 	for _, name := range t.Keys {

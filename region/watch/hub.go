@@ -193,6 +193,7 @@ func (h *Hub) load(ctx context.Context, first bool) error {
 			h.handoverSince[id] = time.Now()
 		}
 	}
+	h.touchedApps = nil
 	h.history = history{from: h.position.Sequence}
 	h.lastChanges.restart(h.position.Sequence)
 	h.machineCache.clearLocked()

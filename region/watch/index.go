@@ -30,6 +30,7 @@ type index struct {
 	handoverSince  map[fleet.MachineID]time.Time // open hand-overs, with the time when this node first saw each
 	handoversDirty bool                          // a hand-over has changed since handoversChanged was fired
 	changedApps    map[fleet.App]bool            // apps that TakeChangedApps has not returned yet
+	touchedApps    map[fleet.App]bool            // the same for TakeTouchedApps; nil means all
 }
 
 // MachineKeys returns the keys of all rows of one machine.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/internal/host/printable"
+	"github.com/firebreak-dev/firebreak/region/internal/redact"
 	"github.com/firebreak-dev/firebreak/region/worker/check"
-	"github.com/firebreak-dev/firebreak/region/worker/internal/redact"
 )
 
 const maxPrinted = 1024 // bytes of a check's output in the log

@@ -10,7 +10,7 @@ import (
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 
 	"github.com/firebreak-dev/firebreak/internal/host/printable"
-	"github.com/firebreak-dev/firebreak/region/worker/internal/redact"
+	"github.com/firebreak-dev/firebreak/region/internal/redact"
 )
 
 // Problem is something that the daemon cannot put right by itself.

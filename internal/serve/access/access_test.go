@@ -57,6 +57,7 @@ var want = map[string]string{
 	"/firebreak.region.v1.RegionService/CountMachines":  "node gateway router operator client local",
 	"/firebreak.region.v1.RegionService/GetMachine":     "node gateway router operator client local",
 	"/firebreak.region.v1.RegionService/ListMachines":   "node gateway router operator client local",
+	"/firebreak.region.v1.RegionService/GetAppHistory":  "node gateway router operator client local",
 	"/firebreak.region.v1.RegionService/Query":          "node gateway router operator client local",
 	"/firebreak.region.v1.RegionService/WatchQuery":     "node gateway router operator client local",
 	"/firebreak.region.v1.RegionService/Exec":           "operator local",

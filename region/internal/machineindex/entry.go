@@ -14,7 +14,7 @@ import (
 type entry struct {
 	id    fleet.MachineID
 	app   unique.Handle[fleet.App]
-	epoch uint64
+	image unique.Handle[string]    // zero for none
 	rest  unique.Handle[claim.Row] // the other fields, which are the same for most rows of a worker
 	next  *entry                   // the row of another worker for the same machine
 
@@ -22,18 +22,20 @@ type entry struct {
 }
 
 func newEntry(row claim.Row, sockets Sockets) *entry {
-	e := &entry{id: fleet.MachineID(strings.Clone(string(row.ID))), app: unique.Make(row.App), epoch: row.Epoch}
+	e := &entry{id: fleet.MachineID(strings.Clone(string(row.ID))), app: unique.Make(row.App)}
 	if row.IsClaim() {
 		e.sockets = sockets
 	}
-	row.ID, row.App, row.Epoch = "", "", 0
+	row.ID = ""
+	row.App = ""
 	e.rest = unique.Make(row)
 	return e
 }
 
 func (e *entry) row() claim.Row {
 	row := e.rest.Value()
-	row.ID, row.App, row.Epoch = e.id, e.app.Value(), e.epoch
+	row.ID = e.id
+	row.App = e.app.Value()
 	return row
 }
 

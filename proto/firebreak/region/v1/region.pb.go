@@ -712,6 +712,280 @@ func (x *Machine) GetExpired() bool {
 	return false
 }
 
+type GetAppHistoryRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	App           string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
+	FromUnixMs    int64                  `protobuf:"varint,2,opt,name=from_unix_ms,json=fromUnixMs,proto3" json:"from_unix_ms,omitempty"` // leave out older samples, except the last of them
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetAppHistoryRequest) Reset() {
+	*x = GetAppHistoryRequest{}
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetAppHistoryRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetAppHistoryRequest) ProtoMessage() {}
+
+func (x *GetAppHistoryRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetAppHistoryRequest.ProtoReflect.Descriptor instead.
+func (*GetAppHistoryRequest) Descriptor() ([]byte, []int) {
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *GetAppHistoryRequest) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
+func (x *GetAppHistoryRequest) GetFromUnixMs() int64 {
+	if x != nil {
+		return x.FromUnixMs
+	}
+	return 0
+}
+
+type GetAppHistoryResponse struct {
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	Samples            []*AppSample           `protobuf:"bytes,1,rep,name=samples,proto3" json:"samples,omitempty"`                                                      // the oldest first; at most 512
+	Spans              []*RecordedSpan        `protobuf:"bytes,2,rep,name=spans,proto3" json:"spans,omitempty"`                                                          // the oldest first; nothing is known of other times
+	ThinnedUntilUnixMs int64                  `protobuf:"varint,3,opt,name=thinned_until_unix_ms,json=thinnedUntilUnixMs,proto3" json:"thinned_until_unix_ms,omitempty"` // samples up to this time may be missing; zero if none is
+	Coverage           *v1.Coverage           `protobuf:"bytes,4,opt,name=coverage,proto3" json:"coverage,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
+}
+
+func (x *GetAppHistoryResponse) Reset() {
+	*x = GetAppHistoryResponse{}
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetAppHistoryResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetAppHistoryResponse) ProtoMessage() {}
+
+func (x *GetAppHistoryResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetAppHistoryResponse.ProtoReflect.Descriptor instead.
+func (*GetAppHistoryResponse) Descriptor() ([]byte, []int) {
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *GetAppHistoryResponse) GetSamples() []*AppSample {
+	if x != nil {
+		return x.Samples
+	}
+	return nil
+}
+
+func (x *GetAppHistoryResponse) GetSpans() []*RecordedSpan {
+	if x != nil {
+		return x.Spans
+	}
+	return nil
+}
+
+func (x *GetAppHistoryResponse) GetThinnedUntilUnixMs() int64 {
+	if x != nil {
+		return x.ThinnedUntilUnixMs
+	}
+	return 0
+}
+
+func (x *GetAppHistoryResponse) GetCoverage() *v1.Coverage {
+	if x != nil {
+		return x.Coverage
+	}
+	return nil
+}
+
+// AppSample is the state of an app in a region, until the next sample.
+type AppSample struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	AtUnixMs      int64                  `protobuf:"varint,1,opt,name=at_unix_ms,json=atUnixMs,proto3" json:"at_unix_ms,omitempty"`
+	Healthy       uint32                 `protobuf:"varint,2,opt,name=healthy,proto3" json:"healthy,omitempty"`
+	All           uint32                 `protobuf:"varint,3,opt,name=all,proto3" json:"all,omitempty"`       // machines that should be healthy
+	Failed        uint32                 `protobuf:"varint,4,opt,name=failed,proto3" json:"failed,omitempty"` // machines whose checks fail, or whose host is down
+	Cause         string                 `protobuf:"bytes,5,opt,name=cause,proto3" json:"cause,omitempty"`    // why machines are not healthy, for people
+	Image         string                 `protobuf:"bytes,6,opt,name=image,proto3" json:"image,omitempty"`    // whose deploy began at this time; empty for none
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AppSample) Reset() {
+	*x = AppSample{}
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AppSample) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AppSample) ProtoMessage() {}
+
+func (x *AppSample) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AppSample.ProtoReflect.Descriptor instead.
+func (*AppSample) Descriptor() ([]byte, []int) {
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *AppSample) GetAtUnixMs() int64 {
+	if x != nil {
+		return x.AtUnixMs
+	}
+	return 0
+}
+
+func (x *AppSample) GetHealthy() uint32 {
+	if x != nil {
+		return x.Healthy
+	}
+	return 0
+}
+
+func (x *AppSample) GetAll() uint32 {
+	if x != nil {
+		return x.All
+	}
+	return 0
+}
+
+func (x *AppSample) GetFailed() uint32 {
+	if x != nil {
+		return x.Failed
+	}
+	return 0
+}
+
+func (x *AppSample) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *AppSample) GetImage() string {
+	if x != nil {
+		return x.Image
+	}
+	return ""
+}
+
+// RecordedSpan is a time in which a node recorded all apps.
+type RecordedSpan struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	FromUnixMs    int64                  `protobuf:"varint,1,opt,name=from_unix_ms,json=fromUnixMs,proto3" json:"from_unix_ms,omitempty"`
+	ToUnixMs      int64                  `protobuf:"varint,2,opt,name=to_unix_ms,json=toUnixMs,proto3" json:"to_unix_ms,omitempty"`
+	Alone         bool                   `protobuf:"varint,3,opt,name=alone,proto3" json:"alone,omitempty"` // it reached no majority of its region
+	Open          bool                   `protobuf:"varint,4,opt,name=open,proto3" json:"open,omitempty"`   // it still records
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordedSpan) Reset() {
+	*x = RecordedSpan{}
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordedSpan) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordedSpan) ProtoMessage() {}
+
+func (x *RecordedSpan) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordedSpan.ProtoReflect.Descriptor instead.
+func (*RecordedSpan) Descriptor() ([]byte, []int) {
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *RecordedSpan) GetFromUnixMs() int64 {
+	if x != nil {
+		return x.FromUnixMs
+	}
+	return 0
+}
+
+func (x *RecordedSpan) GetToUnixMs() int64 {
+	if x != nil {
+		return x.ToUnixMs
+	}
+	return 0
+}
+
+func (x *RecordedSpan) GetAlone() bool {
+	if x != nil {
+		return x.Alone
+	}
+	return false
+}
+
+func (x *RecordedSpan) GetOpen() bool {
+	if x != nil {
+		return x.Open
+	}
+	return false
+}
+
 // SchemaFile is one file of CREATE TABLE and CREATE INDEX statements.
 type SchemaFile struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -723,7 +997,7 @@ type SchemaFile struct {
 
 func (x *SchemaFile) Reset() {
 	*x = SchemaFile{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[2]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -735,7 +1009,7 @@ func (x *SchemaFile) String() string {
 func (*SchemaFile) ProtoMessage() {}
 
 func (x *SchemaFile) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[2]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -748,7 +1022,7 @@ func (x *SchemaFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaFile.ProtoReflect.Descriptor instead.
 func (*SchemaFile) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{2}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SchemaFile) GetName() string {
@@ -774,7 +1048,7 @@ type PlanSchemaRequest struct {
 
 func (x *PlanSchemaRequest) Reset() {
 	*x = PlanSchemaRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[3]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -786,7 +1060,7 @@ func (x *PlanSchemaRequest) String() string {
 func (*PlanSchemaRequest) ProtoMessage() {}
 
 func (x *PlanSchemaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[3]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -799,7 +1073,7 @@ func (x *PlanSchemaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanSchemaRequest.ProtoReflect.Descriptor instead.
 func (*PlanSchemaRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{3}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PlanSchemaRequest) GetFiles() []*SchemaFile {
@@ -818,7 +1092,7 @@ type PlanSchemaResponse struct {
 
 func (x *PlanSchemaResponse) Reset() {
 	*x = PlanSchemaResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[4]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -830,7 +1104,7 @@ func (x *PlanSchemaResponse) String() string {
 func (*PlanSchemaResponse) ProtoMessage() {}
 
 func (x *PlanSchemaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[4]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -843,7 +1117,7 @@ func (x *PlanSchemaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanSchemaResponse.ProtoReflect.Descriptor instead.
 func (*PlanSchemaResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{4}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PlanSchemaResponse) GetPlan() *SchemaPlan {
@@ -865,7 +1139,7 @@ type SchemaPlan struct {
 
 func (x *SchemaPlan) Reset() {
 	*x = SchemaPlan{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[5]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -877,7 +1151,7 @@ func (x *SchemaPlan) String() string {
 func (*SchemaPlan) ProtoMessage() {}
 
 func (x *SchemaPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[5]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -890,7 +1164,7 @@ func (x *SchemaPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaPlan.ProtoReflect.Descriptor instead.
 func (*SchemaPlan) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{5}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SchemaPlan) GetHash() string {
@@ -931,7 +1205,7 @@ type SchemaStep struct {
 
 func (x *SchemaStep) Reset() {
 	*x = SchemaStep{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[6]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -943,7 +1217,7 @@ func (x *SchemaStep) String() string {
 func (*SchemaStep) ProtoMessage() {}
 
 func (x *SchemaStep) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[6]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -956,7 +1230,7 @@ func (x *SchemaStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaStep.ProtoReflect.Descriptor instead.
 func (*SchemaStep) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{6}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SchemaStep) GetAct() string {
@@ -1026,7 +1300,7 @@ type ApplySchemaRequest struct {
 
 func (x *ApplySchemaRequest) Reset() {
 	*x = ApplySchemaRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[7]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1038,7 +1312,7 @@ func (x *ApplySchemaRequest) String() string {
 func (*ApplySchemaRequest) ProtoMessage() {}
 
 func (x *ApplySchemaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[7]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1051,7 +1325,7 @@ func (x *ApplySchemaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplySchemaRequest.ProtoReflect.Descriptor instead.
 func (*ApplySchemaRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{7}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ApplySchemaRequest) GetFiles() []*SchemaFile {
@@ -1084,7 +1358,7 @@ type ApplySchemaResponse struct {
 
 func (x *ApplySchemaResponse) Reset() {
 	*x = ApplySchemaResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[8]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1096,7 +1370,7 @@ func (x *ApplySchemaResponse) String() string {
 func (*ApplySchemaResponse) ProtoMessage() {}
 
 func (x *ApplySchemaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[8]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1109,7 +1383,7 @@ func (x *ApplySchemaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplySchemaResponse.ProtoReflect.Descriptor instead.
 func (*ApplySchemaResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{8}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ApplySchemaResponse) GetPlan() *SchemaPlan {
@@ -1129,7 +1403,7 @@ type AddSchemaRequest struct {
 
 func (x *AddSchemaRequest) Reset() {
 	*x = AddSchemaRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[9]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1141,7 +1415,7 @@ func (x *AddSchemaRequest) String() string {
 func (*AddSchemaRequest) ProtoMessage() {}
 
 func (x *AddSchemaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[9]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1154,7 +1428,7 @@ func (x *AddSchemaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddSchemaRequest.ProtoReflect.Descriptor instead.
 func (*AddSchemaRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{9}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *AddSchemaRequest) GetFiles() []*SchemaFile {
@@ -1180,7 +1454,7 @@ type AddSchemaResponse struct {
 
 func (x *AddSchemaResponse) Reset() {
 	*x = AddSchemaResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[10]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1192,7 +1466,7 @@ func (x *AddSchemaResponse) String() string {
 func (*AddSchemaResponse) ProtoMessage() {}
 
 func (x *AddSchemaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[10]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1205,7 +1479,7 @@ func (x *AddSchemaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddSchemaResponse.ProtoReflect.Descriptor instead.
 func (*AddSchemaResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{10}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *AddSchemaResponse) GetPlan() *SchemaPlan {
@@ -1223,7 +1497,7 @@ type SchemaStatusRequest struct {
 
 func (x *SchemaStatusRequest) Reset() {
 	*x = SchemaStatusRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[11]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1235,7 +1509,7 @@ func (x *SchemaStatusRequest) String() string {
 func (*SchemaStatusRequest) ProtoMessage() {}
 
 func (x *SchemaStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[11]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1248,7 +1522,7 @@ func (x *SchemaStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaStatusRequest.ProtoReflect.Descriptor instead.
 func (*SchemaStatusRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{11}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{15}
 }
 
 type SchemaStatusResponse struct {
@@ -1269,7 +1543,7 @@ type SchemaStatusResponse struct {
 
 func (x *SchemaStatusResponse) Reset() {
 	*x = SchemaStatusResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[12]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1281,7 +1555,7 @@ func (x *SchemaStatusResponse) String() string {
 func (*SchemaStatusResponse) ProtoMessage() {}
 
 func (x *SchemaStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[12]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1294,7 +1568,7 @@ func (x *SchemaStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaStatusResponse.ProtoReflect.Descriptor instead.
 func (*SchemaStatusResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{12}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SchemaStatusResponse) GetNode() string {
@@ -1380,7 +1654,7 @@ type SchemaIdle struct {
 
 func (x *SchemaIdle) Reset() {
 	*x = SchemaIdle{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[13]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1392,7 +1666,7 @@ func (x *SchemaIdle) String() string {
 func (*SchemaIdle) ProtoMessage() {}
 
 func (x *SchemaIdle) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[13]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1405,7 +1679,7 @@ func (x *SchemaIdle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaIdle.ProtoReflect.Descriptor instead.
 func (*SchemaIdle) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{13}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SchemaIdle) GetWhat() string {
@@ -1444,7 +1718,7 @@ type SchemaHistoryRequest struct {
 
 func (x *SchemaHistoryRequest) Reset() {
 	*x = SchemaHistoryRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[14]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1456,7 +1730,7 @@ func (x *SchemaHistoryRequest) String() string {
 func (*SchemaHistoryRequest) ProtoMessage() {}
 
 func (x *SchemaHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[14]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1469,7 +1743,7 @@ func (x *SchemaHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaHistoryRequest.ProtoReflect.Descriptor instead.
 func (*SchemaHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{14}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{18}
 }
 
 type SchemaHistoryResponse struct {
@@ -1481,7 +1755,7 @@ type SchemaHistoryResponse struct {
 
 func (x *SchemaHistoryResponse) Reset() {
 	*x = SchemaHistoryResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[15]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1493,7 +1767,7 @@ func (x *SchemaHistoryResponse) String() string {
 func (*SchemaHistoryResponse) ProtoMessage() {}
 
 func (x *SchemaHistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[15]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1506,7 +1780,7 @@ func (x *SchemaHistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaHistoryResponse.ProtoReflect.Descriptor instead.
 func (*SchemaHistoryResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{15}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SchemaHistoryResponse) GetChanges() []*SchemaChange {
@@ -1533,7 +1807,7 @@ type SchemaChange struct {
 
 func (x *SchemaChange) Reset() {
 	*x = SchemaChange{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[16]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1545,7 +1819,7 @@ func (x *SchemaChange) String() string {
 func (*SchemaChange) ProtoMessage() {}
 
 func (x *SchemaChange) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[16]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1558,7 +1832,7 @@ func (x *SchemaChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaChange.ProtoReflect.Descriptor instead.
 func (*SchemaChange) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{16}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SchemaChange) GetWhat() string {
@@ -1628,7 +1902,7 @@ type After struct {
 
 func (x *After) Reset() {
 	*x = After{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[17]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1640,7 +1914,7 @@ func (x *After) String() string {
 func (*After) ProtoMessage() {}
 
 func (x *After) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[17]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1653,7 +1927,7 @@ func (x *After) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use After.ProtoReflect.Descriptor instead.
 func (*After) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{17}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *After) GetPoints() []*v1.Point {
@@ -1681,7 +1955,7 @@ type PublishRequest struct {
 
 func (x *PublishRequest) Reset() {
 	*x = PublishRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[18]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1693,7 +1967,7 @@ func (x *PublishRequest) String() string {
 func (*PublishRequest) ProtoMessage() {}
 
 func (x *PublishRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[18]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1706,7 +1980,7 @@ func (x *PublishRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRequest.ProtoReflect.Descriptor instead.
 func (*PublishRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{18}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PublishRequest) GetMachines() []*Machine {
@@ -1740,7 +2014,7 @@ type PublishResponse struct {
 
 func (x *PublishResponse) Reset() {
 	*x = PublishResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[19]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1752,7 +2026,7 @@ func (x *PublishResponse) String() string {
 func (*PublishResponse) ProtoMessage() {}
 
 func (x *PublishResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[19]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1765,7 +2039,7 @@ func (x *PublishResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishResponse.ProtoReflect.Descriptor instead.
 func (*PublishResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{19}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PublishResponse) GetWritten() *Written {
@@ -1795,7 +2069,7 @@ type Taken struct {
 
 func (x *Taken) Reset() {
 	*x = Taken{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[20]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1807,7 +2081,7 @@ func (x *Taken) String() string {
 func (*Taken) ProtoMessage() {}
 
 func (x *Taken) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[20]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1820,7 +2094,7 @@ func (x *Taken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Taken.ProtoReflect.Descriptor instead.
 func (*Taken) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{20}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Taken) GetId() string {
@@ -1861,7 +2135,7 @@ type MoveRequest struct {
 
 func (x *MoveRequest) Reset() {
 	*x = MoveRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[21]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1873,7 +2147,7 @@ func (x *MoveRequest) String() string {
 func (*MoveRequest) ProtoMessage() {}
 
 func (x *MoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[21]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1886,7 +2160,7 @@ func (x *MoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveRequest.ProtoReflect.Descriptor instead.
 func (*MoveRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{21}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *MoveRequest) GetId() string {
@@ -1914,7 +2188,7 @@ type MoveResponse struct {
 
 func (x *MoveResponse) Reset() {
 	*x = MoveResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[22]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1926,7 +2200,7 @@ func (x *MoveResponse) String() string {
 func (*MoveResponse) ProtoMessage() {}
 
 func (x *MoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[22]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1939,7 +2213,7 @@ func (x *MoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveResponse.ProtoReflect.Descriptor instead.
 func (*MoveResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{22}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *MoveResponse) GetWritten() *Written {
@@ -1973,7 +2247,7 @@ type DestroyRequest struct {
 
 func (x *DestroyRequest) Reset() {
 	*x = DestroyRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[23]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1985,7 +2259,7 @@ func (x *DestroyRequest) String() string {
 func (*DestroyRequest) ProtoMessage() {}
 
 func (x *DestroyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[23]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1998,7 +2272,7 @@ func (x *DestroyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DestroyRequest.ProtoReflect.Descriptor instead.
 func (*DestroyRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{23}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DestroyRequest) GetId() string {
@@ -2025,7 +2299,7 @@ type DestroyResponse struct {
 
 func (x *DestroyResponse) Reset() {
 	*x = DestroyResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[24]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2037,7 +2311,7 @@ func (x *DestroyResponse) String() string {
 func (*DestroyResponse) ProtoMessage() {}
 
 func (x *DestroyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[24]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2050,7 +2324,7 @@ func (x *DestroyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DestroyResponse.ProtoReflect.Descriptor instead.
 func (*DestroyResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{24}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *DestroyResponse) GetWritten() *Written {
@@ -2082,7 +2356,7 @@ type InstructionsRequest struct {
 
 func (x *InstructionsRequest) Reset() {
 	*x = InstructionsRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[25]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2094,7 +2368,7 @@ func (x *InstructionsRequest) String() string {
 func (*InstructionsRequest) ProtoMessage() {}
 
 func (x *InstructionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[25]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2107,7 +2381,7 @@ func (x *InstructionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstructionsRequest.ProtoReflect.Descriptor instead.
 func (*InstructionsRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{25}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *InstructionsRequest) GetClient() string {
@@ -2140,7 +2414,7 @@ type ReportProblemsRequest struct {
 
 func (x *ReportProblemsRequest) Reset() {
 	*x = ReportProblemsRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[26]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2152,7 +2426,7 @@ func (x *ReportProblemsRequest) String() string {
 func (*ReportProblemsRequest) ProtoMessage() {}
 
 func (x *ReportProblemsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[26]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2165,7 +2439,7 @@ func (x *ReportProblemsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportProblemsRequest.ProtoReflect.Descriptor instead.
 func (*ReportProblemsRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{26}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ReportProblemsRequest) GetProblems() []*Problem {
@@ -2183,7 +2457,7 @@ type ReportProblemsResponse struct {
 
 func (x *ReportProblemsResponse) Reset() {
 	*x = ReportProblemsResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[27]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2195,7 +2469,7 @@ func (x *ReportProblemsResponse) String() string {
 func (*ReportProblemsResponse) ProtoMessage() {}
 
 func (x *ReportProblemsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[27]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2208,7 +2482,7 @@ func (x *ReportProblemsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportProblemsResponse.ProtoReflect.Descriptor instead.
 func (*ReportProblemsResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{27}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{31}
 }
 
 // Problem is something that a daemon cannot put right by itself.
@@ -2224,7 +2498,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[28]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2236,7 +2510,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[28]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2249,7 +2523,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{28}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Problem) GetKind() ProblemKind {
@@ -2293,7 +2567,7 @@ type InstructionsResponse struct {
 
 func (x *InstructionsResponse) Reset() {
 	*x = InstructionsResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[29]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2305,7 +2579,7 @@ func (x *InstructionsResponse) String() string {
 func (*InstructionsResponse) ProtoMessage() {}
 
 func (x *InstructionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[29]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2318,7 +2592,7 @@ func (x *InstructionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstructionsResponse.ProtoReflect.Descriptor instead.
 func (*InstructionsResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{29}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *InstructionsResponse) GetInstruction() isInstructionsResponse_Instruction {
@@ -2373,7 +2647,7 @@ type ListInstruction struct {
 
 func (x *ListInstruction) Reset() {
 	*x = ListInstruction{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[30]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2385,7 +2659,7 @@ func (x *ListInstruction) String() string {
 func (*ListInstruction) ProtoMessage() {}
 
 func (x *ListInstruction) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[30]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2398,7 +2672,7 @@ func (x *ListInstruction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInstruction.ProtoReflect.Descriptor instead.
 func (*ListInstruction) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{30}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ListInstruction) GetBoot() string {
@@ -2421,7 +2695,7 @@ type SupersededInstruction struct {
 
 func (x *SupersededInstruction) Reset() {
 	*x = SupersededInstruction{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[31]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2433,7 +2707,7 @@ func (x *SupersededInstruction) String() string {
 func (*SupersededInstruction) ProtoMessage() {}
 
 func (x *SupersededInstruction) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[31]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2446,7 +2720,7 @@ func (x *SupersededInstruction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SupersededInstruction.ProtoReflect.Descriptor instead.
 func (*SupersededInstruction) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{31}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *SupersededInstruction) GetId() string {
@@ -2486,7 +2760,7 @@ type Written struct {
 
 func (x *Written) Reset() {
 	*x = Written{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[32]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2498,7 +2772,7 @@ func (x *Written) String() string {
 func (*Written) ProtoMessage() {}
 
 func (x *Written) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[32]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2511,7 +2785,7 @@ func (x *Written) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Written.ProtoReflect.Descriptor instead.
 func (*Written) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{32}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Written) GetPoints() []*v1.Point {
@@ -2572,7 +2846,7 @@ type PublishStreamRequest struct {
 
 func (x *PublishStreamRequest) Reset() {
 	*x = PublishStreamRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[33]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2584,7 +2858,7 @@ func (x *PublishStreamRequest) String() string {
 func (*PublishStreamRequest) ProtoMessage() {}
 
 func (x *PublishStreamRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[33]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2597,7 +2871,7 @@ func (x *PublishStreamRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishStreamRequest.ProtoReflect.Descriptor instead.
 func (*PublishStreamRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{33}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *PublishStreamRequest) GetMachine() *Machine {
@@ -2616,7 +2890,7 @@ type PublishStreamResponse struct {
 
 func (x *PublishStreamResponse) Reset() {
 	*x = PublishStreamResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[34]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2628,7 +2902,7 @@ func (x *PublishStreamResponse) String() string {
 func (*PublishStreamResponse) ProtoMessage() {}
 
 func (x *PublishStreamResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[34]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2641,7 +2915,7 @@ func (x *PublishStreamResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishStreamResponse.ProtoReflect.Descriptor instead.
 func (*PublishStreamResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{34}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *PublishStreamResponse) GetWritten() *Written {
@@ -2662,7 +2936,7 @@ type WithdrawRequest struct {
 
 func (x *WithdrawRequest) Reset() {
 	*x = WithdrawRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[35]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2674,7 +2948,7 @@ func (x *WithdrawRequest) String() string {
 func (*WithdrawRequest) ProtoMessage() {}
 
 func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[35]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2687,7 +2961,7 @@ func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{35}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *WithdrawRequest) GetIds() []string {
@@ -2721,7 +2995,7 @@ type WithdrawResponse struct {
 
 func (x *WithdrawResponse) Reset() {
 	*x = WithdrawResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[36]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2733,7 +3007,7 @@ func (x *WithdrawResponse) String() string {
 func (*WithdrawResponse) ProtoMessage() {}
 
 func (x *WithdrawResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[36]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2746,7 +3020,7 @@ func (x *WithdrawResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawResponse.ProtoReflect.Descriptor instead.
 func (*WithdrawResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{36}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *WithdrawResponse) GetWritten() *Written {
@@ -2773,7 +3047,7 @@ type DrainMachinesRequest struct {
 
 func (x *DrainMachinesRequest) Reset() {
 	*x = DrainMachinesRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[37]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2785,7 +3059,7 @@ func (x *DrainMachinesRequest) String() string {
 func (*DrainMachinesRequest) ProtoMessage() {}
 
 func (x *DrainMachinesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[37]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2798,7 +3072,7 @@ func (x *DrainMachinesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainMachinesRequest.ProtoReflect.Descriptor instead.
 func (*DrainMachinesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{37}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *DrainMachinesRequest) GetIds() []string {
@@ -2825,7 +3099,7 @@ type DrainMachinesResponse struct {
 
 func (x *DrainMachinesResponse) Reset() {
 	*x = DrainMachinesResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[38]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2837,7 +3111,7 @@ func (x *DrainMachinesResponse) String() string {
 func (*DrainMachinesResponse) ProtoMessage() {}
 
 func (x *DrainMachinesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[38]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2850,7 +3124,7 @@ func (x *DrainMachinesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainMachinesResponse.ProtoReflect.Descriptor instead.
 func (*DrainMachinesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{38}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *DrainMachinesResponse) GetWritten() *Written {
@@ -2876,7 +3150,7 @@ type EndBootRequest struct {
 
 func (x *EndBootRequest) Reset() {
 	*x = EndBootRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[39]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2888,7 +3162,7 @@ func (x *EndBootRequest) String() string {
 func (*EndBootRequest) ProtoMessage() {}
 
 func (x *EndBootRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[39]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2901,7 +3175,7 @@ func (x *EndBootRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndBootRequest.ProtoReflect.Descriptor instead.
 func (*EndBootRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{39}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *EndBootRequest) GetShutdown() bool {
@@ -2921,7 +3195,7 @@ type EndBootResponse struct {
 
 func (x *EndBootResponse) Reset() {
 	*x = EndBootResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[40]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2933,7 +3207,7 @@ func (x *EndBootResponse) String() string {
 func (*EndBootResponse) ProtoMessage() {}
 
 func (x *EndBootResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[40]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2946,7 +3220,7 @@ func (x *EndBootResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndBootResponse.ProtoReflect.Descriptor instead.
 func (*EndBootResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{40}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *EndBootResponse) GetWritten() *Written {
@@ -2976,7 +3250,7 @@ type ReconcileRequest struct {
 
 func (x *ReconcileRequest) Reset() {
 	*x = ReconcileRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[41]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2988,7 +3262,7 @@ func (x *ReconcileRequest) String() string {
 func (*ReconcileRequest) ProtoMessage() {}
 
 func (x *ReconcileRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[41]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3001,7 +3275,7 @@ func (x *ReconcileRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReconcileRequest.ProtoReflect.Descriptor instead.
 func (*ReconcileRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{41}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ReconcileRequest) GetPart() isReconcileRequest_Part {
@@ -3057,7 +3331,7 @@ type ReconcileOptions struct {
 
 func (x *ReconcileOptions) Reset() {
 	*x = ReconcileOptions{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[42]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3069,7 +3343,7 @@ func (x *ReconcileOptions) String() string {
 func (*ReconcileOptions) ProtoMessage() {}
 
 func (x *ReconcileOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[42]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3082,7 +3356,7 @@ func (x *ReconcileOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReconcileOptions.ProtoReflect.Descriptor instead.
 func (*ReconcileOptions) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{42}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ReconcileOptions) GetAllowShrink() bool {
@@ -3125,7 +3399,7 @@ type ReconcileResponse struct {
 
 func (x *ReconcileResponse) Reset() {
 	*x = ReconcileResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[43]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3137,7 +3411,7 @@ func (x *ReconcileResponse) String() string {
 func (*ReconcileResponse) ProtoMessage() {}
 
 func (x *ReconcileResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[43]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3150,7 +3424,7 @@ func (x *ReconcileResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReconcileResponse.ProtoReflect.Descriptor instead.
 func (*ReconcileResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{43}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ReconcileResponse) GetWritten() *Written {
@@ -3190,7 +3464,7 @@ type SetHealthRequest struct {
 
 func (x *SetHealthRequest) Reset() {
 	*x = SetHealthRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[44]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3202,7 +3476,7 @@ func (x *SetHealthRequest) String() string {
 func (*SetHealthRequest) ProtoMessage() {}
 
 func (x *SetHealthRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[44]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3215,7 +3489,7 @@ func (x *SetHealthRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetHealthRequest.ProtoReflect.Descriptor instead.
 func (*SetHealthRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{44}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SetHealthRequest) GetHealth() []*Health {
@@ -3236,7 +3510,7 @@ type Health struct {
 
 func (x *Health) Reset() {
 	*x = Health{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[45]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3248,7 +3522,7 @@ func (x *Health) String() string {
 func (*Health) ProtoMessage() {}
 
 func (x *Health) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[45]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3261,7 +3535,7 @@ func (x *Health) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Health.ProtoReflect.Descriptor instead.
 func (*Health) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{45}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Health) GetId() string {
@@ -3287,7 +3561,7 @@ type SetHealthResponse struct {
 
 func (x *SetHealthResponse) Reset() {
 	*x = SetHealthResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[46]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3299,7 +3573,7 @@ func (x *SetHealthResponse) String() string {
 func (*SetHealthResponse) ProtoMessage() {}
 
 func (x *SetHealthResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[46]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3312,7 +3586,7 @@ func (x *SetHealthResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetHealthResponse.ProtoReflect.Descriptor instead.
 func (*SetHealthResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{46}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SetHealthResponse) GetWritten() *Written {
@@ -3334,7 +3608,7 @@ type SetWorkerRequest struct {
 
 func (x *SetWorkerRequest) Reset() {
 	*x = SetWorkerRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[47]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3346,7 +3620,7 @@ func (x *SetWorkerRequest) String() string {
 func (*SetWorkerRequest) ProtoMessage() {}
 
 func (x *SetWorkerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[47]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3359,7 +3633,7 @@ func (x *SetWorkerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetWorkerRequest.ProtoReflect.Descriptor instead.
 func (*SetWorkerRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{47}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SetWorkerRequest) GetAddresses() []string {
@@ -3399,7 +3673,7 @@ type SetWorkerResponse struct {
 
 func (x *SetWorkerResponse) Reset() {
 	*x = SetWorkerResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[48]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3411,7 +3685,7 @@ func (x *SetWorkerResponse) String() string {
 func (*SetWorkerResponse) ProtoMessage() {}
 
 func (x *SetWorkerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[48]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3424,7 +3698,7 @@ func (x *SetWorkerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetWorkerResponse.ProtoReflect.Descriptor instead.
 func (*SetWorkerResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{48}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *SetWorkerResponse) GetWritten() *Written {
@@ -3442,7 +3716,7 @@ type CountMachinesRequest struct {
 
 func (x *CountMachinesRequest) Reset() {
 	*x = CountMachinesRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[49]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3454,7 +3728,7 @@ func (x *CountMachinesRequest) String() string {
 func (*CountMachinesRequest) ProtoMessage() {}
 
 func (x *CountMachinesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[49]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3467,7 +3741,7 @@ func (x *CountMachinesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountMachinesRequest.ProtoReflect.Descriptor instead.
 func (*CountMachinesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{49}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{53}
 }
 
 type CountMachinesResponse struct {
@@ -3480,7 +3754,7 @@ type CountMachinesResponse struct {
 
 func (x *CountMachinesResponse) Reset() {
 	*x = CountMachinesResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[50]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3492,7 +3766,7 @@ func (x *CountMachinesResponse) String() string {
 func (*CountMachinesResponse) ProtoMessage() {}
 
 func (x *CountMachinesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[50]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3505,7 +3779,7 @@ func (x *CountMachinesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountMachinesResponse.ProtoReflect.Descriptor instead.
 func (*CountMachinesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{50}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *CountMachinesResponse) GetApps() []*CountedApp {
@@ -3532,7 +3806,7 @@ type CountedApp struct {
 
 func (x *CountedApp) Reset() {
 	*x = CountedApp{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[51]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3544,7 +3818,7 @@ func (x *CountedApp) String() string {
 func (*CountedApp) ProtoMessage() {}
 
 func (x *CountedApp) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[51]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3557,7 +3831,7 @@ func (x *CountedApp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountedApp.ProtoReflect.Descriptor instead.
 func (*CountedApp) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{51}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *CountedApp) GetApp() string {
@@ -3588,7 +3862,7 @@ type MachineCount struct {
 
 func (x *MachineCount) Reset() {
 	*x = MachineCount{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[52]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3600,7 +3874,7 @@ func (x *MachineCount) String() string {
 func (*MachineCount) ProtoMessage() {}
 
 func (x *MachineCount) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[52]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3613,7 +3887,7 @@ func (x *MachineCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineCount.ProtoReflect.Descriptor instead.
 func (*MachineCount) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{52}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *MachineCount) GetHealthy() uint32 {
@@ -3661,7 +3935,7 @@ type GetMachineRequest struct {
 
 func (x *GetMachineRequest) Reset() {
 	*x = GetMachineRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[53]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3673,7 +3947,7 @@ func (x *GetMachineRequest) String() string {
 func (*GetMachineRequest) ProtoMessage() {}
 
 func (x *GetMachineRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[53]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3686,7 +3960,7 @@ func (x *GetMachineRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMachineRequest.ProtoReflect.Descriptor instead.
 func (*GetMachineRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{53}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *GetMachineRequest) GetId() string {
@@ -3712,7 +3986,7 @@ type GetMachineResponse struct {
 
 func (x *GetMachineResponse) Reset() {
 	*x = GetMachineResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[54]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3724,7 +3998,7 @@ func (x *GetMachineResponse) String() string {
 func (*GetMachineResponse) ProtoMessage() {}
 
 func (x *GetMachineResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[54]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3737,7 +4011,7 @@ func (x *GetMachineResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMachineResponse.ProtoReflect.Descriptor instead.
 func (*GetMachineResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{54}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *GetMachineResponse) GetClaims() []*Machine {
@@ -3761,7 +4035,7 @@ type ListMachinesRequest struct {
 
 func (x *ListMachinesRequest) Reset() {
 	*x = ListMachinesRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[55]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3773,7 +4047,7 @@ func (x *ListMachinesRequest) String() string {
 func (*ListMachinesRequest) ProtoMessage() {}
 
 func (x *ListMachinesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[55]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3786,7 +4060,7 @@ func (x *ListMachinesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMachinesRequest.ProtoReflect.Descriptor instead.
 func (*ListMachinesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{55}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ListMachinesRequest) GetApp() string {
@@ -3841,7 +4115,7 @@ type ListMachinesResponse struct {
 
 func (x *ListMachinesResponse) Reset() {
 	*x = ListMachinesResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[56]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3853,7 +4127,7 @@ func (x *ListMachinesResponse) String() string {
 func (*ListMachinesResponse) ProtoMessage() {}
 
 func (x *ListMachinesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[56]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3866,7 +4140,7 @@ func (x *ListMachinesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMachinesResponse.ProtoReflect.Descriptor instead.
 func (*ListMachinesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{56}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ListMachinesResponse) GetMachines() []*Machine {
@@ -3897,7 +4171,7 @@ type QueryRequest struct {
 
 func (x *QueryRequest) Reset() {
 	*x = QueryRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[57]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3909,7 +4183,7 @@ func (x *QueryRequest) String() string {
 func (*QueryRequest) ProtoMessage() {}
 
 func (x *QueryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[57]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3922,7 +4196,7 @@ func (x *QueryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryRequest.ProtoReflect.Descriptor instead.
 func (*QueryRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{57}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *QueryRequest) GetSql() string {
@@ -3978,7 +4252,7 @@ type QueryResponse struct {
 
 func (x *QueryResponse) Reset() {
 	*x = QueryResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[58]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3990,7 +4264,7 @@ func (x *QueryResponse) String() string {
 func (*QueryResponse) ProtoMessage() {}
 
 func (x *QueryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[58]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4003,7 +4277,7 @@ func (x *QueryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryResponse.ProtoReflect.Descriptor instead.
 func (*QueryResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{58}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *QueryResponse) GetColumns() []string {
@@ -4039,7 +4313,7 @@ type QueryEnd struct {
 
 func (x *QueryEnd) Reset() {
 	*x = QueryEnd{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[59]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4051,7 +4325,7 @@ func (x *QueryEnd) String() string {
 func (*QueryEnd) ProtoMessage() {}
 
 func (x *QueryEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[59]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4064,7 +4338,7 @@ func (x *QueryEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryEnd.ProtoReflect.Descriptor instead.
 func (*QueryEnd) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{59}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *QueryEnd) GetRows() uint64 {
@@ -4100,7 +4374,7 @@ type WaitRequest struct {
 
 func (x *WaitRequest) Reset() {
 	*x = WaitRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[60]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4112,7 +4386,7 @@ func (x *WaitRequest) String() string {
 func (*WaitRequest) ProtoMessage() {}
 
 func (x *WaitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[60]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4125,7 +4399,7 @@ func (x *WaitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitRequest.ProtoReflect.Descriptor instead.
 func (*WaitRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{60}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *WaitRequest) GetPoints() []*v1.Point {
@@ -4167,7 +4441,7 @@ type WaitResponse struct {
 
 func (x *WaitResponse) Reset() {
 	*x = WaitResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[61]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4179,7 +4453,7 @@ func (x *WaitResponse) String() string {
 func (*WaitResponse) ProtoMessage() {}
 
 func (x *WaitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[61]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4192,7 +4466,7 @@ func (x *WaitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitResponse.ProtoReflect.Descriptor instead.
 func (*WaitResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{61}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *WaitResponse) GetReached() bool {
@@ -4228,7 +4502,7 @@ type Lack struct {
 
 func (x *Lack) Reset() {
 	*x = Lack{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[62]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4240,7 +4514,7 @@ func (x *Lack) String() string {
 func (*Lack) ProtoMessage() {}
 
 func (x *Lack) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[62]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4253,7 +4527,7 @@ func (x *Lack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lack.ProtoReflect.Descriptor instead.
 func (*Lack) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{62}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Lack) GetNode() string {
@@ -4292,7 +4566,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[63]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4304,7 +4578,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[63]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4317,7 +4591,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{63}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *WatchRequest) GetPart() isWatchRequest_Part {
@@ -4402,7 +4676,7 @@ type WatchHello struct {
 
 func (x *WatchHello) Reset() {
 	*x = WatchHello{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[64]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4414,7 +4688,7 @@ func (x *WatchHello) String() string {
 func (*WatchHello) ProtoMessage() {}
 
 func (x *WatchHello) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[64]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4427,7 +4701,7 @@ func (x *WatchHello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchHello.ProtoReflect.Descriptor instead.
 func (*WatchHello) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{64}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *WatchHello) GetClient() string {
@@ -4465,7 +4739,7 @@ type WatchInterest struct {
 
 func (x *WatchInterest) Reset() {
 	*x = WatchInterest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[65]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4477,7 +4751,7 @@ func (x *WatchInterest) String() string {
 func (*WatchInterest) ProtoMessage() {}
 
 func (x *WatchInterest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[65]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4490,7 +4764,7 @@ func (x *WatchInterest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchInterest.ProtoReflect.Descriptor instead.
 func (*WatchInterest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{65}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *WatchInterest) GetId() uint64 {
@@ -4603,7 +4877,7 @@ type WatchKey struct {
 
 func (x *WatchKey) Reset() {
 	*x = WatchKey{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[66]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4615,7 +4889,7 @@ func (x *WatchKey) String() string {
 func (*WatchKey) ProtoMessage() {}
 
 func (x *WatchKey) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[66]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4628,7 +4902,7 @@ func (x *WatchKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchKey.ProtoReflect.Descriptor instead.
 func (*WatchKey) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{66}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *WatchKey) GetTable() string {
@@ -4657,7 +4931,7 @@ type WatchAck struct {
 
 func (x *WatchAck) Reset() {
 	*x = WatchAck{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[67]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4669,7 +4943,7 @@ func (x *WatchAck) String() string {
 func (*WatchAck) ProtoMessage() {}
 
 func (x *WatchAck) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[67]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4682,7 +4956,7 @@ func (x *WatchAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchAck.ProtoReflect.Descriptor instead.
 func (*WatchAck) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{67}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *WatchAck) GetInterest() uint64 {
@@ -4724,7 +4998,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[68]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4736,7 +5010,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[68]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4749,7 +5023,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{68}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *WatchResponse) GetInterest() uint64 {
@@ -4960,7 +5234,7 @@ type ChangeTimes struct {
 
 func (x *ChangeTimes) Reset() {
 	*x = ChangeTimes{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[69]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4972,7 +5246,7 @@ func (x *ChangeTimes) String() string {
 func (*ChangeTimes) ProtoMessage() {}
 
 func (x *ChangeTimes) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[69]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4985,7 +5259,7 @@ func (x *ChangeTimes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTimes.ProtoReflect.Descriptor instead.
 func (*ChangeTimes) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{69}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ChangeTimes) GetCommittedUnixUs() int64 {
@@ -5013,7 +5287,7 @@ type RoutedApps struct {
 
 func (x *RoutedApps) Reset() {
 	*x = RoutedApps{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[70]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5025,7 +5299,7 @@ func (x *RoutedApps) String() string {
 func (*RoutedApps) ProtoMessage() {}
 
 func (x *RoutedApps) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[70]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5038,7 +5312,7 @@ func (x *RoutedApps) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoutedApps.ProtoReflect.Descriptor instead.
 func (*RoutedApps) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{70}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *RoutedApps) GetAdded() []string {
@@ -5063,7 +5337,7 @@ type WatchSnapshot struct {
 
 func (x *WatchSnapshot) Reset() {
 	*x = WatchSnapshot{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[71]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5075,7 +5349,7 @@ func (x *WatchSnapshot) String() string {
 func (*WatchSnapshot) ProtoMessage() {}
 
 func (x *WatchSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[71]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5088,7 +5362,7 @@ func (x *WatchSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchSnapshot.ProtoReflect.Descriptor instead.
 func (*WatchSnapshot) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{71}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{75}
 }
 
 type WatchSynced struct {
@@ -5099,7 +5373,7 @@ type WatchSynced struct {
 
 func (x *WatchSynced) Reset() {
 	*x = WatchSynced{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[72]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5111,7 +5385,7 @@ func (x *WatchSynced) String() string {
 func (*WatchSynced) ProtoMessage() {}
 
 func (x *WatchSynced) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[72]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5124,7 +5398,7 @@ func (x *WatchSynced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchSynced.ProtoReflect.Descriptor instead.
 func (*WatchSynced) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{72}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{76}
 }
 
 type WatchBookmark struct {
@@ -5135,7 +5409,7 @@ type WatchBookmark struct {
 
 func (x *WatchBookmark) Reset() {
 	*x = WatchBookmark{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[73]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5147,7 +5421,7 @@ func (x *WatchBookmark) String() string {
 func (*WatchBookmark) ProtoMessage() {}
 
 func (x *WatchBookmark) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[73]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5160,7 +5434,7 @@ func (x *WatchBookmark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchBookmark.ProtoReflect.Descriptor instead.
 func (*WatchBookmark) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{73}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{77}
 }
 
 type MachineGone struct {
@@ -5174,7 +5448,7 @@ type MachineGone struct {
 
 func (x *MachineGone) Reset() {
 	*x = MachineGone{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[74]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5186,7 +5460,7 @@ func (x *MachineGone) String() string {
 func (*MachineGone) ProtoMessage() {}
 
 func (x *MachineGone) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[74]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5199,7 +5473,7 @@ func (x *MachineGone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineGone.ProtoReflect.Descriptor instead.
 func (*MachineGone) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{74}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *MachineGone) GetWorker() string {
@@ -5234,7 +5508,7 @@ type WatchRow struct {
 
 func (x *WatchRow) Reset() {
 	*x = WatchRow{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[75]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5246,7 +5520,7 @@ func (x *WatchRow) String() string {
 func (*WatchRow) ProtoMessage() {}
 
 func (x *WatchRow) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[75]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5259,7 +5533,7 @@ func (x *WatchRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRow.ProtoReflect.Descriptor instead.
 func (*WatchRow) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{75}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *WatchRow) GetTable() string {
@@ -5292,7 +5566,7 @@ type WatchResync struct {
 
 func (x *WatchResync) Reset() {
 	*x = WatchResync{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[76]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5304,7 +5578,7 @@ func (x *WatchResync) String() string {
 func (*WatchResync) ProtoMessage() {}
 
 func (x *WatchResync) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[76]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5317,7 +5591,7 @@ func (x *WatchResync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResync.ProtoReflect.Descriptor instead.
 func (*WatchResync) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{76}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *WatchResync) GetReason() string {
@@ -5341,7 +5615,7 @@ type WatchStatus struct {
 
 func (x *WatchStatus) Reset() {
 	*x = WatchStatus{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[77]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5353,7 +5627,7 @@ func (x *WatchStatus) String() string {
 func (*WatchStatus) ProtoMessage() {}
 
 func (x *WatchStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[77]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5366,7 +5640,7 @@ func (x *WatchStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchStatus.ProtoReflect.Descriptor instead.
 func (*WatchStatus) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{77}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *WatchStatus) GetCoverage() *v1.Coverage {
@@ -5406,7 +5680,7 @@ type WatchRefused struct {
 
 func (x *WatchRefused) Reset() {
 	*x = WatchRefused{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[78]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5418,7 +5692,7 @@ func (x *WatchRefused) String() string {
 func (*WatchRefused) ProtoMessage() {}
 
 func (x *WatchRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[78]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5431,7 +5705,7 @@ func (x *WatchRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRefused.ProtoReflect.Descriptor instead.
 func (*WatchRefused) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{78}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *WatchRefused) GetReason() string {
@@ -5452,7 +5726,7 @@ type PrepareReseedRequest struct {
 
 func (x *PrepareReseedRequest) Reset() {
 	*x = PrepareReseedRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[79]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5464,7 +5738,7 @@ func (x *PrepareReseedRequest) String() string {
 func (*PrepareReseedRequest) ProtoMessage() {}
 
 func (x *PrepareReseedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[79]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5477,7 +5751,7 @@ func (x *PrepareReseedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareReseedRequest.ProtoReflect.Descriptor instead.
 func (*PrepareReseedRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{79}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *PrepareReseedRequest) GetFrom() string {
@@ -5513,7 +5787,7 @@ type PrepareReseedResponse struct {
 
 func (x *PrepareReseedResponse) Reset() {
 	*x = PrepareReseedResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[80]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5525,7 +5799,7 @@ func (x *PrepareReseedResponse) String() string {
 func (*PrepareReseedResponse) ProtoMessage() {}
 
 func (x *PrepareReseedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[80]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5538,7 +5812,7 @@ func (x *PrepareReseedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareReseedResponse.ProtoReflect.Descriptor instead.
 func (*PrepareReseedResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{80}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *PrepareReseedResponse) GetMomentUnixMs() int64 {
@@ -5582,7 +5856,7 @@ type TableChange struct {
 
 func (x *TableChange) Reset() {
 	*x = TableChange{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[81]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5594,7 +5868,7 @@ func (x *TableChange) String() string {
 func (*TableChange) ProtoMessage() {}
 
 func (x *TableChange) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[81]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5607,7 +5881,7 @@ func (x *TableChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableChange.ProtoReflect.Descriptor instead.
 func (*TableChange) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{81}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *TableChange) GetTable() string {
@@ -5650,7 +5924,7 @@ type ReseedRequest struct {
 
 func (x *ReseedRequest) Reset() {
 	*x = ReseedRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[82]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5662,7 +5936,7 @@ func (x *ReseedRequest) String() string {
 func (*ReseedRequest) ProtoMessage() {}
 
 func (x *ReseedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[82]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5675,7 +5949,7 @@ func (x *ReseedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReseedRequest.ProtoReflect.Descriptor instead.
 func (*ReseedRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{82}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ReseedRequest) GetGeneration() *v1.Generation {
@@ -5700,7 +5974,7 @@ type ReseedResponse struct {
 
 func (x *ReseedResponse) Reset() {
 	*x = ReseedResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[83]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5712,7 +5986,7 @@ func (x *ReseedResponse) String() string {
 func (*ReseedResponse) ProtoMessage() {}
 
 func (x *ReseedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[83]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5725,7 +5999,7 @@ func (x *ReseedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReseedResponse.ProtoReflect.Descriptor instead.
 func (*ReseedResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{83}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{87}
 }
 
 type RecoverRequest struct {
@@ -5741,7 +6015,7 @@ type RecoverRequest struct {
 
 func (x *RecoverRequest) Reset() {
 	*x = RecoverRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[84]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5753,7 +6027,7 @@ func (x *RecoverRequest) String() string {
 func (*RecoverRequest) ProtoMessage() {}
 
 func (x *RecoverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[84]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5766,7 +6040,7 @@ func (x *RecoverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverRequest.ProtoReflect.Descriptor instead.
 func (*RecoverRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{84}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RecoverRequest) GetStep() RecoverStep {
@@ -5807,7 +6081,7 @@ type RecoverResponse struct {
 
 func (x *RecoverResponse) Reset() {
 	*x = RecoverResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[85]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5819,7 +6093,7 @@ func (x *RecoverResponse) String() string {
 func (*RecoverResponse) ProtoMessage() {}
 
 func (x *RecoverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[85]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5832,7 +6106,7 @@ func (x *RecoverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverResponse.ProtoReflect.Descriptor instead.
 func (*RecoverResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{85}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *RecoverResponse) GetMissing() bool {
@@ -5862,7 +6136,7 @@ type MergedCheckpoint struct {
 
 func (x *MergedCheckpoint) Reset() {
 	*x = MergedCheckpoint{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[86]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5874,7 +6148,7 @@ func (x *MergedCheckpoint) String() string {
 func (*MergedCheckpoint) ProtoMessage() {}
 
 func (x *MergedCheckpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[86]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5887,7 +6161,7 @@ func (x *MergedCheckpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergedCheckpoint.ProtoReflect.Descriptor instead.
 func (*MergedCheckpoint) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{86}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *MergedCheckpoint) GetNode() string {
@@ -5929,7 +6203,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[87]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5941,7 +6215,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[87]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5954,7 +6228,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{87}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *StatusRequest) GetNode() string {
@@ -6029,7 +6303,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[88]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6041,7 +6315,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[88]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6054,7 +6328,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{88}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *StatusResponse) GetFleet() string {
@@ -6356,7 +6630,7 @@ type ReportContactRequest struct {
 
 func (x *ReportContactRequest) Reset() {
 	*x = ReportContactRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[89]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6368,7 +6642,7 @@ func (x *ReportContactRequest) String() string {
 func (*ReportContactRequest) ProtoMessage() {}
 
 func (x *ReportContactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[89]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6381,7 +6655,7 @@ func (x *ReportContactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportContactRequest.ProtoReflect.Descriptor instead.
 func (*ReportContactRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{89}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ReportContactRequest) GetRoutersProtocol() uint32 {
@@ -6420,7 +6694,7 @@ type ReportContactResponse struct {
 
 func (x *ReportContactResponse) Reset() {
 	*x = ReportContactResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[90]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6432,7 +6706,7 @@ func (x *ReportContactResponse) String() string {
 func (*ReportContactResponse) ProtoMessage() {}
 
 func (x *ReportContactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[90]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6445,7 +6719,7 @@ func (x *ReportContactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportContactResponse.ProtoReflect.Descriptor instead.
 func (*ReportContactResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{90}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{94}
 }
 
 type Member struct {
@@ -6470,7 +6744,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[91]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6482,7 +6756,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[91]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6495,7 +6769,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{91}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *Member) GetNode() string {
@@ -6595,7 +6869,7 @@ type WatchQueryRequest struct {
 
 func (x *WatchQueryRequest) Reset() {
 	*x = WatchQueryRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[92]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6607,7 +6881,7 @@ func (x *WatchQueryRequest) String() string {
 func (*WatchQueryRequest) ProtoMessage() {}
 
 func (x *WatchQueryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[92]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6620,7 +6894,7 @@ func (x *WatchQueryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchQueryRequest.ProtoReflect.Descriptor instead.
 func (*WatchQueryRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{92}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *WatchQueryRequest) GetSql() string {
@@ -6674,7 +6948,7 @@ type WatchQueryResponse struct {
 
 func (x *WatchQueryResponse) Reset() {
 	*x = WatchQueryResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[93]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6686,7 +6960,7 @@ func (x *WatchQueryResponse) String() string {
 func (*WatchQueryResponse) ProtoMessage() {}
 
 func (x *WatchQueryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[93]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6699,7 +6973,7 @@ func (x *WatchQueryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchQueryResponse.ProtoReflect.Descriptor instead.
 func (*WatchQueryResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{93}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *WatchQueryResponse) GetEvent() isWatchQueryResponse_Event {
@@ -6799,7 +7073,7 @@ type QueryWatch struct {
 
 func (x *QueryWatch) Reset() {
 	*x = QueryWatch{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[94]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6811,7 +7085,7 @@ func (x *QueryWatch) String() string {
 func (*QueryWatch) ProtoMessage() {}
 
 func (x *QueryWatch) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[94]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6824,7 +7098,7 @@ func (x *QueryWatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryWatch.ProtoReflect.Descriptor instead.
 func (*QueryWatch) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{94}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *QueryWatch) GetId() string {
@@ -6852,7 +7126,7 @@ type QueryRow struct {
 
 func (x *QueryRow) Reset() {
 	*x = QueryRow{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[95]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6864,7 +7138,7 @@ func (x *QueryRow) String() string {
 func (*QueryRow) ProtoMessage() {}
 
 func (x *QueryRow) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[95]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6877,7 +7151,7 @@ func (x *QueryRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryRow.ProtoReflect.Descriptor instead.
 func (*QueryRow) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{95}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *QueryRow) GetId() uint64 {
@@ -6903,7 +7177,7 @@ type QueryResync struct {
 
 func (x *QueryResync) Reset() {
 	*x = QueryResync{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[96]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6915,7 +7189,7 @@ func (x *QueryResync) String() string {
 func (*QueryResync) ProtoMessage() {}
 
 func (x *QueryResync) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[96]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6928,7 +7202,7 @@ func (x *QueryResync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryResync.ProtoReflect.Descriptor instead.
 func (*QueryResync) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{96}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *QueryResync) GetReason() string {
@@ -6951,7 +7225,7 @@ type QueryChange struct {
 
 func (x *QueryChange) Reset() {
 	*x = QueryChange{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[97]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6963,7 +7237,7 @@ func (x *QueryChange) String() string {
 func (*QueryChange) ProtoMessage() {}
 
 func (x *QueryChange) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[97]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6976,7 +7250,7 @@ func (x *QueryChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryChange.ProtoReflect.Descriptor instead.
 func (*QueryChange) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{97}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *QueryChange) GetNumber() uint64 {
@@ -7010,7 +7284,7 @@ type Statement struct {
 
 func (x *Statement) Reset() {
 	*x = Statement{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[98]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7022,7 +7296,7 @@ func (x *Statement) String() string {
 func (*Statement) ProtoMessage() {}
 
 func (x *Statement) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[98]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7035,7 +7309,7 @@ func (x *Statement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Statement.ProtoReflect.Descriptor instead.
 func (*Statement) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{98}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *Statement) GetSql() string {
@@ -7063,7 +7337,7 @@ type ExecRequest struct {
 
 func (x *ExecRequest) Reset() {
 	*x = ExecRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[99]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7075,7 +7349,7 @@ func (x *ExecRequest) String() string {
 func (*ExecRequest) ProtoMessage() {}
 
 func (x *ExecRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[99]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7088,7 +7362,7 @@ func (x *ExecRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecRequest.ProtoReflect.Descriptor instead.
 func (*ExecRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{99}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ExecRequest) GetStatements() []*Statement {
@@ -7122,7 +7396,7 @@ type ExecResponse struct {
 
 func (x *ExecResponse) Reset() {
 	*x = ExecResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[100]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7134,7 +7408,7 @@ func (x *ExecResponse) String() string {
 func (*ExecResponse) ProtoMessage() {}
 
 func (x *ExecResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[100]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7147,7 +7421,7 @@ func (x *ExecResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecResponse.ProtoReflect.Descriptor instead.
 func (*ExecResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{100}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ExecResponse) GetResults() []*StatementResult {
@@ -7175,7 +7449,7 @@ type StatementResult struct {
 
 func (x *StatementResult) Reset() {
 	*x = StatementResult{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[101]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7187,7 +7461,7 @@ func (x *StatementResult) String() string {
 func (*StatementResult) ProtoMessage() {}
 
 func (x *StatementResult) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[101]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7200,7 +7474,7 @@ func (x *StatementResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatementResult.ProtoReflect.Descriptor instead.
 func (*StatementResult) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{101}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *StatementResult) GetRowsAffected() int64 {
@@ -7261,7 +7535,31 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"restarting\x18\x1b \x01(\bR\n" +
 	"restarting\x12!\n" +
 	"\fdisplaced_by\x18\x1c \x01(\tR\vdisplacedBy\x12\x18\n" +
-	"\aexpired\x18\x1d \x01(\bR\aexpired\"2\n" +
+	"\aexpired\x18\x1d \x01(\bR\aexpired\"J\n" +
+	"\x14GetAppHistoryRequest\x12\x10\n" +
+	"\x03app\x18\x01 \x01(\tR\x03app\x12 \n" +
+	"\ffrom_unix_ms\x18\x02 \x01(\x03R\n" +
+	"fromUnixMs\"\xf9\x01\n" +
+	"\x15GetAppHistoryResponse\x128\n" +
+	"\asamples\x18\x01 \x03(\v2\x1e.firebreak.region.v1.AppSampleR\asamples\x127\n" +
+	"\x05spans\x18\x02 \x03(\v2!.firebreak.region.v1.RecordedSpanR\x05spans\x121\n" +
+	"\x15thinned_until_unix_ms\x18\x03 \x01(\x03R\x12thinnedUntilUnixMs\x12:\n" +
+	"\bcoverage\x18\x04 \x01(\v2\x1e.firebreak.cluster.v1.CoverageR\bcoverage\"\x99\x01\n" +
+	"\tAppSample\x12\x1c\n" +
+	"\n" +
+	"at_unix_ms\x18\x01 \x01(\x03R\batUnixMs\x12\x18\n" +
+	"\ahealthy\x18\x02 \x01(\rR\ahealthy\x12\x10\n" +
+	"\x03all\x18\x03 \x01(\rR\x03all\x12\x16\n" +
+	"\x06failed\x18\x04 \x01(\rR\x06failed\x12\x14\n" +
+	"\x05cause\x18\x05 \x01(\tR\x05cause\x12\x14\n" +
+	"\x05image\x18\x06 \x01(\tR\x05image\"x\n" +
+	"\fRecordedSpan\x12 \n" +
+	"\ffrom_unix_ms\x18\x01 \x01(\x03R\n" +
+	"fromUnixMs\x12\x1c\n" +
+	"\n" +
+	"to_unix_ms\x18\x02 \x01(\x03R\btoUnixMs\x12\x14\n" +
+	"\x05alone\x18\x03 \x01(\bR\x05alone\x12\x12\n" +
+	"\x04open\x18\x04 \x01(\bR\x04open\"2\n" +
 	"\n" +
 	"SchemaFile\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
@@ -7764,7 +8062,7 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x1dQUERY_CHANGE_KIND_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18QUERY_CHANGE_KIND_INSERT\x10\x01\x12\x1c\n" +
 	"\x18QUERY_CHANGE_KIND_UPDATE\x10\x02\x12\x1c\n" +
-	"\x18QUERY_CHANGE_KIND_DELETE\x10\x032\xf8\x15\n" +
+	"\x18QUERY_CHANGE_KIND_DELETE\x10\x032\xe0\x16\n" +
 	"\rRegionService\x12T\n" +
 	"\aPublish\x12#.firebreak.region.v1.PublishRequest\x1a$.firebreak.region.v1.PublishResponse\x12h\n" +
 	"\rPublishStream\x12).firebreak.region.v1.PublishStreamRequest\x1a*.firebreak.region.v1.PublishStreamResponse(\x01\x12W\n" +
@@ -7780,7 +8078,8 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x0eReportProblems\x12*.firebreak.region.v1.ReportProblemsRequest\x1a+.firebreak.region.v1.ReportProblemsResponse\x12h\n" +
 	"\rCountMachines\x12).firebreak.region.v1.CountMachinesRequest\x1a*.firebreak.region.v1.CountMachinesResponse0\x01\x12]\n" +
 	"\n" +
-	"GetMachine\x12&.firebreak.region.v1.GetMachineRequest\x1a'.firebreak.region.v1.GetMachineResponse\x12e\n" +
+	"GetMachine\x12&.firebreak.region.v1.GetMachineRequest\x1a'.firebreak.region.v1.GetMachineResponse\x12f\n" +
+	"\rGetAppHistory\x12).firebreak.region.v1.GetAppHistoryRequest\x1a*.firebreak.region.v1.GetAppHistoryResponse\x12e\n" +
 	"\fListMachines\x12(.firebreak.region.v1.ListMachinesRequest\x1a).firebreak.region.v1.ListMachinesResponse0\x01\x12P\n" +
 	"\x05Query\x12!.firebreak.region.v1.QueryRequest\x1a\".firebreak.region.v1.QueryResponse0\x01\x12K\n" +
 	"\x04Wait\x12 .firebreak.region.v1.WaitRequest\x1a!.firebreak.region.v1.WaitResponse\x12R\n" +
@@ -7814,7 +8113,7 @@ func file_firebreak_region_v1_region_proto_rawDescGZIP() []byte {
 }
 
 var file_firebreak_region_v1_region_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_firebreak_region_v1_region_proto_msgTypes = make([]protoimpl.MessageInfo, 102)
+var file_firebreak_region_v1_region_proto_msgTypes = make([]protoimpl.MessageInfo, 106)
 var file_firebreak_region_v1_region_proto_goTypes = []any{
 	(MachineState)(0),              // 0: firebreak.region.v1.MachineState
 	(HealthStatus)(0),              // 1: firebreak.region.v1.HealthStatus
@@ -7825,280 +8124,289 @@ var file_firebreak_region_v1_region_proto_goTypes = []any{
 	(QueryChangeKind)(0),           // 6: firebreak.region.v1.QueryChangeKind
 	(*Service)(nil),                // 7: firebreak.region.v1.Service
 	(*Machine)(nil),                // 8: firebreak.region.v1.Machine
-	(*SchemaFile)(nil),             // 9: firebreak.region.v1.SchemaFile
-	(*PlanSchemaRequest)(nil),      // 10: firebreak.region.v1.PlanSchemaRequest
-	(*PlanSchemaResponse)(nil),     // 11: firebreak.region.v1.PlanSchemaResponse
-	(*SchemaPlan)(nil),             // 12: firebreak.region.v1.SchemaPlan
-	(*SchemaStep)(nil),             // 13: firebreak.region.v1.SchemaStep
-	(*ApplySchemaRequest)(nil),     // 14: firebreak.region.v1.ApplySchemaRequest
-	(*ApplySchemaResponse)(nil),    // 15: firebreak.region.v1.ApplySchemaResponse
-	(*AddSchemaRequest)(nil),       // 16: firebreak.region.v1.AddSchemaRequest
-	(*AddSchemaResponse)(nil),      // 17: firebreak.region.v1.AddSchemaResponse
-	(*SchemaStatusRequest)(nil),    // 18: firebreak.region.v1.SchemaStatusRequest
-	(*SchemaStatusResponse)(nil),   // 19: firebreak.region.v1.SchemaStatusResponse
-	(*SchemaIdle)(nil),             // 20: firebreak.region.v1.SchemaIdle
-	(*SchemaHistoryRequest)(nil),   // 21: firebreak.region.v1.SchemaHistoryRequest
-	(*SchemaHistoryResponse)(nil),  // 22: firebreak.region.v1.SchemaHistoryResponse
-	(*SchemaChange)(nil),           // 23: firebreak.region.v1.SchemaChange
-	(*After)(nil),                  // 24: firebreak.region.v1.After
-	(*PublishRequest)(nil),         // 25: firebreak.region.v1.PublishRequest
-	(*PublishResponse)(nil),        // 26: firebreak.region.v1.PublishResponse
-	(*Taken)(nil),                  // 27: firebreak.region.v1.Taken
-	(*MoveRequest)(nil),            // 28: firebreak.region.v1.MoveRequest
-	(*MoveResponse)(nil),           // 29: firebreak.region.v1.MoveResponse
-	(*DestroyRequest)(nil),         // 30: firebreak.region.v1.DestroyRequest
-	(*DestroyResponse)(nil),        // 31: firebreak.region.v1.DestroyResponse
-	(*InstructionsRequest)(nil),    // 32: firebreak.region.v1.InstructionsRequest
-	(*ReportProblemsRequest)(nil),  // 33: firebreak.region.v1.ReportProblemsRequest
-	(*ReportProblemsResponse)(nil), // 34: firebreak.region.v1.ReportProblemsResponse
-	(*Problem)(nil),                // 35: firebreak.region.v1.Problem
-	(*InstructionsResponse)(nil),   // 36: firebreak.region.v1.InstructionsResponse
-	(*ListInstruction)(nil),        // 37: firebreak.region.v1.ListInstruction
-	(*SupersededInstruction)(nil),  // 38: firebreak.region.v1.SupersededInstruction
-	(*Written)(nil),                // 39: firebreak.region.v1.Written
-	(*PublishStreamRequest)(nil),   // 40: firebreak.region.v1.PublishStreamRequest
-	(*PublishStreamResponse)(nil),  // 41: firebreak.region.v1.PublishStreamResponse
-	(*WithdrawRequest)(nil),        // 42: firebreak.region.v1.WithdrawRequest
-	(*WithdrawResponse)(nil),       // 43: firebreak.region.v1.WithdrawResponse
-	(*DrainMachinesRequest)(nil),   // 44: firebreak.region.v1.DrainMachinesRequest
-	(*DrainMachinesResponse)(nil),  // 45: firebreak.region.v1.DrainMachinesResponse
-	(*EndBootRequest)(nil),         // 46: firebreak.region.v1.EndBootRequest
-	(*EndBootResponse)(nil),        // 47: firebreak.region.v1.EndBootResponse
-	(*ReconcileRequest)(nil),       // 48: firebreak.region.v1.ReconcileRequest
-	(*ReconcileOptions)(nil),       // 49: firebreak.region.v1.ReconcileOptions
-	(*ReconcileResponse)(nil),      // 50: firebreak.region.v1.ReconcileResponse
-	(*SetHealthRequest)(nil),       // 51: firebreak.region.v1.SetHealthRequest
-	(*Health)(nil),                 // 52: firebreak.region.v1.Health
-	(*SetHealthResponse)(nil),      // 53: firebreak.region.v1.SetHealthResponse
-	(*SetWorkerRequest)(nil),       // 54: firebreak.region.v1.SetWorkerRequest
-	(*SetWorkerResponse)(nil),      // 55: firebreak.region.v1.SetWorkerResponse
-	(*CountMachinesRequest)(nil),   // 56: firebreak.region.v1.CountMachinesRequest
-	(*CountMachinesResponse)(nil),  // 57: firebreak.region.v1.CountMachinesResponse
-	(*CountedApp)(nil),             // 58: firebreak.region.v1.CountedApp
-	(*MachineCount)(nil),           // 59: firebreak.region.v1.MachineCount
-	(*GetMachineRequest)(nil),      // 60: firebreak.region.v1.GetMachineRequest
-	(*GetMachineResponse)(nil),     // 61: firebreak.region.v1.GetMachineResponse
-	(*ListMachinesRequest)(nil),    // 62: firebreak.region.v1.ListMachinesRequest
-	(*ListMachinesResponse)(nil),   // 63: firebreak.region.v1.ListMachinesResponse
-	(*QueryRequest)(nil),           // 64: firebreak.region.v1.QueryRequest
-	(*QueryResponse)(nil),          // 65: firebreak.region.v1.QueryResponse
-	(*QueryEnd)(nil),               // 66: firebreak.region.v1.QueryEnd
-	(*WaitRequest)(nil),            // 67: firebreak.region.v1.WaitRequest
-	(*WaitResponse)(nil),           // 68: firebreak.region.v1.WaitResponse
-	(*Lack)(nil),                   // 69: firebreak.region.v1.Lack
-	(*WatchRequest)(nil),           // 70: firebreak.region.v1.WatchRequest
-	(*WatchHello)(nil),             // 71: firebreak.region.v1.WatchHello
-	(*WatchInterest)(nil),          // 72: firebreak.region.v1.WatchInterest
-	(*WatchKey)(nil),               // 73: firebreak.region.v1.WatchKey
-	(*WatchAck)(nil),               // 74: firebreak.region.v1.WatchAck
-	(*WatchResponse)(nil),          // 75: firebreak.region.v1.WatchResponse
-	(*ChangeTimes)(nil),            // 76: firebreak.region.v1.ChangeTimes
-	(*RoutedApps)(nil),             // 77: firebreak.region.v1.RoutedApps
-	(*WatchSnapshot)(nil),          // 78: firebreak.region.v1.WatchSnapshot
-	(*WatchSynced)(nil),            // 79: firebreak.region.v1.WatchSynced
-	(*WatchBookmark)(nil),          // 80: firebreak.region.v1.WatchBookmark
-	(*MachineGone)(nil),            // 81: firebreak.region.v1.MachineGone
-	(*WatchRow)(nil),               // 82: firebreak.region.v1.WatchRow
-	(*WatchResync)(nil),            // 83: firebreak.region.v1.WatchResync
-	(*WatchStatus)(nil),            // 84: firebreak.region.v1.WatchStatus
-	(*WatchRefused)(nil),           // 85: firebreak.region.v1.WatchRefused
-	(*PrepareReseedRequest)(nil),   // 86: firebreak.region.v1.PrepareReseedRequest
-	(*PrepareReseedResponse)(nil),  // 87: firebreak.region.v1.PrepareReseedResponse
-	(*TableChange)(nil),            // 88: firebreak.region.v1.TableChange
-	(*ReseedRequest)(nil),          // 89: firebreak.region.v1.ReseedRequest
-	(*ReseedResponse)(nil),         // 90: firebreak.region.v1.ReseedResponse
-	(*RecoverRequest)(nil),         // 91: firebreak.region.v1.RecoverRequest
-	(*RecoverResponse)(nil),        // 92: firebreak.region.v1.RecoverResponse
-	(*MergedCheckpoint)(nil),       // 93: firebreak.region.v1.MergedCheckpoint
-	(*StatusRequest)(nil),          // 94: firebreak.region.v1.StatusRequest
-	(*StatusResponse)(nil),         // 95: firebreak.region.v1.StatusResponse
-	(*ReportContactRequest)(nil),   // 96: firebreak.region.v1.ReportContactRequest
-	(*ReportContactResponse)(nil),  // 97: firebreak.region.v1.ReportContactResponse
-	(*Member)(nil),                 // 98: firebreak.region.v1.Member
-	(*WatchQueryRequest)(nil),      // 99: firebreak.region.v1.WatchQueryRequest
-	(*WatchQueryResponse)(nil),     // 100: firebreak.region.v1.WatchQueryResponse
-	(*QueryWatch)(nil),             // 101: firebreak.region.v1.QueryWatch
-	(*QueryRow)(nil),               // 102: firebreak.region.v1.QueryRow
-	(*QueryResync)(nil),            // 103: firebreak.region.v1.QueryResync
-	(*QueryChange)(nil),            // 104: firebreak.region.v1.QueryChange
-	(*Statement)(nil),              // 105: firebreak.region.v1.Statement
-	(*ExecRequest)(nil),            // 106: firebreak.region.v1.ExecRequest
-	(*ExecResponse)(nil),           // 107: firebreak.region.v1.ExecResponse
-	(*StatementResult)(nil),        // 108: firebreak.region.v1.StatementResult
-	(*v1.Point)(nil),               // 109: firebreak.cluster.v1.Point
-	(*v1.Coverage)(nil),            // 110: firebreak.cluster.v1.Coverage
-	(*v1.Value)(nil),               // 111: firebreak.cluster.v1.Value
-	(*v1.Row)(nil),                 // 112: firebreak.cluster.v1.Row
-	(*v1.Generation)(nil),          // 113: firebreak.cluster.v1.Generation
-	(*v1.Checkpoints)(nil),         // 114: firebreak.cluster.v1.Checkpoints
-	(*v1.Facts)(nil),               // 115: firebreak.cluster.v1.Facts
+	(*GetAppHistoryRequest)(nil),   // 9: firebreak.region.v1.GetAppHistoryRequest
+	(*GetAppHistoryResponse)(nil),  // 10: firebreak.region.v1.GetAppHistoryResponse
+	(*AppSample)(nil),              // 11: firebreak.region.v1.AppSample
+	(*RecordedSpan)(nil),           // 12: firebreak.region.v1.RecordedSpan
+	(*SchemaFile)(nil),             // 13: firebreak.region.v1.SchemaFile
+	(*PlanSchemaRequest)(nil),      // 14: firebreak.region.v1.PlanSchemaRequest
+	(*PlanSchemaResponse)(nil),     // 15: firebreak.region.v1.PlanSchemaResponse
+	(*SchemaPlan)(nil),             // 16: firebreak.region.v1.SchemaPlan
+	(*SchemaStep)(nil),             // 17: firebreak.region.v1.SchemaStep
+	(*ApplySchemaRequest)(nil),     // 18: firebreak.region.v1.ApplySchemaRequest
+	(*ApplySchemaResponse)(nil),    // 19: firebreak.region.v1.ApplySchemaResponse
+	(*AddSchemaRequest)(nil),       // 20: firebreak.region.v1.AddSchemaRequest
+	(*AddSchemaResponse)(nil),      // 21: firebreak.region.v1.AddSchemaResponse
+	(*SchemaStatusRequest)(nil),    // 22: firebreak.region.v1.SchemaStatusRequest
+	(*SchemaStatusResponse)(nil),   // 23: firebreak.region.v1.SchemaStatusResponse
+	(*SchemaIdle)(nil),             // 24: firebreak.region.v1.SchemaIdle
+	(*SchemaHistoryRequest)(nil),   // 25: firebreak.region.v1.SchemaHistoryRequest
+	(*SchemaHistoryResponse)(nil),  // 26: firebreak.region.v1.SchemaHistoryResponse
+	(*SchemaChange)(nil),           // 27: firebreak.region.v1.SchemaChange
+	(*After)(nil),                  // 28: firebreak.region.v1.After
+	(*PublishRequest)(nil),         // 29: firebreak.region.v1.PublishRequest
+	(*PublishResponse)(nil),        // 30: firebreak.region.v1.PublishResponse
+	(*Taken)(nil),                  // 31: firebreak.region.v1.Taken
+	(*MoveRequest)(nil),            // 32: firebreak.region.v1.MoveRequest
+	(*MoveResponse)(nil),           // 33: firebreak.region.v1.MoveResponse
+	(*DestroyRequest)(nil),         // 34: firebreak.region.v1.DestroyRequest
+	(*DestroyResponse)(nil),        // 35: firebreak.region.v1.DestroyResponse
+	(*InstructionsRequest)(nil),    // 36: firebreak.region.v1.InstructionsRequest
+	(*ReportProblemsRequest)(nil),  // 37: firebreak.region.v1.ReportProblemsRequest
+	(*ReportProblemsResponse)(nil), // 38: firebreak.region.v1.ReportProblemsResponse
+	(*Problem)(nil),                // 39: firebreak.region.v1.Problem
+	(*InstructionsResponse)(nil),   // 40: firebreak.region.v1.InstructionsResponse
+	(*ListInstruction)(nil),        // 41: firebreak.region.v1.ListInstruction
+	(*SupersededInstruction)(nil),  // 42: firebreak.region.v1.SupersededInstruction
+	(*Written)(nil),                // 43: firebreak.region.v1.Written
+	(*PublishStreamRequest)(nil),   // 44: firebreak.region.v1.PublishStreamRequest
+	(*PublishStreamResponse)(nil),  // 45: firebreak.region.v1.PublishStreamResponse
+	(*WithdrawRequest)(nil),        // 46: firebreak.region.v1.WithdrawRequest
+	(*WithdrawResponse)(nil),       // 47: firebreak.region.v1.WithdrawResponse
+	(*DrainMachinesRequest)(nil),   // 48: firebreak.region.v1.DrainMachinesRequest
+	(*DrainMachinesResponse)(nil),  // 49: firebreak.region.v1.DrainMachinesResponse
+	(*EndBootRequest)(nil),         // 50: firebreak.region.v1.EndBootRequest
+	(*EndBootResponse)(nil),        // 51: firebreak.region.v1.EndBootResponse
+	(*ReconcileRequest)(nil),       // 52: firebreak.region.v1.ReconcileRequest
+	(*ReconcileOptions)(nil),       // 53: firebreak.region.v1.ReconcileOptions
+	(*ReconcileResponse)(nil),      // 54: firebreak.region.v1.ReconcileResponse
+	(*SetHealthRequest)(nil),       // 55: firebreak.region.v1.SetHealthRequest
+	(*Health)(nil),                 // 56: firebreak.region.v1.Health
+	(*SetHealthResponse)(nil),      // 57: firebreak.region.v1.SetHealthResponse
+	(*SetWorkerRequest)(nil),       // 58: firebreak.region.v1.SetWorkerRequest
+	(*SetWorkerResponse)(nil),      // 59: firebreak.region.v1.SetWorkerResponse
+	(*CountMachinesRequest)(nil),   // 60: firebreak.region.v1.CountMachinesRequest
+	(*CountMachinesResponse)(nil),  // 61: firebreak.region.v1.CountMachinesResponse
+	(*CountedApp)(nil),             // 62: firebreak.region.v1.CountedApp
+	(*MachineCount)(nil),           // 63: firebreak.region.v1.MachineCount
+	(*GetMachineRequest)(nil),      // 64: firebreak.region.v1.GetMachineRequest
+	(*GetMachineResponse)(nil),     // 65: firebreak.region.v1.GetMachineResponse
+	(*ListMachinesRequest)(nil),    // 66: firebreak.region.v1.ListMachinesRequest
+	(*ListMachinesResponse)(nil),   // 67: firebreak.region.v1.ListMachinesResponse
+	(*QueryRequest)(nil),           // 68: firebreak.region.v1.QueryRequest
+	(*QueryResponse)(nil),          // 69: firebreak.region.v1.QueryResponse
+	(*QueryEnd)(nil),               // 70: firebreak.region.v1.QueryEnd
+	(*WaitRequest)(nil),            // 71: firebreak.region.v1.WaitRequest
+	(*WaitResponse)(nil),           // 72: firebreak.region.v1.WaitResponse
+	(*Lack)(nil),                   // 73: firebreak.region.v1.Lack
+	(*WatchRequest)(nil),           // 74: firebreak.region.v1.WatchRequest
+	(*WatchHello)(nil),             // 75: firebreak.region.v1.WatchHello
+	(*WatchInterest)(nil),          // 76: firebreak.region.v1.WatchInterest
+	(*WatchKey)(nil),               // 77: firebreak.region.v1.WatchKey
+	(*WatchAck)(nil),               // 78: firebreak.region.v1.WatchAck
+	(*WatchResponse)(nil),          // 79: firebreak.region.v1.WatchResponse
+	(*ChangeTimes)(nil),            // 80: firebreak.region.v1.ChangeTimes
+	(*RoutedApps)(nil),             // 81: firebreak.region.v1.RoutedApps
+	(*WatchSnapshot)(nil),          // 82: firebreak.region.v1.WatchSnapshot
+	(*WatchSynced)(nil),            // 83: firebreak.region.v1.WatchSynced
+	(*WatchBookmark)(nil),          // 84: firebreak.region.v1.WatchBookmark
+	(*MachineGone)(nil),            // 85: firebreak.region.v1.MachineGone
+	(*WatchRow)(nil),               // 86: firebreak.region.v1.WatchRow
+	(*WatchResync)(nil),            // 87: firebreak.region.v1.WatchResync
+	(*WatchStatus)(nil),            // 88: firebreak.region.v1.WatchStatus
+	(*WatchRefused)(nil),           // 89: firebreak.region.v1.WatchRefused
+	(*PrepareReseedRequest)(nil),   // 90: firebreak.region.v1.PrepareReseedRequest
+	(*PrepareReseedResponse)(nil),  // 91: firebreak.region.v1.PrepareReseedResponse
+	(*TableChange)(nil),            // 92: firebreak.region.v1.TableChange
+	(*ReseedRequest)(nil),          // 93: firebreak.region.v1.ReseedRequest
+	(*ReseedResponse)(nil),         // 94: firebreak.region.v1.ReseedResponse
+	(*RecoverRequest)(nil),         // 95: firebreak.region.v1.RecoverRequest
+	(*RecoverResponse)(nil),        // 96: firebreak.region.v1.RecoverResponse
+	(*MergedCheckpoint)(nil),       // 97: firebreak.region.v1.MergedCheckpoint
+	(*StatusRequest)(nil),          // 98: firebreak.region.v1.StatusRequest
+	(*StatusResponse)(nil),         // 99: firebreak.region.v1.StatusResponse
+	(*ReportContactRequest)(nil),   // 100: firebreak.region.v1.ReportContactRequest
+	(*ReportContactResponse)(nil),  // 101: firebreak.region.v1.ReportContactResponse
+	(*Member)(nil),                 // 102: firebreak.region.v1.Member
+	(*WatchQueryRequest)(nil),      // 103: firebreak.region.v1.WatchQueryRequest
+	(*WatchQueryResponse)(nil),     // 104: firebreak.region.v1.WatchQueryResponse
+	(*QueryWatch)(nil),             // 105: firebreak.region.v1.QueryWatch
+	(*QueryRow)(nil),               // 106: firebreak.region.v1.QueryRow
+	(*QueryResync)(nil),            // 107: firebreak.region.v1.QueryResync
+	(*QueryChange)(nil),            // 108: firebreak.region.v1.QueryChange
+	(*Statement)(nil),              // 109: firebreak.region.v1.Statement
+	(*ExecRequest)(nil),            // 110: firebreak.region.v1.ExecRequest
+	(*ExecResponse)(nil),           // 111: firebreak.region.v1.ExecResponse
+	(*StatementResult)(nil),        // 112: firebreak.region.v1.StatementResult
+	(*v1.Coverage)(nil),            // 113: firebreak.cluster.v1.Coverage
+	(*v1.Point)(nil),               // 114: firebreak.cluster.v1.Point
+	(*v1.Value)(nil),               // 115: firebreak.cluster.v1.Value
+	(*v1.Row)(nil),                 // 116: firebreak.cluster.v1.Row
+	(*v1.Generation)(nil),          // 117: firebreak.cluster.v1.Generation
+	(*v1.Checkpoints)(nil),         // 118: firebreak.cluster.v1.Checkpoints
+	(*v1.Facts)(nil),               // 119: firebreak.cluster.v1.Facts
 }
 var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	0,   // 0: firebreak.region.v1.Machine.state:type_name -> firebreak.region.v1.MachineState
 	2,   // 1: firebreak.region.v1.Machine.why:type_name -> firebreak.region.v1.EndWhy
 	7,   // 2: firebreak.region.v1.Machine.services:type_name -> firebreak.region.v1.Service
 	1,   // 3: firebreak.region.v1.Machine.health:type_name -> firebreak.region.v1.HealthStatus
-	9,   // 4: firebreak.region.v1.PlanSchemaRequest.files:type_name -> firebreak.region.v1.SchemaFile
-	12,  // 5: firebreak.region.v1.PlanSchemaResponse.plan:type_name -> firebreak.region.v1.SchemaPlan
-	13,  // 6: firebreak.region.v1.SchemaPlan.steps:type_name -> firebreak.region.v1.SchemaStep
-	9,   // 7: firebreak.region.v1.ApplySchemaRequest.files:type_name -> firebreak.region.v1.SchemaFile
-	12,  // 8: firebreak.region.v1.ApplySchemaResponse.plan:type_name -> firebreak.region.v1.SchemaPlan
-	9,   // 9: firebreak.region.v1.AddSchemaRequest.files:type_name -> firebreak.region.v1.SchemaFile
-	12,  // 10: firebreak.region.v1.AddSchemaResponse.plan:type_name -> firebreak.region.v1.SchemaPlan
-	13,  // 11: firebreak.region.v1.SchemaStatusResponse.pending:type_name -> firebreak.region.v1.SchemaStep
-	20,  // 12: firebreak.region.v1.SchemaStatusResponse.idle:type_name -> firebreak.region.v1.SchemaIdle
-	23,  // 13: firebreak.region.v1.SchemaHistoryResponse.changes:type_name -> firebreak.region.v1.SchemaChange
-	109, // 14: firebreak.region.v1.After.points:type_name -> firebreak.cluster.v1.Point
-	8,   // 15: firebreak.region.v1.PublishRequest.machines:type_name -> firebreak.region.v1.Machine
-	39,  // 16: firebreak.region.v1.PublishResponse.written:type_name -> firebreak.region.v1.Written
-	27,  // 17: firebreak.region.v1.PublishResponse.taken:type_name -> firebreak.region.v1.Taken
-	39,  // 18: firebreak.region.v1.MoveResponse.written:type_name -> firebreak.region.v1.Written
-	39,  // 19: firebreak.region.v1.DestroyResponse.written:type_name -> firebreak.region.v1.Written
-	35,  // 20: firebreak.region.v1.ReportProblemsRequest.problems:type_name -> firebreak.region.v1.Problem
-	3,   // 21: firebreak.region.v1.Problem.kind:type_name -> firebreak.region.v1.ProblemKind
-	37,  // 22: firebreak.region.v1.InstructionsResponse.list:type_name -> firebreak.region.v1.ListInstruction
-	38,  // 23: firebreak.region.v1.InstructionsResponse.superseded:type_name -> firebreak.region.v1.SupersededInstruction
-	109, // 24: firebreak.region.v1.Written.points:type_name -> firebreak.cluster.v1.Point
-	109, // 25: firebreak.region.v1.Written.standing:type_name -> firebreak.cluster.v1.Point
-	8,   // 26: firebreak.region.v1.PublishStreamRequest.machine:type_name -> firebreak.region.v1.Machine
-	39,  // 27: firebreak.region.v1.PublishStreamResponse.written:type_name -> firebreak.region.v1.Written
-	2,   // 28: firebreak.region.v1.WithdrawRequest.why:type_name -> firebreak.region.v1.EndWhy
-	39,  // 29: firebreak.region.v1.WithdrawResponse.written:type_name -> firebreak.region.v1.Written
-	39,  // 30: firebreak.region.v1.DrainMachinesResponse.written:type_name -> firebreak.region.v1.Written
-	39,  // 31: firebreak.region.v1.EndBootResponse.written:type_name -> firebreak.region.v1.Written
-	49,  // 32: firebreak.region.v1.ReconcileRequest.options:type_name -> firebreak.region.v1.ReconcileOptions
-	8,   // 33: firebreak.region.v1.ReconcileRequest.machine:type_name -> firebreak.region.v1.Machine
-	39,  // 34: firebreak.region.v1.ReconcileResponse.written:type_name -> firebreak.region.v1.Written
-	52,  // 35: firebreak.region.v1.SetHealthRequest.health:type_name -> firebreak.region.v1.Health
-	1,   // 36: firebreak.region.v1.Health.status:type_name -> firebreak.region.v1.HealthStatus
-	39,  // 37: firebreak.region.v1.SetHealthResponse.written:type_name -> firebreak.region.v1.Written
-	39,  // 38: firebreak.region.v1.SetWorkerResponse.written:type_name -> firebreak.region.v1.Written
-	58,  // 39: firebreak.region.v1.CountMachinesResponse.apps:type_name -> firebreak.region.v1.CountedApp
-	110, // 40: firebreak.region.v1.CountMachinesResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
-	59,  // 41: firebreak.region.v1.CountedApp.count:type_name -> firebreak.region.v1.MachineCount
-	24,  // 42: firebreak.region.v1.GetMachineRequest.after:type_name -> firebreak.region.v1.After
-	8,   // 43: firebreak.region.v1.GetMachineResponse.claims:type_name -> firebreak.region.v1.Machine
-	24,  // 44: firebreak.region.v1.ListMachinesRequest.after:type_name -> firebreak.region.v1.After
-	8,   // 45: firebreak.region.v1.ListMachinesResponse.machines:type_name -> firebreak.region.v1.Machine
-	111, // 46: firebreak.region.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
-	24,  // 47: firebreak.region.v1.QueryRequest.after:type_name -> firebreak.region.v1.After
-	112, // 48: firebreak.region.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
-	66,  // 49: firebreak.region.v1.QueryResponse.end:type_name -> firebreak.region.v1.QueryEnd
-	110, // 50: firebreak.region.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
-	109, // 51: firebreak.region.v1.WaitRequest.points:type_name -> firebreak.cluster.v1.Point
-	4,   // 52: firebreak.region.v1.WaitRequest.scope:type_name -> firebreak.region.v1.WaitScope
-	69,  // 53: firebreak.region.v1.WaitResponse.lacks:type_name -> firebreak.region.v1.Lack
-	109, // 54: firebreak.region.v1.Lack.point:type_name -> firebreak.cluster.v1.Point
-	71,  // 55: firebreak.region.v1.WatchRequest.hello:type_name -> firebreak.region.v1.WatchHello
-	72,  // 56: firebreak.region.v1.WatchRequest.add:type_name -> firebreak.region.v1.WatchInterest
-	74,  // 57: firebreak.region.v1.WatchRequest.ack:type_name -> firebreak.region.v1.WatchAck
-	73,  // 58: firebreak.region.v1.WatchInterest.key:type_name -> firebreak.region.v1.WatchKey
-	24,  // 59: firebreak.region.v1.WatchInterest.after:type_name -> firebreak.region.v1.After
-	111, // 60: firebreak.region.v1.WatchKey.key:type_name -> firebreak.cluster.v1.Value
-	78,  // 61: firebreak.region.v1.WatchResponse.snapshot:type_name -> firebreak.region.v1.WatchSnapshot
-	79,  // 62: firebreak.region.v1.WatchResponse.synced:type_name -> firebreak.region.v1.WatchSynced
-	8,   // 63: firebreak.region.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
-	81,  // 64: firebreak.region.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
-	82,  // 65: firebreak.region.v1.WatchResponse.row:type_name -> firebreak.region.v1.WatchRow
-	82,  // 66: firebreak.region.v1.WatchResponse.deleted:type_name -> firebreak.region.v1.WatchRow
-	83,  // 67: firebreak.region.v1.WatchResponse.resync:type_name -> firebreak.region.v1.WatchResync
-	84,  // 68: firebreak.region.v1.WatchResponse.status:type_name -> firebreak.region.v1.WatchStatus
-	85,  // 69: firebreak.region.v1.WatchResponse.refused:type_name -> firebreak.region.v1.WatchRefused
-	80,  // 70: firebreak.region.v1.WatchResponse.bookmark:type_name -> firebreak.region.v1.WatchBookmark
-	77,  // 71: firebreak.region.v1.WatchResponse.routed_apps:type_name -> firebreak.region.v1.RoutedApps
-	76,  // 72: firebreak.region.v1.WatchResponse.times:type_name -> firebreak.region.v1.ChangeTimes
-	112, // 73: firebreak.region.v1.WatchRow.row:type_name -> firebreak.cluster.v1.Row
-	110, // 74: firebreak.region.v1.WatchStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
-	88,  // 75: firebreak.region.v1.PrepareReseedResponse.changes:type_name -> firebreak.region.v1.TableChange
-	113, // 76: firebreak.region.v1.ReseedRequest.generation:type_name -> firebreak.cluster.v1.Generation
-	113, // 77: firebreak.region.v1.ReseedRequest.back:type_name -> firebreak.cluster.v1.Generation
-	5,   // 78: firebreak.region.v1.RecoverRequest.step:type_name -> firebreak.region.v1.RecoverStep
-	93,  // 79: firebreak.region.v1.RecoverResponse.checkpoints:type_name -> firebreak.region.v1.MergedCheckpoint
-	113, // 80: firebreak.region.v1.StatusResponse.generation:type_name -> firebreak.cluster.v1.Generation
-	98,  // 81: firebreak.region.v1.StatusResponse.members:type_name -> firebreak.region.v1.Member
-	95,  // 82: firebreak.region.v1.StatusResponse.nodes:type_name -> firebreak.region.v1.StatusResponse
-	114, // 83: firebreak.region.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
-	113, // 84: firebreak.region.v1.StatusResponse.put_aside:type_name -> firebreak.cluster.v1.Generation
-	115, // 85: firebreak.region.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
-	111, // 86: firebreak.region.v1.WatchQueryRequest.args:type_name -> firebreak.cluster.v1.Value
-	24,  // 87: firebreak.region.v1.WatchQueryRequest.after:type_name -> firebreak.region.v1.After
-	101, // 88: firebreak.region.v1.WatchQueryResponse.opened:type_name -> firebreak.region.v1.QueryWatch
-	102, // 89: firebreak.region.v1.WatchQueryResponse.row:type_name -> firebreak.region.v1.QueryRow
-	104, // 90: firebreak.region.v1.WatchQueryResponse.change:type_name -> firebreak.region.v1.QueryChange
-	103, // 91: firebreak.region.v1.WatchQueryResponse.resync:type_name -> firebreak.region.v1.QueryResync
-	112, // 92: firebreak.region.v1.QueryRow.cells:type_name -> firebreak.cluster.v1.Row
-	6,   // 93: firebreak.region.v1.QueryChange.kind:type_name -> firebreak.region.v1.QueryChangeKind
-	102, // 94: firebreak.region.v1.QueryChange.row:type_name -> firebreak.region.v1.QueryRow
-	111, // 95: firebreak.region.v1.Statement.args:type_name -> firebreak.cluster.v1.Value
-	105, // 96: firebreak.region.v1.ExecRequest.statements:type_name -> firebreak.region.v1.Statement
-	108, // 97: firebreak.region.v1.ExecResponse.results:type_name -> firebreak.region.v1.StatementResult
-	39,  // 98: firebreak.region.v1.ExecResponse.written:type_name -> firebreak.region.v1.Written
-	112, // 99: firebreak.region.v1.StatementResult.rows:type_name -> firebreak.cluster.v1.Row
-	25,  // 100: firebreak.region.v1.RegionService.Publish:input_type -> firebreak.region.v1.PublishRequest
-	40,  // 101: firebreak.region.v1.RegionService.PublishStream:input_type -> firebreak.region.v1.PublishStreamRequest
-	42,  // 102: firebreak.region.v1.RegionService.Withdraw:input_type -> firebreak.region.v1.WithdrawRequest
-	46,  // 103: firebreak.region.v1.RegionService.EndBoot:input_type -> firebreak.region.v1.EndBootRequest
-	48,  // 104: firebreak.region.v1.RegionService.Reconcile:input_type -> firebreak.region.v1.ReconcileRequest
-	51,  // 105: firebreak.region.v1.RegionService.SetHealth:input_type -> firebreak.region.v1.SetHealthRequest
-	54,  // 106: firebreak.region.v1.RegionService.SetWorker:input_type -> firebreak.region.v1.SetWorkerRequest
-	44,  // 107: firebreak.region.v1.RegionService.DrainMachines:input_type -> firebreak.region.v1.DrainMachinesRequest
-	28,  // 108: firebreak.region.v1.RegionService.Move:input_type -> firebreak.region.v1.MoveRequest
-	30,  // 109: firebreak.region.v1.RegionService.Destroy:input_type -> firebreak.region.v1.DestroyRequest
-	32,  // 110: firebreak.region.v1.RegionService.Instructions:input_type -> firebreak.region.v1.InstructionsRequest
-	33,  // 111: firebreak.region.v1.RegionService.ReportProblems:input_type -> firebreak.region.v1.ReportProblemsRequest
-	56,  // 112: firebreak.region.v1.RegionService.CountMachines:input_type -> firebreak.region.v1.CountMachinesRequest
-	60,  // 113: firebreak.region.v1.RegionService.GetMachine:input_type -> firebreak.region.v1.GetMachineRequest
-	62,  // 114: firebreak.region.v1.RegionService.ListMachines:input_type -> firebreak.region.v1.ListMachinesRequest
-	64,  // 115: firebreak.region.v1.RegionService.Query:input_type -> firebreak.region.v1.QueryRequest
-	67,  // 116: firebreak.region.v1.RegionService.Wait:input_type -> firebreak.region.v1.WaitRequest
-	70,  // 117: firebreak.region.v1.RegionService.Watch:input_type -> firebreak.region.v1.WatchRequest
-	99,  // 118: firebreak.region.v1.RegionService.WatchQuery:input_type -> firebreak.region.v1.WatchQueryRequest
-	106, // 119: firebreak.region.v1.RegionService.Exec:input_type -> firebreak.region.v1.ExecRequest
-	94,  // 120: firebreak.region.v1.RegionService.Status:input_type -> firebreak.region.v1.StatusRequest
-	96,  // 121: firebreak.region.v1.RegionService.ReportContact:input_type -> firebreak.region.v1.ReportContactRequest
-	86,  // 122: firebreak.region.v1.RegionService.PrepareReseed:input_type -> firebreak.region.v1.PrepareReseedRequest
-	89,  // 123: firebreak.region.v1.RegionService.Reseed:input_type -> firebreak.region.v1.ReseedRequest
-	91,  // 124: firebreak.region.v1.RegionService.Recover:input_type -> firebreak.region.v1.RecoverRequest
-	10,  // 125: firebreak.region.v1.RegionService.PlanSchema:input_type -> firebreak.region.v1.PlanSchemaRequest
-	14,  // 126: firebreak.region.v1.RegionService.ApplySchema:input_type -> firebreak.region.v1.ApplySchemaRequest
-	16,  // 127: firebreak.region.v1.RegionService.AddSchema:input_type -> firebreak.region.v1.AddSchemaRequest
-	18,  // 128: firebreak.region.v1.RegionService.SchemaStatus:input_type -> firebreak.region.v1.SchemaStatusRequest
-	21,  // 129: firebreak.region.v1.RegionService.SchemaHistory:input_type -> firebreak.region.v1.SchemaHistoryRequest
-	26,  // 130: firebreak.region.v1.RegionService.Publish:output_type -> firebreak.region.v1.PublishResponse
-	41,  // 131: firebreak.region.v1.RegionService.PublishStream:output_type -> firebreak.region.v1.PublishStreamResponse
-	43,  // 132: firebreak.region.v1.RegionService.Withdraw:output_type -> firebreak.region.v1.WithdrawResponse
-	47,  // 133: firebreak.region.v1.RegionService.EndBoot:output_type -> firebreak.region.v1.EndBootResponse
-	50,  // 134: firebreak.region.v1.RegionService.Reconcile:output_type -> firebreak.region.v1.ReconcileResponse
-	53,  // 135: firebreak.region.v1.RegionService.SetHealth:output_type -> firebreak.region.v1.SetHealthResponse
-	55,  // 136: firebreak.region.v1.RegionService.SetWorker:output_type -> firebreak.region.v1.SetWorkerResponse
-	45,  // 137: firebreak.region.v1.RegionService.DrainMachines:output_type -> firebreak.region.v1.DrainMachinesResponse
-	29,  // 138: firebreak.region.v1.RegionService.Move:output_type -> firebreak.region.v1.MoveResponse
-	31,  // 139: firebreak.region.v1.RegionService.Destroy:output_type -> firebreak.region.v1.DestroyResponse
-	36,  // 140: firebreak.region.v1.RegionService.Instructions:output_type -> firebreak.region.v1.InstructionsResponse
-	34,  // 141: firebreak.region.v1.RegionService.ReportProblems:output_type -> firebreak.region.v1.ReportProblemsResponse
-	57,  // 142: firebreak.region.v1.RegionService.CountMachines:output_type -> firebreak.region.v1.CountMachinesResponse
-	61,  // 143: firebreak.region.v1.RegionService.GetMachine:output_type -> firebreak.region.v1.GetMachineResponse
-	63,  // 144: firebreak.region.v1.RegionService.ListMachines:output_type -> firebreak.region.v1.ListMachinesResponse
-	65,  // 145: firebreak.region.v1.RegionService.Query:output_type -> firebreak.region.v1.QueryResponse
-	68,  // 146: firebreak.region.v1.RegionService.Wait:output_type -> firebreak.region.v1.WaitResponse
-	75,  // 147: firebreak.region.v1.RegionService.Watch:output_type -> firebreak.region.v1.WatchResponse
-	100, // 148: firebreak.region.v1.RegionService.WatchQuery:output_type -> firebreak.region.v1.WatchQueryResponse
-	107, // 149: firebreak.region.v1.RegionService.Exec:output_type -> firebreak.region.v1.ExecResponse
-	95,  // 150: firebreak.region.v1.RegionService.Status:output_type -> firebreak.region.v1.StatusResponse
-	97,  // 151: firebreak.region.v1.RegionService.ReportContact:output_type -> firebreak.region.v1.ReportContactResponse
-	87,  // 152: firebreak.region.v1.RegionService.PrepareReseed:output_type -> firebreak.region.v1.PrepareReseedResponse
-	90,  // 153: firebreak.region.v1.RegionService.Reseed:output_type -> firebreak.region.v1.ReseedResponse
-	92,  // 154: firebreak.region.v1.RegionService.Recover:output_type -> firebreak.region.v1.RecoverResponse
-	11,  // 155: firebreak.region.v1.RegionService.PlanSchema:output_type -> firebreak.region.v1.PlanSchemaResponse
-	15,  // 156: firebreak.region.v1.RegionService.ApplySchema:output_type -> firebreak.region.v1.ApplySchemaResponse
-	17,  // 157: firebreak.region.v1.RegionService.AddSchema:output_type -> firebreak.region.v1.AddSchemaResponse
-	19,  // 158: firebreak.region.v1.RegionService.SchemaStatus:output_type -> firebreak.region.v1.SchemaStatusResponse
-	22,  // 159: firebreak.region.v1.RegionService.SchemaHistory:output_type -> firebreak.region.v1.SchemaHistoryResponse
-	130, // [130:160] is the sub-list for method output_type
-	100, // [100:130] is the sub-list for method input_type
-	100, // [100:100] is the sub-list for extension type_name
-	100, // [100:100] is the sub-list for extension extendee
-	0,   // [0:100] is the sub-list for field type_name
+	11,  // 4: firebreak.region.v1.GetAppHistoryResponse.samples:type_name -> firebreak.region.v1.AppSample
+	12,  // 5: firebreak.region.v1.GetAppHistoryResponse.spans:type_name -> firebreak.region.v1.RecordedSpan
+	113, // 6: firebreak.region.v1.GetAppHistoryResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
+	13,  // 7: firebreak.region.v1.PlanSchemaRequest.files:type_name -> firebreak.region.v1.SchemaFile
+	16,  // 8: firebreak.region.v1.PlanSchemaResponse.plan:type_name -> firebreak.region.v1.SchemaPlan
+	17,  // 9: firebreak.region.v1.SchemaPlan.steps:type_name -> firebreak.region.v1.SchemaStep
+	13,  // 10: firebreak.region.v1.ApplySchemaRequest.files:type_name -> firebreak.region.v1.SchemaFile
+	16,  // 11: firebreak.region.v1.ApplySchemaResponse.plan:type_name -> firebreak.region.v1.SchemaPlan
+	13,  // 12: firebreak.region.v1.AddSchemaRequest.files:type_name -> firebreak.region.v1.SchemaFile
+	16,  // 13: firebreak.region.v1.AddSchemaResponse.plan:type_name -> firebreak.region.v1.SchemaPlan
+	17,  // 14: firebreak.region.v1.SchemaStatusResponse.pending:type_name -> firebreak.region.v1.SchemaStep
+	24,  // 15: firebreak.region.v1.SchemaStatusResponse.idle:type_name -> firebreak.region.v1.SchemaIdle
+	27,  // 16: firebreak.region.v1.SchemaHistoryResponse.changes:type_name -> firebreak.region.v1.SchemaChange
+	114, // 17: firebreak.region.v1.After.points:type_name -> firebreak.cluster.v1.Point
+	8,   // 18: firebreak.region.v1.PublishRequest.machines:type_name -> firebreak.region.v1.Machine
+	43,  // 19: firebreak.region.v1.PublishResponse.written:type_name -> firebreak.region.v1.Written
+	31,  // 20: firebreak.region.v1.PublishResponse.taken:type_name -> firebreak.region.v1.Taken
+	43,  // 21: firebreak.region.v1.MoveResponse.written:type_name -> firebreak.region.v1.Written
+	43,  // 22: firebreak.region.v1.DestroyResponse.written:type_name -> firebreak.region.v1.Written
+	39,  // 23: firebreak.region.v1.ReportProblemsRequest.problems:type_name -> firebreak.region.v1.Problem
+	3,   // 24: firebreak.region.v1.Problem.kind:type_name -> firebreak.region.v1.ProblemKind
+	41,  // 25: firebreak.region.v1.InstructionsResponse.list:type_name -> firebreak.region.v1.ListInstruction
+	42,  // 26: firebreak.region.v1.InstructionsResponse.superseded:type_name -> firebreak.region.v1.SupersededInstruction
+	114, // 27: firebreak.region.v1.Written.points:type_name -> firebreak.cluster.v1.Point
+	114, // 28: firebreak.region.v1.Written.standing:type_name -> firebreak.cluster.v1.Point
+	8,   // 29: firebreak.region.v1.PublishStreamRequest.machine:type_name -> firebreak.region.v1.Machine
+	43,  // 30: firebreak.region.v1.PublishStreamResponse.written:type_name -> firebreak.region.v1.Written
+	2,   // 31: firebreak.region.v1.WithdrawRequest.why:type_name -> firebreak.region.v1.EndWhy
+	43,  // 32: firebreak.region.v1.WithdrawResponse.written:type_name -> firebreak.region.v1.Written
+	43,  // 33: firebreak.region.v1.DrainMachinesResponse.written:type_name -> firebreak.region.v1.Written
+	43,  // 34: firebreak.region.v1.EndBootResponse.written:type_name -> firebreak.region.v1.Written
+	53,  // 35: firebreak.region.v1.ReconcileRequest.options:type_name -> firebreak.region.v1.ReconcileOptions
+	8,   // 36: firebreak.region.v1.ReconcileRequest.machine:type_name -> firebreak.region.v1.Machine
+	43,  // 37: firebreak.region.v1.ReconcileResponse.written:type_name -> firebreak.region.v1.Written
+	56,  // 38: firebreak.region.v1.SetHealthRequest.health:type_name -> firebreak.region.v1.Health
+	1,   // 39: firebreak.region.v1.Health.status:type_name -> firebreak.region.v1.HealthStatus
+	43,  // 40: firebreak.region.v1.SetHealthResponse.written:type_name -> firebreak.region.v1.Written
+	43,  // 41: firebreak.region.v1.SetWorkerResponse.written:type_name -> firebreak.region.v1.Written
+	62,  // 42: firebreak.region.v1.CountMachinesResponse.apps:type_name -> firebreak.region.v1.CountedApp
+	113, // 43: firebreak.region.v1.CountMachinesResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
+	63,  // 44: firebreak.region.v1.CountedApp.count:type_name -> firebreak.region.v1.MachineCount
+	28,  // 45: firebreak.region.v1.GetMachineRequest.after:type_name -> firebreak.region.v1.After
+	8,   // 46: firebreak.region.v1.GetMachineResponse.claims:type_name -> firebreak.region.v1.Machine
+	28,  // 47: firebreak.region.v1.ListMachinesRequest.after:type_name -> firebreak.region.v1.After
+	8,   // 48: firebreak.region.v1.ListMachinesResponse.machines:type_name -> firebreak.region.v1.Machine
+	115, // 49: firebreak.region.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	28,  // 50: firebreak.region.v1.QueryRequest.after:type_name -> firebreak.region.v1.After
+	116, // 51: firebreak.region.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
+	70,  // 52: firebreak.region.v1.QueryResponse.end:type_name -> firebreak.region.v1.QueryEnd
+	113, // 53: firebreak.region.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
+	114, // 54: firebreak.region.v1.WaitRequest.points:type_name -> firebreak.cluster.v1.Point
+	4,   // 55: firebreak.region.v1.WaitRequest.scope:type_name -> firebreak.region.v1.WaitScope
+	73,  // 56: firebreak.region.v1.WaitResponse.lacks:type_name -> firebreak.region.v1.Lack
+	114, // 57: firebreak.region.v1.Lack.point:type_name -> firebreak.cluster.v1.Point
+	75,  // 58: firebreak.region.v1.WatchRequest.hello:type_name -> firebreak.region.v1.WatchHello
+	76,  // 59: firebreak.region.v1.WatchRequest.add:type_name -> firebreak.region.v1.WatchInterest
+	78,  // 60: firebreak.region.v1.WatchRequest.ack:type_name -> firebreak.region.v1.WatchAck
+	77,  // 61: firebreak.region.v1.WatchInterest.key:type_name -> firebreak.region.v1.WatchKey
+	28,  // 62: firebreak.region.v1.WatchInterest.after:type_name -> firebreak.region.v1.After
+	115, // 63: firebreak.region.v1.WatchKey.key:type_name -> firebreak.cluster.v1.Value
+	82,  // 64: firebreak.region.v1.WatchResponse.snapshot:type_name -> firebreak.region.v1.WatchSnapshot
+	83,  // 65: firebreak.region.v1.WatchResponse.synced:type_name -> firebreak.region.v1.WatchSynced
+	8,   // 66: firebreak.region.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
+	85,  // 67: firebreak.region.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
+	86,  // 68: firebreak.region.v1.WatchResponse.row:type_name -> firebreak.region.v1.WatchRow
+	86,  // 69: firebreak.region.v1.WatchResponse.deleted:type_name -> firebreak.region.v1.WatchRow
+	87,  // 70: firebreak.region.v1.WatchResponse.resync:type_name -> firebreak.region.v1.WatchResync
+	88,  // 71: firebreak.region.v1.WatchResponse.status:type_name -> firebreak.region.v1.WatchStatus
+	89,  // 72: firebreak.region.v1.WatchResponse.refused:type_name -> firebreak.region.v1.WatchRefused
+	84,  // 73: firebreak.region.v1.WatchResponse.bookmark:type_name -> firebreak.region.v1.WatchBookmark
+	81,  // 74: firebreak.region.v1.WatchResponse.routed_apps:type_name -> firebreak.region.v1.RoutedApps
+	80,  // 75: firebreak.region.v1.WatchResponse.times:type_name -> firebreak.region.v1.ChangeTimes
+	116, // 76: firebreak.region.v1.WatchRow.row:type_name -> firebreak.cluster.v1.Row
+	113, // 77: firebreak.region.v1.WatchStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
+	92,  // 78: firebreak.region.v1.PrepareReseedResponse.changes:type_name -> firebreak.region.v1.TableChange
+	117, // 79: firebreak.region.v1.ReseedRequest.generation:type_name -> firebreak.cluster.v1.Generation
+	117, // 80: firebreak.region.v1.ReseedRequest.back:type_name -> firebreak.cluster.v1.Generation
+	5,   // 81: firebreak.region.v1.RecoverRequest.step:type_name -> firebreak.region.v1.RecoverStep
+	97,  // 82: firebreak.region.v1.RecoverResponse.checkpoints:type_name -> firebreak.region.v1.MergedCheckpoint
+	117, // 83: firebreak.region.v1.StatusResponse.generation:type_name -> firebreak.cluster.v1.Generation
+	102, // 84: firebreak.region.v1.StatusResponse.members:type_name -> firebreak.region.v1.Member
+	99,  // 85: firebreak.region.v1.StatusResponse.nodes:type_name -> firebreak.region.v1.StatusResponse
+	118, // 86: firebreak.region.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
+	117, // 87: firebreak.region.v1.StatusResponse.put_aside:type_name -> firebreak.cluster.v1.Generation
+	119, // 88: firebreak.region.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
+	115, // 89: firebreak.region.v1.WatchQueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	28,  // 90: firebreak.region.v1.WatchQueryRequest.after:type_name -> firebreak.region.v1.After
+	105, // 91: firebreak.region.v1.WatchQueryResponse.opened:type_name -> firebreak.region.v1.QueryWatch
+	106, // 92: firebreak.region.v1.WatchQueryResponse.row:type_name -> firebreak.region.v1.QueryRow
+	108, // 93: firebreak.region.v1.WatchQueryResponse.change:type_name -> firebreak.region.v1.QueryChange
+	107, // 94: firebreak.region.v1.WatchQueryResponse.resync:type_name -> firebreak.region.v1.QueryResync
+	116, // 95: firebreak.region.v1.QueryRow.cells:type_name -> firebreak.cluster.v1.Row
+	6,   // 96: firebreak.region.v1.QueryChange.kind:type_name -> firebreak.region.v1.QueryChangeKind
+	106, // 97: firebreak.region.v1.QueryChange.row:type_name -> firebreak.region.v1.QueryRow
+	115, // 98: firebreak.region.v1.Statement.args:type_name -> firebreak.cluster.v1.Value
+	109, // 99: firebreak.region.v1.ExecRequest.statements:type_name -> firebreak.region.v1.Statement
+	112, // 100: firebreak.region.v1.ExecResponse.results:type_name -> firebreak.region.v1.StatementResult
+	43,  // 101: firebreak.region.v1.ExecResponse.written:type_name -> firebreak.region.v1.Written
+	116, // 102: firebreak.region.v1.StatementResult.rows:type_name -> firebreak.cluster.v1.Row
+	29,  // 103: firebreak.region.v1.RegionService.Publish:input_type -> firebreak.region.v1.PublishRequest
+	44,  // 104: firebreak.region.v1.RegionService.PublishStream:input_type -> firebreak.region.v1.PublishStreamRequest
+	46,  // 105: firebreak.region.v1.RegionService.Withdraw:input_type -> firebreak.region.v1.WithdrawRequest
+	50,  // 106: firebreak.region.v1.RegionService.EndBoot:input_type -> firebreak.region.v1.EndBootRequest
+	52,  // 107: firebreak.region.v1.RegionService.Reconcile:input_type -> firebreak.region.v1.ReconcileRequest
+	55,  // 108: firebreak.region.v1.RegionService.SetHealth:input_type -> firebreak.region.v1.SetHealthRequest
+	58,  // 109: firebreak.region.v1.RegionService.SetWorker:input_type -> firebreak.region.v1.SetWorkerRequest
+	48,  // 110: firebreak.region.v1.RegionService.DrainMachines:input_type -> firebreak.region.v1.DrainMachinesRequest
+	32,  // 111: firebreak.region.v1.RegionService.Move:input_type -> firebreak.region.v1.MoveRequest
+	34,  // 112: firebreak.region.v1.RegionService.Destroy:input_type -> firebreak.region.v1.DestroyRequest
+	36,  // 113: firebreak.region.v1.RegionService.Instructions:input_type -> firebreak.region.v1.InstructionsRequest
+	37,  // 114: firebreak.region.v1.RegionService.ReportProblems:input_type -> firebreak.region.v1.ReportProblemsRequest
+	60,  // 115: firebreak.region.v1.RegionService.CountMachines:input_type -> firebreak.region.v1.CountMachinesRequest
+	64,  // 116: firebreak.region.v1.RegionService.GetMachine:input_type -> firebreak.region.v1.GetMachineRequest
+	9,   // 117: firebreak.region.v1.RegionService.GetAppHistory:input_type -> firebreak.region.v1.GetAppHistoryRequest
+	66,  // 118: firebreak.region.v1.RegionService.ListMachines:input_type -> firebreak.region.v1.ListMachinesRequest
+	68,  // 119: firebreak.region.v1.RegionService.Query:input_type -> firebreak.region.v1.QueryRequest
+	71,  // 120: firebreak.region.v1.RegionService.Wait:input_type -> firebreak.region.v1.WaitRequest
+	74,  // 121: firebreak.region.v1.RegionService.Watch:input_type -> firebreak.region.v1.WatchRequest
+	103, // 122: firebreak.region.v1.RegionService.WatchQuery:input_type -> firebreak.region.v1.WatchQueryRequest
+	110, // 123: firebreak.region.v1.RegionService.Exec:input_type -> firebreak.region.v1.ExecRequest
+	98,  // 124: firebreak.region.v1.RegionService.Status:input_type -> firebreak.region.v1.StatusRequest
+	100, // 125: firebreak.region.v1.RegionService.ReportContact:input_type -> firebreak.region.v1.ReportContactRequest
+	90,  // 126: firebreak.region.v1.RegionService.PrepareReseed:input_type -> firebreak.region.v1.PrepareReseedRequest
+	93,  // 127: firebreak.region.v1.RegionService.Reseed:input_type -> firebreak.region.v1.ReseedRequest
+	95,  // 128: firebreak.region.v1.RegionService.Recover:input_type -> firebreak.region.v1.RecoverRequest
+	14,  // 129: firebreak.region.v1.RegionService.PlanSchema:input_type -> firebreak.region.v1.PlanSchemaRequest
+	18,  // 130: firebreak.region.v1.RegionService.ApplySchema:input_type -> firebreak.region.v1.ApplySchemaRequest
+	20,  // 131: firebreak.region.v1.RegionService.AddSchema:input_type -> firebreak.region.v1.AddSchemaRequest
+	22,  // 132: firebreak.region.v1.RegionService.SchemaStatus:input_type -> firebreak.region.v1.SchemaStatusRequest
+	25,  // 133: firebreak.region.v1.RegionService.SchemaHistory:input_type -> firebreak.region.v1.SchemaHistoryRequest
+	30,  // 134: firebreak.region.v1.RegionService.Publish:output_type -> firebreak.region.v1.PublishResponse
+	45,  // 135: firebreak.region.v1.RegionService.PublishStream:output_type -> firebreak.region.v1.PublishStreamResponse
+	47,  // 136: firebreak.region.v1.RegionService.Withdraw:output_type -> firebreak.region.v1.WithdrawResponse
+	51,  // 137: firebreak.region.v1.RegionService.EndBoot:output_type -> firebreak.region.v1.EndBootResponse
+	54,  // 138: firebreak.region.v1.RegionService.Reconcile:output_type -> firebreak.region.v1.ReconcileResponse
+	57,  // 139: firebreak.region.v1.RegionService.SetHealth:output_type -> firebreak.region.v1.SetHealthResponse
+	59,  // 140: firebreak.region.v1.RegionService.SetWorker:output_type -> firebreak.region.v1.SetWorkerResponse
+	49,  // 141: firebreak.region.v1.RegionService.DrainMachines:output_type -> firebreak.region.v1.DrainMachinesResponse
+	33,  // 142: firebreak.region.v1.RegionService.Move:output_type -> firebreak.region.v1.MoveResponse
+	35,  // 143: firebreak.region.v1.RegionService.Destroy:output_type -> firebreak.region.v1.DestroyResponse
+	40,  // 144: firebreak.region.v1.RegionService.Instructions:output_type -> firebreak.region.v1.InstructionsResponse
+	38,  // 145: firebreak.region.v1.RegionService.ReportProblems:output_type -> firebreak.region.v1.ReportProblemsResponse
+	61,  // 146: firebreak.region.v1.RegionService.CountMachines:output_type -> firebreak.region.v1.CountMachinesResponse
+	65,  // 147: firebreak.region.v1.RegionService.GetMachine:output_type -> firebreak.region.v1.GetMachineResponse
+	10,  // 148: firebreak.region.v1.RegionService.GetAppHistory:output_type -> firebreak.region.v1.GetAppHistoryResponse
+	67,  // 149: firebreak.region.v1.RegionService.ListMachines:output_type -> firebreak.region.v1.ListMachinesResponse
+	69,  // 150: firebreak.region.v1.RegionService.Query:output_type -> firebreak.region.v1.QueryResponse
+	72,  // 151: firebreak.region.v1.RegionService.Wait:output_type -> firebreak.region.v1.WaitResponse
+	79,  // 152: firebreak.region.v1.RegionService.Watch:output_type -> firebreak.region.v1.WatchResponse
+	104, // 153: firebreak.region.v1.RegionService.WatchQuery:output_type -> firebreak.region.v1.WatchQueryResponse
+	111, // 154: firebreak.region.v1.RegionService.Exec:output_type -> firebreak.region.v1.ExecResponse
+	99,  // 155: firebreak.region.v1.RegionService.Status:output_type -> firebreak.region.v1.StatusResponse
+	101, // 156: firebreak.region.v1.RegionService.ReportContact:output_type -> firebreak.region.v1.ReportContactResponse
+	91,  // 157: firebreak.region.v1.RegionService.PrepareReseed:output_type -> firebreak.region.v1.PrepareReseedResponse
+	94,  // 158: firebreak.region.v1.RegionService.Reseed:output_type -> firebreak.region.v1.ReseedResponse
+	96,  // 159: firebreak.region.v1.RegionService.Recover:output_type -> firebreak.region.v1.RecoverResponse
+	15,  // 160: firebreak.region.v1.RegionService.PlanSchema:output_type -> firebreak.region.v1.PlanSchemaResponse
+	19,  // 161: firebreak.region.v1.RegionService.ApplySchema:output_type -> firebreak.region.v1.ApplySchemaResponse
+	21,  // 162: firebreak.region.v1.RegionService.AddSchema:output_type -> firebreak.region.v1.AddSchemaResponse
+	23,  // 163: firebreak.region.v1.RegionService.SchemaStatus:output_type -> firebreak.region.v1.SchemaStatusResponse
+	26,  // 164: firebreak.region.v1.RegionService.SchemaHistory:output_type -> firebreak.region.v1.SchemaHistoryResponse
+	134, // [134:165] is the sub-list for method output_type
+	103, // [103:134] is the sub-list for method input_type
+	103, // [103:103] is the sub-list for extension type_name
+	103, // [103:103] is the sub-list for extension extendee
+	0,   // [0:103] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_region_v1_region_proto_init() }
@@ -8106,27 +8414,27 @@ func file_firebreak_region_v1_region_proto_init() {
 	if File_firebreak_region_v1_region_proto != nil {
 		return
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[29].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[33].OneofWrappers = []any{
 		(*InstructionsResponse_List)(nil),
 		(*InstructionsResponse_Superseded)(nil),
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[41].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[45].OneofWrappers = []any{
 		(*ReconcileRequest_Options)(nil),
 		(*ReconcileRequest_Machine)(nil),
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[63].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[67].OneofWrappers = []any{
 		(*WatchRequest_Hello)(nil),
 		(*WatchRequest_Add)(nil),
 		(*WatchRequest_Remove)(nil),
 		(*WatchRequest_Ack)(nil),
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[65].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[69].OneofWrappers = []any{
 		(*WatchInterest_App)(nil),
 		(*WatchInterest_Table)(nil),
 		(*WatchInterest_Key)(nil),
 		(*WatchInterest_RoutedApps)(nil),
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[68].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[72].OneofWrappers = []any{
 		(*WatchResponse_Snapshot)(nil),
 		(*WatchResponse_Synced)(nil),
 		(*WatchResponse_Machine)(nil),
@@ -8139,10 +8447,10 @@ func file_firebreak_region_v1_region_proto_init() {
 		(*WatchResponse_Bookmark)(nil),
 		(*WatchResponse_RoutedApps)(nil),
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[88].OneofWrappers = []any{}
-	file_firebreak_region_v1_region_proto_msgTypes[91].OneofWrappers = []any{}
 	file_firebreak_region_v1_region_proto_msgTypes[92].OneofWrappers = []any{}
-	file_firebreak_region_v1_region_proto_msgTypes[93].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[95].OneofWrappers = []any{}
+	file_firebreak_region_v1_region_proto_msgTypes[96].OneofWrappers = []any{}
+	file_firebreak_region_v1_region_proto_msgTypes[97].OneofWrappers = []any{
 		(*WatchQueryResponse_Opened)(nil),
 		(*WatchQueryResponse_Row)(nil),
 		(*WatchQueryResponse_Synced)(nil),
@@ -8155,7 +8463,7 @@ func file_firebreak_region_v1_region_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_region_v1_region_proto_rawDesc), len(file_firebreak_region_v1_region_proto_rawDesc)),
 			NumEnums:      7,
-			NumMessages:   102,
+			NumMessages:   106,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -36,6 +36,7 @@ const (
 	RegionService_ReportProblems_FullMethodName = "/firebreak.region.v1.RegionService/ReportProblems"
 	RegionService_CountMachines_FullMethodName  = "/firebreak.region.v1.RegionService/CountMachines"
 	RegionService_GetMachine_FullMethodName     = "/firebreak.region.v1.RegionService/GetMachine"
+	RegionService_GetAppHistory_FullMethodName  = "/firebreak.region.v1.RegionService/GetAppHistory"
 	RegionService_ListMachines_FullMethodName   = "/firebreak.region.v1.RegionService/ListMachines"
 	RegionService_Query_FullMethodName          = "/firebreak.region.v1.RegionService/Query"
 	RegionService_Wait_FullMethodName           = "/firebreak.region.v1.RegionService/Wait"
@@ -98,6 +99,8 @@ type RegionServiceClient interface {
 	CountMachines(ctx context.Context, in *CountMachinesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[CountMachinesResponse], error)
 	// GetMachine returns every claim of one id.
 	GetMachine(ctx context.Context, in *GetMachineRequest, opts ...grpc.CallOption) (*GetMachineResponse, error)
+	// GetAppHistory returns what this node has recorded of an app while it was a gateway.
+	GetAppHistory(ctx context.Context, in *GetAppHistoryRequest, opts ...grpc.CallOption) (*GetAppHistoryResponse, error)
 	// ListMachines returns machines by app or worker.
 	ListMachines(ctx context.Context, in *ListMachinesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ListMachinesResponse], error)
 	// Query runs one read-only SQL statement.
@@ -307,6 +310,16 @@ func (c *regionServiceClient) GetMachine(ctx context.Context, in *GetMachineRequ
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(GetMachineResponse)
 	err := c.cc.Invoke(ctx, RegionService_GetMachine_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *regionServiceClient) GetAppHistory(ctx context.Context, in *GetAppHistoryRequest, opts ...grpc.CallOption) (*GetAppHistoryResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetAppHistoryResponse)
+	err := c.cc.Invoke(ctx, RegionService_GetAppHistory_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -547,6 +560,8 @@ type RegionServiceServer interface {
 	CountMachines(*CountMachinesRequest, grpc.ServerStreamingServer[CountMachinesResponse]) error
 	// GetMachine returns every claim of one id.
 	GetMachine(context.Context, *GetMachineRequest) (*GetMachineResponse, error)
+	// GetAppHistory returns what this node has recorded of an app while it was a gateway.
+	GetAppHistory(context.Context, *GetAppHistoryRequest) (*GetAppHistoryResponse, error)
 	// ListMachines returns machines by app or worker.
 	ListMachines(*ListMachinesRequest, grpc.ServerStreamingServer[ListMachinesResponse]) error
 	// Query runs one read-only SQL statement.
@@ -639,6 +654,9 @@ func (UnimplementedRegionServiceServer) CountMachines(*CountMachinesRequest, grp
 }
 func (UnimplementedRegionServiceServer) GetMachine(context.Context, *GetMachineRequest) (*GetMachineResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetMachine not implemented")
+}
+func (UnimplementedRegionServiceServer) GetAppHistory(context.Context, *GetAppHistoryRequest) (*GetAppHistoryResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetAppHistory not implemented")
 }
 func (UnimplementedRegionServiceServer) ListMachines(*ListMachinesRequest, grpc.ServerStreamingServer[ListMachinesResponse]) error {
 	return status.Error(codes.Unimplemented, "method ListMachines not implemented")
@@ -921,6 +939,24 @@ func _RegionService_GetMachine_Handler(srv interface{}, ctx context.Context, dec
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(RegionServiceServer).GetMachine(ctx, req.(*GetMachineRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _RegionService_GetAppHistory_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetAppHistoryRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RegionServiceServer).GetAppHistory(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RegionService_GetAppHistory_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RegionServiceServer).GetAppHistory(ctx, req.(*GetAppHistoryRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -1227,6 +1263,10 @@ var RegionService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetMachine",
 			Handler:    _RegionService_GetMachine_Handler,
+		},
+		{
+			MethodName: "GetAppHistory",
+			Handler:    _RegionService_GetAppHistory_Handler,
 		},
 		{
 			MethodName: "Wait",
