@@ -306,6 +306,7 @@ func (r *Router) Run(ctx context.Context) error {
 	g.Go(func() error { return r.monitor.roster.Run(ctx) })
 	g.Go(func() error { return r.monitor.watchCoverage(ctx) })
 	g.Go(func() error { return r.monitor.watchSpills(ctx) })
+	g.Go(func() error { return r.monitor.watchCanaryWaits(ctx) })
 	g.Go(func() error { return r.monitor.changes.Run(ctx) })
 	if r.http != nil {
 		g.Go(func() error { return r.http.Run(ctx) })

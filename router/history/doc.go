@@ -22,6 +22,7 @@
 //	node       the state of a node changes, or a host joins, leaves or expires
 //	app, apps  an app appears in a region or leaves it; apps if ten or more do within a second
 //	spill      the edges of a region begin or cease to send an app's traffic to other regions
+//	canary     the changes of an app begin or cease to wait for a canary that does not answer
 //
 // An alarm that only follows from another one is not recorded. An alarm clears when the router finds it
 // neither as a root cause nor as an effect. It stays open while its region or process does not answer,
@@ -29,6 +30,13 @@
 // It checks the fleet every 15 s, or more often while a client is watching, and can miss a shorter alarm.
 //
 // The router also records a [Point] and a sign of life every 30 s.
+//
+// # The history of an app
+//
+// An alarm that names apps is recorded once more for each of them, also if it follows from another
+// alarm. These changes and the canary waits have [Change.App], and only a query for an app returns them.
+// They have a budget of 2 MiB, in which each app pays for its own. The changes "health" and "deploy"
+// are not recorded here: [Log.AppHistory] derives them from the answers of gateways.
 //
 // # Actions
 //

@@ -26,6 +26,9 @@ func (r record) encode() []byte {
 	if r.Change != nil && r.Change.What == "spill" {
 		r = record{Spill: r.Change, Number: r.Change.Number}
 	}
+	if r.Change != nil && r.Change.App != "" {
+		r = record{PerApp: r.Change, Number: r.Change.Number}
+	}
 	line, _ := json.Marshal(r) // cannot fail: it has only strings and finite numbers
 	return append(line, '\n')
 }
@@ -60,7 +63,7 @@ func decode(from io.Reader, s *state) (damage error) {
 		}
 		var r record
 		err = json.Unmarshal(line, &r)
-		r.Change = cmp.Or(r.Change, r.Spill)
+		r.Change = cmp.Or(r.Change, r.Spill, r.PerApp)
 		if err == nil && r.follows(s) {
 			s.apply(r, len(line))
 		} else if damage == nil {
@@ -71,7 +74,7 @@ func decode(from io.Reader, s *state) (damage error) {
 
 // follows reports whether a record can be the next one of s.
 func (r record) follows(s *state) bool {
-	if c := r.Change; c != nil && (classes[c.What] == "" || c.Number <= s.Number || c.Number > maxNumber) {
+	if c := r.Change; c != nil && (c.class() == "" || c.Number <= s.Number || c.Number > maxNumber) {
 		return false
 	}
 	return r.Number <= maxNumber && (r.Opened == nil || r.Opened.ID != "" && r.Opened.What == "alarm")

@@ -94,6 +94,7 @@ func (l *Log) Observe(f *overview.Fleet) {
 	now := time.Now()
 	l.observeActions(f, now.UnixMilli())
 	l.observeAlarms(f, now)
+	l.observeAppAlarms(f, now)
 	l.observeJoins(f, now.UnixMilli())
 	l.observeNodes(f, now.UnixMilli())
 	l.observeFigures(f, now.UnixMilli())

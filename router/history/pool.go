@@ -11,8 +11,19 @@ var classes = map[string]class{
 	"alarm": "troubles", "region": "troubles", "action": "actions", "router": "starts", "node": "nodes", "app": "apps", "apps": "apps", "spill": "apps",
 }
 
+// perApp is the class of the changes that have Change.App.
+const perApp class = "per-app"
+
+// class returns "" for an unknown type of change.
+func (c *Change) class() class {
+	if c.App != "" {
+		return perApp
+	}
+	return classes[c.What]
+}
+
 // budgets has the bytes that the lines of each class may take. It is constant.
-var budgets = map[class]int{"troubles": 4 << 20, "actions": 2 << 20, "starts": 256 << 10, "nodes": 1 << 20, "apps": 4 << 20}
+var budgets = map[class]int{"troubles": 4 << 20, "actions": 2 << 20, "starts": 256 << 10, "nodes": 1 << 20, "apps": 4 << 20, perApp: 2 << 20}
 
 // pool keeps the changes of one class within a budget. An owner loses changes only while no
 // other owner uses more, so a noisy one pushes out only its own.
@@ -33,14 +44,14 @@ type entry struct {
 	size int
 }
 
-// owner returns the region, or else the process, whose share pays for a change. An action
+// owner returns the app, the region, or else the process, whose share pays for a change. An action
 // counts for the process that reported it: a region cannot push out what was done to it
 // through a global node.
 func (c *Change) owner() string {
 	if c.What == "action" {
 		return RegionOf(c.Name)
 	}
-	return cmp.Or(c.Region, c.Name)
+	return cmp.Or(c.App, c.Region, c.Name)
 }
 
 // add adds a change. It returns the time of the newest change that it pushed out, or zero.

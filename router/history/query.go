@@ -6,7 +6,10 @@ import (
 	"time"
 )
 
-// Query selects changes. The zero value selects all.
+// AnyApp as Query.App selects the alarms and canary waits of all apps.
+const AnyApp = "*"
+
+// Query selects changes. The zero value selects all, except those that have Change.App.
 type Query struct {
 	After  uint64   // only changes with a higher number; a number that was never given out counts as zero
 	Before uint64   // only changes with a lower number; zero for all
@@ -67,7 +70,10 @@ func (s *state) find(q Query) (found []*Change, droppedMS int64) {
 }
 
 func (q Query) selectsClass(c class) bool {
-	if q.App != "" && c != classes["app"] {
+	if c == perApp {
+		return q.App != ""
+	}
+	if q.App == AnyApp || q.App != "" && c != classes["app"] {
 		return false
 	}
 	return len(q.What) == 0 || slices.ContainsFunc(q.What, func(what string) bool { return classes[what] == c })
@@ -96,7 +102,7 @@ func (q Query) selected(c *Change) *Change {
 		one.Number, one.AtMS = c.Number, c.AtMS
 		c = &one
 	}
-	if q.App != "" && c.Name != q.App || len(q.What) > 0 && !slices.Contains(q.What, c.What) {
+	if q.App != "" && q.App != AnyApp && !c.IsOf(q.App) || len(q.What) > 0 && !slices.Contains(q.What, c.What) {
 		return nil
 	}
 	return c

@@ -17,7 +17,8 @@ const Retention = 7 * 24 * time.Hour
 type record struct {
 	Header  *header    `json:"header,omitempty"`
 	Change  *Change    `json:"change,omitempty"`
-	Spill   *Change    `json:"spill,omitempty"` // in the file, in place of Change: release 0.4 refuses a change of this type
+	Spill   *Change    `json:"spill,omitempty"`   // in the file, in place of Change: release 0.4 refuses a change of this type
+	PerApp  *Change    `json:"per_app,omitempty"` // the same for a change that has Change.App
 	Point   *Point     `json:"point,omitempty"`
 	Opened  *openAlarm `json:"opened,omitempty"`
 	Closed  string     `json:"closed,omitempty"` // ID of an alarm
@@ -43,10 +44,13 @@ type state struct {
 	open    map[string]*openAlarm // by ID
 	cursors cursors
 	actions []*Change // the last maxRecentActions actions, the oldest first
+
+	openForApps map[string]*Change // the beginnings of the alarms and waits of apps that have not ended, by appKey
 }
 
 func newState() *state {
 	s := &state{header: header{DroppedMS: map[class]int64{}}, pools: map[class]*pool{}, open: map[string]*openAlarm{}, cursors: cursors{}}
+	s.openForApps = map[string]*Change{}
 	for c, budget := range budgets {
 		s.pools[c] = &pool{budget: budget, shares: map[string]*share{}}
 	}
@@ -82,9 +86,14 @@ func (s *state) apply(r record, size int) {
 
 func (s *state) addChange(c *Change, size int) {
 	s.Number, s.AliveMS = c.Number, max(s.AliveMS, c.AtMS)
-	class := classes[c.What]
+	class := c.class()
 	if dropped := s.pools[class].add(c, size); dropped > s.DroppedMS[class] {
 		s.DroppedMS[class] = dropped
+	}
+	if class == perApp && c.Good {
+		delete(s.openForApps, c.appKey())
+	} else if class == perApp {
+		s.openForApps[c.appKey()] = c
 	}
 	if c.What == "action" {
 		s.actions = append(s.actions[max(0, len(s.actions)+1-maxRecentActions):], c)

@@ -76,6 +76,8 @@ func (h *handler) routes() []httpapi.Route {
 			Query: []string{"name", "status", "limit", "offset"}, QueryDoc: appHealthParameters, Response: applist.List{}, Serve: h.cached(h.appHealth)},
 		{Method: "GET", Path: "/api/v1/apps", Summary: "Search the directory for apps by part of their name", Query: []string{"name", "limit", "after", "lost"}, Response: Apps{}, Serve: h.cached(h.apps)},
 		{Method: "GET", Path: "/api/v1/apps/{app}", Summary: "List all machines of an app, and why each does or does not get traffic; with 'edge', the key 'pool' has that edge's shares", Query: []string{"edge", "service", "protocol", "skips_home"}, Serve: h.cached(h.app)},
+		{Method: "GET", Path: "/api/v1/apps/{app}/history", Summary: "Get an app's healthy machines by region over time, with its deploys, failed checks, spills, canary waits and alarms; 'from' replaces 'hours'",
+			Query: []string{"hours", "from"}, QueryDoc: historyParameters, Response: history.AppHistory{}, Serve: h.cached(h.appHistory)},
 		{Method: "GET", Path: "/api/v1/where/{app}", Summary: "List the machines of an app that can take traffic, best first; the key 'idle' counts the other machines", Query: []string{"service"}, Serve: h.cached(h.where)},
 		{Method: "GET", Path: "/api/v1/routes", Summary: "List the routes of the edges, and the claims that they refuse",
 			Query: []string{"edge", "app", "host"}, Response: routeview.List{}, Serve: h.cached(h.listRoutes)},

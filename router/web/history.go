@@ -13,6 +13,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/apphistory"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpapi"
 	"github.com/firebreak-dev/firebreak/router/history"
 )
@@ -31,18 +33,48 @@ var historyParameters = map[string]string{
 	"before": "only changes whose 'number' is below this value; if an answer is truncated, pass its first number to get the previous page",
 	"from":   "only changes at or after this time, in Unix milliseconds",
 	"what":   "only changes whose field 'what' has one of these values, separated by commas, as in alarm,action",
-	"app":    "only changes of this app",
+	"app":    "only changes of this app, including its alarms and canary waits; * gives those two for all apps",
 	"limit":  "return only the newest N changes: 1,000 by default, at most 10,000",
 }
 
-func (h *handler) curve(w http.ResponseWriter, r *http.Request) {
+// hoursOf reads the parameter hours.
+func hoursOf(r *http.Request) (time.Duration, error) {
 	text := cmp.Or(r.URL.Query().Get("hours"), "1")
 	hours, err := strconv.Atoi(text)
 	if err != nil || hours < 1 || hours > maxHours {
-		httpapi.Fail(w, status.Errorf(codes.InvalidArgument, "hours %q: want 1 to %d", text, maxHours))
+		return 0, status.Errorf(codes.InvalidArgument, "hours %q: want 1 to %d", text, maxHours)
+	}
+	return time.Duration(hours) * time.Hour, nil
+}
+
+func (h *handler) curve(w http.ResponseWriter, r *http.Request) {
+	span, err := hoursOf(r)
+	if err != nil {
+		httpapi.Fail(w, err)
 		return
 	}
-	httpapi.Answer(w, h.History().Curve(time.Duration(hours)*time.Hour), nil)
+	httpapi.Answer(w, h.History().Curve(span), nil)
+}
+
+func (h *handler) appHistory(ctx context.Context, r *http.Request) (any, error) {
+	app := fleet.App(r.PathValue("app"))
+	if err := app.Check(); err != nil {
+		return nil, status.Error(codes.InvalidArgument, err.Error())
+	}
+	span, err := hoursOf(r)
+	if err != nil {
+		return nil, err
+	}
+	q, err := changeQuery(r)
+	if err != nil {
+		return nil, err
+	}
+	now := time.Now()
+	asked := apphistory.Interval{FromMS: now.Add(-span).UnixMilli(), ToMS: now.UnixMilli()}
+	if r.URL.Query().Has("from") {
+		asked.FromMS = min(max(q.FromMS, now.Add(-apphistory.Retention).UnixMilli()), asked.ToMS)
+	}
+	return h.AppHistory(ctx, app, asked)
 }
 
 // changeQuery reads the parameters that select changes.

@@ -13,6 +13,8 @@ import (
 	"golang.org/x/time/rate"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/apphistory"
 	"github.com/firebreak-dev/firebreak/internal/fleet/applist"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/routeview"
@@ -31,6 +33,8 @@ type Router interface {
 	Snapshot(ctx context.Context, after uint64) (*overview.Snapshot, error)
 	// History returns what has happened in the fleet.
 	History() *history.Log
+	// AppHistory asks the regions what has happened to an app, and adds what the router knows.
+	AppHistory(ctx context.Context, app fleet.App, asked apphistory.Interval) (history.AppHistory, error)
 	// Machine returns every claim of a machine.
 	Machine(ctx context.Context, id string) (Claims, error)
 	// Machines returns the machines of one worker.

@@ -25,10 +25,19 @@ history begins later than --since, or is missing events because it was full. If
 an alarm already reports the state change of a node or region, the table shows
 only the alarm; --json prints both events.
 
+--app shows the history of one app: its healthy machines in each region and why
+checks failed, deploys, spills, canary waits, alarms, and outages of its regions.
+A deploy is an image name that the app's other machines in the region did not
+have. The gateways of each region record health and deploys once a second, and
+keep up to 512 changes of an app for a week. Of busier times they keep the first
+failure, the worst state and the last deploy. A note names each region that does
+not answer, and the times that no gateway recorded; the exit code stays 0.
+
 --follow prints new events until you interrupt it. If the router fails, it
 continues with another one.`,
 		Annotations: jsonhelp.Section(eventJSON),
 		Example: `  firebreak events --since 10m
+  firebreak events --app web --since 24h
   firebreak events --follow --region iad`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -38,7 +47,7 @@ continues with another one.`,
 		},
 	}, aRouter)
 	f := c.Flags()
-	f.StringVar(&q.App, "app", "", "only events of this app")
+	f.StringVar(&q.App, "app", "", "show the history of this app")
 	f.StringVar(&q.Region, "region", "", "only events of this region and its nodes")
 	cmdflag.Positive(f, &q.Since, "since", 0,
 		"only events within this time, such as 10m, 24h or 7d (default: the last 1,000 events)")
@@ -56,7 +65,7 @@ func printChange(p *printer, c history.Change) error {
 
 const eventJSON = `
 One event per line:
-number | the event's sequence number at this router; it increases, also across restarts, and may have gaps
+number | the event's sequence number at this router; it increases, also across restarts, and may have gaps. It is 0 for the types "health" and "deploy"
 at_unix_ms, region, name, text |
 good | false for a problem
 what | the type of event:
@@ -68,8 +77,17 @@ what | the type of event:
  | app: an app has appeared in a region or left it
  | apps: ten or more apps appeared or left within a second
  | spill: the edges of a region send an app's traffic to other regions; if 'good' is true, that has ended
+ | canary (with --app): the app's changes wait for a canary that does not answer; if 'good' is true, that has ended
+ | health (with --app): the app's healthy machines in a region have changed
+ | deploy (with --app): the app has a new image in a region
+app | with --app, for the types "alarm", "canary", "health" and "deploy": the app
+image | for a deploy: the new image
+health | for the type "health": an object with the next four keys
+healthy, all | the healthy machines, and those that should be; stopping and drained ones do not count
+failed | the machines whose checks fail, or whose host is down
+cause | why machines are not healthy
 apps | for the types "app" and "apps": the names of the apps, up to 1 MiB
-since_unix_ms | for an alarm: when it began. For a router: when it was last known to run, which it records every 30 s
+since_unix_ms | for an alarm or a canary wait: when it began. For a router: when it was last known to run, which it records every 30 s
 
 An alarm adds:
 id, kind, severity, title | as in 'firebreak status'

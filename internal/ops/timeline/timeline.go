@@ -1,5 +1,6 @@
 // Package timeline reads the changes of a fleet from the history of its routers. It goes on with
-// another router when one fails, and emits each change once.
+// another router when one fails, and emits each change once. For one app, it adds the history that the
+// regions keep.
 package timeline
 
 import (
@@ -10,7 +11,10 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -60,6 +64,8 @@ type reader struct {
 	seen   seenChanges
 	alarms contactAlarms
 	listed bool // a router has answered
+
+	regions regionChanges
 }
 
 func newReader(c *client.Client, q Query) *reader {
@@ -67,6 +73,7 @@ func newReader(c *client.Client, q Query) *reader {
 	if q.Since > 0 {
 		r.from = time.Now().Add(-q.Since).UnixMilli()
 	}
+	r.regions = regionChanges{fromMS: r.from, last: map[[2]string]history.Change{}, failure: map[string]bool{}}
 	return r
 }
 
@@ -91,8 +98,17 @@ func (r *reader) list(ctx context.Context, router routerAPI) (last uint64, err e
 	list := slices.DeleteFunc(answer.Changes, func(c history.Change) bool { return c.AtMS < r.from })
 	// A router learns of actions late.
 	slices.SortStableFunc(list, func(a, b history.Change) int { return cmp.Compare(a.AtMS, b.AtMS) })
+	var ofRegions []history.Change
+	if r.App != "" {
+		ofRegions = r.newRegionChanges(r.askRegions(ctx, router))
+	}
 	ahead := list
 	for _, c := range list {
+		for ; len(ofRegions) > 0 && ofRegions[0].AtMS <= c.AtMS; ofRegions = ofRegions[1:] {
+			if err := r.Emit(ofRegions[0]); err != nil {
+				return 0, err
+			}
+		}
 		for len(ahead) > 0 && ahead[0].AtMS <= c.AtMS+sameEvent.Milliseconds() {
 			r.alarms.add(ahead[0])
 			ahead = ahead[1:]
@@ -102,7 +118,7 @@ func (r *reader) list(ctx context.Context, router routerAPI) (last uint64, err e
 		}
 	}
 	r.markEmitted(time.Now().UnixMilli())
-	return last, nil
+	return last, r.emitAll(ofRegions)
 }
 
 // fetch returns the router's changes since r.from, or its latest ones if that is zero.
@@ -161,16 +177,33 @@ func (r *reader) followRouter(ctx context.Context) (answered bool, err error) {
 			return err
 		}
 		answered = true
-		return conn.Follow(ctx, fmt.Sprintf("changes/watch?since=%d", last), func(line json.RawMessage) error {
+		return r.followAfter(ctx, conn, last)
+	})
+	return answered, err
+}
+
+// followAfter emits a router's changes with a number above last, and the new ones of an app's regions.
+func (r *reader) followAfter(ctx context.Context, conn *client.Conn, last uint64) error {
+	var emitting sync.Mutex // the two sources take turns with the reader
+	sources, ctx := errgroup.WithContext(ctx)
+	path := fmt.Sprintf("changes/watch?since=%d", last)
+	if r.App != "" {
+		path += "&app=" + url.QueryEscape(r.App)
+		sources.Go(func() error { return r.pollRegions(ctx, conn, &emitting) })
+	}
+	sources.Go(func() error {
+		return conn.Follow(ctx, path, func(line json.RawMessage) error {
 			var answer struct{ Change history.Change }
 			if err := json.Unmarshal(line, &answer); err != nil {
 				return err
 			}
+			emitting.Lock()
+			defer emitting.Unlock()
 			r.alarms.add(answer.Change)
 			return r.emit(answer.Change)
 		})
 	})
-	return answered, err
+	return sources.Wait()
 }
 
 // markEmitted records that all changes up to ms were emitted. Another router
@@ -188,7 +221,7 @@ func (r *reader) emit(c history.Change) error {
 	if i := slices.Index(c.Apps, r.App); i >= 0 {
 		c = c.Each()[i]
 	}
-	if r.App != "" && (c.What != "app" && c.What != "spill" || c.Name != r.App) || r.Region != "" && !concerns(c, r.Region) {
+	if r.App != "" && !c.IsOf(r.App) || r.Region != "" && !concerns(c, r.Region) {
 		return nil
 	}
 	if r.Brief && r.alarms.cover(c) {
