@@ -191,6 +191,10 @@ func TestAnOperatorSeesAHoldAndEndsItAsPrinted(t *testing.T) {
 		}
 		blog.await(t, 6, "bad", "")
 		holdsAre(t, d, 1)
+		eventually(t, "the history of the app has the wait", func() (string, bool) {
+			out, _ := command(t.Context(), "events", "--app", "blog")
+			return out, regexp.MustCompile(`(?s)! app blog waits for a canary in iad.*app blog no longer waits`).MatchString(out)
+		})
 	})
 	t.Run("deny", func(t *testing.T) {
 		p := shop

@@ -56,6 +56,7 @@ func cannedRouter(t *testing.T, f *overview.Fleet, p past) string {
 	mux.HandleFunc("/api/v1/app-health", serveManyApps)
 	mux.Handle("/api/v1/fleet/watch", stream(parts...))
 	mux.Handle("/api/v1/changes/watch", stream())
+	serveAppHistory(mux, p.to)
 	return serve(t, mux)
 }
 

@@ -20,6 +20,7 @@ func TestThePageShowsTheHealthThatItIsGiven(t *testing.T) {
 	b.look(1240, 900, "light")
 	b.showsAlarms(now, checker)
 	b.showsManyEdges(now, checker)
+	b.showsTheDayOfAnApp(now, checker)
 	b.showsHosts(now, checker)
 	b.showsManyApps(now, checker)
 	b.showsABusyDay(now, checker)

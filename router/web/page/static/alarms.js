@@ -6,7 +6,7 @@ const unfolded = 3; // alarms that are shown in full; the others open on request
 const mostPlaces = 6;
 
 // badge is a severity as a word, in its colour.
-export const badge = severity => h('span', {class: `badge ${severity}`}, severity);
+export const badge = (severity, text = severity) => h('span', {class: `badge ${severity}`}, text);
 
 // alarms shows a list. The first alarm gets the given heading.
 export function alarms(list, heading = 'h2') {

@@ -1,7 +1,8 @@
-// One app: where it runs, and why each machine gets traffic or not.
+// One app: what happened to it, where it runs, and why each machine gets traffic or not.
 import {appLink, count, covers, coverageWords, gaps, h, inOrder, machineLink, name, nodeLink, plural, regionLink, span, state, table, word} from './dom.js';
 import {shellWord} from './alarms.js';
 import {follow, get} from './api.js';
+import {watchHistory} from './apphistory.js';
 import {watchPool} from './pool.js';
 import {watchRoutes} from './routes.js';
 
@@ -11,6 +12,7 @@ export function app(place) {
   const at = place.places[0] ?? '';
   const regions = new Map(); // name: {machines, coverage}
   let synced = null, more = new Set(), drawing = 0, near = null;
+  let refused = false; // the page shows only the error
   const of = r => regions.get(r) ?? regions.set(r, {machines: new Map(), coverage: null, fresh: null}).get(r);
   const key = m => `${m.worker}\n${m.id}`;
 
@@ -40,10 +42,16 @@ export function app(place) {
           served === all.length ? 'All of them can take traffic.' : `${count(served)} can take traffic, ${count(all.length - served)} cannot.`]),
       synced && gaps(coverage, complete),
       near?.length > 0 && all.length === 0 && h('p', {}, 'Similar names: ', near.map((n, i) => [i > 0 && ', ', appLink(n)]), '.'),
+      past(),
       routes(),
       all.length > 0 && pool(),
       known.map(([region, r]) => part(region, r)));
   };
+  const drawSoon = () => {
+    cancelAnimationFrame(drawing);
+    drawing = requestAnimationFrame(() => refused || place.signal.aborted || draw());
+  };
+  const past = watchHistory(place, at, drawSoon);
   const pool = watchPool(place, at, () => synced && draw());
   const routes = watchRoutes(place, at, () => synced && draw());
 
@@ -64,9 +72,11 @@ export function app(place) {
       near = [];
       get(`api/v1/apps/${encodeURIComponent(at)}`, place.signal).then(a => { near = a.near ?? []; draw(); }, () => {});
     }
-    cancelAnimationFrame(drawing);
-    drawing = requestAnimationFrame(draw);
-  }, (err, over) => over ? place.fail(err) : place.lost(err));
+    drawSoon();
+  }, (err, over) => {
+    refused = over;
+    over ? place.fail(err) : place.lost(err);
+  });
   const timer = setInterval(() => synced && place.heard(), 2000); // a watch is quiet while nothing changes
   place.signal.addEventListener('abort', () => clearInterval(timer));
 }

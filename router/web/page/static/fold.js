@@ -34,8 +34,9 @@ function folded({members, to}) {
 }
 
 // gravest returns at most so many events in their order: critical alarms, then open ones, then the first others.
+// An event's weight, which is below 1, decides among equals.
 export function gravest(events, most) {
-  const weight = e => 2 * (e.severity === 'critical') + (e.end === 'open');
+  const weight = e => 2 * (e.severity === 'critical') + (e.end === 'open') + (e.weight ?? 0);
   const chosen = new Set(events.toSorted((a, b) => weight(b) - weight(a)).slice(0, most));
   return events.filter(e => chosen.has(e));
 }

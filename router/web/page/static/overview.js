@@ -1,6 +1,7 @@
 // The overview: what needs attention, what happened lately, and then every part of the fleet.
 import {appLink, count, h, inOrder, minute, moment, name, nodeLink, plural, regionLink, span} from './dom.js';
 import {follow} from './api.js';
+import {watchAlarmedApps} from './apphistory.js';
 import {someEdges} from './edges.js';
 import {fleet, nodes, placeLink, sum, watchFleet} from './fleet.js';
 import {History} from './history.js';
@@ -17,6 +18,7 @@ export function overview(place) {
     const up = sum(regions, 'nodes_up'), all = up + sum(regions, 'nodes_suspected') + sum(regions, 'nodes_down');
     const past = history.view();
     place.show(fleet.alarms[0]?.title ?? '', alarms(fleet.alarms, 'h1') || calm(regions, past.events), fleet.head.runway?.global_down && runway(), timeline.draw(past),
+      alarmedApps(past.to),
       h('section', {'aria-labelledby': 'regions', 'data-key': 'regions'},
         h('h2', {id: 'regions'}, 'Regions ', h('span', {class: 'quiet'}, `${count(up)} of ${plural(all, 'node')} up`)),
         h('div', {class: 'plots'}, regions.map(card))),
@@ -24,6 +26,7 @@ export function overview(place) {
       h('div', {class: 'two', 'data-key': 'lists'}, recent('What changed', changes), recent('Apps added or removed', apps)));
   });
   const history = new History(place.signal, again), timeline = new Timeline(history, again);
+  const alarmedApps = watchAlarmedApps(place, again);
   addEventListener('resize', again, {signal: place.signal});
   follow('api/v1/changes/watch', place.signal, () => { changes = []; apps = []; }, ({change}) => {
     if (History.kinds.includes(change.what)) return history.reloadSoon();
