@@ -3,7 +3,6 @@ package apphistory
 import (
 	"errors"
 
-	"github.com/firebreak-dev/firebreak/internal/host/printable"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -47,8 +46,8 @@ func (r Record) Proto() *regionv1.GetAppHistoryResponse {
 func FromProto(m *regionv1.GetAppHistoryResponse) (Record, error) {
 	r := Record{ThinnedUntilMS: m.GetThinnedUntilUnixMs()}
 	for _, s := range m.GetSamples() {
-		state := State{Healthy: s.GetHealthy(), All: s.GetAll(), Failed: s.GetFailed(), Cause: printable.Clip(s.GetCause(), MaxText)}
-		r.Samples = append(r.Samples, Sample{AtMS: s.GetAtUnixMs(), State: state, Image: printable.Clip(s.GetImage(), MaxText)})
+		state := State{Healthy: s.GetHealthy(), All: s.GetAll(), Failed: s.GetFailed(), Cause: s.GetCause()}
+		r.Samples = append(r.Samples, Sample{AtMS: s.GetAtUnixMs(), State: state, Image: s.GetImage()})
 	}
 	for _, s := range m.GetSpans() {
 		r.Spans = append(r.Spans, Span{FromMS: s.GetFromUnixMs(), ToMS: s.GetToUnixMs(), Alone: s.GetAlone(), Open: s.GetOpen()})
