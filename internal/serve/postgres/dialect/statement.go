@@ -42,6 +42,7 @@ const maxParameter = 32766
 // Translate translates one statement, given the types that the client has declared for its
 // parameters. Errors of SQLite's own syntax are left to SQLite.
 func Translate(ts []Token, schema Schema, declared ...pgvalue.Type) (*Statement, error) {
+	ts = likeAsGlob(ts)
 	t, err := parse(ts)
 	if err != nil {
 		return nil, err
@@ -255,8 +256,8 @@ func (x *translation) quantifier(i int) {
 		x.remove(span{first, first + 2})
 		x.replace(x.match[first+1], "")
 	default:
-		x.replace(i+1, "("+pgvalue.ElementsBefore)
-		x.replace(x.match[i+1], pgvalue.ElementsAfter+")")
+		x.replace(i+1, "("+sqltext.ElementsBefore)
+		x.replace(x.match[i+1], sqltext.ElementsAfter+")")
 		// An array that is NULL gives NULL. Without elements, <> ALL would hold for every row.
 		if x.is(i, "ALL") || !x.filters(span{x.sideBefore(i - 1).from, x.match[i+1] + 1}) {
 			x.wrap(x.inside(i+1), "coalesce(@, '[null]')")

@@ -33,7 +33,7 @@ func (t Type) element() (Type, bool) {
 }
 
 // FromText returns the value of a parameter in text form. A value of unknown type is a number if it
-// looks like one. An array becomes JSON: see [ElementsBefore].
+// looks like one. An array becomes JSON: see sqltext.ElementsBefore.
 func FromText(t Type, s string) (v record.Value, err error) {
 	if !utf8.ValidString(s) {
 		return record.Value{}, errNotUTF8
@@ -223,14 +223,7 @@ func fromGo(t Type, v any) (record.Value, error) {
 	return record.Value{}, sqlstate.NotSupported.Errorf("SQLite cannot store this value: %.40s", fmt.Sprint(v))
 }
 
-// These texts around an array are a SELECT of its elements. JSON has no blobs, so the array has each
-// blob as a list with its hex digits. The subquery keeps the columns of json_each from hiding a
-// column that is the array.
-const (
-	ElementsBefore = "SELECT iif(type = 'array', unhex(value ->> 0), value) FROM (SELECT "
-	ElementsAfter  = " AS list), json_each(list)"
-)
-
+// arrayOf returns a JSON list. JSON has no blobs, so each blob is a list with its hex digits.
 func arrayOf(values []record.Value) record.Value {
 	list := make([]any, len(values))
 	for i, v := range values {
