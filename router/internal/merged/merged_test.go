@@ -34,7 +34,7 @@ func TestStatementsAnswerLikeOneDatabase(t *testing.T) {
 func TestRegionsSendOnlyWhatAStatementNeeds(t *testing.T) {
 	f := newFleet(t)
 	judge := sqltest.NewJudge(t)
-	f.expect("SELECT count(*) FROM vms", "[[300]]")
+	f.expect("SELECT count(*) FROM vms LEFT JOIN checks USING (id)", "[[300]]")
 	const all = "ams iad nrt"
 	for _, c := range []struct {
 		rest  string
@@ -50,6 +50,7 @@ func TestRegionsSendOnlyWhatAStatementNeeds(t *testing.T) {
 		{"WHERE id LIKE 'M01_'", nil, all, 10},
 		{"WHERE id = 'm007' UNION ALL SELECT id FROM vms WHERE id = 'm008'", nil, all, 2},
 		{"JOIN vms b USING (id)", nil, all, 300},
+		{"LEFT JOIN (SELECT region, id FROM checks WHERE status = 'none') USING (region, id)", nil, all, 300},
 		{"WHERE region = 'iad'", nil, "iad", 144},
 		{"WHERE region = $1", []any{"iad"}, "iad", 144},
 		{"WHERE region <> 'iad'", nil, "ams nrt", 156},
@@ -96,6 +97,24 @@ func TestMisleadingConstraintsLoseNoRows(t *testing.T) {
 		f.check(judge, sqltest.Statement{SQL: sql})
 	}
 	f.check(judge, sqltest.Statement{SQL: "SELECT id FROM vms ORDER BY ?, id DESC LIMIT 2", Args: []record.Value{record.Int(1)}})
+}
+
+// coalesce hides the equality, so that the second join compares all pairs.
+func TestLookupsFindNumbersInEverySpelling(t *testing.T) {
+	f := newFleet(t)
+	f.exec("ams iad nrt", `CREATE TABLE t (text TEXT, number NUMERIC, real REAL, other);
+		INSERT INTO t SELECT column1, column1, column1, column1 FROM (VALUES (100), ('1e2'), (' +100.0'), ('1E2 '), ('0e7'), (-0.0),
+		(9e999), ('12e999'), ('Inf'), (0.1 + 0.2), ('.3'), (0.9999999999999999), (1), (1e15), (9007199254740993), (1e-7), ('a' || char(0)))`)
+	columns := strings.Fields("text number real other")
+	for _, left := range columns {
+		for _, right := range columns {
+			for _, plus := range []string{"", "+"} {
+				const join = "SELECT count(*) FROM t a CROSS JOIN t b ON "
+				on := plus + "a." + left + " = b." + right
+				f.expect("SELECT ("+join+on+") - ("+join+"coalesce("+on+", 0))", "[[0]]")
+			}
+		}
+	}
 }
 
 func TestOnlyTheRegionsOfAnAppAreAsked(t *testing.T) {

@@ -24,7 +24,7 @@ func unite(regions []*region) []reduce.Table {
 				switch i := find(all[name], c.Name); {
 				case i < 0:
 					all[name] = append(all[name], c)
-				case all[name][i].Affinity != c.Affinity && (isNumeric(c) || isNumeric(all[name][i])):
+				case all[name][i].Affinity != c.Affinity && (c.Numeric() || all[name][i].Numeric()):
 					all[name][i].Affinity = schema.AffinityNumeric // so 80 and '80' are equal
 				}
 			}
@@ -35,10 +35,6 @@ func unite(regions []*region) []reduce.Table {
 		tables = append(tables, reduce.Table{Name: name, Columns: append(all[name], reduce.RegionColumn(all[name]))})
 	}
 	return tables
-}
-
-func isNumeric(c reduce.Column) bool {
-	return c.Affinity == schema.AffinityNumeric || c.Affinity == schema.AffinityReal
 }
 
 func sameTable(a, b reduce.Table) bool { return a.Name == b.Name && slices.Equal(a.Columns, b.Columns) }

@@ -20,7 +20,8 @@ typedef struct {
 typedef struct lookup {
 	struct lookup *next;
 	int keys, columns[MAX_KEYS];
-	entry *entries; // one for each row; null until the second search
+	unsigned numeric; // a bit for each key that may be compared as a number
+	entry *entries;   // one for each row; null until the second search
 	unsigned *buckets, bucket_count;
 } lookup;
 
@@ -159,7 +160,7 @@ static int build(cursor *c, lookup *l) {
 	for (rc = scan(c, 0); !rc && !table_eof(c); rc = scan(c, c->row + 1)) {
 		entry *e = &entries[c->row];
 		*e = (entry){.at = c->at};
-		for (int i = 0; i < l->keys; i++) e->hash = native_hash(e->hash, value_of_column(c, l->columns[i]));
+		for (int i = 0; i < l->keys; i++) e->hash = native_hash(e->hash, value_of_column(c, l->columns[i]), l->numeric >> i & 1);
 	}
 	if (rc) {
 		sqlite3_free(entries);
@@ -186,11 +187,13 @@ static int table_filter(cursor *c, int number, const char *text, int keys, sqlit
 		native_value v = native_value_of(args[i]);
 		wanted.columns[i] = (int)strtol(text, &op, 10);
 		if (*op == '=' && v.type == TYPE_NULL) return scan(c, c->table->rows->rows);
-		c->hash = native_hash(c->hash, v);
+		unsigned numeric = v.type == TYPE_INTEGER || v.type == TYPE_REAL || c->table->rows->numeric[wanted.columns[i]];
+		wanted.numeric |= numeric << i;
+		c->hash = native_hash(c->hash, v, (int)numeric);
 		text = op + 1;
 	}
 	lookup *l = c->table->lookups;
-	while (l && (l->keys != keys || memcmp(l->columns, wanted.columns, sizeof wanted.columns))) l = l->next;
+	while (l && (l->keys != keys || l->numeric != wanted.numeric || memcmp(l->columns, wanted.columns, sizeof wanted.columns))) l = l->next;
 	if (!l) {
 		l = sqlite3_malloc64(sizeof *l);
 		if (!l) return NOMEM;

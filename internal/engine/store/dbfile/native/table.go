@@ -25,6 +25,7 @@ type Table struct {
 	Name        string
 	Declaration string // a CREATE TABLE with its columns
 	Sources     []int  // for each column: its position in the rows, Label or Absent
+	Numeric     []bool // for each column: whether its affinity is numeric
 	Parts       []Part // their rows have one value for each position in Sources
 
 	// Describes makes a table without parts describe each of its scans. EXPLAIN shows the
@@ -78,6 +79,7 @@ func (t Table) toC(pins *runtime.Pinner) *C.native_table {
 		}
 	}
 	table.sources = pin(pins, sources)
+	table.numeric = (*C._Bool)(pin(pins, t.Numeric))
 	table.chunks = pin(pins, chunks)
 	table.chunk_count = C.uint(len(chunks))
 	return table

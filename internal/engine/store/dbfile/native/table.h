@@ -18,6 +18,7 @@ typedef struct native_table {
 	int number;       // identifies the table in a scan's description
 	int describes;    // the table only describes its scans, and has no rows
 	int *sources;     // for each column: its position in a row, or one of the two constants above
+	_Bool *numeric;   // for each column: whether its affinity is numeric
 	int width;        // values in each row
 	native_chunk *chunks;
 	unsigned chunk_count, rows;
@@ -49,5 +50,6 @@ typedef struct native_value {
 native_value native_value_of(sqlite3_value *v);
 
 // native_hash adds v to a hash. Values that are equal under any affinity and built-in collation
-// have the same hash.
-unsigned native_hash(unsigned hash, native_value v);
+// have the same hash. Only if numeric is set does that include a text with an exponent: many
+// hexadecimal ids, such as 12e999, would all be infinity.
+unsigned native_hash(unsigned hash, native_value v, int numeric);

@@ -38,9 +38,9 @@ static unsigned mix_number(unsigned hash, double d) {
 
 static int is_space(unsigned char c) { return c == ' ' || (c >= '\t' && c <= '\r'); }
 
-static int to_number(const unsigned char *p, unsigned n, double *d) {
+static int to_number(const unsigned char *p, unsigned n, int exponent, double *d) {
 	for (unsigned i = 0; i < n; i++) {
-		if (!strchr("0123456789+-.eE", p[i])) return 0;
+		if ((p[i] < '0' || p[i] > '9') && !strchr(exponent ? "+-.eE" : "+-.", p[i])) return 0;
 	}
 	char *text = n ? strndup((const char *)p, n) : 0;
 	char *end;
@@ -52,19 +52,19 @@ static int to_number(const unsigned char *p, unsigned n, double *d) {
 }
 
 // NOCASE and conversions to numbers both stop at a NUL.
-static unsigned mix_text(unsigned hash, const unsigned char *p, unsigned n) {
+static unsigned mix_text(unsigned hash, const unsigned char *p, unsigned n, int exponent) {
 	double d;
 	if (n) n = (unsigned)strnlen((const char *)p, n);
 	while (n && is_space(p[n - 1])) n--;
 	for (; n && is_space(*p); n--) p++;
-	return to_number(p, n, &d) ? mix_number(hash, d) : mix(hash, p, n);
+	return to_number(p, n, exponent, &d) ? mix_number(hash, d) : mix(hash, p, n);
 }
 
-unsigned native_hash(unsigned hash, native_value v) {
+unsigned native_hash(unsigned hash, native_value v, int numeric) {
 	switch (v.type) {
 	case TYPE_INTEGER: return mix_number(hash, (double)v.integer);
 	case TYPE_REAL: return mix_number(hash, v.real);
-	case TYPE_TEXT: return mix_text(hash, v.bytes, v.size);
+	case TYPE_TEXT: return mix_text(hash, v.bytes, v.size, numeric);
 	case TYPE_BLOB: return mix(hash, v.bytes, v.size);
 	}
 	return ~hash;

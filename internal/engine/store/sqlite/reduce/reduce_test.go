@@ -3,6 +3,7 @@ package reduce_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"path/filepath"
 	"slices"
@@ -177,5 +178,25 @@ func TestRunawayStatementsAreRefusedWithAdvice(t *testing.T) {
 		if limit, ok := errors.AsType[*reduce.LimitError](err); !ok || !strings.Contains(limit.Cause, want) || limit.Advice == "" {
 			t.Errorf("%s: %v, want the limit of %s", sql, err, want)
 		}
+	}
+}
+
+func BenchmarkJoin(b *testing.B) {
+	var in [][]record.Value
+	for i := range 240_000 {
+		in = append(in, rows([]any{"worker-1", fmt.Sprintf("%014x", i*2654435761), fmt.Sprint("app-", i%2000)})...)
+	}
+	for name, sql := range map[string]string{
+		"none":    "SELECT count(app) FROM rows",
+		"counted": "SELECT count(b.app) FROM rows a JOIN rows b USING (region, worker, id)",
+		"grouped": "SELECT a.app, count(b.app) FROM rows a JOIN rows b USING (region, worker, id) GROUP BY 1",
+	} {
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				if _, _, err := reduceRows(b.Context(), []string{"worker", "id", "app"}, in, sql); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
 	}
 }

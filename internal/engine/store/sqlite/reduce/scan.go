@@ -204,8 +204,7 @@ func (p *probe) condition(c constraint, t Table) (_ Condition, safe bool) {
 		out.Collation = ""
 	}
 	// SQLite does not tell whether it compares a number with a text column as text or as a number.
-	numeric := column.Affinity == schema.AffinityNumeric || column.Affinity == schema.AffinityReal
 	isNumber := func(v record.Value) bool { return v.Type == record.Integer || v.Type == record.Real }
 	pattern := out.Op == "LIKE" || out.Op == "GLOB"
-	return out, numeric && !pattern || !slices.ContainsFunc(out.Values, isNumber)
+	return out, column.Numeric() && !pattern || !slices.ContainsFunc(out.Values, isNumber)
 }

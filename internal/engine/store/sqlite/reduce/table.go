@@ -29,6 +29,11 @@ type Column struct {
 	Hidden    bool // a statement may name the column, but * leaves it out
 }
 
+// Numeric reports whether a comparison with the column converts text to a number.
+func (c Column) Numeric() bool {
+	return c.Affinity == schema.AffinityNumeric || c.Affinity == schema.AffinityReal
+}
+
 // Source says where the values of a column are.
 type Source int
 
@@ -89,6 +94,7 @@ func (t Table) toNative(describe bool) native.Table {
 			definition += " HIDDEN"
 		}
 		definitions = append(definitions, definition+" COLLATE "+schema.Quote(cmp.Or(c.Collation, binary)))
+		out.Numeric = append(out.Numeric, c.Numeric())
 		switch c.Source {
 		case Label:
 			out.Sources = append(out.Sources, native.Label)
