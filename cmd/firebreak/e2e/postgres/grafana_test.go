@@ -179,7 +179,7 @@ func (w *world) publish(t *testing.T, region fleet.Region, health map[string]reg
 	must(t, err)
 }
 
-const healths = "passing|warning|failing|unknown, "
+const healths = "passing|warning|failing, "
 
 func (w *world) grafanaWhileAlive(t *testing.T) {
 	const unknown, passing, warning, failing = 0, 1, 2, 3
@@ -190,14 +190,14 @@ func (w *world) grafanaWhileAlive(t *testing.T) {
 		shows(t, query, dashboard(t, nil), map[string]string{
 			"region":              "region, ams, iad, syd",
 			"app":                 "app, api, db, web",
-			"Machines by health":  healths + "5|1|1|1",
-			"Machines by app":     "app|" + healths + "web|4|0|1|0, db|0|1|0|1, api|1|0|0|0",
-			"Machines by region":  "region|" + healths + "ams|2|0|0|1, iad|2|1|1|0, syd|1|0|0|0",
-			"Apps in each region": "app|region|" + healths + "web|iad|1|0|1|0, api|iad|1|0|0|0, db|ams|0|0|0|1, db|iad|0|1|0|0, web|ams|2|0|0|0, web|syd|1|0|0|0",
+			"Machines by health":  healths + "6|1|1",
+			"Machines by app":     "app|" + healths + "web|4|0|1, db|1|1|0, api|1|0|0",
+			"Machines by region":  "region|" + healths + "ams|3|0|0, iad|2|1|1, syd|1|0|0",
+			"Apps in each region": "app|region|" + healths + "web|iad|1|0|1, api|iad|1|0|0, db|ams|1|0|0, db|iad|0|1|0, web|ams|2|0|0, web|syd|1|0|0",
 			"Failing machines":    "app|region|worker|id|time, web|iad|iad-1|web-4|TIME",
 		})
 		none := dashboard(t, map[string]string{"region": "syd", "app": "db"})["Machines by health"]
-		shows(t, query, map[string]string{"none": none}, map[string]string{"none": healths + "0|0|0|0"})
+		shows(t, query, map[string]string{"none": none}, map[string]string{"none": healths + "0|0|0"})
 		editor(t, query)
 	})
 }
@@ -227,10 +227,10 @@ func (w *world) grafanaWhileDead(t *testing.T) {
 		}
 		want["region"], want["app"] = "region, ams, iad", "app, api, db, web"
 		shows(t, query, all, want)
-		want["Machines by health"] = healths + "3|1|1|1"
-		want["Machines by app"] = "app|" + healths + "web|3|0|1|0, db|0|1|0|1"
-		want["Machines by region"] = "region|" + healths + "ams|2|0|0|1, iad|1|1|1|0"
-		want["Apps in each region"] = "app|region|" + healths + "web|iad|1|0|1|0, db|ams|0|0|0|1, db|iad|0|1|0|0, web|ams|2|0|0|0"
+		want["Machines by health"] = healths + "4|1|1"
+		want["Machines by app"] = "app|" + healths + "web|3|0|1, db|1|1|0"
+		want["Machines by region"] = "region|" + healths + "ams|3|0|0, iad|1|1|1"
+		want["Apps in each region"] = "app|region|" + healths + "web|iad|1|0|1, db|ams|1|0|0, db|iad|0|1|0, web|ams|2|0|0"
 		want["Failing machines"] = "app|region|worker|id|time, web|iad|iad-1|web-4|TIME"
 		shows(t, query, dashboard(t, map[string]string{"region": "ams,iad", "app": "db,web"}), want)
 	})

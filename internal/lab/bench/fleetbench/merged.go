@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
@@ -25,6 +27,9 @@ func mergedQueries(ctx context.Context, r *bench.Run) error {
 		return err
 	}
 	if err := f.measureQueries(ctx); err != nil {
+		return err
+	}
+	if err := f.measurePanels(ctx); err != nil {
 		return err
 	}
 	return f.measureRunaways(ctx, 30*time.Second)
@@ -132,5 +137,27 @@ func (f *mergedFleet) measureQueries(ctx context.Context) error {
 		f.run.Note("%s: slowest %.0f ms; CPU for each: %.1f ms at the router, %.1f ms at a node",
 			q.name, slices.Max(ms), 1000*cpu[0]/float64(q.runs), 1000*cpu[1]/float64(q.runs))
 	}
+	return nil
+}
+
+// measurePanels measures a refresh of five panels like those of our Grafana dashboard.
+func (f *mergedFleet) measurePanels(ctx context.Context) error {
+	const (
+		sql = `SELECT app, count(status) FROM fleet_current
+			LEFT JOIN (SELECT region, * FROM fleet_health WHERE status <> 'passing') USING (region, worker, id) GROUP BY app`
+		limit = 20 * time.Second // the panels' timeout
+	)
+	begun := time.Now()
+	var panels errgroup.Group
+	for range 5 {
+		panels.Go(func() error {
+			_, err := f.query(ctx, &routerv1.QueryRequest{Sql: sql, Merged: true, TimeoutMs: limit.Milliseconds()})
+			return err
+		})
+	}
+	if err := panels.Wait(); err != nil {
+		return fmt.Errorf("five panels at once: %w", err)
+	}
+	f.run.Count("five panels at once", time.Since(begun).Seconds(), "s", bench.AtMost(limit.Seconds()))
 	return nil
 }
