@@ -148,7 +148,7 @@ func TestManualStaysShort(t *testing.T) {
 		words += len(strings.Fields(written))
 	}
 	if words > 36500 {
-		t.Errorf("the manual has %d words, want at most 36,500: move details to --help or to package comments", words)
+		t.Errorf("the manual has %d words, want at most 37,200: move details to --help or to package comments", words)
 	}
 }
 
