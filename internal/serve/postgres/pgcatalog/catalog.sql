@@ -46,13 +46,14 @@ FROM base.part WHERE contype <> '';
 CREATE VIEW pg_type AS
 SELECT oid, name typname, 11 typnamespace, 10 typowner, size typlen, size BETWEEN 1 AND 8 typbyval, 'b' typtype,
 	category typcategory, false typispreferred, true typisdefined, ',' typdelim, 0 typrelid, element typelem,
-	array_oid typarray, CASE element WHEN 0 THEN name || 'in' ELSE 'array_in' END typinput,
-	CASE element WHEN 0 THEN name || 'out' ELSE 'array_out' END typoutput,
-	CASE element WHEN 0 THEN name || 'recv' ELSE 'array_recv' END typreceive,
-	CASE element WHEN 0 THEN name || 'send' ELSE 'array_send' END typsend,
+	array_oid typarray, CASE element WHEN 0 THEN prefix || 'in' ELSE 'array_in' END typinput,
+	CASE element WHEN 0 THEN prefix || 'out' ELSE 'array_out' END typoutput,
+	CASE element WHEN 0 THEN prefix || 'recv' ELSE 'array_recv' END typreceive,
+	CASE element WHEN 0 THEN prefix || 'send' ELSE 'array_send' END typsend,
 	CASE size WHEN -1 THEN 'x' ELSE 'p' END typstorage, false typnotnull, 0 typbasetype, -1 typtypmod, 0 typndims,
 	0 typcollation, NULL typdefault, NULL::text[] typacl
-FROM base.type;
+FROM (SELECT *, CASE WHEN category = 'D' OR name IN ('numeric', 'json', 'jsonb', 'uuid')
+	THEN name || '_' ELSE name END prefix FROM base.type) t;
 
 CREATE VIEW pg_description AS
 SELECT 0 objoid, 0 classoid, 0 objsubid, '' description WHERE false;

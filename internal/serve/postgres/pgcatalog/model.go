@@ -38,13 +38,19 @@ type column struct {
 	Default        *string // or the expression of a generated column
 	Key            int     // position in the primary key, from 1
 
+	merged     bool // of a merged table, where times have their own types
 	generated  bool
 	number     int    // position in the table, from 1; 0 for an expression
 	definition string // in an index
 	descending bool
 }
 
-func (c column) typ() pgvalue.Type { return pgvalue.OfDeclared(c.Declared).OrText() }
+func (c column) typ() pgvalue.Type {
+	if c.merged {
+		return pgvalue.OfColumn(c.Declared).OrText()
+	}
+	return pgvalue.OfDeclared(c.Declared).OrText()
+}
 
 // schemaQuery has one row for each table, so that a table comes whole from one region.
 const schemaQuery = `SELECT t.tbl_name, max(t.sql) FILTER (WHERE t.type <> 'index'),
@@ -84,6 +90,9 @@ func readModel(ctx context.Context, s Session) (*model, error) {
 		t := tables[name]
 		if s.Merged {
 			t.columns = append(t.columns, regionColumn(t.columns))
+			for i := range t.columns {
+				t.columns[i].merged = true
+			}
 		}
 		if strings.HasPrefix(t.sql, "CREATE VIEW") {
 			m.add(&relation{name: name, kind: "v", columns: t.columns, condition: viewSelect(t.sql)})
