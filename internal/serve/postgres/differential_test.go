@@ -162,38 +162,46 @@ func TestStatementsGivePostgreSQLsResultOrAnError(t *testing.T) {
 	theirURL := startPostgreSQL(t, vmsInPostgreSQL+insertVMs)
 	node := serveNode(t)
 	node.connect().run(insertVMs)
-	seeds := seeded.Range(t, 1000)
+	mixed, router := serveVMs(t)
+	mixed.run(mixFormats)
 	for name, connect := range drivers {
 		t.Run(name, func(t *testing.T) {
 			theirs := connect(t, theirURL)
 			ours := connect(t, node.url("fleet"))
-			var count, valid, answered int
-			for seed := range seeds {
-				statement, args := drawStatement(seed)
-				want, theirErr := theirs.outcome(t, statement, args...)
-				got, err := ours.outcome(t, statement, args...)
-				if count++; theirErr == nil {
-					valid++
-				}
-				switch {
-				case err != nil && theirErr == nil:
-					t.Logf("seed %d is refused: %s %v: %v", seed, statement, args, err)
-				case err != nil:
-				case theirErr != nil || got != want:
-					t.Errorf("seed %d: %s %#v\n got %s\nwant %s, %v", seed, statement, args, got, want, theirErr)
-				default:
-					answered++
-				}
-			}
-			t.Logf("of %d statements PostgreSQL answers %d, and the port %d", count, valid, answered)
-			if valid < count*85/100 || answered < valid*97/100 {
-				t.Error("too few statements are answered")
-			}
+			compareDrawn(t, ours, theirs, "statement", 1000, 97)
+			compareDrawn(t, ours, theirs, "refusable", 100, 0)
+			compareDrawn(t, connect(t, router.url("merged")), theirs, "merged", 200, 97)
 		})
 	}
 	t.Run("the reference lists the differences", func(t *testing.T) {
 		checkDifferences(t, drivers["pgx untyped"](t, node.url("fleet")), drivers["pgx untyped"](t, theirURL))
 	})
+}
+
+// compareDrawn compares n statements of a kind of the grammar. The port must answer a percentage of the valid ones.
+func compareDrawn(t *testing.T, ours, theirs querier, kind string, n, percent int) {
+	var count, valid, answered int
+	for seed := range seeded.Range(t, n) {
+		statement, args := drawStatement(kind, seed)
+		want, theirErr := theirs.outcome(t, statement, args...)
+		got, err := ours.outcome(t, statement, args...)
+		if count++; theirErr == nil {
+			valid++
+		}
+		switch {
+		case err != nil && theirErr == nil:
+			t.Logf("seed %d is refused: %s %v: %v", seed, statement, args, err)
+		case err != nil:
+		case theirErr != nil || got != want:
+			t.Errorf("seed %d: %s %#v\n got %s\nwant %s, %v", seed, statement, args, got, want, theirErr)
+		default:
+			answered++
+		}
+	}
+	t.Logf("of %d statements PostgreSQL answers %d, and the port %d", count, valid, answered)
+	if valid < count*85/100 || answered < valid*percent/100 {
+		t.Error("too few statements are answered")
+	}
 }
 
 // differences has an example for each statement of the reference about SQLite's dialect.
@@ -202,6 +210,8 @@ var differences = []struct{ listed, sql, ours string }{
 	{"integer division", "SELECT sum(id) / 2 FROM vms", "[7]"},
 	{"division by zero", "SELECT 1 / 0", "[<nil>]"},
 	{"`LIKE` ignores case", "SELECT 'a' LIKE 'A'", "[true]"},
+	{"has no default `ESCAPE`", `SELECT 'a_b' LIKE 'a\_b'`, "[false]"},
+	{"`||` joins text", "SELECT meta || '{}' FROM vms WHERE id = 4", `[{"port":2}{}]`},
 	{"NULL sorts first", "SELECT id FROM vms ORDER BY n LIMIT 1", "[5]"},
 	{"Columns accept any type", "SELECT count(*) FROM vms WHERE n = 'two'", "[0]"},
 	{"Numbers have 64 bits", "SELECT 70000::smallint", "[70000]"},

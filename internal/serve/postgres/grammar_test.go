@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-const vmsInPostgreSQL = `CREATE TABLE vms (id bigint PRIMARY KEY, n bigint, r float8, ok boolean, name text, digits text, meta jsonb, b bytea, at timestamp);`
+const vmsInPostgreSQL = `CREATE TABLE vms (id bigint PRIMARY KEY, n bigint, r float8, ok boolean, name text, digits text, meta jsonb, b bytea, at timestamp, day date);`
 
 const insertVMs = `INSERT INTO vms VALUES
-(1, 80, 2.5, true, 'web', '80', '{"port":80,"on":true,"load":2.5,"tier":"gold","in":{"list":[1,2]}}', '\x00ff', '2026-01-01 09:00:00'),
-(2, 443, 3.5, false, 'true', '007', '{"port":443,"on":false,"load":0.50,"tier":"80","in":{"list":[80]}}', '\x41', '2026-01-01 12:00:00.5'),
-(3, -7, -0.5, true, '12x', ' 2', '{"port":"8080","on":"true","load":7,"tier":null}', '\x', '2025-12-31 23:59:59'),
-(4, 0, 2, false, '', '-1', '{"port":2}', '\x41', '2026-03-01 00:00:00'),
-(5, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL)`
+(1, 80, 2.5, true, 'web', '80', '{"port":80,"on":true,"load":2.5,"tier":"gold","in":{"list":[1,2]}}', '\x00ff', '2026-01-01 09:00:00', '2026-01-01'),
+(2, 443, 3.5, false, 'true', '007', '{"port":443,"on":false,"load":0.50,"tier":"80","in":{"list":[80]}}', '\x41', '2026-01-01 12:00:00.5', '2026-01-02'),
+(3, -7, -0.5, true, '12x', ' 2', '{"port":"8080","on":"true","load":7,"tier":null}', '\x', '2025-12-31 23:59:59', '2025-12-31'),
+(4, 0, 2, false, '', '-1', '{"port":2}', '\x41', '2026-03-01 00:00:00', '2026-03-01'),
+(5, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL)`
 
 // grammar has the forms of each kind of expression, separated by semicolons. {kind} is another
 // expression, and {$kind} a parameter. The forms on the first line end the recursion. All have valid syntax in
@@ -50,7 +50,18 @@ var grammar = map[string]string{
 		{int} {all}({$ints}); {json} {all}({$texts}); {json} {all}(ARRAY[{'text}, {'text}]); {int} {all}(ARRAY[{'int}, 1.5]::int[]); {text} {all}({$texts}::text[]);
 		({int}, id) > ({?int}, {?int}); ({json}, id) = ({?text}, 1); {json} LIKE 't%'; {int} < {badValue};
 		({?bool} OR {bool}); ({bool} AND NOT {?bool}); NOT ({bool}); CASE WHEN {?bool} THEN {bool} END; EXISTS (SELECT 1 FROM vms WHERE {bool})::text = 'true'`,
-	"time":     `{$time}::timestamp; '2026-01-01T12:00:00.5'::timestamp; CAST('2026-01-01 11:00+02' AS timestamptz); '2025-12-31 23:59:58.7'::timestamp(0)`,
+	"time": `{$time}::timestamp; '2026-01-01T12:00:00.5'::timestamp; CAST('2026-01-01 11:00+02' AS timestamptz); '2025-12-31 23:59:58.7'::timestamp(0)`,
+	"merged": `SELECT id FROM vms WHERE {when}; SELECT id, {when} FROM vms; SELECT id FROM vms WHERE NOT ({when}) OR {bool}
+		SELECT floor(extract(epoch FROM {stored}) / 300) * 300, extract(epoch FROM {stored})::bigint FROM vms`,
+	"when": `{stored} {op} {moment}; {moment} {op} {stored}; {stored} {between} {moment} AND {moment}; at {in} ({moment}, {moment}); at {op} day
+		{stored} {in} (SELECT day FROM vms WHERE id < 5); {stored} {all}('{2026-03-01,2026-01-01T09:00:00Z}'); (at, id) > ({moment}, 1)`,
+	"stored": `at; vms.at; day; coalesce(at, day)`,
+	"moment": `{time}; {$time}; {'iso}; {'iso}; {'iso}::date; {'iso}::timestamptz; (SELECT max(day) FROM vms)`,
+	"refusable": `DELETE FROM vms WHERE {date} - {date} {op} 3; DELETE FROM vms WHERE day {op} {date} - 7; UPDATE vms SET at = {date} + 1
+		DELETE FROM vms WHERE {jsonb} {op} {scalar}; SELECT ({jsonb} || {$json}::jsonb)::text FROM vms; SELECT (meta->'in'->'list') - 0 FROM vms`,
+	"date":     `day; {'iso}::date; date(at); (SELECT min(day) FROM vms); coalesce(day, '2026-01-05')`,
+	"jsonb":    `meta->'port'; (meta->'in'->'list'->-1); coalesce(meta->'port', '0')`,
+	"scalar":   `'100'; '80'::jsonb; 1000; meta->'load'`,
 	"bad":      `name; meta->>'tier'`,
 	"badValue": `'12x'; ''; '2020-01-01'; '1,2'`,
 	"type":     `int; float8; numeric; bool; date; uuid; json`,
@@ -70,14 +81,15 @@ var samples = map[string][]any{
 	"json":  {`{"a": 80}`, `{"a": true}`, `{}`},
 	"bytes": {[]byte("A"), []byte{0, 0xff}},
 	"time":  {time.Date(2026, 1, 1, 9, 0, 0, 0, time.UTC), time.Date(2026, 1, 1, 12, 0, 0, 25e7, time.UTC)},
+	"iso":   {"2026-01-01", "2026-01-01T09:00:00Z", "2026-01-01T12:00:00.500+00:00", "2026-01-01 12:00:00.500001", "2026-03-01 00:00+00"},
 	"ints":  {[]int64{80, 2}, []int64{}, []int64(nil)},
 	"texts": {[]string{"80", "true", "0.50"}, []string{"8080", "web"}, []string{}, []string(nil)},
 }
 
 var placeholder = regexp.MustCompile(`\{[$'?]?\w+\}`)
 
-// drawStatement returns the statement of a seed, and its arguments.
-func drawStatement(seed uint64) (sql string, args []any) {
+// drawStatement returns the statement of a kind and a seed, and its arguments.
+func drawStatement(kind string, seed uint64) (sql string, args []any) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	var expand func(name string, depth int) string
 	expand = func(name string, depth int) string {
@@ -97,6 +109,6 @@ func drawStatement(seed uint64) (sql string, args []any) {
 		args = append(args, v)
 		return fmt.Sprint("$", len(args))
 	}
-	sql = expand("statement", 0)
+	sql = expand(kind, 0)
 	return sql, args
 }

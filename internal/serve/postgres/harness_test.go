@@ -22,7 +22,7 @@ import (
 
 const tables = `
 CREATE TABLE things (id TEXT NOT NULL PRIMARY KEY, n INTEGER CHECK (n <> 13), r REAL, b BLOB, ok BOOLEAN, doc TEXT, x);
-CREATE TABLE vms (id INTEGER NOT NULL PRIMARY KEY, n BIGINT, r DOUBLE PRECISION, ok BOOLEAN, name TEXT, digits TEXT, meta TEXT, b BLOB, at TIMESTAMP);
+CREATE TABLE vms (id INTEGER NOT NULL PRIMARY KEY, n BIGINT, r DOUBLE PRECISION, ok BOOLEAN, name TEXT, digits TEXT, meta TEXT, b BLOB, at TIMESTAMP, day DATE);
 -- firebreak: owned by worker
 CREATE TABLE mine (worker TEXT NOT NULL, id TEXT NOT NULL, PRIMARY KEY (worker, id));
 `

@@ -66,7 +66,7 @@ func lacksTable(tables dialect.Schema, tokens []dialect.Token) bool {
 		case is(i+1, "("), is(i+1, "AS") && (is(i+2, "(") || is(i+2, "NOT") || is(i+2, "MATERIALIZED")):
 			defined[name] = true
 		case tables[name] != nil, defined[name]:
-		case is(before, "JOIN"), is(before, "FROM") && !is(before-1, "DISTINCT"):
+		case is(before, "JOIN"), dialect.BeginsFrom(tokens, before):
 			return true
 		}
 	}

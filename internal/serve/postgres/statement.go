@@ -109,14 +109,17 @@ func (s *session) prepare(ctx context.Context, text string, tokens []dialect.Tok
 	if st.kind == write || dialect.ReadsTables(tokens) {
 		schema, err = s.schema(ctx, tokens)
 	}
+	translate := dialect.Translate
+	if s.settings.merged && st.kind == read {
+		translate = dialect.TranslateMerged
+	}
 	if err == nil {
-		st.sqlite, err = dialect.Translate(tokens, schema, declared...)
+		st.sqlite, err = translate(tokens, schema, declared...)
 	}
 	if err != nil {
 		return nil, err
 	}
 	st.params = st.sqlite.Params
-	st.sqlite.PostgresColumns = s.settings.merged
 	return st, nil
 }
 

@@ -72,6 +72,19 @@ func (t *tree) castOf(s span) (c pgvalue.Cast) {
 	return c
 }
 
+// lastCast returns the type of the cast that is the last operation of s; Unknown if there is none.
+func (t *tree) lastCast(s span) pgvalue.Type {
+	parts := t.split(s, "::")
+	if function, args := t.call(s); function == "cast" {
+		parts = t.split(args[0], "AS")
+	}
+	if !t.isOperand(s) || len(parts) == 1 {
+		return pgvalue.Unknown
+	}
+	c, _, _ := t.castType(parts[len(parts)-1].from - 1)
+	return c.Type
+}
+
 // cast translates the :: or AS at i.
 func (x *translation) cast(i int) error {
 	c, end, ok := x.castType(i)

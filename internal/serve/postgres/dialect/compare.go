@@ -12,6 +12,9 @@ import (
 // compare gives the operands of a comparison one type, or refuses it. In SQLite every number is less
 // than every text, so a comparison of the two would hold for all rows, or for none.
 func (x *translation) compare(c comparison) error {
+	if err := x.checkJSONComparison(c); err != nil {
+		return err
+	}
 	if x.originOf(c.left)&fromJSON != 0 {
 		x.compareJSON(c, c.left, c.rights)
 	}
@@ -148,14 +151,14 @@ func (x *translation) jsonAsText(s span) {
 }
 
 // textOperands returns the expressions that the operator or function at i reads as text.
-func (x *translation) textOperands(i int) []span {
+func (t *tree) textOperands(i int) []span {
 	switch {
-	case x.is(i, "||"):
-		return []span{x.chainBefore(i, "->", "->>"), x.chainAfter(i)}
-	case x.is(i, "LIKE"), x.is(i, "NOT") && x.is(i+1, "LIKE"):
-		return []span{x.sideBefore(i)}
-	case x.is(i+1, "(") && x.is(i, "lower", "upper", "trim", "length", "replace", "substr", "concat", "string_agg"):
-		return x.split(x.inside(i+1), ",")
+	case t.is(i, "||"):
+		return []span{t.chainBefore(i, "->", "->>"), t.chainAfter(i)}
+	case t.is(i, "LIKE"), t.is(i, "NOT") && t.is(i+1, "LIKE"):
+		return []span{t.sideBefore(i)}
+	case t.is(i+1, "(") && t.is(i, "lower", "upper", "trim", "length", "replace", "substr", "concat", "string_agg"):
+		return t.split(t.inside(i+1), ",")
 	}
 	return nil
 }

@@ -30,27 +30,28 @@ func (y *typer) findComparisons() {
 	for _, c := range y.compared {
 		left := y.valueType(c.left)
 		if c.array {
-			y.places[c.rights[0]] = storedAs(left).Array()
+			y.places[c.rights[0]] = y.storedAs(left).Array()
 			continue
 		}
 		right := y.commonType(c.rights)
 		if right == pgvalue.Unknown && y.adapts(c.left) {
 			right = common(y.ofAll(c.rights))
 		}
-		y.places[c.left] = storedAs(right)
+		y.places[c.left] = y.storedAs(right)
 		for _, s := range c.rights {
-			y.places[s] = storedAs(left)
+			y.places[s] = y.storedAs(left)
 			if y.adapts(c.left) && !y.adapts(s) {
-				y.places[s] = storedAs(y.commonType([]span{c.left}))
+				y.places[s] = y.storedAs(y.commonType([]span{c.left}))
 			}
 		}
 	}
 }
 
 // storedAs returns the type of a value that is compared with, or stored in, a column of type t. A
-// column of times may have any format, so its values stay as the client wrote them.
-func storedAs(t pgvalue.Type) pgvalue.Type {
-	if t.IsTime() {
+// column of times may have any format, so its values stay as the client wrote them, unless
+// compareTimes converts both sides.
+func (y *typer) storedAs(t pgvalue.Type) pgvalue.Type {
+	if t.IsTime() && !y.merged {
 		return pgvalue.Unknown
 	}
 	return t

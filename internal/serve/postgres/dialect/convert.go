@@ -18,6 +18,10 @@ const (
 	badBoolean = "not a valid boolean"
 	badBytes   = "not a valid bytea"
 	badTime    = "the compared times have different formats"
+
+	timeAsNumber = "a time cannot be used as a number"
+	jsonAsNumber = "a JSON list or object cannot be used as a number"
+	notTimeText  = "not a time in the format of ISO 8601"
 )
 
 var remedies = map[string]string{
@@ -26,6 +30,10 @@ var remedies = map[string]string{
 	badBoolean: "Skip such values with CASE or nullif().",
 	badBytes:   "For the bytes of the text, use CAST(… AS BLOB).",
 	badTime:    "Put datetime() around both sides. If the column has Unix times, compare it with a number.",
+
+	timeAsNumber: "Move a time with date(…, '+7 days') or datetime(). For seconds that you can subtract or compare, use unixepoch(…).",
+	jsonAsNumber: "To remove an element, use json_remove(…, '$[0]').",
+	notTimeText:  "If the column has Unix times, use it as a number, or convert its seconds with datetime(…, 'unixepoch').",
 }
 
 // fail returns a template that ends the statement. SQLite has RAISE only in triggers, but it quotes

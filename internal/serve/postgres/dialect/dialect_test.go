@@ -154,7 +154,11 @@ func FuzzTranslate(f *testing.F) {
 	f.Add("UPDATE OR IGNORE t SET n = CASE WHEN $1 THEN iif(1, $2, 2) END RETURNING *")
 	f.Add("DELETE FROM t WHERE (n, x->>'a') IN (($1, '1')) OR x NOT BETWEEN '2020-01-01' AND $2::date OR n IS NOT DISTINCT FROM nullif(r, '1')")
 	f.Add("WITH v(a) AS (SELECT x->>-1) SELECT *, a::numeric(5,2) / 2 % 3, CASE a WHEN '1' THEN ARRAY[a]::int[] END, a || 'b' COLLATE nocase FROM v")
+	f.Add("SELECT extract(epoch FROM x) - current_date, x->'a' || id FROM t WHERE $1::date IN (SELECT x) OR current_date = ANY($2)")
 	f.Fuzz(func(t *testing.T, sql string) {
+		if tokens, err := dialect.Lex(sql); err == nil {
+			_, _ = dialect.TranslateMerged(tokens, schema) // it must not panic
+		}
 		if s, err := translate(sql); err == nil {
 			s.Columns([]string{"a", "n", "id"})
 		}

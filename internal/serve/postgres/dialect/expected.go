@@ -17,7 +17,7 @@ func (y *typer) expected(s span, wrappers int) pgvalue.Type {
 	place, compared := y.places[s]
 	switch cast := y.castOf(s); {
 	case cast.Type != pgvalue.Unknown && wrappers > 0:
-		return cmp.Or(storedAs(y.valueType(s)), cast.Type)
+		return cmp.Or(y.storedAs(y.valueType(s)), cast.Type)
 	case cast.Type != pgvalue.Unknown:
 		return cast.Type
 	case y.is(before, "||", "LIKE", "GLOB"), y.is(after, "||", "LIKE", "GLOB", "->", "->>"):
@@ -71,7 +71,7 @@ func (y *typer) expectedIn(open int, item span, wrappers int) pgvalue.Type {
 		if y.valueType(whole) == pgvalue.Float8 && y.originOf(whole)&fromFloat != 0 {
 			return pgvalue.Float8 // a whole number must not turn a division into an integer division
 		}
-		return cmp.Or(y.expected(whole, wrappers+1), storedAs(y.valueType(whole)))
+		return cmp.Or(y.expected(whole, wrappers+1), y.storedAs(y.valueType(whole)))
 	case y.isOperand(whole) && item == y.inside(open): // in parentheses
 		return y.expected(whole, wrappers+1)
 	}
@@ -92,7 +92,7 @@ func (y *typer) insertedTypes() (types []pgvalue.Type) {
 	}
 	if !y.is(list, "(") {
 		for _, c := range columns {
-			types = append(types, storedAs(c.Type))
+			types = append(types, y.storedAs(c.Type))
 		}
 		return types
 	}
@@ -100,7 +100,7 @@ func (y *typer) insertedTypes() (types []pgvalue.Type) {
 		if len(types) == maxColumns {
 			break
 		}
-		types = append(types, storedAs(y.ofName(y.name(table), y.name(item.from))))
+		types = append(types, y.storedAs(y.ofName(y.name(table), y.name(item.from))))
 	}
 	return types
 }

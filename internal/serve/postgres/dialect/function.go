@@ -35,6 +35,8 @@ func (y *typer) ofCall(function string, inside span) pgvalue.Type {
 			return t
 		}
 		return pgvalue.Text
+	case "extract":
+		return pgvalue.Numeric
 	case "unixepoch":
 		if strings.Contains(strings.ToLower(y.at(inside.to-1).Text), "subsec") {
 			return pgvalue.Float8

@@ -62,12 +62,9 @@ func (s *Statement) Columns(names []string) []pgvalue.Column {
 		taken[name] = true
 	}
 	for i, t := range s.types.ofResult(names) {
-		columns[i] = pgvalue.Column{Name: names[i], Type: t}
-		if !s.PostgresColumns {
-			columns[i].Type = storedAs(t)
-		}
+		columns[i] = pgvalue.Column{Name: names[i], Type: s.types.storedAs(t)}
 		switch name, ok := s.names[names[i]]; {
-		case s.PostgresColumns && !taken[name.postgres]:
+		case s.types.merged && !taken[name.postgres]:
 			columns[i].Name = name.postgres
 			taken[name.postgres] = true
 		case ok:

@@ -11,9 +11,13 @@ import (
 type origin uint8
 
 const (
-	fromJSON    origin = 1 << iota // ->>, which gives text in PostgreSQL
-	fromNumeric                    // a cast to numeric, or a parameter of that type
-	fromFloat                      // double precision; a constant such as 0.5 is not
+	fromJSON     origin = 1 << iota // ->>, which gives text in PostgreSQL
+	fromNumeric                     // a cast to numeric, or a parameter of that type
+	fromFloat                       // double precision; a constant such as 0.5 is not
+	fromArrow                       // ->, which gives JSON
+	fromJSONType                    // a cast to JSON, a parameter of that type, or an array
+
+	wholeJSON = fromArrow | fromJSONType
 )
 
 var originOfType = map[pgvalue.Type]origin{pgvalue.Numeric: fromNumeric, pgvalue.Float8: fromFloat}
@@ -41,6 +45,10 @@ func (y *typer) findOrigin(s span) (o origin) {
 	switch t := y.of(s); {
 	case y.extracts(s):
 		return fromJSON
+	case y.endsWithOperator(s, "->"):
+		return fromArrow
+	case y.declaresJSON(s):
+		return fromJSONType
 	case y.parameterAt(s) > 0:
 		return originOfType[y.valueType(s)]
 	case len(parts) > 0:
@@ -50,8 +58,8 @@ func (y *typer) findOrigin(s span) (o origin) {
 		if function == "" {
 			parts = y.split(s, arithmetics...)
 		}
-		mask = ^fromJSON
-	case function == "cast", y.find(s, "::") >= 0:
+		mask = fromNumeric | fromFloat
+	case function == "cast", function == "extract", y.find(s, "::") >= 0:
 		return originOfType[t]
 	case y.name(s.from) != "" && t == pgvalue.Float8:
 		return fromFloat
@@ -67,7 +75,12 @@ func (y *typer) extracts(s span) bool {
 	if function, _ := y.call(s); function == "json_extract" {
 		return true
 	}
-	return y.is(y.chainBefore(s.to).from-1, "->>") && y.chainBefore(s.to, "->", "->>", "||") == s
+	return y.endsWithOperator(s, "->>")
+}
+
+// endsWithOperator reports whether this arrow is the last operation of an expression.
+func (y *typer) endsWithOperator(s span, arrow string) bool {
+	return y.is(y.chainBefore(s.to).from-1, arrow) && y.chainBefore(s.to, "->", "->>", "||") == s
 }
 
 // branches returns the expressions of which s passes one value on unchanged.

@@ -28,9 +28,6 @@ type Statement struct {
 	Params    []pgvalue.Type // by number, from $1
 	Returning string         // of a write with RETURNING: a SELECT with the same columns
 
-	// PostgresColumns gives the result's columns PostgreSQL's names, such as count, and types for times.
-	PostgresColumns bool
-
 	types *typer
 	names map[string]columnName
 	bound map[int]pgvalue.Cast
@@ -42,12 +39,22 @@ const maxParameter = 32766
 // Translate translates one statement, given the types that the client has declared for its
 // parameters. Errors of SQLite's own syntax are left to SQLite.
 func Translate(ts []Token, schema Schema, declared ...pgvalue.Type) (*Statement, error) {
+	return newStatement(ts, schema, declared, false)
+}
+
+// TranslateMerged is [Translate] for a read in the database merged. There times have PostgreSQL's
+// types and compare as times, and the result's columns have PostgreSQL's names, such as count.
+func TranslateMerged(ts []Token, schema Schema, declared ...pgvalue.Type) (*Statement, error) {
+	return newStatement(ts, schema, declared, true)
+}
+
+func newStatement(ts []Token, schema Schema, declared []pgvalue.Type, merged bool) (*Statement, error) {
 	ts = likeAsGlob(ts)
 	t, err := parse(ts)
 	if err != nil {
 		return nil, err
 	}
-	x := newTranslation(newTyper(t, schema, declared))
+	x := newTranslation(newTyper(t, schema, declared, merged))
 	if err := x.translate(); err != nil {
 		return nil, err
 	}
@@ -73,7 +80,7 @@ func Params(ts []Token) []pgvalue.Type {
 	if err != nil {
 		return nil
 	}
-	x := newTranslation(newTyper(t, nil, nil))
+	x := newTranslation(newTyper(t, nil, nil, false))
 	for i := range ts {
 		if ts[i].Kind == sqltext.Parameter {
 			_ = x.parameter(i) // who runs the statement reports the error
@@ -82,10 +89,16 @@ func Params(ts []Token) []pgvalue.Type {
 	return x.params
 }
 
+// BeginsFrom reports whether the token at i begins a FROM clause.
+func BeginsFrom(ts []Token, i int) bool {
+	t := tree{ts: ts}
+	return t.is(i, "FROM") && !t.is(i-1, "DISTINCT") && !(t.is(i-3, "extract") && t.is(i-2, "("))
+}
+
 // ReadsTables reports whether a statement has a FROM clause.
 func ReadsTables(ts []Token) bool {
 	for i, t := range ts {
-		if t.Is("FROM") && (i == 0 || !ts[i-1].Is("DISTINCT")) || t.Is("IN") && i+1 < len(ts) && isName(ts[i+1]) {
+		if BeginsFrom(ts, i) || t.Is("IN") && i+1 < len(ts) && isName(ts[i+1]) {
 			return true
 		}
 	}
@@ -120,6 +133,11 @@ func (x *translation) translate() (err error) {
 	for i := 0; i < len(x.ts) && err == nil; i++ {
 		err = x.token(i)
 	}
+	for i := 0; i < len(x.ts) && err == nil; i++ { // after the casts, because it wraps them
+		if x.is(i, arithmetics...) {
+			x.checkArithmetic(i)
+		}
+	}
 	for i, item := range x.insertedItems {
 		if x.inserted[i] == pgvalue.Text {
 			x.jsonAsText(item)
@@ -127,6 +145,9 @@ func (x *translation) translate() (err error) {
 	}
 	for i := 0; i < len(x.compared) && err == nil; i++ {
 		err = x.compare(x.compared[i])
+		if err == nil && x.merged {
+			err = x.compareTimes(x.compared[i])
+		}
 	}
 	return err
 }
@@ -145,6 +166,10 @@ func (x *translation) token(i int) error {
 	case x.edits[i].replaced:
 	case t.Is("/"), t.Is("%"):
 		x.divide(i)
+	case t.Is("||"):
+		return x.checkConcatenation(i)
+	case t.Is("extract") && x.is(i+1, "(") && x.is(i+3, "FROM"):
+		return x.extract(i)
 	case t.Is("[") && !isName(x.at(i+1)): // SQLite would take it for an alias
 		return sqlstate.NotSupported.Errorf("subscripts are not supported").WithHint("Use ->>, which counts from 0.")
 	case isText(t):

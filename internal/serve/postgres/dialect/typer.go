@@ -13,6 +13,7 @@ import (
 // if all the statement's tables and subqueries that have this name agree on it.
 type typer struct {
 	*tree
+	merged  bool                      // see TranslateMerged
 	tables  Schema                    // those that the statement names, also by their aliases
 	columns map[string][]pgvalue.Type // the types that a name has in these tables, each once
 	aliases map[string][]span         // the expressions of the columns of subqueries, by their names
@@ -33,9 +34,9 @@ type typer struct {
 	depth      int // of the calls of these methods
 }
 
-func newTyper(t *tree, all Schema, declared []pgvalue.Type) *typer {
+func newTyper(t *tree, all Schema, declared []pgvalue.Type, merged bool) *typer {
 	y := &typer{
-		tree: t, tables: Schema{}, columns: map[string][]pgvalue.Type{},
+		tree: t, merged: merged, tables: Schema{}, columns: map[string][]pgvalue.Type{},
 		aliases: map[string][]span{}, results: map[string][]span{}, known: map[span]pgvalue.Type{},
 		declared: declared, definitions: map[string][]span{}, places: map[span]pgvalue.Type{},
 		valueTypes: map[span]pgvalue.Type{}, origins: map[span]origin{},
@@ -190,6 +191,8 @@ func common(types []pgvalue.Type) pgvalue.Type {
 		return pgvalue.Unknown
 	case all(types, types[0]):
 		return types[0]
+	case all(types, pgvalue.Date, pgvalue.Timestamp, pgvalue.Timestamptz):
+		return pgvalue.Timestamp
 	case all(types, pgvalue.Bool, pgvalue.Int8):
 		return pgvalue.Int8
 	case all(types, pgvalue.Bool, pgvalue.Int8, pgvalue.Float8, pgvalue.Numeric):
@@ -234,7 +237,7 @@ func (y *typer) ofOperators(s span) pgvalue.Type {
 		return pgvalue.Bool
 	case y.find(s, "&", "|", "<<", ">>", "~") >= 0:
 		return pgvalue.Int8
-	case y.find(s, arithmetics...) >= 0 && !y.extracts(s):
+	case y.find(s, arithmetics...) >= 0 && !y.extracts(s) && !y.endsWithOperator(s, "->"):
 		return arithmetic(y.ofAll(y.split(s, arithmetics...)))
 	case y.find(s, "->>") >= 0 && y.find(s, "||") < 0:
 		return pgvalue.Unknown
@@ -273,6 +276,10 @@ func (y *typer) ofOperand(s span) pgvalue.Type {
 		return pgvalue.Int8
 	case first.Is("TRUE"), first.Is("FALSE"), first.Is("EXISTS"):
 		return pgvalue.Bool
+	case first.Is("CURRENT_DATE"):
+		return pgvalue.Date
+	case first.Is("CURRENT_TIMESTAMP"):
+		return pgvalue.Timestamptz
 	case first.Is("CASE"):
 		return common(y.ofAll(y.partsAfter(s.from, "THEN", "ELSE")))
 	case first.Is("(") && y.beginsSelect(s.from+1):

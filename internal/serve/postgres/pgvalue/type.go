@@ -35,6 +35,9 @@ const (
 // JSON is the type of casts to json and jsonb.
 const JSON Type = pgtype.JSONOID
 
+// JSONB is a type that only parameters have.
+const JSONB Type = pgtype.JSONBOID
+
 // anyArray is an array whose elements have an unknown type.
 const anyArray Type = 2277
 
@@ -83,7 +86,7 @@ func (t Type) Plain() Type {
 		return Int8
 	case pgtype.Float4OID:
 		return Float8
-	case pgtype.VarcharOID, pgtype.BPCharOID, pgtype.NameOID, pgtype.IntervalOID, pgtype.TimeOID, pgtype.UUIDOID, JSON, pgtype.JSONBOID:
+	case pgtype.VarcharOID, pgtype.BPCharOID, pgtype.NameOID, pgtype.IntervalOID, pgtype.TimeOID, pgtype.UUIDOID, JSON, JSONB:
 		return Text
 	}
 	return t
