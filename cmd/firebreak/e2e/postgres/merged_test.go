@@ -20,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgconn"
 	"golang.org/x/time/rate"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
@@ -115,9 +116,31 @@ func TestEveryInterfaceAnswersLikeOneDatabase(t *testing.T) {
 		"the notice leads to merged", plain(w.router.Postgres), "SELECT count(*) FROM vms;\n\\l\n\\c merged\nSELECT count(*) FROM vms;",
 		`^NOTICE: [^\n]*per region\nHINT: [^\n]*database merged.\nams\|62\n.*\nfleet\|.*\nmerged\|.*\n300\n$`,
 	}.check(t)
+	session{"unknown region", w.url, "SELECT count(*) FROM vms WHERE region='idd'", `^WARNING: [^\n]*idd[^\n]* is not among the regions[^\n]*\n0\n$`}.check(t)
+	session{
+		"cursor", w.url, "BEGIN; DECLARE c CURSOR FOR SELECT region, count(*) FROM vms GROUP BY 1 ORDER BY 2; FETCH 2 c; SELECT 'then'; FETCH ALL c;",
+		`\nams\|62\nnrt\|94\nthen\niad\|144\n$`,
+	}.check(t)
+	t.Run("binary COPY", w.copyBinary)
 
 	must(t, w.Kill(t.Context(), w.Plan().In("nrt")...))
 	t.Run("without a region", w.withoutNRT)
+}
+
+func (w *mergedWorld) copyBinary(t *testing.T) {
+	conn, err := pgconn.Connect(t.Context(), w.url)
+	must(t, err)
+	defer conn.Close(t.Context())
+	var out bytes.Buffer
+	_, err = conn.CopyTo(t.Context(), &out, "COPY (SELECT count(*) FROM vms) TO STDOUT (FORMAT binary)")
+	must(t, err)
+	const (
+		header = "PGCOPY\n\xff\r\n\x00" + "\x00\x00\x00\x00\x00\x00\x00\x00"
+		row    = "\x00\x01" + "\x00\x00\x00\x08" + "\x00\x00\x00\x00\x00\x00\x01\x2c" // one value of eight bytes: 300
+	)
+	if want := header + row + "\xff\xff"; out.String() != want {
+		t.Errorf("got %q, want %q", out.String(), want)
+	}
 }
 
 func (w *mergedWorld) withoutNRT(t *testing.T) {
