@@ -25,6 +25,15 @@ type listedApp struct {
 	Regions  []string `json:"regions"`
 
 	Health map[string]*apphealth.Count `json:"health"` // by region; nil if unknown
+
+	partial bool // Machines lacks those of some region
+}
+
+func (a listedApp) machinesText() string {
+	if a.partial {
+		return fmt.Sprint("at least ", a.Machines)
+	}
+	return fmt.Sprint(a.Machines)
 }
 
 // healthText returns a text such as "4 of 6 (fra 0 of 2, nrt unknown)".
@@ -66,8 +75,9 @@ total leaves out machines that are out of service: those that are stopping or
 drained, have weight 0 or no address, or are on an expired host. Health is
 unknown in a region that does not answer, is stale, or runs an older release.
 
-Exits with 4 if the answer is partial: current data from some region is missing,
-so its apps may not be listed.`,
+Exits with 4 if the answer is partial: current data from some region is missing.
+The apps that it last reported are still listed, unless the router runs an older
+release. Their MACHINES is a lower bound.`,
 		Annotations: jsonhelp.Section(appListJSON, coverageJSON),
 		Example:     `  firebreak app list`,
 		RunE:        func(c *cobra.Command, _ []string) error { return listApps(c.Context(), e) },
@@ -93,20 +103,44 @@ func listApps(ctx context.Context, e *env) error {
 	return client.AnswerError(true, r.Complete)
 }
 
-func printApps(p *printer, r query.AppList) error {
+// appsByName returns the apps that the regions have sent, and those that the router knows in the
+// regions without a live answer.
+func appsByName(r query.AppList) (map[string]*listedApp, error) {
 	byName := map[string]*listedApp{}
-	for i, row := range r.Rows {
-		name := sqlvalue.Text(row[0])
+	add := func(name, region string) *listedApp {
 		if byName[name] == nil {
 			byName[name] = &listedApp{App: name, Health: map[string]*apphealth.Count{}}
 		}
+		a := byName[name]
+		a.Regions = append(a.Regions, region)
+		a.Health[region] = nil
+		return a
+	}
+	for i, row := range r.Rows {
+		name := sqlvalue.Text(row[0])
 		n, err := strconv.ParseInt(sqlvalue.Text(row[1]), 10, 64)
 		if err != nil {
-			return fmt.Errorf("machines of app %s: %w", name, err)
+			return nil, fmt.Errorf("machines of app %s: %w", name, err)
 		}
-		byName[name].Machines += n
-		byName[name].Regions = append(byName[name].Regions, r.Region(i))
-		byName[name].Health[r.Region(i)] = nil
+		add(name, r.Region(i)).Machines += n
+	}
+	for name, regions := range r.Health {
+		for region := range regions {
+			sent := byName[name] != nil && slices.Contains(byName[name].Regions, region)
+			if !sent && r.Coverage[region].State != coverage.Live.String() {
+				a := add(name, region)
+				a.Machines = max(a.Machines, 1) // zero would tell a script that the app is unused
+				a.partial = true
+			}
+		}
+	}
+	return byName, nil
+}
+
+func printApps(p *printer, r query.AppList) error {
+	byName, err := appsByName(r)
+	if err != nil {
+		return err
 	}
 	list := []listedApp{}
 	var rows [][]string
@@ -115,7 +149,7 @@ func printApps(p *printer, r query.AppList) error {
 		slices.Sort(a.Regions)
 		maps.Copy(a.Health, r.Health[name])
 		list = append(list, *a)
-		rows = append(rows, []string{a.App, strconv.FormatInt(a.Machines, 10), strings.Join(a.Regions, ", "), a.healthText()})
+		rows = append(rows, []string{a.App, a.machinesText(), strings.Join(a.Regions, ", "), a.healthText()})
 	}
 	document := struct {
 		Apps     []listedApp      `json:"apps"`
@@ -129,8 +163,8 @@ func printApps(p *printer, r query.AppList) error {
 const appListJSON = `
 apps | one object for each app:
   app |
-  machines | number of its machines
-  regions | the regions that run it
+  machines | number of its machines; a lower bound if one of its regions does not answer
+  regions | the regions that run it, or did when they last reported
   health | for each region, null if unknown, or its numbers of machines:
     healthy |
     failing | their checks fail

@@ -430,7 +430,8 @@ func (b *browser) regionGoesAndComes(f *devFleet) {
 	f.ctl("kill", "region", "ams")
 	b.until("what is hurt", hurt("ams"))
 	b.until("its nodes as unreachable", "document.querySelectorAll('[data-key=ams] .tile.off').length === 2 && document.querySelectorAll('[data-key=iad] .tile.up').length === 2")
-	b.listsApp(f, `^hellunreachable.*webunknown.*ams unknown`, `web \d+ iad \d+ of \d+ \(ams unknown\)`)
+	b.listsApp(f, `^hellunreachable.*webunknown.*ams unknown`,
+		`hell at least 1 ams unknown .*web at least \d+ ams, iad \d+ of \d+ \(ams unknown\)`)
 	b.open(f.url + "/app/web")
 	b.shows("This answer is incomplete.")
 	b.visit(f.url+"/sql", "from 1 of 2 regions")
