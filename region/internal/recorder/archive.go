@@ -26,6 +26,7 @@ type archive struct {
 
 	size    int  // of all tracks
 	unsaved bool // a track has changed since the last save
+	urgent  bool // one of these changes is in the number of failed machines
 }
 
 // track is the history of one app.
@@ -120,6 +121,7 @@ func (a *archive) add(nowMS int64, alone bool, seen map[fleet.App]observation) {
 			t.images = o.images
 		}
 		if sample.State != t.last().State || sample.Image != "" {
+			a.urgent = a.urgent || sample.Failed != t.last().Failed
 			t.Samples = append(t.Samples, sample)
 		}
 		if len(t.Samples) > apphistory.MaxSamples {

@@ -25,6 +25,7 @@ const (
 	maxJSON       = 8 * maxSize      // bytes; JSON escapes some characters with six
 	saveEvery     = time.Minute      // while apps change
 	idleSaveEvery = 10 * time.Minute // while only the last span grows
+	minEarlyPause = 3 * time.Second  // between two early saves
 )
 
 // appLine is a line of the file after the first, which is the archive.
@@ -108,13 +109,30 @@ func (r *Recorder) newSaver() *statefile.Saver {
 		warned = err != nil
 	}
 	return &statefile.Saver{
-		File: statefile.File{Path: r.path(), Report: report}, Every: timescale.Of(saveEvery), MaxAge: idleSaveEvery,
+		File: statefile.File{Path: r.path(), Report: report}, Every: timescale.Of(saveEvery), MaxAge: idleSaveEvery, Wake: r.saveNow,
 		Content: func(due bool) []byte {
 			if a := r.copyToSave(due); a != nil {
 				return a.encode()
 			}
 			return nil
 		},
+	}
+}
+
+// saveFailuresEarly wakes the saver if a failure is unsaved, because a crash may follow it. The pause
+// grows with the archive, so that early saves write no more than one full archive in saveEvery.
+func (r *Recorder) saveFailuresEarly() {
+	r.mu.Lock()
+	urgent := r.archive.urgent
+	pause := max(minEarlyPause, saveEvery*time.Duration(r.archive.size)/maxSize)
+	r.mu.Unlock()
+	if !urgent || time.Since(r.savedEarly) < pause {
+		return
+	}
+	r.savedEarly = time.Now()
+	select {
+	case r.saveNow <- struct{}{}:
+	default: // the save that is waiting will include it
 	}
 }
 
@@ -129,5 +147,6 @@ func (r *Recorder) copyToSave(due bool) *archive {
 		return nil
 	}
 	a.unsaved = false
+	a.urgent = false
 	return &archive{Apps: maps.Clone(a.Apps), Spans: slices.Clone(a.Spans), DroppedUntilMS: a.DroppedUntilMS}
 }

@@ -8,8 +8,9 @@
 // It records only while the node has caught up with its region. The first look after a pause finds no
 // deploy, because the time of the deploy is unknown.
 //
-// The history takes about 16 MiB at most: see archive.shrink. It is saved each minute as gzipped JSON.
-// A crash turns the time since the last save into a gap, and a damaged file all the time before.
+// The history takes about 16 MiB at most: see archive.shrink. It is saved each minute as gzipped JSON,
+// and earlier after a failure. A crash turns the time since the last save into a gap, and a damaged
+// file all the time before.
 package recorder
 
 import (
@@ -60,16 +61,21 @@ type Config struct {
 
 // Recorder records the history of all apps of a region. Safe for concurrent use.
 type Recorder struct {
-	cfg Config
+	cfg     Config
+	saveNow chan struct{} // wakes the saver
 
-	skipped int // looks since the last one that recorded; owned by Run
+	// Owned by Run.
+	skipped    int       // looks since the last one that recorded
+	savedEarly time.Time // when the saver was last woken
 
 	mu      sync.Mutex
 	archive *archive
 }
 
 // New returns a recorder without a history. Run reads the file.
-func New(cfg Config) *Recorder { return &Recorder{cfg: cfg, archive: newArchive()} }
+func New(cfg Config) *Recorder {
+	return &Recorder{cfg: cfg, saveNow: make(chan struct{}, 1), archive: newArchive()}
+}
 
 // Record returns what is known of an app from a time on. The caller must not modify its samples.
 func (r *Recorder) Record(app fleet.App, fromMS int64) apphistory.Record {
@@ -87,6 +93,7 @@ func (r *Recorder) Run(ctx context.Context) error {
 	for {
 		begun := time.Now()
 		r.look(ctx)
+		r.saveFailuresEarly()
 		pause := min(statefile.Pause(minPause, time.Since(begun)), maxPause)
 		select {
 		case <-beat.Next(pause.Round(minPause)):

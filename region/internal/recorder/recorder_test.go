@@ -148,15 +148,45 @@ func TestTheFileIsSavedWhileTheNodeRunsAndDamageBeginsANewHistory(t *testing.T) 
 	withNode(t, func(n *node) {
 		n.has(2, 0)
 		time.Sleep(saveEvery)
-		if a, err := readFile(n.path()); err != nil || len(a.Apps["web"].Samples) != 2 {
-			n.t.Errorf("the file has %v, %v", a, err)
-		}
+		n.expectSaved(2)
 		n.stop()
 		if err := os.Truncate(n.path(), 60); err != nil {
 			n.t.Fatal(err)
 		}
 		n.start()
 		n.expect(1, "2/2")
+	})
+}
+
+// expectSaved checks how many samples of web a crash would leave.
+func (n *node) expectSaved(want int) {
+	n.t.Helper()
+	if a, err := readFile(n.path()); err != nil || len(a.Apps["web"].Samples) != want {
+		n.t.Errorf("want %d samples; the file has %v, %v", want, a, err)
+	}
+}
+
+func TestOnlyAFailureAndItsEndAreSavedWithinSeconds(t *testing.T) {
+	withNode(t, func(n *node) {
+		n.has(0, 3)
+		n.expectSaved(2)
+		n.has(3, 0)
+		n.expectSaved(3)
+		n.has(4, 0)
+		n.expectSaved(3)
+	})
+}
+
+func TestALargeHistorySavesTheFirstFailureAtOnceAndTheNextAfterAPause(t *testing.T) {
+	withNode(t, func(n *node) {
+		n.mu.Lock()
+		n.archive.size += maxSize * 2 / 5 // a pause of 24 s
+		n.mu.Unlock()
+		n.has(2, 1)
+		n.has(1, 2)
+		n.expectSaved(2)
+		n.has(1, 2)
+		n.expectSaved(3)
 	})
 }
 
