@@ -70,6 +70,7 @@ func (b *browser) showsManyApps(now time.Time, checker string) {
 		"fra 5 of 6shop.example.com refused", "mailunknown3 of 3 at least 4 not counted", "blogstarting2 of 4", "app-1healthy9 of 9")
 	b.hasTexts("[data-key=shop] :is(summary, td:last-child li)", "26 more", "shop.example.com/old vacant", "shop.example.com")
 	b.hasTexts(".banner", "nrt: does not answer", "answer 503: shop.example.com/old of shop")
+	b.hasTexts("tr:has(td:last-child > .quiet) th", "tokyo", "mail") // only their routes are unknown
 	b.shootOnRequest("apps")
 	b.click(".pages a")
 	b.hasTexts("tbody tr:first-child th, .pages", "app-95", "Apps 101 to 200")
@@ -90,6 +91,15 @@ func (b *browser) showsManyApps(now time.Time, checker string) {
 	b.eval("delete document.hidden; document.dispatchEvent(new Event('visibilitychange'))", nil)
 	b.hasTexts("tbody th", "shop")
 	b.usable(checker)
+
+	b.eval(`(real => {
+		const late = new Promise((_, fail) => { window.failRoutes = fail; });
+		window.fetch = (path, options) => path === 'api/v1/routes' ? late : real(path, options);
+	})(fetch)`, nil)
+	b.click(".filters a[href$=down]")
+	b.hasTexts("tbody td:last-child", "loading")
+	b.eval("failRoutes(new Error('no answer'))", nil)
+	b.hasTexts("tbody td:last-child, .apps > p", "unknown", "The routes cannot be read: no answer.")
 }
 
 // listsApp waits until the list of the page and that of the command line each match a pattern.

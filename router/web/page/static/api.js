@@ -2,6 +2,7 @@
 // once; it stays in this tab.
 
 const key = 'firebreak-token';
+const retryAfter = 10e3; // at the latest, if a poll has failed
 
 let signIn = () => Promise.reject(new Error('no token'));
 let signingIn = null; // while a person is asked
@@ -55,14 +56,16 @@ const pause = (ms, signal) => new Promise(done => {
 export async function poll(path, signal, every, each, lost) {
   while (!signal.aborted) {
     await shown();
+    let wait = every;
     try {
       each(await get(path, signal));
     } catch (err) {
       if (signal.aborted) return;
       lost(err, isFinal(err));
       if (isFinal(err)) return;
+      wait = Math.min(every, retryAfter);
     }
-    await new Promise(done => setTimeout(done, every));
+    await new Promise(done => setTimeout(done, wait));
   }
 }
 

@@ -32,7 +32,7 @@ export function apps(place) {
       h('section', {class: 'apps', 'data-key': 'apps'},
         filters(list.statuses, status, link),
         list.apps.length === 0 ? h('p', {}, 'No apps found. ', text && h('a', {href: `machine?id=${encodeURIComponent(text)}`}, 'Search for a machine with this ID'))
-          : table('Apps', ['App', 'Status', 'Healthy machines', 'By region', 'Routes'], steady(list.apps).map(app => row(app, routes))),
+          : table('Apps', ['App', 'Status', 'Healthy machines', 'By region', 'Routes'], steady(list.apps).map(app => row(app, routesOf(app, routes, routesError)))),
         (offset > 0 || list.more) && h('p', {class: 'row pages'},
           list.apps.length > 0 && `Apps ${count(offset + 1)} to ${count(offset + list.apps.length)}`,
           offset > 0 && h('a', {href: link({offset: Math.max(0, offset - pageSize)})}, 'Previous'),
@@ -50,7 +50,10 @@ export function apps(place) {
     routes = indexRoutes(answer);
     routesError = '';
     if (list) draw();
-  }, err => { routesError = `The routes cannot be read: ${err.message}.`; });
+  }, err => {
+    routesError = `The routes cannot be read: ${err.message}.`;
+    if (list) draw();
+  });
 }
 
 // steady keeps the order of the rows while a mouse is on them, so that no link moves away from a click.
@@ -81,8 +84,16 @@ function row(app, routes) {
     h('span', {title: meaning}, state(mark, word)),
     [allOf(app.counted) > 0 ? share(app.counted) : unknown.length > 0 ? 'unknown' : '–', ' ', h('p', {class: 'quiet'}, notes.join(', '))],
     few(app.regions.map(regionItem), regionsShown),
-    routes ? few([...routes.byApp.get(app.app) ?? []].map(routeItem), routesShown) : h('span', {class: 'quiet'}, 'unknown'),
+    routes,
   ]};
+}
+
+// routesOf returns the cell with an app's routes. They come seconds after the list if a region hangs.
+function routesOf(app, routes, error) {
+  if (!routes) return h('span', {class: 'quiet'}, error ? 'unknown' : 'loading …');
+  const found = routes.byApp.get(app.app);
+  if (found) return few([...found].map(routeItem), routesShown);
+  return routes.partial && app.regions.some(r => !r.count) ? h('span', {class: 'quiet'}, 'unknown') : '';
 }
 
 function regionItem({region, count: c, held}) {
@@ -108,9 +119,10 @@ function indexRoutes(answer) {
       if (!byApp.get(app).has(route)) byApp.get(app).set(route, problem);
     }
   }
-  const note = !answer.complete || answer.unasked > 0 ? 'Some routes may be missing.'
+  const partial = !answer.complete || answer.unasked > 0;
+  const note = partial ? 'Some routes may be missing.'
     : answer.predicted && byApp.size > 0 ? 'No edge keeps routes: these are what a new edge would decide.' : null;
-  return {byApp, vacant, note};
+  return {byApp, vacant, partial, note};
 }
 
 // vacancies names the routes without a machine. Their apps may have no row.
