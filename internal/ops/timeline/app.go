@@ -80,6 +80,24 @@ func (r *reader) noteFailure(region string, fails bool, text string) {
 	r.regions.failure[region] = fails
 }
 
+// noteNothing notes that the app has no changes. That is unknown if a part of its history is missing,
+// which has its own note.
+func (r *reader) noteNothing() {
+	for _, fails := range r.regions.failure {
+		if fails {
+			return
+		}
+	}
+	scope := r.App
+	if r.Region != "" {
+		scope += " in region " + r.Region
+	}
+	if r.Since > 0 {
+		scope += " since " + Time(r.regions.fromMS)
+	}
+	r.Note("nothing is recorded for app %s; 'firebreak app list' shows the apps that run", scope)
+}
+
 // noteRegions notes the regions that did not answer, and the gaps in the first answer.
 func (r *reader) noteRegions(answer history.AppHistory) {
 	wanted := func(region string) bool { return r.Region == "" || r.Region == region }

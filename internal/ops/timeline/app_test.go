@@ -30,6 +30,9 @@ func (r historyRouter) AppHistory(_ context.Context, app fleet.App, asked apphis
 			{AtMS: ms(59)},
 		},
 	}
+	if app != "web" {
+		fra.Samples = nil
+	}
 	out := r.log.AppHistory(string(app), asked, map[string][]apphistory.Record{"fra": {fra}, "iad": nil}, func(string) bool { return true })
 	out.Coverage = coverage.ByRegion{{Region: "fra", State: coverage.Live}, {Region: "iad", State: coverage.Unreachable}}
 	return out, nil
@@ -73,4 +76,36 @@ func TestAnAppsEventsComeOnceAndNotesSayWhatIsMissing(t *testing.T) {
 		"app web has 0 of 3 machines healthy in fra: HTTP 503", "app web left fra", "app web has no machine in service in fra")
 	log.ObserveWaits([]history.Wait{{Region: "fra", App: "web"}, {Region: "fra", App: "api"}})
 	lists(handlerAPI{api}, "app web waits for a canary in fra")
+}
+
+func TestANoteSaysOnceThatNothingIsRecordedIfThatIsKnown(t *testing.T) {
+	log := history.New(history.Config{})
+	log.Add(history.Change{What: "app", Region: "fra", Name: "api", Text: "came to"})
+	api, _ := web.New(web.Config{Router: historyRouter{log: log}})
+	c, err := client.New(client.Config{Dev: t.TempDir(), Timeout: time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, tc := range []struct {
+		app, region string
+		want        int
+	}{
+		{"nosuch", "fra", 1},
+		{"nosuch", "", 0}, // iad does not answer
+		{"web", "fra", 0}, // only the region has changes
+		{"api", "fra", 0}, // only the router has
+	} {
+		var notes string
+		r := newReader(c, Query{App: tc.app, Region: tc.region})
+		r.Note = func(format string, args ...any) { notes += fmt.Sprintf(format, args...) }
+		r.Emit = func(history.Change) error { return nil }
+		for range 2 {
+			if _, err := r.list(t.Context(), handlerAPI{api}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if strings.Count(notes, "nothing is recorded for app "+tc.app) != tc.want {
+			t.Errorf("%+v: the notes are %q", tc, notes)
+		}
+	}
 }

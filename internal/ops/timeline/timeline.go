@@ -64,6 +64,7 @@ type reader struct {
 	seen   seenChanges
 	alarms contactAlarms
 	listed bool // a router has answered
+	found  bool // a change was emitted
 
 	regions regionChanges
 }
@@ -86,7 +87,8 @@ func (r *reader) list(ctx context.Context, router routerAPI) (last uint64, err e
 	if err != nil {
 		return 0, err
 	}
-	if !r.listed {
+	first := !r.listed
+	if first {
 		r.noteGaps(answer)
 	}
 	r.listed = true
@@ -102,6 +104,7 @@ func (r *reader) list(ctx context.Context, router routerAPI) (last uint64, err e
 	if r.App != "" {
 		ofRegions = r.newRegionChanges(r.askRegions(ctx, router))
 	}
+	r.found = r.found || len(ofRegions) > 0
 	ahead := list
 	for _, c := range list {
 		for ; len(ofRegions) > 0 && ofRegions[0].AtMS <= c.AtMS; ofRegions = ofRegions[1:] {
@@ -118,6 +121,9 @@ func (r *reader) list(ctx context.Context, router routerAPI) (last uint64, err e
 		}
 	}
 	r.markEmitted(time.Now().UnixMilli())
+	if first && r.App != "" && !r.found {
+		r.noteNothing()
+	}
 	return last, r.emitAll(ofRegions)
 }
 
@@ -227,6 +233,7 @@ func (r *reader) emit(c history.Change) error {
 	if r.Brief && r.alarms.cover(c) {
 		return nil
 	}
+	r.found = true
 	return r.Emit(c)
 }
 
