@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -78,7 +79,7 @@ func (c *regionClient) appRecords(ctx context.Context, req *regionv1.GetAppHisto
 
 func (c *regionClient) appRecord(ctx context.Context, g gateway, req *regionv1.GetAppHistoryRequest) answer {
 	asked := c.now().Time()
-	resp, err := regionv1.NewRegionServiceClient(g.conn).GetAppHistory(ctx, req)
+	resp, err := regionv1.NewRegionServiceClient(g.conn).GetAppHistory(ctx, req, grpc.MaxCallRecvMsgSize(apphistory.MaxMessage))
 	if status.Code(err) == codes.Unimplemented {
 		return failed(coverage.Refused, "its gateways run a release that records no history of apps: upgrade them")
 	}

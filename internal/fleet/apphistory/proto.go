@@ -9,6 +9,10 @@ import (
 // maxMS is a time in the year 6400. Browsers cannot format much later ones.
 const maxMS = 1 << 47
 
+// MaxMessage limits a gateway's answer, in bytes. It applies before decoding, which can take a hundred
+// times as much memory.
+const MaxMessage = 256 << 10
+
 // Check returns an error if a record is over its limits, or not sorted.
 func (r Record) Check() error {
 	valid := len(r.Samples) <= MaxSamples && len(r.Spans) <= MaxSpans && r.ThinnedUntilMS < maxMS
