@@ -103,8 +103,7 @@ func (m *mixed) restart(r release, nodes ...lab.Node) {
 
 // run runs a command of a release against the fleet.
 func (m *mixed) run(r release, args ...string) (string, error) {
-	cmd := exec.CommandContext(m.t.Context(), r.firebreak, args...)
-	cmd.Env = append(os.Environ(), "FIREBREAK_DEV="+m.Dir())
+	cmd := m.command(r, args...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
@@ -112,6 +111,12 @@ func (m *mixed) run(r release, args ...string) (string, error) {
 		err = fmt.Errorf("%s firebreak %s: %w: %s%s", r.name, strings.Join(args, " "), err, out, &stderr)
 	}
 	return string(out), err
+}
+
+func (m *mixed) command(r release, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(m.t.Context(), r.firebreak, args...)
+	cmd.Env = append(os.Environ(), "FIREBREAK_DEV="+m.Dir())
+	return cmd
 }
 
 // prints repeats a command until it succeeds and prints a text. It returns the output.

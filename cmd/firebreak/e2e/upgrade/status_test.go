@@ -96,8 +96,28 @@ func TestTheHealthOfAppsIsUnknownUntilRouterAndGatewaysAreUpgraded(t *testing.T)
 	m := start(t, previous)
 	m.prints("", this, "machine", "publish", "m-1", "--app", "web", "--address", "10.0.0.7", "--socket", m.Socket(m.w1))
 	m.prints("unknown\n", this, "app", "list")
+	m.notes("the router's release does not have them: upgrade it", this, "events", "--app", "web")
 	m.restart(this, m.router)
 	m.prints(`"iad":null`, this, "app", "list", "--json")
+	m.notes("records no history of apps: upgrade them", this, "events", "--app", "web")
 	m.restart(this, m.w1, m.w2)
 	m.prints("1 of 1", this, "app", "list")
+	m.prints("has 1 of 1 machines healthy in iad", this, "events", "--app", "web")
+}
+
+// notes repeats a command until it succeeds and writes a text to standard error.
+func (m *mixed) notes(want string, r release, args ...string) {
+	m.t.Helper()
+	until(m.t, func() error {
+		var stderr strings.Builder
+		cmd := m.command(r, args...)
+		cmd.Stderr = &stderr
+		if err := cmd.Run(); err != nil {
+			return fmt.Errorf("%v: %w: %s", cmd, err, &stderr)
+		}
+		if !strings.Contains(stderr.String(), want) {
+			return fmt.Errorf("%v noted no %q:\n%s", cmd, want, &stderr)
+		}
+		return nil
+	})
 }
