@@ -147,7 +147,7 @@ func TestManualStaysShort(t *testing.T) {
 		written, _, _ := strings.Cut(text, "\n<!-- ")
 		words += len(strings.Fields(written))
 	}
-	if words > 36500 {
+	if words > 37200 {
 		t.Errorf("the manual has %d words, want at most 37,200: move details to --help or to package comments", words)
 	}
 }

@@ -52,10 +52,10 @@ func (p postgresReader) Read(ctx context.Context, q postgres.Query, out *postgre
 		return ctx.Err()
 	case st.Code() == codes.InvalidArgument:
 		return statementError(st.Message(), q.Scope)
+	case errors.Is(err, errTooSlow):
+		return context.DeadlineExceeded
 	case st.Code() == codes.ResourceExhausted:
 		return sqlstate.OverLimit.Errorf("%s", strings.TrimPrefix(st.Message(), refusedStatement))
-	case st.Code() == codes.DeadlineExceeded:
-		return context.DeadlineExceeded
 	case err != nil && isStatus:
 		return sqlstate.Partial.Errorf("%s", st.Message())
 	case err != nil, answer.end.GetComplete(), q.Scope.Any && answer.answered:

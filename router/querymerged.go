@@ -66,6 +66,9 @@ func (s *service) runStatement(caller context.Context, req *routerv1.QueryReques
 	return u.send("", result.Rows)
 }
 
+// errTooSlow has the same code as at a node. DeadlineExceeded would suggest that the router is silent.
+var errTooSlow = status.Error(codes.ResourceExhausted, "the statement took too long: add a WHERE, join only by equalities, or raise the timeout")
+
 // statementStatus converts the error of a statement that the router runs itself.
 func statementStatus(req *routerv1.QueryRequest, err error) error {
 	prefix := "reduce: "
@@ -79,7 +82,7 @@ func statementStatus(req *routerv1.QueryRequest, err error) error {
 	case errors.Is(err, context.Canceled):
 		code = codes.Canceled
 	case errors.Is(err, context.DeadlineExceeded):
-		return status.Error(codes.DeadlineExceeded, prefix+"the statement took too long: add a WHERE, join only by equalities, or raise the timeout")
+		return errTooSlow
 	}
 	return status.Error(code, prefix+err.Error())
 }

@@ -412,7 +412,7 @@ groups:
           description: >-
             For ten minutes, more than half of the machines have failed their checks, been starting, or been on
             dead hosts. Stopping and drained machines do not count. Run
-            'firebreak {{ with $labels.app }}explain {{ . }}{{ else }}app list{{ end }}' to see which.
+            {{ with $labels.app }}'firebreak explain {{ . }}'{{ else }}'firebreak app list'{{ end }} to see which.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakappshort
       # Fires for a root cause, and keeps firing if that alarm becomes the effect of another one.
       - alert: FirebreakNeedsAttention

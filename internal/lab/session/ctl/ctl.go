@@ -6,6 +6,7 @@ package ctl
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -162,7 +163,7 @@ func Call(ctx context.Context, dir string, words []string, say func(string)) err
 	for {
 		var a answer
 		if err := in.Decode(&a); err != nil {
-			return errors.Join(ctx.Err(), errCut)
+			return cmp.Or(ctx.Err(), errCut)
 		}
 		switch {
 		case a.Error != "":

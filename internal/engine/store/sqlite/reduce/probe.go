@@ -12,8 +12,10 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 )
 
-// maxInlined limits a text that replaces a parameter, in bytes.
-const maxInlined = 256
+const (
+	maxInlined = 256    // bytes of a text that replaces a parameter
+	maxListed  = 20_000 // values, after which further lists stay as they are
+)
 
 // probe is a statement, rewritten so that SQLite shows its constants to a virtual table. SQLite
 // plans the probe, but never runs it. There are three changes:
@@ -27,6 +29,7 @@ type probe struct {
 	lists map[string][]record.Value // by the blob that stands for each
 	words map[string]int            // how often sql has each word, in upper case
 
+	listed int // values in all lists
 	tokens []sqltext.Token
 	args   map[int]record.Value // by the parameter's position in the text
 }
@@ -59,10 +62,11 @@ func newProbe(sql string, args []record.Value) *probe {
 // rewrite returns a replacement for the tokens from i up to next. Next is 0 for none.
 func (p *probe) rewrite(i int) (text string, next int) {
 	switch {
-	case p.has(i, "IN", "(") && !p.has(i-1, "NOT"):
+	case p.has(i, "IN", "(") && !p.has(i-1, "NOT") && p.listed < maxListed:
 		if values, next := p.list(i + 2); next > 0 {
 			name := rand.Text()
 			p.lists[name] = values
+			p.listed += len(values)
 			return " = " + schema.Literal(record.Of([]byte(name))) + " ", next
 		}
 	case p.has(i, "CAST", "("):

@@ -55,9 +55,6 @@ func (e *Engine) Scans(ctx context.Context, s Statement) (scans []Scan, err erro
 	if err != nil {
 		return nil, err
 	}
-	if want := len(sqltext.Parameters(sql)); want != len(s.Args) {
-		return nil, &dbfile.ParametersError{Want: want, Given: len(s.Args)}
-	}
 	err = e.withDatabase(ctx, s.Tables, true, func(ctx context.Context, db *database) error {
 		p := newProbe(sql, s.Args)
 		found, err := db.explain(ctx, p.sql)
@@ -73,6 +70,9 @@ func (e *Engine) Scans(ctx context.Context, s Statement) (scans []Scan, err erro
 		}
 		return err
 	})
+	if want := len(sqltext.Parameters(sql)); err == nil && want != len(s.Args) {
+		return nil, &dbfile.ParametersError{Want: want, Given: len(s.Args)}
+	}
 	return scans, err
 }
 
