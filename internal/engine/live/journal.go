@@ -164,7 +164,14 @@ func (j *journal) open() (err error) {
 	if err != nil {
 		return err
 	}
+	info, err := os.Stat(j.path)
+	if err != nil {
+		return err
+	}
 	return j.db.Update(func(tx *bolt.Tx) error {
+		if info.Size() < tx.Size() { // otherwise the first watch that needs a lost page would fail
+			return fmt.Errorf("the file has %d of its %d bytes", info.Size(), tx.Size())
+		}
 		_, err := tx.CreateBucketIfNotExists(bucketMeta)
 		if err == nil {
 			_, err = tx.CreateBucketIfNotExists(bucketWatches)
