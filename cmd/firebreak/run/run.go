@@ -37,6 +37,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/revocation"
 	"github.com/firebreak-dev/firebreak/region"
+	"github.com/firebreak-dev/firebreak/router"
 )
 
 // Command returns `firebreak run`.
@@ -272,10 +273,14 @@ func run(ctx context.Context, f config.File, o options) error {
 }
 
 // mostGarbage returns by how many percent the heap of a role may grow under load. A global node's
-// load is a snapshot for a router, or its own start; neither must double its memory.
+// load is a snapshot for a router, or its own start; neither must double its memory. Nor must queries
+// double a router's.
 func mostGarbage(n role) int {
-	if _, ok := n.(*global.Node); ok {
+	switch n.(type) {
+	case *global.Node:
 		return 35
+	case *router.Router:
+		return 60
 	}
 	return 100
 }
