@@ -44,7 +44,7 @@ or quorum, it exits with 4 only if too few regions gave such an answer.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			cfg.SQL = args[0]
 			answer, err := query.Run(c.Context(), e.client, cfg)
-			if err != nil && !cfg.Merged && e.client.HasRouter() && strings.HasSuffix(err.Error(), "query: no such column: region") {
+			if err != nil && !cfg.Merged && !e.client.HasNode() && strings.HasSuffix(err.Error(), "query: no such column: region") {
 				return fmt.Errorf("%w: to name the region in a statement, add --merged", err)
 			}
 			if err != nil {
