@@ -9,7 +9,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/serve/apphint"
 	"github.com/firebreak-dev/firebreak/internal/serve/ownquery"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -47,17 +49,19 @@ func TestRoutersGetTwoReadersAndTheirLookupsNeedNone(t *testing.T) {
 	eventually(t, "an answer to a later try", func() bool { return beginQuery(t.Context(), first, "SELECT 1", 0) == nil })
 }
 
-func TestOnlyQueriesThatCompareTheAppUseItsIndex(t *testing.T) {
+func TestAHintSparesTheRowsOfOtherAppsAndHidesNoNewOne(t *testing.T) {
 	n := newCluster(t).start("a")
-	for sql, want := range map[string]bool{
-		"SELECT * FROM fleet_current WHERE app = 'web'":            true,
-		"SELECT * FROM fleet_machines WHERE app IN ('web', 'api')": true,
-		"SELECT app, count(*) FROM fleet_current GROUP BY app":     false,
-		"SELECT id FROM fleet_machines":                            false,
-	} {
-		plan, _, err := n.query("EXPLAIN QUERY PLAN " + sql)
-		if err != nil || strings.Contains(fmt.Sprint(plan), "fleet_machines_of_app") != want {
-			t.Errorf("%s: plan %v, error %v", sql, plan, err)
+	n.publish(mach("other", "db"))
+	sql := "SELECT id FROM " + apphint.Comment([]fleet.App{"web", "web"}) + `"fleet_current" AS t`
+	const machines = 20
+	for i := range machines {
+		n.publish(mach(fmt.Sprint("m", i), "web"))
+		if rows, _, err := n.query(sql + " WHERE app = 'web'"); len(rows) != i+1 {
+			t.Fatalf("after %d writes: %v, %v", i+1, rows, err)
 		}
 	}
+	eventually(t, "only the rows of web", func() bool {
+		rows, _, _ := n.query(sql)
+		return len(rows) == machines
+	})
 }

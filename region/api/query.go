@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/serve/apphint"
 	"github.com/firebreak-dev/firebreak/internal/serve/ownquery"
 	"github.com/firebreak-dev/firebreak/internal/serve/rowwire"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
@@ -61,6 +62,7 @@ func (s *Server) Query(req *regionv1.QueryRequest, stream regionv1.RegionService
 			return err
 		}
 	}
+	q.SQL = apphint.Replace(q.SQL, s.rowsOfApps)
 	limit := min(timeout(req.GetTimeoutMs(), maxQueryTime), maxQueryTime)
 	ctx, cancel := context.WithTimeout(stream.Context(), limit)
 	defer cancel()

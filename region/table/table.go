@@ -25,9 +25,6 @@ const (
 	Current  = "fleet_current"
 )
 
-// AppIndex is the name of the index that finds the machines of an app.
-const AppIndex = "fleet_machines_of_app"
-
 // All returns the definitions of the built-in tables with their ids.
 func All() []schema.Table {
 	out := []schema.Table{machines(), health(), workers(), probe(), reclaims(), evicted()}
@@ -61,14 +58,9 @@ func machines() schema.Table {
 			`typeof("epoch") = 'integer' AND "epoch" >= 0`,
 			`typeof("grant") = 'integer' AND "grant" >= 0`,
 		),
-		Indexes: []schema.Index{
-			// Few machines are ever taken over. For all others, fleet_current finds no
-			// entry in this index and reads no further row.
-			{Name: "fleet_machines_taken", Terms: `"id", "epoch"`, Where: `"epoch" > 1`},
-			// The condition holds for every row, but SQLite then uses the index only if a query
-			// compares the app. To read all rows through it would take twice as long as a scan.
-			{Name: AppIndex, Terms: `"app"`, Where: `"app" IS NOT NULL`},
-		},
+		// Few machines are ever taken over. For all others, fleet_current finds no
+		// entry in this index and reads no further row.
+		Indexes: []schema.Index{{Name: "fleet_machines_taken", Terms: `"id", "epoch"`, Where: `"epoch" > 1`}},
 	}
 }
 

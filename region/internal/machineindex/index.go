@@ -235,6 +235,9 @@ func (x *Index) MachineKeys(id fleet.MachineID) []Key {
 	return out
 }
 
+// AppRows returns the number of an app's rows, including ended ones.
+func (x *Index) AppRows(app fleet.App) int { return len(x.apps[app]) }
+
 // AppKeys returns the sorted keys of an app's rows, including ended ones.
 func (x *Index) AppKeys(app fleet.App) []Key { return x.apps.keys(app) }
 

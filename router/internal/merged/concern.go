@@ -47,9 +47,17 @@ func namedRegions(t reduce.Table, s reduce.Scan) []record.Value {
 
 // runningApps returns some apps if a scan finds rows only in the regions that run them. The rows of
 // ended machines outlast their app's entry in the directory, so a scan must exclude them.
-func runningApps(t reduce.Table, s reduce.Scan) (apps []fleet.App) {
+func runningApps(t reduce.Table, s reduce.Scan) []fleet.App {
 	excludesEnded := func(c reduce.Condition) bool { return t.Columns[c.Column].Name == "state" && !admits(c, "ended") }
-	if t.Name != "fleet_current" && (t.Name != "fleet_machines" || !slices.ContainsFunc(s.Conditions, excludesEnded)) {
+	if t.Name == "fleet_machines" && !slices.ContainsFunc(s.Conditions, excludesEnded) {
+		return nil
+	}
+	return namedApps(t, s)
+}
+
+// namedApps returns the apps to which a scan of machines is limited, or nil.
+func namedApps(t reduce.Table, s reduce.Scan) (apps []fleet.App) {
+	if t.Name != "fleet_current" && t.Name != "fleet_machines" {
 		return nil
 	}
 	i := slices.IndexFunc(s.Conditions, func(c reduce.Condition) bool { return t.Columns[c.Column].Name == "app" && equalTo(c) != nil })

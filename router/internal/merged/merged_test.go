@@ -11,6 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab/sqltest"
+	"github.com/firebreak-dev/firebreak/internal/serve/apphint"
 	"github.com/firebreak-dev/firebreak/router/plan"
 )
 
@@ -128,6 +129,13 @@ func TestOnlyTheRegionsOfAnAppAreAsked(t *testing.T) {
 	f.expect("SELECT count(*) FROM fleet_current WHERE app = 'none'", "[[0]]; ams pruned; iad pruned; nrt pruned")
 	f.expect("SELECT count(*) FROM fleet_machines WHERE app = 'web' AND state = 'started'", "[[1]]; ams pruned; nrt pruned")
 	f.expect("SELECT count(*) FROM fleet_machines WHERE app = 'web'", "[[2]]")
+	if !strings.Contains(f.requests, apphint.Comment([]fleet.App{"web"})) {
+		t.Errorf("no hint in %s", f.requests)
+	}
+	f.expect("SELECT count(*) FROM fleet_machines a, fleet_machines b WHERE a.app = 'web'", "[[4]]")
+	if strings.Contains(f.requests, "/*") {
+		t.Errorf("a hint hides rows of the second scan: %s", f.requests)
+	}
 	f.expect("SELECT count(*) > 0 FROM vms WHERE app = 'app03'", "[[1]]")
 
 	// A machine has moved to nrt, and the directory does not know yet.

@@ -10,12 +10,14 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/serve/apphint"
 )
 
-// A request does without the conditions that are past these limits.
+// A request does without the conditions and hints that are past these limits.
 const (
-	maxScans = 100    // of one table
-	maxArgs  = 20_000 // in all
+	maxScans  = 100    // of one table
+	maxArgs   = 20_000 // in all
+	maxHinted = 100    // apps in a hint
 )
 
 // Request is the one SELECT that a region runs for a statement, so all its rows are of one moment.
@@ -48,7 +50,7 @@ func newRequest(names []string, tables []reduce.Table, scans []reduce.Scan, own 
 		}
 		columns := selectColumns(t, own[t.Name])
 		values = append(values, columns)
-		from = append(from, schema.Quote(t.Name)+" AS t"+r.filter(t, scans, own[t.Name]))
+		from = append(from, hint(t, scans)+schema.Quote(t.Name)+" AS t"+r.filter(t, scans, own[t.Name]))
 		r.tables = append(r.tables, t.Name)
 		r.widths = append(r.widths, len(columns))
 	}
@@ -60,6 +62,19 @@ func newRequest(names []string, tables []reduce.Table, scans []reduce.Scan, own 
 	}
 	r.SQL = strings.Join(selects, " UNION ALL ")
 	return r
+}
+
+// hint names the apps to which all scans of a table are limited, if there are such.
+func hint(t reduce.Table, scans []reduce.Scan) string {
+	var all []fleet.App
+	for _, s := range scans {
+		apps := namedApps(t, s)
+		all = append(all, apps...)
+		if apps == nil || len(all) > maxHinted || slices.ContainsFunc(apps, func(a fleet.App) bool { return a.Check() != nil }) {
+			return ""
+		}
+	}
+	return apphint.Comment(all)
 }
 
 func selectColumns(t reduce.Table, own []reduce.Column) (columns []string) {

@@ -31,6 +31,11 @@ type Query struct {
 	Begin func(columns []string) error
 }
 
+// UnchangedSince returns an SQL condition that holds if a query sees no commit after a position.
+func UnchangedSince(p store.Position) string {
+	return fmt.Sprintf("(NOT EXISTS (SELECT 1 FROM _fb_log WHERE n > %d))", p.Sequence)
+}
+
 // Result describes the result of a query.
 type Result struct {
 	Rows      int

@@ -9,7 +9,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
 	"github.com/firebreak-dev/firebreak/internal/lab/store/plain"
-	"github.com/firebreak-dev/firebreak/region/table"
 )
 
 // plainDB has the same rows in a table of plain SQLite.
@@ -34,18 +33,12 @@ func openPlain(r *bench.Run, dir string, fsync bool) (*plainDB, error) {
 		columns[i] = schema.Quote(c)
 	}
 	key, rest := columns[:len(t.Key)], columns[len(t.Key):]
-	create := t.SQL()
-	for _, x := range t.Indexes {
-		if x.Name == table.AppIndex { // the only index that has these rows
-			create += ";" + x.SQL(t.Name)
-		}
-	}
 	return &plainDB{
 		db: db, make: newRowMaker(r.Seed),
 		insert: fmt.Sprintf("INSERT INTO %s VALUES (?%s)", schema.Quote(t.Name), strings.Repeat(", ?", len(columns)-1)),
 		update: fmt.Sprintf("UPDATE %s SET %s = ? WHERE %s = ?",
 			schema.Quote(t.Name), strings.Join(rest, " = ?, "), strings.Join(key, " = ? AND ")),
-	}, db.Script(create)
+	}, db.Script(t.SQL())
 }
 
 // prepare makes one batch of statements with new values.
