@@ -147,6 +147,9 @@ func (f *fleet) addRegion(region string, size int) (hosts []*host) {
 		ids = append(ids, "note-"+h.name, "m-"+h.name)
 	}
 	f.expectOutput(ids, "query", "--region", region, "SELECT id FROM notes UNION ALL SELECT id FROM fleet_machines")
+	for _, h := range hosts {
+		f.seen(h, size) // and with the machines, the table
+	}
 	return hosts
 }
 

@@ -19,6 +19,9 @@ var diskLosses = []func(*host, string){(*host).wipe, (*host).damage}
 func (f *fleet) loseDisks(loss func(*host, string), role string, hosts ...*host) {
 	f.t.Helper()
 	for _, h := range hosts {
+		f.seen(h, 0)
+	}
+	for _, h := range hosts {
 		loss(h, role)
 	}
 	f.noticed()

@@ -40,6 +40,26 @@ func (f *fleet) settle() {
 	})
 }
 
+// seen waits until status shows a host that answers, with at least so many machines. A router misses
+// only what it has seen, so a host or table that is lost before the router's next check raises no alarm.
+func (f *fleet) seen(h *host, machines int) {
+	f.t.Helper()
+	type process struct {
+		Name     string
+		Answers  bool
+		Machines int
+	}
+	matches := func(p process) bool { return p.Name == h.name && p.Answers && p.Machines >= machines }
+	poll.Until(f.t, "status shows "+h.name, func() error {
+		r := f.run("status", "--json")
+		var answer struct{ Nodes []process }
+		if json.Unmarshal([]byte(r.Out), &answer) != nil || !slices.ContainsFunc(answer.Nodes, matches) {
+			return errors.New(r.String())
+		}
+		return nil
+	})
+}
+
 // noticed waits until status is not clean. Call it while processes are down: a router's status may be
 // two seconds old, and recover must not see one from before the loss.
 func (f *fleet) noticed() {

@@ -33,6 +33,7 @@ func (f *fleet) addEdge(name string, node *host) *host {
 // replaceHost loses a host, and joins another one under its name, as the alarm about it says.
 func (f *fleet) replaceHost(old *host, sameAddress bool, tokenFlags ...string) {
 	f.t.Helper()
+	f.seen(old, 0)
 	old.lose()
 	f.noticed()
 	next := f.newHost(old.name)
