@@ -273,8 +273,8 @@ func run(ctx context.Context, f config.File, o options) error {
 }
 
 // mostGarbage returns by how many percent the heap of a role may grow under load. A global node's
-// load is a snapshot for a router, or its own start; neither must double its memory. Nor must queries
-// double a router's.
+// load is a snapshot for a router, or its own start; neither must double its memory. Likewise, queries
+// must not double the memory of a router.
 func mostGarbage(n role) int {
 	switch n.(type) {
 	case *global.Node:
