@@ -40,6 +40,11 @@ type Source struct {
 	// source or the daemon cannot confirm a machine, the machine ends once its ports have closed,
 	// or a new machine has one of them. After a minute it ranks like a machine that warns.
 	Verify bool
+
+	// Shared means that several workers of the region list the same machines, as the replicas in a
+	// Kubernetes cluster do. Readers get the list of one current worker, under the worker name "cluster".
+	// It needs Local and Verify. A region can have only one such source.
+	Shared bool
 }
 
 // Forgetting says which lists of a source the guard against mass removal distrusts.

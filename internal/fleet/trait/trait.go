@@ -35,6 +35,9 @@ const (
 
 var trafficKeys = [...]string{weightKey, tagsKey, lastResortKey, drainedKey, terminatingKey, unconfirmedKey}
 
+// SharedWorker is the worker name under which readers get the machines with the trait Shared.
+const SharedWorker = "cluster"
+
 // BootOver begins the Result that a node gives a stopping machine whose boot is over.
 const BootOver = "its host "
 
@@ -66,6 +69,7 @@ type Traits struct {
 	Boot     string `json:"boot,omitempty"`     // the boot of its host with which it ends; empty if it outlives a reboot
 	Verify   bool   `json:"verify,omitempty"`   // while its source cannot confirm it, it ends once its ports close
 	Check    string `json:"check,omitempty"`    // its check, for a process that cannot ask its source
+	Shared   bool   `json:"shared,omitempty"`   // other workers publish it too, and readers get the copies of one worker
 }
 
 // IsLastResort reports whether the machine may get traffic while it fails or stops.
@@ -74,7 +78,7 @@ func (t Traits) IsLastResort() bool { return t.LastResort == nil || *t.LastResor
 // keys are the JSON keys of Traits.
 var keys = []string{
 	"weight", "tags", "routes", "source", "name", "result", "output",
-	"home_only", "last_resort", "drained", "terminating", "unconfirmed", "instance", "boot", "verify", "check",
+	"home_only", "last_resort", "drained", "terminating", "unconfirmed", "instance", "boot", "verify", "check", "shared",
 }
 
 // Validate returns an error if the weight or a tag is out of its limits.
@@ -169,6 +173,11 @@ func Traffic(metadata string) (weight int, tags []string) {
 // HomeOnly returns that trait of metadata. Like Traffic, it is cheap if the trait is absent.
 func HomeOnly(metadata string) bool {
 	return strings.Contains(metadata, homeOnlyKey) && Of(metadata).HomeOnly
+}
+
+// Shared returns that trait of metadata. Like Traffic, it is cheap if the trait is absent.
+func Shared(metadata string) bool {
+	return strings.Contains(metadata, `"shared":true`) && Of(metadata).Shared
 }
 
 // Routes returns that trait of metadata. Like Traffic, it is cheap if the trait is absent.

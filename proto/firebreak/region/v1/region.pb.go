@@ -2406,10 +2406,12 @@ func (x *InstructionsRequest) GetHeartbeat() bool {
 }
 
 type ReportProblemsRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Problems      []*Problem             `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"` // at most 1,000
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Problems []*Problem             `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"` // at most 1,000
+	// The daemon has a source that other workers share, the source answers, and its last list is written.
+	SharedSourceCurrent bool `protobuf:"varint,2,opt,name=shared_source_current,json=sharedSourceCurrent,proto3" json:"shared_source_current,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *ReportProblemsRequest) Reset() {
@@ -2447,6 +2449,13 @@ func (x *ReportProblemsRequest) GetProblems() []*Problem {
 		return x.Problems
 	}
 	return nil
+}
+
+func (x *ReportProblemsRequest) GetSharedSourceCurrent() bool {
+	if x != nil {
+		return x.SharedSourceCurrent
+	}
+	return false
 }
 
 type ReportProblemsResponse struct {
@@ -7657,9 +7666,10 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x13InstructionsRequest\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x1c\n" +
 	"\texclusive\x18\x02 \x01(\bR\texclusive\x12\x1c\n" +
-	"\theartbeat\x18\x03 \x01(\bR\theartbeat\"Q\n" +
+	"\theartbeat\x18\x03 \x01(\bR\theartbeat\"\x85\x01\n" +
 	"\x15ReportProblemsRequest\x128\n" +
-	"\bproblems\x18\x01 \x03(\v2\x1c.firebreak.region.v1.ProblemR\bproblems\"\x18\n" +
+	"\bproblems\x18\x01 \x03(\v2\x1c.firebreak.region.v1.ProblemR\bproblems\x122\n" +
+	"\x15shared_source_current\x18\x02 \x01(\bR\x13sharedSourceCurrent\"\x18\n" +
 	"\x16ReportProblemsResponse\"\x8b\x01\n" +
 	"\aProblem\x124\n" +
 	"\x04kind\x18\x01 \x01(\x0e2 .firebreak.region.v1.ProblemKindR\x04kind\x12\x16\n" +
