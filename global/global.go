@@ -179,9 +179,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	if cfg.Admin == "" {
 		return nil
 	}
-	n.admin, err = admin.New(admin.Config{
-		Listen: cfg.Admin, Ready: n.serving.check, Alarms: n.facts.Alarms, Registry: cfg.Registry, Logger: cfg.Logger,
-	})
+	n.admin, err = admin.New(n.AdminConfig())
 	return err
 }
 
@@ -349,7 +347,7 @@ func (n *Node) server() *rpc.Server {
 	srv := rpc.NewServer(rpc.ServerConfig{
 		Identity: n.cfg.Identity, Fleet: n.cfg.Fleet, Callers: &n.facts.Callers, Succeeded: n.actions.Record,
 		JoinEndpoint: joinendpoint.NewServer(n.issuer.Join, n.cfg.Registry), Logger: n.cfg.Logger, Metrics: n.cfg.Registry,
-		HTTP: admin.Public(admin.Config{Ready: n.serving.check, Alarms: n.facts.Alarms, Registry: n.cfg.Registry}),
+		HTTP: admin.Public(n.AdminConfig()),
 	})
 	globalv1.RegisterReportServiceServer(srv, &reportService{
 		shards: n.shards, now: n.now, frozen: n.control.FreezeEgress, metrics: n.metrics,
@@ -439,3 +437,10 @@ type listMesh struct {
 func (m listMesh) SetIncarnation(boot, bits uint64) { m.announce.SetIncarnation(boot, bits) }
 
 var _ mesh.Mesh = shardMesh{}
+
+// AdminConfig returns what the admin port serves.
+func (n *Node) AdminConfig() admin.Config {
+	return admin.Config{
+		Listen: n.cfg.Admin, Ready: n.serving.check, Alarms: n.facts.Alarms, Registry: n.cfg.Registry, Logger: n.cfg.Logger,
+	}
+}

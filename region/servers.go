@@ -79,7 +79,7 @@ func (n *Node) assembleGRPC(service *api.Server, evictor *evict.Evictor, actions
 	}
 	n.servers.grpc = newServer(rpc.ServerConfig{
 		Identity: cfg.Identity, Callers: &n.facts.Callers,
-		HTTP: admin.Public(admin.Config{Ready: n.ready, Alarms: n.facts.Alarms, Registry: cfg.Registry}),
+		HTTP: admin.Public(n.AdminConfig()),
 	})
 	if cfg.Finder != nil {
 		issuerv1.RegisterFinderServiceServer(n.servers.grpc, cfg.Finder)
@@ -94,9 +94,7 @@ func (n *Node) openAdmin() (err error) {
 	if n.cfg.Admin == "" {
 		return nil
 	}
-	n.servers.admin, err = admin.New(admin.Config{
-		Listen: n.cfg.Admin, Ready: n.ready, Alarms: n.facts.Alarms, Registry: n.cfg.Registry, Logger: n.log,
-	})
+	n.servers.admin, err = admin.New(n.AdminConfig())
 	return err
 }
 
@@ -150,4 +148,11 @@ func checkDialable(address string) error {
 		return fmt.Errorf("other hosts cannot connect to the gateway address %s: set the key 'grpc.advertise' to an address that they can reach", address)
 	}
 	return nil
+}
+
+// AdminConfig returns what the admin port serves.
+func (n *Node) AdminConfig() admin.Config {
+	return admin.Config{
+		Listen: n.cfg.Admin, Ready: n.ready, Alarms: n.facts.Alarms, Registry: n.cfg.Registry, Logger: n.log,
+	}
 }

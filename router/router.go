@@ -134,7 +134,7 @@ func New(ctx context.Context, cfg Config) (r *Router, err error) {
 	r.monitor.address = cmp.Or(cfg.GRPCAdvertise, r.lis.Addr().String())
 	r.follower.address = cmp.Or(cfg.GRPCAdvertise, r.lis.Addr().String())
 	if cfg.Admin != "" {
-		r.admin, err = admin.New(admin.Config{Listen: cfg.Admin, Ready: r.service.notReady, Alarms: r.service.facts.Alarms, Registry: cfg.Registry, Logger: cfg.Logger})
+		r.admin, err = admin.New(r.AdminConfig())
 		if err != nil {
 			return nil, err
 		}
@@ -148,7 +148,7 @@ func New(ctx context.Context, cfg Config) (r *Router, err error) {
 	}
 	known := http.NewServeMux() // for callers with a client certificate
 	known.Handle("/api/v1/", refuseGlobalNodes(api))
-	known.Handle("/", admin.Public(admin.Config{Ready: r.service.notReady, Alarms: r.service.facts.Alarms, Registry: cfg.Registry}))
+	known.Handle("/", admin.Public(r.AdminConfig()))
 	r.relay = relay.NewServer(relay.Config{Identity: cfg.Identity, Network: cfg.Network, Globals: cfg.globals, Find: r.monitor.findProcess})
 	r.server = rpc.NewServer(rpc.ServerConfig{
 		Identity: cfg.Identity, Callers: &r.service.facts.Callers, Succeeded: actions.Record, Logger: cfg.Logger, Metrics: registerer(cfg.Registry),
@@ -319,4 +319,11 @@ func (r *Router) Run(ctx context.Context) error {
 	}
 	r.service.facts.StoppedCleanly()
 	return nil
+}
+
+// AdminConfig returns what the admin port serves.
+func (r *Router) AdminConfig() admin.Config {
+	return admin.Config{
+		Listen: r.cfg.Admin, Ready: r.service.notReady, Alarms: r.service.facts.Alarms, Registry: r.cfg.Registry, Logger: r.cfg.Logger,
+	}
 }

@@ -13,7 +13,8 @@ import (
 // the edge's file descriptors. Further ones are closed.
 const maxScrapers = 256
 
-func (e *Edge) adminConfig() admin.Config {
+// AdminConfig returns what the admin port serves.
+func (e *Edge) AdminConfig() admin.Config {
 	return admin.Config{
 		Listen: e.cfg.Admin, Ready: e.Ready, Alarms: e.remarks, Registry: e.cfg.Registry, Logger: e.cfg.Logger,
 	}
@@ -23,7 +24,7 @@ func (e *Edge) openAdmin() (_ io.Closer, err error) {
 	if e.cfg.Admin == "" {
 		return nil, nil
 	}
-	e.admin, err = admin.New(e.adminConfig())
+	e.admin, err = admin.New(e.AdminConfig())
 	return e.admin, err
 }
 
@@ -36,7 +37,7 @@ func (e *Edge) openMetrics() (_ io.Closer, err error) {
 	id := e.cfg.Identity
 	e.metrics, err = httpd.New(httpd.Config{
 		Name: "metrics", Listen: e.cfg.Metrics, TLS: id.Server(access.Accept(id.ID()), "http/1.1"), Secured: true,
-		Handler: e.facts.Callers.Count(admin.Public(e.adminConfig())), Conns: maxScrapers, Logger: e.cfg.Logger,
+		Handler: e.facts.Callers.Count(admin.Public(e.AdminConfig())), Conns: maxScrapers, Logger: e.cfg.Logger,
 		ConnState: closeRevoked(id),
 	})
 	return e.metrics, err

@@ -30,7 +30,7 @@ func hangups() (_ <-chan os.Signal, stop func()) {
 
 // checkConfig checks the configuration file again, so that errors in it are
 // found before the next restart. It logs the keys whose changes need a restart.
-func (s process) checkConfig(n role, running config.File, reload func() (config.File, error)) {
+func (s process) checkConfig(n any, running config.File, reload func() (config.File, error)) {
 	f, err := reload()
 	if err == nil && s.identity != nil {
 		err = config.Match(s.identity.ID(), f)
@@ -52,7 +52,7 @@ func (s process) checkConfig(n role, running config.File, reload func() (config.
 
 // hasGeneration tells a region node the generation in its configuration file, and reports
 // whether the node runs in it. After a reseed, the node has its generation before the file does.
-func hasGeneration(n role, f config.File) bool {
+func hasGeneration(n any, f config.File) bool {
 	node, isNode := n.(*region.Node)
 	file, isFile := f.(*config.Region)
 	if !isNode || !isFile {

@@ -37,6 +37,7 @@ const (
 type joinFlags struct {
 	cmdflag.Host
 	token, file string
+	settings    string
 	given       member.Given
 }
 
@@ -45,6 +46,7 @@ func (j *joinFlags) add(c *cobra.Command) {
 		"join a fleet with this token, unless already joined; - reads standard input")
 	c.Flags().Lookup("join").NoOptDefVal = fromVariable
 	c.Flags().StringVar(&j.file, "join-file", "", "like --join, with the token in this file")
+	c.Flags().StringVar(&j.settings, "settings", "", "with --join: a TOML `FILE` whose keys replace those of the written configuration")
 	j.Add(c, "with --join: the directory for all files (default "+host.StateDir+")")
 	cmdflag.Given(c, &j.given.Globals, &j.given.Seeds)
 	for _, name := range sourceFlags {
@@ -80,13 +82,15 @@ func (j *joinFlags) checkArgs(c *cobra.Command, args []string) error {
 	f := c.Flags()
 	switch {
 	case j.isSet() && f.Changed("config"):
-		return errors.New("--join writes its own configuration file below --dir: omit --config")
+		return errors.New("--join writes its own configuration file below --dir: omit --config, or use --settings")
 	case j.isSet():
 		return nil
 	case j.Host != cmdflag.Host{}:
 		return errors.New("--name, --address, --locality and --dir require --join")
 	case f.Changed("global") || f.Changed("seed"):
 		return errors.New("--global and --seed require --join")
+	case f.Changed("settings"):
+		return errors.New("--settings requires --join")
 	case len(args) == 0:
 		cmdflag.Require(c, "role", "config")
 	}
@@ -101,7 +105,7 @@ type joined struct {
 
 // enroll gives the process its files. role may be empty.
 func (j *joinFlags) enroll(
-	c *cobra.Command, args []string, role config.Role, log *slog.Logger,
+	c *cobra.Command, args []string, role config.Role, probes *probePort, log *slog.Logger,
 ) (cfg joined, err error) {
 	for i, arg := range os.Args { // the admin port shows them
 		os.Args[i] = token.Hide(arg)
@@ -125,6 +129,9 @@ func (j *joinFlags) enroll(
 	if unread != nil {
 		log.Warn("ignoring the join token, which cannot be read", "err", unread)
 	}
+	if err := cfg.prepare(j.settings, probes, log); err != nil {
+		return cfg, err
+	}
 	err = cfg.enroll(c.Context(), log)
 	return cfg, err
 }
@@ -134,8 +141,12 @@ func (j *joinFlags) enroll(
 func (j *joined) enroll(ctx context.Context, log *slog.Logger) error {
 	canStart := false
 	if f, _ := j.Layout.Load(j.Token.Role); f != nil { // Enroll reports an invalid file
-		_, err := identity.Load(f.Shared().TLS.Files())
+		source, err := identity.Load(f.Shared().TLS.Files())
 		canStart = err == nil && clone.Role{File: f}.Check(ctx, j.Address) == nil
+		if canStart && j.replacesPeer(source.ID()) {
+			log.Info("ignoring the join token, which is for another name", "name", j.Token.Name)
+			j.Token = token.Token{Role: j.Token.Role}
+		}
 	}
 	if canStart {
 		var cancel context.CancelFunc
@@ -150,6 +161,13 @@ func (j *joined) enroll(ctx context.Context, log *slog.Logger) error {
 	j.pending = late || exit.Code(err) == exit.Unanswered
 	log.Error("cannot join the fleet again; starting with the existing certificate", "err", err)
 	return nil
+}
+
+// replacesPeer reports whether the token is only for another process of the same group. Pods share one
+// Secret, so all of them get the token that replaces one.
+func (j *joined) replacesPeer(own identity.ID) bool {
+	t := j.Token
+	return t.Name != "" && t.Name != own.Name && t.Fleet == own.Fleet && t.Region == own.Region
 }
 
 // run runs the role once. again reports whether it must start again: after a reseed, because a

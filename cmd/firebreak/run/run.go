@@ -33,6 +33,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/ops/clone"
 	"github.com/firebreak-dev/firebreak/internal/ops/host"
+	"github.com/firebreak-dev/firebreak/internal/serve/admin"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/revocation"
@@ -84,6 +85,19 @@ start with the same directory:
     - if it has lost its detected IP address, or --address differs, it saves
       the new address and renews its certificate
 
+--settings names a TOML file, such as one from a ConfigMap. At each start, its
+keys replace those of the file that --join wrote; a key that you remove returns
+to its old value. ${NAME} stands for an environment variable, and $${NAME} for
+that text. Behind a load balancer or NodePort, set grpc.advertise = "HOST:PORT"
+there; gossip stays on --address.
+
+The key 'probes' opens a port without TLS or authentication. It serves /metrics,
+/readyz, and two checks that pass even if all other processes are down:
+
+    /livez     the process runs, though it may still be joining
+    /startedz  it has joined, and opened its data and ports; the worker daemon
+               has published its sources, or has tried for 30 seconds
+
 A process that has joined does not start on a copy of its disk; with --join and
 a token, the copy joins as a new host. A changed /etc/machine-id shows a copy,
 except in Docker or Podman, or without systemd. $FIREBREAK_MACHINE_ID replaces
@@ -108,9 +122,10 @@ daemon. After any other code, the supervisor should restart the process:
 				return exit.With(exit.Usage, err)
 			}
 			logs := newPipe(journal.ByLevel(c.ErrOrStderr()))
-			o := options{version: version, now: now, logs: logs, links: links, bug: bug}
+			o := options{version: version, now: now, logs: logs, links: links, bug: bug, probes: &probePort{}}
+			defer o.probes.close()
 			if joining.isSet() {
-				cfg, err := joining.enroll(c, args, r, logger(config.Log{}, logs))
+				cfg, err := joining.enroll(c, args, r, o.probes, logger(config.Log{}, logs))
 				if c.Context().Err() != nil {
 					return nil // told to stop
 				} else if err != nil {
@@ -156,6 +171,9 @@ func loadAndRun(ctx context.Context, o options) error {
 		if err := (clone.Role{Path: o.path, File: f}).Check(ctx, ""); err != nil {
 			return err
 		}
+		if err := o.probes.open(f.Shared().Probes, logger(f.Shared().Log, o.logs)); err != nil {
+			return err
+		}
 		if w, ok := f.(*config.Worker); ok {
 			return runWorker(ctx, w, o)
 		}
@@ -168,6 +186,7 @@ func loadAndRun(ctx context.Context, o options) error {
 // role is an opened role.
 type role interface {
 	Run(ctx context.Context) error
+	AdminConfig() admin.Config
 }
 
 // process holds what every role gets.
@@ -209,6 +228,7 @@ type options struct {
 	version string
 	now     func() time.Time
 	logs    io.Writer
+	probes  *probePort
 	links   int                                              // see linksFlag
 	bug     string                                           // see bugFlag
 	path    string                                           // of the configuration file
@@ -266,6 +286,9 @@ func run(ctx context.Context, f config.File, o options) error {
 		defer checks.Wait()
 		defer cancel()
 	}
+	o.probes.Show(n.AdminConfig())
+	o.probes.MarkStarted()
+	defer o.probes.Reset()
 	look := func() { s.checkConfig(n, f, o.reload) }
 	return s.whileOriginal(ctx, clone.Role{Path: o.path, File: f}, func(ctx context.Context) error {
 		return serve(ctx, n, s, follow, func(ctx context.Context) error { return handleHangups(ctx, hangups, n, s, look) })

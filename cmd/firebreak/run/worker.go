@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"strings"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -35,6 +36,10 @@ func runWorker(ctx context.Context, f *config.Worker, o options) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return daemon.Run(ctx) })
 	g.Go(func() error { return s.serveWorkerAdmin(ctx, daemon) })
+	if f.Probes != "" {
+		o.probes.Show(s.workerAdmin(daemon))
+		g.Go(func() error { markStarted(ctx, &o.probes.Probes, daemon.Sync); return nil })
+	}
 	g.Go(func() error { return heartbeat(ctx, s.log) })
 	g.Go(func() error { cpus.Fit(ctx); return nil })
 	g.Go(func() error { memory.Release(ctx); return nil })
@@ -55,7 +60,16 @@ func (s process) serveWorkerAdmin(ctx context.Context, daemon *worker.Daemon) er
 	if s.Admin == "" {
 		return nil
 	}
-	srv, err := admin.New(admin.Config{
+	srv, err := admin.New(s.workerAdmin(daemon))
+	if err != nil {
+		s.log.Error("cannot open the admin port; the worker daemon runs without it", "err", err)
+		return nil
+	}
+	return srv.Run(ctx)
+}
+
+func (s process) workerAdmin(daemon *worker.Daemon) admin.Config {
+	return admin.Config{
 		Listen: s.Admin, Registry: s.registry, Logger: s.log,
 		Ready: func() error {
 			if names := daemon.Awaited(); len(names) > 0 {
@@ -69,12 +83,19 @@ func (s process) serveWorkerAdmin(ctx context.Context, daemon *worker.Daemon) er
 			}
 			return lines
 		},
-	})
-	if err != nil {
-		s.log.Error("cannot open the admin port; the worker daemon runs without it", "err", err)
-		return nil
 	}
-	return srv.Run(ctx)
+}
+
+// publishWithin limits how long a node or source that is down delays /startedz.
+const publishWithin = 30 * time.Second
+
+// markStarted makes /startedz pass once publish has succeeded or timed out. So a rolling restart does not
+// stop the next replica while this one is still out of date.
+func markStarted(ctx context.Context, probes *admin.Probes, publish func(context.Context) error) {
+	ctx, cancel := context.WithTimeout(ctx, publishWithin)
+	defer cancel()
+	_ = publish(ctx) // the daemon logs what is in the way
+	probes.MarkStarted()
 }
 
 // onHangup calls f at each SIGHUP, until ctx ends.

@@ -94,6 +94,9 @@ func (l Layout) Draft(p Plan) ([]byte, config.File, error) {
 	if err != nil {
 		return nil, nil, exit.With(exit.Usage, fmt.Errorf("the flags would give an invalid configuration:\n%w", err))
 	}
+	if err := ApplySettings(l.ConfigFile(p.Role), f); err != nil {
+		return nil, nil, exit.With(exit.Usage, err)
+	}
 	return t.text, f, nil
 }
 

@@ -67,3 +67,23 @@ func filesIn(dir string, role config.Role) identity.Files {
 	base := filepath.Join(dir, string(role))
 	return identity.Files{Cert: base + ".pem", Key: base + ".key", CA: base + "-ca.pem"}
 }
+
+// ProtectKeys undoes what Kubernetes does to a volume with an fsGroup: it lets the group read and write
+// every file. A file that the group can only read stays, because an operator has chosen that.
+func (l Layout) ProtectKeys() error {
+	paths := []string{l.dataDir(config.RoleGlobal)} // its database has the key that issues certificates
+	for _, dir := range []string{l.tlsDir(), l.AuthorityDir(), l.OperatorDir()} {
+		entries, _ := os.ReadDir(dir) // most hosts have only the first
+		for _, entry := range entries {
+			paths = append(paths, filepath.Join(dir, entry.Name()))
+		}
+	}
+	var errs []error
+	for _, path := range paths {
+		info, err := os.Lstat(path)
+		if err == nil && info.Mode().Type() != fs.ModeSymlink && info.Mode()&0o020 != 0 {
+			errs = append(errs, os.Chmod(path, info.Mode()&0o700))
+		}
+	}
+	return errors.Join(errs...)
+}

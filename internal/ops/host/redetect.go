@@ -12,10 +12,19 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 )
 
-// Load reads a configuration file. detected is the address that 'firebreak join' has detected and
+// Load is LoadWithoutSettings, followed by ApplySettings.
+func Load(role config.Role, path string) (f config.File, detected string, _ error) {
+	f, detected, err := LoadWithoutSettings(role, path)
+	if err != nil {
+		return nil, detected, err
+	}
+	return f, detected, ApplySettings(path, f)
+}
+
+// LoadWithoutSettings reads a configuration file. detected is the address that 'firebreak join' has detected and
 // written there, or "". If the host has lost it, the values have a newly detected one. The file does
 // not change: a unit cannot write it, and the address may only be late.
-func Load(role config.Role, path string) (f config.File, detected string, _ error) {
+func LoadWithoutSettings(role config.Role, path string) (f config.File, detected string, _ error) {
 	text, err := configfile.ReadText(path)
 	if err != nil {
 		return nil, "", err

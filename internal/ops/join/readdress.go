@@ -1,6 +1,7 @@
 package join
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -74,6 +75,9 @@ func (cfg Config) readdress(ctx context.Context) (e Enrolled, _ error) {
 		return e, err
 	}
 	text, e, err := cfg.draftAddress(ctx, written)
+	if err == nil {
+		err = cmp.Or(host.ApplySettings(l.ConfigFile(role), written), host.ApplySettings(l.ConfigFile(role), e.File))
+	}
 	if err == nil && !l.Runs(ctx, role, written) {
 		err = host.CheckPorts(e.File)
 	}
@@ -93,7 +97,7 @@ func (cfg Config) draftAddress(ctx context.Context, written config.File) ([]byte
 	role := cfg.Token.Role
 	same := Enrolled{File: written}
 	old := host.Hosts(written)
-	current, detected, err := host.Load(role, l.ConfigFile(role))
+	current, detected, err := host.LoadWithoutSettings(role, l.ConfigFile(role))
 	if err != nil || len(old) == 0 || cfg.Address == "" && (detected == "" || host.HasIP(detected)) {
 		return nil, same, err
 	}

@@ -1,6 +1,6 @@
 // Package admin serves HTTP for the supervisor and the operator of one process:
 // /metrics, /livez, /readyz and /debug/pprof. It does not authenticate callers,
-// so it listens on loopback only unless it has TLS.
+// so it listens on loopback only unless it has TLS. Probes serves all but the profiles on any address.
 package admin
 
 import (

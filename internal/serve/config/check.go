@@ -58,7 +58,7 @@ func sharedPorts(file File) (out findings) {
 	type listener struct{ key, host string }
 	byPort := map[uint16][]listener{}
 	for _, x := range configfile.Fields(file) {
-		if x.Key != "admin" && !strings.HasSuffix(x.Key, ".listen") || x.Key == "gossip.listen" { // gossip uses UDP
+		if x.Key != "admin" && x.Key != "probes" && !strings.HasSuffix(x.Key, ".listen") || x.Key == "gossip.listen" { // gossip uses UDP
 			continue
 		}
 		host, port, err := splitAddress(x.Value.String())
@@ -160,7 +160,15 @@ func (c *Common) findings() findings {
 	f.need("tls.ca", c.TLS.CA)
 	c.Log.check(&f)
 	f.loopback("admin", c.Admin)
+	f.probes(c.Probes)
 	return f
+}
+
+func (f *findings) probes(address string) {
+	if address != "" {
+		_, _, err := splitAddress(address)
+		f.add("probes", err)
+	}
 }
 
 func (l Log) check(f *findings) {
@@ -180,6 +188,9 @@ func (f *findings) loopback(key, address string) {
 	inside, err := isLoopback(address)
 	if err == nil && !inside {
 		err = fmt.Errorf("%q is not a loopback address", address)
+		if key == "admin" {
+			err = fmt.Errorf("%w: for probes and metrics from other hosts, set the key 'probes'", err)
+		}
 	}
 	f.add(key, err)
 }

@@ -55,6 +55,7 @@ type Common struct {
 	Locality string `toml:"locality" doc:"label that groups nearby regions"`
 	Data     string `toml:"data" doc:"data directory on a local disk, one per process"`
 	Admin    string `toml:"admin" doc:"loopback host:port for /metrics, /livez, /readyz and /debug/pprof; empty disables it"`
+	Probes   string `toml:"probes,omitempty" doc:"host:port or :port for /metrics, /livez, /readyz and /startedz, without TLS or authentication; empty disables it"`
 	Control  string `toml:"control" doc:"path of the control file (kill switches), which need not exist"`
 	TLS      TLS    `toml:"tls"`
 	Log      Log    `toml:"log"`

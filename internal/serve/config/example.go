@@ -93,8 +93,8 @@ func Example(role Role) string {
 			mark = "EDIT: "
 		}
 		key := strings.TrimPrefix(f.Key, table+".")
-		// No value of failover means the same as leaving it out. Release 0.4 refuses the other two.
-		if f.Key == "failover" || key == "server_name" || key == "rewrite_mbit" {
+		// No value of failover means the same as leaving it out. Release 0.4 refuses the others.
+		if f.Key == "failover" || key == "server_name" || key == "rewrite_mbit" || key == "probes" {
 			key = "# " + key
 		}
 		fmt.Fprintf(&b, "# %s%s\n%s = %s\n", mark, f.Comment, key, Render(values[f.Key]))

@@ -13,6 +13,7 @@ type Worker struct {
 	Socket  string `toml:"socket" doc:"unix socket of the local region node"`
 	Address string `toml:"address" doc:"IP address at which proxies reach this host; defaults to the node's advertised address"`
 	Admin   string `toml:"admin" doc:"loopback host:port for /metrics, /livez, /readyz and /debug/pprof; empty disables it"`
+	Probes  string `toml:"probes,omitempty" doc:"host:port or :port for /metrics, /livez, /readyz and /startedz, without TLS or authentication; empty disables it"`
 	Log     Log    `toml:"log"`
 	Files   Files  `toml:"files"`
 	Docker  Docker `toml:"docker" aka:"podman"`
@@ -42,9 +43,9 @@ type Agent struct {
 	ServerName string `toml:"server_name" aka:"tls_server_name" doc:"name in the agent's certificate"`
 }
 
-// Shared implements File. The role has no certificate and no data directory, so only Admin and Log
+// Shared implements File. The role has no certificate and no data directory, so only Admin, Probes and Log
 // are set, in a copy.
-func (w *Worker) Shared() *Common { return &Common{Admin: w.Admin, Log: w.Log} }
+func (w *Worker) Shared() *Common { return &Common{Admin: w.Admin, Probes: w.Probes, Log: w.Log} }
 
 // Sources returns the names of the sources that are on.
 func (w *Worker) Sources() (names []string) {
@@ -66,6 +67,7 @@ func (w *Worker) check() []configfile.Problem {
 		f.add("address", fmt.Errorf("%q: want one IP address of this host, without a port", w.Address))
 	}
 	f.loopback("admin", w.Admin)
+	f.probes(w.Probes)
 	w.Log.check(&f)
 	w.Consul.check(&f, "consul")
 	w.Nomad.check(&f, "nomad")

@@ -1,5 +1,5 @@
 // Package httpd is the HTTP server of a node: HTTP/1.1, and HTTP/2 with prior
-// knowledge on the same port. Without TLS it listens on loopback only. If the
+// knowledge on the same port. Without TLS it listens on loopback only, unless it is Public. If the
 // handler does not authenticate its callers, the server also refuses requests
 // for host names other than localhost. It limits connections, requests,
 // headers, body memory, and how long a client may take to send a request.
@@ -43,6 +43,7 @@ type Config struct {
 	TLS     *tls.Config  // nil: no TLS
 	Handler http.Handler // contexts of its requests end when the server stops
 	Secured bool         // Handler checks a token or a certificate, so requests may use any host name
+	Public  bool         // Handler is read-only and meant for anyone, so any address and host name will do without TLS
 	Logger  *slog.Logger // nil discards
 
 	Conns    int                   // limit of connections; zero means 4096; further ones are closed
@@ -65,7 +66,7 @@ func New(cfg Config) (*Server, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	if cfg.TLS == nil {
+	if cfg.TLS == nil && !cfg.Public {
 		if err := CheckLoopback(cfg.Listen); err != nil {
 			return nil, fmt.Errorf("%s listener: %w", cfg.Name, err)
 		}
@@ -83,7 +84,7 @@ func newServer(cfg Config, lis net.Listener) *Server {
 	lis = &limitedListener{Listener: lis, secure: cfg.TLS != nil, limit: int64(cmp.Or(cfg.Conns, maxConns)), refused: refused.WithLabelValues("connection")}
 	large := &bodies{limit: int64(cmp.Or(cfg.Bodies, maxBodies)), refused: refused.WithLabelValues("body")}
 	handler := cfg.Handler
-	if !cfg.Secured {
+	if !cfg.Secured && !cfg.Public {
 		handler = localHostOnly(handler)
 	}
 	protocols := new(http.Protocols)
