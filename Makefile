@@ -228,6 +228,13 @@ test-hosts: ## As root, follow the README on hosts with real systemd and Docker 
 	$(MAKE) downloads $(TOOLS)/pebble previous package
 	$(GO) test -vet=off -count=1 -v -timeout 1h -run '$(ONLY)' ./cmd/firebreak/e2e/hosts
 
+.PHONY: test-kubernetes
+test-kubernetes: export KUBERNETES := 1
+test-kubernetes: export NEED_ALL := 1
+test-kubernetes: downloads ## As root, on an idle machine, follow the guides on a real Kubernetes cluster, and judge every request (ONLY=pattern)
+	@.ci/kubernetes-deps
+	$(GO) test -vet=off -count=1 -v -timeout 1h -run '$(ONLY)' ./cmd/firebreak/e2e/kubernetes
+
 .PHONY: test-accidents
 test-accidents: export ACCIDENTS := 1
 test-accidents: export NEED_ALL := 1

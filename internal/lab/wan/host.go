@@ -24,6 +24,29 @@ type Host struct {
 	namespace *os.File
 }
 
+// NewHost returns a host that belongs to no site, and has no link yet. The caller closes it.
+func NewHost(ip string) (*Host, error) {
+	namespace, err := newNamespace()
+	return &Host{IP: ip, namespace: namespace}, err
+}
+
+// HostOf returns the host on which a process runs. The caller closes it.
+func HostOf(pid int, ip string) (*Host, error) {
+	namespace, err := os.Open(fmt.Sprintf("/proc/%d/ns/net", pid))
+	return &Host{IP: ip, namespace: namespace}, err
+}
+
+// Close lets the kernel remove the host, once its processes and sockets are gone.
+func (h *Host) Close() error { return h.namespace.Close() }
+
+// Plug connects eth0 of the host, with its address in a /24, to a new port of another host's bridge br0.
+func (h *Host) Plug(bridge *Host, port string) error {
+	if err := bridge.Configure("link add " + port + " master br0 up type veth peer eth0 netns " + h.path()); err != nil {
+		return err
+	}
+	return h.Configure("link set lo up", "address add "+h.IP+"/24 dev eth0", "link set eth0 up")
+}
+
 func newNamespace() (namespace *os.File, err error) {
 	err = visit(func() error { return unix.Unshare(unix.CLONE_NEWNET) }, func() error {
 		namespace, err = os.Open(threadNamespace)

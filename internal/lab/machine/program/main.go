@@ -125,7 +125,7 @@ func (m *machine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // drain returns once users send no more requests.
 func (m *machine) drain(within time.Duration) {
 	limit := time.After(within)
-	<-time.After(grace - quiet)
+	<-time.After(min(within, grace-quiet))
 	for {
 		select {
 		case <-m.requests:
