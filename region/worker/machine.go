@@ -55,6 +55,9 @@ type Machine struct {
 	Err error
 	// Keep leaves a published machine as it is if this description has Err, or is invalid.
 	Keep bool
+	// KeepPrefix, with Err, stands for a part of the source that cannot be listed: the published
+	// machines whose ids begin with it stay, as with Keep.
+	KeepPrefix string
 	// Ignored says which settings of the machine the source does not know. The machine is
 	// published without them, and an alarm shows the text, which should name the remedy.
 	Ignored string
@@ -96,7 +99,7 @@ const (
 	Pending // its checks have no result yet: a machine that has started keeps the health that it had
 )
 
-// equal reports whether two descriptions are the same, apart from Output, Err, Keep and Ignored.
+// equal reports whether two descriptions are the same, apart from Output, Err, Keep, KeepPrefix and Ignored.
 func (m *Machine) equal(o *Machine) bool {
 	sameWeight := m.Weight == o.Weight || m.Weight != nil && o.Weight != nil && *m.Weight == *o.Weight
 	return m.ID == o.ID && m.App == o.App &&

@@ -34,6 +34,7 @@ func (h *host) merge(s *sourceState, now time.Time) {
 			}
 			continue
 		}
+		h.keepPrefix(s, m, listed)
 		err, keep := m.Err, m.Keep
 		if count[m.ID] > 1 {
 			err, keep = errors.New("its source lists two machines with this id: rename one"), true
@@ -69,6 +70,19 @@ func (h *host) merge(s *sourceState, now time.Time) {
 		}
 	}
 	h.endOrHold(s, gone, own, now)
+}
+
+// keepPrefix counts the machines for which m stands as listed with an error.
+func (h *host) keepPrefix(s *sourceState, m *Machine, listed map[string]bool) {
+	if m.KeepPrefix == "" || m.Err == nil {
+		return
+	}
+	for id, e := range h.entries {
+		if e.source == s && strings.HasPrefix(id, m.KeepPrefix) {
+			e.kept = true
+			listed[id] = true
+		}
+	}
 }
 
 // reportDisabled says why a published machine ends, if its source gives a reason.

@@ -25,6 +25,7 @@ func checkSources(ctx context.Context, f *config.Worker) (notes []string, err er
 	for _, path := range []string{
 		f.Consul.TokenFile, f.Consul.CA, f.Consul.Cert, f.Consul.Key,
 		f.Nomad.TokenFile, f.Nomad.CA, f.Nomad.Cert, f.Nomad.Key, f.Files.Dir,
+		f.Kubernetes.TokenFile, f.Kubernetes.CA,
 	} {
 		if path != "" && isMissing(path) {
 			notes = append(notes, path+" is not on this host")

@@ -174,7 +174,7 @@ func (cfg Config) describeSources(r *Result, names []string) {
 	r.Warnings = append([]string{}, r.Warnings...)
 	for _, name := range names {
 		i := slices.IndexFunc(r.Warnings, func(line string) bool { return source.Fails(line, name) })
-		if r.Sources = append(r.Sources, SourceResult{Name: name, Answers: i < 0}); i >= 0 {
+		if r.Sources = append(r.Sources, SourceResult{Name: name, Answers: i < 0}); i >= 0 && remedies[name] != "" {
 			command := fleet.Command(append(cfg.Layout.Words("join"), "--"+name)...)
 			r.Warnings[i] += ". The worker daemon keeps trying; " + fmt.Sprintf(remedies[name], command)
 		}

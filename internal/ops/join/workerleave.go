@@ -81,7 +81,7 @@ func askNode(ctx context.Context, f *config.Worker, call client.Call) error {
 }
 
 // roleSources names the sources of the worker daemon. A machine of any other source is another daemon's.
-var roleSources = []string{"files", "docker", "consul", "nomad"}
+var roleSources = []string{"files", "docker", "consul", "nomad", "kubernetes"}
 
 // machinesOfSources returns the ids of the worker's machines that are from roleSources. It puts the
 // worker's name into out.

@@ -8,8 +8,11 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"net"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -20,6 +23,7 @@ import (
 	"github.com/firebreak-dev/firebreak/region/worker/source/consul"
 	"github.com/firebreak-dev/firebreak/region/worker/source/docker"
 	"github.com/firebreak-dev/firebreak/region/worker/source/files"
+	"github.com/firebreak-dev/firebreak/region/worker/source/kubernetes"
 	"github.com/firebreak-dev/firebreak/region/worker/source/nomad"
 )
 
@@ -42,6 +46,10 @@ func open(name string, f *config.Worker) (worker.Source, error) {
 		return files.New(files.Config(f.Files))
 	case "docker":
 		return docker.New(docker.Config(f.Docker))
+	case "kubernetes":
+		cfg := kubernetes.Config(f.Kubernetes)
+		cfg.Server = cmp.Or(cfg.Server, serverOfPod())
+		return kubernetes.New(cfg)
 	case "consul":
 		if f.Address != "" { // an operator's choice outranks the address of Consul's agent
 			return consul.NewAtHostAddress(consul.Config(f.Consul))
@@ -49,6 +57,15 @@ func open(name string, f *config.Worker) (worker.Source, error) {
 		return consul.New(consul.Config(f.Consul))
 	}
 	return nomad.New(nomad.Config(f.Nomad))
+}
+
+// serverOfPod returns the API server's address as a pod gets it, which needs no DNS. Elsewhere it is empty.
+func serverOfPod() string {
+	host := os.Getenv("KUBERNETES_SERVICE_HOST")
+	if host == "" {
+		return ""
+	}
+	return "https://" + net.JoinHostPort(host, cmp.Or(os.Getenv("KUBERNETES_SERVICE_PORT"), "443"))
 }
 
 // Ask asks each source once. For each that fails, it returns the text of the problem that a daemon

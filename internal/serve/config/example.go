@@ -78,8 +78,8 @@ func Example(role Role) string {
 			writeTable(&lists, f, values[f.Key].Index(0))
 			continue
 		}
-		if tableOf(f.Key) == "proxy" {
-			writeProxyKey(&lists, f, values[f.Key])
+		if t := tableOf(f.Key); t == "proxy" || t == "kubernetes" {
+			writeCommentedKey(&lists, f, values[f.Key])
 			continue
 		}
 		if t := tableOf(f.Key); t != table {
@@ -134,11 +134,14 @@ func writeTable(b *strings.Builder, list configfile.Field, table reflect.Value) 
 	}
 }
 
-// writeProxyKey writes a key of [proxy] as a comment, because release 0.4
-// refuses that table.
-func writeProxyKey(b *strings.Builder, f configfile.Field, value reflect.Value) {
-	key := strings.TrimPrefix(f.Key, "proxy.")
-	if key == "kind" {
+// writeCommentedKey writes a key of [proxy] or [kubernetes] as a comment, because release 0.4
+// refuses those tables.
+func writeCommentedKey(b *strings.Builder, f configfile.Field, value reflect.Value) {
+	_, key, _ := strings.Cut(f.Key, ".")
+	switch f.Key {
+	case "kubernetes.namespaces":
+		b.WriteString("\n# [kubernetes]\n")
+	case "proxy.kind":
 		b.WriteString("\n## 'firebreak join --proxy' writes this table, and the proxy's templates\n# [proxy]\n")
 	}
 	fmt.Fprintf(b, "## %s\n# %s = %s\n", f.Comment, key, Render(value))

@@ -19,6 +19,8 @@ type Worker struct {
 	Docker  Docker `toml:"docker" aka:"podman"`
 	Consul  Agent  `toml:"consul"`
 	Nomad   Agent  `toml:"nomad"`
+
+	Kubernetes Kubernetes `toml:"kubernetes,omitempty" aka:"k8s"`
 }
 
 // Files configures the source of service files.
@@ -56,6 +58,9 @@ func (w *Worker) Sources() (names []string) {
 			names = append(names, s[0])
 		}
 	}
+	if len(w.Kubernetes.Namespaces) > 0 {
+		names = append(names, "kubernetes")
+	}
 	return names
 }
 
@@ -71,9 +76,10 @@ func (w *Worker) check() []configfile.Problem {
 	w.Log.check(&f)
 	w.Consul.check(&f, "consul")
 	w.Nomad.check(&f, "nomad")
+	w.Kubernetes.check(&f)
 	if len(w.Sources()) == 0 {
 		f.add("files.dir", errors.New(
-			"is missing: the worker daemon needs files.dir, docker.host, consul.address or nomad.address"))
+			"is missing: the worker daemon needs files.dir, docker.host, consul.address, nomad.address or kubernetes.namespaces"))
 	}
 	return f
 }

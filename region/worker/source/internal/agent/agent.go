@@ -127,7 +127,7 @@ func (c *Client) request(ctx context.Context, path string) (*http.Request, error
 	if err != nil || c.cfg.TokenFile == "" {
 		return request, err
 	}
-	token, err := readToken(c.cfg.TokenFile)
+	token, err := ReadToken(c.cfg.TokenFile)
 	request.Header.Set("X-"+c.program.Name+"-Token", token)
 	return request, err
 }

@@ -45,14 +45,11 @@ func (c *Client) dialTLS(ctx context.Context, _, _ string) (net.Conn, error) {
 func (c *Client) loadTLS() (*tls.Config, error) {
 	config := &tls.Config{ServerName: c.cfg.ServerName}
 	if c.cfg.CA != "" {
-		authorities, err := readAuthorities(c.cfg.CA)
+		pool, err := ReadPool(c.cfg.CA)
 		if err != nil {
-			return nil, unreadable("ca", err)
+			return nil, err
 		}
-		config.RootCAs = x509.NewCertPool()
-		for _, authority := range authorities {
-			config.RootCAs.AddCert(authority)
-		}
+		config.RootCAs = pool
 	}
 	if c.cfg.Cert == "" {
 		return config, nil
@@ -61,6 +58,19 @@ func (c *Client) loadTLS() (*tls.Config, error) {
 	// Certificates would send none if the agent names other authorities, and hide the cause.
 	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 	return config, err
+}
+
+// ReadPool returns the CAs in the file or directory that the key 'ca' names.
+func ReadPool(path string) (*x509.CertPool, error) {
+	authorities, err := readAuthorities(path)
+	if err != nil {
+		return nil, unreadable("ca", err)
+	}
+	pool := x509.NewCertPool()
+	for _, authority := range authorities {
+		pool.AddCert(authority)
+	}
+	return pool, nil
 }
 
 // readAuthorities returns the certificates in a file, or in the files of a directory. It skips other
@@ -104,8 +114,8 @@ func loadPair(certFile, keyFile string) (pair tls.Certificate, _ error) {
 	return pair, nil
 }
 
-// readToken returns the secret in a file. Its errors do not show the file's text.
-func readToken(path string) (string, error) {
+// ReadToken returns the secret in a file. Its errors do not show the file's text.
+func ReadToken(path string) (string, error) {
 	const longest = 16 << 10 // a workload identity is a JWT
 	text, err := textfile.Read(path)
 	if err != nil {

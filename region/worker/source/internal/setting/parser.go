@@ -179,7 +179,7 @@ func (p Parser) describeUnknown(key string) string {
 func (p Parser) nearest(key string) string {
 	rest, _, _ := p.cutPrefix(key)
 	rest = strings.NewReplacer("_", ".", "-", ".").Replace(strings.ToLower(rest))
-	if strings.HasPrefix(rest, strings.TrimSuffix(headerPrefix, ".")) { // a header's name would count as typos
+	if strings.HasPrefix(rest, strings.TrimSuffix(headerPrefix, ".")) && slices.Contains(p.names, "check") { // a header's name would count as typos
 		return headerPrefix + "NAME"
 	}
 	if near := spelling.Near(rest, p.names, 1); len(near) > 0 {

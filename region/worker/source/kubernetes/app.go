@@ -1,0 +1,164 @@
+package kubernetes
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/base32"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/firebreak-dev/firebreak/region/worker"
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/setting"
+)
+
+// maxID has room for the longest namespace, a dot and a hash. The daemon would cut a long id too, but
+// at a place that depends on the worker's name.
+const maxID = 73
+
+// app is the Services of one namespace that name the same app. A pod behind several is one machine.
+type app struct {
+	namespace, name string
+	exports         []export // sorted by name
+	machines        []worker.Machine
+}
+
+// describe returns the machines of the app, and one with Err for each Service that cannot be published.
+func (a *app) describe() []worker.Machine {
+	var machines []worker.Machine
+	var offers []*offer
+	for _, e := range a.exports {
+		o, err := newOffer(e)
+		if err != nil {
+			name := a.namespace + "/" + e.service.Metadata.Name
+			machines = append(machines, worker.Machine{ID: name, Err: fmt.Errorf("the Service %s %w", name, err)})
+		} else if o != nil {
+			offers = append(offers, o)
+		}
+	}
+	// Where Services disagree, the first wins. A new private Service must not take over a public port.
+	slices.SortStableFunc(offers, func(x, y *offer) int { return trueFirst(len(x.settings.Routes) > 0, len(y.settings.Routes) > 0) })
+	guessed := guessHTTP(offers)
+	byName := map[string][]target{}
+	var names []string
+	for _, o := range offers {
+		o.checkRoutes(guessed)
+		for _, t := range o.targets() {
+			if byName[t.name] == nil {
+				names = append(names, t.name)
+			}
+			byName[t.name] = append(byName[t.name], t)
+		}
+	}
+	slices.Sort(names)
+	machines = slices.Grow(machines, len(names))
+	for _, name := range names {
+		machines = append(machines, a.machine(byName[name]))
+	}
+	return machines
+}
+
+func trueFirst(x, y bool) int {
+	switch {
+	case x == y:
+		return 0
+	case x:
+		return -1
+	}
+	return 1
+}
+
+// machine merges the targets of one name. They come from several Services, from the two address families,
+// or from two slices between which the pod moves.
+func (a *app) machine(targets []target) worker.Machine {
+	best := bestOf(targets)
+	targets = slices.DeleteFunc(targets, func(t target) bool { return t.uid != best.uid })
+	first := targets[0]
+	m := worker.Machine{
+		ID: a.machineID(best.name), App: a.name, Addresses: addressesOf(targets), Services: first.services,
+		Metadata: first.offer.metadata, State: best.state, Instance: best.uid[:min(len(best.uid), 8)],
+	}
+	first.offer.settings.Apply(&m)
+	switch best.state {
+	case worker.Started:
+		m.Health = worker.Passing
+		m.Result = "ready in Kubernetes"
+	case worker.Starting:
+		m.Result = "not ready in Kubernetes"
+	default:
+		m.Boot = "terminating" // the daemon then forgets the last health, which a new replica cannot know
+	}
+	for i, t := range targets {
+		if i > 0 && t.offer != targets[i-1].offer {
+			t.addTo(&m)
+		}
+		if o := t.offer; !o.reported && len(o.warnings) > 0 { // one alarm for the Service, not one for each pod
+			o.reported = true
+			setting.Warn(&m, fmt.Sprintf("Service %s/%s: %s", a.namespace, o.service.Metadata.Name, strings.Join(o.warnings, "; ")))
+		}
+	}
+	return m
+}
+
+// bestOf returns the target that decides the state. A pod never stops terminating, so one slice that says
+// so is enough. Pods of a StatefulSet reuse their names, so there may also be an old and a new one.
+func bestOf(targets []target) target {
+	for i, t := range targets {
+		if slices.ContainsFunc(targets, func(o target) bool { return o.uid == t.uid && o.state == worker.Stopping }) {
+			targets[i].state = worker.Stopping
+		}
+	}
+	return slices.MinFunc(targets, compareStates)
+}
+
+func compareStates(x, y target) int {
+	return cmp.Or(trueFirst(x.state == worker.Started, y.state == worker.Started),
+		trueFirst(x.state == worker.Starting, y.state == worker.Starting))
+}
+
+// addressesOf returns one address of each family. Proxies use the first, which is of the Service's first family.
+func addressesOf(targets []target) (addresses []string) {
+	ipv6First := targets[0].offer.prefersIPv6()
+	for _, ipv6 := range []bool{ipv6First, !ipv6First} {
+		var best *target
+		for i, t := range targets {
+			if isIPv6(t.address) == ipv6 && (best == nil || compareStates(t, *best) < 0) {
+				best = &targets[i]
+			}
+		}
+		if best != nil {
+			addresses = append(addresses, best.address)
+		}
+	}
+	return addresses
+}
+
+// addTo adds the ports and settings of a further Service to a machine.
+func (t target) addTo(m *worker.Machine) {
+	settings := t.offer.settings
+	for _, s := range t.services {
+		i := slices.IndexFunc(m.Services, func(have worker.Service) bool { return have.Name == s.Name })
+		if i < 0 {
+			m.Services = append(slices.Clip(m.Services), s)
+		} else if m.Services[i].Port != s.Port {
+			settings.Routes = nil // they might lead to the other Service's port
+			t.offer.warn("another Service of the app gives the name %s to another port: rename one port, or use two apps", s.Name)
+		}
+	}
+	m.Routes = slices.Concat(m.Routes, settings.Routes)
+	m.Tags = slices.Compact(slices.Sorted(slices.Values(slices.Concat(m.Tags, settings.Tags))))
+	m.Weight = cmp.Or(m.Weight, settings.Weight)
+	m.Metadata = cmp.Or(m.Metadata, t.offer.metadata)
+	m.HomeOnly = m.HomeOnly || settings.HomeOnly
+}
+
+func (a *app) machineID(name string) string {
+	id := a.namespace + "." + a.name + "." + name
+	if len(id) <= maxID {
+		return id
+	}
+	sum := sha256.Sum256([]byte(id))
+	// Pods of one Deployment differ only at the end, so the hash must tell thousands apart.
+	hash := strings.ToLower(base32.StdEncoding.EncodeToString(sum[:]))
+	return id[:maxID-9] + hash[:9]
+}

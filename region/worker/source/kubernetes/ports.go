@@ -1,0 +1,134 @@
+package kubernetes
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/fleet/route"
+	"github.com/firebreak-dev/firebreak/internal/fleet/routecheck"
+	"github.com/firebreak-dev/firebreak/region/worker"
+)
+
+// appProtocols has the values of appProtocol that say what a proxy must speak. Others mean TCP.
+var appProtocols = map[string]string{
+	"http": "http", "kubernetes.io/ws": "http",
+	"https": "https", "kubernetes.io/wss": "https",
+	"h2c": "h2c", "kubernetes.io/h2c": "h2c", "http2": "h2c", "grpc": "h2c",
+}
+
+// validName matches the name of a service or a protocol.
+var validName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,60}[a-z0-9])?$`)
+
+func (p port) name() string { return cmp.Or(p.Name, "http") }
+func (p port) isTCP() bool  { return p.Protocol == "" || p.Protocol == "TCP" }
+
+// setPort gives a further name to the port with this name, number or target port.
+func (o *offer) setPort(service, value string) error {
+	ports := o.service.Spec.Ports
+	i := slices.IndexFunc(ports, func(p port) bool { return p.name() == value || strconv.Itoa(p.Port) == value })
+	if i < 0 {
+		i = slices.IndexFunc(ports, func(p port) bool { return fmt.Sprint(p.TargetPort) == value })
+	}
+	switch {
+	case !validName.MatchString(service):
+		return errors.New(`want lower-case letters, digits and "-" in the name of the service`)
+	case i < 0:
+		return errors.New("want the name or number of one of the Service's ports")
+	}
+	o.aliases[service] = ports[i].name()
+	return nil
+}
+
+// setProtocol is called after setPort, because keys come in sorted order.
+func (o *offer) setProtocol(service, value string) error {
+	switch {
+	case service != "http" && !o.has(service):
+		return errors.New("the Service has no port of that name")
+	case value == "udp" || !validName.MatchString(value) || routecheck.Protocol(value) != nil:
+		return errors.New("want http, h2c, https or tcp")
+	}
+	o.protocols[service] = value
+	return nil
+}
+
+func (o *offer) has(service string) bool {
+	return o.aliases[service] != "" || slices.ContainsFunc(o.service.Spec.Ports, func(p port) bool { return p.name() == service })
+}
+
+// guessHTTP makes the first TCP port of an app its service http, unless it has one. It reports whether
+// there was a choice.
+func guessHTTP(offers []*offer) (guessed bool) {
+	if slices.ContainsFunc(offers, func(o *offer) bool { return o.has("http") }) {
+		return false
+	}
+	first := ""
+	for _, o := range offers {
+		for _, p := range o.service.Spec.Ports {
+			if p.isTCP() {
+				first = cmp.Or(first, p.name())
+				guessed = guessed || p.name() != first
+				o.aliases["http"] = first
+			}
+		}
+	}
+	return guessed
+}
+
+// servicesAt returns the services at the ports of the Service or of a slice, sorted by name.
+func (o *offer) servicesAt(ports []port) []worker.Service {
+	own := map[string]worker.Service{}
+	for _, p := range ports {
+		s := worker.Service{Name: p.name(), Port: p.Port, Protocol: "udp"}
+		if p.isTCP() {
+			s.Protocol = cmp.Or(o.protocols[s.Name], appProtocols[strings.ToLower(p.AppProtocol)], "tcp")
+		}
+		if p.Port != 0 && p.Protocol != "SCTP" {
+			own[s.Name] = s
+		}
+	}
+	all := maps.Clone(own)
+	for alias, name := range o.aliases {
+		s, found := own[name]
+		if !found {
+			delete(all, alias)
+			continue
+		}
+		if speaks := endpoint.Speaks(endpoint.Service{Name: name}); s.Protocol == "tcp" && speaks != endpoint.HTTP1 {
+			s.Protocol = speaks // only the port's own name said so
+		}
+		if s.Protocol != "udp" {
+			s.Protocol = cmp.Or(o.protocols[alias], s.Protocol)
+		}
+		s.Name = alias
+		all[alias] = s
+	}
+	return slices.SortedFunc(maps.Values(all), func(x, y worker.Service) int { return cmp.Compare(x.Name, y.Name) })
+}
+
+// checkRoutes removes wrong routes, about which the daemon would warn for each pod, and those to a guessed
+// port. The others get the name of their service, or a pod that lacks it would serve them at another port.
+func (o *offer) checkRoutes(guessed bool) {
+	var services []endpoint.Service
+	for _, s := range o.servicesAt(o.service.Spec.Ports) {
+		services = append(services, endpoint.Service{Name: s.Name, Protocol: s.Protocol, Port: uint32(s.Port)})
+	}
+	labels, errs := routecheck.Labels(o.settings.Routes, services)
+	for _, err := range errs {
+		o.warn("%v", err)
+	}
+	o.settings.Routes = nil
+	for _, label := range labels {
+		if guessed && label.Service == route.DefaultService {
+			o.warn("route %q: the app has several ports, and none is named http: add the annotation firebreak.port=PORT", label.Pattern.String())
+			continue
+		}
+		o.settings.Routes = append(o.settings.Routes, label.Pattern.String()+"="+label.Service)
+	}
+}
