@@ -1,0 +1,29 @@
+apiVersion: v1
+kind: Service
+metadata: {name: firebreak-region-0, namespace: firebreak}
+spec:
+  type: NodePort
+  publishNotReadyAddresses: true
+  selector: {statefulset.kubernetes.io/pod-name: firebreak-region-0}
+  ports:
+  - {name: grpc, port: 7401, nodePort: 30070}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: firebreak-region-1, namespace: firebreak}
+spec:
+  type: NodePort
+  publishNotReadyAddresses: true
+  selector: {statefulset.kubernetes.io/pod-name: firebreak-region-1}
+  ports:
+  - {name: grpc, port: 7401, nodePort: 30071}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: firebreak-region-2, namespace: firebreak}
+spec:
+  type: NodePort
+  publishNotReadyAddresses: true
+  selector: {statefulset.kubernetes.io/pod-name: firebreak-region-2}
+  ports:
+  - {name: grpc, port: 7401, nodePort: 30072}
