@@ -43,6 +43,9 @@ type Config struct {
 	Dev       string        // directory of a dev fleet; empty means the default
 	SocketDir string        // directory with the sockets of this host's nodes; empty means /run/firebreak
 	Timeout   time.Duration // for an answer; zero means DefaultTimeout
+
+	// Fallback is called if nothing else names a process, and no dev fleet runs. It may be nil.
+	Fallback func() Settings
 }
 
 // Client asks the processes of one fleet. It holds no connection, and reads its certificate and the
@@ -75,6 +78,9 @@ func New(cfg Config) (*Client, error) {
 		}
 	} else {
 		cfg.Socket = cfg.hostSocket()
+	}
+	if !cfg.isSet() && cfg.Context == "" && cfg.Fallback != nil && !mayMeanDev() {
+		cfg.Settings = cfg.withDefaults(cfg.Fallback())
 	}
 	return &Client{cfg, flags}, nil
 }
@@ -111,12 +117,15 @@ func (cfg Config) hostSocket() string {
 	if info, err := os.Stat(socket); err != nil || info.Mode().Type() != fs.ModeSocket {
 		return ""
 	}
-	if len(cfg.Router) == 0 {
-		if dev, err := DevFleet(""); dev != nil || err != nil || os.Getenv(devfile.EnvDir) != "" {
-			return ""
-		}
+	if len(cfg.Router) == 0 && mayMeanDev() {
+		return ""
 	}
 	return socket
+}
+
+func mayMeanDev() bool {
+	dev, err := DevFleet("")
+	return dev != nil || err != nil || os.Getenv(devfile.EnvDir) != ""
 }
 
 // Timeout returns how long a command waits for an answer.

@@ -16,6 +16,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -31,6 +32,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/journal"
+	"github.com/firebreak-dev/firebreak/internal/ops/host"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/token"
 )
 
@@ -39,6 +41,7 @@ type env struct {
 	printer
 	in      io.Reader
 	version string
+	volume  string
 	pause   func(context.Context, time.Duration) error
 
 	// Set by flags.
@@ -57,6 +60,7 @@ type Config struct {
 	Version  string
 	Extra    []*cobra.Command // commands of other packages
 	Run      string           // directory with the sockets of this host's nodes; empty means /run/firebreak
+	Volume   string           // of this container; empty means /var/lib/firebreak
 
 	// Pause waits between the checks of a rollout; nil sleeps.
 	Pause func(context.Context, time.Duration) error
@@ -70,6 +74,7 @@ func Main(ctx context.Context, cfg Config) int {
 		e.pause = backoff.Wait
 	}
 	e.target.SocketDir = cfg.Run
+	e.volume = cmp.Or(cfg.Volume, host.StateDir)
 	root := e.root(cfg.Extra)
 	root.SetArgs(cfg.Args)
 	c, err := root.ExecuteContextC(ctx)

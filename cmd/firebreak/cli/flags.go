@@ -73,6 +73,8 @@ func (e *env) withOutputFlag(c *cobra.Command) *cobra.Command {
 // findFleet sets e.client, if the command has the flags to ask a process.
 func (e *env) findFleet(c *cobra.Command) (err error) {
 	if c.Flags().Lookup("dev") != nil {
+		isStatus := c.Name() == "status" && c.Parent() == c.Root() // other commands need an operator's certificate
+		e.target.Fallback = func() client.Settings { return ownProcess(e.volume, isStatus) }
 		e.client, err = client.New(e.target)
 	}
 	return err

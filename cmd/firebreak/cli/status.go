@@ -32,6 +32,9 @@ it shows what that node knows. Each alarm says what is wrong and how to fix it.
 During an upgrade, the output also shows which processes run which version, and
 which features stay off until the older processes are upgraded.
 
+In a container that runs 'firebreak run --join', the command needs no flags. It
+asks that process, or an edge's routers.
+
 Every process that was ever part of the fleet is expected to run until you
 remove it: see 'leave', 'worker evict', 'edge forget' and 'router forget'.
 

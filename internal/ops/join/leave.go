@@ -235,5 +235,5 @@ func (l *leaver) removeFiles() error {
 			l.out.Kept = append(l.out.Kept, path)
 		}
 	}
-	return err
+	return errors.Join(err, l.Layout.SaveSettings(l.Role, config.Settings{}))
 }
