@@ -25,6 +25,7 @@ import (
 	"github.com/firebreak-dev/firebreak/region/fitness"
 	"github.com/firebreak-dev/firebreak/region/handover/driver"
 	"github.com/firebreak-dev/firebreak/region/internal/recorder"
+	"github.com/firebreak-dev/firebreak/region/internal/replicaset"
 	"github.com/firebreak-dev/firebreak/region/internal/standin"
 	"github.com/firebreak-dev/firebreak/region/ledger"
 	"github.com/firebreak-dev/firebreak/region/massend"
@@ -35,6 +36,7 @@ import (
 	"github.com/firebreak-dev/firebreak/region/read"
 	"github.com/firebreak-dev/firebreak/region/reseed"
 	"github.com/firebreak-dev/firebreak/region/status"
+	"github.com/firebreak-dev/firebreak/region/table"
 	"github.com/firebreak-dev/firebreak/region/unconfirmed"
 )
 
@@ -162,6 +164,7 @@ func (n *Node) openUnconfirmed() (err error) {
 		OnReturned: func(ctx context.Context) {
 			n.endEarlierBoots(ctx)
 			n.standIn.Changed()
+			n.replicaState.Changed()
 		},
 		OnListed: func() { n.handovers.DaemonChanged() },
 		Logger:   n.log, Metrics: n.cfg.Registry,
@@ -228,7 +231,18 @@ func (n *Node) assembleLedger() (*ledger.Ledger, error) {
 	})
 	n.ledger = rows
 	n.daemons = daemon.New(daemon.Config{
-		Self: cfg.self(), AlarmsEarlier: cfg.AlarmsEarlier, Sourced: rows.CountSourced, OnChange: func() { n.standIn.Changed() },
+		Self: cfg.self(), AlarmsEarlier: cfg.AlarmsEarlier, Sourced: rows.CountSourced,
+		OnChange: func() {
+			n.standIn.Changed()
+			n.replicaState.Changed()
+		},
+	})
+	n.replicaState = replicaset.NewWriter(replicaset.Config{
+		Self: cfg.Node, Index: n.hub, IsCurrent: n.daemons.IsCurrent, AlarmsEarlier: cfg.AlarmsEarlier, Logger: n.log,
+		SetWorker: func(ctx context.Context, change func(*table.Worker)) error {
+			_, err := rows.SetWorker(ctx, change)
+			return err
+		},
 	})
 	return rows, nil
 }

@@ -58,6 +58,7 @@ import (
 	"github.com/firebreak-dev/firebreak/region/internal/expiry"
 	"github.com/firebreak-dev/firebreak/region/internal/recorder"
 	"github.com/firebreak-dev/firebreak/region/internal/recovery"
+	"github.com/firebreak-dev/firebreak/region/internal/replicaset"
 	"github.com/firebreak-dev/firebreak/region/internal/standin"
 	"github.com/firebreak-dev/firebreak/region/ledger"
 	"github.com/firebreak-dev/firebreak/region/massend"
@@ -135,6 +136,7 @@ type Node struct {
 	workerRow    *workerRow
 	handovers    *driver.Driver
 	daemons      *daemon.Registry
+	replicaState *replicaset.Writer
 	bulkRemovals *massend.Recorder
 	outages      *outage.Monitor
 	recorder     *recorder.Recorder

@@ -67,6 +67,7 @@ func (n *Node) alarms(stats sqlite.Stats) alarm.Findings {
 		out, n.clock.Alarms(), finding.OfMesh(n.mesh), n.control.Alarms(), n.schemaFiles.Alarms(),
 		n.reseeder.Alarms(), n.recovery.Alarms(), n.regionAlarms(), n.stormAlarms(),
 		n.unconfirmed.Alarms(), n.outages.Alarms(), n.bulkRemovals.Alarms(), n.handovers.Alarms(), n.daemons.Alarms(),
+		n.replicaState.Alarms(),
 	)
 }
 

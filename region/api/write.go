@@ -219,7 +219,8 @@ func (s *Server) SetWorker(ctx context.Context, req *regionv1.SetWorkerRequest) 
 	}
 	w, err := s.Ledger.SetWorker(ctx, func(row *table.Worker) {
 		if row.State = table.WorkerActive; !req.GetOnlyDraining() {
-			row.Addresses, row.Capacity = addresses, req.GetCapacity()
+			row.Addresses = addresses
+			row.SetCapacity(req.GetCapacity())
 		}
 		if req.GetDraining() {
 			row.State = table.WorkerDraining

@@ -28,7 +28,8 @@ type Config struct {
 	AlarmsEarlier time.Duration // shortens the time before alarms, for tests
 	// Sourced returns how many machines of this worker a source has listed.
 	Sourced func(context.Context) (int, error)
-	// OnChange is called when an exclusive daemon has come or gone. It must not block. May be nil.
+	// OnChange is called when an exclusive daemon has come or gone, or its shared source has become
+	// current or ceased to be. It must not block. May be nil.
 	OnChange func()
 }
 
@@ -39,6 +40,7 @@ type Registry struct {
 	mu       sync.Mutex
 	streams  []*regionv1.InstructionsRequest // open ones; an exclusive one is alone
 	problems []*regionv1.Problem             // of the exclusive daemon
+	current  bool                            // its shared source is current, by its last report
 	seen     time.Time                       // when an exclusive daemon last came, reported or left, or the node started
 	orphans  int                             // machines of sources, counted once that is goneAfter ago
 }
@@ -85,6 +87,7 @@ func (r *Registry) Connect(req *regionv1.InstructionsRequest) (disconnect func()
 		r.streams = slices.DeleteFunc(r.streams, func(open *regionv1.InstructionsRequest) bool { return open == req })
 		if req.GetExclusive() {
 			r.problems, r.seen = nil, time.Now()
+			r.current = false
 		}
 	}, nil
 }

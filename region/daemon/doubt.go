@@ -53,3 +53,24 @@ func (r *Registry) silence() time.Duration {
 	}
 	return since
 }
+
+// SetCurrent records whether the exclusive daemon has a shared source that is current.
+func (r *Registry) SetCurrent(current bool) {
+	r.mu.Lock()
+	changed := r.current != current || current && r.silence() > 0
+	r.current = current && r.hasExclusive()
+	if r.current {
+		r.seen = time.Now()
+	}
+	r.mu.Unlock()
+	if changed {
+		r.cfg.OnChange()
+	}
+}
+
+// IsCurrent reports whether the daemon works, and has a shared source that is current.
+func (r *Registry) IsCurrent() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.current && r.silence() == 0
+}

@@ -37,6 +37,9 @@ func (l *Ledger) SetDrained(ctx context.Context, names []fleet.MachineID, draine
 			if err != nil {
 				return err
 			}
+			if trait.Shared(m.Metadata) {
+				return &MetadataError{ID: m.ID, Err: trait.ErrShared}
+			}
 			if m.Metadata, err = withDrained(m.Metadata, drained); err != nil {
 				return &MetadataError{ID: m.ID, Err: err}
 			}

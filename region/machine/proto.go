@@ -29,6 +29,7 @@ type Facts struct {
 	Node        NodeState
 	Unconfirmed bool
 	DisplacedBy fleet.MachineID // has its address and port now; empty if none does
+	CopyOf      fleet.MachineID // the row is a replica's copy of this machine; else empty
 }
 
 // WhyDrained is the reason why a drained machine is not routable.
@@ -47,6 +48,10 @@ func ToProto(m table.Machine, v claim.Verdict, f Facts) *regionv1.Machine {
 	}
 	if f.DisplacedBy != "" {
 		why = append([]string{fmt.Sprintf("it is displaced: nothing confirms that it runs, and machine %s has its address and port now", f.DisplacedBy)}, why...)
+	}
+	if f.CopyOf != "" {
+		why = []string{fmt.Sprintf("it is one replica's copy of machine %s", f.CopyOf)}
+		v.Current = false
 	}
 	out := &regionv1.Machine{
 		Worker: string(m.Worker), Id: string(m.ID), App: string(m.App),

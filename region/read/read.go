@@ -18,6 +18,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
+	"github.com/firebreak-dev/firebreak/region/internal/replicaset"
 	"github.com/firebreak-dev/firebreak/region/machine"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
@@ -33,6 +34,8 @@ type Index interface {
 	Unconfirmed(k machineindex.Key) bool
 	// DisplacedBy returns the machine that has the address and port of a row now, or "".
 	DisplacedBy(k machineindex.Key) fleet.MachineID
+	// Origin returns the key of the replica's copy that readers get as k, and the facts that apply to it.
+	Origin(k machineindex.Key) (_ machineindex.Key, _ machine.Facts, ok bool)
 }
 
 // Reader reads machines and rows. Safe for concurrent use.
@@ -45,6 +48,7 @@ type Reader struct {
 // Machines returns a machine for each key, or nil if there is no such row. All are read
 // from one new snapshot.
 func (r *Reader) Machines(ctx context.Context, keys []machineindex.Key) ([]*regionv1.Machine, error) {
+	origins := r.originsOf(keys) // first, so that the snapshot has their rows
 	snap, err := r.Store.Snapshot(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("read machines: %w", err)
@@ -53,7 +57,12 @@ func (r *Reader) Machines(ctx context.Context, keys []machineindex.Key) ([]*regi
 	v := snapshotReader{Reader: r, snap: snap, ids: map[fleet.MachineID]*machineRows{}, workers: map[fleet.Worker]bool{}}
 	out := make([]*regionv1.Machine, len(keys))
 	for i, k := range keys {
-		if out[i], err = v.machineProto(k); err != nil {
+		if o, ok := origins[k]; ok {
+			out[i], err = v.sharedProto(k, o)
+		} else {
+			out[i], err = v.machineProto(k)
+		}
+		if err != nil {
 			return nil, fmt.Errorf("read machine %q of worker %q: %w", k.ID, k.Worker, err)
 		}
 	}
@@ -146,16 +155,19 @@ func (v *snapshotReader) machineProto(k machineindex.Key) (*regionv1.Machine, er
 	if f.Draining, err = v.draining(k.Worker); err != nil {
 		return nil, err
 	}
-	row, err := get(v.snap, table.Health, record.Of(string(k.Worker)), record.Of(string(k.ID)))
-	if err != nil {
+	if f.Health, err = v.health(k); err != nil {
 		return nil, err
 	}
-	if row != nil {
-		if f.Health, err = table.HealthOf(row); err != nil {
-			return nil, err
-		}
-	}
+	f.CopyOf = replicaset.NameOf(v.Region, m)
 	return machine.ToProto(m, all.verdicts[k.Worker], f), nil
+}
+
+func (v *snapshotReader) health(k machineindex.Key) (table.HealthRow, error) {
+	row, err := get(v.snap, table.Health, record.Of(string(k.Worker)), record.Of(string(k.ID)))
+	if row == nil || err != nil {
+		return table.HealthRow{}, err
+	}
+	return table.HealthOf(row)
 }
 
 // readRows reads all rows of k's machine id and judges them.

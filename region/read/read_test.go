@@ -29,6 +29,10 @@ func (index) Unconfirmed(k machineindex.Key) bool { return k.Worker == "w1" }
 
 func (index) DisplacedBy(machineindex.Key) fleet.MachineID { return "" }
 
+func (index) Origin(k machineindex.Key) (machineindex.Key, machine.Facts, bool) {
+	return k, machine.Facts{}, false
+}
+
 // rows is a store with one snapshot, which has the rows of each table.
 type rows struct {
 	store.Store

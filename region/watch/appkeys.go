@@ -20,6 +20,7 @@ func (h *Hub) KeysOfApps(apps []fleet.App, limit int) (keys []machineindex.Key, 
 	}
 	for _, app := range apps {
 		keys = append(keys, h.machineIndex.AppKeys(app)...)
+		keys = append(keys, h.machineIndex.CopyKeys(app)...)
 	}
 	return keys, h.position, true
 }

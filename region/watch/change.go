@@ -1,12 +1,12 @@
 package watch
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
@@ -26,13 +26,14 @@ func (h *Hub) applyChange(seq uint64, c store.Change, now time.Time, wake wakeup
 		if k, err := machineKey(c.Key); err == nil {
 			h.machineIndex.SetFailing(k, isFailing(c.New))
 			h.queueMachine(k, wake)
+			h.show(h.shownName(k), c.Wall, now, wake)
 			if app, ok := h.machineIndex.AppOf(k); ok {
 				h.changedApps[app] = true
 				h.lastChanges.noteWrite(app)
 			}
 		}
 	case table.Workers:
-		h.applyWorker(c, wake)
+		counted = h.applyWorker(c, now, wake)
 	case table.Probe:
 		h.applyProbe(c)
 	}
@@ -46,17 +47,25 @@ func (h *Hub) applyMachine(m *pastChange, c store.Change, now time.Time, wake wa
 		return false
 	}
 	m.appBefore, _ = h.machineIndex.AppOf(k)
-	m.appKnown = true // the index had every row before this change
+	m.appKnown = h.replicas.Name(k) == "" // the index had every row before this change, but no app for a copy
+	shownAs := h.shownName(k)
 	var t machineindex.Effect
 	if c.New == nil {
+		h.replicas.Delete(k, now)
 		t = h.machineIndex.Delete(k)
 	} else {
-		t, _ = h.indexRow(h.machineIndex, c.New) // an invalid row changes nothing
+		t, _ = h.indexRow(h.machineIndex, h.replicas, c.New, now) // an invalid row changes nothing
 	}
+	h.applyEffect(k.ID, t, commitTime{c.Key, c.Wall}, now, wake)
+	return h.show(cmp.Or(shownAs, h.shownName(k)), c.Wall, now, wake) || t.CountsChanged
+}
+
+// applyEffect tells readers that a row of the machine id has changed in the index.
+func (h *Hub) applyEffect(id fleet.MachineID, t machineindex.Effect, at commitTime, now time.Time, wake wakeups) {
 	h.queueDisplaced(t.Displaced, wake)
 	h.endTimes.add(t.EndedApps, now)
 	if t.Handover {
-		h.updateHandover(k.ID, now)
+		h.updateHandover(id, now)
 	}
 	for _, app := range t.Apps {
 		h.changedApps[app] = true
@@ -64,26 +73,8 @@ func (h *Hub) applyMachine(m *pastChange, c store.Change, now time.Time, wake wa
 	h.queueEffect(t, wake)
 	for _, app := range t.Apps {
 		h.lastChanges.noteWrite(app)
-		h.interests.timeMachine(app, commitTime{c.Key, c.Wall})
+		h.interests.timeMachine(app, at)
 	}
-	return t.CountsChanged
-}
-
-// indexRow puts a row of fleet_machines into an index.
-func (h *Hub) indexRow(x *machineindex.Index, row store.Row) (machineindex.Effect, error) {
-	m, err := table.MachineOf(row)
-	if err != nil {
-		return machineindex.Effect{}, err
-	}
-	effect := x.Set(m.Claim(h.cfg.Region), machineindex.SocketsOf(m, h.cfg.OneHost))
-	x.SetImage(machineindex.Key{Worker: m.Worker, ID: m.ID}, m.Image)
-	if len(trait.Routes(m.Metadata)) > 0 {
-		x.MarkRouted(machineindex.Key{Worker: m.Worker, ID: m.ID})
-	}
-	if machineindex.IsExcluded(m) {
-		x.MarkExcluded(machineindex.Key{Worker: m.Worker, ID: m.ID})
-	}
-	return effect, nil
 }
 
 // updateHandover records whether a hand-over of a machine is open, and since when.
@@ -96,10 +87,11 @@ func (h *Hub) updateHandover(id fleet.MachineID, now time.Time) {
 	}
 }
 
-func (h *Hub) applyWorker(c store.Change, wake wakeups) {
+// applyWorker reports whether the number of claims of an app changed.
+func (h *Hub) applyWorker(c store.Change, now time.Time, wake wakeups) (counted bool) {
 	cols, err := c.Key.Columns()
 	if err != nil || len(cols) != 1 {
-		return
+		return false
 	}
 	name := fleet.Worker(cols[0].Data)
 	was := h.workers[name]
@@ -112,6 +104,11 @@ func (h *Hub) applyWorker(c store.Change, wake wakeups) {
 	if was.Draining() != h.workers[name].Draining() {
 		h.queueWorker(name, wake)
 	}
+	for _, id := range h.replicas.SetWorker(name, h.workers[name], now) {
+		counted = h.show(id, 0, now, wake) || counted
+	}
+	h.updateSharedFacts(wake)
+	return counted
 }
 
 func (h *Hub) queueEffect(t machineindex.Effect, wake wakeups) {

@@ -5,6 +5,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/apphealth"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/region/machine"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
@@ -37,6 +38,9 @@ func (x *index) HealthByApp() map[fleet.App]apphealth.Count {
 // hostOf returns the state of a worker's host. x.mu must be held.
 func (x *index) hostOf(w fleet.Worker) apphealth.Host {
 	node := x.suspects[w]
+	if w == trait.SharedWorker && x.replicas.Shown() != "" {
+		node = x.sharedFacts.Node
+	}
 	return apphealth.Host{Down: node == machine.NodeDown, Retired: node == machine.NodeExpired || x.workers[w].Draining()}
 }
 

@@ -34,8 +34,10 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
 	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
+	"github.com/firebreak-dev/firebreak/region/internal/replicaset"
 	"github.com/firebreak-dev/firebreak/region/machine"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
@@ -105,8 +107,13 @@ func New(cfg Config) (*Hub, error) {
 		cfg: cfg, metrics: newMetrics(cfg.Metrics), ready: make(chan struct{}), historyLock: make(chan struct{}, 1), interests: newInterests(),
 	}
 	h.machineCache.mu, h.rowCache.mu = &h.mu, &h.mu
+	h.replicas = h.newReplicaSet()
 	h.restored = h.readDisplaced()
 	return h, nil
+}
+
+func (h *Hub) newReplicaSet() *replicaset.Set {
+	return replicaset.New(claim.Location{Region: h.cfg.Region, Worker: h.cfg.Worker})
 }
 
 // idleInterval is how often a hub without changes reports progress to the watchdog.
@@ -147,6 +154,8 @@ func (h *Hub) load(ctx context.Context, first bool) error {
 	}
 	defer snap.Close()
 	r, workers := machineindex.New(), map[fleet.Worker]table.Worker{}
+	replicas := h.newReplicaSet()
+	now := time.Now()
 	scan := func(name string, take func(store.Row) error) {
 		if err == nil {
 			err = snap.Scan(name, nil, func(row store.Row, _ record.Position, _ int64) error {
@@ -156,7 +165,7 @@ func (h *Hub) load(ctx context.Context, first bool) error {
 		}
 	}
 	scan(table.Machines, func(row store.Row) error {
-		_, err := h.indexRow(r, row)
+		_, err := h.indexRow(r, replicas, row, now)
 		return err
 	})
 	scan(table.Health, func(row store.Row) error {
@@ -171,12 +180,18 @@ func (h *Hub) load(ctx context.Context, first bool) error {
 	scan(table.Workers, func(row store.Row) error {
 		w, err := table.WorkerOf(row)
 		workers[w.Worker] = w
+		replicas.SetWorker(w.Worker, w, now)
 		return err
 	})
 	if err != nil {
 		return err
 	}
+	for _, name := range replicas.Names() {
+		replicas.Show(r, name)
+	}
 	h.mu.Lock()
+	h.replicas = replicas
+	h.sharedFacts = replicas.Facts(h.suspects)
 	for _, app := range slices.Concat(h.machineIndex.Apps(), r.Apps()) { // including apps whose rows are gone
 		h.changedApps[app] = true
 	}
@@ -329,6 +344,7 @@ func (h *Hub) setSuspect(w fleet.Worker, state machine.NodeState) {
 		h.suspectsSum += hashSuspect(w, state)
 	}
 	h.queueWorker(w, wake)
+	h.updateSharedFacts(wake)
 	h.mu.Unlock()
 	h.wakeSessions(wake)
 }

@@ -8,7 +8,9 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
+	"github.com/firebreak-dev/firebreak/region/internal/replicaset"
 	"github.com/firebreak-dev/firebreak/region/machine"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
@@ -23,6 +25,8 @@ type index struct {
 
 	mu             sync.Mutex // guards the fields below
 	machineIndex   *machineindex.Index
+	replicas       *replicaset.Set
+	sharedFacts    machine.Facts // the last result of replicas.Facts
 	workers        map[fleet.Worker]table.Worker
 	suspects       map[fleet.Worker]machine.NodeState // workers whose nodes are dead or restarting
 	unconfirmed    map[machineindex.Key]bool
@@ -56,6 +60,8 @@ func (x *index) Keys(app fleet.App, w fleet.Worker) []machineindex.Key {
 	case app != "":
 		keys := x.machineIndex.AppKeys(app)
 		return slices.DeleteFunc(keys, func(k machineindex.Key) bool { return w != "" && k.Worker != w })
+	case w == trait.SharedWorker && x.workers[w].Worker == "": // no host has that name
+		return slices.DeleteFunc(x.machineIndex.AllKeys(), func(k machineindex.Key) bool { return k.Worker != w })
 	case w != "":
 		return x.machineIndex.WorkerKeys(w)
 	}
@@ -84,11 +90,13 @@ func (x *index) ClaimsFor(app fleet.App) []machineindex.Key {
 	return slices.DeleteFunc(x.machineIndex.AppKeys(app), func(k machineindex.Key) bool { return !x.machineIndex.IsClaim(k) })
 }
 
-// Owners returns the workers that have rows of machines.
+// Owners returns the workers that have rows of machines, and the replicas.
 func (x *index) Owners() []fleet.Worker {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.machineIndex.Workers()
+	owners := append(x.machineIndex.Workers(), x.replicas.Replicas()...)
+	slices.Sort(owners)
+	return slices.Compact(owners)
 }
 
 // Ends returns all ended machines of a worker.

@@ -63,6 +63,12 @@ func (h *Hub) unchangedMachines(app fleet.App, p Position) (known []record.Key, 
 func (h *Hub) changedMachines(app fleet.App, p Position) (keys, known []record.Key, err error) {
 	now := h.appClaims(app)
 	known = slices.Clone(now)
+	if h.replicas.Shown() != "" { // the history does not say which copies were shown
+		if sumKeys(now) != p.Known {
+			return nil, nil, errMembers
+		}
+		return now, known, nil
+	}
 	note := func(ks ...machineindex.Key) {
 		for _, k := range ks {
 			if a, ok := h.machineIndex.AppOf(k); ok && a == app {

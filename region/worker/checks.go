@@ -80,8 +80,9 @@ func (l *loop) runProbe(ctx context.Context, e *entry, p probe) {
 
 func (l *loop) watchPorts(ctx context.Context, e *entry, d *doubt) {
 	row := e.want
+	machines := len(l.host.entries)
 	l.tasks.Go(func() {
-		if !recheck.WaitClosed(ctx, row) {
+		if !recheck.WaitClosed(ctx, row, machines) {
 			return
 		}
 		send(ctx, l.events, func(context.Context, *loop) {

@@ -48,6 +48,9 @@ func (c Config) validate() error {
 		if slices.ContainsFunc(c.Sources[:i], func(o Source) bool { return o.Name == s.Name }) {
 			problems = append(problems, fmt.Errorf("two sources are named %q", s.Name))
 		}
+		if s.Shared && (!s.Local || !s.Verify || slices.ContainsFunc(c.Sources[:i], func(o Source) bool { return o.Shared })) {
+			problems = append(problems, fmt.Errorf("source %q is Shared, so it needs Local and Verify, and must be the only such source", s.Name))
+		}
 	}
 	if c.Address != "" {
 		_, err := fleet.CheckAddress(c.Address)

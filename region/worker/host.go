@@ -110,6 +110,14 @@ func (h *host) isCompared() bool {
 	return !slices.ContainsFunc(h.sources, func(s *sourceState) bool { return !s.listed && s.err == nil })
 }
 
+// isCurrent reports whether there is a shared source that answers, and the entries have all of a list
+// that it has given since its last failure.
+func (h *host) isCurrent() bool {
+	return slices.ContainsFunc(h.sources, func(s *sourceState) bool {
+		return s.Shared && s.listed && !s.interrupted && len(s.disproved) == 0
+	})
+}
+
 // setPlace has all machines described again if the host's address has changed.
 func (h *host) setPlace(at place) {
 	h.place = at

@@ -44,6 +44,7 @@ type waiter struct {
 type loopStatus struct {
 	unready  error
 	problems []Problem
+	current  bool     // a shared source answers, and its list is written
 	awaited  []string // see Daemon.Awaited
 }
 
@@ -62,6 +63,7 @@ type loop struct {
 	tasks   sync.WaitGroup // checks, and calls of Source.Stop
 	waiters []waiter
 	awake   time.Time // when the loop last ran
+	thawed  time.Time // when it last ran after a pause of over sourceTimeout
 
 	boot     string // of the host, as the node last said
 	offline  error  // why the node has not accepted this daemon; nil if it has
@@ -93,6 +95,7 @@ func (l *loop) run(ctx context.Context, n node) error {
 			e(ctx, l)
 			l.drain(ctx)
 		case <-beats:
+			l.noticeHang()
 			l.beat(ctx)
 			l.noticeHang()
 			beats = l.nextBeat()
@@ -142,6 +145,9 @@ func (l *loop) nextBeat() <-chan time.Time {
 // machines meanwhile, and the next result of a check would publish them again.
 func (l *loop) noticeHang() {
 	l.stale = l.stale || l.cfg.verifies() && time.Since(l.awake) > 2*heartbeat
+	if !l.awake.IsZero() && time.Since(l.awake) > sourceTimeout {
+		l.thawed = time.Now()
+	}
 	l.awake = time.Now()
 }
 
@@ -150,8 +156,15 @@ func (l *loop) beat(ctx context.Context) {
 	if l.offline == nil {
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
-		_ = l.node.report(ctx, l.status.Load().problems) // the next beat repeats it
+		_ = l.report(ctx) // the next beat repeats it
 	}
+}
+
+// report tells the node the status. A process that was frozen is not current until its source has had
+// the time to fail. Otherwise its old list could replace a newer one during an outage of the source.
+func (l *loop) report(ctx context.Context) error {
+	s := l.status.Load()
+	return l.node.report(ctx, s.problems, s.current && time.Since(l.thawed) > sourceTimeout)
 }
 
 // drain handles the events that are waiting, so that they share one write.
@@ -196,8 +209,9 @@ func (l *loop) update(ctx context.Context) error {
 		l.asked = false
 	}
 	l.failure = nil
-	if problems := l.publishStatus(); !l.reported {
-		if err := l.node.report(ctx, problems); err != nil {
+	l.publishStatus()
+	if !l.reported {
+		if err := l.report(ctx); err != nil {
 			return err
 		}
 		l.reported = true
@@ -241,9 +255,11 @@ func (l *loop) refresh(ctx context.Context) error {
 }
 
 // publishStatus updates what Ready, Problems and the metrics show, and logs what is new.
-func (l *loop) publishStatus() []Problem {
+func (l *loop) publishStatus() {
 	now := &loopStatus{unready: cmp.Or(l.offline, l.failure), problems: l.host.problems(), awaited: l.host.awaited()}
+	now.current = now.unready == nil && l.host.isCurrent()
 	was := l.status.Swap(now)
+	l.reported = l.reported && now.current == was.current
 	switch {
 	case now.unready == nil && was.unready != nil:
 		l.cfg.Logger.Info("connected to the node", "region", l.host.place.region, "node", l.host.place.worker)
@@ -256,7 +272,6 @@ func (l *loop) publishStatus() []Problem {
 	}
 	l.metrics.show(l.host)
 	l.waiters = slices.DeleteFunc(l.waiters, waiter.hasLeft)
-	return now.problems
 }
 
 func (w waiter) hasLeft() bool {

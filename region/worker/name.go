@@ -37,7 +37,11 @@ func (at place) machineID(s *sourceState, id string) string {
 		return id
 	}
 	suffix := "." + at.worker + "." + at.region
-	return cut(id, fleet.MaxMachineID-len(suffix)) + suffix
+	room := fleet.MaxMachineID - len(suffix)
+	if s.Shared { // all replicas must cut it alike
+		room -= fleet.MaxNodeName - len(at.worker)
+	}
+	return cut(id, room) + suffix
 }
 
 // appNames says which of the names that map to one app may use it. The key is the app.

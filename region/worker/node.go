@@ -135,9 +135,11 @@ func (n node) confirm(ctx context.Context) error {
 	return nil
 }
 
-// report tells the node the problems. A node of an earlier release cannot show them.
-func (n node) report(ctx context.Context, problems []Problem) error {
-	_, err := n.ReportProblems(ctx, problemsProto(problems))
+// report tells the node the daemon's status. A node of an earlier release cannot show it.
+func (n node) report(ctx context.Context, problems []Problem, current bool) error {
+	request := problemsProto(problems)
+	request.SharedSourceCurrent = current
+	_, err := n.ReportProblems(ctx, request)
 	if err != nil && status.Code(err) != codes.Unimplemented {
 		return fmt.Errorf("report problems: %w", err)
 	}

@@ -73,6 +73,9 @@ func (at place) plainRow(s *sourceState, id string, m *Machine) (*regionv1.Machi
 	}
 	row.Addresses, err = at.addresses(s, m)
 	errs := []error{fleet.MachineID(id).Check(), appErr, err, checkText(s, m)}
+	if s.Shared && at.worker == trait.SharedWorker {
+		errs = append(errs, fmt.Errorf("a replica cannot have the name %q: join with another name", at.worker))
+	}
 	for _, service := range m.Services {
 		errs = append(errs, fleet.CheckPort(int64(service.Port)))
 		row.Services = append(row.Services,
@@ -165,6 +168,7 @@ func (at place) traits(s *sourceState, m *Machine) trait.Traits {
 		t.Boot = at.boot
 	}
 	t.Verify = s.Verify
+	t.Shared = s.Shared
 	if s.Verify && m.Health != Failing { // without the source, a check that passes would overrule it
 		t.Check = recheck.Encode(m.Check)
 	}

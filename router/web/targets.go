@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpapi"
 	"github.com/firebreak-dev/firebreak/internal/serve/ownquery"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
@@ -57,7 +58,13 @@ func (h *handler) nodeTargets(w http.ResponseWriter, r *http.Request) {
 	httpapi.Answer(w, append(out, edgeTargets(p.Fleet)...), nil)
 }
 
-const targetSQL = `SELECT m.app, m.worker, m.id, json_extract(m.addresses, '$[0]'), json_extract(s.value, '$.port')
+// isCopy is true of a replica's copy of a pod. Its labels must not name the replica, or each change of
+// the shown replica would begin new time series.
+const isCopy = `iif(json_valid(m.metadata), json_type(m.metadata, '$.firebreak.shared'), NULL) = 'true'`
+
+const targetSQL = `SELECT m.app, iif(` + isCopy + `, '` + trait.SharedWorker + `', m.worker),
+iif(` + isCopy + `, replace(m.id, '.' || m.worker || '.', '.` + trait.SharedWorker + `.'), m.id),
+json_extract(m.addresses, '$[0]'), json_extract(s.value, '$.port')
 FROM fleet_current m, json_each(m.services) s WHERE json_extract(s.value, '$.name') = ? AND m.state = 'started' AND m.addresses <> '[]'
 ORDER BY m.worker, m.id, 5`
 

@@ -13,6 +13,7 @@ const (
 // The causes in the daemon of a worker, and in its sources.
 const (
 	SourceUnasked    Cause = "source-fails"
+	ReplicasDiffer   Cause = "replicas-differ"
 	MachineLeftOut   Cause = "machine-left-out"
 	MoreLeftOut      Cause = "more-left-out"
 	SettingIgnored   Cause = "setting-ignored"
@@ -30,6 +31,14 @@ var sourceRows = []Row{
 		},
 		Steps:   []Step{{Text: "Fix the source. The worker daemon retries automatically."}},
 		Subject: []string{"source"},
+	},
+	{
+		Cause: ReplicasDiffer, Kind: Source, Severity: Warning, Title: "Replicas list different pods",
+		Text: []string{"The replicas {worker} and {shown} disagree about {machines}. Proxies get only the list of {shown}."},
+		Steps: []Step{
+			{Text: "If they run in different clusters, give each cluster its own region."},
+			{Text: "Otherwise, give both the same namespaces and release, and restart them one at a time."},
+		},
 	},
 	{
 		Cause: MachineLeftOut, Kind: LeftOut, Severity: Warning, Title: "Machine not published",

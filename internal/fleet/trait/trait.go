@@ -38,6 +38,9 @@ var trafficKeys = [...]string{weightKey, tagsKey, lastResortKey, drainedKey, ter
 // SharedWorker is the worker name under which readers get the machines with the trait Shared.
 const SharedWorker = "cluster"
 
+// ErrShared refuses a change by hand to a machine with the trait Shared.
+var ErrShared = errors.New("it belongs to a Kubernetes cluster: delete its pod, or remove the label by which its Service selects it")
+
 // BootOver begins the Result that a node gives a stopping machine whose boot is over.
 const BootOver = "its host "
 

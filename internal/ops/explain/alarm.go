@@ -9,6 +9,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/internal/ops/canary"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
@@ -20,9 +21,18 @@ func (a *Answer) findAttention(around overview.Fleet, holds []canary.Hold) {
 	for _, r := range a.Regions {
 		about["region "+r.Region] = a.explainRegion(r, around, holds)
 	}
+	unconfirmed := map[string]bool{} // regions in which no replica of a cluster is current
 	for _, m := range a.Machines {
 		if m.Routable && m.Suspect && !m.Draining {
 			about[alarm.NodePath(m.Region, m.Worker)] = true
+		}
+		if m.Worker == trait.SharedWorker && m.Unconfirmed {
+			unconfirmed[m.Region] = true
+		}
+	}
+	for _, n := range around.Nodes {
+		if unconfirmed[n.Region] {
+			about[alarm.NodePath(n.Region, n.Name)] = true
 		}
 	}
 	a.explainIdle()

@@ -60,6 +60,9 @@ func destroyEverywhere(ctx context.Context, c *client.Client, id string, all boo
 		return out, err
 	}
 	claims, errs := claimsIn(ctx, c, regions, id)
+	if err := refuseShared(claims); err != nil {
+		return out, err
+	}
 	if !all && slices.ContainsFunc(judge(claims), func(v claim.Verdict) bool { return v.Contested }) {
 		return out, exit.With(exit.Failed, fmt.Errorf("machine %q runs on several workers, and these may be different machines "+
 			"with the same id: 'firebreak machine get %s' shows them; --all destroys them all", id, id))

@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -115,6 +116,9 @@ func findOwners(ctx context.Context, c *client.Client, ids []string, drained boo
 	}
 	found, errs := client.AllAtMost(maxSearches, ids, func(id string) ([]client.Endpoint, error) {
 		claims, gaps := claimsIn(ctx, c, regions, id)
+		if err := refuseShared(claims); err != nil {
+			return nil, err
+		}
 		owners := ownersOf(id, claims, nodes, drained)
 		return owners, checkOwners(id, owners, drained, errors.Join(gaps...))
 	})
@@ -125,6 +129,16 @@ func findOwners(ctx context.Context, c *client.Client, ids []string, drained boo
 		}
 	}
 	return out, cmp.Or(errs...)
+}
+
+// refuseShared returns an error for a machine that only its cluster can change.
+func refuseShared(claims []regionClaim) error {
+	for _, at := range claims {
+		if trait.Shared(at.GetMetadata()) {
+			return fmt.Errorf("machine %q: %w", at.GetId(), trait.ErrShared)
+		}
+	}
+	return nil
 }
 
 // maxSearches limits the machines that are looked for at once. Each search asks every region.

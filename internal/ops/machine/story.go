@@ -6,6 +6,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 )
 
 // judge compares the claims of one machine. The verdicts are in the order of the claims.
@@ -54,6 +55,8 @@ func sentence(v claim.Verdict, all []claim.Verdict, m Machine) string {
 		return say(": its copy of the machine was removed (%v), and is still drained if it returns within a day", r.EndReason)
 	case !r.IsClaim():
 		return say(": its copy of the machine was removed (%v)", r.EndReason)
+	case !v.Current && trait.Shared(string(m.Metadata)):
+		return say(": %s", idle)
 	case m.DisplacedBy != "":
 		return say(" lists the machine, epoch %d, but it gets no traffic: %s", r.Epoch, idle)
 	case v.Contested && contestedAbroad:

@@ -209,7 +209,7 @@ func (x *Index) scan(changed []Key) []Key {
 		return changed
 	}
 	h := holders{map[socket][2]*entry{}, map[twin]*entry{}}
-	for _, rows := range x.workers {
+	for _, rows := range x.apps {
 		for e := range rows {
 			x.noteHolder(h, e)
 		}

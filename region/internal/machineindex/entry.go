@@ -14,30 +14,37 @@ import (
 type entry struct {
 	id    fleet.MachineID
 	app   unique.Handle[fleet.App]
-	image unique.Handle[string]    // zero for none
-	rest  unique.Handle[claim.Row] // the other fields, which are the same for most rows of a worker
-	next  *entry                   // the row of another worker for the same machine
+	image unique.Handle[string] // zero for none
+	rest  unique.Handle[common] // the other fields, which are the same for most rows of a worker
+	next  *entry                // the row of another worker for the same machine
 
 	sockets Sockets // empty unless the row is a claim
 }
 
-func newEntry(row claim.Row, sockets Sockets) *entry {
+type common struct {
+	claim.Row
+	kind Kind
+}
+
+func newEntry(row Row) *entry {
 	e := &entry{id: fleet.MachineID(strings.Clone(string(row.ID))), app: unique.Make(row.App)}
 	if row.IsClaim() {
-		e.sockets = sockets
+		e.sockets = row.Sockets
 	}
 	row.ID = ""
 	row.App = ""
-	e.rest = unique.Make(row)
+	e.rest = unique.Make(common{row.Row, row.Kind})
 	return e
 }
 
 func (e *entry) row() claim.Row {
-	row := e.rest.Value()
+	row := e.rest.Value().Row
 	row.ID = e.id
 	row.App = e.app.Value()
 	return row
 }
+
+func (e *entry) kind() Kind { return e.rest.Value().kind }
 
 func (e *entry) key() Key { return Key{e.rest.Value().Location.Worker, e.id} }
 

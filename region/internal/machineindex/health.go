@@ -43,6 +43,9 @@ func (x *Index) SetFailing(k Key, failing bool) {
 	x.failing[k] = true
 }
 
+// IsFailing returns what SetFailing has recorded.
+func (x *Index) IsFailing(k Key) bool { return x.failing[k] }
+
 // Conditions yields the current machines of an app, in no particular order.
 func (x *Index) Conditions(app fleet.App, hostOf func(fleet.Worker) apphealth.Host) iter.Seq2[Key, apphealth.Condition] {
 	return func(yield func(Key, apphealth.Condition) bool) {

@@ -28,6 +28,7 @@ func (k Key) Compare(o Key) int {
 type Index struct {
 	rows      map[fleet.MachineID]*entry // the first of the machine's rows, one per worker at most
 	apps      groups[fleet.App]          // including ended rows
+	copies    groups[fleet.App]          // the rows of the kind Copy, which apps lacks
 	workers   groups[fleet.Worker]
 	removable groups[fleet.Worker] // see RemovableEnds
 	counts    map[fleet.App]int    // current claims; apps without any are absent
@@ -48,6 +49,7 @@ func New() *Index {
 	return &Index{
 		rows:      map[fleet.MachineID]*entry{},
 		apps:      groups[fleet.App]{},
+		copies:    groups[fleet.App]{},
 		routed:    groups[fleet.App]{},
 		workers:   groups[fleet.Worker]{},
 		removable: groups[fleet.Worker]{},
@@ -71,16 +73,9 @@ type Effect struct {
 	Displaced     []Key       // machines that are displaced now and were not, or the reverse
 }
 
-// Set adds or replaces a row of fleet_machines.
+// Set is Put for an Owned row without further properties.
 func (x *Index) Set(row claim.Row, sockets Sockets) Effect {
-	e := newEntry(row, sockets)
-	before := x.entryOf(e.key())
-	t := x.change(e.id, func() {
-		x.remove(e.key())
-		x.add(e)
-	})
-	t.Displaced = x.rowChanged(e.key(), before, e)
-	return t
+	return x.Put(Row{Row: row, Sockets: sockets})
 }
 
 // Delete removes a row.
@@ -94,11 +89,11 @@ func (x *Index) Delete(k Key) Effect {
 }
 
 func (x *Index) change(id fleet.MachineID, do func()) Effect {
-	before := x.MachineRows(id)
+	before := x.rowsOf(id, false)
 	shown, _ := judge(before)
 	x.addCounts(shown, -1)
 	do()
-	after := x.MachineRows(id)
+	after := x.rowsOf(id, false)
 	now, open := judge(after)
 	x.addCounts(now, +1)
 	t := Effect{CountsChanged: !maps.Equal(shown, now), Handover: len(x.handovers[id])+len(open) > 0}
@@ -130,12 +125,19 @@ func stillClaims(rows []claim.Row, row claim.Row) bool {
 func (x *Index) add(e *entry) {
 	row := e.row()
 	e.next, x.rows[e.id] = x.rows[e.id], e
-	x.apps.add(row.App, e)
+	if e.kind() == Copy {
+		x.copies.add(row.App, e)
+	} else {
+		x.apps.add(row.App, e)
+		x.states[row.State]++
+	}
+	if e.kind() == Shown {
+		return
+	}
 	x.workers.add(row.Location.Worker, e)
 	if isRemovable(row) {
 		x.removable.add(row.Location.Worker, e)
 	}
-	x.states[row.State]++
 }
 
 func (x *Index) remove(k Key) {
@@ -154,7 +156,9 @@ func (x *Index) remove(k Key) {
 		x.rows[first.id] = first
 	}
 	old := e.row()
-	if x.states[old.State]--; x.states[old.State] == 0 {
+	if e.kind() == Copy {
+		x.copies.remove(old.App, e)
+	} else if x.states[old.State]--; x.states[old.State] == 0 {
 		delete(x.states, old.State)
 	}
 	x.apps.remove(old.App, e)
@@ -217,9 +221,13 @@ func (x *Index) addCounts(shown map[fleet.App]int, sign int) {
 }
 
 // MachineRows returns the rows of one machine, in the order in which they were set.
-func (x *Index) MachineRows(id fleet.MachineID) (out []claim.Row) {
+func (x *Index) MachineRows(id fleet.MachineID) []claim.Row { return x.rowsOf(id, true) }
+
+func (x *Index) rowsOf(id fleet.MachineID, withCopies bool) (out []claim.Row) {
 	for e := x.rows[id]; e != nil; e = e.next {
-		out = append(out, e.row())
+		if withCopies || e.kind() != Copy {
+			out = append(out, e.row())
+		}
 	}
 	slices.Reverse(out)
 	return out
@@ -235,8 +243,11 @@ func (x *Index) MachineKeys(id fleet.MachineID) []Key {
 	return out
 }
 
-// AppRows returns the number of an app's rows, including ended ones.
-func (x *Index) AppRows(app fleet.App) int { return len(x.apps[app]) }
+// AppRows returns the number of an app's rows, including ended ones and copies.
+func (x *Index) AppRows(app fleet.App) int { return len(x.apps[app]) + len(x.copies[app]) }
+
+// CopyKeys returns the sorted keys of an app's rows of the kind Copy.
+func (x *Index) CopyKeys(app fleet.App) []Key { return x.copies.keys(app) }
 
 // AppKeys returns the sorted keys of an app's rows, including ended ones.
 func (x *Index) AppKeys(app fleet.App) []Key { return x.apps.keys(app) }
@@ -244,10 +255,12 @@ func (x *Index) AppKeys(app fleet.App) []Key { return x.apps.keys(app) }
 // Apps returns the apps that have rows, in no particular order.
 func (x *Index) Apps() []fleet.App { return slices.Collect(maps.Keys(x.apps)) }
 
-// AppOf returns the app of a row.
+// AppOf returns the app whose readers get a row.
 func (x *Index) AppOf(k Key) (fleet.App, bool) {
-	row, ok := x.find(k)
-	return row.App, ok
+	if e := x.entryOf(k); e != nil && e.kind() != Copy {
+		return e.app.Value(), true
+	}
+	return "", false
 }
 
 // IsClaim reports whether the row k exists and is a claim.
@@ -284,10 +297,10 @@ func (x *Index) RemovableEnds(w fleet.Worker) []fleet.MachineID { return x.remov
 // Workers returns the workers that have rows, sorted.
 func (x *Index) Workers() []fleet.Worker { return slices.Sorted(maps.Keys(x.workers)) }
 
-// AllKeys returns the sorted keys of all rows.
+// AllKeys returns the sorted keys of all apps' rows.
 func (x *Index) AllKeys() []Key {
 	var out []Key
-	for _, rows := range x.workers {
+	for _, rows := range x.apps {
 		for e := range rows {
 			out = append(out, e.key())
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math/rand/v2"
 	"net"
 	"net/netip"
 	"syscall"
@@ -31,8 +32,11 @@ const closedGrace = 10 * time.Second
 // WaitClosed tries the TCP ports of a machine until it has evidence that the machine has ended, and
 // then returns true: a port that was open refuses connections; or all ports refuse, and do so for a
 // while, or one opens again. A timeout is no evidence, because the machine may be busy, or out of
-// this host's reach. WaitClosed returns false when ctx ends.
-func WaitClosed(ctx context.Context, row *regionv1.Machine) bool {
+// this host's reach. WaitClosed returns false when ctx ends. machines says how many are tried at once.
+func WaitClosed(ctx context.Context, row *regionv1.Machine, machines int) bool {
+	if trait.Shared(row.Metadata) {
+		return waitPodClosed(ctx, tcpSockets(row), machines, connect)
+	}
 	grace := closedGrace
 	if row.Health != regionv1.HealthStatus_HEALTH_STATUS_FAILING && trait.Of(row.Metadata).Check != "" {
 		grace = 0 // its check has seen a port open
@@ -71,6 +75,26 @@ func waitClosed(ctx context.Context, sockets []netip.AddrPort, grace time.Durati
 			return false
 		}
 	}
+}
+
+// podsPerSecond limits how many machines of a shared source one replica tries.
+const podsPerSecond = 500
+
+// waitPodClosed counts only a port that it has seen open, because a network policy may refuse this
+// replica and admit the proxies.
+func waitPodClosed(ctx context.Context, sockets []netip.AddrPort, pods int, connect func(context.Context, netip.AddrPort) error) bool {
+	round := time.Duration(max(pods, 1)) * time.Second / podsPerSecond
+	wasOpen := make([]bool, len(sockets))
+	for pause := rand.N(round); backoff.Wait(ctx, pause) == nil; pause = max(round, maxPause) {
+		for i, socket := range sockets {
+			err := connect(ctx, socket)
+			if wasOpen[i] && errors.Is(err, syscall.ECONNREFUSED) {
+				return true
+			}
+			wasOpen[i] = wasOpen[i] || err == nil
+		}
+	}
+	return false
 }
 
 // tcpSockets returns the TCP ports at the first address of a row.

@@ -30,6 +30,9 @@ import (
 // maxResult limits the result of a check, in bytes.
 const maxResult = 200
 
+// machinesPerSecond limits the rows that regular rounds read. A cluster has thousands.
+const machinesPerSecond = 1000
+
 // Ledger is the part of the node's ledger that a StandIn uses.
 type Ledger interface {
 	Verified(context.Context) ([]fleet.MachineID, error)
@@ -81,19 +84,21 @@ func (s *StandIn) Run(ctx context.Context) error {
 	var last daemon.Doubts
 	for due := true; ; {
 		displaced := s.cfg.Index.DisplacedHere()
+		pause := time.Second
 		if doubts := s.cfg.Doubts(); due || len(s.doubted) > 0 || !doubts.Equal(last) {
 			err := s.round(ctx, doubts)
 			if err != nil && ctx.Err() == nil {
 				s.cfg.Logger.Debug("cannot look after the machines that their source does not confirm", "err", err)
 			}
 			due, last = err != nil, doubts
+			pause *= time.Duration(1 + len(s.doubted)/machinesPerSecond)
 		}
 		select {
 		case <-s.wake:
 			due = true
 		case <-s.found:
 		case <-displaced:
-		case <-beat.Next(time.Second):
+		case <-beat.Next(pause):
 		case <-ctx.Done():
 			return nil
 		}

@@ -39,12 +39,12 @@ func (s *StandIn) followWatches(ctx context.Context, rows map[fleet.MachineID]*r
 	}
 	for id, row := range rows {
 		if silent && s.watches[id] == nil {
-			s.watches[id] = s.startWatch(ctx, row)
+			s.watches[id] = s.startWatch(ctx, row, len(rows))
 		}
 	}
 }
 
-func (s *StandIn) startWatch(ctx context.Context, row *regionv1.Machine) *watch {
+func (s *StandIn) startWatch(ctx context.Context, row *regionv1.Machine, machines int) *watch {
 	ctx, stop := context.WithCancel(ctx)
 	w := &watch{row: row, since: time.Now(), stop: stop}
 	note := func(change func(*evidence)) {
@@ -56,7 +56,7 @@ func (s *StandIn) startWatch(ctx context.Context, row *regionv1.Machine) *watch 
 	traits := trait.Of(row.Metadata)
 	was := check.Result{Status: check.Status(row.Health), Summary: traits.Result}
 	s.tasks.Go(func() {
-		if recheck.WaitClosed(ctx, row) {
+		if recheck.WaitClosed(ctx, row, machines) {
 			note(func(e *evidence) { e.closed = true })
 		}
 	})

@@ -1,5 +1,5 @@
 // One app: what happened to it, where it runs, and why each machine gets traffic or not.
-import {appLink, count, covers, coverageWords, gaps, h, inOrder, machineLink, name, nodeLink, plural, regionLink, span, state, table, word} from './dom.js';
+import {appLink, count, covers, coverageWords, gaps, h, inOrder, machineLink, name, workerLink, plural, regionLink, span, state, table, word} from './dom.js';
 import {shellWord} from './alarms.js';
 import {follow, get} from './api.js';
 import {watchHistory} from './apphistory.js';
@@ -61,7 +61,7 @@ export function app(place) {
     return h('section', {'data-key': region},
       h('h2', {}, regionLink(region), ' ', covers(r.coverage) ? state('up', 'answers') : state('down', coverageWords[r.coverage?.state] ?? 'loading')),
       list.length > 0 && table(`Machines in ${region}`, ['Machine', 'Traffic', 'State', 'Health', 'Worker', 'Addresses and ports'], shown.map(m => ({key: key(m), cells: [
-        machineLink(m.id), traffic(m), word(m.state), word(m.health) || h('span', {class: 'quiet'}, 'not checked'), nodeLink(region, m.worker), serves(m)]}))),
+        machineLink(m.id), traffic(m), word(m.state), word(m.health) || h('span', {class: 'quiet'}, 'not checked'), workerLink(region, m), serves(m)]}))),
       undrain(shown),
       list.length > shown.length && h('button', {type: 'button', onclick: () => { more.add(region); draw(); }}, `Show all ${count(list.length)}`));
   };

@@ -109,6 +109,8 @@ export const regionLink = region => h('a', {href: `region/${part(region)}`}, nam
 export const machineLink = id => h('a', {href: `machine?id=${part(id)}`}, name(id));
 export const nodePath = (region, node, role) => `node/${part(region || role)}/${part(node)}`;
 export const nodeLink = (region, node, role) => h('a', {href: nodePath(region, node, role)}, name(node));
+// workerLink names the worker of a machine. The pods of a cluster belong to no node, so they link to their region.
+export const workerLink = (region, m) => m.worker === 'cluster' ? h('a', {href: `region/${part(region)}`}, name(m.worker)) : nodeLink(region, m.worker);
 export const edgeLink = edge => h('a', {href: `edges?name=${part(edge)}`}, name(edge));
 
 // number heads a column of numbers.

@@ -1,5 +1,5 @@
 // One machine: every worker's claim of it, and what happens to it while one looks.
-import {appLink, facts, gaps, h, moment, name, nodeLink, plural, regionLink, word} from './dom.js';
+import {appLink, facts, gaps, h, moment, name, workerLink, plural, regionLink, word} from './dom.js';
 import {follow, get} from './api.js';
 import {serves, since, traffic, undrain} from './app.js';
 
@@ -57,11 +57,11 @@ export async function machine(place) {
       h('h1', {}, 'Machine ', name(id)),
       h('p', {class: 'lead'}, list.length === 0 ? (answer.complete ? 'No worker in any region has this machine.' : 'This machine is not in any region that answered.')
         : current.length === 0 ? 'This machine was removed.'
-        : current.length === 1 ? ['This machine is ', word(current[0].state), ' on ', nodeLink(current[0].region, current[0].worker), ' in ', regionLink(current[0].region), ', for app ', appLink(current[0].app), '.']
+        : current.length === 1 ? ['This machine is ', word(current[0].state), ' on ', workerLink(current[0].region, current[0]), ' in ', regionLink(current[0].region), ', for app ', appLink(current[0].app), '.']
         : `${plural(current.length, 'worker')} claim this machine.`),
       gaps(answer.coverage, answer.complete),
       list.map(m => h('section', {class: m.current ? 'plot' : 'plot over', 'data-key': `${m.region}/${m.worker}`},
-        h('h2', {}, regionLink(m.region), '/', nodeLink(m.region, m.worker), ' ', traffic(m, 'gets traffic')),
+        h('h2', {}, regionLink(m.region), '/', workerLink(m.region, m), ' ', traffic(m, 'gets traffic')),
         undrain([m]),
         facts([
           ['App', appLink(m.app)], ['State', [word(m.state), word(m.why) && ` (${word(m.why)})`]], ['Health', [word(m.health) || 'not checked', ' ', since(m.health_since_unix_ms)]],

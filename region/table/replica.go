@@ -1,0 +1,48 @@
+package table
+
+import (
+	"encoding/json"
+	"strings"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
+)
+
+// Replica is the state of a worker whose source is shared with others. It is stored under the key
+// "firebreak" of the column capacity, so that a node of any release passes it on.
+type Replica struct {
+	Current bool  `json:"current"` // its daemon and source answer, and the last list is written
+	Term    int64 `json:"term"`    // readers get the copies of the worker with the highest term, then name
+}
+
+// Replica returns the worker's state as a replica, if it has ever been one.
+func (w Worker) Replica() (r Replica, ok bool) {
+	var fields map[string]json.RawMessage
+	if !strings.Contains(w.Capacity, `"term"`) || json.Unmarshal([]byte(w.Capacity), &fields) != nil {
+		return Replica{}, false
+	}
+	r.Term = -1
+	if json.Unmarshal(fields[trait.Key], &r) != nil || r.Term < 0 {
+		return Replica{}, false
+	}
+	return r, true
+}
+
+// SetReplica stores the worker's state as a replica. The other keys of its capacity stay.
+func (w *Worker) SetReplica(r Replica) {
+	var fields map[string]json.RawMessage
+	if json.Unmarshal([]byte(w.Capacity), &fields) != nil || fields == nil {
+		fields = map[string]json.RawMessage{}
+	}
+	fields[trait.Key], _ = json.Marshal(r) // a boolean and a number always encode
+	text, _ := json.Marshal(fields)        // and so does JSON that was just parsed
+	w.Capacity = string(text)
+}
+
+// SetCapacity replaces the capacity. The worker's state as a replica stays.
+func (w *Worker) SetCapacity(capacity string) {
+	r, isReplica := w.Replica()
+	w.Capacity = capacity
+	if isReplica {
+		w.SetReplica(r)
+	}
+}

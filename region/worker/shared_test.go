@@ -1,0 +1,89 @@
+package worker_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/region"
+	"github.com/firebreak-dev/firebreak/region/worker"
+)
+
+// replica is a node whose daemon has a shared source.
+type replica struct {
+	*realNode
+	*source
+	stopDaemon func()
+}
+
+func startReplica(t *testing.T, f *fleettest.Fleet, name string, seeds []string, pods ...worker.Machine) replica {
+	r := replica{source: (&source{name: "pods"}).set(pods...)}
+	r.realNode = startNode(t, f, name, func(c *region.Config) { c.Seeds = seeds })
+	s := r.Source()
+	s.Local = true
+	s.Verify = true
+	s.Shared = true
+	s.Forgets = worker.ForgetsNothing
+	d, stop := r.run(s)
+	r.stopDaemon = stop
+	synced(t, d)
+	return r
+}
+
+// serves waits until readers get these machines of the app web.
+func (n *realNode) serves(want string) {
+	n.t.Helper()
+	fleettest.Eventually(n.t, "the machines "+want+" at "+n.name, func() bool {
+		var words []string
+		stream, err := n.ListMachines(n.t.Context(), &regionv1.ListMachinesRequest{App: "web"})
+		for err == nil {
+			var part *regionv1.ListMachinesResponse
+			part, err = stream.Recv()
+			for _, m := range part.GetMachines() {
+				words = append(words, m.Id)
+				if m.Unconfirmed {
+					words = append(words, "unconfirmed")
+				}
+			}
+		}
+		return strings.Join(words, " ") == want
+	})
+}
+
+// pod has no port, so that nothing is dialled while it is unconfirmed.
+func pod(name string) worker.Machine { return worker.Machine{ID: name, App: "web"} }
+
+func TestReadersGetTheListOfACurrentReplicaOrElseOfTheLastOne(t *testing.T) {
+	t.Parallel()
+	f := fleettest.New(t)
+	r1 := startReplica(t, f, "r1", nil, pod("a"))
+	r1.serves("a.cluster.iad")
+	r2 := startReplica(t, f, "r2", []string{r1.Gossip}, pod("b"))
+	fleettest.Eventually(t, "an alarm at the replica that is not shown", func() bool {
+		alarms := append(r1.status().GetAlarms(), r2.status().GetAlarms()...)
+		return strings.Contains(strings.Join(alarms, " "), "disagree about")
+	})
+
+	r1.fail(errors.New("no answer"))
+	r1.serves("b.cluster.iad")
+	r2.fail(errors.New("no answer"))
+	r1.serves("b.cluster.iad unconfirmed")
+
+	r1.set()
+	r2.serves("")
+	r2.set(pod("c"))
+	r1.stopDaemon()
+	r1.serves("c.cluster.iad")
+
+	_, err := r2.DrainMachines(t.Context(), &regionv1.DrainMachinesRequest{Ids: []string{"c"}})
+	if err == nil || !strings.Contains(err.Error(), "delete its pod") {
+		t.Errorf("the drain of one copy: %v", err)
+	}
+
+	r3 := startReplica(t, f, "r3", []string{r1.Gossip}, pod("d"))
+	r2.Stop()
+	r3.serves("d.cluster.iad")
+	r1.serves("d.cluster.iad")
+}
