@@ -18,6 +18,7 @@ const (
 	sourceTimeout = 10 * time.Second       // of one List, and until Watch has begun
 	minRetry      = 100 * time.Millisecond // shortest pause between two attempts
 	sourceRetry   = 10 * time.Second       // longest pause between two attempts
+	sharedRetry   = 2 * time.Second        // the same for a cluster, where pods change as soon as its API server is back
 	maxListPause  = time.Second            // after a list: as long as it took, so that events cannot keep a source busy
 )
 
@@ -34,7 +35,11 @@ type feed struct {
 
 // run follows the source until ctx ends.
 func (f *feed) run(ctx context.Context) error {
-	pauses := backoff.New(backoff.Config{Base: 200 * time.Millisecond, Max: sourceRetry}, rand.Uint64())
+	longest := sourceRetry
+	if f.source.Shared {
+		longest = sharedRetry
+	}
+	pauses := backoff.New(backoff.Config{Base: 200 * time.Millisecond, Max: longest}, rand.Uint64())
 	for {
 		began := time.Now()
 		listed, err := f.follow(ctx)

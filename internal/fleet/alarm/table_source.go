@@ -87,7 +87,7 @@ var sourceRows = []Row{
 			"The daemon of worker {worker} is not running or hangs, so the machines that it published ({count}) are not updated, and new ones get no traffic.",
 		},
 		Steps: []Step{
-			{Text: "Start the worker daemon on that host (systemctl start firebreak-worker)."},
+			{Text: "Start the worker daemon on that host (systemctl start firebreak-worker). In Kubernetes, see the log of the pod's container worker."},
 			{
 				Text:    "If the worker no longer needs a daemon, withdraw the machines that the daemon published. To see them",
 				Command: firebreak("machine", "list"), Host: "{region}/{worker}",

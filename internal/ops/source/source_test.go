@@ -1,11 +1,16 @@
 package source_test
 
 import (
+	"encoding/pem"
+	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/ops/source"
@@ -18,9 +23,10 @@ func TestEachSourceOpensUnderItsNameAndOnlyTheSilentOnesFail(t *testing.T) {
 	f := &config.Worker{
 		Files: config.Files{Dir: dir}, Docker: config.Docker{Host: socket},
 		Consul: config.Agent{Address: socket}, Nomad: config.Agent{Address: socket},
+		Kubernetes: config.Kubernetes{Namespaces: []string{"shop"}, CA: filepath.Join(dir, "none.pem")},
 	}
 	sources, err := source.Open(f)
-	if err != nil || len(sources) != 4 {
+	if err != nil || len(sources) != 5 {
 		t.Fatalf("%d sources, %v", len(sources), err)
 	}
 	problems := source.Ask(t.Context(), sources)
@@ -51,5 +57,23 @@ func TestAConfiguredAddressOutranksThatOfConsul(t *testing.T) {
 		if err != nil || len(machines) != 1 || !slices.Equal(machines[0].Addresses, want) {
 			t.Errorf("with the address %q: got %+v, %v", address, machines, err)
 		}
+	}
+}
+
+func TestAPodFindsTheAPIServerInItsEnvironment(t *testing.T) {
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) }))
+	defer server.Close()
+	host, port, _ := net.SplitHostPort(server.Listener.Addr().String())
+	t.Setenv("KUBERNETES_SERVICE_HOST", host)
+	t.Setenv("KUBERNETES_SERVICE_PORT", port)
+	dir := t.TempDir()
+	k := config.Kubernetes{Namespaces: []string{"shop"}, CA: filepath.Join(dir, "ca"), TokenFile: filepath.Join(dir, "token")}
+	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	sources, err := source.Open(&config.Worker{Kubernetes: k})
+	if err := errors.Join(err, os.WriteFile(k.CA, ca, 0o600), os.WriteFile(k.TokenFile, []byte("t"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if got := source.Ask(t.Context(), sources); len(got) != 1 || !strings.Contains(got[0], "HTTP 418") {
+		t.Errorf("got %q", got)
 	}
 }

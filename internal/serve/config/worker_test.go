@@ -30,3 +30,19 @@ func TestATableForPodmanIsPointedToDocker(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestKubernetesNeedsEachNamespaceByName(t *testing.T) {
+	for line, want := range map[string]string{
+		`namespaces = ["shop", "a-1"]`: "",
+		`namespaces = ["*"]`:           "list each one",
+		`namespaces = ["shop,blog"]`:   "list each one",
+		`namespaces = [""]`:            "list each one",
+		`namespaces = []`:              "or kubernetes.namespaces",
+		`namespace = "shop"`:           `did you mean "kubernetes.namespaces"?`,
+	} {
+		_, err := config.Parse(config.RoleWorker, "worker.toml", []byte("socket = '/s'\n[kubernetes]\n"+line))
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", line, err, want)
+		}
+	}
+}

@@ -23,7 +23,7 @@ var appProtocols = map[string]string{
 	"h2c": "h2c", "kubernetes.io/h2c": "h2c", "http2": "h2c", "grpc": "h2c",
 }
 
-// validName matches the name of a service or a protocol.
+// validName matches the names that an SRV record can have.
 var validName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,60}[a-z0-9])?$`)
 
 func (p port) name() string { return cmp.Or(p.Name, "http") }
@@ -51,10 +51,10 @@ func (o *offer) setProtocol(service, value string) error {
 	switch {
 	case service != "http" && !o.has(service):
 		return errors.New("the Service has no port of that name")
-	case value == "udp" || !validName.MatchString(value) || routecheck.Protocol(value) != nil:
+	case value != "tcp" && appProtocols[value] == "":
 		return errors.New("want http, h2c, https or tcp")
 	}
-	o.protocols[service] = value
+	o.protocols[service] = cmp.Or(appProtocols[value], value)
 	return nil
 }
 
@@ -85,6 +85,9 @@ func guessHTTP(offers []*offer) (guessed bool) {
 func (o *offer) servicesAt(ports []port) []worker.Service {
 	own := map[string]worker.Service{}
 	for _, p := range ports {
+		if declared := o.service.Spec.Ports; len(ports) == 1 && len(declared) == 1 {
+			p.Name = declared[0].Name // a new name reaches the Service and its slices at different times
+		}
 		s := worker.Service{Name: p.name(), Port: p.Port, Protocol: "udp"}
 		if p.isTCP() {
 			s.Protocol = cmp.Or(o.protocols[s.Name], appProtocols[strings.ToLower(p.AppProtocol)], "tcp")
