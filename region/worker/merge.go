@@ -3,6 +3,7 @@ package worker
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,6 +22,7 @@ func (h *host) merge(s *sourceState, now time.Time) {
 	}
 	renamed := h.unlisted(s, count)
 	listed := make(map[string]bool, len(s.list)) // by id; false for a machine that is left out
+	var keptPrefixes []string
 	for i := range s.list {
 		m := &s.list[i]
 		id := h.place.machineID(s, m.ID)
@@ -34,7 +36,9 @@ func (h *host) merge(s *sourceState, now time.Time) {
 			}
 			continue
 		}
-		h.keepPrefix(s, m, listed)
+		if m.Err != nil && m.KeepPrefix != "" {
+			keptPrefixes = append(keptPrefixes, m.KeepPrefix)
+		}
 		err, keep := m.Err, m.Keep
 		if count[m.ID] > 1 {
 			err, keep = errors.New("its source lists two machines with this id: rename one"), true
@@ -65,24 +69,13 @@ func (h *host) merge(s *sourceState, now time.Time) {
 		case stays:
 		case named:
 			h.drop(e, now)
+		case slices.ContainsFunc(keptPrefixes, func(prefix string) bool { return h.place.hasPrefix(e, prefix) }):
+			e.kept = true
 		case e.reserved.IsZero():
 			gone = append(gone, e)
 		}
 	}
 	h.endOrHold(s, gone, own, now)
-}
-
-// keepPrefix counts the machines for which m stands as listed with an error.
-func (h *host) keepPrefix(s *sourceState, m *Machine, listed map[string]bool) {
-	if m.KeepPrefix == "" || m.Err == nil {
-		return
-	}
-	for id, e := range h.entries {
-		if e.source == s && strings.HasPrefix(id, m.KeepPrefix) {
-			e.kept = true
-			listed[id] = true
-		}
-	}
 }
 
 // reportDisabled says why a published machine ends, if its source gives a reason.

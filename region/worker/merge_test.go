@@ -2,6 +2,7 @@ package worker_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -22,5 +23,22 @@ func TestAPartThatCannotBeListedStaysUnconfirmedEvenAcrossARestart(t *testing.T)
 		cluster.set(udp("shop.a", "shop", 2))
 		s.has("shop.a started")
 		s.hasUnconfirmed()
+	})
+}
+
+func TestAPrefixAlsoKeepsMachinesWhoseIDsWereCutInsideIt(t *testing.T) {
+	play(t, func(s *scene) {
+		prefix := strings.Repeat("n", 130) + "."
+		cluster := (&source{name: "cluster"}).set(udp(prefix+"a", "shop", 1))
+		local := cluster.verified()
+		local.Local = true
+		local.Forgets = worker.ForgetsNothing
+		s.start(local)
+		cluster.set(worker.Machine{ID: "all", KeepPrefix: prefix, Err: errors.New("forbidden")})
+		s.start()
+		time.Sleep(time.Minute)
+		if rows := s.node.Rows(); len(rows) != 1 {
+			t.Errorf("got %q", describe(rows))
+		}
 	})
 }

@@ -22,13 +22,16 @@ func AppName(name string) string {
 	return cut(strings.Trim(strings.Join(words, "-"), "-_"), fleet.MaxAppName)
 }
 
+// hashRoom is the length of the hash, with its hyphen, at the end of a text that was cut.
+const hashRoom = 9
+
 // cut returns text in at most limit bytes. Texts that differ stay different.
 func cut(text string, limit int) string {
 	if len(text) <= limit {
 		return text
 	}
 	sum := sha256.Sum256([]byte(text))
-	return fmt.Sprintf("%s-%x", strings.ToValidUTF8(text[:limit-9], ""), sum[:4])
+	return fmt.Sprintf("%s-%x", strings.ToValidUTF8(text[:limit-hashRoom], ""), sum[:4])
 }
 
 // machineID returns the id under which a machine is published.
@@ -36,12 +39,25 @@ func (at place) machineID(s *sourceState, id string) string {
 	if !s.Local || id == "" {
 		return id
 	}
-	suffix := "." + at.worker + "." + at.region
-	room := fleet.MaxMachineID - len(suffix)
+	return cut(id, at.idRoom(s)) + "." + at.worker + "." + at.region
+}
+
+// idRoom returns how many bytes of a published id are left for the id in a local source.
+func (at place) idRoom(s *sourceState) int {
+	room := fleet.MaxMachineID - len("..") - len(at.worker) - len(at.region)
 	if s.Shared { // all replicas must cut it alike
 		room -= fleet.MaxNodeName - len(at.worker)
 	}
-	return cut(id, room) + suffix
+	return room
+}
+
+// hasPrefix reports whether a machine's id in its source may begin with prefix. An adopted machine has
+// only its published id, which may be cut.
+func (at place) hasPrefix(e *entry, prefix string) bool {
+	if !e.described && e.source.Local {
+		prefix = prefix[:min(len(prefix), at.idRoom(e.source)-hashRoom)]
+	}
+	return strings.HasPrefix(e.given.ID, prefix)
 }
 
 // appNames says which of the names that map to one app may use it. The key is the app.

@@ -2,8 +2,6 @@ package kubernetes
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/base32"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,10 +9,6 @@ import (
 	"github.com/firebreak-dev/firebreak/region/worker"
 	"github.com/firebreak-dev/firebreak/region/worker/source/internal/setting"
 )
-
-// maxID has room for the longest namespace, a dot and a hash. The daemon would cut a long id too, but
-// at a place that depends on the worker's name.
-const maxID = 73
 
 // app is the Services of one namespace that name the same app. A pod behind several is one machine.
 type app struct {
@@ -75,7 +69,7 @@ func (a *app) machine(targets []target) worker.Machine {
 	targets = slices.DeleteFunc(targets, func(t target) bool { return t.uid != best.uid })
 	first := targets[0]
 	m := worker.Machine{
-		ID: a.machineID(best.name), App: a.name, Addresses: addressesOf(targets), Services: first.services,
+		ID: a.namespace + "." + a.name + "." + best.name, App: a.name, Addresses: addressesOf(targets), Services: first.services,
 		Metadata: first.offer.metadata, State: best.state, Instance: best.uid[:min(len(best.uid), 8)],
 	}
 	first.offer.settings.Apply(&m)
@@ -150,15 +144,4 @@ func (t target) addTo(m *worker.Machine) {
 	m.Weight = cmp.Or(m.Weight, settings.Weight)
 	m.Metadata = cmp.Or(m.Metadata, t.offer.metadata)
 	m.HomeOnly = m.HomeOnly || settings.HomeOnly
-}
-
-func (a *app) machineID(name string) string {
-	id := a.namespace + "." + a.name + "." + name
-	if len(id) <= maxID {
-		return id
-	}
-	sum := sha256.Sum256([]byte(id))
-	// Pods of one Deployment differ only at the end, so the hash must tell thousands apart.
-	hash := strings.ToLower(base32.StdEncoding.EncodeToString(sum[:]))
-	return id[:maxID-9] + hash[:9]
 }

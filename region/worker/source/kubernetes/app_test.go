@@ -241,13 +241,6 @@ func TestALoadBalancerStandsForItsPods(t *testing.T) {
 	}
 }
 
-func TestLongIDsKeepTheirNamespaceAndStayDistinct(t *testing.T) {
-	a := app{namespace: strings.Repeat("n", 63), name: "web"}
-	if id := a.machineID("web-12345"); len(id) != maxID || !strings.HasPrefix(id, a.namespace+".") || id == a.machineID("web-12346") {
-		t.Errorf("got %s", id)
-	}
-}
-
 // crowd returns a view with 5,000 pods in 50 slices, and one of the slices.
 func crowd(apps int) (v *view, last *object) {
 	v = emptyView()
