@@ -107,7 +107,8 @@ authentication: {anonymous: {enabled: true}, webhook: {enabled: false}}
 authorization: {mode: AlwaysAllow}
 END
   cat >Corefile <<END
-cluster.local {
+cluster.local example.net {
+  k8s_external example.net
   kubernetes cluster.local {
     kubeconfig $S/kubeconfig lab
   }

@@ -55,7 +55,8 @@ func (c *Cluster) AddHost() (*wan.Host, error) {
 }
 
 // Balance gives a Service of the type LoadBalancer a new address, as a cloud does. Soon afterwards,
-// kube-proxy forwards the connections of hosts and pods to that address.
+// kube-proxy forwards the connections of hosts and pods to that address, and the DNS server at NodeIP
+// resolves SERVICE.NAMESPACE.example.net to it.
 func (c *Cluster) Balance(ctx context.Context, namespace, service string) (ip string, _ error) {
 	c.balancers++
 	ip = fmt.Sprint("10.78.0.", c.balancers)

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -117,7 +118,7 @@ func (w *world) addEdge(home string) *host {
 
 // command returns a command of the host's user.
 func (w *world) command(h *host, words ...string) *exec.Cmd {
-	cmd := h.Command(words...)
+	cmd := h.Command(slices.Concat(w.wrapper, words)...)
 	cmd.Dir = w.dir
 	home := h.dir + "-user"
 	cmd.Env = append(w.cluster.Env(filepath.Dir(w.binary)), "HOME="+home, "XDG_CONFIG_HOME="+home, "XDG_STATE_HOME="+home)

@@ -47,6 +47,8 @@ type world struct {
 	dir     string // has a copy of deploy/kubernetes; shells start here
 	binary  string // firebreak
 	global  *host  // ran init, and has the operator's certificate; nil before startFleet
+
+	wrapper []string // runs each command of a host; may be nil
 }
 
 // newWorld returns an empty cluster without hosts.

@@ -1,0 +1,13 @@
+# Two routers: see docs/guides/kubernetes-fleet.md. The namespace firebreak must have:
+#   the Secret firebreak-router, with the key token
+#   the ConfigMap firebreak-cluster, with the keys name and domain
+# A pod joins as POD-NAME, so each cluster needs another name. Others connect to it at POD.DOMAIN.
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+namespace: firebreak
+resources:
+- services.yaml
+- statefulset.yaml
+configMapGenerator:
+- name: firebreak-router
+  files: [router.toml]
