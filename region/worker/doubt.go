@@ -117,7 +117,9 @@ func (h *host) healthyBySocket() map[socket][]*entry {
 // disprove ends a machine until its source lists it again. The source's last list is out of date.
 func (h *host) disprove(e *entry, now time.Time) {
 	h.drop(e, now)
-	e.source.disproved[e.id] = true
+	if !e.kept || !e.source.Shared { // else the list cannot bring it back, and the replica stays current
+		e.source.disproved[e.id] = true
+	}
 }
 
 // listLag is how long a source may still list a machine that has ended. The source of service files

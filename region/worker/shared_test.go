@@ -1,15 +1,28 @@
 package worker_test
 
 import (
+	"context"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
+
+	"google.golang.org/grpc"
 
 	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region"
 	"github.com/firebreak-dev/firebreak/region/worker"
 )
+
+func (s *source) shared() worker.Source {
+	out := s.verified()
+	out.Local = true
+	out.Shared = true
+	out.Forgets = worker.ForgetsNothing
+	return out
+}
 
 // replica is a node whose daemon has a shared source.
 type replica struct {
@@ -21,12 +34,7 @@ type replica struct {
 func startReplica(t *testing.T, f *fleettest.Fleet, name string, seeds []string, pods ...worker.Machine) replica {
 	r := replica{source: (&source{name: "pods"}).set(pods...)}
 	r.realNode = startNode(t, f, name, func(c *region.Config) { c.Seeds = seeds })
-	s := r.Source()
-	s.Local = true
-	s.Verify = true
-	s.Shared = true
-	s.Forgets = worker.ForgetsNothing
-	d, stop := r.run(s)
+	d, stop := r.run(r.shared())
 	r.stopDaemon = stop
 	synced(t, d)
 	return r
@@ -86,4 +94,39 @@ func TestReadersGetTheListOfACurrentReplicaOrElseOfTheLastOne(t *testing.T) {
 	r2.Stop()
 	r3.serves("d.cluster.iad")
 	r1.serves("d.cluster.iad")
+}
+
+// freezingNode notes whether the daemon calls itself current, and can block one report.
+type freezingNode struct {
+	regionv1.RegionServiceClient
+	current, freeze atomic.Bool
+	thaw            chan struct{}
+}
+
+func (n *freezingNode) ReportProblems(_ context.Context, r *regionv1.ReportProblemsRequest, _ ...grpc.CallOption) (*regionv1.ReportProblemsResponse, error) {
+	if n.freeze.Swap(false) {
+		<-n.thaw
+	}
+	n.current.Store(r.GetSharedSourceCurrent())
+	return &regionv1.ReportProblemsResponse{}, nil
+}
+
+func TestADaemonThatWasFrozenIsNotCurrentUntilItsSourceCouldHaveFailed(t *testing.T) {
+	play(t, func(s *scene) {
+		n := &freezingNode{RegionServiceClient: s.node, thaw: make(chan struct{})}
+		run(s.T, worker.Config{Node: n, Sources: []worker.Source{(&source{name: "pods"}).set(pod("a")).shared()}})
+		currentAfter := func(d time.Duration, want bool) {
+			s.Helper()
+			time.Sleep(d)
+			if n.current.Load() != want {
+				s.Errorf("current: %v", !want)
+			}
+		}
+		currentAfter(2*time.Second, true)
+		n.freeze.Store(true)
+		time.Sleep(time.Minute)
+		close(n.thaw)
+		currentAfter(8*time.Second, false)
+		currentAfter(5*time.Second, true)
+	})
 }

@@ -111,10 +111,12 @@ func sumOf(m table.Machine, row machineindex.Row) uint64 {
 	type content struct {
 		app      fleet.App
 		sockets  machineindex.Sockets
-		stopping bool
 		metadata string
 	}
-	return max(1, maphash.Comparable(sumSeed, content{m.App, row.Sockets, m.State == claim.Stopping, m.Metadata}))
+	if m.State == claim.Stopping { // it keeps its last result, which a new replica does not know
+		m.Metadata = ""
+	}
+	return max(1, maphash.Comparable(sumSeed, content{m.App, row.Sockets, m.Metadata}))
 }
 
 // SetWorker takes a row of fleet_workers, which is zero if it was deleted. It returns the names of the

@@ -78,6 +78,9 @@ func (a *app) machine(targets []target) worker.Machine {
 		m.Health = worker.Passing
 		m.Result = "ready in Kubernetes"
 	case worker.Starting:
+		m.State = worker.Running // a pod that was ready stays started, so that its failure counts towards a spill
+		m.Health = worker.Failing
+		m.NoLastResort = true
 		m.Result = "not ready in Kubernetes"
 	default:
 		m.Boot = "terminating" // the daemon then forgets the last health, which a new replica cannot know

@@ -114,7 +114,10 @@ func summary(machines []worker.Machine) string {
 			words = append(words, strings.TrimSuffix(fmt.Sprintf("%s:%d/%s", s.Name, s.Port, s.Protocol), "/tcp"))
 		}
 		words = slices.Concat(words, m.Routes, m.Tags)
-		words = append(words, m.Metadata, map[worker.State]string{worker.Starting: "starting", worker.Stopping: "stopping"}[m.State])
+		words = append(words, m.Metadata, map[worker.State]string{worker.Stopping: "stopping"}[m.State])
+		if m.State == worker.Running && m.Health == worker.Failing && m.NoLastResort {
+			words = append(words, "unready")
+		}
 		if m.Weight != nil {
 			words = append(words, fmt.Sprint("weight=", *m.Weight))
 		}
@@ -141,9 +144,9 @@ func TestEachPodIsOneMachineOfItsApp(t *testing.T) {
 	one := slice("web-1", onePod)
 	for _, e := range []example{
 		{"no conditions mean ready", objects(web, one), plain, ""},
-		{"not ready", objects(web, slice("web-1", pod("a", "10.0.0.1", unready))), plain + " starting", ""},
+		{"not ready", objects(web, slice("web-1", pod("a", "10.0.0.1", unready))), plain + " unready", ""},
 		{"publishNotReadyAddresses", objects(web, slice("web-1", pod("a", "10.0.0.1", `"ready": true, "serving": false`),
-			pod("b", "10.0.0.2", `"ready": true, "serving": true`, terminating))), plain + " starting; b 10.0.0.2 http:8080 stopping", ""},
+			pod("b", "10.0.0.2", `"ready": true, "serving": true`, terminating))), plain + " unready; b 10.0.0.2 http:8080 stopping", ""},
 		{"in two slices", objects(web, one, slice("web-0", pod("a", "10.0.0.9", unready))), plain, ""},
 		{"terminating in one of two", objects(web, one, slice("web-2", pod("a", "10.0.0.1", terminating))), plain + " stopping", ""},
 		{"dual stack", objects(web, one, slice("web-0", pod("a", "fd00::1"))), "a 10.0.0.1 fd00::1 http:8080", ""},
@@ -229,7 +232,7 @@ func TestALoadBalancerStandsForItsPods(t *testing.T) {
 		{"ready", objects(balancer(ip, key), pods), want, ""},
 		{"by label", objects(balancer(ip).with(`"metadata": {"labels": {"firebreak.address": "load-balancer"}}`), pods), want, ""},
 		{"misspelt", objects(balancer(ip, "adress=LoadBalancer"), pods), want, "change it to firebreak.address"},
-		{"none ready", objects(balancer(ip, key), slice("web-1", pod("a", "10.0.0.1", terminating))), want + " starting", ""},
+		{"none ready", objects(balancer(ip, key), slice("web-1", pod("a", "10.0.0.1", terminating))), want + " unready", ""},
 		{"no pods", objects(balancer(ip, key)), "", ""},
 		{"several", objects(balancer(`{"ip": "fd00::7"}, {"ip": "192.0.2.8"}, `+ip, key), pods),
 			"192-0-2-7 192.0.2.7 fd00::7 http:80; 192-0-2-8 192.0.2.8 http:80", ""},
