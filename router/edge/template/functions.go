@@ -36,6 +36,7 @@ type pass struct {
 
 	routing  routing
 	mentions []mentions
+	expires  time.Time // the first end of a period of the function every; zero for none
 
 	template  *template.Template
 	attached  map[string]bool // the names of its attachments
@@ -109,6 +110,7 @@ func (p *pass) functions(ctx context.Context) template.FuncMap {
 		"slice":     slice,
 		"env":       p.env,
 		"hostname":  os.Hostname,
+		"every":     p.every,
 
 		"caddy":        func() (*Caddy, error) { return p.caddy(ctx) },
 		"traefik":      p.traefik,
@@ -122,6 +124,8 @@ func (p *pass) functions(ctx context.Context) template.FuncMap {
 		"attachment":   p.attachment,
 		"alike":        alike,
 		"indent":       indent,
+
+		"kubernetesServices": p.kubernetesServices,
 	}
 }
 

@@ -31,6 +31,7 @@ type inputs struct {
 	last     *pass                 // what the last rendering used
 	complete bool                  // a rendering has had complete answers
 	newFile  bool                  // Run has found no older file
+	imported map[string]bool       // the Kubernetes Services whose apps have had a usable answer
 	caddy    installedCaddy
 	scanner  mention.Scanner
 }
@@ -41,7 +42,10 @@ type watchedApp struct {
 }
 
 func newInputs(cfg Config, to string, rowsChanged chan<- struct{}) *inputs {
-	return &inputs{cfg: cfg, to: to, rowsChanged: rowsChanged, watched: map[string]watchedApp{}, queries: map[string]*query{}, last: &pass{}}
+	return &inputs{
+		cfg: cfg, to: to, rowsChanged: rowsChanged, watched: map[string]watchedApp{}, queries: map[string]*query{}, last: &pass{},
+		imported: map[string]bool{},
+	}
 }
 
 // needsAllRegions reports whether a rendering waits until every region was covered. With a home, it
@@ -91,7 +95,7 @@ func load(from string, functions template.FuncMap) (*template.Template, error) {
 
 // Needs says what a template needs.
 type Needs struct {
-	Catalog bool // it calls apps, endpoints or services, or needs Routes
+	Catalog bool // it calls apps, endpoints, services or kubernetesServices, or needs Routes
 	Routes  bool // it calls sites, routes, pools, privateApps or privateSites
 	Apps    bool // it calls apps
 	Node    bool // it calls sql
@@ -116,7 +120,7 @@ func Inspect(from string) (Needs, error) {
 	}
 	routes := calls("caddy", "traefik", "sites", "routes", "pools", "privateApps", "privateSites")
 	return Needs{
-		Catalog: routes || calls("apps", "endpoints", "services"), Routes: routes, Apps: calls("apps"), Node: calls("sql"),
+		Catalog: routes || calls("apps", "endpoints", "services", "kubernetesServices"), Routes: routes, Apps: calls("apps"), Node: calls("sql"),
 		Warnings: survey(t).warnings,
 	}, nil
 }

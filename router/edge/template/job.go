@@ -101,7 +101,7 @@ func (j *job) run(ctx context.Context) {
 			}
 			j.findUnmatchedSettings()
 			for _, t := range j.targets {
-				if t.edited() || t.inputs.mentionsChanged() {
+				if t.edited() || t.inputs.mentionsChanged() || t.inputs.takeExpiry(time.Now()) {
 					note()
 				}
 				t.updateAlarm(time.Now())

@@ -145,3 +145,21 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+// Kubelet writes each version of a Secret into a new directory, and then replaces the link ..data.
+func TestASecretVolumeServesOnlyItsCurrentVersion(t *testing.T) {
+	d := New(t.TempDir())
+	for _, name := range []string{"tls.crt", "tls.key"} {
+		must(t, os.Symlink("..data/"+name, filepath.Join(d.path, name)))
+	}
+	for _, days := range []int{90, 30} {
+		version := fmt.Sprint("..", days)
+		chain, key := issue(t, days, "shop.test")
+		write(t, d, version+"/tls.crt", chain)
+		write(t, d, version+"/tls.key", key)
+		must(t, os.Symlink(version, filepath.Join(d.path, "..data_tmp")))
+		must(t, os.Rename(filepath.Join(d.path, "..data_tmp"), filepath.Join(d.path, "..data")))
+		wantChain(t, d.Read(today), "shop.test", chain)
+		wantProblems(t, d.Read(today), "[]")
+	}
+}

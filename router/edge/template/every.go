@@ -1,0 +1,29 @@
+package template
+
+import (
+	"fmt"
+	"time"
+)
+
+// every returns the start of the current period, and has the template rendered again in the next one. A
+// template that prints it gets a reload in each period, which repairs what others have changed.
+func (p *pass) every(period string) (string, error) {
+	d, err := time.ParseDuration(period)
+	if err != nil || d < pollEvery {
+		return "", fmt.Errorf("%q: want a duration of at least %v, such as 1m", period, pollEvery)
+	}
+	start := time.Now().Truncate(d)
+	if end := start.Add(d); p.expires.IsZero() || end.Before(p.expires) {
+		p.expires = end
+	}
+	return start.UTC().Format(time.RFC3339), nil
+}
+
+// takeExpiry reports, once, that a period of the last rendering has ended.
+func (in *inputs) takeExpiry(now time.Time) bool {
+	if in.last.expires.IsZero() || now.Before(in.last.expires) {
+		return false
+	}
+	in.last.expires = time.Time{}
+	return true
+}
