@@ -33,8 +33,13 @@ type Image struct {
 
 // Firebreak describes an image like that of deploy/package/Containerfile, whose base needs a registry.
 func Firebreak(name, program string) Image {
+	files := map[string]string{}
+	examples, _ := filepath.Glob(filepath.Join(tools(), "../../router/edge/example/files/*")) // the pattern is valid
+	for _, path := range examples {
+		files["/usr/share/firebreak/"+filepath.Base(path)] = path
+	}
 	return Image{
-		Name: name, Programs: []string{program, "curl"}, User: 990,
+		Name: name, Programs: []string{program, "curl"}, Files: files, User: 990,
 		Dirs: []string{"/var/lib/firebreak", "/run/firebreak"}, Entrypoint: []string{"/usr/bin/firebreak"},
 	}
 }

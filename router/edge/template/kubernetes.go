@@ -17,8 +17,8 @@ import (
 // maxSliceEndpoints is Kubernetes' limit for one EndpointSlice.
 const maxSliceEndpoints = 1000
 
-// kubernetesName matches a DNS label, which the names of Services and their ports must be.
-var kubernetesName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
+// portName matches a DNS label, which the name of a Service's port must be.
+var portName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
 
 // KubernetesService is an app, as the example kubernetes-import sees it. None of its texts needs escaping.
 type KubernetesService struct {
@@ -53,9 +53,6 @@ func (p *pass) kubernetesServices() (out []KubernetesService, _ error) {
 	owners := map[string]Text{}
 	for _, app := range apps {
 		name := strings.ReplaceAll(string(app), "_", "-")
-		if !kubernetesName.MatchString(name) {
-			return nil, fmt.Errorf("%s is not a valid name for a Service: remove the app %s from 'apps'", name, app)
-		}
 		if other, taken := owners[name]; taken {
 			return nil, fmt.Errorf("the apps %s and %s would share the Service %s: remove one from 'apps'", other, app, name)
 		}
@@ -84,7 +81,7 @@ func endpointSlices(service string, candidates []catalog.Endpoint, locality stri
 	}
 	for _, port := range slices.Sorted(maps.Keys(ports)) {
 		name, udp := strings.CutSuffix(port, "/udp")
-		if !kubernetesName.MatchString(name) {
+		if !portName.MatchString(name) {
 			continue
 		}
 		common := EndpointSlice{PortName: name, Protocol: "TCP"}

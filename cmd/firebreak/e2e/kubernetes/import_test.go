@@ -1,0 +1,145 @@
+package kubernetes
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/judge"
+	"github.com/firebreak-dev/firebreak/internal/lab/kubetest"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+)
+
+// importedServices have a port without a name, a label for export, and a slice that is not ours.
+const importedServices = `
+apiVersion: v1
+kind: Service
+metadata: {name: billing, namespace: firebreak, labels: {firebreak.app: loop}}
+spec: {ports: [{port: 80}]}
+---
+apiVersion: discovery.k8s.io/v1
+kind: EndpointSlice
+metadata: {name: own, namespace: firebreak, labels: {kubernetes.io/service-name: own}}
+addressType: IPv4
+endpoints: [{addresses: [192.0.2.1]}]
+`
+
+func TestPodsReachImportedApps(t *testing.T) {
+	w := newWorld(t)
+	w.startFleet()
+	iad := w.addRegion("iad")
+	ams := w.addRegion("ams")
+	first := w.addMachine(iad, "billing", 32768)
+	w.storeEdgeToken("firebreak-import", "k8s")
+	w.apply(importedServices)
+	settings := filepath.Join(w.dir, "deploy/kubernetes/import/edge.toml")
+	w.write(settings, strings.Replace(read(settings), "apps = []", `apps = ["billing", "big_app"]`, 1))
+	w.applyShipped("import", "")
+	w.awaitRollout("firebreak", "deployment/firebreak-import")
+	node := &host{name: "kube-proxy", client: &http.Client{Transport: &http.Transport{DialContext: w.cluster.Node.Dial, DisableKeepAlives: true}}}
+	route := node.route(w.kubectl("-n", "firebreak", "get", "service", "billing", "-o", "jsonpath={.spec.clusterIP}"), "billing")
+	w.awaitServed(route, "iad")
+	w.kubectl("run", "caller", "--rm", "--attach", "--restart=Never", "--image", kubetest.Pause, "--command", "--",
+		"wget", "-qO-", "http://billing.firebreak/")
+	withdraw := func(w *world, id string) { w.run(iad, "machine", "withdraw", id, "--socket", iad.path("region.sock")) }
+
+	w.subtest("a new port and a new pod fail no request", func(w *world) {
+		w.failsNoRequest([]judge.Route{route}, func() {
+			w.addMachine(iad, "billing", 32769)
+			w.awaitImported("billing", "32768:1 32769:1")
+			withdraw(w, string(first.ID))
+			w.awaitImported("billing", "32769:1")
+			w.kubectl("-n", "firebreak", "rollout", "restart", "deployment/firebreak-import")
+			w.awaitRollout("firebreak", "deployment/firebreak-import")
+		})
+	})
+	w.subtest("changes during an outage of the API server arrive after it", func(w *world) {
+		w.failsNoRequest([]judge.Route{route}, func() {
+			w.must(w.cluster.KillAPI(w.t.Context()))
+			w.addMachine(ams, "billing", 32770)
+			slowPoll.Until(w.t, "an alarm names the import", func() error {
+				if status := w.try(w.global, "status"); !strings.Contains(status.Out, "kubernetes-apply.sh") {
+					return fmt.Errorf("%v", status)
+				}
+				return nil
+			})
+			w.must(w.cluster.StartAPI(w.t.Context()))
+			w.awaitImported("billing", "32769:1 32770:1")
+		})
+	})
+	w.subtest("a dead region loses its traffic", func(w *world) {
+		w.paste(ams, "iptables -A INPUT -j DROP; iptables -A OUTPUT -j DROP")
+		w.awaitImported("billing", "32769:1")
+		w.paste(ams, "iptables -F")
+		w.awaitImported("billing", "32769:1 32770:1")
+	})
+	w.subtest("deleted slices return", func(w *world) {
+		w.kubectl("-n", "firebreak", "delete", "endpointslices", "-l", "endpointslice.kubernetes.io/managed-by=firebreak-import")
+		w.awaitImported("billing", "32769:1 32770:1")
+	})
+	w.subtest("imported endpoints are not exported", (*world).checkNoImportLoop)
+	w.subtest("an app without machines has no slices", func(w *world) {
+		withdraw(w, "billing-32769")
+		w.run(ams, "machine", "withdraw", "billing-32770", "--socket", ams.path("region.sock"))
+		w.awaitImported("billing", "")
+		w.kubectl("-n", "firebreak", "get", "endpointslice", "own")
+	})
+	w.subtest("Kubernetes accepts a large app with odd addresses", func(w *world) {
+		addresses := []string{"fd00::1", "127.0.0.1", "169.254.77.2", "::1"}
+		for i := range 1002 {
+			addresses = append(addresses, fmt.Sprintf("198.18.%d.%d", i/200, 1+i%200))
+		}
+		for i, address := range addresses {
+			_, err := iad.node.Publish(w.t.Context(), &regionv1.PublishRequest{Machines: []*regionv1.Machine{{
+				Id: fmt.Sprint("it's \"", i), App: "big_app", Addresses: []string{address},
+				Services: []*regionv1.Service{{Name: "no", Port: 53, Protocol: "udp"}}, State: regionv1.MachineState_MACHINE_STATE_STARTED,
+			}}})
+			w.must(err)
+		}
+		w.awaitImported("big-app", "53:1000 53:2 53:1")
+	})
+}
+
+// checkNoImportLoop exports the importer's namespace. A Service with a selector shows when the source has listed it.
+func (w *world) checkNoImportLoop() {
+	w.kubectl("-n", "firebreak", "expose", "deployment", "firebreak-import", "--labels", "firebreak.app=sentinel")
+	h := w.addRegion("k8s")
+	w.write(h.path("worker.toml"), fmt.Sprintf("socket = %q\n[kubernetes]\nnamespaces = ['firebreak']\nserver = %q\nca = %q\ntoken_file = %q\n",
+		h.path("region.sock"), "https://"+kubetest.NodeIP+":6443", w.cluster.CAFile, w.write(h.path("token"), w.cluster.Token)))
+	w.startRole(h, "worker")
+	slowPoll.Until(w.t, "only the Service with a selector is exported", func() error {
+		list := w.run(h, "machine", "list", "--socket", h.path("region.sock"))
+		if !strings.Contains(list, "sentinel") || strings.Contains(list, "loop") {
+			return errors.New(list)
+		}
+		return nil
+	})
+}
+
+// awaitImported waits until the slices of a Service are as wanted, each as PORT:ENDPOINTS.
+func (w *world) awaitImported(service, want string) {
+	w.t.Helper()
+	poll.Until(w.t, "the slices of "+service, func() error {
+		var list struct {
+			Items []struct {
+				Ports     []struct{ Port int }
+				Endpoints []struct{}
+			}
+		}
+		const path = "/apis/discovery.k8s.io/v1/namespaces/firebreak/endpointslices?labelSelector=kubernetes.io/service-name="
+		if err := w.cluster.Call(w.t.Context(), http.MethodGet, path+service, "", &list); err != nil {
+			return err
+		}
+		var got []string
+		for _, s := range list.Items {
+			got = append(got, fmt.Sprint(s.Ports[0].Port, ":", len(s.Endpoints)))
+		}
+		if strings.Join(got, " ") != want {
+			return fmt.Errorf("got %v, want [%s]", got, want)
+		}
+		return nil
+	})
+}
