@@ -11,7 +11,6 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/router/catalog"
-	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
 
 // maxSliceEndpoints is Kubernetes' limit for one EndpointSlice.
@@ -23,7 +22,7 @@ var portName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
 // KubernetesService is an app, as the example kubernetes-import sees it. None of its texts needs escaping.
 type KubernetesService struct {
 	Name   string
-	Known  bool // false while machines may be missing because a region has never answered
+	Known  bool // the edge has seen a machine, or proof that there is none
 	Slices []EndpointSlice
 }
 
@@ -58,7 +57,8 @@ func (p *pass) kubernetesServices() (out []KubernetesService, _ error) {
 		}
 		owners[name] = app
 		view := p.lookup(string(app))
-		if backend.Known(view) {
+		// A new pod inherits slices, but no map. Its first answer may lack the machines that await a canary.
+		if len(view.Endpoints) > 0 || view.Covered && !view.Coming {
 			in.imported[name] = true
 		}
 		out = append(out, KubernetesService{

@@ -192,6 +192,22 @@ func TestANewImporterKeepsTheSlicesOfAnAppThatItCannotSee(t *testing.T) {
 	im.want(map[string][]string{})
 }
 
+func TestANewImporterKeepsTheSlicesOfMachinesThatTheRouterHolds(t *testing.T) {
+	im := newImporter(t)
+	im.start("web")
+	for _, held := range []catalog.View{
+		{Whole: true, WasCovered: true, Idle: 1, Covered: true, Coming: true},
+		{Whole: true, WasCovered: true, Idle: 1},
+	} {
+		seen := im.job.newSnapshot()
+		seen.views["web"] = held
+		services, err := newPass(im.job.targets[0].inputs, seen).kubernetesServices()
+		if err != nil || services[0].Known {
+			t.Errorf("%+v gives %+v and %v", held, services, err)
+		}
+	}
+}
+
 func TestImportRefusesAppsWithoutAServiceOfTheirOwn(t *testing.T) {
 	im := newImporter(t)
 	for apps, want := range map[string]string{"*": "list the apps", "a_b a-b": "share the Service a-b"} {
