@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"io"
 	"net/http"
 	"path/filepath"
 	"regexp"
@@ -36,7 +37,8 @@ func TestEdgePodsServeTheRoutesOfTheFleet(t *testing.T) {
 	m := w.addMachine(iad, "shop", 8000)
 	w.run(iad, "machine", "publish", string(m.ID), "--socket", iad.path("region.sock"),
 		"--app", "shop", "--address", iad.IP, "--port", "8000", "--route", "shop.example.com")
-	w.storeEdgeToken("firebreak-edge", "iad")
+	w.addRestrictedNamespace()
+	w.paste(w.global, w.blocks("kubernetes.md", "bash")[1], "fra", "iad")
 	w.write(filepath.Join(w.dir, "overlay", "shop.example.com.yaml"), "response_headers_to_add: [{header: {key: x-own, value: set}}]")
 	w.applyShipped("edge", quickEdges+
 		"configMapGenerator: [{name: firebreak-edge-routes, namespace: firebreak, behavior: merge, files: [shop.example.com.yaml]}]")
@@ -81,11 +83,8 @@ func TestEdgePodsServeTheRoutesOfTheFleet(t *testing.T) {
 	})
 }
 
-// storeEdgeToken creates a namespace with the restricted pod policy, and a Secret with a token for edges.
-func (w *world) storeEdgeToken(secret, home string) {
+func (w *world) addRestrictedNamespace() {
 	w.apply("apiVersion: v1\nkind: Namespace\nmetadata: {name: firebreak, labels: {pod-security.kubernetes.io/enforce: restricted}}")
-	file := w.write(filepath.Join(w.dir, "token"), w.run(w.global, "token", "create", "--role", "edge", "--region", home, "--short-lived"))
-	w.kubectl("-n", "firebreak", "create", "secret", "generic", secret, "--from-file", file)
 }
 
 // storeEdgeCertificate stores a certificate of a new CA, and returns a configuration that trusts only that CA.
@@ -122,7 +121,18 @@ type overTLS struct{ *http.Transport }
 func (o overTLS) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	r.URL.Scheme = "https"
+	if r.Method == http.MethodPost {
+		r.Body = slowUpload{r.Body}
+	}
 	return o.Transport.RoundTrip(r)
+}
+
+// slowUpload keeps a request open until the next POST begins, so a proxy that stops without draining cuts one.
+type slowUpload struct{ io.ReadCloser }
+
+func (s slowUpload) Read(p []byte) (int, error) {
+	time.Sleep(250 * time.Millisecond)
+	return s.ReadCloser.Read(p)
 }
 
 // httpsRoutes returns traffic for the app shop on new connections, on reused ones, and by HTTP/2.

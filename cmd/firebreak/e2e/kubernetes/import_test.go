@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -13,13 +12,8 @@ import (
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
-// importedServices have a port without a name, a label for export, and a slice that is not ours.
-const importedServices = `
-apiVersion: v1
-kind: Service
-metadata: {name: billing, namespace: firebreak, labels: {firebreak.app: loop}}
-spec: {ports: [{port: 80}]}
----
+// usersSlice is not the importer's, so it must stay.
+const usersSlice = `
 apiVersion: discovery.k8s.io/v1
 kind: EndpointSlice
 metadata: {name: own, namespace: firebreak, labels: {kubernetes.io/service-name: own}}
@@ -33,10 +27,10 @@ func TestPodsReachImportedApps(t *testing.T) {
 	iad := w.addRegion("iad")
 	ams := w.addRegion("ams")
 	first := w.addMachine(iad, "billing", 32768)
-	w.storeEdgeToken("firebreak-import", "k8s")
-	w.apply(importedServices)
-	settings := filepath.Join(w.dir, "deploy/kubernetes/import/edge.toml")
-	w.write(settings, strings.Replace(read(settings), "apps = []", `apps = ["billing", "big_app"]`, 1))
+	w.addRestrictedNamespace()
+	w.apply(usersSlice)
+	w.paste(w.global, w.blocks("kubernetes.md", "bash")[0], `"billing"`, `"billing", "big_app"`)
+	w.kubectl("-n", "firebreak", "label", "service", "billing", "firebreak.app=loop")
 	w.applyShipped("import", "")
 	w.awaitRollout("firebreak", "deployment/firebreak-import")
 	node := &host{name: "kube-proxy", client: &http.Client{Transport: &http.Transport{DialContext: w.cluster.Node.Dial, DisableKeepAlives: true}}}
@@ -44,22 +38,22 @@ func TestPodsReachImportedApps(t *testing.T) {
 	w.awaitServed(route, "iad")
 	w.kubectl("run", "caller", "--rm", "--attach", "--restart=Never", "--image", kubetest.Pause, "--command", "--",
 		"wget", "-qO-", "http://billing.firebreak/")
+	addBilling := func(h *host, port int) { w.addMachine(h, "billing", port) } // outlives a subtest
 	withdraw := func(w *world, id string) { w.run(iad, "machine", "withdraw", id, "--socket", iad.path("region.sock")) }
 
 	w.subtest("a new port and a new pod fail no request", func(w *world) {
 		w.failsNoRequest([]judge.Route{route}, func() {
-			w.addMachine(iad, "billing", 32769)
+			addBilling(iad, 32769)
 			w.awaitImported("billing", "32768:1 32769:1")
 			withdraw(w, string(first.ID))
 			w.awaitImported("billing", "32769:1")
-			w.kubectl("-n", "firebreak", "rollout", "restart", "deployment/firebreak-import")
-			w.awaitRollout("firebreak", "deployment/firebreak-import")
+			w.restartImporter()
 		})
 	})
 	w.subtest("changes during an outage of the API server arrive after it", func(w *world) {
 		w.failsNoRequest([]judge.Route{route}, func() {
 			w.must(w.cluster.KillAPI(w.t.Context()))
-			w.addMachine(ams, "billing", 32770)
+			addBilling(ams, 32770)
 			slowPoll.Until(w.t, "an alarm names the import", func() error {
 				if status := w.try(w.global, "status"); !strings.Contains(status.Out, "kubernetes-apply.sh") {
 					return fmt.Errorf("%v", status)
@@ -103,10 +97,21 @@ func TestPodsReachImportedApps(t *testing.T) {
 	})
 }
 
+// restartImporter checks that a new pod writes no slice.
+func (w *world) restartImporter() {
+	versions := []string{"-n", "firebreak", "get", "endpointslices", "-o", "jsonpath={..resourceVersion}"}
+	before := w.kubectl(versions...)
+	w.kubectl("-n", "firebreak", "rollout", "restart", "deployment/firebreak-import")
+	w.awaitRollout("firebreak", "deployment/firebreak-import")
+	if after := w.kubectl(versions...); after != before {
+		w.t.Errorf("the versions of the slices have changed from %s to %s", before, after)
+	}
+}
+
 // checkNoImportLoop exports the importer's namespace. A Service with a selector shows when the source has listed it.
 func (w *world) checkNoImportLoop() {
 	w.kubectl("-n", "firebreak", "expose", "deployment", "firebreak-import", "--labels", "firebreak.app=sentinel")
-	h := w.addRegion("k8s")
+	h := w.addRegion("fra")
 	w.write(h.path("worker.toml"), fmt.Sprintf("socket = %q\n[kubernetes]\nnamespaces = ['firebreak']\nserver = %q\nca = %q\ntoken_file = %q\n",
 		h.path("region.sock"), "https://"+kubetest.NodeIP+":6443", w.cluster.CAFile, w.write(h.path("token"), w.cluster.Token)))
 	w.startRole(h, "worker")
