@@ -84,12 +84,14 @@ start with the same directory:
     - it keeps its original name, even if the hostname has changed
     - if it has lost its detected IP address, or --address differs, it saves
       the new address and renews its certificate
+    - it ignores a token that replaces another process of its region or role
+    - it makes its keys private again if their group may write to them
 
 --settings names a TOML file, such as one from a ConfigMap. At each start, its
 keys replace those of the file that --join wrote; a key that you remove returns
 to its old value. ${NAME} stands for an environment variable, and $${NAME} for
 that text. Behind a load balancer or NodePort, set grpc.advertise = "HOST:PORT"
-there; gossip stays on --address.
+there; gossip stays on --address. Releases before 0.5 have no --settings.
 
 The key 'probes' opens a port without TLS or authentication. It serves /metrics,
 /readyz, and two checks that pass even if all other processes are down:

@@ -91,11 +91,14 @@ func (l Layout) Words(args ...string) []string {
 
 // Load reads the configuration file of a role as its process does. It returns nil if there is none.
 func (l Layout) Load(role config.Role) (config.File, error) {
-	f, _, err := Load(role, l.ConfigFile(role))
+	f, _, err := LoadWithoutSettings(role, l.ConfigFile(role))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	} else if err != nil {
 		return nil, exit.With(exit.Usage, fmt.Errorf("fix or remove the configuration file:\n%w", err))
+	}
+	if err := ApplySettings(l.ConfigFile(role), f); err != nil {
+		return nil, exit.With(exit.Usage, fmt.Errorf("fix the file of --settings, and restart the process:\n%w", err))
 	}
 	return f, nil
 }

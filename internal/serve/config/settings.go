@@ -84,16 +84,22 @@ func (s Settings) Apply(f File) error {
 	if len(s.Text) == 0 {
 		return nil
 	}
+	fixed := map[string]string{}
+	for _, field := range configfile.Fields(f) {
+		if slices.Contains(fixedKeys, field.Key) {
+			fixed[field.Key] = field.Value.String()
+		}
+	}
 	if err := configfile.Decode(s.File, s.Text, f); err != nil {
 		return err
 	}
-	var fixed findings
-	for _, key := range fixedKeys {
-		fixed.add(key, errors.New("joining sets this key: remove it"))
+	problems := slices.Concat(f.check(), shellPaths(f), sharedPorts(f))
+	for _, field := range configfile.Fields(f) {
+		if old, ok := fixed[field.Key]; ok && old != field.Value.String() {
+			problems.add(field.Key, errors.New("joining sets this key: remove it"))
+		}
 	}
-	isAbsent := func(p configfile.Problem) bool { return p.Line == 0 }
-	present := slices.DeleteFunc(configfile.Locate(s.File, s.Text, fixed), isAbsent)
-	return s.locate(slices.Concat[[]configfile.Problem](f.check(), present, shellPaths(f), sharedPorts(f)))
+	return s.locate(problems)
 }
 
 func (s Settings) locate(problems []configfile.Problem) error {
