@@ -31,6 +31,8 @@ type host struct {
 
 	client *http.Client                 // connects from this host
 	node   regionv1.RegionServiceClient // nil unless it is a region node
+
+	process *exectest.Process // of the role that started last
 }
 
 func (h *host) path(name string) string { return filepath.Join(h.dir, name) }
@@ -145,9 +147,14 @@ func (w *world) run(h *host, args ...string) (out string) {
 	return out
 }
 
+func (w *world) roleCommand(h *host, role string) *exec.Cmd {
+	return w.command(h, w.binary, "run", "--role", role, "-c", h.path(role+".toml"))
+}
+
 func (w *world) startRole(h *host, role string) *exectest.Process {
 	p := &exectest.Process{Log: h.path(role + ".log")}
-	w.must(p.Start(w.command(h, w.binary, "run", "--role", role, "-c", h.path(role+".toml"))))
+	w.must(p.Start(w.roleCommand(h, role)))
+	h.process = p
 	w.t.Cleanup(p.Kill)
 	return p
 }
