@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -132,25 +133,39 @@ func (c *regionClient) closeUnlisted(list []presence.Gateway) {
 // otherGatewayReady reports whether any gateway except the one at address says that it is
 // ready.
 func (c *regionClient) otherGatewayReady(ctx context.Context, address string) bool {
+	return c.otherGatewaySays(ctx, address, (*regionv1.StatusResponse).GetFit)
+}
+
+// isReportedDead reports whether another gateway is ready, and takes g for dead.
+func (c *regionClient) isReportedDead(ctx context.Context, g gateway) bool {
+	return c.otherGatewaySays(ctx, g.address, func(st *regionv1.StatusResponse) bool {
+		return st.GetFit() && slices.ContainsFunc(st.GetMembers(), func(m *regionv1.Member) bool {
+			return m.GetNode() == string(g.node) && m.GetState() == alarm.Dead
+		})
+	})
+}
+
+// otherGatewaySays reports whether the status of any gateway except the one at address matches.
+func (c *regionClient) otherGatewaySays(ctx context.Context, address string, match func(*regionv1.StatusResponse) bool) bool {
 	list, err := c.gateways()
 	if err != nil {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, switchTimeout)
 	defer cancel()
-	ready := make(chan bool, len(list))
+	matched := make(chan bool, len(list))
 	for _, g := range list {
 		go func() {
 			if g.address == address {
-				ready <- false
+				matched <- false
 				return
 			}
 			st, err := regionv1.NewRegionServiceClient(g.conn).Status(ctx, &regionv1.StatusRequest{})
-			ready <- err == nil && st.GetFit()
+			matched <- err == nil && match(st)
 		}()
 	}
 	for range list {
-		if <-ready {
+		if <-matched {
 			return true
 		}
 	}

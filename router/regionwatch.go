@@ -32,6 +32,9 @@ const (
 	unreadyPatience = 5 * time.Second  // of a gateway that is not ready, before another one is looked for
 	switchEvery     = 30 * time.Second // between two searches for a ready gateway
 	switchTimeout   = 2 * time.Second  // for the other gateways' answers to that search
+
+	// A gateway sends its status every 5 s. After this much silence, the others are asked whether it is dead.
+	overdueAfter = 5500 * time.Millisecond
 )
 
 // regionWatch keeps the stream of one region's hub.Feed. Safe for concurrent use.
@@ -167,6 +170,7 @@ func lostReason(err error) string { return fmt.Sprintf("its watch was lost: %v",
 var (
 	errIdle    = errors.New("nothing is watched")
 	errSilent  = errors.New("the gateway stopped answering")
+	errDead    = errors.New("the gateway stopped answering, and another gateway takes it for dead")
 	errUnready = errors.New("the gateway has not caught up with its region's data, but another gateway has")
 )
 
@@ -213,11 +217,31 @@ func (h *regionWatch) runStream(ctx context.Context) (err error) {
 	}
 	g.Go(func() error { return h.send(gctx, stream, cancel, begun, leaveUnready) })
 	g.Go(func() error {
+		if h.awaitDeath(gctx, gw, begun) {
+			cancel(errDead)
+		}
+		return nil
+	})
+	g.Go(func() error {
 		err := h.receive(stream)
 		cancel(err)
 		return err
 	})
 	return g.Wait()
+}
+
+// awaitDeath returns true once a gateway is overdue and its peers take it for dead, or false when ctx ends.
+// TCP does not notice a frozen process, and silence alone may mean that the link or this router is slow.
+func (h *regionWatch) awaitDeath(ctx context.Context, gw gateway, begun instant.Instant) bool {
+	untilOverdue := func() time.Duration {
+		return max(begun.Mono, time.Duration(h.heardAt.Load())) + overdueAfter - h.client.now().Mono
+	}
+	for backoff.Wait(ctx, max(untilOverdue(), checkEvery/2)) == nil {
+		if untilOverdue() <= 0 && h.client.isReportedDead(ctx, gw) {
+			return true
+		}
+	}
+	return false
 }
 
 type watchStream = grpc.BidiStreamingClient[regionv1.WatchRequest, regionv1.WatchResponse]
