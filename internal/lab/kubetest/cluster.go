@@ -197,10 +197,10 @@ func (c *Cluster) step(ctx context.Context, words ...string) error {
 // Path returns the path at which the test reads a file of the node.
 func (c *Cluster) Path(file string) string { return fmt.Sprintf("/proc/%d/root%s", c.pid, file) }
 
-// KillAPI kills the API server. Its data stays.
+// KillAPI kills the API server and the controllers. The data stays.
 func (c *Cluster) KillAPI(ctx context.Context) error { return c.step(ctx, "kill_api") }
 
-// StartAPI starts the API server after KillAPI, and returns once it is ready.
+// StartAPI starts them again after KillAPI, and returns once the API server is ready.
 func (c *Cluster) StartAPI(ctx context.Context) error { return c.step(ctx, "start_api") }
 
 // output runs a command, and returns its trimmed standard output. An error has both outputs.

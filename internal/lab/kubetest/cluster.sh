@@ -36,6 +36,11 @@ init() {
   exit
 }
 
+stop() {
+  kill -KILL "$(<"$1.pid")"
+  await test ! -e "/proc/$(<"$1.pid")"
+}
+
 start_api() {
   start kube-apiserver --etcd-servers http://127.0.0.1:2379 --advertise-address $NODE --bind-address $NODE \
     --tls-cert-file api.crt --tls-private-key-file api.key --token-auth-file tokens.csv --authorization-mode RBAC \
@@ -43,11 +48,15 @@ start_api() {
     --service-account-issuer https://kubernetes.default.svc --service-cluster-ip-range 10.96.0.0/24 \
     --kubelet-preferred-address-types InternalIP
   await api /readyz
+  start kube-controller-manager --kubeconfig kubeconfig --leader-elect=false --secure-port 0 --root-ca-file api.crt \
+    --service-account-private-key-file accounts.key --flex-volume-plugin-dir $S/plugins --controllers "$(<controllers)"
 }
 
+# In a real cluster, the controllers exit when they cannot renew their lease. If they ran on, their
+# stale caches would make them take the node for dead, and all its pods for not ready.
 kill_api() {
-  kill -KILL "$(<kube-apiserver.pid)"
-  await test ! -e "/proc/$(<kube-apiserver.pid)"
+  stop kube-apiserver
+  stop kube-controller-manager
 }
 
 control_plane() { # CONTROLLERS
@@ -63,9 +72,8 @@ control_plane() { # CONTROLLERS
  users: [{name: admin, user: {token: "$(<token)"}}]}
 END
   start etcd --data-dir etcd --listen-client-urls http://127.0.0.1:2379 --advertise-client-urls http://127.0.0.1:2379
+  echo "$1" >controllers
   start_api
-  start kube-controller-manager --kubeconfig kubeconfig --leader-elect=false --secure-port 0 --root-ca-file api.crt \
-    --service-account-private-key-file accounts.key --flex-volume-plugin-dir $S/plugins --controllers "$1"
   await api /api/v1/namespaces/default/serviceaccounts/default
 }
 

@@ -87,21 +87,15 @@ func (w *world) setServicePort(name string, port int) {
 	w.send(http.MethodPatch, servicesPath+name, `{"spec": {"ports": [{"name": "http", "port": %d}]}}`, port)
 }
 
-// restartAPI starts the API server, and waits until Kubernetes updates EndpointSlices again. Before
-// that, it could stop a pod without telling anyone.
+// restartAPI starts the API server, and returns once Kubernetes can start a pod and list it as ready.
+// Until then, its own programs may still wait to reconnect.
 func (w *world) restartAPI() {
 	w.must(w.cluster.StartAPI(w.t.Context()))
-	w.createService("private", "test", "web", 1)
-	for _, port := range []int{2, 3} { // the second change needs the controller's own watch of slices
-		w.setServicePort("private", port)
-		poll.Until(w.t, "Kubernetes updates a slice", func() error {
-			if got := w.readyEndpoints("test", "private")["private"]; got == nil || !strings.HasSuffix(got[0], fmt.Sprint(":", port)) {
-				return fmt.Errorf("it has %q", got)
-			}
-			return nil
-		})
-	}
+	w.createService("private", "test", "private", 8080)
+	want := endpoints{"private": {w.createPod("private", "private") + ":8080"}}
+	poll.Until(w.t, "Kubernetes works again", func() error { return w.readyEndpoints("test", "private").check(want) })
 	w.send(http.MethodDelete, servicesPath+"private", "")
+	w.send(http.MethodDelete, podsPath+"private", "")
 }
 
 // awaitQuietly is like poll.Until for a step that repeats often: it logs nothing.

@@ -107,9 +107,16 @@ func (s *site) countPods() {
 	})
 }
 
+// evictWebPod starts the preStop delay of a pod now. A rolling update first starts a new pod, which
+// would give Firebreak some more seconds to notice a fault.
+func (s *site) evictWebPod() {
+	s.send(http.MethodDelete, podsPath+slices.Sorted(maps.Keys(s.podIPs(appNamespace, "app=web")))[0], "")
+}
+
 func (s *site) rollWithFrozenWorker() {
 	s.underTraffic(func() {
 		defer s.freeze(syscall.SIGCONT, s.shown(), "worker")()
+		s.evictWebPod()
 		s.rollWeb()
 	})
 }
@@ -122,6 +129,7 @@ func (s *site) rollWithFrozenGateway() {
 			s.t.Fatalf("%s has taken over from the healthy %s", shown, pod)
 		}
 		defer s.freeze(syscall.SIGCONT, pod, "node", "worker")()
+		s.evictWebPod()
 		s.rollWeb()
 	})
 }
@@ -129,6 +137,7 @@ func (s *site) rollWithFrozenGateway() {
 func (s *site) rollWithSilentWatch() {
 	s.underTraffic(func() {
 		defer s.dropAPIPackets(s.shown())()
+		s.evictWebPod()
 		s.rollWeb()
 	})
 }
@@ -151,7 +160,7 @@ func (s *site) rollWhileReplicasRestart() {
 func (s *site) rollAfterAPIRestart() {
 	s.underTraffic(func() {
 		s.must(s.cluster.KillAPI(s.t.Context()))
-		s.restartAPI()
+		s.must(s.cluster.StartAPI(s.t.Context()))
 		s.rollWeb()
 	})
 }
