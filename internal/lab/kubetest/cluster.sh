@@ -50,6 +50,7 @@ start_api() {
   await api /readyz
   start kube-controller-manager --kubeconfig kubeconfig --leader-elect=false --secure-port 0 --root-ca-file api.crt \
     --service-account-private-key-file accounts.key --flex-volume-plugin-dir $S/plugins --controllers "$(<controllers)"
+  if [ "$(<controllers)" = "*" ]; then start kube-scheduler --kubeconfig kubeconfig --leader-elect=false --secure-port 0; fi
 }
 
 # In a real cluster, the controllers exit when they cannot renew their lease. If they ran on, their
@@ -57,6 +58,7 @@ start_api() {
 kill_api() {
   stop kube-apiserver
   stop kube-controller-manager
+  if [ -e kube-scheduler.pid ]; then stop kube-scheduler; fi
 }
 
 control_plane() { # CONTROLLERS
@@ -124,7 +126,6 @@ cluster.local example.net {
 END
   start coredns -conf Corefile
   start containerd -c containerd.toml
-  start kube-scheduler --kubeconfig kubeconfig --leader-elect=false --secure-port 0
   await ctr version
 }
 

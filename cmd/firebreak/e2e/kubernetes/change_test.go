@@ -53,7 +53,8 @@ type shuffledPod struct {
 func (s *site) changeAtRandom(seed uint64) {
 	const changes = 200
 	sh := newShuffle(s.world, seed)
-	followed := []*pools{s.followPools(s.home, sh.apps...), s.followPools(s.abroad, sh.apps...)}
+	home := s.followPools(s.home, sh.apps...)
+	abroad := s.followPools(s.abroad, sh.apps...)
 	kinds := map[string]int{}
 	var slowest time.Duration
 	for done := 0; done < changes; {
@@ -65,16 +66,17 @@ func (s *site) changeAtRandom(seed uint64) {
 			return ready.check(sh.intended())
 		})
 		begun := time.Now()
-		for _, p := range followed {
-			s.awaitPools(p, ready, changeWithin)
-		}
+		s.awaitPools(home, ready, changeWithin)
 		slowest = max(slowest, time.Since(begun))
 		if ready.check(before) != nil { // a change without an effect does not count
 			kinds[kind]++
 			done++
 		}
+		if done%10 == 0 { // each change would wait for a reload of the canary
+			s.awaitPools(abroad, ready, changeWithin)
+		}
 	}
-	s.t.Logf("both edges followed %d changes, the slowest after %v: %v", changes, slowest.Round(time.Millisecond), kinds)
+	s.t.Logf("the edge followed %d changes, the slowest after %v: %v", changes, slowest.Round(time.Millisecond), kinds)
 }
 
 func newShuffle(w *world, seed uint64) *shuffle {

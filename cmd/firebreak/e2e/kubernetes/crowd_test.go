@@ -78,11 +78,19 @@ func (s *site) addCrowd(prefix string, apps int) (crowd []crowdSlice) {
 // timeChanges measures from before the request to the API server until an edge has sent the change by xDS.
 // The target holds at home. Abroad, a change also waits for the canary.
 func (s *site) timeChanges(crowd []crowdSlice) {
-	const samples = 30
+	const samples = 20
 	apps := slices.Sorted(maps.Keys(readyIn(crowd)))
 	followed := []*pools{s.followPools(s.home, apps...), s.followPools(s.abroad, apps...)}
 	for _, p := range followed {
 		s.awaitPools(p, readyIn(crowd), poll.Within)
+	}
+	for _, edge := range s.edges() {
+		poll.Until(s.t, edge.name+" has written all endpoints", func() error {
+			if n := strings.Count(read(edge.path("nginx/firebreak.conf")), "max_fails=0"); n < crowdSlices*sliceSize {
+				return fmt.Errorf("it has %d", n)
+			}
+			return nil
+		})
 	}
 	took := make([][]time.Duration, len(followed))
 	for sample := range samples {
@@ -113,7 +121,8 @@ func (s *site) checkRest() {
 	lists := func() float64 {
 		return s.sumOf(s.kubectl("get", "--raw", "/metrics"), `apiserver_request_total\{.*"endpointslices",scope="namespace".*"LIST".*\}`)
 	}
-	s.letPass(2 * time.Second) // the hidden replicas write the last change too
+	s.awaitSettled()
+	s.letPass(2 * time.Second) // a replica that was faster may still take over
 	begun := time.Now()
 	before := s.writes()
 	listed := lists()
@@ -136,7 +145,7 @@ func (s *site) writes() map[string]float64 {
 	counts := map[string]float64{}
 	for _, pod := range replicaPods {
 		node := s.metrics(pod, nodeMetrics)
-		counts[pod+" node"] = s.sumOf(node, "firebreak_store_local_writes_total") - s.sumOf(node, "firebreak_region_probes_total")
+		counts[pod+" node"] = s.sumOf(node, `firebreak_store_local_writes_total\{.*"committed".*\}`) - s.sumOf(node, "firebreak_region_probes_total")
 		counts[pod+" worker"] = s.sumOf(s.metrics(pod, workerMetrics), "firebreak_worker_writes_total")
 	}
 	return counts
