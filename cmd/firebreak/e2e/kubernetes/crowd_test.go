@@ -54,14 +54,15 @@ func readyIn(crowd []crowdSlice) endpoints {
 	return ready
 }
 
-// addCrowd adds 5,000 endpoints until the test ends. It freezes Kubernetes' controllers, which would remove them.
-func (s *site) addCrowd(prefix string, apps int) (crowd []crowdSlice) {
+// withCrowd adds 5,000 endpoints during a test. It freezes Kubernetes' controllers, which would remove them.
+func (s *site) withCrowd(prefix string, apps int, test func([]crowdSlice)) {
 	s.onNode("kill -STOP $(cat kube-controller-manager.pid)")
-	s.t.Cleanup(func() {
+	remove := s.undoLater(func() {
 		s.send(http.MethodDelete, servicesPath+"?labelSelector=firebreak.app!%3Dweb", "")
 		s.send(http.MethodDelete, slicesPath+"?labelSelector=firebreak.app!%3Dweb", "")
 		s.onNode("kill -CONT $(cat kube-controller-manager.pid)")
 	})
+	var crowd []crowdSlice
 	for i := range crowdSlices {
 		c := crowdSlice{number: i, app: fmt.Sprint(prefix, "-", i%apps)}
 		if i < apps {
@@ -70,9 +71,19 @@ func (s *site) addCrowd(prefix string, apps int) (crowd []crowdSlice) {
 		s.send(http.MethodPost, slicesPath, "%s", c.json())
 		crowd = append(crowd, c)
 	}
-	s.awaitValue("all replicas have all endpoints", "SELECT count(*) FROM fleet_machines WHERE state != 'ended' AND app != 'web'",
-		crowdSlices*sliceSize*len(replicaPods))
-	return crowd
+	const rows = "SELECT count(*) FROM fleet_machines WHERE state != 'ended' AND app != 'web'"
+	s.awaitValue("all replicas have all endpoints", rows, crowdSlices*sliceSize*len(replicaPods))
+	test(crowd)
+	remove()
+	s.awaitValue("all replicas have withdrawn them", rows, 0)
+	for _, edge := range s.edges() {
+		poll.Until(s.t, edge.name+" has dropped them", func() error {
+			if strings.Contains(read(edge.path("nginx/firebreak.conf")), "server 10.245.") {
+				return errors.New("nginx still has some")
+			}
+			return nil
+		})
+	}
 }
 
 // timeChanges measures from before the request to the API server until an edge has sent the change by xDS.

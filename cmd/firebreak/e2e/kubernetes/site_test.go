@@ -35,9 +35,10 @@ func TestAClusterIsARegion(t *testing.T) {
 	s.play("each pod counts once", (*site).countPods)
 	// This comes early, because nodes write when they delete the rows of pods that ended minutes ago.
 	s.play("5000 endpoints of 50 apps are quick and quiet", func(s *site) {
-		crowd := s.addCrowd("small", 50)
-		s.checkRest()
-		s.timeChanges(crowd)
+		s.withCrowd("small", 50, func(crowd []crowdSlice) {
+			s.checkRest()
+			s.timeChanges(crowd)
+		})
 	})
 	s.play("a rolling update fails no request", func(s *site) {
 		s.play("with healthy replicas", func(s *site) { s.underTraffic(s.rollWeb) })
@@ -50,7 +51,7 @@ func TestAClusterIsARegion(t *testing.T) {
 	s.play("an outage of the API server fails no request", (*site).loseAPI)
 	s.play("a reused address gives no wrong answer", (*site).reuseAddress)
 	s.play("endpoints equal the ready ones after each change", func(s *site) { s.changeAtRandom(seeded.First(t)) })
-	s.play("5000 endpoints of one app are quick", func(s *site) { s.timeChanges(s.addCrowd("large", 1)) })
+	s.play("5000 endpoints of one app are quick", func(s *site) { s.withCrowd("large", 1, s.timeChanges) })
 	s.play("edges elsewhere leave a dead cluster", (*site).loseCluster)
 }
 
