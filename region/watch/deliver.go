@@ -88,7 +88,12 @@ func (s *session) sendRound(ctx context.Context, next func() *interest) error {
 		if what := t.subscription.target; what.App != "" {
 			// Clients do not believe that a machine is gone because the snapshot of an unready node lacks it.
 			allEnds := t.syncing && s.Coverage().GetState() != clusterv1.CoverageState_COVERAGE_STATE_LIVE
-			events, answers = s.machineEvents(t.interest, t.batch, answers[:len(t.keys)], allEnds), answers[len(t.keys):]
+			own := answers[:len(t.keys)]
+			answers = answers[len(own):]
+			if own, err = s.addReplacements(ctx, &t, own); err != nil {
+				return err
+			}
+			events = s.machineEvents(t.interest, t.batch, own, allEnds)
 		} else if len(t.keys) > 0 {
 			if events, err = s.rowEvents(ctx, what.Table, t.keys); err != nil {
 				return err

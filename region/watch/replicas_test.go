@@ -5,9 +5,12 @@ import (
 	"maps"
 	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
@@ -33,11 +36,15 @@ func (r *replicas) send(worker string, rec record.Record) {
 }
 
 func (r *replicas) pod(worker, name string, state claim.State) {
+	r.send(worker, r.podRecord(worker, name, state))
+}
+
+func (r *replicas) podRecord(worker, name string, state claim.State) record.Record {
 	m := mach(name+"."+worker+".iad", "web")
 	m.Worker = fleet.Worker(worker)
 	m.State = state
 	m.Metadata = `{"firebreak":{"shared":true}}`
-	r.send(worker, machineRecord(r.t, m))
+	return machineRecord(r.t, m)
 }
 
 func (r *replicas) state(worker string, current bool, term int64) {
@@ -148,4 +155,40 @@ func TestWatchesAndCountsFollowTheShownReplicaAcrossRestartsAndResumes(t *testin
 			t.Fatalf("round %d: the client has %v, the count is %d, and %s lists %v", round, has, counts["web"], shown, lists[shown])
 		}
 	}
+}
+
+func TestANewPodArrivesBeforeTheOldOneStopsEvenIfTheHubIsBehind(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var slow atomic.Bool
+		resume := make(chan struct{})
+		r := &replicas{sequences: map[string]record.Sequence{}}
+		r.node = startWith(t, new(memory.Disk), func(store.Entry) {
+			if slow.Load() {
+				<-resume
+			}
+		})
+		r.pod("r1", "old", claim.Started)
+		r.pod("r2", "old", claim.Started)
+		r.state("r1", true, 1)
+		c := r.watch(app(1, "web"))
+		c.until(synced)
+		r.put(mach("mark", "web"))
+		synctest.Wait() // the session is busy with this event
+
+		slow.Store(true)
+		r.state("r2", true, 2)
+		_, err := r.store.Push(t.Context(), []record.Changeset{{
+			Incarnation: record.Incarnation{Node: "r2", Boot: 1}, Sequence: r.sequences["r2"] + 1, Wall: 1,
+			Records: []record.Record{r.podRecord("r2", "new", claim.Started), r.podRecord("r2", "old", claim.Stopping)},
+		}})
+		if err != nil {
+			t.Error(err)
+		}
+		c.until(says("+mark"))
+		synctest.Wait()
+		close(resume)
+		if got := say(c.next()); got != "+new.cluster.iad" {
+			t.Errorf("the first event is %q", got)
+		}
+	})
 }
