@@ -169,9 +169,12 @@ func withdrawCommand(e *env) *cobra.Command {
 				return err
 			}
 			return e.client.AskNode(c.Context(), client.Region, func(ctx context.Context, conn *client.Conn) error {
-				var returning []machine.Returning
-				if len(ids) > 0 && reason != regionpb.EndWhy_END_WHY_DESTROYED {
-					returning, _ = machine.FindReturning(ctx, conn.Region(), ids) // only advice: withdraw without it
+				returning, err := machine.FindReturning(ctx, conn.Region(), ids)
+				if errors.Is(err, trait.ErrShared) { // after another error, withdraw without the advice
+					return err
+				}
+				if reason == regionpb.EndWhy_END_WHY_DESTROYED {
+					returning = nil
 				}
 				r, err := conn.Region().Withdraw(ctx, &regionpb.WithdrawRequest{Ids: ids, Why: reason, Missing: missing})
 				if err != nil {

@@ -213,8 +213,12 @@ func (r Returning) String() string {
 		r.Source, alarm.Abbreviate(r.IDs), commandFor("drain", r.IDs))
 }
 
-// FindReturning returns those of a node's machines among ids that a source has listed, by source.
+// FindReturning returns those of a node's machines among ids that a source has listed, by source. The
+// error wraps trait.ErrShared if one is a confirmed pod.
 func FindReturning(ctx context.Context, n regionpb.RegionServiceClient, ids []string) ([]Returning, error) {
+	if len(ids) == 0 {
+		return nil, nil
+	}
 	s, err := n.Status(ctx, &regionpb.StatusRequest{})
 	if err != nil {
 		return nil, err
@@ -227,6 +231,9 @@ func FindReturning(ctx context.Context, n regionpb.RegionServiceClient, ids []st
 	bySource := map[string][]string{}
 	for _, m := range machines {
 		if _, named := slices.BinarySearch(sorted, m.ID); named && m.Source != "" {
+			if trait.Shared(string(m.Metadata)) && !m.SourceIsSilent() {
+				return nil, fmt.Errorf("machine %q: %w", m.ID, trait.ErrShared)
+			}
 			bySource[m.Source] = append(bySource[m.Source], m.ID)
 		}
 	}
