@@ -64,6 +64,11 @@ func (c Config) verifies() bool {
 	return slices.ContainsFunc(c.Sources, func(s Source) bool { return s.Verify })
 }
 
+// shares reports whether the daemon is a replica, and so may have the machines of a whole cluster.
+func (c Config) shares() bool {
+	return slices.ContainsFunc(c.Sources, func(s Source) bool { return s.Shared })
+}
+
 // Daemon is the daemon of one worker. Safe for concurrent use.
 type Daemon struct {
 	// Set by New, then constant.

@@ -18,7 +18,7 @@
 // The daemon follows each source's events, and compares everything with the node's rows every 30
 // seconds. Each machine names its source in its traits. The daemon does not touch machines that
 // were published by hand. If an operator withdraws a machine that a source lists, the daemon
-// publishes it again within 30 seconds.
+// publishes it again within 30 seconds, or 45 if it has over 500.
 //
 // # States
 //

@@ -83,7 +83,7 @@ func (h *host) findRivals() {
 	var healthy map[socket][]*entry
 	for _, e := range h.entries {
 		rival := ""
-		if e.source.Verify && e.want.State == started && e.want.Health == failing {
+		if e.source.Verify && !(e.source.Shared && e.given.NoLastResort) && e.want.State == started && e.want.Health == failing {
 			if healthy == nil {
 				healthy = h.healthyBySocket()
 			}

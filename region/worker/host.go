@@ -46,6 +46,7 @@ type sourceState struct {
 	changed     bool            // the list has yet to be merged into the entries
 	interrupted bool            // the source has failed, or the daemon has started, since the last merge
 	err         error           // why it cannot be asked; nil if it can
+	keepsOld    bool            // a part that it cannot list has machines from before such an interruption
 	leftOut     []Problem       // of the last merge
 	ignored     []Problem       // likewise
 }
@@ -114,7 +115,7 @@ func (h *host) isCompared() bool {
 // that it has given since its last failure.
 func (h *host) isCurrent() bool {
 	return slices.ContainsFunc(h.sources, func(s *sourceState) bool {
-		return s.Shared && s.listed && !s.interrupted && len(s.disproved) == 0
+		return s.Shared && s.listed && !s.interrupted && !s.keepsOld && len(s.disproved) == 0
 	})
 }
 

@@ -70,6 +70,7 @@ type loop struct {
 	failure  error  // of the last attempt to write
 	stale    bool   // the node's rows must be read before the next write
 	asked    bool   // the node waits for a full list
+	backlog  bool   // the last write has left withdrawals for the next
 	reported bool   // the node has the present problems
 }
 
@@ -101,10 +102,11 @@ func (l *loop) run(ctx context.Context, n node) error {
 			beats = l.nextBeat()
 			continue
 		case <-compare:
-			l.stale = true
+			l.compareRows(ctx)
 		case <-retry:
 			retry = nil
 		case <-due:
+			l.drain(ctx)
 		case <-ctx.Done():
 			return nil
 		}
@@ -130,6 +132,9 @@ func (l *loop) run(ctx context.Context, n node) error {
 		l.publishStatus()
 		if due = nil; l.host.waits() {
 			due = time.After(time.Second)
+		}
+		if l.backlog && l.offline == nil && l.failure == nil {
+			due = time.After(0)
 		}
 	}
 }
@@ -157,6 +162,14 @@ func (l *loop) beat(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
 		_ = l.report(ctx) // the next beat repeats it
+	}
+}
+
+// beatIfDue keeps a write of many batches from looking like a hang.
+func (l *loop) beatIfDue(ctx context.Context) {
+	if l.cfg.shares() && time.Since(l.awake) >= heartbeat {
+		l.noticeHang()
+		l.beat(ctx)
 	}
 }
 
@@ -197,7 +210,7 @@ func (l *loop) update(ctx context.Context) error {
 		return err
 	}
 	l.host.advance(time.Now())
-	if err := l.write(ctx); err != nil {
+	if err := l.write(ctx); err != nil || l.backlog {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
@@ -257,7 +270,7 @@ func (l *loop) refresh(ctx context.Context) error {
 // publishStatus updates what Ready, Problems and the metrics show, and logs what is new.
 func (l *loop) publishStatus() {
 	now := &loopStatus{unready: cmp.Or(l.offline, l.failure), problems: l.host.problems(), awaited: l.host.awaited()}
-	now.current = now.unready == nil && l.host.isCurrent()
+	now.current = now.unready == nil && l.host.isCurrent() && (!l.backlog || l.status.Load().current)
 	was := l.status.Swap(now)
 	l.reported = l.reported && now.current == was.current
 	switch {

@@ -58,6 +58,8 @@ func (h *host) merge(s *sourceState, now time.Time) {
 			s.ignored = append(s.ignored, machineProblem(Ignored, s, m.ID, warning))
 		}
 	}
+	mayBeOld := s.interrupted || s.keepsOld
+	s.keepsOld = false
 	var own int
 	var gone []*entry
 	for id, e := range h.entries {
@@ -71,6 +73,7 @@ func (h *host) merge(s *sourceState, now time.Time) {
 			h.drop(e, now)
 		case slices.ContainsFunc(keptPrefixes, func(prefix string) bool { return h.place.hasPrefix(e, prefix) }):
 			e.kept = true
+			s.keepsOld = mayBeOld
 		case e.reserved.IsZero():
 			gone = append(gone, e)
 		}

@@ -3,6 +3,7 @@ package worker_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -10,7 +11,9 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
+	"github.com/firebreak-dev/firebreak/internal/ops/machine"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region"
 	"github.com/firebreak-dev/firebreak/region/worker"
@@ -90,6 +93,10 @@ func TestReadersGetTheListOfACurrentReplicaOrElseOfTheLastOne(t *testing.T) {
 		t.Errorf("the drain of one copy: %v", err)
 	}
 
+	if _, err := machine.FindReturning(t.Context(), r2.realNode, []string{"c.r2.iad"}); !errors.Is(err, trait.ErrShared) {
+		t.Errorf("before the withdrawal of one copy: %v", err)
+	}
+
 	r3 := startReplica(t, f, "r3", []string{r1.Gossip}, pod("d"))
 	r2.Stop()
 	r3.serves("d.cluster.iad")
@@ -128,5 +135,66 @@ func TestADaemonThatWasFrozenIsNotCurrentUntilItsSourceCouldHaveFailed(t *testin
 		close(n.thaw)
 		currentAfter(8*time.Second, false)
 		currentAfter(5*time.Second, true)
+	})
+}
+
+func TestAReplicaThatRestartsWithPodsThatItCannotListIsNotCurrent(t *testing.T) {
+	play(t, func(s *scene) {
+		n := &freezingNode{RegionServiceClient: s.node}
+		cluster := (&source{name: "pods"}).set(pod("shop.a"))
+		cfg := worker.Config{Node: n, Sources: []worker.Source{cluster.shared()}}
+		expect := func(want bool) {
+			s.Helper()
+			time.Sleep(time.Minute)
+			if n.current.Load() != want {
+				s.Errorf("current: %v", !want)
+			}
+		}
+		_, stop := run(s.T, cfg)
+		expect(true)
+		cluster.set(worker.Machine{ID: "shop.*", KeepPrefix: "shop.", Err: errors.New("forbidden")})
+		expect(true)
+		stop()
+		run(s.T, cfg)
+		expect(false)
+		cluster.set(pod("shop.b"))
+		expect(true)
+	})
+}
+
+// slowWithdrawals takes a millisecond for each machine.
+type slowWithdrawals struct{ regionv1.RegionServiceClient }
+
+func (n slowWithdrawals) Withdraw(ctx context.Context, r *regionv1.WithdrawRequest, _ ...grpc.CallOption) (*regionv1.WithdrawResponse, error) {
+	time.Sleep(time.Duration(len(r.GetIds())) * time.Millisecond)
+	return n.RegionServiceClient.Withdraw(ctx, r)
+}
+
+func TestThousandsOfPodsAreRepairedAndEndWithoutDelayingANewOne(t *testing.T) {
+	play(t, func(s *scene) {
+		var pods []worker.Machine
+		for i := range 4000 {
+			pods = append(pods, pod(fmt.Sprint("p", i)))
+		}
+		cluster := (&source{name: "pods"}).set(pods...)
+		run(s.T, worker.Config{Node: slowWithdrawals{s.node}, Sources: []worker.Source{cluster.shared()}})
+		time.Sleep(time.Second)
+		if _, err := s.node.Withdraw(s.Context(), &regionv1.WithdrawRequest{Ids: []string{"p0.w1.iad"}}); err != nil || len(s.node.Rows()) == len(pods) {
+			s.Fatalf("the pod was not withdrawn: %v", err)
+		}
+		time.Sleep(50 * time.Second)
+		if s.node.Rows()["p0.w1.iad"] == nil {
+			s.Error("a pod that was withdrawn by hand has not returned")
+		}
+
+		cluster.set()
+		time.Sleep(100 * time.Millisecond)
+		cluster.set(pod("new"))
+		time.Sleep(time.Second)
+		if s.node.Rows()["new.w1.iad"] == nil {
+			s.Error("the new pod waits for the withdrawals")
+		}
+		time.Sleep(5 * time.Second)
+		s.has("new.w1.iad started")
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -23,9 +24,14 @@ const (
 )
 
 // write sends the node what differs. New machines come first, so that an app which replaces its
-// machines always has one.
+// machines always has one. It sets l.backlog if it leaves withdrawals for the next call.
 func (l *loop) write(ctx context.Context) error {
-	for changed := l.host.toPublish(time.Now()); len(changed) > 0; {
+	changed := l.host.toPublish(time.Now())
+	if len(changed) > batchMachines {
+		endpoint.ServingFirst(changed, func(e *entry) bool { return e.want.State == started && e.want.Health != failing })
+	}
+	for len(changed) > 0 {
+		l.beatIfDue(ctx)
 		n, size := 0, 0
 		for ; n < min(len(changed), batchMachines) && size < batchBytes; n++ {
 			size += proto.Size(changed[n].want)
@@ -35,7 +41,12 @@ func (l *loop) write(ctx context.Context) error {
 		}
 		changed = changed[n:]
 	}
-	for ids := range slices.Chunk(l.host.toWithdraw(), 10*batchMachines) {
+	ending := l.host.toWithdraw()
+	l.backlog = l.cfg.shares() && len(ending) > batchMachines
+	if l.backlog { // a deleted namespace must not hold up the rolling update of another
+		ending = ending[:batchMachines]
+	}
+	for ids := range slices.Chunk(ending, 10*batchMachines) {
 		limited, cancel := context.WithTimeout(ctx, callTimeout)
 		_, err := l.node.Withdraw(paced(limited), &regionv1.WithdrawRequest{Ids: ids})
 		cancel()

@@ -74,7 +74,10 @@ func (s *site) withCrowd(prefix string, apps int, test func([]crowdSlice)) {
 	const rows = "SELECT count(*) FROM fleet_machines WHERE state != 'ended' AND app != 'web'"
 	s.awaitValue("all replicas have all endpoints", rows, crowdSlices*sliceSize*len(replicaPods))
 	test(crowd)
-	remove()
+	s.underTraffic(func() {
+		remove()
+		s.rollWeb()
+	})
 	s.awaitValue("all replicas have withdrawn them", rows, 0)
 	for _, edge := range s.edges() {
 		poll.Until(s.t, edge.name+" has dropped them", func() error {
