@@ -26,6 +26,7 @@ var (
 type object struct {
 	Metadata struct {
 		Name, UID, ResourceVersion string
+		CreationTimestamp          string // in UTC and whole seconds, so it sorts as text
 		Labels, Annotations        map[string]string
 		OwnerReferences            []reference
 	}

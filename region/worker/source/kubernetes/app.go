@@ -30,13 +30,16 @@ func (a *app) describe() []worker.Machine {
 			offers = append(offers, o)
 		}
 	}
-	// Where Services disagree, the first wins. A new private Service must not take over a public port.
-	slices.SortStableFunc(offers, func(x, y *offer) int { return trueFirst(len(x.settings.Routes) > 0, len(y.settings.Routes) > 0) })
+	// Where Services disagree, the first wins. A new Service must not take over a port that has traffic.
+	slices.SortStableFunc(offers, func(x, y *offer) int {
+		return cmp.Or(cmp.Compare(x.created(), y.created()), trueFirst(len(x.settings.Routes) > 0, len(y.settings.Routes) > 0))
+	})
 	guessed := guessHTTP(offers)
 	byName := map[string][]target{}
 	var names []string
 	for _, o := range offers {
 		o.checkRoutes(guessed)
+		o.checkTargetPorts()
 		for _, t := range o.targets() {
 			if byName[t.name] == nil {
 				names = append(names, t.name)

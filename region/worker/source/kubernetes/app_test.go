@@ -177,7 +177,13 @@ func TestARouteLeadsOnlyToAPortThatWasMeant(t *testing.T) {
 	}
 	for _, e := range []example{
 		{"the only port", both("route=a.test", ui), "a 10.0.0.1 http:81 ui:81 a.test=http", ""},
-		{"a guess", both("route=a.test", ui, metrics), "a 10.0.0.1 http:81 metrics:90 ui:81", "firebreak.port=PORT"},
+		{"a guess", both("route=a.test", ui, port{Name: "db", Port: 5}), "a 10.0.0.1 db:5 http:81 ui:81", "firebreak.port=PORT"},
+		{"beside metrics", both("route=a.test", metrics, ui), "a 10.0.0.1 http:81 metrics:90 ui:81 a.test=http", ""},
+		{"a typo beside metrics", both("port=iu", metrics, ui), "a 10.0.0.1 http:81 metrics:90 ui:81", "one of the Service's ports"},
+		{"only metrics", both("", metrics), "a 10.0.0.1 http:90 metrics:90", ""},
+		{"a named targetPort", both("", port{Port: 8080, TargetPort: "web"}), plain, ""},
+		{"a wrong targetPort", objects(service("web").withPorts(port{Port: 80, TargetPort: "wbe"}), slice("web-1", onePod).withPorts()),
+			"a 10.0.0.1", `Service shop/web: no ready pod has a port named "wbe"`},
 		{"by name", both("route=a.test port=ui", metrics, ui), "a 10.0.0.1 http:81 metrics:90 ui:81 a.test=http", ""},
 		{"by number", both("port=8081 port.m=90 protocol.m=https", metrics, ui), "a 10.0.0.1 http:81 m:90/https metrics:90 ui:81", ""},
 		{"appProtocol", both("", port{Port: 1, AppProtocol: "kubernetes.io/h2c"}), "a 10.0.0.1 http:1/h2c", ""},
@@ -189,6 +195,26 @@ func TestARouteLeadsOnlyToAPortThatWasMeant(t *testing.T) {
 			plain + "; b 10.0.0.2 http:9", ""},
 		{"a pod lacks it", objects(service("web", "route=a.test", "port=ui").withPorts(ui, metrics), slice("web-1", onePod).withPorts(metrics)),
 			"a 10.0.0.1 metrics:90 a.test=http", "no TCP service http"},
+	} {
+		t.Run(e.name, e.check)
+	}
+}
+
+func TestTheOldestServiceKeepsTheHTTPPort(t *testing.T) {
+	pair := func(older, newer port, annotations ...string) []*object {
+		return objects(
+			service("web", annotations...).withPorts(older).with(`"metadata": {"creationTimestamp": "2026-01-01T00:00:00Z"}`),
+			service("admin").withPorts(newer).with(`"metadata": {"creationTimestamp": "2026-01-02T00:00:00Z"}`),
+			slice("web-1", onePod).withPorts(older), slice("admin-1", onePod).withPorts(newer))
+	}
+	const conflict = "Service shop/admin: another Service"
+	admin := port{Name: "admin", Port: 9}
+	for _, e := range []example{
+		{"unnamed", pair(port{Port: 8080}, port{Port: 9}), plain, conflict},
+		{"named", pair(ui, admin), "a 10.0.0.1 http:81 ui:81 admin:9", ""},
+		{"with its route", pair(ui, admin, "route=a.test"), "a 10.0.0.1 http:81 ui:81 admin:9 a.test=http", ""},
+		{"only the older is named", pair(ui, port{Port: 9}), "a 10.0.0.1 http:81 ui:81", conflict},
+		{"unless it is for metrics", pair(metrics, ui), "a 10.0.0.1 metrics:90 http:81 ui:81", ""},
 	} {
 		t.Run(e.name, e.check)
 	}

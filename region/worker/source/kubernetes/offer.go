@@ -64,6 +64,8 @@ func newOffer(e export) (*offer, error) {
 	return o, o.validate()
 }
 
+func (o *offer) created() string { return o.service.Metadata.CreationTimestamp }
+
 func (o *offer) warn(format string, args ...any) {
 	if text := fmt.Sprintf(format, args...); len(o.warnings) < maxWarnings && !slices.Contains(o.warnings, text) {
 		o.warnings = append(o.warnings, text)

@@ -62,23 +62,56 @@ func (o *offer) has(service string) bool {
 	return o.aliases[service] != "" || slices.ContainsFunc(o.service.Spec.Ports, func(p port) bool { return p.name() == service })
 }
 
-// guessHTTP makes the first TCP port of an app its service http, unless it has one. It reports whether
-// there was a choice.
+// guessHTTP chooses an app's service http, unless an annotation does. It reports whether there was a choice.
 func guessHTTP(offers []*offer) (guessed bool) {
-	if slices.ContainsFunc(offers, func(o *offer) bool { return o.has("http") }) {
+	names := oldestPorts(offers, func(p port) bool { return p.isTCP() && !strings.Contains(p.Name, "metrics") })
+	if len(names) == 0 {
+		names = oldestPorts(offers, port.isTCP)
+	}
+	annotated := slices.ContainsFunc(offers, func(o *offer) bool { return o.aliases["http"] != "" })
+	if annotated || len(names) == 0 || slices.Contains(names, "http") {
 		return false
 	}
-	first := ""
 	for _, o := range offers {
+		if !o.has("http") {
+			o.aliases["http"] = names[0]
+		}
+	}
+	return len(names) > 1
+}
+
+// oldestPorts returns the distinct names of the matching ports of the oldest Services that have any.
+func oldestPorts(offers []*offer, match func(port) bool) (names []string) {
+	for i, o := range offers {
+		if len(names) > 0 && o.created() != offers[i-1].created() {
+			break
+		}
 		for _, p := range o.service.Spec.Ports {
-			if p.isTCP() {
-				first = cmp.Or(first, p.name())
-				guessed = guessed || p.name() != first
-				o.aliases["http"] = first
+			if match(p) && !slices.Contains(names, p.name()) {
+				names = append(names, p.name())
 			}
 		}
 	}
-	return guessed
+	return names
+}
+
+// checkTargetPorts warns of a named target port that no ready pod has. Kubernetes omits it from the slices.
+func (o *offer) checkTargetPorts() {
+	anyReady := false
+	found := map[string]bool{}
+	for _, slice := range o.slices {
+		if slices.ContainsFunc(slice.Endpoints, func(e sliceEndpoint) bool { return e.state() == worker.Started }) {
+			anyReady = true
+			for _, p := range slice.Ports {
+				found[p.Name] = true
+			}
+		}
+	}
+	for _, p := range o.service.Spec.Ports {
+		if name, named := p.TargetPort.(string); named && anyReady && !found[p.Name] {
+			o.warn("no ready pod has a port named %q: set targetPort to the name or number of a container's port", name)
+		}
+	}
 }
 
 // servicesAt returns the services at the ports of the Service or of a slice, sorted by name.
