@@ -20,6 +20,10 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/ops/machine"
 )
 
+const unknownAppAdvice = "check the app's name, and see 'firebreak status' for invalid containers, files and Services. " +
+	"In Kubernetes, the Service (not the Deployment) needs the label (not annotation) firebreak.app, " +
+	"a namespace that kubernetes.namespaces lists, and a selector that matches pods"
+
 func explainCommand(e *env) *cobra.Command {
 	var q explain.Query
 	c := e.withTargetFlags(&cobra.Command{
@@ -66,6 +70,9 @@ The exit codes are the same as for 'firebreak where'.`,
 			}
 			if len(a.Near) > 0 {
 				e.note("apps with similar names: %s", strings.Join(a.Near, ", "))
+			}
+			if len(a.Machines) == 0 && a.Complete && e.forPeople() {
+				e.note("%s", unknownAppAdvice)
 			}
 			if a.EdgeWithHome != "" && len(a.Machines) > 0 && e.forPeople() {
 				e.note("each edge prefers its home region: add --edge %s to see the pool of that edge", a.EdgeWithHome)

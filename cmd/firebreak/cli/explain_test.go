@@ -83,7 +83,7 @@ func TestExplainSaysWhyEachMachineGetsTrafficOrNot(t *testing.T) {
 	}
 
 	got = comesTo(t, func(o outcome) bool { return o.code == exit.NotFound }, words("explain wib", s.flags...)...)
-	if !strings.Contains(got.err, "apps with similar names: web") {
+	if !strings.Contains(got.err, "apps with similar names: web") || !strings.Contains(got.err, "kubernetes.namespaces") {
 		t.Errorf("an app that is not there: %v", got)
 	}
 

@@ -208,7 +208,12 @@ func (j *joined) enrollLater(ctx context.Context) (done bool) {
 }
 
 // forSupervisor gives the exit code Config to an error of joining that a restart does not fix.
+// In a pod, it also says where a missing token belongs.
 func forSupervisor(err error) error {
+	if errors.Is(err, join.ErrNoToken) && os.Getenv("KUBERNETES_SERVICE_HOST") != "" {
+		err = fmt.Errorf("%w. In Kubernetes, store it under the key 'token' of the pod's Secret, "+
+			"which by default has the name of its StatefulSet or Deployment", err)
+	}
 	if code := exit.Code(err); code == exit.Usage || code == exit.Denied {
 		return exit.With(exit.Config, err)
 	}
@@ -221,7 +226,8 @@ func chooseRole(cfg join.Config, given config.Role, unread error) (config.Role, 
 		return "", exit.Usagef("the worker daemon needs no token: omit --join, and give its configuration file with -c")
 	}
 	if role := cfg.Token.Role; role != "" && given != "" && role != given {
-		return "", exit.With(exit.Usage, fmt.Errorf("the token is for the role %s: omit --role", role))
+		return "", exit.Usagef("the token is for the role %s: omit --role, or use a token for the role %s; "+
+			"'firebreak token create' creates one", role, given)
 	} else if role != "" {
 		return role, nil
 	}
