@@ -11,12 +11,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/replica/runner"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
 	"github.com/firebreak-dev/firebreak/region/peer"
@@ -222,20 +224,31 @@ func (e *Evictor) Answer(_ context.Context, _ record.Node, question []byte) ([]b
 	return []byte{0}, nil
 }
 
-// countMachines counts the machines that a worker claims, without ended ones.
+// countMachines counts the machines that a worker claims, without ended ones, and without
+// copies that another replica has too.
 func (e *Evictor) countMachines(ctx context.Context, worker string) (count int, err error) {
 	snap, err := e.Store.Snapshot(ctx)
 	if err != nil {
 		return 0, fmt.Errorf("count the machines of %q: %w", worker, err)
 	}
 	defer snap.Close()
+	replaced := e.hasReplicaBesides(worker)
 	key := []record.Value{record.Of(worker)}
 	err = snap.Scan(table.Machines, key, func(row store.Row, _ record.Position, _ int64) error {
 		c, err := table.ClaimOf(e.Region, row)
-		if err != nil || c.IsClaim() {
+		if err != nil || c.IsClaim() && !(replaced && trait.Shared(table.MetadataOf(row))) {
 			count++
 		}
 		return nil
 	})
 	return count, err
+}
+
+// hasReplicaBesides reports whether another worker is a current replica, and its node runs.
+func (e *Evictor) hasReplicaBesides(worker string) bool {
+	live := append(peer.Live(e.Mesh), e.Self)
+	return slices.ContainsFunc(e.Workers(), func(w table.Worker) bool {
+		replica, _ := w.Replica()
+		return replica.Current && string(w.Worker) != worker && slices.Contains(live, record.Node(w.Worker))
+	})
 }

@@ -50,7 +50,10 @@ func Leave(ctx context.Context, c *client.Client, names []string, cfg LeaveConfi
 	var all []leaver
 	var holders []identity.Holder
 	for _, s := range subjects {
-		l := leaver{subject: s, client: c, cfg: cfg}
+		l := leaver{subject: s, client: c, cfg: cfg, leaving: workersIn(s.Region, subjects)}
+		if l.Role == identity.Node && cfg.Force && cfg.AllowShrink {
+			l.noticeSilentRegion(ctx)
+		}
 		if l.machines, err = l.check(ctx); err != nil {
 			return nil, err
 		}
@@ -88,7 +91,37 @@ type leaver struct {
 	subject
 	client   *client.Client
 	cfg      LeaveConfig
-	machines int // of a worker, when it was checked
+	machines int      // of a worker, when it was checked
+	leaving  []string // the workers of its region that this command takes out
+}
+
+func workersIn(region string, subjects []subject) (names []string) {
+	for _, s := range subjects {
+		if s.Role == identity.Node && s.Region == region {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+// noticeSilentRegion corrects the roster if no node of the region answers. Routers take some seconds to
+// notice that. All subjects share the roster, so only the first waits for the silent addresses.
+func (l *leaver) noticeSilentRegion(ctx context.Context) {
+	region := subject{ID: identity.ID{Role: identity.Node, Region: l.Region}, roster: l.roster}
+	err := l.ask(ctx, client.Region, region.runningPeers(client.Region), func(ctx context.Context, conn *client.Conn) error {
+		_, err := conn.Region().Status(ctx, &regionpb.StatusRequest{})
+		return err
+	})
+	if exit.Code(err) != exit.Unanswered {
+		return
+	}
+	l.process.Answers = false
+	for i, e := range l.roster {
+		if e.ID.Role == identity.Node && e.ID.Region == l.Region {
+			l.roster[i].Answers = false
+			l.roster[i].Ready = false
+		}
+	}
 }
 
 // check returns the number of a worker's machines, or an error if the process may not leave.
@@ -219,7 +252,7 @@ func (l leaver) countMachines(ctx context.Context) (count int, _ error) {
 		nodes = []client.Endpoint{{Address: l.process.Address}}
 	}
 	err := l.ask(ctx, client.Region, nodes, func(ctx context.Context, conn *client.Conn) error {
-		all, err := machine.Fetch(ctx, conn.Region(), &regionpb.ListMachinesRequest{Worker: l.Name})
+		all, err := machine.DependingOn(ctx, conn.Region(), l.Name, l.leaving...)
 		count = len(all)
 		return err
 	})

@@ -110,7 +110,7 @@ func (l *leaver) checkMachines(ctx context.Context) error {
 				gateways = append(gateways, m.GetGateway())
 			}
 		}
-		all, err := machine.Fetch(ctx, conn.Region(), &regionv1.ListMachinesRequest{Worker: l.out.Name})
+		all, err := machine.DependingOn(ctx, conn.Region(), l.out.Name)
 		machines = len(all)
 		return err
 	}

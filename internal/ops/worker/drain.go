@@ -50,7 +50,7 @@ func countUntilEmpty(ctx context.Context, n regionpb.RegionServiceClient, cfg Dr
 	}
 	last := -1
 	for {
-		left, err := machine.Fetch(ctx, n, &regionpb.ListMachinesRequest{Worker: s.GetNode()})
+		left, err := machine.DependingOn(ctx, n, s.GetNode())
 		if err != nil {
 			return err
 		}
