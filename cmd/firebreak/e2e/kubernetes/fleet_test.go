@@ -134,7 +134,16 @@ func (f podFleet) awaitHealthy() {
 // replaceAllPods deletes every pod of the fleet at once, and meanwhile adds one to the app.
 func (f podFleet) replaceAllPods() {
 	before := f.list("firebreak", "pods", "status.podIP")
-	f.kubectl("-n", "firebreak", "delete", "pods", "--all")
+	old := f.list("firebreak", "pods", "metadata.uid")
+	f.kubectl("-n", "firebreak", "delete", "pods", "--all", "--wait=false") // its own wait can hang if the names return
+	slowPoll.Until(f.t, "the old pods are gone", func() error {
+		for _, uid := range f.list("firebreak", "pods", "metadata.uid") {
+			if slices.Contains(old, uid) {
+				return fmt.Errorf("pod %s is left", uid)
+			}
+		}
+		return nil
+	})
 	f.deployApp("web", "fra", 2)
 	f.awaitHealthy()
 	for _, ip := range f.list("firebreak", "pods", "status.podIP") {
