@@ -1,4 +1,4 @@
-# Three global nodes: see docs/guides/kubernetes-fleet.md. The namespace firebreak must have:
+# Three global nodes: see docs/guides/kubernetes-fleet.md. Their namespace must have:
 #   the Secret firebreak-global, with the key token
 #   the ConfigMap firebreak-cluster, with the keys name and domain
 # A pod joins as POD-NAME, so each cluster needs another name. Others connect to it at POD.DOMAIN.
