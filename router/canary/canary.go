@@ -36,6 +36,7 @@ type Change struct {
 	Serves    bool // the machine takes traffic, so it may replace another
 	Reverts   bool // it equals a version that has passed, so it needs no trial
 	Withdraws bool // compared with the passed version, it only takes traffic away from the machine
+	Stops     bool // it Withdraws a machine that is only stopping, and so may still answer
 	AddsRoute bool // it has a route that the passed version lacks
 	HomeOnly  bool // only proxies at home load it, or the passed version
 

@@ -30,7 +30,8 @@ func (c *Core) reviewHome(t *topic) {
 		c.pass(t, nil) // the trial begins anew, at home
 	}
 	if c.isDue(t.since+withdrawWithin) && t.mayOvertake() && !t.withdrawalsFail() {
-		c.passAtHome(t, func(ch *Change) bool { return ch.Withdraws })
+		stopsWait := c.expectsReplacement(t)
+		c.passAtHome(t, func(ch *Change) bool { return ch.Withdraws && !(ch.Stops && stopsWait) })
 	}
 }
 

@@ -1,12 +1,25 @@
 package canary
 
-import "cmp"
+import (
+	"cmp"
+	"slices"
+)
 
 // mayOvertake reports whether a change may pass before the other untried rows of its topic. It may
 // not while one of them could replace its machine, or a proxy would have neither of the two. Once
 // the topic waits, that replacement may never pass.
 func (t *topic) mayOvertake() bool {
-	return t.waits || !t.hasRow(func(ch *Change) bool { return ch.Serves && !ch.Reverts })
+	return t.waits || !t.hasReplacement()
+}
+
+func (t *topic) hasReplacement() bool {
+	return t.hasRow(func(ch *Change) bool { return ch.Serves && !ch.Reverts })
+}
+
+// expectsReplacement reports whether a replacement is behind a proxy that may only be slow.
+func (c *Core) expectsReplacement(t *topic) bool {
+	holds := func(w *watcher) bool { return w.holds(t) }
+	return t.trial != nil && slices.ContainsFunc(t.trial.holders, holds) && t.hasReplacement() && !c.isDue(t.since+TroubleAfter)
 }
 
 // passReverts passes the rows that are back at a passed version. The trial of the others goes on.

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -79,6 +80,8 @@ func withdraws(before, after packed.Machine) bool {
 	return (was.GetRoutable() || wasCandidate && !isCandidate) && slices.Equal(was.GetAddresses(), is.GetAddresses()) &&
 		slices.EqualFunc(was.GetServices(), is.GetServices(), func(a, b *regionv1.Service) bool { return proto.Equal(a, b) })
 }
+
+func onlyStops(m packed.Machine) bool { return m != packed.None && claim.OnlyStops(m.Unpack()) }
 
 // staysHome reports whether only proxies at home can load a version of a machine.
 func staysHome(m packed.Machine) bool {

@@ -99,6 +99,7 @@ func (r *Region) change(it *interest, k Key, m packed.Machine, ended bool) {
 	ch.Serves = m.Serves()
 	ch.Reverts = u.passed.machine == m
 	ch.Withdraws = !ch.Serves && withdraws(u.passed.machine, m)
+	ch.Stops = ch.Withdraws && onlyStops(m)
 	ch.AddsRoute = addsRoute(u.passed.machine, m)
 	ch.HomeOnly = staysHome(u.passed.machine) && staysHome(m)
 	u.newest = ch

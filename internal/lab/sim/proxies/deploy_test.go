@@ -110,6 +110,38 @@ func TestADeployNeverEmptiesAPool(t *testing.T) {
 	}
 }
 
+// replaceDuringATrial starts a replacement of webB while a canary checks an earlier change.
+func replaceDuringATrial(w *world, last func(*regionv1.Machine)) {
+	next := w.newValue(rowOf(1, "w", "web", "new"))
+	w.setEdited(*next, starting)
+	_ = w.wait(time.Second)
+	w.set(next.row, next)
+	w.setEdited(*w.newest[webB], last)
+}
+
+func TestAStoppingMachineServesUntilALateCanaryHasItsReplacement(t *testing.T) {
+	for _, proxies := range []string{"b1", "b1 b2", "b1 b2 b3 b4", "b1 a1 p1"} {
+		h := beginHomes(t, fails, proxies, asEdge(7*time.Second))
+		h.served = webB.Topic
+		replaceDuringATrial(h.world, stopping)
+		h.after(20*time.Second).want(proxies+": proxies with the old machine", len(h.names(hasWebB)), 0)
+	}
+}
+
+func TestALateCanaryDelaysAWithdrawalOnlyForAWhile(t *testing.T) {
+	for within, last := range map[time.Duration]func(*regionv1.Machine){5 * time.Second: failing, 15 * time.Second: stopping} {
+		h := beginHomes(t, fails, "b1 b2", asEdge(time.Second))
+		for _, p := range h.proxies {
+			p.reloadTime = time.Minute
+		}
+		h.write(rowOf(1, "w", "web", "other"), false)
+		replaceDuringATrial(h.world, last)
+		h.after(within).want(fmt.Sprint("proxies with the old machine after ", within), len(h.names(hasWebB)), 0)
+	}
+}
+
+func hasWebB(p *proxy) bool { return p.has[webB] != nil }
+
 func TestSeedsWithDeploys(t *testing.T) {
 	t.Parallel()
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
@@ -154,6 +186,6 @@ func TestAFailureWithoutAReplacementWaitsForNoCheck(t *testing.T) {
 		h := beginHomes(t, fails, proxies, asEdge(4*time.Second))
 		h.setEdited(*h.newValue(rowOf(1, "w", "web", "new")), starting)
 		h.after(300 * ms).failChecks(webB)
-		h.after(time.Second).want("proxies with the failed machine", len(h.names(func(p *proxy) bool { return p.has[webB] != nil })), 0)
+		h.after(time.Second).want("proxies with the failed machine", len(h.names(hasWebB)), 0)
 	}
 }
