@@ -63,6 +63,7 @@ type loop struct {
 	tasks   sync.WaitGroup // checks, and calls of Source.Stop
 	waiters []waiter
 	awake   time.Time // when the loop last ran
+	beaten  time.Time // when it last sent a heartbeat
 	thawed  time.Time // when it last ran after a pause of over sourceTimeout
 
 	boot     string // of the host, as the node last said
@@ -158,6 +159,7 @@ func (l *loop) noticeHang() {
 
 // beat tells the node that the daemon does not hang.
 func (l *loop) beat(ctx context.Context) {
+	l.beaten = time.Now()
 	if l.offline == nil {
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
@@ -167,7 +169,7 @@ func (l *loop) beat(ctx context.Context) {
 
 // beatIfDue keeps a write of many batches from looking like a hang.
 func (l *loop) beatIfDue(ctx context.Context) {
-	if l.cfg.shares() && time.Since(l.awake) >= heartbeat {
+	if l.cfg.shares() && time.Since(l.beaten) >= heartbeat {
 		l.noticeHang()
 		l.beat(ctx)
 	}

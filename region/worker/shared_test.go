@@ -198,3 +198,40 @@ func TestThousandsOfPodsAreRepairedAndEndWithoutDelayingANewOne(t *testing.T) {
 		s.has("new.w1.iad started")
 	})
 }
+
+// slowNode takes most of a second for each withdrawal, and notes the longest time between two reports.
+type slowNode struct {
+	regionv1.RegionServiceClient
+	reported time.Time
+	silence  time.Duration
+}
+
+func (n *slowNode) Withdraw(ctx context.Context, r *regionv1.WithdrawRequest, _ ...grpc.CallOption) (*regionv1.WithdrawResponse, error) {
+	time.Sleep(900 * time.Millisecond)
+	return n.RegionServiceClient.Withdraw(ctx, r)
+}
+
+func (n *slowNode) ReportProblems(context.Context, *regionv1.ReportProblemsRequest, ...grpc.CallOption) (*regionv1.ReportProblemsResponse, error) {
+	n.silence = max(n.silence, time.Since(n.reported))
+	n.reported = time.Now()
+	return &regionv1.ReportProblemsResponse{}, nil
+}
+
+func TestAReplicaSendsHeartbeatsWhileThousandsOfPodsEnd(t *testing.T) {
+	play(t, func(s *scene) {
+		var pods []worker.Machine
+		for i := range 10000 {
+			pods = append(pods, pod(fmt.Sprint(i)))
+		}
+		n := &slowNode{RegionServiceClient: s.node, reported: time.Now()}
+		cluster := (&source{name: "pods"}).set(pods...)
+		d, stop := run(s.T, worker.Config{Node: n, Sources: []worker.Source{cluster.shared()}})
+		synced(s.T, d)
+		cluster.set()
+		synced(s.T, d)
+		stop()
+		if n.silence > 2*time.Second {
+			s.Errorf("the daemon was silent for %v", n.silence)
+		}
+	})
+}

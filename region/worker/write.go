@@ -47,6 +47,7 @@ func (l *loop) write(ctx context.Context) error {
 		ending = ending[:batchMachines]
 	}
 	for ids := range slices.Chunk(ending, 10*batchMachines) {
+		l.beatIfDue(ctx)
 		limited, cancel := context.WithTimeout(ctx, callTimeout)
 		_, err := l.node.Withdraw(paced(limited), &regionv1.WithdrawRequest{Ids: ids})
 		cancel()
