@@ -3,6 +3,7 @@ package kubernetes
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
@@ -17,9 +18,8 @@ type app struct {
 	machines        []worker.Machine
 }
 
-// describe returns the machines of the app, and one with Err for each Service that cannot be published.
-func (a *app) describe() []worker.Machine {
-	var machines []worker.Machine
+// describe appends the machines of the app, and one with Err for each Service that cannot be published.
+func (a *app) describe(machines []worker.Machine) []worker.Machine {
 	var offers []*offer
 	for _, e := range a.exports {
 		o, err := newOffer(e)
@@ -35,24 +35,38 @@ func (a *app) describe() []worker.Machine {
 		return cmp.Or(cmp.Compare(x.created(), y.created()), trueFirst(len(x.settings.Routes) > 0, len(y.settings.Routes) > 0))
 	})
 	guessed := guessHTTP(offers)
-	byName := map[string][]target{}
-	var names []string
+	var targets []target
 	for _, o := range offers {
 		o.checkRoutes(guessed)
 		o.checkTargetPorts()
-		for _, t := range o.targets() {
-			if byName[t.name] == nil {
-				names = append(names, t.name)
-			}
-			byName[t.name] = append(byName[t.name], t)
-		}
+		targets = o.appendTargets(targets)
 	}
-	slices.Sort(names)
-	machines = slices.Grow(machines, len(names))
-	for _, name := range names {
-		machines = append(machines, a.machine(byName[name]))
+	for same := range groupByName(targets) {
+		machines = append(machines, a.machine(same))
 	}
 	return machines
+}
+
+// groupByName yields the targets of each name in their given order, sorted by name. It reuses the slice.
+func groupByName(targets []target) iter.Seq[[]target] {
+	order := make([]int, len(targets))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortFunc(order, func(i, j int) int { return cmp.Or(strings.Compare(targets[i].name, targets[j].name), i-j) })
+	return func(yield func([]target) bool) {
+		var same []target
+		for n, i := range order {
+			same = append(same, targets[i])
+			if n+1 < len(order) && targets[order[n+1]].name == targets[i].name {
+				continue
+			}
+			if !yield(same) {
+				return
+			}
+			same = same[:0]
+		}
+	}
 }
 
 func trueFirst(x, y bool) int {

@@ -1,7 +1,6 @@
 package kubernetes
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -17,27 +16,39 @@ type target struct {
 	state     worker.State     // Starting, Started or Stopping
 }
 
-// targets returns the addresses that the Service publishes.
-func (o *offer) targets() []target {
-	var pods []target
+// appendTargets appends the addresses that the Service publishes.
+func (o *offer) appendTargets(targets []target) []target {
+	endpoints := 0
+	for _, slice := range o.slices {
+		endpoints += len(slice.Endpoints)
+	}
+	first := len(targets)
+	targets = slices.Grow(targets, endpoints)
 	for _, slice := range o.slices {
 		services := o.servicesAt(slice.Ports) // a named target port may have another number in each slice
 		for _, e := range slice.Endpoints {
 			if len(e.Addresses) > 0 {
-				pods = append(pods, target{
-					offer: o, name: cmp.Or(e.TargetRef.Name, nameOfAddress(e.Addresses[0])), uid: e.TargetRef.UID,
-					address: e.Addresses[0], services: services, state: e.state(),
+				targets = append(targets, target{
+					offer: o, name: e.name(), uid: e.TargetRef.UID, address: e.Addresses[0], services: services, state: e.state(),
 				})
 			}
 		}
 	}
+	pods := targets[first:]
 	if !o.balanced || len(pods) == 0 {
-		return pods
+		return targets
 	}
 	if slices.ContainsFunc(pods, func(t target) bool { return t.state == worker.Started }) {
-		return o.balancers(worker.Started)
+		return append(targets[:first], o.balancers(worker.Started)...)
 	}
-	return o.balancers(worker.Starting)
+	return append(targets[:first], o.balancers(worker.Starting)...)
+}
+
+func (e sliceEndpoint) name() string {
+	if e.TargetRef.Name != "" {
+		return e.TargetRef.Name
+	}
+	return nameOfAddress(e.Addresses[0])
 }
 
 // state also reads Serving, because publishNotReadyAddresses makes Ready true for every pod.

@@ -15,6 +15,7 @@ type view struct {
 
 	mu         sync.Mutex
 	namespaces map[string]*namespace // those about which the server has answered
+	listed     int                   // machines in the last list
 }
 
 // objectSet holds objects by resource and name.
@@ -60,35 +61,38 @@ func (v *view) apply(name string, r *resource, e event) {
 	}
 }
 
-// machines returns the machines of a complete view, or an error if all namespaces are forbidden.
+// machines returns the machines of a complete view, or an error if all namespaces are forbidden. The caller
+// must not modify them.
 func (v *view) machines() ([]worker.Machine, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	var parts [][]worker.Machine
+	list := make([]worker.Machine, 0, v.listed+v.listed/20) // with room for new pods
 	forbidden := 0
 	for _, name := range v.names {
 		n := v.namespaces[name]
 		if n.forbidden != nil {
 			forbidden++
-			parts = append(parts, []worker.Machine{{ID: name + ".*", Err: n.forbidden, KeepPrefix: name + "."}})
+			list = append(list, worker.Machine{ID: name + ".*", Err: n.forbidden, KeepPrefix: name + "."})
 			continue
 		}
 		apps := n.groupByApp(name)
 		for _, key := range slices.Sorted(maps.Keys(apps)) {
 			a := apps[key]
+			first := len(list)
 			if old := n.apps[key]; old != nil && slices.EqualFunc(old.exports, a.exports, export.equal) {
-				a.machines = old.machines
+				list = append(list, old.machines...)
 			} else {
-				a.machines = a.describe()
+				list = a.describe(list)
 			}
-			parts = append(parts, a.machines)
+			a.machines = list[first:]
 		}
 		n.apps = apps
 	}
 	if forbidden == len(v.names) {
 		return nil, v.namespaces[v.names[0]].forbidden
 	}
-	return slices.Concat(parts...), nil
+	v.listed = len(list)
+	return list, nil
 }
 
 // export is a labelled Service with its EndpointSlices, sorted by name.
