@@ -56,7 +56,7 @@ func (t tasks[Key]) follow(ctx context.Context, l *loop, wanted func(*entry) Key
 		}
 	}
 	var none Key
-	for _, e := range l.host.entries {
+	for _, e := range l.host.unsettled {
 		if _, runs := t[e]; !runs && wanted(e) != none {
 			ctx, stop := context.WithCancel(ctx)
 			t[e] = task[Key]{wanted(e), stop}

@@ -20,7 +20,7 @@ func (l *loop) compareRows(ctx context.Context) {
 		l.stale = true
 		return
 	}
-	for _, e := range l.host.entries {
+	for _, e := range l.host.unsettled {
 		e.refusal = nil
 	}
 	known := maps.Clone(l.host.rows)

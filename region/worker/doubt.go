@@ -29,7 +29,7 @@ func (e *entry) watchedDoubt() *doubt {
 // long, and ends those whose address may belong to another machine.
 func (h *host) weighDoubts(now time.Time) {
 	var doubted []*entry
-	for _, e := range h.entries {
+	for _, e := range h.unsettled {
 		if !e.isUnconfirmed() {
 			e.endDoubt()
 			continue
@@ -81,7 +81,7 @@ func (h *host) arrivals() map[socket]uint64 {
 // app would answer its requests. An agent keeps listing a machine that died without deregistering.
 func (h *host) findRivals() {
 	var healthy map[socket][]*entry
-	for _, e := range h.entries {
+	for _, e := range h.unsettled {
 		rival := ""
 		if e.source.Verify && !(e.source.Shared && e.given.NoLastResort) && e.want.State == started && e.want.Health == failing {
 			if healthy == nil {

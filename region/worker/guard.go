@@ -22,7 +22,9 @@ func (h *host) endOrHold(s *sourceState, gone []*entry, own int, now time.Time) 
 	for _, e := range gone {
 		serves := h.rows[e.id].GetState() == started && e.lost == nil
 		e.missing = mayForget && (e.missing || suspicious && serves)
-		if !e.missing {
+		if e.missing {
+			h.put(e)
+		} else {
 			h.drop(e, now)
 		}
 	}

@@ -42,12 +42,13 @@ func (h *host) supersede(s *regionv1.SupersededInstruction, now time.Time) {
 		}
 		e.lost.due, e.probe = !e.lost.stopping, probe{}
 		e.rebuild()
+		h.put(e)
 	}
 }
 
 // toStop returns the machines that their sources should stop now.
 func (h *host) toStop() (out []*entry) {
-	for _, e := range h.entries {
+	for _, e := range h.unsettled {
 		if e.lost != nil && e.lost.due && !e.isOver() {
 			e.lost.due, e.lost.stopping = false, true
 			out = append(out, e)
@@ -65,7 +66,7 @@ func (e *entry) stopEnded(err error) {
 
 // expireReserved ends each copy that was taken over and never listed.
 func (h *host) expireReserved(now time.Time) {
-	for _, e := range h.entries {
+	for _, e := range h.unsettled {
 		if !e.reserved.IsZero() && now.After(e.reserved) {
 			h.drop(e, now)
 		}

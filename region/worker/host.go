@@ -31,6 +31,8 @@ type host struct {
 	limits  limits
 	lists   uint64 // of all sources so far; they are numbered from 1
 
+	unsettled map[string]*entry // has at least the entries that are not settled: see settled.go
+
 	generation uint64    // of the region when rows was read
 	staleUntil time.Time // until then, a list does not bring back a disproved machine; zero once it has passed
 }
@@ -38,6 +40,7 @@ type host struct {
 // sourceState is what the daemon knows of a source.
 type sourceState struct {
 	Source
+	entries     int             // its number of entries
 	list        []Machine       // the last one
 	number      uint64          // of that list
 	disproved   map[string]bool // ids in that list whose machines have ended since
@@ -52,7 +55,7 @@ type sourceState struct {
 }
 
 func newHost(sources []Source) *host {
-	h := &host{entries: map[string]*entry{}, ending: map[string]bool{}, limits: newLimits()}
+	h := &host{entries: map[string]*entry{}, unsettled: map[string]*entry{}, ending: map[string]bool{}, limits: newLimits()}
 	for _, s := range sources {
 		h.sources = append(h.sources, &sourceState{Source: s, interrupted: true, disproved: map[string]bool{}})
 	}
@@ -80,6 +83,7 @@ func (h *host) sourceListed(name string, list []Machine, sync uint64) {
 func (h *host) sourceFailed(name string, err error) {
 	s := h.source(name)
 	s.err, s.interrupted = err, true
+	h.unsettleAll()
 }
 
 // awaited returns the names of the sources that have neither answered nor failed yet.
@@ -103,7 +107,7 @@ func (h *host) listedUpTo() (sync uint64) {
 
 // isCompared reports whether each row of a source has been compared with a list of that source.
 func (h *host) isCompared() bool {
-	for _, e := range h.entries {
+	for _, e := range h.unsettled {
 		if !e.source.listed {
 			return false
 		}
@@ -149,11 +153,12 @@ func (h *host) setRows(rows []*regionv1.Machine, asked bool) (relist bool) {
 	for id, e := range h.entries {
 		e.refusal = nil
 		if h.rows[id] == nil && (e.missing || !e.described || e.source.Verify && before[id] != nil) {
-			delete(h.entries, id) // an operator or the node has withdrawn it, and may know more than the last list
+			h.remove(e) // an operator or the node has withdrawn it, and may know more than the last list
 			e.source.disproved[id] = true
 			relist = true
 		}
 	}
+	h.unsettleAll()
 	return relist
 }
 
@@ -168,7 +173,7 @@ func (h *host) adopt(row *regionv1.Machine, asked bool) {
 		s.disproved = map[string]bool{}
 		h.sources = append(h.sources, s)
 	}
-	h.entries[row.Id] = adoptedEntry(s, row, traits)
+	h.put(adoptedEntry(s, row, traits))
 	s.changed = s.listed
 }
 
@@ -194,7 +199,7 @@ func (h *host) advance(now time.Time) {
 
 // waits reports whether time alone may change what the host wants.
 func (h *host) waits() bool {
-	for _, e := range h.entries {
+	for _, e := range h.unsettled {
 		if e.doubt != nil && !e.overdue || !e.reserved.IsZero() {
 			return true
 		}
@@ -204,7 +209,7 @@ func (h *host) waits() bool {
 
 // drop ends a machine.
 func (h *host) drop(e *entry, now time.Time) {
-	delete(h.entries, e.id)
+	h.remove(e)
 	if h.rows[e.id] != nil {
 		h.ending[e.id] = true
 		h.limits.ended(e, now)
@@ -213,10 +218,12 @@ func (h *host) drop(e *entry, now time.Time) {
 
 // toPublish returns the machines whose rows differ and may be written now, sorted by id.
 func (h *host) toPublish(now time.Time) (out []*entry) {
-	for id, e := range h.entries {
+	for id, e := range h.unsettled {
 		row := h.rows[id]
 		delete(h.ending, id)
 		switch {
+		case h.isSettled(e):
+			delete(h.unsettled, id)
 		case e.isOver() && e.lost.due:
 			e.lost.due, h.ending[id] = false, true // also without a row: the node waits for that
 		case e.isOver() || e.refusal != nil && !e.given.Keep:

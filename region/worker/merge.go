@@ -23,6 +23,7 @@ func (h *host) merge(s *sourceState, now time.Time) {
 	renamed := h.unlisted(s, count)
 	listed := make(map[string]bool, len(s.list)) // by id; false for a machine that is left out
 	var keptPrefixes []string
+	taken := 0
 	for i := range s.list {
 		m := &s.list[i]
 		id := h.place.machineID(s, m.ID)
@@ -49,36 +50,56 @@ func (h *host) merge(s *sourceState, now time.Time) {
 		if err == nil {
 			err = h.take(s, id, m, renamed, now)
 		}
-		if e := h.entries[id]; e != nil && e.source == s {
-			e.kept = err != nil
-		}
-		if listed[id] = err == nil || keep || errors.Is(err, errNoHostAddress); err != nil {
+		listed[id] = err == nil || keep || errors.Is(err, errNoHostAddress)
+		e := h.entries[id]
+		if err != nil {
 			s.leftOut = append(s.leftOut, leftOut(s, m.ID, err))
-		} else if warning := strings.Trim(h.entries[id].warning+"; "+m.Ignored, "; "); warning != "" {
-			s.ignored = append(s.ignored, machineProblem(Ignored, s, m.ID, warning))
+			if e != nil && e.source == s {
+				h.keep(e)
+			}
+			continue
+		}
+		taken++
+		e.kept = false
+		if e.warning != "" || m.Ignored != "" {
+			s.ignored = append(s.ignored, machineProblem(Ignored, s, m.ID, strings.Trim(e.warning+"; "+m.Ignored, "; ")))
 		}
 	}
-	mayBeOld := s.interrupted || s.keepsOld
-	s.keepsOld = false
-	var own int
+	keptByPrefix := false
+	if taken < s.entries {
+		keptByPrefix = h.endUnlisted(s, listed, keptPrefixes, now)
+	}
+	s.keepsOld = keptByPrefix && (s.interrupted || s.keepsOld)
+}
+
+// keep leaves an entry as it is, because its source lists it with an error.
+func (h *host) keep(e *entry) {
+	e.kept = true
+	h.put(e)
+}
+
+// endUnlisted ends or holds the entries of s that its list lacks or leaves out. It reports whether a
+// prefix has kept some.
+func (h *host) endUnlisted(s *sourceState, listed map[string]bool, keptPrefixes []string, now time.Time) (kept bool) {
+	own := s.entries
 	var gone []*entry
 	for id, e := range h.entries {
 		if e.source != s {
 			continue
 		}
-		own++
 		switch stays, named := listed[id]; {
 		case stays:
 		case named:
 			h.drop(e, now)
 		case slices.ContainsFunc(keptPrefixes, func(prefix string) bool { return h.place.hasPrefix(e, prefix) }):
-			e.kept = true
-			s.keepsOld = mayBeOld
+			h.keep(e)
+			kept = true
 		case e.reserved.IsZero():
 			gone = append(gone, e)
 		}
 	}
 	h.endOrHold(s, gone, own, now)
+	return kept
 }
 
 // reportDisabled says why a published machine ends, if its source gives a reason.
@@ -108,7 +129,7 @@ func (h *host) take(s *sourceState, id string, m *Machine, renamed map[process]*
 		return err
 	}
 	e.confirmed = s.number
-	h.entries[id] = e
+	h.put(e)
 	return nil
 }
 
@@ -126,7 +147,7 @@ func processOf(m *Machine) process {
 // process takes over their health.
 func (h *host) unlisted(s *sourceState, listed map[string]int) map[process]*entry {
 	out := map[process]*entry{}
-	for _, e := range h.entries {
+	for _, e := range h.unsettled {
 		if e.source == s && s.Verify && e.described && e.probe != (probe{}) && e.doubt == nil && listed[e.given.ID] == 0 {
 			out[processOf(&e.given)] = e
 		}

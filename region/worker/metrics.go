@@ -26,10 +26,6 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 }
 
 func (m *metrics) show(h *host) {
-	count := map[*sourceState]float64{}
-	for _, e := range h.entries {
-		count[e.source]++
-	}
 	for _, s := range h.sources {
 		if s.List == nil {
 			continue // a name from a row, which is no bounded set
@@ -39,6 +35,6 @@ func (m *metrics) show(h *host) {
 			up = 1
 		}
 		m.up.WithLabelValues(s.Name).Set(up)
-		m.machines.WithLabelValues(s.Name).Set(count[s])
+		m.machines.WithLabelValues(s.Name).Set(float64(s.entries))
 	}
 }

@@ -80,6 +80,9 @@ const (
 
 // appNames weighs the names in the list of s, and those of the other sources' machines.
 func (h *host) appNames(s *sourceState) appNames {
+	if s.entries == len(h.entries) && !needsMapping(s.list) {
+		return nil // no two names can map to one app
+	}
 	names, inUse := appNames{}, map[string]bool{}
 	for _, e := range h.entries {
 		if e.source == s {
@@ -100,6 +103,15 @@ func (h *host) appNames(s *sourceState) appNames {
 		}
 	}
 	return names
+}
+
+func needsMapping(list []Machine) bool {
+	for i := range list {
+		if AppName(list[i].App) != list[i].App {
+			return true
+		}
+	}
+	return false
 }
 
 func (n appNames) add(name string, right nameRight) {

@@ -72,7 +72,7 @@ func machineProblem(kind ProblemKind, s *sourceState, id, detail string) Problem
 func (h *host) problems() (out []Problem) {
 	var single []Problem
 	missing := map[*sourceState][]string{}
-	for _, e := range h.entries {
+	for _, e := range h.unsettled {
 		if err := e.barred(); e.missing {
 			missing[e.source] = append(missing[e.source], e.id)
 		} else if err != nil && (e.lost == nil || !e.lost.stopped) {

@@ -19,6 +19,7 @@ func BenchmarkOneChangeAmong5000Pods(b *testing.B) {
 	}
 	pods[0].Health = worker.Failing
 	pods[0].State = worker.Started
+	pods[0].NoLastResort = true // like every pod that is not ready
 	cluster := (&source{name: "pods"}).set(pods...)
 	s := cluster.shared()
 	s.Watch = nil

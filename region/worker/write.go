@@ -136,7 +136,7 @@ func (l *loop) takeOver(ctx context.Context, m Machine, above uint64) (epoch uin
 		l.stale, l.host.ending[e.id] = true, true // the row may have been written; a listed machine keeps it
 		return 0, fmt.Errorf("take over machine %q: %w", m.ID, err)
 	}
-	l.host.entries[e.id] = e
+	l.host.put(e)
 	l.host.published(e, time.Now())
 	return answer.GetTaken()[0].GetEpoch(), nil
 }

@@ -1,0 +1,31 @@
+package worker
+
+import "maps"
+
+// An entry is settled if the node has its row, and only its source or the node can change it. The loop
+// visits only the others, because a cluster has thousands of entries, and few of them change.
+
+// put adds or replaces an entry. Whoever changes an entry that may be settled must put it again.
+func (h *host) put(e *entry) {
+	if old := h.entries[e.id]; old != nil {
+		old.source.entries--
+	}
+	e.source.entries++
+	h.entries[e.id] = e
+	h.unsettled[e.id] = e
+}
+
+func (h *host) remove(e *entry) {
+	e.source.entries--
+	delete(h.entries, e.id)
+	delete(h.unsettled, e.id)
+}
+
+func (h *host) unsettleAll() { maps.Copy(h.unsettled, h.entries) }
+
+func (h *host) isSettled(e *entry) bool {
+	confirmed := e.described && !e.isUnconfirmed() && e.doubt == nil && !e.overdue
+	uncontested := e.refusal == nil && e.lost == nil && e.reserved.IsZero()
+	mayHaveRival := e.want.Health == failing || e.rival != ""
+	return confirmed && uncontested && !mayHaveRival && e.probe == probe{} && h.rows[e.id] == e.want
+}
