@@ -29,11 +29,9 @@ func (l *Ledger) Withdraw(ctx context.Context, ids []fleet.MachineID, why claim.
 		return out, nil, err
 	}
 	defer unlock()
-	had := map[fleet.MachineID]table.Machine{}
-	if len(ids) > fleet.UncheckedEnds {
-		if had, err = l.ownClaims(ctx); err != nil {
-			return out, nil, err
-		}
+	had, err := l.claimsIfBulk(ctx, len(ids))
+	if err != nil {
+		return out, nil, err
 	}
 	if unknown, err = l.endMachines(ctx, c, ids, why, &out); err != nil {
 		return out, unknown, err
@@ -44,6 +42,17 @@ func (l *Ledger) Withdraw(ctx context.Context, ids []fleet.MachineID, why claim.
 	l.stopRequired = slices.DeleteFunc(l.stopRequired, func(id fleet.MachineID) bool { return slices.Contains(ids, id) })
 	l.mu.Unlock()
 	return out, unknown, nil
+}
+
+// claimsIfBulk returns ownClaims if so many ends could be a bulk removal, and otherwise nil.
+func (l *Ledger) claimsIfBulk(ctx context.Context, ends int) (map[fleet.MachineID]table.Machine, error) {
+	if ends <= fleet.UncheckedEnds {
+		return nil, nil
+	}
+	if err := l.cfg.Index.CatchUp(ctx); err != nil || !fleet.IsBulkRemoval(ends, l.cfg.Index.ClaimsOf(l.cfg.Worker)) {
+		return nil, err
+	}
+	return l.ownClaims(ctx)
 }
 
 // StopRequired returns the machines whose rows say that they were destroyed, while the

@@ -42,6 +42,10 @@ type Index interface {
 	// RemovableEnds returns the ended machines of a worker whose rows may be deleted
 	// once every node has received them.
 	RemovableEnds(w fleet.Worker) []fleet.MachineID
+	// ClaimsOf returns the number of machines that a worker claims.
+	ClaimsOf(w fleet.Worker) int
+	// CatchUp returns once the index contains everything that is in the store now.
+	CatchUp(ctx context.Context) error
 	// WaitPosition returns once the index contains everything up to p.
 	WaitPosition(ctx context.Context, p store.Position) error
 }

@@ -87,7 +87,7 @@ func (x *index) TakeChangedApps(most int) (out []fleet.App) {
 func (x *index) ClaimsFor(app fleet.App) []machineindex.Key {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return slices.DeleteFunc(x.machineIndex.AppKeys(app), func(k machineindex.Key) bool { return !x.machineIndex.IsClaim(k) })
+	return x.machineIndex.ClaimsFor(app)
 }
 
 // Owners returns the workers that have rows of machines, and the replicas.

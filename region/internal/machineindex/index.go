@@ -252,6 +252,17 @@ func (x *Index) CopyKeys(app fleet.App) []Key { return x.copies.keys(app) }
 // AppKeys returns the sorted keys of an app's rows, including ended ones.
 func (x *Index) AppKeys(app fleet.App) []Key { return x.apps.keys(app) }
 
+// ClaimsFor returns the keys of an app's claims, in no particular order.
+func (x *Index) ClaimsFor(app fleet.App) []Key {
+	out := make([]Key, 0, len(x.apps[app]))
+	for e := range x.apps[app] {
+		if e.rest.Value().IsClaim() {
+			out = append(out, e.key())
+		}
+	}
+	return out
+}
+
 // Apps returns the apps that have rows, in no particular order.
 func (x *Index) Apps() []fleet.App { return slices.Collect(maps.Keys(x.apps)) }
 
