@@ -65,10 +65,15 @@ func (p Place) Arrange(candidates []Endpoint) []Endpoint {
 		if p.Home != "" && a.Region != b.Region {
 			return cmp.Or(level(&a)-level(&b), cmp.Compare(a.Region, b.Region))
 		}
-		return cmp.Or(
-			healthRank(&a, p.Locality)-healthRank(&b, p.Locality),
-			cmp.Compare(a.Region, b.Region), cmp.Compare(a.Worker, b.Worker), cmp.Compare(a.Machine, b.Machine),
-		)
+		switch ranks := healthRank(&a, p.Locality) - healthRank(&b, p.Locality); {
+		case ranks != 0:
+			return ranks
+		case a.Region != b.Region:
+			return strings.Compare(a.Region, b.Region)
+		case a.Worker != b.Worker:
+			return strings.Compare(a.Worker, b.Worker)
+		}
+		return strings.Compare(a.Machine, b.Machine)
 	})
 	return candidates
 }

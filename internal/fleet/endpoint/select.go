@@ -42,8 +42,8 @@ func HomeOf(candidates []Endpoint) []Endpoint {
 
 // SelectInto is Select, and reuses the memory of room. For a few machines it allocates nothing.
 func SelectInto(room []Target, candidates []Endpoint, s Selector, locality string) []Target {
-	var taken socketSet
 	home := HomeOf(candidates)
+	taken := socketSet{expected: cmp.Or(len(home), len(candidates))}
 	out, _ := appendTargets(room[:0], home, s, &taken)
 	if r := regionOf(out); len(out) > 0 && r.isHealthyHome() {
 		return pool(out) // however many machines other regions have, they cost no time
@@ -143,6 +143,8 @@ type socketSet struct {
 	few  [32]netip.AddrPort
 	n    int // members in few
 	more map[netip.AddrPort]struct{}
+
+	expected int // members; this only saves work
 }
 
 // add adds a member, and reports whether it is new.
@@ -156,7 +158,7 @@ func (s *socketSet) add(socket netip.AddrPort) bool {
 		return true
 	}
 	if s.more == nil {
-		s.more = map[netip.AddrPort]struct{}{}
+		s.more = make(map[netip.AddrPort]struct{}, s.expected)
 	}
 	before := len(s.more)
 	s.more[socket] = struct{}{}

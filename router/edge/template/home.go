@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
@@ -32,20 +33,14 @@ func newHome() home {
 // noteChange reports whether an app's machines in the home region have changed since the last call.
 func (h *home) noteChange(c *catalog.Client, app string) bool {
 	view, _ := c.Lookup(app)
-	var machines []catalog.Endpoint
-	for _, e := range view.Candidates {
-		if e.Region == c.Home() {
-			machines = append(machines, e)
-		}
-	}
-	if reflect.DeepEqual(machines, h.machines[app]) {
-		return false
-	}
-	h.machines[app] = machines
-	if machines == nil {
+	before := h.machines[app]
+	machines := endpoint.HomeOf(view.Candidates)
+	if len(machines) == 0 {
 		delete(h.machines, app)
+		return len(before) > 0
 	}
-	return true
+	h.machines[app] = machines // also if they are equal, so that the old view can be freed
+	return !reflect.DeepEqual(machines, before)
 }
 
 // setLoaded records that the proxy has the files of a snapshot.
