@@ -106,6 +106,7 @@ func (s *site) timeChanges(crowd []crowdSlice) {
 			return nil
 		})
 	}
+	s.letPass(35 * time.Second) // the three nodes compact the checkpoints of the new rows, on the same processors
 	took := make([][]time.Duration, len(followed))
 	for sample := range samples {
 		c := &crowd[sample/2]

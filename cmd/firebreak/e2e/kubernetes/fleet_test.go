@@ -134,16 +134,7 @@ func (f podFleet) awaitHealthy() {
 // replaceAllPods deletes every pod of the fleet at once, and meanwhile adds one to the app.
 func (f podFleet) replaceAllPods() {
 	before := f.list("firebreak", "pods", "status.podIP")
-	old := f.list("firebreak", "pods", "metadata.uid")
-	f.kubectl("-n", "firebreak", "delete", "pods", "--all", "--wait=false") // its own wait can hang if the names return
-	slowPoll.Until(f.t, "the old pods are gone", func() error {
-		for _, uid := range f.list("firebreak", "pods", "metadata.uid") {
-			if slices.Contains(old, uid) {
-				return fmt.Errorf("pod %s is left", uid)
-			}
-		}
-		return nil
-	})
+	f.deleteOwn(strings.Fields(f.kubectl("-n", "firebreak", "get", "pods", "-o", "name"))...)
 	f.deployApp("web", "fra", 2)
 	f.awaitHealthy()
 	for _, ip := range f.list("firebreak", "pods", "status.podIP") {
@@ -151,14 +142,6 @@ func (f podFleet) replaceAllPods() {
 			f.t.Errorf("a pod has the old address %s", ip)
 		}
 	}
-}
-
-func (f podFleet) loseVolumes(pods ...string) {
-	args := []string{"-n", "firebreak", "delete"}
-	for _, pod := range pods {
-		args = append(args, "pvc/data-"+pod, "pod/"+pod)
-	}
-	f.kubectl(args...)
 }
 
 // replaceLostNode shows that an empty global node asks for a token, and joins the existing fleet with one.

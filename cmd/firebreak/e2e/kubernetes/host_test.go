@@ -147,8 +147,10 @@ func (w *world) run(h *host, args ...string) (out string) {
 	return out
 }
 
+// roleCommand uses setsid, because Linux divides the processors between sessions, and each container has
+// its own. Otherwise all hosts together would get the share of one container.
 func (w *world) roleCommand(h *host, role string) *exec.Cmd {
-	return w.command(h, w.binary, "run", "--role", role, "-c", h.path(role+".toml"))
+	return w.command(h, "setsid", w.binary, "run", "--role", role, "-c", h.path(role+".toml"))
 }
 
 func (w *world) startRole(h *host, role string) *exectest.Process {

@@ -153,7 +153,7 @@ func (f *guideRegion) shuffleAddresses() {
 
 func (f *guideRegion) loseVolume() {
 	f.own("patch", "secret", "firebreak-region", "-p", fmt.Sprintf(`{"stringData": {"token": %q}}`, f.token("--region", "fra")))
-	f.own("delete", "pvc/data-"+f.pods[1], "pod/"+f.pods[1])
+	f.loseVolumes(f.pods[1])
 	f.awaitOutput("--replace "+f.pods[1], "logs", f.pods[1])
 	f.pasteBlock("--replace")
 }

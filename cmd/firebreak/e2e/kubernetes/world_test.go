@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -136,7 +137,9 @@ func (w *world) write(path, text string) string {
 
 func (w *world) kubectl(args ...string) string {
 	w.t.Helper()
-	out, err := w.cluster.Kubectl(w.t.Context(), "", args...)
+	ctx, cancel := context.WithTimeout(w.t.Context(), 6*time.Minute) // longer than awaitRollout
+	defer cancel()
+	out, err := w.cluster.Kubectl(ctx, "", args...)
 	w.must(err)
 	return out
 }
@@ -160,6 +163,33 @@ func (w *world) applyShipped(folder, more string) {
 func (w *world) awaitRollout(namespace, workload string) {
 	w.t.Helper()
 	w.kubectl("-n", namespace, "rollout", "status", "--timeout", "5m", workload)
+}
+
+// deleteOwn deletes objects in Firebreak's namespace, and waits until they are gone. The wait of kubectl
+// can hang if their names return.
+func (w *world) deleteOwn(objects ...string) {
+	w.t.Helper()
+	uids := func() string {
+		return w.kubectl(append([]string{"-n", "firebreak", "get", "--ignore-not-found", "-o", "jsonpath={..metadata.uid}"}, objects...)...)
+	}
+	old := strings.Fields(uids())
+	w.kubectl(append([]string{"-n", "firebreak", "delete", "--wait=false"}, objects...)...)
+	slowPoll.Until(w.t, fmt.Sprint(len(old), " objects are gone"), func() error {
+		for _, uid := range strings.Fields(uids()) {
+			if slices.Contains(old, uid) {
+				return fmt.Errorf("%s is left", uid)
+			}
+		}
+		return nil
+	})
+}
+
+func (w *world) loseVolumes(pods ...string) {
+	var objects []string
+	for _, pod := range pods {
+		objects = append(objects, "pvc/data-"+pod, "pod/"+pod)
+	}
+	w.deleteOwn(objects...)
 }
 
 // blocks returns the code blocks in a language of a page in docs/guides.
