@@ -10,6 +10,8 @@ spec:
   - {name: http, port: 80}
   - {name: https, port: 443}
 ---
+# A budget ignores minReadySeconds. Between the drains of two nodes, wait until your load balancer uses
+# the pod that has moved.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -34,6 +34,11 @@ spec:
               topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels: {app.kubernetes.io/name: firebreak-edge}
+          - weight: 50
+            podAffinityTerm:
+              topologyKey: topology.kubernetes.io/zone
+              labelSelector:
+                matchLabels: {app.kubernetes.io/name: firebreak-edge}
       initContainers:
       - name: bootstrap
         image: firebreak
