@@ -66,7 +66,7 @@ func (c *Core) give(w *watcher, t *topic) {
 		c.pass(t, nil) // the trial begins anew, at home
 	}
 	if t.trial == nil {
-		t.trial = &trial{}
+		t.trial = &trial{beganAt: c.now}
 		if t.isHome(w) {
 			t.trial.home = w.Home
 		}

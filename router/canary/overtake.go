@@ -18,8 +18,14 @@ func (t *topic) hasReplacement() bool {
 
 // expectsReplacement reports whether a replacement is behind a proxy that may only be slow.
 func (c *Core) expectsReplacement(t *topic) bool {
-	holds := func(w *watcher) bool { return w.holds(t) }
-	return t.trial != nil && slices.ContainsFunc(t.trial.holders, holds) && t.hasReplacement() && !c.isDue(t.since+TroubleAfter)
+	since := t.since
+	if tr := t.trial; tr != nil {
+		if !slices.ContainsFunc(tr.holders, func(w *watcher) bool { return w.holds(t) }) {
+			return false
+		}
+		since = max(since, tr.beganAt)
+	}
+	return t.hasReplacement() && !c.isDue(since+TroubleAfter)
 }
 
 // passReverts passes the rows that are back at a passed version. The trial of the others goes on.

@@ -28,6 +28,7 @@ type trial struct {
 	names    []string // of the proxies that were tried
 	tries    int
 	failed   int // tries that ended with a failed check
+	beganAt  time.Duration
 	triedAt  time.Duration
 	aloneAt  time.Duration // since when no proxy is left to try; never while one is
 	overdue  bool          // at some time, every proxy that had its rows was late or gone

@@ -81,7 +81,15 @@ func withdraws(before, after packed.Machine) bool {
 		slices.EqualFunc(was.GetServices(), is.GetServices(), func(a, b *regionv1.Service) bool { return proto.Equal(a, b) })
 }
 
-func onlyStops(m packed.Machine) bool { return m != packed.None && claim.OnlyStops(m.Unpack()) }
+// onlyStops reports whether a machine is stopping, but its host is not. After a reboot, another app may
+// have its port.
+func onlyStops(m packed.Machine) bool {
+	if m == packed.None {
+		return false
+	}
+	is := m.Unpack()
+	return claim.OnlyStops(is) && !strings.HasPrefix(trait.Of(is.GetMetadata()).Result, trait.BootOver)
+}
 
 // staysHome reports whether only proxies at home can load a version of a machine.
 func staysHome(m packed.Machine) bool {

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/canary"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
@@ -110,33 +111,73 @@ func TestADeployNeverEmptiesAPool(t *testing.T) {
 	}
 }
 
-// replaceDuringATrial starts a replacement of webB while a canary checks an earlier change.
-func replaceDuringATrial(w *world, last func(*regionv1.Machine)) {
+// replaceWebB starts a replacement, which serves after a pause. Then webB gets its last state.
+func (w *world) replaceWebB(pause time.Duration, last func(*regionv1.Machine)) {
 	next := w.newValue(rowOf(1, "w", "web", "new"))
 	w.setEdited(*next, starting)
-	_ = w.wait(time.Second)
+	_ = w.wait(pause)
 	w.set(next.row, next)
 	w.setEdited(*w.newest[webB], last)
 }
 
 func TestAStoppingMachineServesUntilALateCanaryHasItsReplacement(t *testing.T) {
-	for _, proxies := range []string{"b1", "b1 b2", "b1 b2 b3 b4", "b1 a1 p1"} {
-		h := beginHomes(t, fails, proxies, asEdge(7*time.Second))
-		h.served = webB.Topic
-		replaceDuringATrial(h.world, stopping)
-		h.after(20*time.Second).want(proxies+": proxies with the old machine", len(h.names(hasWebB)), 0)
+	for seed := range uint64(200) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			rnd := rand.New(rand.NewPCG(seed, 0))
+			pause := func() time.Duration { return pick(rnd, 0, 300*ms, time.Second, 6*time.Second) }
+			h := beginHomes(t, fails, pick(rnd, "b1", "b1 b2", "b1 b2 b3", "b1 b2 b3 b4", "b1 a1 p1"), asEdge(time.Second))
+			others := []canary.Row{apiB, webA, jobA}[rnd.IntN(4):]
+			longest := 9 * time.Second // after 10 s, a third proxy takes the trial over
+			if len(others) > 0 { // a busy canary answers after two reloads
+				longest = 7 * time.Second
+			}
+			for _, p := range h.proxies {
+				p.reloadTime = pick(rnd, 6*time.Second, longest)
+			}
+			h.served = webB.Topic
+			for _, other := range others {
+				h.write(other, false)
+				h.after(pause())
+			}
+			h.replaceWebB(pause(), stopping)
+			h.after(time.Minute).want("proxies with the old machine", len(h.names(hasWebB)), 0)
+		})
 	}
 }
 
-func TestALateCanaryDelaysAWithdrawalOnlyForAWhile(t *testing.T) {
-	for within, last := range map[time.Duration]func(*regionv1.Machine){5 * time.Second: failing, 15 * time.Second: stopping} {
+func TestAStoppingMachineServesWhileAllCanariesAreLateWithOtherApps(t *testing.T) {
+	h := beginHomes(t, fails, "b1 b2 b3", asEdge(time.Second))
+	for _, p := range h.proxies {
+		p.reloadTime = 9 * time.Second
+	}
+	h.served = webB.Topic
+	for _, other := range []canary.Row{apiB, rowOf(1, "w", "job", "new"), rowOf(1, "w", "log", "new")} {
+		h.write(other, false)
+		h.after(300 * ms)
+	}
+	h.after(5*time.Second).replaceWebB(0, stopping)
+	h.after(time.Minute).want("proxies with the old machine", len(h.names(hasWebB)), 0)
+}
+
+func TestAHungCanaryDelaysAWithdrawalOnlyForAWhile(t *testing.T) {
+	rebooted := func(m *regionv1.Machine) {
+		stopping(m)
+		m.Metadata = `{"firebreak":{"result":"` + trait.BootOver + `has rebooted"}}`
+	}
+	for name, c := range map[string]struct {
+		last   func(*regionv1.Machine)
+		within time.Duration
+	}{
+		"failing":  {failing, 5 * time.Second},
+		"rebooted": {rebooted, 5 * time.Second},
+		"stopping": {stopping, 15 * time.Second},
+	} {
 		h := beginHomes(t, fails, "b1 b2", asEdge(time.Second))
 		for _, p := range h.proxies {
 			p.reloadTime = time.Minute
 		}
-		h.write(rowOf(1, "w", "web", "other"), false)
-		replaceDuringATrial(h.world, last)
-		h.after(within).want(fmt.Sprint("proxies with the old machine after ", within), len(h.names(hasWebB)), 0)
+		h.replaceWebB(time.Second, c.last)
+		h.after(c.within).want("proxies with the "+name+" machine", len(h.names(hasWebB)), 0)
 	}
 }
 
