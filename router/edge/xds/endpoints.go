@@ -57,23 +57,7 @@ func (c *client) endpoints(name string, view catalog.View) *endpointv3.ClusterLo
 			groups[at], out.Endpoints = group, append(out.Endpoints, group)
 		}
 		group.LoadBalancingWeight.Value += uint32(b.Share)
-		group.LbEndpoints = append(group.LbEndpoints, lbEndpoint(b))
-	}
-	return out
-}
-
-func lbEndpoint(b endpoint.Target) *endpointv3.LbEndpoint {
-	socket := &corev3.SocketAddress{
-		Address: b.Addr.Addr().String(), PortSpecifier: &corev3.SocketAddress_PortValue{PortValue: uint32(b.Addr.Port())},
-	}
-	out := &endpointv3.LbEndpoint{
-		HealthStatus: corev3.HealthStatus_HEALTHY,
-		HostIdentifier: &endpointv3.LbEndpoint_Endpoint{Endpoint: &endpointv3.Endpoint{
-			Address: &corev3.Address{Address: &corev3.Address_SocketAddress{SocketAddress: socket}},
-		}},
-	}
-	if b.Share > 1 {
-		out.LoadBalancingWeight = wrapperspb.UInt32(uint32(b.Share))
+		addEndpoint(group, b)
 	}
 	return out
 }

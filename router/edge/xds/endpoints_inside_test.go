@@ -5,24 +5,52 @@ import (
 	"net/netip"
 	"testing"
 
+	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
+	"google.golang.org/protobuf/proto"
+
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
-func TestTheWeightsOfManyHeavyMachinesFitIn32Bits(t *testing.T) {
-	machines, addr := make([]catalog.Endpoint, 66_000), netip.MustParseAddr("10.0.0.0")
+func heavyMachines(n int) []catalog.Endpoint {
+	machines := make([]catalog.Endpoint, n)
+	addr := netip.MustParseAddr("10.0.0.0")
 	for i := range machines {
 		addr = addr.Next()
 		machines[i] = catalog.Endpoint{
 			Addresses: []string{addr.String()}, Services: []catalog.Service{{Port: 80}}, Weight: math.MaxUint16,
 		}
 	}
+	return machines
+}
+
+func encodeEndpoints(tb testing.TB, machines []catalog.Endpoint) []byte {
 	c := &client{server: &Server{cfg: Config{Catalog: &catalog.Client{}}}}
-	group := c.endpoints("web", catalog.View{Candidates: machines}).GetEndpoints()[0]
+	encoded, err := proto.Marshal(c.endpoints("web", catalog.View{Candidates: machines}))
+	if err != nil {
+		tb.Fatal(err)
+	}
+	return encoded
+}
+
+func TestTheWeightsOfManyHeavyMachinesFitIn32Bits(t *testing.T) {
+	var assignment endpointv3.ClusterLoadAssignment
+	if err := proto.Unmarshal(encodeEndpoints(t, heavyMachines(66_000)), &assignment); err != nil {
+		t.Fatal(err)
+	}
+	group := assignment.GetEndpoints()[0]
 	var sum uint64
 	for _, e := range group.GetLbEndpoints() {
 		sum += uint64(e.GetLoadBalancingWeight().GetValue())
 	}
 	if got := uint64(group.GetLoadBalancingWeight().GetValue()); got != sum {
 		t.Errorf("the locality has weight %d, and its endpoints %d", got, sum)
+	}
+}
+
+func BenchmarkEncode5000Endpoints(b *testing.B) {
+	machines := heavyMachines(5000)
+	b.ReportAllocs()
+	for b.Loop() {
+		encodeEndpoints(b, machines)
 	}
 }
