@@ -51,8 +51,9 @@
 // A trial has all untried rows of its app, so proxies move from one state of the region to a later
 // one. Two kinds of change can overtake a trial: a withdrawal at home, and a row that returns to its
 // passed version. They do so only if no untried machine takes traffic, or if the app waits (rule 3).
-// A machine that is only stopping may still answer, so its withdrawal gives a late canary up to 15 s.
-// So a deploy that starts a machine before it withdraws another always leaves a proxy one of them.
+// A machine that is only stopping may still answer, so its withdrawal first gives a late canary 15 s.
+// While canaries answer within 10 s, a deploy that starts a machine before it stops another leaves a
+// proxy one of them.
 //
 // # When no canary works
 //

@@ -128,7 +128,7 @@ func TestAStoppingMachineServesUntilALateCanaryHasItsReplacement(t *testing.T) {
 			h := beginHomes(t, fails, pick(rnd, "b1", "b1 b2", "b1 b2 b3", "b1 b2 b3 b4", "b1 a1 p1"), asEdge(time.Second))
 			others := []canary.Row{apiB, webA, jobA}[rnd.IntN(4):]
 			longest := 9 * time.Second // after 10 s, a third proxy takes the trial over
-			if len(others) > 0 { // a busy canary answers after two reloads
+			if len(others) > 0 {       // a busy canary answers after two reloads
 				longest = 7 * time.Second
 			}
 			for _, p := range h.proxies {
