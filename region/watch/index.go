@@ -83,7 +83,7 @@ func (x *index) TakeChangedApps(most int) (out []fleet.App) {
 	return out
 }
 
-// ClaimsFor returns the keys of an app's claims.
+// ClaimsFor returns the keys of an app's claims, in no particular order.
 func (x *index) ClaimsFor(app fleet.App) []machineindex.Key {
 	x.mu.Lock()
 	defer x.mu.Unlock()

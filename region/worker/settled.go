@@ -5,7 +5,7 @@ import "maps"
 // An entry is settled if the node has its row, and only its source or the node can change it. The loop
 // visits only the others, because a cluster has thousands of entries, and few of them change.
 
-// put adds or replaces an entry. Whoever changes an entry that may be settled must put it again.
+// put adds or replaces an entry. Call it also after changing an entry, so that the loop visits it.
 func (h *host) put(e *entry) {
 	if old := h.entries[e.id]; old != nil {
 		old.source.entries--
