@@ -12,8 +12,10 @@ DIRTY = $(if $(shell git --no-optional-locks status --porcelain 2>/dev/null),.di
 # need them. For a debugger, use go build.
 LDFLAGS = -s -w -X main.commit=$(COMMIT)$(DIRTY)
 GO ?= go
-# Programs and tests are compiled alike, so each package is compiled once.
-export GOFLAGS := -trimpath $(filter-out -trimpath,$(GOFLAGS))
+# Programs and tests are compiled alike, so each package is compiled once. The tags leave out all
+# code that loads shared libraries, which the static program of the packages cannot do.
+COMPILE := -trimpath -tags=netgo,osusergo,sqlite_omit_load_extension
+export GOFLAGS := $(COMPILE) $(filter-out $(COMPILE),$(GOFLAGS))
 # No test gets a second try. The target vet checks everything once, so the tests need not. Packages
 # that start fleets mostly wait, so more of them run at once than there are processors. With
 # eight at once, two processors are so overloaded that handshakes can time out.
