@@ -214,8 +214,8 @@ claims-short: $(TOOLS)/gotestsum
 	$(call TEST,./internal/lab/claims,-count=1 -parallel 3 -timeout 30m -run ShortForm)
 
 .PHONY: package
-package: build $(TOOLS)/nfpm ## Build a tarball, a deb and an rpm in dist/
-	deploy/package/build $(TOOLS)/nfpm
+package: build $(TOOLS)/nfpm ## Build a tarball, a deb and an rpm of a static program for this machine in dist/
+	deploy/package/build $(TOOLS)/nfpm '$(LDFLAGS)' dist
 
 .PHONY: package-test
 package-test: export PACKAGED := 1

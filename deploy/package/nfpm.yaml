@@ -10,7 +10,7 @@ description: |-
   Service discovery for fleets that span regions
   Firebreak tells a whole fleet which machines run where, and keeps a failure
   in one region from spreading to the others. This package contains the
-  program, a systemd unit for each role, and example configuration files.
+  program, a systemd unit for each role, example configuration and the manual.
 homepage: https://github.com/firebreak-dev/firebreak
 license: Apache-2.0
 umask: 0o022
@@ -21,20 +21,22 @@ contents:
     type: tree
   - dst: /etc/firebreak
     type: dir
-    file_info: {mode: 0o750}
+    file_info: {mode: 0o750, owner: root, group: firebreak}
   - dst: /etc/firebreak/tls
     type: dir
-    file_info: {mode: 0o750}
+    file_info: {mode: 0o750, owner: firebreak, group: firebreak}
 
 scripts:
+  preinstall: deploy/package/preinstall
   postinstall: deploy/package/postinstall
   preremove: deploy/package/preremove
   postremove: deploy/package/postremove
 
+rpm:
+  buildhost: localhost # the default would make builds on two machines differ
+
 overrides:
   deb:
-    depends: [libc6 (>= 2.34)]
     recommends: [systemd, ca-certificates]
   rpm:
-    depends: [glibc >= 2.34]
     recommends: [ca-certificates]

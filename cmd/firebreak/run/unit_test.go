@@ -86,7 +86,8 @@ func TestSystemdAcceptsTheUnits(t *testing.T) {
 			t.Fatal(err)
 		}
 		file := filepath.Join(t.TempDir(), name)
-		if err := os.WriteFile(file, []byte(strings.ReplaceAll(string(data), "/usr/bin/firebreak", binary)), 0o600); err != nil {
+		programs := strings.NewReplacer("/usr/bin/firebreak", binary, "/usr/lib/firebreak/raise-buffers", binary)
+		if err := os.WriteFile(file, []byte(programs.Replace(string(data))), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		if out, err := exec.CommandContext(t.Context(), analyze, "verify", "--man=no", file).CombinedOutput(); err != nil || len(out) > 0 {

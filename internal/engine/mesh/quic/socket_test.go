@@ -132,16 +132,12 @@ func TestASmallBufferIsReported(t *testing.T) {
 	if size := m.SmallBuffer(); size != 200<<10 {
 		t.Fatalf("a small buffer of %d bytes", size)
 	}
-	file, err := os.ReadFile("../../../../deploy/systemd/firebreak-sysctl.conf")
+	file, err := os.ReadFile("../../../../deploy/systemd/raise-buffers")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, setting := range []string{"net.core.rmem_max", "net.core.wmem_max"} {
-		_, value, _ := strings.Cut(string(file), setting+" = ")
-		value, _, _ = strings.Cut(value, "\n")
-		if value != strconv.Itoa(WantBuffer) {
-			t.Errorf("the file sets %s to %q, want %d", setting, value, WantBuffer)
-		}
+	if !strings.Contains(string(file), "\nwant="+strconv.Itoa(WantBuffer)+"\n") {
+		t.Errorf("the package does not raise the limits to %d", WantBuffer)
 	}
 }
 
