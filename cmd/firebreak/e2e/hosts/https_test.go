@@ -2,7 +2,6 @@ package hosts
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -45,10 +44,14 @@ func readHTTPSGuide(t *testing.T) httpsGuide {
 	}
 }
 
-// This test needs no host.
+// So the guide's test runs the README's whole fleet. This test needs no host.
 func TestTheREADMEHasTheThreeLinesOfTheHTTPSGuide(t *testing.T) {
 	g := readHTTPSGuide(t)
-	find(t, section(t, "README.md", "## A real fleet"), "("+regexp.QuoteMeta(g.join+"\n"+g.dockerRun+"\n"+g.curl)+")")
+	m := readManual(t)
+	want := strings.Join([]string{m.init, m.token, g.token, m.join, g.join, g.dockerRun, g.curl}, "\n")
+	if got := strings.Join(readmeFleet(t), "\n"); got != want {
+		t.Errorf("the README has\n%s\nbut the tests run\n%s", got, want)
+	}
 	if strings.Contains(g.join+g.privateOnly, "#") {
 		t.Error("a comment would hide the flag --acme, which the tests append")
 	}

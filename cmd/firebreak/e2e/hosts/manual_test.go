@@ -9,12 +9,12 @@ import (
 
 const repository = "../../../../"
 
-// manual holds the commands that a reader of the README types, with their placeholders.
+// manual holds the commands that a reader of the README and its guides types, with their placeholders.
 type manual struct {
 	install string
 
-	init, token, join, dockerRun string // the lines of "A real fleet"
-	where                        string
+	init, token, join string // from "A real fleet"
+	dockerRun, where  string // for an app without a route
 
 	edgeToken    string
 	edgeTemplate string // the addition to edge.toml
@@ -27,22 +27,30 @@ func readManual(t *testing.T) manual {
 	install := section(t, find(t, readme, `\[Install the package\]\((.*?)\)`), "# Install")
 	edgeGuide := find(t, readme, `\[edge\]\((.*?)\)`)
 	templates := section(t, edgeGuide, "## Templates")
-	lines := strings.Split(block(t, readme, "sh"), "\n")
-	if len(lines) != 4 {
-		t.Fatalf("the tests know where to run four commands of the README, which has %q", lines)
-	}
+	container := section(t, "docs/guides/docker.md", "## Run a container")
+	lines := readmeFleet(t)
 	return manual{
 		install:      find(t, install, "Debian[^`]*`(.*?)`"),
 		init:         lines[0],
 		token:        lines[1],
-		join:         lines[2],
-		dockerRun:    lines[3],
-		where:        inline(t, readme, "firebreak where"),
+		join:         lines[3],
+		dockerRun:    strings.Replace(find(t, container, "(docker run .*?)\n"), " --name web-1", "", 1),
+		where:        find(t, section(t, "README.md", "## Try it on one machine"), "(firebreak where .*?)\n"),
 		edgeToken:    inline(t, section(t, edgeGuide, "## Run an edge"), "firebreak token"),
 		edgeTemplate: block(t, templates, "toml"),
 		edgeAsRoot:   block(t, templates, "sh"),
 		curl:         inline(t, templates, "curl"),
 	}
+}
+
+// readmeFleet returns the commands that set up the README's fleet, without their comments.
+func readmeFleet(t *testing.T) []string {
+	commands := block(t, section(t, "README.md", "## A real fleet"), "sh")
+	lines := strings.Split(regexp.MustCompile(` +#.*`).ReplaceAllString(commands, ""), "\n")
+	if len(lines) != 7 {
+		t.Fatalf("the tests know where to run seven commands of the README, which has %q", lines)
+	}
+	return lines
 }
 
 // section returns the text of a page from a heading to the next one.
