@@ -130,6 +130,26 @@ func TestArchitectureFitsOnAFewPages(t *testing.T) {
 	}
 }
 
+func TestEachStepOfAnUpdateNamesPackagesThatExist(t *testing.T) {
+	page := manual(t)[filepath.Join(root, "docs/architecture.md")]
+	steps := regexp.MustCompile(`(?m)^\d+\. \*\*(.*?)\*\*(?: \(([^)]*)\))?`).FindAllStringSubmatch(page, -1)
+	if len(steps) == 0 {
+		t.Fatal("docs/architecture.md has no numbered steps")
+	}
+	for _, step := range steps {
+		names := code.FindAllString(step[2], -1)
+		if len(names) == 0 {
+			t.Errorf("the step %s names no package", step[1])
+		}
+		for _, name := range names {
+			files, err := filepath.Glob(filepath.Join(root, strings.Trim(name, "`"), "*.go"))
+			if err != nil || len(files) == 0 {
+				t.Errorf("the step %s names %s, which is not a package", step[1], name)
+			}
+		}
+	}
+}
+
 // manual returns the README and the pages below docs, by path.
 func manual(t *testing.T) map[string]string {
 	t.Helper()
@@ -147,8 +167,9 @@ func TestManualStaysShort(t *testing.T) {
 		written, _, _ := strings.Cut(text, "\n<!-- ")
 		words += len(strings.Fields(written))
 	}
-	if words > 39200 {
-		t.Errorf("the manual has %d words, want at most 39,200: move details to --help or to package comments", words)
+	const limit = 39112
+	if words > limit {
+		t.Errorf("the manual has %d words, want at most %d: say each thing once, but cut no limit or warning", words, limit)
 	}
 }
 
