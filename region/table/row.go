@@ -1,7 +1,6 @@
 package table
 
 import (
-	"encoding/json"
 	"fmt"
 	"math"
 
@@ -87,9 +86,9 @@ func MachineOf(r store.Row) (Machine, error) {
 		Worker: c.Location.Worker, ID: c.ID, App: c.App, State: c.State, Why: c.EndReason,
 		Image: r[7].Data, Resources: r[8].Data, Metadata: MetadataOf(r), Epoch: c.Epoch, MovedTo: c.MovedTo,
 	}
-	m.Services, _ = decodeList[Service](r[5])
+	m.Services, _ = decodeList(r[5].Data, cutService)
 	var ok bool
-	if m.Addresses, ok = decodeList[string](r[6]); !ok {
+	if m.Addresses, ok = decodeList(r[6].Data, cutString); !ok {
 		m.Addresses = []string{r[6].Data} // an invalid address; the list of reasons for no traffic names it
 	}
 	return m, nil
@@ -143,7 +142,7 @@ func WorkerOf(r store.Row) (Worker, error) {
 		return Worker{}, fmt.Errorf("table %s: row has %d values, want 6", Workers, len(r))
 	}
 	w := Worker{Worker: fleet.Worker(r[0].Data), Locality: r[1].Data, Capacity: r[3].Data, State: r[4].Data, Gateway: r[5].Data}
-	w.Addresses, _ = decodeList[string](r[2])
+	w.Addresses, _ = decodeList(r[2].Data, cutString)
 	return w, nil
 }
 
@@ -153,27 +152,6 @@ func ProbeOf(r store.Row) (_ fleet.Worker, at int64) {
 		return "", 0
 	}
 	return fleet.Worker(r[0].Data), r[1].Int
-}
-
-// encodeList returns the JSON text of a list; an empty one is "[]".
-func encodeList[T any](items []T) record.Value {
-	if len(items) == 0 {
-		return record.Of("[]")
-	}
-	b, err := json.Marshal(items)
-	if err != nil {
-		panic(err) // strings and numbers always marshal
-	}
-	return record.Of(string(b))
-}
-
-// decodeList parses a JSON list. It returns nil for an empty list. ok is false if the
-// text is invalid.
-func decodeList[T any](v record.Value) (out []T, ok bool) {
-	if err := json.Unmarshal([]byte(v.Data), &out); err != nil || len(out) == 0 {
-		return nil, err == nil
-	}
-	return out, true
 }
 
 // encodeUint stores n, limited to the largest integer of SQLite.
