@@ -15,17 +15,13 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
-	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
-	"github.com/firebreak-dev/firebreak/region/internal/replicaset"
 	"github.com/firebreak-dev/firebreak/region/machine"
-	"github.com/firebreak-dev/firebreak/region/table"
 )
 
 // Index finds the rows of a machine and has the state that is in no row.
 type Index interface {
-	// MachineKeys returns the keys of all rows of one machine.
+	// MachineKeys returns the keys of all rows of one machine, in a new slice.
 	MachineKeys(id fleet.MachineID) []machineindex.Key
 	// NodeState returns the state of a worker's node.
 	NodeState(w fleet.Worker) machine.NodeState
@@ -43,30 +39,6 @@ type Reader struct {
 	Region fleet.Region
 	Store  store.Store
 	Index  Index
-}
-
-// Machines returns a machine for each key, or nil if there is no such row. All are read
-// from one new snapshot.
-func (r *Reader) Machines(ctx context.Context, keys []machineindex.Key) ([]*regionv1.Machine, error) {
-	origins := r.originsOf(keys) // first, so that the snapshot has their rows
-	snap, err := r.Store.Snapshot(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("read machines: %w", err)
-	}
-	defer snap.Close()
-	v := snapshotReader{Reader: r, snap: snap, ids: map[fleet.MachineID]*machineRows{}, workers: map[fleet.Worker]bool{}}
-	out := make([]*regionv1.Machine, len(keys))
-	for i, k := range keys {
-		if o, ok := origins[k]; ok {
-			out[i], err = v.sharedProto(k, o)
-		} else {
-			out[i], err = v.machineProto(k)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("read machine %q of worker %q: %w", k.ID, k.Worker, err)
-		}
-	}
-	return out, nil
 }
 
 // Rows returns the row of a table for each key, or nil if there is none, and the
@@ -125,102 +97,6 @@ func (r *Reader) Keys(ctx context.Context, name string) ([]record.Key, error) {
 		return nil, fmt.Errorf("read keys of %s: %w", name, err)
 	}
 	return out, nil
-}
-
-// snapshotReader reads machines from one snapshot and caches what several of them
-// share.
-type snapshotReader struct {
-	*Reader
-	snap    store.Snapshot
-	ids     map[fleet.MachineID]*machineRows
-	workers map[fleet.Worker]bool // whether each worker is draining
-}
-
-// machineRows has all rows of one machine id, by worker.
-type machineRows struct {
-	machines map[fleet.Worker]table.Machine
-	verdicts map[fleet.Worker]claim.Verdict
-}
-
-func (v *snapshotReader) machineProto(k machineindex.Key) (*regionv1.Machine, error) {
-	all, err := v.readRows(k)
-	if err != nil {
-		return nil, err
-	}
-	m, ok := all.machines[k.Worker]
-	if !ok {
-		return nil, nil
-	}
-	f := machine.Facts{Node: v.Index.NodeState(k.Worker), Unconfirmed: v.Index.Unconfirmed(k), DisplacedBy: v.Index.DisplacedBy(k)}
-	if f.Draining, err = v.draining(k.Worker); err != nil {
-		return nil, err
-	}
-	if f.Health, err = v.health(k); err != nil {
-		return nil, err
-	}
-	f.CopyOf = replicaset.NameOf(v.Region, m)
-	return machine.ToProto(m, all.verdicts[k.Worker], f), nil
-}
-
-func (v *snapshotReader) health(k machineindex.Key) (table.HealthRow, error) {
-	row, err := get(v.snap, table.Health, record.Of(string(k.Worker)), record.Of(string(k.ID)))
-	if row == nil || err != nil {
-		return table.HealthRow{}, err
-	}
-	return table.HealthOf(row)
-}
-
-// readRows reads all rows of k's machine id and judges them.
-func (v *snapshotReader) readRows(k machineindex.Key) (*machineRows, error) {
-	keys := v.Index.MachineKeys(k.ID)
-	if !slices.Contains(keys, k) {
-		keys = append(keys, k)
-	}
-	if got, ok := v.ids[k.ID]; ok && len(got.machines) >= len(keys) {
-		return got, nil
-	}
-	out := &machineRows{machines: map[fleet.Worker]table.Machine{}, verdicts: map[fleet.Worker]claim.Verdict{}}
-	var claims []claim.Row
-	for _, key := range keys {
-		row, err := get(v.snap, table.Machines, record.Of(string(key.Worker)), record.Of(string(key.ID)))
-		if err != nil {
-			return nil, err
-		}
-		if row == nil {
-			continue
-		}
-		m, err := table.MachineOf(row)
-		if err != nil {
-			return nil, err
-		}
-		out.machines[key.Worker] = m
-		claims = append(claims, m.Claim(v.Region))
-	}
-	for _, verdict := range claim.Resolve(claims) {
-		out.verdicts[verdict.Row.Location.Worker] = verdict
-	}
-	v.ids[k.ID] = out
-	return out, nil
-}
-
-func (v *snapshotReader) draining(w fleet.Worker) (bool, error) {
-	if d, ok := v.workers[w]; ok {
-		return d, nil
-	}
-	row, err := get(v.snap, table.Workers, record.Of(string(w)))
-	if err != nil {
-		return false, err
-	}
-	var d bool
-	if row != nil {
-		worker, err := table.WorkerOf(row)
-		if err != nil {
-			return false, err
-		}
-		d = worker.Draining()
-	}
-	v.workers[w] = d
-	return d, nil
 }
 
 // get reads the row with the given key; nil if there is none.

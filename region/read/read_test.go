@@ -21,7 +21,7 @@ type index struct{}
 
 var keys = []machineindex.Key{{Worker: "w1", ID: "m1"}, {Worker: "w2", ID: "m1"}}
 
-func (index) MachineKeys(fleet.MachineID) []machineindex.Key { return keys }
+func (index) MachineKeys(fleet.MachineID) []machineindex.Key { return slices.Clone(keys) }
 func (index) NodeState(w fleet.Worker) machine.NodeState {
 	return map[fleet.Worker]machine.NodeState{"w2": machine.NodeDown}[w]
 }
@@ -58,6 +58,13 @@ func (s snapshot) Scan(name string, prefix []record.Value, fn func(store.Row, re
 		}
 	}
 	return nil
+}
+
+func (s snapshot) Lookup(name string, keys []record.Value, fn func(int, store.Row) error) (err error) {
+	for i := 0; 2*i < len(keys) && err == nil; i++ {
+		err = s.Scan(name, keys[2*i:][:2], func(row store.Row, _ record.Position, _ int64) error { return fn(i, row) })
+	}
+	return err
 }
 
 // newReader returns a reader of a region in which w2 has taken m1 over from w1, which drains.

@@ -6,6 +6,7 @@ import (
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
 	"github.com/firebreak-dev/firebreak/region/machine"
+	"github.com/firebreak-dev/firebreak/region/table"
 )
 
 // origin is the replica's copy behind a machine of a shared source: see package replicaset.
@@ -28,22 +29,11 @@ func (r *Reader) originsOf(keys []machineindex.Key) map[machineindex.Key]origin 
 }
 
 // sharedProto returns a copy as the machine k. A healthy machine is the same from every replica.
-func (v *snapshotReader) sharedProto(k machineindex.Key, o origin) (*regionv1.Machine, error) {
-	all, err := v.readRows(o.key)
-	if err != nil {
-		return nil, err
-	}
-	m, ok := all.machines[o.key.Worker]
-	if !ok {
-		return nil, nil
-	}
-	if o.facts.Health, err = v.health(o.key); err != nil {
-		return nil, err
-	}
-	if o.facts.Health.Status == claim.Passing {
-		o.facts.Health.Since = 0
+func sharedProto(k machineindex.Key, m table.Machine, verdict claim.Verdict, facts machine.Facts) *regionv1.Machine {
+	if facts.Health.Status == claim.Passing {
+		facts.Health.Since = 0
 	}
 	m.Worker = k.Worker
 	m.ID = k.ID
-	return machine.ToProto(m, all.verdicts[o.key.Worker], o.facts), nil
+	return machine.ToProto(m, verdict, facts)
 }

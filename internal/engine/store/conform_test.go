@@ -107,8 +107,8 @@ func TestConformance(t *testing.T) {
 		"sync": syncs, "a sync that breaks off": breaksOff, "log": tails, "below the floor": belowHorizon, "withheld below the floor": heldBelowHorizon, "what arrives twice": twice,
 		"a lost disk": lostDisk, "forget": forgets, "the age of a tombstone": ages, "clocks that jump": jumps, "evict": evicts, "names that are used once": names, "a newcomer beyond a cut": newcomers, "a running node's rows stand": stands, "begin": begins, "repair": repairs, "unite": unites,
 		"feed": feeds, "feed over restarts": restarts, "feed of a sync": feedOfSync, "withheld": withholds, "constraints": constraints, "owners": owners, "reach": reaches,
-		"deleted ranked rows": rankedTombstones,
-		"whole transactions":  whole, "an answer over the limit": overTheLimit,
+		"deleted ranked rows": rankedTombstones, "lookup": looksUp,
+		"whole transactions": whole, "an answer over the limit": overTheLimit,
 		"random": func(s *suite) { random(s, seeded.First(t)) },
 	} {
 		disks := map[string]*memory.Disk{}

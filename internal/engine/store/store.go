@@ -175,6 +175,9 @@ type Snapshot interface {
 	// passes the changeset that wrote the row, and the wall time of that in Unix milliseconds.
 	// Both are zero for an owned row, which is as of the position that Received has of its node.
 	Scan(table string, prefix []record.Value, fn func(row Row, at record.Position, wall int64) error) error
+	// Lookup calls fn with the index and the visible row of each key that has one. keys has the
+	// columns of one key after the other. fn may keep the row's values, but not the slice.
+	Lookup(table string, keys []record.Value, fn func(i int, row Row) error) error
 	// Withheld lists the records that were received and are not visible.
 	Withheld() ([]Withheld, error)
 	// Answer begins to answer the question of a peer.

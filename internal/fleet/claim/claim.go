@@ -141,12 +141,15 @@ type Verdict struct {
 // Runs reports whether the row is current and started.
 func (v Verdict) Runs() bool { return v.Current && v.Row.State == Started }
 
+// Alone returns the verdict on the only row of a machine.
+func Alone(r Row) Verdict { return Verdict{Row: r, Current: r.IsClaim() && !r.Hidden} }
+
 // Resolve decides which rows of one machine count. The rows may come from any number of
 // regions, at most one per location. The verdicts are in the order of Row.Compare.
 func Resolve(rows []Row) []Verdict {
 	out := make([]Verdict, len(rows))
 	for i, r := range rows {
-		out[i] = Verdict{Row: r, Current: r.IsClaim() && !r.Hidden}
+		out[i] = Alone(r)
 	}
 	slices.SortFunc(out, func(a, b Verdict) int { return a.Row.Compare(b.Row) })
 	run := 0

@@ -50,6 +50,23 @@ func (v *snapshot) Scan(table string, prefix []record.Value, fn func(store.Row, 
 	})
 }
 
+func (v *snapshot) Lookup(table string, keys []record.Value, fn func(int, store.Row) error) error {
+	at := slices.IndexFunc(v.Tables(), func(t schema.Table) bool { return t.Name == table })
+	if at < 0 {
+		return fmt.Errorf("table %s is unknown", table)
+	}
+	width := len(v.Tables()[at].Key)
+	if len(keys)%width != 0 {
+		return fmt.Errorf("table %s: the keys have %d values, but each needs %d", table, len(keys), width)
+	}
+	for i := range len(keys) / width {
+		if err := v.st.scan(table, keys[i*width:][:width], func(k *stored) error { return fn(i, k.row) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (v *snapshot) Withheld() (out []store.Withheld, err error) {
 	var all []*stored
 	for _, is := range v.st.rows {
