@@ -71,7 +71,7 @@ func (m *Monitor) Run(ctx context.Context) error {
 	for {
 		apps := append(again, m.cfg.Index.TakeChangedApps(outageAppsPerRound-len(again))...)
 		again = nil
-		for _, app := range apps {
+		for _, app := range m.skipServing(ctx, apps) {
 			if now, err := m.checkApp(ctx, app); err == nil {
 				m.record(app, now)
 			} else {
@@ -84,6 +84,38 @@ func (m *Monitor) Run(ctx context.Context) error {
 			return nil
 		}
 	}
+}
+
+// skipServing reads one machine of each app, because in most apps any machine gets traffic. It
+// returns the apps that need a full check.
+func (m *Monitor) skipServing(ctx context.Context, apps []fleet.App) []fleet.App {
+	var samples []machineindex.Key
+	for _, app := range apps {
+		if keys := m.cfg.Index.ClaimsFor(app); len(keys) > 0 {
+			samples = append(samples, keys[0])
+		}
+	}
+	if len(samples) == 0 {
+		return apps
+	}
+	machines, err := m.cfg.Machines(ctx, samples)
+	if err != nil {
+		return apps
+	}
+	serving := map[fleet.App]bool{}
+	for _, machine := range machines {
+		if machine.GetRoutable() && !isIgnored(machine) {
+			app := fleet.App(machine.GetApp())
+			serving[app] = true
+			m.record(app, outage{})
+		}
+	}
+	return slices.DeleteFunc(apps, func(app fleet.App) bool { return serving[app] })
+}
+
+func isIgnored(machine *regionv1.Machine) bool {
+	weight, _ := trait.Traffic(machine.GetMetadata())
+	return weight == 0 || machine.GetExpired()
 }
 
 // record stores the outage of an app. An outage without a reason means that the app
@@ -106,16 +138,14 @@ func (m *Monitor) record(app fleet.App, now outage) {
 // ignores machines that stop, have weight 0 or are on an expired host: they are meant to get none.
 func (m *Monitor) checkApp(ctx context.Context, app fleet.App) (outage, error) {
 	reasons, starts := map[string]int{}, false
-	// The first machine is read alone, because in most apps it gets traffic.
-	for keys, n := m.cfg.Index.ClaimsFor(app), 1; len(keys) > 0; n = min(len(keys), outageMachinesPerRead) {
-		machines, err := m.cfg.Machines(ctx, keys[:n])
-		keys = keys[n:]
+	for keys := range slices.Chunk(m.cfg.Index.ClaimsFor(app), outageMachinesPerRead) {
+		machines, err := m.cfg.Machines(ctx, keys)
 		if err != nil {
 			return outage{}, err
 		}
 		for _, machine := range machines {
-			switch weight, _ := trait.Traffic(machine.GetMetadata()); {
-			case weight == 0, machine.GetExpired():
+			switch {
+			case isIgnored(machine):
 				continue
 			case machine.GetRoutable():
 				return outage{}, nil

@@ -71,7 +71,7 @@ func (claims) TakeChangedApps(int) []fleet.App { return nil }
 func (n claims) ClaimsFor(fleet.App) []machineindex.Key { return make([]machineindex.Key, n) }
 
 func TestMachinesAreReadUntilOneGetsTraffic(t *testing.T) {
-	for routable, want := range map[bool]int{true: 1, false: 40} {
+	for routable, want := range map[bool]int{true: outageMachinesPerRead, false: 40} {
 		read := 0
 		m := New(Config{Index: claims(40), Machines: func(_ context.Context, keys []machineindex.Key) ([]*regionv1.Machine, error) {
 			read += len(keys)
@@ -80,5 +80,19 @@ func TestMachinesAreReadUntilOneGetsTraffic(t *testing.T) {
 		if _, err := m.checkApp(t.Context(), "web"); err != nil || read != want {
 			t.Errorf("routable %v: %d machines were read, want %d: %v", routable, read, want, err)
 		}
+	}
+}
+
+func TestOneReadClearsAllAppsThatServe(t *testing.T) {
+	m := New(Config{Index: claims(40), Now: time.Now, Machines: func(_ context.Context, keys []machineindex.Key) ([]*regionv1.Machine, error) {
+		if len(keys) != 3 {
+			t.Errorf("read %d machines of 3 apps", len(keys))
+		}
+		return []*regionv1.Machine{{App: "web", Routable: true}, {App: "api"}, {App: "spot", Routable: true, Expired: true}}, nil
+	}})
+	m.record("web", outage{reason: "it fails"})
+	left := m.skipServing(t.Context(), []fleet.App{"web", "api", "spot"})
+	if !slices.Equal(left, []fleet.App{"api", "spot"}) || len(m.apps) != 0 {
+		t.Errorf("left to check: %v; outages: %v", left, m.apps)
 	}
 }
