@@ -79,6 +79,9 @@ func holdsDrain(m table.Machine) bool {
 // zero if there is none. It is drained only if that row is, and is not of another instance.
 func metadataAfter(previous table.Machine, published string) string {
 	drained := holdsDrain(previous) && !isReplacement(previous.Metadata, published)
+	if !drained && !trait.Of(published).Drained {
+		return published
+	}
 	metadata, err := withDrained(published, drained)
 	switch {
 	case err == nil:

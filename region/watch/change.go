@@ -139,7 +139,8 @@ func (h *Hub) queueWorker(w fleet.Worker, wake wakeups) {
 
 // machineKey decodes a key of fleet_machines or fleet_health.
 func machineKey(k record.Key) (machineindex.Key, error) {
-	cols, err := k.Columns()
+	var room [2]record.Value
+	cols, err := k.AppendColumns(room[:0])
 	if err != nil || len(cols) != 2 {
 		return machineindex.Key{}, errKey
 	}

@@ -134,7 +134,10 @@ func (s *session) sendBatch(ctx context.Context, in *interest, b batch, events [
 // delays it. With allEnds, it also reports the end of machines that this stream has not sent.
 func (s *session) machineEvents(in *interest, b batch, answers []machineAnswer, allEnds bool) []*regionv1.WatchResponse {
 	keys, timed := b.keys, b.timed
-	var out []*regionv1.WatchResponse
+	out := make([]*regionv1.WatchResponse, 0, len(answers)+1) // Synced may follow
+	if in.known == nil && len(keys) > 0 {
+		in.known = make(map[knownKey]uint64, len(keys))
+	}
 	for i, a := range answers {
 		m := a.machine
 		told, known := in.known[knownKeyOf(keys[i])]
@@ -194,24 +197,19 @@ func (s *Server) readMachines(ctx context.Context, keys []record.Key) ([]machine
 	if err != nil {
 		return nil, err
 	}
+	var encoded []byte
 	for i, m := range machines {
 		out[i] = machineAnswer{key: names[i], machine: m}
 		if m == nil {
 			continue
 		}
-		if out[i].hash, err = hash(m); err != nil {
-			return nil, err
+		encoded, err = proto.MarshalOptions{Deterministic: true}.MarshalAppend(encoded[:0], m)
+		if err != nil {
+			return nil, fmt.Errorf("watch machine %q: %w", m.GetId(), err)
 		}
+		out[i].hash = max(xxh3.Hash(encoded), 1)
 	}
 	return out, nil
-}
-
-func hash(m *regionv1.Machine) (uint64, error) {
-	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
-	if err != nil {
-		return 0, fmt.Errorf("watch machine %q: %w", m.GetId(), err)
-	}
-	return max(xxh3.Hash(b), 1), nil
 }
 
 // An interest whose position is more than bookmarkDistance feed entries old gets a

@@ -238,9 +238,10 @@ func (h *Hub) queueAgain(s *Subscription, k record.Key) {
 func (h *Hub) queueApp(s *Subscription) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	var keys []record.Key
-	for _, k := range h.machineIndex.AppKeys(s.target.App) {
-		keys = append(keys, rowKey(k))
+	machines := h.machineIndex.AppKeys(s.target.App)
+	keys := make([]record.Key, len(machines))
+	for i, k := range machines {
+		keys[i] = rowKey(k)
 	}
 	s.queue.restart(keys, queueLimit)
 }

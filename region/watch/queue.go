@@ -34,6 +34,10 @@ func (q *queue) add(k record.Key) bool {
 func (q *queue) restart(keys []record.Key, limit int) {
 	waiting := q.order
 	*q = queue{limit: limit + len(keys)}
+	if len(keys) > 0 {
+		q.order = make([]record.Key, 0, len(keys))
+		q.has = make(map[record.Key]struct{}, len(keys))
+	}
 	for _, k := range keys {
 		q.add(k)
 	}
@@ -44,13 +48,16 @@ func (q *queue) restart(keys []record.Key, limit int) {
 
 // takeFirst removes and returns up to n keys.
 func (q *queue) takeFirst(n int) []record.Key {
-	n = min(n, len(q.order))
-	out := append([]record.Key(nil), q.order[:n]...)
+	if n >= len(q.order) {
+		all := q.order
+		q.order = nil
+		q.has = nil
+		return all
+	}
+	out := q.order[:n:n]
+	q.order = q.order[n:]
 	for _, k := range out {
 		delete(q.has, k)
-	}
-	if q.order = q.order[n:]; len(q.order) == 0 {
-		q.order, q.has = nil, nil
 	}
 	return out
 }

@@ -47,10 +47,14 @@ func (s *readCache[K, V]) get(ctx context.Context, keys []K, read func(context.C
 	all := make([]*cachedRead[V], len(keys))
 	var mine []*cachedRead[V]
 	var missing []K
+	var done chan struct{}
 	s.mu.Lock()
 	for i, k := range keys {
 		if all[i] = s.find(k); all[i] == nil {
-			all[i] = &cachedRead[V]{done: make(chan struct{})}
+			if done == nil {
+				done = make(chan struct{})
+			}
+			all[i] = &cachedRead[V]{done: done}
 			s.store(k, all[i])
 			mine, missing = append(mine, all[i]), append(missing, k)
 		}
@@ -62,18 +66,20 @@ func (s *readCache[K, V]) get(ctx context.Context, keys []K, read func(context.C
 			if r.err = err; err == nil {
 				r.value = values[i]
 			}
-			close(r.done)
 		}
+		close(done)
 		if err != nil {
 			s.invalidate(missing)
 		}
 	}
 	out := make([]V, len(keys))
 	for i, r := range all {
-		select {
-		case <-r.done:
-		case <-ctx.Done():
-			return nil, ctx.Err()
+		if r.done != done { // another call reads it
+			select {
+			case <-r.done:
+			case <-ctx.Done():
+				return nil, ctx.Err()
+			}
 		}
 		if r.err != nil {
 			return nil, r.err
@@ -92,7 +98,8 @@ func (s *readCache[K, V]) find(k K) *cachedRead[V] {
 
 func (s *readCache[K, V]) store(k K, r *cachedRead[V]) {
 	if len(s.recent) >= maxRecentReads {
-		s.older, s.recent = s.recent, nil
+		clear(s.older)
+		s.older, s.recent = s.recent, s.older
 	}
 	if s.recent == nil {
 		s.recent = map[K]*cachedRead[V]{}

@@ -4,9 +4,9 @@
 package machineindex
 
 import (
-	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
@@ -21,7 +21,10 @@ type Key struct {
 // Compare orders keys by machine id and then by worker, so that the rows of one machine
 // are adjacent.
 func (k Key) Compare(o Key) int {
-	return cmp.Or(cmp.Compare(k.ID, o.ID), cmp.Compare(k.Worker, o.Worker))
+	if order := strings.Compare(string(k.ID), string(o.ID)); order != 0 {
+		return order
+	}
+	return strings.Compare(string(k.Worker), string(o.Worker))
 }
 
 // Index holds the keys of all machine rows. Create it with New. Not safe for concurrent use.
@@ -32,6 +35,7 @@ type Index struct {
 	workers   groups[fleet.Worker]
 	removable groups[fleet.Worker] // see RemovableEnds
 	counts    map[fleet.App]int    // current claims; apps without any are absent
+	claimed   map[fleet.Worker]int // claims in workers; workers without any are absent
 	states    map[claim.State]int
 	handovers map[fleet.MachineID][]claim.Verdict // see OpenHandovers
 
@@ -54,6 +58,7 @@ func New() *Index {
 		workers:   groups[fleet.Worker]{},
 		removable: groups[fleet.Worker]{},
 		counts:    map[fleet.App]int{},
+		claimed:   map[fleet.Worker]int{},
 		states:    map[claim.State]int{},
 		handovers: map[fleet.MachineID][]claim.Verdict{},
 		excluded:  map[*entry]bool{},
@@ -89,14 +94,17 @@ func (x *Index) Delete(k Key) Effect {
 }
 
 func (x *Index) change(id fleet.MachineID, do func()) Effect {
-	before := x.rowsOf(id, false)
+	var room [2][1]claim.Row // most machines have one row
+	before := x.rowsOf(room[0][:0], id, false)
 	shown, _ := judge(before)
-	x.addCounts(shown, -1)
 	do()
-	after := x.rowsOf(id, false)
+	after := x.rowsOf(room[1][:0], id, false)
 	now, open := judge(after)
-	x.addCounts(now, +1)
-	t := Effect{CountsChanged: !maps.Equal(shown, now), Handover: len(x.handovers[id])+len(open) > 0}
+	t := Effect{CountsChanged: !slices.Equal(shown, now), Handover: len(x.handovers[id])+len(open) > 0}
+	if t.CountsChanged {
+		x.addCounts(shown, -1)
+		x.addCounts(now, +1)
+	}
 	if delete(x.handovers, id); len(open) > 0 {
 		x.handovers[id] = open
 	}
@@ -105,11 +113,12 @@ func (x *Index) change(id fleet.MachineID, do func()) Effect {
 			t.EndedApps = append(t.EndedApps, row.App)
 		}
 	}
-	for _, row := range slices.Concat(before, after) {
-		t.Keys = append(t.Keys, Key{row.Location.Worker, id})
-		t.Apps = append(t.Apps, row.App)
+	for _, rows := range [][]claim.Row{before, after} {
+		for _, row := range rows {
+			t.Keys = appendNew(t.Keys, Key{row.Location.Worker, id})
+			t.Apps = appendNew(t.Apps, row.App)
+		}
 	}
-	t.Keys, t.Apps = distinct(t.Keys), distinct(t.Apps)
 	return t
 }
 
@@ -135,6 +144,9 @@ func (x *Index) add(e *entry) {
 		return
 	}
 	x.workers.add(row.Location.Worker, e)
+	if row.IsClaim() {
+		x.claimed[row.Location.Worker]++
+	}
 	if isRemovable(row) {
 		x.removable.add(row.Location.Worker, e)
 	}
@@ -161,6 +173,12 @@ func (x *Index) remove(k Key) {
 	} else if x.states[old.State]--; x.states[old.State] == 0 {
 		delete(x.states, old.State)
 	}
+	if e.kind() != Shown && old.IsClaim() {
+		x.claimed[k.Worker]--
+		if x.claimed[k.Worker] == 0 {
+			delete(x.claimed, k.Worker)
+		}
+	}
 	x.apps.remove(old.App, e)
 	x.routed.remove(old.App, e)
 	delete(x.excluded, e)
@@ -185,22 +203,25 @@ func (x *Index) entryOf(k Key) *entry {
 	return e
 }
 
-// judge counts the current claims of a machine by app. It also returns the verdicts on
+// judge returns the app of each current claim of a machine, sorted. It also returns the verdicts on
 // all its rows if the machine has an open hand-over.
-func judge(rows []claim.Row) (apps map[fleet.App]int, open []claim.Verdict) {
+func judge(rows []claim.Row) (apps []fleet.App, open []claim.Verdict) {
 	if len(rows) == 0 {
 		return nil, nil
 	}
-	apps = map[fleet.App]int{}
+	if len(rows) == 1 && rows[0].MovedTo == "" && claim.Alone(rows[0]).Current { // as nearly always
+		return []fleet.App{rows[0].App}, nil
+	}
 	all := claim.Resolve(rows)
 	for _, v := range all {
 		if v.Current {
-			apps[v.Row.App]++
+			apps = append(apps, v.Row.App)
 		}
 		if v.Contested || v.Row.IsClaim() && (!v.Current || v.Row.MovedTo != "") {
 			open = all
 		}
 	}
+	slices.Sort(apps)
 	return apps, open
 }
 
@@ -212,18 +233,19 @@ func (x *Index) OpenHandovers() map[fleet.MachineID][]claim.Verdict { return map
 // HandoverOpen reports whether a machine has an open hand-over.
 func (x *Index) HandoverOpen(id fleet.MachineID) bool { return len(x.handovers[id]) > 0 }
 
-func (x *Index) addCounts(shown map[fleet.App]int, sign int) {
-	for app, n := range shown {
-		if x.counts[app] += sign * n; x.counts[app] == 0 {
+func (x *Index) addCounts(shown []fleet.App, sign int) {
+	for _, app := range shown {
+		if x.counts[app] += sign; x.counts[app] == 0 {
 			delete(x.counts, app)
 		}
 	}
 }
 
 // MachineRows returns the rows of one machine, in the order in which they were set.
-func (x *Index) MachineRows(id fleet.MachineID) []claim.Row { return x.rowsOf(id, true) }
+func (x *Index) MachineRows(id fleet.MachineID) []claim.Row { return x.rowsOf(nil, id, true) }
 
-func (x *Index) rowsOf(id fleet.MachineID, withCopies bool) (out []claim.Row) {
+// rowsOf fills the empty slice out.
+func (x *Index) rowsOf(out []claim.Row, id fleet.MachineID, withCopies bool) []claim.Row {
 	for e := x.rows[id]; e != nil; e = e.next {
 		if withCopies || e.kind() != Copy {
 			out = append(out, e.row())
@@ -284,14 +306,7 @@ func (x *Index) IsClaim(k Key) bool {
 func (x *Index) WorkerKeys(w fleet.Worker) []Key { return x.workers.keys(w) }
 
 // ClaimsOf returns the number of machines that a worker claims.
-func (x *Index) ClaimsOf(w fleet.Worker) (n int) {
-	for e := range x.workers[w] {
-		if e.row().IsClaim() {
-			n++
-		}
-	}
-	return n
-}
+func (x *Index) ClaimsOf(w fleet.Worker) int { return x.claimed[w] }
 
 // Ends returns the sorted ids of all ended machines of a worker.
 func (x *Index) Ends(w fleet.Worker) []fleet.MachineID { return x.workers.ends(w) }
@@ -337,12 +352,10 @@ func (x *Index) Claims() int {
 // States returns the number of rows in each state.
 func (x *Index) States() map[claim.State]int { return maps.Clone(x.states) }
 
-func distinct[T comparable](in []T) []T {
-	var out []T
-	for _, v := range in {
-		if !slices.Contains(out, v) {
-			out = append(out, v)
-		}
+// appendNew appends v unless list has it.
+func appendNew[T comparable](list []T, v T) []T {
+	if slices.Contains(list, v) {
+		return list
 	}
-	return out
+	return append(list, v)
 }

@@ -133,6 +133,17 @@ func TestIndexDependsOnItsRowsAlone(t *testing.T) {
 		if diff := cmp.Diff(fresh.OpenHandovers(), r.OpenHandovers()); diff != "" {
 			t.Fatalf("open hand-overs (-fresh +got):\n%s", diff)
 		}
+		claims := map[fleet.Worker]int{"a": 0, "b": 0, "c": 0}
+		for k, c := range last {
+			if c.IsClaim() {
+				claims[k.Worker]++
+			}
+		}
+		for w, want := range claims {
+			if got := r.ClaimsOf(w); got != want {
+				t.Fatalf("worker %s has %d claims, want %d", w, got, want)
+			}
+		}
 		if diff := cmp.Diff(fresh.Workers(), r.Workers()); diff != "" {
 			t.Fatalf("workers (-fresh +got):\n%s", diff)
 		}
