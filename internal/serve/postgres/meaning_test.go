@@ -94,6 +94,7 @@ func TestFailedCastNamesTheValueAndARemedyThatWorks(t *testing.T) {
 	}
 	c.fails("0A000", "SELECT meta[1] FROM vms")
 	c.fails("22P02", "SELECT 1e30::bigint")
+	c.fails("22P02", "SELECT '1e30'::bigint FROM pg_class")
 	c.fails("22P02", "SELECT '2.5'::int")
 	c.fails("22P02", "SELECT 5.5::numeric % 2")
 }

@@ -35,6 +35,9 @@ func (c *catalog) convert(v record.Value, from, to pgselect.Kind) (record.Value,
 	v, _ = pgvalue.FromText(typeOf(to), text(v)) // what is no value of the type stays text
 	switch {
 	case v.Type == record.Real && to == pgselect.Int:
+		if !(math.Abs(v.Real) < 1<<63) { // the conversion would depend on the processor
+			return v, sqlstate.BadText.Errorf("%v is not a valid integer", v.Real)
+		}
 		return record.Int(int64(math.Round(v.Real))), nil
 	case v.Type == record.Integer, v.Type == record.Real:
 		return v, nil
