@@ -129,6 +129,9 @@ func (t *topic) newest() []Change { return t.selectRows(anyChange) }
 func (t *topic) selectRows(which func(*Change) bool) (out []Change) {
 	for _, ch := range t.rows { // in any order
 		if which(ch) {
+			if out == nil {
+				out = make([]Change, 0, len(t.rows))
+			}
 			out = append(out, *ch)
 		}
 	}

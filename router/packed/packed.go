@@ -6,6 +6,7 @@ package packed
 
 import (
 	"fmt"
+	"unsafe"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -27,17 +28,20 @@ func Pack(m *regionv1.Machine) (Machine, error) {
 	if err != nil {
 		return None, fmt.Errorf("pack machine %q: %w", m.GetId(), err)
 	}
-	return Machine(b), nil
+	return Machine(unsafe.String(unsafe.SliceData(b), len(b))), nil // nothing else has b
 }
 
 // Unpack returns a new message, or nil for None and for bytes that Pack has not made.
 func (m Machine) Unpack() *regionv1.Machine {
 	out := &regionv1.Machine{}
-	if m == None || proto.Unmarshal([]byte(m), out) != nil {
+	if m == None || proto.Unmarshal(m.bytes(), out) != nil {
 		return nil
 	}
 	return out
 }
+
+// bytes returns the memory of m, which the caller must not change.
+func (m Machine) bytes() []byte { return unsafe.Slice(unsafe.StringData(string(m)), len(m)) }
 
 // The tags of the fields 1 and 2, with which the encoding begins.
 const (
@@ -78,7 +82,7 @@ const (
 // Serves returns the result of endpoint.Serves, and decodes only the fields that it needs.
 func (m Machine) Serves() bool {
 	var part regionv1.Machine
-	for rest := []byte(m); len(rest) > 0; {
+	for rest := m.bytes(); len(rest) > 0; {
 		field, _, size := protowire.ConsumeField(rest)
 		if size < 0 {
 			return false

@@ -121,6 +121,7 @@ func (r *Region) reportSnapshot(it *interest) {
 	}
 	it.unreported = false
 	first := len(r.notes)
+	r.notes = slices.Grow(r.notes, it.untried.len())
 	for _, u := range it.allUntried() {
 		r.notes = append(r.notes, canary.Note{Kind: canary.Changed, Change: u.newest})
 	}

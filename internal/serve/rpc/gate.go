@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"runtime/debug"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -157,20 +158,23 @@ func (g *gate) stream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo
 		}
 	}()
 	defer g.recover(info.FullMethod, &err)
-	return handle(srv, &boundStream{ss, ctx})
+	return handle(srv, &boundStream{ServerStream: ss, ctx: ctx, isWatch: strings.HasSuffix(info.FullMethod, "/Watch")})
 }
 
 // boundStream is a stream with another context.
 type boundStream struct {
 	grpc.ServerStream
-	ctx context.Context // the stream's own context, as grpc.ServerStream has it
+	ctx     context.Context // the stream's own context, as grpc.ServerStream has it
+	isWatch bool            // its messages are many, and none is the result of a query
 }
 
 func (s *boundStream) Context() context.Context { return s.ctx }
 
 func (s *boundStream) SendMsg(m any) error {
-	if err := checkSize(m); err != nil {
-		return err
+	if !s.isWatch {
+		if err := checkSize(m); err != nil {
+			return err
+		}
 	}
 	return s.ServerStream.SendMsg(m)
 }
