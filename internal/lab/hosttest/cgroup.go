@@ -8,10 +8,7 @@ import (
 	"path/filepath"
 )
 
-const (
-	cgroupMount = "/sys/fs/cgroup"
-	cgroupName  = "firebreak-hosttest" // the parent of all hosts' control groups
-)
+const cgroupMount = "/sys/fs/cgroup"
 
 // cgroupRoot returns where the control groups of version 2 are mounted.
 func cgroupRoot() string {

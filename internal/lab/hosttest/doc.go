@@ -8,7 +8,7 @@
 //
 // However a run ends, the kernel removes its processes, mounts and network. Main removes the disks
 // and control groups after the run, and also before it, in case an earlier run was killed. Runs on
-// one machine take turns.
+// one machine take turns, unless the variable LAB gives them different names.
 //
 // A host's disk is an overlay on a shared image. The first run builds the image from Debian's
 // packages, which takes minutes. It stays in firebreak-lab/hosts in the user's cache directory,

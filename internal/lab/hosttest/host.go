@@ -106,4 +106,4 @@ func (h *Host) command(ctx context.Context, script string, args ...string) *exec
 	return cmd
 }
 
-func (h *Host) cgroup() string { return filepath.Join(cgroupMount, cgroupName, h.id) }
+func (h *Host) cgroup() string { return filepath.Join(cgroupMount, labName(), h.id) }

@@ -22,7 +22,7 @@ func (c cache) image() string {
 }
 
 // scratch returns the directory that lasts for one run.
-func (c cache) scratch() string { return filepath.Join(string(c), "scratch") }
+func (c cache) scratch() string { return filepath.Join(string(c), labName()) }
 
 // buildImage builds the image unless it exists. The image gets its name only when it is complete.
 func (c cache) buildImage(ctx context.Context) error {

@@ -1,9 +1,11 @@
 package hosttest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -14,6 +16,11 @@ import (
 
 // cacheVariable names the cache. It is set only inside the namespaces.
 const cacheVariable = "FIREBREAK_HOSTTEST_CACHE"
+
+// labName names this run's lock, its scratch directory, and the parent of its hosts' control groups.
+func labName() string {
+	return "firebreak-lab-" + url.QueryEscape(cmp.Or(os.Getenv("LAB"), "hosts"))
+}
 
 // prepare sets up the namespaces, and runs its arguments. It mounts the control groups of version 2
 // from $0 at their usual place. The shell stays as process 1, and reaps orphans.
@@ -44,7 +51,7 @@ func supervise() error {
 	if os.Geteuid() != 0 {
 		return errors.New("only root can boot hosts")
 	}
-	lock, err := lockMachine()
+	lock, err := lockLab()
 	if err != nil {
 		return err
 	}
@@ -57,7 +64,7 @@ func supervise() error {
 	}
 	c := cache(filepath.Join(dir, "firebreak-lab", "hosts"))
 	clean := func() error {
-		return errors.Join(removeCgroup(filepath.Join(cgroupRoot(), cgroupName)), os.RemoveAll(c.scratch()))
+		return errors.Join(removeCgroup(filepath.Join(cgroupRoot(), labName())), os.RemoveAll(c.scratch()))
 	}
 	if err := clean(); err != nil {
 		return fmt.Errorf("clean up after an earlier run: %w", err)
@@ -82,9 +89,9 @@ func runInside(ctx context.Context, c cache) error {
 	return cmd.Run()
 }
 
-// lockMachine waits until no other run uses this machine. Closing the file unlocks it.
-func lockMachine() (*os.File, error) {
-	file, err := os.Create("/run/firebreak-hosttest.lock")
+// lockLab waits until no other run uses this lab. Closing the file unlocks it.
+func lockLab() (*os.File, error) {
+	file, err := os.Create("/run/" + labName() + ".lock")
 	if err != nil {
 		return nil, err
 	}
