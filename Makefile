@@ -228,7 +228,14 @@ test-hosts: export NEED_ALL := 1
 test-hosts: ## As root, follow the README on hosts with real systemd and Docker (ONLY=pattern, REBOOTS=10)
 	@.ci/hosts-deps
 	$(MAKE) downloads $(TOOLS)/pebble previous package
-	$(GO) test -vet=off -count=1 -v -timeout 1h -run '$(ONLY)' ./cmd/firebreak/e2e/hosts
+	.ci/previous-deb $(TOOLS)/previous $(TOOLS)/nfpm
+	$(GO) test -vet=off -count=1 -v -timeout 2h -run '$(ONLY)' ./cmd/firebreak/e2e/hosts
+
+.PHONY: test-week
+test-week: ## As root, play a bad week of overlapping incidents on such hosts, and judge every request (SEED=1, FOR=1h)
+	@.ci/hosts-deps
+	$(MAKE) package
+	HOSTS=1 LAB=week $(GO) test -vet=off -count=1 -v -timeout 0 -run BadWeek ./cmd/firebreak/e2e/hosts -week -seed $(or $(SEED),1) -for $(or $(FOR),1h)
 
 .PHONY: test-kubernetes
 test-kubernetes: export KUBERNETES := 1

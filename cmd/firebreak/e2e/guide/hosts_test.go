@@ -53,7 +53,7 @@ var tokenPages = []page{
 		ssh root@$host 'systemctl stop firebreak-global && rm -r /var/lib/firebreak/global'
 	done`},
 	{name: "upgrade.md", means: []string{
-		"apt install --allow-downgrades ./firebreak_OLD.deb", "ln -sf " + previous + " /usr/bin/firebreak",
+		"apt install -y --allow-downgrades ./firebreak_OLD.deb", "ln -sf " + previous + " /usr/bin/firebreak",
 		"sleep 8", "sleep 2",
 	}},
 	{

@@ -45,7 +45,11 @@ func (w *world) image(h worker, app fleet.App, r release) string {
 	command := fmt.Sprintf("/machine -app %s -region %s -worker %s -status %d -drain 2s", app, h.region.name, h.Name, r.status)
 	entrypoint, err := json.Marshal(strings.Fields(command))
 	must(w.t, err)
-	run(w.t, h.Host, fmt.Sprintf("tar -c --mode 755 -C image . | docker import -c 'ENTRYPOINT %s' - %s", entrypoint, name))
+	changes := fmt.Sprintf("-c 'ENTRYPOINT %s'", entrypoint)
+	if w.public {
+		changes += fmt.Sprintf(" -c 'LABEL firebreak.route=%s.example.com'", app)
+	}
+	run(w.t, h.Host, fmt.Sprintf("tar -c --mode 755 -C image . | docker import %s - %s", changes, name))
 	return name
 }
 

@@ -4,10 +4,11 @@
 //	make test-hosts                 # the default run
 //	make test-hosts ONLY=Compose    # the tests whose names match
 //	make test-hosts REBOOTS=10      # ten reboots and ten power cuts, instead of three
+//	make test-week SEED=7 FOR=1h    # overlapping incidents in one fleet; FOR=0 plays each once
 //
 // Each test has a fleet of its own. The commands that set it up come from the README and the guides,
-// with only their placeholders filled in. The only edit of a configuration file is the template that
-// the guide adds to an edge.
+// with only their placeholders filled in. The set-up edits no configuration file, except for the
+// template that the guide adds to an edge.
 //
 // A scenario passes events to world.judge, which plays them under steady traffic through each
 // region's nginx. The scenario then checks the results. To add an event, write a function in

@@ -25,7 +25,8 @@ func (w *world) portsOf(h worker) ports {
 //
 // Docker assigns ports in the order in which the containers happen to start, so two swap theirs at about
 // every second boot. To make that certain, a drop-in writes the ports into Docker's files before it
-// starts. The containers still start by their restart policy, as early as ever.
+// starts. The containers still start by their restart policy, as early as ever. The drop-in skips
+// containers that a deploy has removed since.
 func (w *world) swapPortsAtNextStart(h worker) ports {
 	before := w.portsOf(h)
 	ids := slices.Sorted(maps.Keys(before))
@@ -36,7 +37,7 @@ func (w *world) swapPortsAtNextStart(h worker) ports {
 	dropIn := "[Service]\n"
 	for i, id := range ids {
 		after[id] = before[ids[(i+1)%len(ids)]]
-		dropIn += fmt.Sprintf(`ExecStartPre=sed -i 's/"HostPort":"[0-9]*"/"HostPort":"%s"/' /var/lib/docker/containers/%s/hostconfig.json`+"\n",
+		dropIn += fmt.Sprintf(`ExecStartPre=-sed -i 's/"HostPort":"[0-9]*"/"HostPort":"%s"/' /var/lib/docker/containers/%s/hostconfig.json`+"\n",
 			after[id], id)
 	}
 	must(w.t, h.Write(w.t.Context(), "/etc/systemd/system/docker.service.d/swap.conf", []byte(dropIn)))

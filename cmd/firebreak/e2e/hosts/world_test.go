@@ -1,10 +1,13 @@
 package hosts
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -28,7 +31,9 @@ type world struct {
 	t       *testing.T
 	manual  manual
 	first   *hosttest.Host // ran init, and has the operator's certificate
+	second  *hosttest.Host // has another global node and router; may be nil
 	regions []*region
+	public  bool // each new image claims the route APP.example.com
 
 	log    *judge.Log // the results of the running call of judge
 	routes int        // how many routes that call has
@@ -61,27 +66,52 @@ type worker struct {
 
 // newWorld returns a healthy fleet without any container.
 func newWorld(t *testing.T, regions ...fleet.Region) *world {
+	w := bootWorld(t, regions...)
+	w.install(w.hosts()...)
+	w.setUp()
+	return w
+}
+
+// bootWorld returns running hosts without the package.
+func bootWorld(t *testing.T, regions ...fleet.Region) *world {
 	w := &world{t: t, manual: readManual(t), first: newHost(t, "global-1")}
-	hosts := []*hosttest.Host{w.first}
 	for _, name := range regions {
 		r := &region{name: name, edge: newHost(t, fmt.Sprint("edge-", name))}
-		hosts = append(hosts, r.edge)
 		for i := range workersPerRegion {
 			h := newHost(t, fmt.Sprint(name, "-", i+1))
-			hosts = append(hosts, h)
 			r.workers = append(r.workers, worker{h, r})
 		}
 		w.regions = append(w.regions, r)
 	}
-	w.boot(hosts...)
-	w.install(hosts...)
+	w.boot(w.hosts()...)
+	return w
+}
+
+func (w *world) hosts() []*hosttest.Host {
+	hosts := []*hosttest.Host{w.first}
+	if w.second != nil {
+		hosts = append(hosts, w.second)
+	}
+	for _, r := range w.regions {
+		hosts = append(hosts, r.edge)
+		hosts = append(hosts, r.workerHosts()...)
+	}
+	return hosts
+}
+
+// setUp starts the fleet, and lets all other hosts join.
+func (w *world) setUp() {
 	w.paste(w.first, w.manual.init)
+	if w.second != nil {
+		for _, role := range []string{"global", "router"} {
+			run(w.t, w.second, w.paste(w.first, "firebreak token create --role "+role))
+		}
+	}
 	for _, r := range w.regions {
 		w.joinWorkers(r)
 		w.joinEdge(r)
 	}
 	w.awaitHealthy()
-	return w
 }
 
 // paste runs commands of the manual on a host. Each pair of fill is a placeholder and its value.
@@ -105,17 +135,25 @@ func (w *world) boot(hosts ...*hosttest.Host) {
 	must(w.t, g.Wait())
 }
 
+// buildMachine builds into the run's temporary directory, which hosttest.Main removes.
+var buildMachine = sync.OnceValues(func() (string, error) { return machine.Build(context.Background(), os.TempDir()) })
+
 // install installs the package on hosts, and gives them the test machine's program.
 func (w *world) install(hosts ...*hosttest.Host) {
-	debs, _ := filepath.Glob(repository + "dist/*.deb")
+	debs, _ := filepath.Glob(repository + "dist/*_" + runtime.GOARCH + ".deb")
 	if len(debs) != 1 {
 		w.t.Fatalf("want one deb from make package, found %q", debs)
 	}
-	program, err := machine.Build(w.t.Context(), w.t.TempDir())
+	w.installDeb(debs[0], hosts...)
+}
+
+func (w *world) installDeb(deb string, hosts ...*hosttest.Host) {
+	program, err := buildMachine()
 	must(w.t, err)
 	for _, h := range hosts {
 		w.upload(h, program, "image/machine")
-		w.upload(h, debs[0], "dist/"+filepath.Base(debs[0]))
+		run(w.t, h, "rm -rf dist")
+		w.upload(h, deb, "dist/"+filepath.Base(deb))
 		w.paste(h, w.manual.install)
 	}
 }
