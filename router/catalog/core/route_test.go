@@ -192,3 +192,17 @@ func FuzzLoadRoutes(f *testing.F) {
 		c.Routes(now)
 	})
 }
+
+// An edge keeps routes and serves all apps when an old template runs beside its routes.
+func TestAnAppWithALabelIsNotCountedAsUnrouted(t *testing.T) {
+	for _, keep := range []bool{false, true} {
+		for metadata, want := range map[string]uint32{`"weight": 2`: 1, `"routes": ["shop.x"]`: 0} {
+			c := startedWithRoutes()
+			c.KeepRoutes = keep
+			c.feed(labelled("iad", 1, "", traits(metadata)))
+			if _, got := c.Unrouted(1); got != want {
+				t.Errorf("KeepRoutes %v, %s: %d unrouted apps, want %d", keep, metadata, got, want)
+			}
+		}
+	}
+}

@@ -14,10 +14,10 @@ func (c *Core) Decisions() []route.Decision { return c.routes.decisions }
 func (c *Core) RoutesStarted() bool { return c.routes.started }
 
 // Unrouted counts the apps that offer HTTP although none of their machines has a route, and returns
-// the first by name. It is for a Core without KeepRoutes.
+// the first by name.
 func (c *Core) Unrouted(limit int) (first []string, count uint32) {
 	for name, a := range c.apps { // in any order
-		if !endpoint.HTTP.Matches(a.chosen.endpoints) || a.hasRouteFlag() {
+		if !endpoint.HTTP.Matches(a.chosen.endpoints) || a.hasRoute() {
 			continue
 		}
 		count++
@@ -28,10 +28,10 @@ func (c *Core) Unrouted(limit int) (first []string, count uint32) {
 	return first, count
 }
 
-func (a *app) hasRouteFlag() bool {
+func (a *app) hasRoute() bool {
 	for _, p := range a.parts { // in any order
 		for _, c := range p.claims {
-			if flags, _ := c.machine(); flags&flagHasRoute != 0 {
+			if flags, _ := c.machine(); flags&flagHasRoute != 0 || c.hasLabels() {
 				return true
 			}
 		}
