@@ -96,6 +96,14 @@ func TestOnlyTheStoreTouchesADatabase(t *testing.T) {
 	}
 }
 
+func TestOnePackageLooksUpAccounts(t *testing.T) {
+	for _, p := range packages(t) {
+		if slices.Contains(p.Imports, "os/user") && !anyWithin(p.path(), "internal/host/account", "internal/lab") {
+			t.Errorf("%s imports os/user, which misses the accounts of LDAP in a static program: use internal/host/account", p.path())
+		}
+	}
+}
+
 func TestProtoIsImportedByNoEnginePackage(t *testing.T) {
 	for _, p := range packages(t) {
 		if !anyWithin(p.path(), engine...) {

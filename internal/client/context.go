@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"os/user"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"github.com/google/renameio/v2"
 	"github.com/pelletier/go-toml/v2"
 
+	"github.com/firebreak-dev/firebreak/internal/host/account"
 	"github.com/firebreak-dev/firebreak/internal/host/configfile"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
@@ -91,7 +91,7 @@ type Contexts struct {
 func ContextsPath() (string, error) {
 	dir, err := os.UserConfigDir()
 	if err != nil && os.Getenv("XDG_CONFIG_HOME") == "" {
-		if u, _ := user.Current(); u != nil && filepath.IsAbs(u.HomeDir) {
+		if u, _ := account.Current(); u != nil && filepath.IsAbs(u.HomeDir) {
 			dir, err = filepath.Join(u.HomeDir, ".config"), nil
 		}
 	}

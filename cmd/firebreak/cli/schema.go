@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"os/user"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,6 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/ddl"
+	"github.com/firebreak-dev/firebreak/internal/host/account"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/ops/rollout"
 )
@@ -78,6 +78,11 @@ command resumes or reverts it.`,
   firebreak schema apply schema --regions iad,ams --soak 10m`,
 		RunE: func(c *cobra.Command, args []string) error {
 			cfg.Dir = args[0]
+			if !c.Flags().Changed("who") {
+				if u, err := account.Current(); err == nil {
+					cfg.Who = u.Username
+				}
+			}
 			switch {
 			case len(cfg.Regions) > 0 && hash != "":
 				return exit.With(exit.Usage, errors.New("--plan cannot be combined with --regions, which makes its own plan for each region"))
@@ -97,14 +102,10 @@ command resumes or reverts it.`,
 			return printSchemaPlan(&e.printer, plan)
 		},
 	}, aNode|aRouter)
-	me := ""
-	if u, err := user.Current(); err == nil {
-		me = u.Username
-	}
 	c.Flags().StringVar(&hash, "plan", "",
 		"hash that 'schema plan' printed; apply nothing if the schema or the files have changed since (default: no such check)")
 	cmdflag.AllowEmpty(c, "plan")
-	c.Flags().StringVar(&cfg.Who, "who", me, "author name to record in the schema history")
+	c.Flags().StringVar(&cfg.Who, "who", "", "author name to record in the schema history (default: your user name)")
 	c.Flags().StringSliceVar(&cfg.Regions, "regions", nil,
 		"regions in which to load the files, one after the other")
 	cmdflag.Positive(c.Flags(), &cfg.Soak, "soak", 10*time.Minute,

@@ -2,9 +2,10 @@ package host
 
 import (
 	"os"
-	"os/user"
 	"strconv"
 	"syscall"
+
+	"github.com/firebreak-dev/firebreak/internal/host/account"
 )
 
 // Account is the user as which the roles run. A nil Account stands for the caller.
@@ -15,7 +16,7 @@ type Account struct {
 
 // lookUp returns a user that the package has made, or nil.
 func lookUp(name string) *Account {
-	u, err := user.Lookup(name)
+	u, err := account.ByName(name)
 	if err != nil {
 		return nil
 	}

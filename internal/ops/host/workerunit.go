@@ -6,13 +6,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/user"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/account"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
@@ -53,7 +52,7 @@ func accessTo(dockerHost string) socketAccess {
 	if err != nil || info.Mode()&0o060 != 0o060 || !isOpenToAll(filepath.Dir(path)) {
 		return socketAccess{override: true}
 	}
-	group, err := user.LookupGroupId(strconv.Itoa(int(info.Sys().(*syscall.Stat_t).Gid)))
+	group, err := account.GroupByID(int(info.Sys().(*syscall.Stat_t).Gid))
 	if err != nil || group.Gid == "0" {
 		return socketAccess{override: true}
 	}

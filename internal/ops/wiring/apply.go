@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/user"
 	"path/filepath"
 	"strconv"
 
+	"github.com/firebreak-dev/firebreak/internal/host/account"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 )
@@ -99,11 +99,11 @@ func (p *Plan) createOutput() error {
 	if p.layout.Owner == nil { // one user runs everything
 		return nil
 	}
-	account, err := user.Lookup(p.account)
+	user, err := account.ByName(p.account)
 	if err != nil {
 		return fmt.Errorf("look up the proxy's user: %w; 'systemd-sysusers' creates those of packages", err)
 	}
-	gid, _ := strconv.Atoi(account.Gid) // it is a number on Unix
+	gid, _ := strconv.Atoi(user.Gid) // it is a number on Unix
 	return os.Chown(path, 0, gid)
 }
 

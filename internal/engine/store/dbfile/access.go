@@ -5,13 +5,14 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/user"
 	"path/filepath"
 	"strconv"
 	"syscall"
 
 	"github.com/mattn/go-sqlite3"
 	"golang.org/x/sys/unix"
+
+	"github.com/firebreak-dev/firebreak/internal/host/account"
 )
 
 // ExplainAccess adds to an error of opening the database at path which file this
@@ -38,7 +39,7 @@ func ExplainAccess(path string, err error) error {
 }
 
 func userName(id int) string {
-	if u, err := user.LookupId(strconv.Itoa(id)); err == nil {
+	if u, err := account.ByID(id); err == nil {
 		return u.Username
 	}
 	return strconv.Itoa(id)
