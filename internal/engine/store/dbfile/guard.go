@@ -1,6 +1,7 @@
 package dbfile
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -223,6 +224,10 @@ func (c *Conn) prepareUser(sql string, allowed []string) (*sqlite3.SQLiteStmt, e
 	if err != nil {
 		if g.denied != "" {
 			return nil, fmt.Errorf("%s is not allowed here", g.denied)
+		}
+		// A build without extensions lacks this function, so the authorizer is not asked.
+		if strings.EqualFold(err.Error(), "no such function: load_extension") {
+			return nil, errors.New("function load_extension is not allowed here")
 		}
 		return nil, err
 	}
