@@ -33,6 +33,10 @@ may span lines. Each write is its own transaction; 'firebreak exec' runs several
 statements as one. .help lists the dot-commands; -o sets the initial output
 mode.
 
+The keys are those of readline. Tab completes, Up recalls lines that start with
+what you typed, and Ctrl-R searches them. Ctrl-C discards the statement that you
+are typing, and Ctrl-D ends the shell.
+
 In a terminal, the shell continues after an error. A script stops at its first
 error, unless you pass --keep-going. In both cases, a script that had an error
 exits with 1.
@@ -90,7 +94,7 @@ func (e *env) runShell(ctx context.Context, cfg shell.Config, title string, args
 		cfg.Lines = shell.NewScript(strings.NewReader(args[0]))
 	case terminal(e.in):
 		greeting := title + ": statements end with a semicolon; .help lists the commands"
-		return shellError(shell.RunInTerminal(ctx, cfg, greeting, historyPath()))
+		return shellError(shell.RunInTerminal(ctx, cfg, os.Stdin, greeting, historyPath()))
 	default:
 		cfg.Lines = shell.NewScript(e.in)
 	}

@@ -3,7 +3,6 @@ package cli_test
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"io"
 	"os"
 	"strings"
@@ -14,36 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cli"
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
+	"github.com/firebreak-dev/firebreak/internal/lab/ptytest"
 	"github.com/firebreak-dev/firebreak/router/overview"
 )
-
-// pseudoTerminal returns a terminal with 80 columns and the file of its user's
-// side.
-func pseudoTerminal(t *testing.T) (person, terminal *os.File) {
-	t.Helper()
-	person, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		need.Missing(t, "a pseudo-terminal: %v", err)
-	}
-	t.Cleanup(func() { person.Close() })
-	n, err := unix.IoctlGetInt(int(person.Fd()), unix.TIOCGPTN)
-	if err == nil {
-		err = unix.IoctlSetPointerInt(int(person.Fd()), unix.TIOCSPTLCK, 0)
-	}
-	if err == nil {
-		err = unix.IoctlSetWinsize(int(person.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Row: 24, Col: 80})
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	terminal, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", n), os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { terminal.Close() })
-	return person, terminal
-}
 
 func TestTopLeavesTheTerminalAsItWas(t *testing.T) {
 	s := newServed(t, "iad")
@@ -58,7 +30,7 @@ func TestTopLeavesTheTerminalAsItWas(t *testing.T) {
 		"SIGTERM": func(_ *os.File, cancel func()) error { cancel(); return nil },
 	} {
 		t.Run(name, func(t *testing.T) {
-			person, terminal := pseudoTerminal(t)
+			person, terminal := ptytest.Open(t)
 			before, err := unix.IoctlGetTermios(int(terminal.Fd()), unix.TCGETS)
 			if err != nil {
 				t.Fatal(err)
@@ -118,7 +90,7 @@ func TestTopWithoutTERMPrintsPlainTextOnce(t *testing.T) {
 	comesTo(t, func(o outcome) bool { return ok(o) && strings.Contains(o.out, "iad") }, words("top", s.flags...)...)
 	t.Setenv("TERM", "")
 	t.Setenv("NO_COLOR", "")
-	person, terminal := pseudoTerminal(t)
+	person, terminal := ptytest.Open(t)
 	shown := make(chan []byte)
 	go func() {
 		text, _ := io.ReadAll(person) // ends with an error once the terminal is closed

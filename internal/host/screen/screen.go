@@ -43,6 +43,23 @@ func Size(f *os.File) (columns, lines int) {
 	return int(size.Col), int(size.Row)
 }
 
+// KeepTypeAhead makes a terminal keep its input unchanged and unseen until the program reads it.
+// Otherwise it would cut pasted lines at 4 KiB. Ctrl-C still sends a signal.
+func KeepTypeAhead(in *os.File) (restore func(), err error) {
+	fd := int(in.Fd())
+	was, err := unix.IoctlGetTermios(fd, ioctlReadTermios)
+	if err != nil {
+		return nil, fmt.Errorf("terminal: %w", err)
+	}
+	now := *was
+	now.Lflag &^= unix.ICANON | unix.ECHO | unix.IEXTEN
+	now.Iflag &^= unix.IXON
+	if err := unix.IoctlSetTermios(fd, ioctlWriteTermios, &now); err != nil {
+		return nil, fmt.Errorf("terminal: %w", err)
+	}
+	return func() { _ = unix.IoctlSetTermios(fd, ioctlWriteTermios, was) }, nil // it fails if the terminal is gone
+}
+
 // Screen is a terminal in full-screen mode. It redraws in place and reads
 // single key presses.
 type Screen struct {

@@ -1,91 +1,128 @@
 package shell
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"github.com/peterh/liner"
+	"golang.org/x/term"
+
+	"github.com/firebreak-dev/firebreak/internal/host/screen"
+	"github.com/firebreak-dev/firebreak/internal/ops/shell/lineedit"
 )
 
-// RunInTerminal is [Run] on the terminal of the process, with line editing, completion and a history.
+// RunInTerminal is [Run] on the terminal in, with line editing, completion and a history.
 // It ignores cfg.Lines and cfg.Script. history is the path of the history; empty means none.
-func RunInTerminal(ctx context.Context, cfg Config, greeting, history string) error {
-	edit := liner.NewLiner()
-	defer edit.Close()
-	edit.SetCtrlCAborts(true)
-	edit.SetMultiLineMode(true)
-	words := commandNames()
-	if r, err := cfg.DB.ReadSchema(ctx, tablesSQL); err == nil {
-		for _, row := range r.Rows {
-			words = append(words, row[0].Data)
+func RunInTerminal(ctx context.Context, cfg Config, in *os.File, greeting, history string) error {
+	keys := bufio.NewReader(in)
+	lines := &terminalLines{in: in, plain: &Script{r: keys}, out: cfg.Out, history: loadHistory(history)}
+	defer saveHistory(lines.history, history)
+	switch out := screen.Terminal(cfg.Out); {
+	case out == nil:
+		lines.out = cfg.Err // keep prompts out of the results
+	case !slices.Contains([]string{"", "dumb", "cons25"}, strings.ToLower(os.Getenv("TERM"))):
+		restore, err := screen.KeepTypeAhead(in)
+		if err != nil {
+			return err
+		}
+		defer restore()
+		words := completionWords(ctx, cfg.DB)
+		lines.editor = &lineedit.Editor{
+			In: keys, Out: out, History: lines.history, MaxLine: maxText,
+			Size:     func() (int, int) { return screen.Size(out) },
+			Complete: func(before string) []string { return completeWord(words, before) },
 		}
 	}
-	slices.Sort(words)
-	edit.SetWordCompleter(func(line string, pos int) (string, []string, string) {
-		return completeWord(words, line, pos)
-	})
-	if f, err := os.Open(history); err == nil {
-		_, _ = edit.ReadHistory(f) // if it fails, the shell starts without a history
-		f.Close()
-	}
-	fmt.Fprintln(cfg.Out, greeting)
-	cfg.Script, cfg.Lines = false, &terminalLines{edit}
-	defer saveHistory(edit, history)
+	fmt.Fprintln(lines.out, greeting)
+	cfg.Script = false
+	cfg.Lines = lines
 	return Run(ctx, cfg)
 }
 
 // terminalLines reads lines from a terminal.
-type terminalLines struct{ edit *liner.State }
+type terminalLines struct {
+	in      *os.File
+	out     io.Writer
+	history *lineedit.History
+	editor  *lineedit.Editor
+	plain   *Script // reads the lines if editor is nil
+}
 
-// Line implements [Lines].
+// Line implements [Lines]. The terminal is raw only during the call, so that Ctrl-C interrupts a
+// running statement.
 func (t *terminalLines) Line(more bool) (string, error) {
 	prompt := "sql> "
 	if more {
 		prompt = " ..> "
 	}
-	line, err := t.edit.Prompt(prompt)
-	if errors.Is(err, liner.ErrPromptAborted) {
-		return "", ErrDropped
+	if t.editor == nil {
+		fmt.Fprint(t.out, prompt)
+		return t.plain.Line(more)
 	}
-	return line, err
+	fd := int(t.in.Fd())
+	before, err := term.MakeRaw(fd)
+	if err != nil {
+		return "", fmt.Errorf("terminal: %w", err)
+	}
+	line, err := t.editor.ReadLine(prompt)
+	if errors.Is(err, lineedit.ErrCanceled) {
+		err = ErrDropped
+	}
+	return line, errors.Join(err, term.Restore(fd, before))
 }
 
-// Remember implements [Lines]. It adds each line of text to the history,
-// because the editor works with single lines.
-func (t *terminalLines) Remember(text string) {
-	for line := range strings.Lines(text) {
-		t.edit.AppendHistory(strings.TrimRight(line, "\r\n"))
-	}
-}
+// Remember implements [Lines].
+func (t *terminalLines) Remember(text string) { t.history.Add(text) }
 
-// completeWord returns the words that begin like the word before the cursor.
-func completeWord(words []string, line string, pos int) (head string, offers []string, tail string) {
-	runes := []rune(line)
-	pos = min(pos, len(runes))
-	before := string(runes[:pos])
-	from := strings.LastIndexAny(before, " \t(,=") + 1
-	for _, w := range words {
-		if part := before[from:]; part != "" && len(w) >= len(part) && strings.EqualFold(w[:len(part)], part) {
-			offers = append(offers, w)
+// completionWords returns the names of the dot-commands and tables, sorted.
+func completionWords(ctx context.Context, db Database) []string {
+	words := commandNames()
+	if r, err := db.ReadSchema(ctx, tablesSQL); err == nil {
+		for _, row := range r.Rows {
+			words = append(words, row[0].Data)
 		}
 	}
-	return before[:from], offers, string(runes[pos:])
+	slices.Sort(words)
+	return words
+}
+
+// completeWord returns text once for each of the words that begin like its last word, ending in that word.
+func completeWord(words []string, text string) (offers []string) {
+	from := strings.LastIndexAny(text, " \t(,=") + 1
+	for _, w := range words {
+		if part := text[from:]; part != "" && len(w) >= len(part) && strings.EqualFold(w[:len(part)], part) {
+			offers = append(offers, text[:from]+w)
+		}
+	}
+	return offers
+}
+
+// loadHistory reads the history, up to the first error.
+func loadHistory(path string) *lineedit.History {
+	history := &lineedit.History{}
+	f, err := os.Open(path)
+	if err != nil {
+		return history
+	}
+	defer f.Close()
+	for lines := NewScript(f); ; {
+		line, err := lines.Line(false)
+		if err != nil {
+			return history
+		}
+		history.Add(line)
+	}
 }
 
 // saveHistory writes the history. Errors are ignored.
-func saveHistory(edit *liner.State, path string) {
-	if path == "" || os.MkdirAll(filepath.Dir(path), 0o700) != nil {
-		return
+func saveHistory(history *lineedit.History, path string) {
+	if path != "" && os.MkdirAll(filepath.Dir(path), 0o700) == nil {
+		_ = os.WriteFile(path, []byte(history.String()), 0o600)
 	}
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return
-	}
-	_, _ = edit.WriteHistory(f)
-	_ = f.Close()
 }
