@@ -2,7 +2,6 @@ package alarm_test
 
 import (
 	"fmt"
-	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -101,27 +100,16 @@ func TestTheReferencePageIsMadeFromTheTable(t *testing.T) {
 	}
 }
 
-// tableText returns one row for each kind, with its titles and alerts. It leaves out texts and
-// steps, which firebreak status prints.
+// tableText returns one row for each cause. It leaves out texts and steps, which firebreak status prints.
 func tableText() string {
-	titles, alerts := map[alarm.Kind][]string{}, map[alarm.Kind][]string{}
+	var rows []string
 	for _, r := range alarm.Table() {
-		titles[r.Kind] = append(titles[r.Kind], r.Title)
+		alert := ""
 		if r.Alert != "" {
-			link := fmt.Sprintf("[%s](../guides/alerts.md#%s)", strings.TrimPrefix(r.Alert, "Firebreak"), strings.ToLower(r.Alert))
-			alerts[r.Kind] = append(alerts[r.Kind], link)
+			alert = fmt.Sprintf(" [%s](../guides/alerts.md#%s)", strings.TrimPrefix(r.Alert, "Firebreak"), strings.ToLower(r.Alert))
 		}
+		rows = append(rows, fmt.Sprintf("| `%s` | `%s` | %s | %s |%s |\n", r.Kind, r.Cause, r.Title, r.Severity, alert))
 	}
-	distinct := func(all []string) string {
-		return strings.Join(slices.Compact(slices.Sorted(slices.Values(all))), "; ")
-	}
-	out := "\n| kind | titles | Prometheus alert |\n|---|---|---|\n"
-	for _, kind := range slices.Sorted(maps.Keys(titles)) {
-		out += fmt.Sprintf("| `%s` | %s |", kind, distinct(titles[kind]))
-		if len(alerts[kind]) > 0 {
-			out += " " + distinct(alerts[kind]) + " |"
-		}
-		out += "\n"
-	}
-	return out
+	slices.Sort(rows)
+	return "\n| kind | cause | title | severity | Prometheus alert |\n|---|---|---|---|---|\n" + strings.Join(rows, "")
 }
