@@ -47,6 +47,7 @@ func printAlarms(p *printer, found []alarm.Alarm) error {
 			return err
 		}
 	}
+	pointToManual(p.out, lines...)
 	return nil
 }
 

@@ -83,6 +83,8 @@ func Main(ctx context.Context, cfg Config) int {
 	}
 	if text := strings.TrimSpace(err.Error()); text != "" {
 		fmt.Fprintln(journal.At(journal.Error, cfg.Err), "firebreak:", token.Hide(text))
+		explainLookup(cfg.Err, token.Hide(text))
+		pointToManual(cfg.Err, text)
 	}
 	if !e.started { // unknown command, flag or argument
 		if meant := suggestion(c); meant != "" {

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
+	"github.com/firebreak-dev/firebreak/internal/ops/manual"
 )
 
 const rootHelp = `Firebreak tells every host and proxy of a fleet which machines run where, and
@@ -44,11 +45,15 @@ func groupCommands(root *cobra.Command) {
 	}
 }
 
-// extendHelp appends the JSON keys to the help of each command, and the exit codes to that of root.
+// extendHelp appends the manual's location and the JSON keys to the help of each command, and
+// the exit codes to that of root.
 func extendHelp(root *cobra.Command) {
 	standard := root.HelpFunc()
 	root.SetHelpFunc(func(c *cobra.Command, args []string) {
 		standard(c, args)
+		if namesManual(c) {
+			fmt.Fprintf(c.OutOrStdout(), "\n%s\n", manual.Location)
+		}
 		if text := jsonhelp.Text(c); text != "" {
 			fmt.Fprintf(c.OutOrStdout(), "\nJSON output:\n%s", text)
 		}
@@ -56,6 +61,11 @@ func extendHelp(root *cobra.Command) {
 			fmt.Fprintf(c.OutOrStdout(), "\n%s\n", exitCodeHelp)
 		}
 	})
+}
+
+// namesManual reports whether the help of c must say where the manual is.
+func namesManual(c *cobra.Command) bool {
+	return !c.HasParent() || manual.IsNamedIn(c.Long, jsonhelp.Text(c))
 }
 
 // Parts of the section "JSON output" that commands of several files share.

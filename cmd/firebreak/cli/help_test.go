@@ -66,7 +66,7 @@ func TestHelpAndManualPageShowTheJSONKeys(t *testing.T) {
 		t.Fatal(got)
 	}
 	page, err := os.ReadFile(filepath.Join(dir, "firebreak-where.1"))
-	if err != nil || !strings.Contains(string(page), ".SH JSON OUTPUT\n.EX\n"+keys) {
+	if err != nil || !strings.Contains(string(page), ".SH JSON OUTPUT\n.EX\n"+keys) || !strings.Contains(string(page), "/usr/share/doc/firebreak/docs/") {
 		t.Errorf("manual page (%v):\n%s", err, page)
 	}
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/spf13/cobra/doc"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/jsonhelp"
+	"github.com/firebreak-dev/firebreak/internal/ops/manual"
 )
 
 // manualCommand writes manual pages for distribution packages.
@@ -31,6 +33,9 @@ func manualCommand() *cobra.Command {
 // writeManual writes the pages of c and its subcommands. Cobra has no place for a section of ours,
 // so the JSON keys are inserted into the finished page.
 func writeManual(c *cobra.Command, dir string) error {
+	if namesManual(c) {
+		c.Long = cmp.Or(c.Long, c.Short) + "\n\n" + manual.Location
+	}
 	var b strings.Builder
 	header := doc.GenManHeader{Title: "FIREBREAK", Section: "1", Source: "Firebreak", Manual: "Firebreak"}
 	if err := doc.GenMan(c, &header, &b); err != nil {

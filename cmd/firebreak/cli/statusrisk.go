@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/printable"
@@ -25,6 +26,7 @@ func printRisks(p *printer, report risk.Report) error {
 		for _, what := range report.Unchecked {
 			fmt.Fprintf(p.out, "\nnot checked: %s.\n", printable.Line(what))
 		}
+		pointToManual(p.out, slices.Concat(rows...)...)
 		return nil
 	})
 }

@@ -38,7 +38,7 @@ TERM is unset or "dumb". NO_COLOR disables colors.`,
 }
 
 const topJSON = `
-The same document as a router's GET /api/v1/fleet, which docs/reference/http.md describes:
+The same document as a router's GET /api/v1/fleet; docs/reference/openapi-router.json has all its keys:
 fleet, at_unix_ms |
 router | the router that answered
 regions, nodes, edges | their state and figures

@@ -1,12 +1,14 @@
 package top
 
 import (
+	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/host/printable"
+	"github.com/firebreak-dev/firebreak/internal/ops/manual"
 )
 
 // alarmLines lists the alarms of the fleet.
@@ -17,6 +19,11 @@ func (t *Top) alarmLines(columns int) []line {
 	out := []line{{headStyle, "NEEDS ATTENTION"}}
 	for _, a := range t.fleet.Alarms {
 		out = append(out, linesOfAlarm(a, columns)...)
+	}
+	if slices.ContainsFunc(out, func(l line) bool { return manual.IsNamedIn(l.text) }) {
+		for _, text := range wrap(strings.ReplaceAll(manual.Location, "\n", " "), columns) {
+			out = append(out, line{"", text})
+		}
 	}
 	return out
 }

@@ -46,6 +46,7 @@ function steps(all) {
   return [
     safe.length > 0 && h('ul', {class: 'steps'}, safe.map(step)),
     destructive.length > 0 && h('div', {class: 'danger'}, h('strong', {}, 'Only if you are sure'), h('ul', {}, destructive.map(step))),
+    all.some(s => /docs\/\S+\.md/.test(s.text)) && h('p', {class: 'quiet'}, 'The package installs the manual (docs/) in /usr/share/doc/firebreak/docs/.'),
   ];
 }
 
