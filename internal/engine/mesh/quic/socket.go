@@ -65,7 +65,10 @@ func (s *sharedSocket) filter(err error) error {
 func shareSocket(socket net.PacketConn, receive func([]byte), unsent prometheus.Counter, log *slog.Logger) net.PacketConn {
 	s := &sharedSocket{receive: receive, unsent: unsent, log: log, limit: rate.Sometimes{First: 1, Interval: time.Minute}}
 	if udp, ok := socket.(udpSocket); ok {
-		return udpConn{udp, s, ipv4.NewPacketConn(udp)}
+		if conn, err := udp.SyscallConn(); err == nil {
+			_, plain := udp.(*net.UDPConn)
+			return udpConn{udp, s, &rawSocket{conn: conn}, plain}
+		}
 	}
 	return packetConn{socket, s}
 }
@@ -80,15 +83,16 @@ type udpSocket interface {
 // udpConn is a UDP socket that reads and writes packets in batches.
 type udpConn struct {
 	udpSocket
-	shared  *sharedSocket
-	batches *ipv4.PacketConn
+	shared *sharedSocket
+	raw    *rawSocket
+	plain  bool // if false, writes must not use raw: a network that delays or loses packets must see each one
 }
 
 // ReadBatch returns QUIC's packets. The encrypted packets of this package are processed
 // here, in QUIC's goroutine.
 func (c udpConn) ReadBatch(ms []ipv4.Message, flags int) (int, error) {
 	for {
-		n, err := c.batches.ReadBatch(ms, flags)
+		n, err := c.raw.read(ms, flags)
 		if err != nil {
 			return n, err
 		}
@@ -118,38 +122,19 @@ func isQUIC(b []byte) bool { return len(b) > 0 && b[0]&0xc0 != 0 }
 // WriteTo sends a packet of this package, or drops it if the send buffer is full. The method of the
 // socket would wait for room, and so delay the packets to all other peers.
 func (c udpConn) WriteTo(b []byte, to net.Addr) (int, error) {
-	udp, plain := c.udpSocket.(*net.UDPConn)
-	if !plain { // a network that delays or loses packets must see each one
+	if !c.plain {
 		n, err := c.udpSocket.WriteTo(b, to)
 		return n, c.shared.filter(err)
 	}
-	raw, err := udp.SyscallConn()
-	if err != nil {
-		return 0, err
-	}
-	addr := socketAddress(to.(*net.UDPAddr))
-	if closed := raw.Control(func(fd uintptr) { err = unix.Sendto(int(fd), b, unix.MSG_DONTWAIT, addr) }); closed != nil {
-		return 0, closed
-	}
-	return len(b), c.shared.filter(err)
+	return len(b), c.shared.filter(c.raw.write(b, nil, to.(*net.UDPAddr)))
 }
 
-// socketAddress converts an address. Linux accepts an IPv4 address on a socket for both families.
-func socketAddress(to *net.UDPAddr) unix.Sockaddr {
-	ip := to.AddrPort().Addr().Unmap()
-	if ip.Is4() {
-		return &unix.SockaddrInet4{Port: to.Port, Addr: ip.As4()}
-	}
-	addr := &unix.SockaddrInet6{Port: to.Port, Addr: ip.As16()}
-	if to.Zone != "" {
-		if i, err := net.InterfaceByName(to.Zone); err == nil {
-			addr.ZoneId = uint32(i.Index)
-		}
-	}
-	return addr
-}
-
+// WriteMsgUDP sends packets of QUIC. If the raw call fails, the method of the socket waits for room or
+// reports the error.
 func (c udpConn) WriteMsgUDP(b, oob []byte, to *net.UDPAddr) (n, oobn int, err error) {
+	if c.plain && c.raw.write(b, oob, to) == nil {
+		return len(b), len(oob), nil
+	}
 	n, oobn, err = c.udpSocket.WriteMsgUDP(b, oob, to)
 	if errors.Is(err, unix.EPERM) { // Linux may refuse a socket's first packet without reason: golang.org/issue/63322
 		n, oobn, err = c.udpSocket.WriteMsgUDP(b, oob, to)
