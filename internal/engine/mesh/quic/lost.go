@@ -37,9 +37,10 @@ func (t *peerTable) byLoss() (present, lost []record.Node) {
 }
 
 // latestFirst returns all peers in the order of byLoss.
-func (t *peerTable) latestFirst() (out []mesh.Peer) {
+func (t *peerTable) latestFirst() []mesh.Peer {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	out := make([]mesh.Peer, 0, len(t.peers))
 	for _, node := range slices.Concat(t.byLoss()) {
 		out = append(out, t.peers[node].describe())
 	}
@@ -60,7 +61,7 @@ func (t *peerTable) countLongLost() {
 
 // forgetEvicted forgets the lost peers that were evicted, except the latest. isEvicted may be nil.
 func (t *peerTable) forgetEvicted(isEvicted func(record.Node, uint64) bool) {
-	if isEvicted == nil {
+	if isEvicted == nil || !t.anyLost() {
 		return
 	}
 	evicted := slices.DeleteFunc(t.latestFirst(), func(p mesh.Peer) bool { return p.IsAlive() || !isEvicted(p.Node, p.Boot) })
@@ -71,6 +72,17 @@ func (t *peerTable) forgetEvicted(isEvicted func(record.Node, uint64) bool) {
 			t.forget(e.Node)
 		}
 	}
+}
+
+func (t *peerTable) anyLost() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, p := range t.peers {
+		if p.isLost() {
+			return true
+		}
+	}
+	return false
 }
 
 // forgetOldest forgets the peer that was lost first, and reports whether there was one. The caller holds mu.
