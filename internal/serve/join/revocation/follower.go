@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
@@ -33,6 +35,7 @@ const (
 	answerWithin   = 10 * time.Second // for the first message
 	retryWithin    = 5 * time.Second  // once the fleet is known to have an issuer
 	searchWithin   = 5 * time.Minute  // before that; also for asking neighbours
+	trustNoIssuer  = time.Minute      // after the start; a global node that says so may only be cut off from its peers
 	messagesPerSec = 10
 	messageBurst   = 50
 )
@@ -112,11 +115,15 @@ func (f *Follower) Run(ctx context.Context, neighbours func() []string) {
 	retry := backoff.New(backoff.Config{Base: 200 * time.Millisecond, Max: retryWithin}, rand.Uint64())
 	search := backoff.New(backoff.Config{Base: time.Second, Max: searchWithin}, rand.Uint64())
 	var nextSearch time.Time
+	started := time.Now()
 	for {
 		learned := f.state.Load().Globals
-		followed := f.followAny(ctx, network.Distinct(f.cfg.Globals, learned))
+		followed, noIssuer := f.followAny(ctx, network.Distinct(f.cfg.Globals, learned))
 		if !followed && !time.Now().Before(nextSearch) {
-			followed = f.followAny(ctx, f.askNeighbours(ctx, neighbours))
+			// The first searches follow each other quickly, and each neighbour costs a TLS handshake.
+			if !noIssuer || len(learned) > 0 || time.Since(started) > trustNoIssuer {
+				followed, _ = f.followAny(ctx, f.askNeighbours(ctx, neighbours))
+			}
 			nextSearch = time.Now().Add(search.Next())
 		}
 		if followed {
@@ -133,17 +140,20 @@ func (f *Follower) Run(ctx context.Context, neighbours func() []string) {
 	}
 }
 
-// followAny tries global nodes, and reports whether one has served a stream for a while.
-func (f *Follower) followAny(ctx context.Context, globals []string) bool {
+// followAny tries global nodes, and reports whether one has served a stream for a while. noIssuer
+// reports that all of them answered that the fleet has no issuer.
+func (f *Follower) followAny(ctx context.Context, globals []string) (followed, noIssuer bool) {
+	noIssuer = len(globals) > 0
 	for _, address := range shuffled(globals) {
 		begun := time.Now()
 		heard, err := f.follow(ctx, address)
 		if heard && time.Since(begun) > answerWithin {
-			return true
+			return true, false
 		}
+		noIssuer = noIssuer && status.Code(err) == codes.FailedPrecondition
 		f.cfg.Logger.Debug("cannot follow revocations", "peer", address, "err", err)
 	}
-	return false
+	return false, noIssuer
 }
 
 // follow runs one stream. heard reports whether it brought a message.
