@@ -288,8 +288,8 @@ sim-long: lab ## Run long simulations with new seeds and up to 256 nodes (SIM_LO
 	$(SIMULATE) -contain all -seeds 200
 
 .PHONY: bench
-bench: lab ## Measure against the targets, within 10 minutes, and print a verdict for each figure
-	bin/lab bench
+bench: lab ## Measure against the targets, within 10 minutes, and print a verdict for each figure (ONLY=path,proxy, PROGRAM=/usr/bin/firebreak)
+	bin/lab bench $(if $(ONLY),-only '$(ONLY)') $(if $(PROGRAM),-program '$(PROGRAM)')
 
 .PHONY: clean
 clean: ## Remove bin/, dist/ and .tools/

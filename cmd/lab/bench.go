@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"runtime/pprof"
 	"slices"
 	"strings"
@@ -24,6 +25,10 @@ func runBench(flags *flag.FlagSet, args []string, stdout io.Writer) error {
 	flags.Func("only", "names of benches, separated by commas (default all but the large ones)", func(names string) error {
 		s.Only = strings.Split(names, ",")
 		return nil
+	})
+	flags.Func("program", "`path` of the firebreak program that fleets run (default: build it from this source tree)", func(path string) (err error) {
+		s.Program, err = filepath.Abs(path) // edges start in directories of their own
+		return err
 	})
 	flags.StringVar(&s.Memory, "memory", "/dev/shm", "directory on tmpfs, for benches that measure CPU time")
 	flags.StringVar(&s.Disk, "disk", os.TempDir(), "directory on a disk, for benches that wait for fsync")
@@ -75,7 +80,7 @@ func measure(s bench.Suite, profile, output string, stdout io.Writer) error {
 	defer stop()
 	found, err := s.Measure(ctx)
 	switch {
-	case ctx.Err() != nil:
+	case len(found.Benches) == 0:
 		return err
 	case output == "json":
 		return errors.Join(err, json.NewEncoder(stdout).Encode(found))

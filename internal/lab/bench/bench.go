@@ -18,11 +18,12 @@ type Bench struct {
 	Run   func(context.Context, *Run) error
 }
 
-// Config of a run. All but Incumbent and Scale is required.
+// Config of a run. All but Program, Incumbent and Scale is required.
 type Config struct {
 	Memory    string                           // directory on tmpfs, for what is judged by CPU time
 	Disk      string                           // directory on a disk, for what waits for it
 	Seed      uint64                           // of everything random
+	Program   string                           // the program firebreak that fleets run; empty builds it from this source tree
 	Incumbent string                           // program of Corrosion; empty if it is not measured
 	Scale     float64                          // share of their size at which large benches run; zero means 1
 	Say       func(format string, args ...any) // reports progress
@@ -92,7 +93,7 @@ func (r *Run) dir(in string, need uint64) (string, error) {
 	return dir, nil
 }
 
-// Count adds a figure that does not depend on how busy the machine is.
+// Count adds a figure that is a single value.
 func (r *Run) Count(name string, value float64, unit string, t Target) {
 	r.add(Figure{Name: name, Value: value, Unit: unit, Target: t})
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -83,20 +84,34 @@ func TestASlowdownShowsOnABusyMachine(t *testing.T) {
 	}
 }
 
-func TestAddedLatencyIsThatOfTheQuietestBlocks(t *testing.T) {
-	n := 0
-	v := &virtual{speed: func() float64 {
-		if n++; n%10 < 8 { // most blocks are disturbed
-			return 5
+func TestAddedLatencyIncludesAPauseInOneBlock(t *testing.T) {
+	v := &virtual{}
+	steady := v.side("A", 300*time.Microsecond)
+	blocks := 0
+	pausing := Side{Do: func(ctx context.Context, ops int) error {
+		blocks++
+		if blocks == 5 {
+			v.now.at = v.now.at.Add(maxRounds * time.Millisecond)
 		}
-		return 1
+		return steady.Do(ctx, ops)
 	}}
-	r, target := v.run(t), AtMost(100)
-	if err := r.Compare(t.Context(), Pair{Subject: v.side("A", 300*time.Microsecond), Baseline: v.side("B", 100*time.Microsecond), Added: &target}); err != nil {
+	r := v.run(t)
+	pair := Pair{Subject: pausing, Baseline: v.side("B", 100*time.Microsecond), Most: 1, Added: new(AtMost(100))}
+	if err := r.Compare(t.Context(), pair); err != nil {
 		t.Fatal(err)
 	}
-	if got := r.figures[0]; got.Value != 200 || got.Verdict != "short by 2.0 ×" {
-		t.Errorf("%v µs, %s; want 200", got.Value, got.Verdict)
+	if got := r.figures[0].Value; got != 1200 {
+		t.Errorf("%v µs, want 200 for the work and 1,000 for the pause", got)
+	}
+}
+
+func TestPercentilesIncludeAPauseInOnePeriod(t *testing.T) {
+	ms := slices.Repeat([]float64{1}, 1000)
+	copy(ms[500:], slices.Repeat([]float64{300}, 11))
+	r := (&virtual{}).run(t)
+	r.Latency("path", ms, AtMost(2), AtMost(15))
+	if r.figures[0].Value != 1 || r.figures[1].Value != 300 {
+		t.Errorf("got %+v, want a median of 1 ms and a p99 of 300 ms", r.figures)
 	}
 }
 

@@ -29,7 +29,7 @@ type Pair struct {
 	Most      int     // operations in a block; zero means no bound
 	Processes []int   // whose CPU time is measured; none means this process
 	CPU       *Target // for the ratio of the subject's CPU time to the baseline's; nil adds no figure
-	Added     *Target // for the microseconds that the subject adds, in the quietest blocks; nil adds no figure
+	Added     *Target // for the microseconds that the subject adds on average; nil adds no figure
 }
 
 const (
@@ -60,7 +60,7 @@ func (r *Run) compare(ctx context.Context, p Pair) error {
 		return err
 	}
 	var ratios []float64
-	quietest := [2]float64{math.Inf(1), math.Inf(1)}
+	added := 0.0 // summed over the rounds
 	begun, now := time.Time{}, time.Time{}
 	for len(ratios) < minRounds || len(ratios) < maxRounds && now.Sub(begun) < compareFor {
 		first := len(ratios) % 2 // the order is A B B A, so that a slow drift hits both alike
@@ -70,8 +70,8 @@ func (r *Run) compare(ctx context.Context, p Pair) error {
 			if err != nil {
 				return err
 			}
-			quietest[i] = min(quietest[i], costs[i].wall)
 		}
+		added += costs[0].wall - costs[1].wall
 		ratios = append(ratios, costs[0].cpu/costs[1].cpu)
 		now = costs[1-first].end
 		if begun.IsZero() {
@@ -84,7 +84,7 @@ func (r *Run) compare(ctx context.Context, p Pair) error {
 		r.add(Figure{Name: p.Name + ": CPU time", Value: median, Unit: "×", Low: low, High: high, Target: *p.CPU})
 	}
 	if p.Added != nil {
-		r.Count(p.Name+": added latency", max(0, quietest[0]-quietest[1]), "µs", *p.Added)
+		r.Count(p.Name+": mean added latency", max(0, added/float64(len(ratios))), "µs", *p.Added)
 	}
 	return nil
 }
@@ -139,23 +139,11 @@ func readClocks(processes []int) (reading, error) {
 	return reading{time.Now(), cpu}, err
 }
 
-// quietBlocks is how many blocks Quietest measures.
-const quietBlocks = 10
-
-// Quietest measures latencies, in milliseconds, in several blocks, and adds the
-// lowest median and the lowest 99th percentile of a block.
-func (r *Run) Quietest(name string, p50, p99 Target, block func() ([]float64, error)) error {
-	median, high := math.Inf(1), math.Inf(1)
-	for range quietBlocks {
-		ms, err := block()
-		if err != nil {
-			return fmt.Errorf("%s: %w", name, err)
-		}
-		median, high = min(median, load.Quantile(ms, 0.5)), min(high, load.Quantile(ms, 0.99))
-	}
-	r.Count(name+": p50", median, "ms", p50)
-	r.Count(name+": p99", high, "ms", p99)
-	return nil
+// Latency adds the median and the 99th percentile of all samples, which are in milliseconds.
+func (r *Run) Latency(name string, ms []float64, p50, p99 Target) {
+	r.Count(name+": p50", load.Quantile(ms, 0.5), "ms", p50)
+	r.Count(name+": p99", load.Quantile(ms, 0.99), "ms", p99)
+	r.Note("%s: the slowest of %d samples took %s ms", name, len(ms), number(load.Quantile(ms, 1)))
 }
 
 // medianInterval returns two values of x, which may not be empty, between which the true

@@ -2,6 +2,7 @@
 // directories below.
 //
 //	make bench                                           # all but the large ones, within 10 minutes
+//	make bench PROGRAM=/usr/bin/firebreak ONLY=path      # a packaged program, or the previous release
 //	go run ./cmd/lab bench -list                         # what each bench does
 //	go run ./cmd/lab bench -only region,apply            # some of them
 //	go run ./cmd/lab bench -only formation -scale 0.1    # a large one, at a tenth of its size
@@ -9,18 +10,21 @@
 //
 // # Method
 //
-// Other processes may share the machine, so figures are chosen to give the same verdict on the
-// next run. There are three kinds:
+// No figure is the best of several tries, and no slow period is left out, because a pause of
+// Firebreak looks like a pause of the machine. So keep the machine otherwise idle. A missed target
+// does not change the exit code. There are three kinds of figures:
 //
-//   - A count of rows, bytes or allocations does not depend on the machine ([Run.Count]).
+//   - A count of rows, bytes or allocations does not depend on the machine. CPU time is averaged
+//     over the whole measurement ([Run.Count]).
 //   - A ratio compares the CPU time of two ways to do the same work. They take turns in short
 //     blocks, and the result is the median with its 95 % interval ([Run.Compare]).
-//   - A latency comes from the quietest of ten or more blocks, because other processes can only
-//     add to it. It counts from when the operation was due ([Run.Quietest]).
+//   - A percentile covers all samples after the warm-up. Each counts from when its operation was
+//     due ([Run.Latency]).
 //
 // CPU time is for the whole process, or for all nodes. Rows are machines of about 190 bytes, and
 // every write changes its row. Fleets run on this machine with one process per node. The benches
-// spread and bytes run in the seeded simulator.
+// spread and bytes run in the seeded simulator. They, apply, commit and all Go clients use the code
+// of this source tree, whatever [Config.Program] is.
 //
 // The benches proxy and edge use the installed proxies (make deps) with the example
 // configurations. They run without canaries, because they compare catalogs side by side and one

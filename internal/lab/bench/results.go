@@ -22,6 +22,8 @@ type Machine struct {
 	Load   string `json:"load"` // averages of 1, 5 and 15 minutes before the run
 	Go     string `json:"go"`
 	SQLite string `json:"sqlite"`
+
+	Program string `json:"program,omitempty"` // path and version of Config.Program
 }
 
 // Result is what one bench found.
@@ -53,7 +55,11 @@ func (r Results) rows() [][]string {
 var header = []string{"bench", "figure", "value", "target", "verdict"}
 
 func (m Machine) String() string {
-	return fmt.Sprintf("%s, commit %s, %d × %s, load %s, %s, SQLite %s", m.Date, m.Commit, m.CPUs, m.CPU, m.Load, m.Go, m.SQLite)
+	text := fmt.Sprintf("%s, commit %s, %d × %s, load %s, %s, SQLite %s", m.Date, m.Commit, m.CPUs, m.CPU, m.Load, m.Go, m.SQLite)
+	if m.Program != "" {
+		text += "\nFleets ran " + m.Program + ". Clients and benches without a fleet ran the commit above."
+	}
+	return text
 }
 
 // legend explains the verdicts and the method.
@@ -64,8 +70,9 @@ const legend = `Verdicts:
 Method:
   Ratios (×) compare the CPU time of two ways to do the same work. The two take
   turns in short blocks; the table shows the median and its 95 % interval.
-  Latencies come from the quietest of ten or more blocks, counted from when each
-  operation was due. Fleets run on this machine, with one process per node.
+  Percentiles cover all samples, each counted from when its operation was due,
+  so other work on this machine raises them. Fleets run on this machine, with
+  one process per node.
 `
 
 // Print writes a table for a terminal, followed by the notes and the legend.

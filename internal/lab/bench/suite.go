@@ -38,7 +38,7 @@ func (s Suite) Chosen() ([]Bench, error) {
 	return slices.DeleteFunc(slices.Clone(s.All), func(b Bench) bool { return !slices.Contains(s.Only, b.Name) }), nil
 }
 
-// Measure runs the chosen benches. The results are valid even with an error, unless ctx is done.
+// Measure runs the chosen benches. Results that have benches are valid even with an error.
 func (s Suite) Measure(ctx context.Context) (Results, error) {
 	chosen, err := s.Chosen()
 	if err != nil {
@@ -50,6 +50,13 @@ func (s Suite) Measure(ctx context.Context) (Results, error) {
 		CPU: processor, CPUs: runtime.NumCPU(), Load: load,
 		Go: runtime.Version(), SQLite: plain.Version(),
 	}}
+	if s.Program != "" {
+		version, err := exec.CommandContext(ctx, s.Program, "version").Output()
+		if err != nil {
+			return Results{}, fmt.Errorf("run %s version: %w: name a firebreak program that runs on this machine", s.Program, err)
+		}
+		found.Machine.Program = fmt.Sprintf("%s (%s)", s.Program, strings.TrimSpace(string(version)))
+	}
 	var failed error
 	for _, b := range chosen {
 		r, err := b.Measure(ctx, s.Config)

@@ -4,6 +4,7 @@
 package proxy
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -192,6 +193,9 @@ func (h *Host) writeEdgeConfig() error {
 	text, err := toml.Marshal(f)
 	if err != nil {
 		return err
+	}
+	if f.Proxy.Private == "" { // then the key has no effect, and release 0.4 refuses it
+		text = bytes.Replace(text, []byte("private_port = 0\n"), nil, 1)
 	}
 	return os.WriteFile(h.configFile(), text, 0o600)
 }

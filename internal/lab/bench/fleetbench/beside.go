@@ -52,6 +52,7 @@ func (s *Speed) measure(ctx context.Context, r *bench.Run, start starter, writes
 	if s.NotifiedMS, err = c.subscriptionLag(ctx, writes); err != nil {
 		return fmt.Errorf("subscription: %w", err)
 	}
+	const fullFor = 2 * time.Second
 	begun, made := time.Now(), 0.0
 	for ; time.Since(begun) < fullFor; made++ {
 		if err := c.update(ctx, 0); err != nil {

@@ -159,7 +159,7 @@ func (c *crowd) change(ctx context.Context, d time.Duration) (*load.Sample, erro
 	first := c.next
 	c.delivered = load.Sample{}
 	c.mu.Unlock()
-	sent, err := offer(ctx, load.Config{Rate: crowdRate, Duration: d}, func(ctx context.Context, _ uint64, due time.Time) error {
+	sent, err := offer(ctx, load.Config{Rate: crowdRate, Duration: d, All: true}, func(ctx context.Context, _ uint64, due time.Time) error {
 		c.mu.Lock()
 		n := c.next
 		c.next, c.due[n] = n+1, due

@@ -146,7 +146,7 @@ func (f *directoryFleet) addApps(ctx context.Context, d time.Duration) error {
 	if err != nil {
 		return err
 	}
-	report, err := load.Run(ctx, load.Config{Rate: newAppRate, Duration: d}, func(ctx context.Context, i uint64, _ time.Time) error {
+	report, err := load.Run(ctx, load.Config{Rate: newAppRate, Duration: d, All: true}, func(ctx context.Context, i uint64, _ time.Time) error {
 		app := fmt.Sprint("new-", i)
 		f.gateways[int(i)%len(f.gateways)].add(fleet.App(app))
 		return await(ctx, "a new app", func() error {

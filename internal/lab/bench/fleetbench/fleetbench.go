@@ -73,8 +73,11 @@ func oneRegion(workers int) lab.Spec {
 // open prepares a fleet, and chooses its directory and program. The caller starts its nodes, and
 // r.Release stops them.
 func open(ctx context.Context, r *bench.Run, cfg real.Config) (p processes, err error) {
-	if p.binary, err = real.Build(ctx, "cmd/firebreak"); err != nil {
-		return p, err
+	p.binary = r.Program
+	if p.binary == "" {
+		if p.binary, err = real.Build(ctx, "cmd/firebreak"); err != nil {
+			return p, err
+		}
 	}
 	path, err := r.MemoryDir(needed)
 	if err != nil {

@@ -60,24 +60,18 @@ func path(ctx context.Context, r *bench.Run) error {
 		name string
 		rate float64
 	}{{"idle", 10}, {"100 updates/s", 100}} {
-		var all [len(tiers)][]float64 // milliseconds until updates came to each tier
-		err := r.Quietest(c.name, bench.AtMost(2), bench.AtMost(15), func() ([]float64, error) {
-			ms, err := u.latencies(ctx, c.rate)
-			for i := range ms {
-				all[i] = append(all[i], ms[i]...)
-			}
-			return ms[len(tiers)-1], err
-		})
+		all, err := u.latencies(ctx, c.rate)
 		if err != nil {
-			return err
+			return fmt.Errorf("%s: %w", c.name, err)
 		}
+		r.Latency(c.name, all[len(tiers)-1], bench.AtMost(2), bench.AtMost(15))
 		before, detail := 0.0, ""
-		for i, name := range tiers { // the best tenth, because other programs can only add
-			at := max(before, load.Quantile(all[i], 0.1))
+		for i, name := range tiers {
+			at := max(before, load.Quantile(all[i], 0.5))
 			detail += fmt.Sprintf(", %s %.2f ms", name, at-before)
 			before = at
 		}
-		r.Note("%s, time in each tier: %s", c.name, detail[2:])
+		r.Note("%s, each tier's share of the median: %s", c.name, detail[2:])
 	}
 	return nil
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
-	"github.com/firebreak-dev/firebreak/internal/lab/bench/load"
 	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
@@ -41,7 +40,7 @@ type changer struct {
 // The ways that take milliseconds are measured one after the other. Those that wait on
 // purpose, for quiet or for their next DNS question, are measured together.
 const (
-	quickChanges = 30 // in a block
+	quickChanges = 300
 	slowChanges  = 60
 	quickPause   = 200 * time.Microsecond // between two requests of a probe
 	slowPause    = 10 * time.Millisecond
@@ -137,19 +136,17 @@ func (c *changer) dnsProbe(host *proxy.Host) probe {
 
 func (c *changer) measureQuick(ctx context.Context, r *bench.Run, probes []probe) error {
 	for _, p := range probes {
-		err := r.Quietest(p.name, bench.AtMost(p.p50), bench.AtMost(p.p99), func() (all []float64, err error) {
-			for range quickChanges {
-				ms, err := c.replace(ctx, quickPause, p)
-				if err = errors.Join(err, pause(ctx, slowPause)); err != nil {
-					return nil, err
-				}
+		var all []float64
+		for n := range 1 + quickChanges {
+			ms, err := c.replace(ctx, quickPause, p)
+			if err = errors.Join(err, pause(ctx, slowPause)); err != nil {
+				return err
+			}
+			if n > 0 { // the first one waits for the proxy's start
 				all = append(all, ms[0])
 			}
-			return all, nil
-		})
-		if err != nil {
-			return err
 		}
+		r.Latency(p.name, all, bench.AtMost(p.p50), bench.AtMost(p.p99))
 	}
 	return nil
 }
@@ -168,11 +165,10 @@ func (c *changer) measureSlow(ctx context.Context, r *bench.Run, probes []probe)
 		}
 	}
 	for i, p := range probes {
-		r.Count(p.name+": p50", load.Quantile(all[i], 0.5), "ms", bench.AtMost(p.p50))
-		r.Count(p.name+": p99", load.Quantile(all[i], 0.99), "ms", bench.AtMost(p.p99))
+		r.Latency(p.name, all[i], bench.AtMost(p.p50), bench.AtMost(p.p99))
 	}
-	r.Note("the figures by file and by DNS cover all %d changes, with these proxies running side by side. "+
-		"Files wait for 200 ms of quiet; the proxies query DNS every %v", slowChanges, dnsRefresh)
+	r.Note("the proxies that use files or DNS ran side by side. "+
+		"Files wait for 200 ms of quiet; the proxies query DNS every %v", dnsRefresh)
 	return nil
 }
 

@@ -3,7 +3,6 @@ package fleetbench
 import (
 	"context"
 	"fmt"
-	"math"
 	"runtime"
 	"time"
 
@@ -71,10 +70,8 @@ type costs struct {
 }
 
 const (
-	tries   = 3 // of each measurement
-	restFor = 3 * time.Second
-	loadFor = 2 * time.Second
-	fullFor = 2 * time.Second
+	restFor = 9 * time.Second
+	loadFor = 6 * time.Second // at each rate
 
 	unbounded = 1e6 // updates a second, which no cluster can take
 )
@@ -91,43 +88,25 @@ func measure(ctx context.Context, r *bench.Run, start starter, size int) (u cost
 		return u, err
 	}
 	nodes := float64(len(c.agents))
-	idle, err := least(func() (float64, error) { // CPUs
-		used, wall, err := c.cpu(func() error { return pause(ctx, restFor) })
-		return used / wall, err
-	})
+	used, wall, err := c.cpu(func() error { return pause(ctx, restFor) })
 	if err != nil {
 		return u, err
 	}
+	idle := used / wall // CPUs
 	u.rest = 100 * idle / nodes
 	// perUpdate returns seconds of CPU time at all nodes.
-	perUpdate := func(rate float64, d time.Duration, idle float64) (float64, error) {
-		return least(func() (float64, error) {
-			made := 0.0
-			used, wall, err := c.cpu(func() (err error) { made, err = c.load(ctx, rate, d); return err })
-			return (used - idle*wall) / made, err
-		})
+	perUpdate := func(rate, idle float64) (float64, error) {
+		made := 0.0
+		used, wall, err := c.cpu(func() (err error) { made, err = c.load(ctx, rate, loadFor); return err })
+		return (used - idle*wall) / made, err
 	}
-	beyondRest, err := perUpdate(regionRate, loadFor, idle)
+	beyondRest, err := perUpdate(regionRate, idle)
 	if err != nil {
 		return u, err
 	}
-	full, err := perUpdate(unbounded, fullFor, 0)
+	full, err := perUpdate(unbounded, 0)
 	u.update, u.ceiling = 1000*beyondRest/nodes, float64(runtime.NumCPU())/full
 	return u, err
-}
-
-// least measures a few times, and returns the lowest value: other programs on the same
-// CPUs can only add to it.
-func least(measure func() (float64, error)) (float64, error) {
-	lowest := math.Inf(1)
-	for range tries {
-		v, err := measure()
-		if err != nil {
-			return 0, err
-		}
-		lowest = min(lowest, v)
-	}
-	return lowest, nil
 }
 
 // cpu returns the seconds of CPU time that all nodes use while do runs, and how many

@@ -1,6 +1,7 @@
 package fleetbench
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -50,14 +51,19 @@ func (u *updater) update(ctx context.Context) ([]time.Time, error) {
 	return times, nil
 }
 
-// latencies makes updates at a rate for a second, and returns the milliseconds that they
+// latencies makes updates at a rate for ten seconds, and returns the milliseconds that they
 // took to each place.
 func (u *updater) latencies(ctx context.Context, rate float64) ([][]float64, error) {
 	var mu sync.Mutex // guards all
 	all := make([][]float64, len(u.places))
-	cfg := load.Config{Rate: rate, Duration: time.Second}
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	cfg := load.Config{Rate: rate, Duration: 10 * time.Second, All: true}
 	_, err := offer(ctx, cfg, func(ctx context.Context, _ uint64, due time.Time) error {
 		times, err := u.update(ctx)
+		if err != nil {
+			fail(err) // or each further update could wait for its timeout
+		}
 		mu.Lock()
 		defer mu.Unlock()
 		for i, at := range times {
@@ -65,7 +71,7 @@ func (u *updater) latencies(ctx context.Context, rate float64) ([][]float64, err
 		}
 		return err
 	})
-	return all, err
+	return all, cmp.Or(context.Cause(ctx), err)
 }
 
 // show reports addresses that a place shows.

@@ -39,13 +39,14 @@ func watch(ctx context.Context, r *bench.Run) error {
 	if _, err := watchApps(ctx, f.Region(f.Plan().Of(lab.Region)[1]), fewWatches); err != nil {
 		return err
 	}
-	err = r.Quietest("from a write to its event", bench.AtMost(2), bench.AtMost(20), func() ([]float64, error) {
-		ms, err := nodes[1].latencies(ctx, 100)
-		return ms[0], err
-	})
+	if _, err := nodes[1].update(ctx); err != nil { // opens the connection
+		return err
+	}
+	ms, err := nodes[1].latencies(ctx, 100)
 	if err != nil {
 		return err
 	}
+	r.Latency("from a write to its event", ms[0], bench.AtMost(2), bench.AtMost(20))
 	return r.Compare(ctx, bench.Pair{
 		Name: "a change vs. on a node with 1 watch", Subject: sides[1], Baseline: sides[0],
 		Processes: f.PIDs(), CPU: new(bench.AtMost(2)),

@@ -18,6 +18,9 @@ type Config struct {
 	Rate     float64       // operations per second; required
 	Duration time.Duration // of arrivals; required
 	Workers  int           // operations at once; zero means 64. Beyond it they wait, and are late
+	// All begins every operation, even after Duration. Otherwise a stall near the end leaves the
+	// slowest operations unsent, and percentiles lack them.
+	All bool
 	// Each is called after every operation, by one goroutine at a time. Nil is not
 	// called.
 	Each func(latency time.Duration, err error)
@@ -98,7 +101,10 @@ const grace = 250 * time.Millisecond
 // offer hands operations to the workers when they are due.
 func offer(ctx context.Context, cfg Config, start time.Time, operations chan<- arrival) (sent, unsent uint64) {
 	end := ctx.Done()
-	over := time.After(cfg.Duration + grace)
+	var over <-chan time.Time
+	if !cfg.All {
+		over = time.After(cfg.Duration + grace)
+	}
 	for i := uint64(0); ; i++ {
 		at := time.Duration(float64(i) / cfg.Rate * float64(time.Second))
 		if at >= cfg.Duration {

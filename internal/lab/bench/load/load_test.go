@@ -77,6 +77,24 @@ func TestAStallIsSeenByAllWhoCameMeanwhile(t *testing.T) {
 	})
 }
 
+func TestAllIncludesTheOperationsBehindAStallAtTheEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := load.Config{Rate: 100, Duration: 10 * time.Second, Workers: 1, All: true}
+		r, err := load.Run(t.Context(), cfg, func(_ context.Context, i uint64, _ time.Time) error {
+			if i == 900 {
+				time.Sleep(5 * time.Second)
+			}
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if p99 := r.Latency.Quantile(0.99); r.Sent != 1000 || p99 < 4*time.Second {
+			t.Errorf("%d sent with a p99 of %v, want 1,000 and over 4 s", r.Sent, p99)
+		}
+	})
+}
+
 func TestWhatCouldNotBeBegunIsCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, err := load.Run(t.Context(), load.Config{Rate: 100, Duration: 2 * time.Second, Workers: 1}, func(context.Context, uint64, time.Time) error {
