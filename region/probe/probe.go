@@ -35,8 +35,8 @@ const (
 	probeRetryInterval = 10 * time.Second // after a failed write of any kind, so that the alarm appears and ends soon
 )
 
-// Percentiles are computed over the latest samples. Status omits them below MinSamples,
-// where the p99 would only be the slowest sample.
+// Percentiles are computed over the latest samples, by nearest rank: with fewer than 100, the p99
+// is the slowest. Status omits them below MinSamples.
 const (
 	maxSamples   = 1024
 	sampleMaxAge = 30 * time.Minute
@@ -90,7 +90,7 @@ func New(cfg Config) *Prober {
 		}),
 		propagation: promauto.With(cfg.Metrics).NewHistogram(prometheus.HistogramOpts{
 			Name:    "firebreak_region_propagation_seconds",
-			Help:    "Time for another node's probe row to reach this node, measured with the clocks of both nodes.",
+			Help:    "Time for another node's probe row to reach this node, measured with the clocks of both nodes. It omits rows from before a new peer connection, or a pause of this process over 5 s.",
 			Buckets: prometheus.ExponentialBuckets(0.001, 2, 14),
 		}),
 		failed:  make(chan struct{}, 1),
@@ -273,6 +273,6 @@ func (p *Prober) Percentiles(least int) (p50, p99 int64) {
 	if len(sorted) < least {
 		return -1, -1
 	}
-	at := func(q int) int64 { return sorted[(len(sorted)-1)*q/100].Milliseconds() }
+	at := func(q int) int64 { return sorted[(len(sorted)*q+99)/100-1].Milliseconds() }
 	return at(50), at(99)
 }

@@ -38,8 +38,8 @@ func TestPercentilesNeedEnoughRecentSamples(t *testing.T) {
 			}
 			p.samples = append(p.samples, sample{time.Now(), time.Duration(i) * time.Second})
 		}
-		if _, p99 := p.Percentiles(MinSamples); p99 != 8000 {
-			t.Errorf("p99 %d, want 8000", p99)
+		if _, p99 := p.Percentiles(MinSamples); p99 != 9000 {
+			t.Errorf("p99 %d, want the slowest of ten samples, 9000", p99)
 		}
 		time.Sleep(sampleMaxAge)
 		if _, p99 := p.Percentiles(1); p99 != -1 {

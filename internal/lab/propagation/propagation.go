@@ -11,7 +11,8 @@
 //
 // What is measured is a sample: while many writes wait to be seen, further ones are not
 // measured. A write that no observer could see, because its machine was withdrawn or its
-// app had left the region again, is dropped. One that was not seen in time counts as unseen.
+// app had left the region again, is dropped. One that was not seen in time counts as unseen,
+// and enters the percentiles with the time limit.
 package propagation
 
 import (
@@ -238,6 +239,7 @@ func (t *Tracker) settle(now time.Time, all bool) {
 			case !at.IsZero():
 				t.tiers[o.Tier].Add(at.Sub(commit))
 			case late:
+				t.tiers[o.Tier].Add(maxWait)
 				t.tiers[o.Tier].unseen++
 			}
 		}
@@ -282,8 +284,8 @@ type times struct {
 }
 
 func (s *times) summary() Summary {
-	out := Summary{Count: s.Count(), Unseen: s.unseen}
-	if out.Count == 0 {
+	out := Summary{Count: s.Count() - s.unseen, Unseen: s.unseen}
+	if s.Count() == 0 {
 		return out
 	}
 	millis := func(d time.Duration) *float64 {

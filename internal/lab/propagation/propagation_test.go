@@ -127,6 +127,9 @@ func TestWhatIsNotSeenInTimeIsCounted(t *testing.T) {
 	if r[propagation.Region].Count != 1 || r[propagation.Region].Unseen != 1 || r[propagation.Catalog].Unseen != 1 || r[propagation.Global].Unseen != 0 {
 		t.Errorf("got %+v", r)
 	}
+	if p99 := *r[propagation.Region].P99; p99 != 20_000 {
+		t.Errorf("p99 is %v ms, want the time limit of the unseen write", p99)
+	}
 }
 
 func TestTheNumberOfWritesWaitedForIsBounded(t *testing.T) {

@@ -69,7 +69,7 @@ function transit(r) {
   return h('section', {}, h('h2', {}, title), r.transit.length === 0
     ? h('p', {class: 'quiet'}, 'No edge of this router has confirmed a change from this region in the last 30 minutes.')
     : [table(title, ['Tier', number('p50'), number('p99'), 'Measured'], r.transit.map(t => ({key: t.tier, cells: [tiers[t.tier][0], duration(t.p50_ms), duration(t.p99_ms), tiers[t.tier][1]]}))),
-      h('p', {class: 'quiet'}, `Based on the latest ${plural(r.transit[0].samples, 'sample')}. The region and router times compare the clocks of two hosts, so clock skew affects them.`)]);
+      h('p', {class: 'quiet'}, `Based on the latest ${plural(r.transit[0].samples, 'sample')}. A change that waits at this router for over 30 s gives no sample. The region and router times compare the clocks of two hosts, so clock skew affects them.`)]);
 }
 
 // region lists the nodes of one region.
