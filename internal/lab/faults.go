@@ -135,6 +135,9 @@ func (f *Faults) heal(ctx context.Context, say func(string)) error {
 		return err
 	}
 	f.written = nil
+	if err := f.rollBack(ctx, say); err != nil {
+		return err
+	}
 	if err := w.WaitReady(ctx, slices.Concat(w.Plan().Nodes, down)...); err != nil {
 		return err
 	}

@@ -69,7 +69,7 @@ const (
 )
 
 // kinds lists all faults. A heal undoes whatever they did through the World: it restores the network,
-// starts the nodes that are down, and withdraws the machines in Faults.written.
+// starts the nodes that are down, withdraws the machines in Faults.written, and rolls bad deploys back.
 func kinds() []kind {
 	return []kind{{
 		name: Partition, inject: (*Faults).impair,
@@ -109,7 +109,7 @@ func kinds() []kind {
 	}, {
 		name: BadDeploy, targets: oneRegion, inject: (*Faults).badDeploy, writes: true,
 		effect: func(in injection) string {
-			return fmt.Sprintf("starting app %s on every worker; in %s it passes its checks, but answers 500", DeployApp, in.who())
+			return fmt.Sprintf("app %s runs on every worker; in %v it passes its checks, but answers 500", DeployApp, in.Target)
 		},
 	}, {
 		name: Storm, targets: oneRegion, inject: (*Faults).storm, writes: true,

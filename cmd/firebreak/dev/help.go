@@ -28,6 +28,12 @@ Faults:
     5s  partition region iad
     12s heal
 
+  'dev ctl bad-deploy region iad' runs an app on every worker. In iad it passes
+  its checks, but answers 500. 'dev ctl heal' rolls iad back to a working
+  version. Both commands then count failed requests at one built-in edge of each
+  region, and at a Go catalog without a home. Each gets 900 requests, or as many
+  as it answers in 5 seconds.
+
   The built-in edges have a deliberate bug. 'dev ctl poison-edge region iad'
   publishes a machine that hangs every edge that receives it; add "crash" to
   crash them instead. A router tries each change on one edge (the canary) first,
@@ -78,7 +84,8 @@ JSON output:
   propagation_ms  {p50, p99, max, count, unseen}: time from a commit until it is
                   visible at every node (region), every global node (global), a
                   watch (router) and an edge (catalog). unseen counts writes
-                  that took over 20 s. The times are null without traffic
+                  that took over 20 s; the times include each as 20 s. They are
+                  null without traffic
   edges           request counts (below), in total and under regions
   faults          one object for each injected fault (below)
   bytes           sent between nodes: push for changes, sync for comparisons

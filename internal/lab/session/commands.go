@@ -63,5 +63,5 @@ func parseAction(words []string) (action, error) {
 		}, nil
 	}
 	c, err := lab.Parse(words)
-	return func(ctx context.Context, s *session, say func(string)) error { return s.inject(ctx, c, say) }, err
+	return func(ctx context.Context, s *session, say func(string)) error { return s.injectAndCount(ctx, c, say) }, err
 }

@@ -90,19 +90,19 @@ func (s *session) inject(ctx context.Context, c lab.Command, say func(string)) e
 			s.world.Hosts.SetLost(at, false)
 		}
 	}
-	err := s.faults.Do(ctx, c, func(line string) {
-		s.say.say("  " + line)
-		say(line)
-	})
-	if err == nil && c.Kind == lab.BadDeploy {
-		for _, e := range s.edges[:min(len(s.edges), len(s.fleet.Plan().Spec.Regions))] {
-			say(fmt.Sprintf("try the edge in %s: curl -H 'Host: %s' http://%s/", e.Region(), lab.DeployApp, e.Addr()))
-		}
-	}
+	err := s.faults.Do(ctx, c, s.echo(say))
 	if err != nil && ctx.Err() == nil {
 		s.say.sayf("  %v", err)
 	}
 	return err
+}
+
+// echo returns a function that calls say, and also prints the line in dev's terminal.
+func (s *session) echo(say func(string)) func(string) {
+	return func(line string) {
+		s.say.say("  " + line)
+		say(line)
+	}
 }
 
 // runScript carries out the script, until ctx ends.

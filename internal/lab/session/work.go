@@ -195,6 +195,10 @@ func (s *session) sayReady() {
 	for _, line := range lines {
 		s.say.say("  " + line)
 	}
+	if len(plan.Spec.Regions) > 1 {
+		s.say.say("ship a bad deploy to one region, and count each region's failed requests:")
+		s.say.sayf("  %s dev ctl %s region %s", bin, lab.BadDeploy, plan.Spec.Regions[0])
+	}
 	if s.ExitAfter == 0 && (s.Replay == nil || s.Replay.Until == trace.Never) {
 		s.say.say("press Ctrl-C to stop")
 	}

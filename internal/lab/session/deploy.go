@@ -1,0 +1,132 @@
+package session
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/edge"
+	"github.com/firebreak-dev/firebreak/internal/lab/judge"
+)
+
+const (
+	deployRequests = 900             // through each proxy
+	requestFor     = 5 * time.Second // at each proxy; a slow machine sends fewer requests
+	deployWithin   = time.Minute     // until a proxy has the machines of a deploy
+)
+
+// injectAndCount carries out a person's command. After a bad deploy or its rollback, it shows what
+// the app's users get.
+func (s *session) injectAndCount(ctx context.Context, c lab.Command, say func(string)) error {
+	rollback := c.Kind == lab.Heal && slices.ContainsFunc(s.world.Truth().Snapshot(), lab.Machine.Broken)
+	if err := s.inject(ctx, c, say); err != nil {
+		return err
+	}
+	if c.Kind != lab.BadDeploy && !rollback {
+		return nil
+	}
+	say = s.echo(say)
+	heal := os.Args[0] + " dev ctl heal"
+	if s.Given["data"] {
+		heal += " --data " + s.Data
+	}
+	if slices.ContainsFunc(s.faults.Active(), func(c lab.Command) bool { return c.Kind != lab.BadDeploy }) {
+		say("requests are not counted, because another fault is active; first run: " + heal)
+		return nil
+	}
+	if err := s.countRequests(ctx, say); err != nil {
+		return fmt.Errorf("count requests: %w", err)
+	}
+	if !rollback {
+		say(fmt.Sprintf("send one yourself: curl -i -H 'Host: %s' http://%s/", lab.DeployApp, s.edges[0].Addr()))
+		say("roll back: " + heal)
+	}
+	return nil
+}
+
+// deployProxy is a proxy through which users request lab.DeployApp.
+type deployProxy struct {
+	home, address string // as the table shows them
+	catalog       edge.Catalog
+	send          judge.Sender
+}
+
+// countRequests sends requests through the first edge of each region, and through the session's
+// catalog, which has no home. It prints a table.
+func (s *session) countRequests(ctx context.Context, say func(string)) error {
+	const app = string(lab.DeployApp)
+	plain := &http.Client{Transport: &http.Transport{}}
+	defer plain.CloseIdleConnections()
+	homeless := &http.Client{Transport: s.catalog.Transport()}
+	defer homeless.CloseIdleConnections()
+	var proxies []deployProxy
+	for _, e := range s.edges[:min(len(s.edges), len(s.fleet.Plan().Spec.Regions))] {
+		send := judge.HTTP(e.Addr(), judge.Request{Host: app, Client: plain})
+		proxies = append(proxies, deployProxy{string(e.Region()), e.Addr(), e, send})
+	}
+	proxies = append(proxies, deployProxy{"none", "Go catalog", s.catalog, judge.HTTP(app, judge.Request{Client: homeless})})
+
+	rows := [][]string{{"proxy", "home", "failed requests", "answered in"}}
+	for _, p := range proxies {
+		if err := s.awaitDeploy(ctx, p); err != nil {
+			return err
+		}
+		sent, failed, regions := p.request(ctx)
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		rows = append(rows, []string{p.address, p.home, lab.OutOf(failed, sent), strings.Join(regions, ", ")})
+	}
+	var table strings.Builder
+	if err := lab.WriteTable(&table, rows); err != nil {
+		return err
+	}
+	for line := range strings.Lines(table.String()) {
+		say(strings.TrimSpace(line))
+	}
+	return nil
+}
+
+// awaitDeploy waits until a proxy knows the app's machines in all regions. A proxy that had not
+// heard of the broken ones would prove nothing.
+func (s *session) awaitDeploy(ctx context.Context, p deployProxy) error {
+	ctx, cancel := context.WithTimeout(ctx, deployWithin)
+	defer cancel()
+	for {
+		view, _ := p.catalog.Lookup(string(lab.DeployApp))
+		var known []lab.Machine
+		for _, e := range view.Candidates {
+			known = append(known, lab.MachineOf(e))
+		}
+		diff := s.world.Truth().Snapshot().Deployed().Diff(known)
+		if diff == "" {
+			return nil
+		}
+		if err := backoff.Wait(ctx, 50*time.Millisecond); err != nil {
+			return fmt.Errorf("proxy %s has not received the deploy (%s): %w: 'firebreak status' shows what is wrong", p.address, diff, err)
+		}
+	}
+}
+
+// request sends requests one after the other. It also returns the regions whose machines answered.
+func (p deployProxy) request(ctx context.Context) (sent, failed int, regions []string) {
+	route := judge.Route{Proxy: p.address, App: lab.DeployApp, Send: p.send}
+	answered := map[string]bool{}
+	for begun := time.Now(); sent < deployRequests && time.Since(begun) < requestFor; sent++ {
+		result := route.Try(ctx)
+		if result.Check() != nil {
+			failed++
+		}
+		if result.Machine.Region != "" {
+			answered[string(result.Machine.Region)] = true
+		}
+	}
+	return sent, failed, slices.Sorted(maps.Keys(answered))
+}
