@@ -18,8 +18,6 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
@@ -35,7 +33,6 @@ const (
 	answerWithin   = 10 * time.Second // for the first message
 	retryWithin    = 5 * time.Second  // once the fleet is known to have an issuer
 	searchWithin   = 5 * time.Minute  // before that; also for asking neighbours
-	trustNoIssuer  = time.Minute      // after the start; a global node that says so may only be cut off from its peers
 	messagesPerSec = 10
 	messageBurst   = 50
 )
@@ -115,15 +112,11 @@ func (f *Follower) Run(ctx context.Context, neighbours func() []string) {
 	retry := backoff.New(backoff.Config{Base: 200 * time.Millisecond, Max: retryWithin}, rand.Uint64())
 	search := backoff.New(backoff.Config{Base: time.Second, Max: searchWithin}, rand.Uint64())
 	var nextSearch time.Time
-	started := time.Now()
 	for {
 		learned := f.state.Load().Globals
-		followed, noIssuer := f.followAny(ctx, network.Distinct(f.cfg.Globals, learned))
+		followed := f.followAny(ctx, network.Distinct(f.cfg.Globals, learned))
 		if !followed && !time.Now().Before(nextSearch) {
-			// The first searches follow each other quickly, and each neighbour costs a TLS handshake.
-			if !noIssuer || len(learned) > 0 || time.Since(started) > trustNoIssuer {
-				followed, _ = f.followAny(ctx, f.askNeighbours(ctx, neighbours))
-			}
+			followed = f.followAny(ctx, f.askNeighbours(ctx, neighbours))
 			nextSearch = time.Now().Add(search.Next())
 		}
 		if followed {
@@ -140,20 +133,17 @@ func (f *Follower) Run(ctx context.Context, neighbours func() []string) {
 	}
 }
 
-// followAny tries global nodes, and reports whether one has served a stream for a while. noIssuer
-// reports that all of them answered that the fleet has no issuer.
-func (f *Follower) followAny(ctx context.Context, globals []string) (followed, noIssuer bool) {
-	noIssuer = len(globals) > 0
+// followAny tries global nodes, and reports whether one has served a stream for a while.
+func (f *Follower) followAny(ctx context.Context, globals []string) bool {
 	for _, address := range shuffled(globals) {
 		begun := time.Now()
 		heard, err := f.follow(ctx, address)
 		if heard && time.Since(begun) > answerWithin {
-			return true, false
+			return true
 		}
-		noIssuer = noIssuer && status.Code(err) == codes.FailedPrecondition
 		f.cfg.Logger.Debug("cannot follow revocations", "peer", address, "err", err)
 	}
-	return false, noIssuer
+	return false
 }
 
 // follow runs one stream. heard reports whether it brought a message.

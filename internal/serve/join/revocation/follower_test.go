@@ -108,37 +108,3 @@ func TestAFleetWithoutAnIssuerIsAskedSeldomAndLeavesNoFile(t *testing.T) {
 		}
 	})
 }
-
-func TestNeighboursAreAskedLaterIfAllGlobalNodesSayThatThereIsNoIssuer(t *testing.T) {
-	for name, c := range map[string]struct {
-		globals []string
-		early   bool
-	}{
-		"all say so":    {[]string{issuertest.Address}, false},
-		"one is down":   {[]string{issuertest.Address, "127.0.0.1:1"}, true},
-		"none is known": {nil, true},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			f := issuertest.New(t, 24*time.Hour)
-			f.Impersonate(&scripted{})
-			self := f.Authority.Source(identity.ID{Fleet: "acme", Role: identity.Router, Name: "r1"})
-			follower := revocation.Open(revocation.Config{Identity: self, Globals: c.globals, Network: &f.Network})
-			var asked atomic.Bool
-			f.Go(func(ctx context.Context) error {
-				follower.Run(ctx, func() []string {
-					asked.Store(true)
-					return nil
-				})
-				return nil
-			})
-			time.Sleep(30 * time.Second)
-			if asked.Load() != c.early {
-				t.Errorf("%s: asked at the start: %v", name, asked.Load())
-			}
-			time.Sleep(6 * time.Minute)
-			if !asked.Load() {
-				t.Errorf("%s: never asked", name)
-			}
-		})
-	}
-}
