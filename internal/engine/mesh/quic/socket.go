@@ -65,9 +65,9 @@ func (s *sharedSocket) filter(err error) error {
 func shareSocket(socket net.PacketConn, receive func([]byte), unsent prometheus.Counter, log *slog.Logger) net.PacketConn {
 	s := &sharedSocket{receive: receive, unsent: unsent, log: log, limit: rate.Sometimes{First: 1, Interval: time.Minute}}
 	if udp, ok := socket.(udpSocket); ok {
-		if conn, err := udp.SyscallConn(); err == nil {
+		if raw, err := newRawSocket(udp); err == nil {
 			_, plain := udp.(*net.UDPConn)
-			return udpConn{udp, s, &rawSocket{conn: conn}, plain}
+			return udpConn{udp, s, raw, plain}
 		}
 	}
 	return packetConn{socket, s}

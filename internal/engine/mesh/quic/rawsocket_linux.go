@@ -32,6 +32,11 @@ type rawSocket struct {
 	senders [maxBatch]socketAddress
 }
 
+func newRawSocket(udp udpSocket) (*rawSocket, error) {
+	conn, err := udp.SyscallConn()
+	return &rawSocket{conn: conn}, err
+}
+
 // batchHeader is struct mmsghdr of recvmmsg(2).
 type batchHeader struct {
 	message unix.Msghdr
