@@ -130,7 +130,7 @@ func (t *topic) selectRows(which func(*Change) bool) (out []Change) {
 	for _, ch := range t.rows { // in any order
 		if which(ch) {
 			if out == nil {
-				out = make([]Change, 0, len(t.rows))
+				out = make([]Change, 0, min(len(t.rows), largeTopic))
 			}
 			out = append(out, *ch)
 		}
