@@ -63,7 +63,7 @@ func (t *terminalLines) Line(more bool) (string, error) {
 	}
 	if t.editor == nil {
 		fmt.Fprint(t.out, prompt)
-		return t.plain.Line(more)
+		return t.plainLine(more)
 	}
 	fd := int(t.in.Fd())
 	before, err := term.MakeRaw(fd)
@@ -75,6 +75,18 @@ func (t *terminalLines) Line(more bool) (string, error) {
 		err = ErrDropped
 	}
 	return line, errors.Join(err, term.Restore(fd, before))
+}
+
+// terminalLimit is the length at which Linux cuts a line without an error, unless the terminal is raw.
+const terminalLimit = 4095
+
+func (t *terminalLines) plainLine(more bool) (string, error) {
+	line, err := t.plain.Line(more)
+	if len(line) >= terminalLimit {
+		fmt.Fprintf(t.out, "The statement was discarded, because this terminal cuts lines at %d bytes. Use shorter lines.\n", terminalLimit)
+		return "", ErrDropped
+	}
+	return line, err
 }
 
 // Remember implements [Lines].
