@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -61,7 +60,7 @@ All data stays. See docs/runbooks/authority-lost.md.`,
 			if cfg.Layout, err = host.Open(flags.Dir); err != nil {
 				return err
 			}
-			if cfg.Program, err = os.Executable(); err != nil {
+			if cfg.Program, err = host.Executable(); err != nil {
 				return err
 			}
 			ctx, cancel := context.WithTimeout(c.Context(), timeout)

@@ -17,6 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab/poison"
 	"github.com/firebreak-dev/firebreak/internal/ops/backup"
 	"github.com/firebreak-dev/firebreak/internal/ops/configcheck"
+	"github.com/firebreak-dev/firebreak/internal/ops/host"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
 	"github.com/firebreak-dev/firebreak/internal/serve/postgres"
@@ -133,11 +134,7 @@ func executable() (string, error) {
 	if _, err := os.Stat(running); err == nil {
 		return running, nil
 	}
-	path, err := os.Executable()
-	if err != nil {
-		return "", fmt.Errorf("find the path of this program: %w", err)
-	}
-	return path, nil
+	return host.Executable()
 }
 
 func postgresPort(p config.Postgres, token string) postgres.Port {

@@ -106,6 +106,7 @@ func (s *Supervisor) drill(ctx context.Context) (found bool, err error) {
 	cmd.Env = append(os.Environ(), s.cfg.Env...)
 	var out bytes.Buffer
 	said := &tail{}
+	cmd.Stdin = &bytes.Reader{} // nil would need /dev/null
 	cmd.Stdout, cmd.Stderr = &out, said
 	if err := cmd.Start(); err != nil {
 		return false, err
