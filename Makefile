@@ -217,6 +217,24 @@ claims-short: $(TOOLS)/gotestsum
 package: build $(TOOLS)/nfpm ## Build a tarball, a deb and an rpm of a static program for this machine in dist/
 	deploy/package/build $(TOOLS)/nfpm '$(LDFLAGS)' dist
 
+# Go 1.26 has known vulnerabilities in code that the program calls.
+release vulncheck test-release: export GOTOOLCHAIN := go1.27.3
+.PHONY: release vulncheck test-release
+release: cross-compiler vulncheck build $(TOOLS)/nfpm ## On Debian, build the packages and images for amd64 and arm64 in dist/release/
+	deploy/package/release $(TOOLS)/nfpm '$(LDFLAGS)'
+
+.PHONY: cross-compiler
+cross-compiler: compiler
+	@for arch in amd64 arm64; do deploy/package/for-arch $$arch true; done
+
+vulncheck: $(TOOLS)/govulncheck ## Check that a release calls no Go code with a known vulnerability (VULNDB=url)
+	deploy/package/vulncheck $(TOOLS)/govulncheck
+
+test-release: export RELEASED := 1
+test-release: export NEED_ALL := 1
+test-release: release $(TOOLS)/versitygw ## As root on amd64, after make deps, test arm64, the images, a second build and go install (ONLY=pattern, COLD=1)
+	$(GO) test -vet=off -count=1 -v -timeout 2h -run 'TestTheRelease/$(ONLY)' ./cmd/firebreak/e2e/packaged
+
 .PHONY: package-test
 package-test: export PACKAGED := 1
 package-test: package $(TOOLS)/versitygw $(TOOLS)/gotestsum
@@ -264,6 +282,10 @@ test-spot: ## After make deps, replace each of seven short-lived hosts five time
 $(TOOLS)/nfpm: internal/tools/nfpm/go.mod
 	@mkdir -p $(TOOLS)
 	$(GO) build -C internal/tools/nfpm -o $@ github.com/goreleaser/nfpm/v2/cmd/nfpm
+
+$(TOOLS)/govulncheck: internal/tools/vuln/go.mod
+	@mkdir -p $(TOOLS)
+	$(GO) build -C internal/tools/vuln -o $@ golang.org/x/vuln/cmd/govulncheck
 
 # An S3 server, for the tests of checkpoints.
 $(TOOLS)/versitygw: internal/tools/s3/go.mod

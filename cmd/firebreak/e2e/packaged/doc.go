@@ -1,3 +1,4 @@
-// Package packaged runs the test scripts of the deb, the container image and the Node.js example.
-// They use what make package has built, so run them with make package-test.
+// Package packaged tests the packages, the container image and the Node.js example. Most tests use
+// what make package has built, so run them with make package-test. The test of what make release has
+// built runs with make test-release.
 package packaged

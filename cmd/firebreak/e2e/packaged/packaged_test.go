@@ -3,11 +3,14 @@ package packaged
 import (
 	"os"
 	"os/exec"
+	"path/filepath"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/podmantest"
 )
+
+const repository = "../../../.."
 
 func TestTheNodeExampleFindsAMachine(t *testing.T) {
 	requirePackages(t)
@@ -16,10 +19,11 @@ func TestTheNodeExampleFindsAMachine(t *testing.T) {
 	runScript(t, "deploy/examples/node/run")
 }
 
-func TestTheDebRunsAFleet(t *testing.T) {
+func TestTheRPMVerifiesAndTheDebRunsAFleet(t *testing.T) {
 	requirePackages(t)
 	need.Root(t, "install the deb")
 	need.Program(t, "dpkg")
+	need.Program(t, "rpm")
 	need.Program(t, "nginx")
 	runScript(t, "deploy/package/test")
 }
@@ -28,6 +32,27 @@ func TestTheImageRunsAFleet(t *testing.T) {
 	requirePackages(t)
 	podmantest.Require(t)
 	runScript(t, "deploy/package/test-image", ".tools/versitygw")
+}
+
+func TestTheProgramRunsAFleetInAnEmptyRootDirectory(t *testing.T) {
+	requirePackages(t)
+	need.Root(t, "change the root directory")
+	tarball := built(t, "dist/*.tar.gz")
+	runScript(t, "deploy/package/test-static", tarball, tarball)
+}
+
+// built returns the absolute path of the one file that matches a pattern below the repository's root.
+func built(t *testing.T, pattern string) string {
+	t.Helper()
+	paths, _ := filepath.Glob(filepath.Join(repository, pattern))
+	if len(paths) != 1 {
+		t.Fatalf("%s matches %q, want one file", pattern, paths)
+	}
+	path, err := filepath.Abs(paths[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path
 }
 
 func requirePackages(t *testing.T) {
@@ -41,8 +66,8 @@ func requirePackages(t *testing.T) {
 func runScript(t *testing.T, script string, args ...string) {
 	t.Helper()
 	cmd := exec.Command(script, args...)
-	cmd.Dir = "../../../.."
+	cmd.Dir = repository
 	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("%s: %v\n%s", script, err, out)
+		t.Fatalf("%s: %v\n%s", script, err, out)
 	}
 }
