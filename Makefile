@@ -227,7 +227,9 @@ release: cross-compiler vulncheck build $(TOOLS)/nfpm ## On Debian, build the pa
 cross-compiler: compiler
 	@for arch in amd64 arm64; do deploy/package/for-arch $$arch true; done
 
-vulncheck: $(TOOLS)/govulncheck ## Check that a release calls no Go code with a known vulnerability (VULNDB=url)
+# govulncheck cannot read the library of a newer Go than its own, so an earlier build may not do.
+vulncheck: ## Check that a release calls no Go code with a known vulnerability (VULNDB=url)
+	$(GO) build -C internal/tools/vuln -o $(TOOLS)/ golang.org/x/vuln/cmd/govulncheck
 	deploy/package/vulncheck $(TOOLS)/govulncheck
 
 test-release: export RELEASED := 1
@@ -282,10 +284,6 @@ test-spot: ## After make deps, replace each of seven short-lived hosts five time
 $(TOOLS)/nfpm: internal/tools/nfpm/go.mod
 	@mkdir -p $(TOOLS)
 	$(GO) build -C internal/tools/nfpm -o $@ github.com/goreleaser/nfpm/v2/cmd/nfpm
-
-$(TOOLS)/govulncheck: internal/tools/vuln/go.mod
-	@mkdir -p $(TOOLS)
-	$(GO) build -C internal/tools/vuln -o $@ golang.org/x/vuln/cmd/govulncheck
 
 # An S3 server, for the tests of checkpoints.
 $(TOOLS)/versitygw: internal/tools/s3/go.mod

@@ -32,7 +32,7 @@ func TestTheRelease(t *testing.T) {
 		runScript(t, "deploy/package/test-static", built(t, "dist/release/*amd64.tar.gz"), built(t, "dist/release/*arm64.tar.gz"), emulator)
 	})
 	t.Run("HasAnImageThatRunsAFleet", func(t *testing.T) {
-		runScript(t, "deploy/package/test-image", ".tools/versitygw", built(t, "dist/release/*image-amd64.tgz"))
+		runScript(t, "deploy/package/test-image", ".tools/versitygw", built(t, "dist/release/*image-amd64.tar"))
 	})
 	t.Run("EqualsASecondBuild", func(t *testing.T) {
 		if os.Getenv("COLD") != "" { // otherwise the second build reuses the compiled packages
@@ -58,7 +58,7 @@ func unpackAll(t *testing.T, arch, rpmArch string) string {
 	t.Helper()
 	root := t.TempDir()
 	shell(t, `cd dist/release
-		for layer in base firebreak; do tar -xOzf *-image-$2.tgz $layer.tar | tar -C "$1" -x; done
+		for layer in base firebreak; do tar -xOf *-image-$2.tar $layer.tar.gz | tar -C "$1" -xz; done
 		program=$1/usr/bin/firebreak
 		tar -xOzf *-linux-$2.tar.gz --wildcards '*/usr/bin/firebreak' | cmp - "$program"
 		dpkg-deb --fsys-tarfile *_$2.deb | tar -xO ./usr/bin/firebreak | cmp - "$program"
