@@ -87,8 +87,8 @@ var nodeRows = []Row{
 		Cause: BufferSmall, Kind: Other, Severity: Notice, Title: "UDP buffer too small",
 		Text: []string{"The host's UDP buffer is only {size}, so the host has dropped packets from other nodes."},
 		Steps: []Step{
-			{Text: "Run 'sysctl -w net.core.rmem_max={bytes} net.core.wmem_max={bytes}', and restart the node."},
-			{Text: "To keep the two settings after a reboot, write them into a file in /etc/sysctl.d. The Firebreak package installs such a file."},
+			{Text: "Run 'sysctl -w net.core.rmem_max={bytes}', and restart the node."},
+			{Text: "To keep the setting after a reboot, write it into a file in /etc/sysctl.d. The Firebreak package raises it at each boot."},
 		},
 	},
 	{
