@@ -33,9 +33,9 @@ may span lines. Each write is its own transaction; 'firebreak exec' runs several
 statements as one. .help lists the dot-commands; -o sets the initial output
 mode.
 
-The keys are those of readline. Tab completes, Up recalls lines that start with
-what you typed, and Ctrl-R searches them. Ctrl-C discards the statement that you
-are typing, and Ctrl-D ends the shell.
+Readline's keys for moving and deleting work. Tab completes, Up recalls lines
+that start with what you typed, and Ctrl-R searches them. Ctrl-C cancels the
+current statement and the rest of a paste. Ctrl-D ends the shell.
 
 In a terminal, the shell continues after an error. A script stops at its first
 error, unless you pass --keep-going. In both cases, a script that had an error

@@ -44,7 +44,7 @@ func Size(f *os.File) (columns, lines int) {
 }
 
 // KeepTypeAhead makes a terminal keep its input unchanged and unseen until the program reads it.
-// Otherwise it would cut pasted lines at 4 KiB. Ctrl-C still sends a signal.
+// Otherwise it would cut pasted lines at 4 KiB. Ctrl-C is input too, and sends no signal.
 func KeepTypeAhead(in *os.File) (restore func(), err error) {
 	fd := int(in.Fd())
 	was, err := unix.IoctlGetTermios(fd, ioctlReadTermios)
@@ -52,8 +52,8 @@ func KeepTypeAhead(in *os.File) (restore func(), err error) {
 		return nil, fmt.Errorf("terminal: %w", err)
 	}
 	now := *was
-	now.Lflag &^= unix.ICANON | unix.ECHO | unix.IEXTEN
-	now.Iflag &^= unix.IXON
+	now.Lflag &^= unix.ICANON | unix.ECHO | unix.IEXTEN | unix.ISIG
+	now.Iflag &^= unix.IXON | unix.ICRNL
 	if err := unix.IoctlSetTermios(fd, ioctlWriteTermios, &now); err != nil {
 		return nil, fmt.Errorf("terminal: %w", err)
 	}

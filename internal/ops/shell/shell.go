@@ -48,6 +48,9 @@ type Config struct {
 	Mode      Mode // zero means Table
 	Script    bool // end after the first error, unless KeepGoing is set
 	KeepGoing bool
+
+	// lineContext returns the context in which one line runs; nil means that of the shell.
+	lineContext func(context.Context) (context.Context, context.CancelFunc)
 }
 
 // maxText limits an unfinished statement, in bytes. Longer ones are dropped.
@@ -79,6 +82,9 @@ func Run(ctx context.Context, cfg Config) error {
 	if cfg.Mode == "" {
 		cfg.Mode = Table
 	}
+	if cfg.lineContext == nil {
+		cfg.lineContext = context.WithCancel
+	}
 	s := &shell{Config: cfg}
 	err := s.run(ctx)
 	switch {
@@ -96,6 +102,8 @@ func (s *shell) run(ctx context.Context) error {
 	for {
 		line, err := s.Lines.Line(s.text.Len() > 0)
 		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
 		case errors.Is(err, ErrDropped):
 			s.text.Reset()
 			continue
@@ -125,6 +133,8 @@ func (s *shell) runRest(ctx context.Context) error {
 
 // addLine processes one line. An error ends the session.
 func (s *shell) addLine(ctx context.Context, line string) error {
+	ctx, cancel := s.lineContext(ctx)
+	defer cancel()
 	if s.text.Len() == 0 {
 		text := strings.TrimSpace(line)
 		switch {
@@ -151,6 +161,9 @@ func (s *shell) addLine(ctx context.Context, line string) error {
 		s.text.WriteString(rest)
 	}
 	for _, stmt := range stmts {
+		if ctx.Err() != nil {
+			break
+		}
 		s.Lines.Remember(strings.TrimSpace(stmt) + ";")
 		if err := s.statement(ctx, stmt); err != nil {
 			return err
@@ -167,8 +180,13 @@ func (s *shell) statement(ctx context.Context, sql string) error {
 	}
 	start := time.Now()
 	r, err := s.execute(ctx, sql)
-	if err == nil {
+	switch {
+	case err == nil:
 		err = s.print(r)
+	case ctx.Err() != nil && query.IsRead(sql):
+		err = errors.New("the query was interrupted")
+	case ctx.Err() != nil:
+		err = errors.New("the write was interrupted, but may have been committed")
 	}
 	if s.timer {
 		fmt.Fprintf(s.Err, "run time: %.3f ms\n", time.Since(start).Seconds()*1000)

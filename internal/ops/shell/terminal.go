@@ -20,8 +20,7 @@ import (
 // RunInTerminal is [Run] on the terminal in, with line editing, completion and a history.
 // It ignores cfg.Lines and cfg.Script. history is the path of the history; empty means none.
 func RunInTerminal(ctx context.Context, cfg Config, in *os.File, greeting, history string) error {
-	keys := bufio.NewReader(in)
-	lines := &terminalLines{in: in, plain: &Script{r: keys}, out: cfg.Out, history: loadHistory(history)}
+	lines := &terminalLines{in: in, plain: &Script{r: bufio.NewReader(in)}, out: cfg.Out, history: loadHistory(history)}
 	defer saveHistory(lines.history, history)
 	switch out := screen.Terminal(cfg.Out); {
 	case out == nil:
@@ -32,9 +31,14 @@ func RunInTerminal(ctx context.Context, cfg Config, in *os.File, greeting, histo
 			return err
 		}
 		defer restore()
-		words := completionWords(ctx, cfg.DB)
+		keys, stop := startKeyboard(ctx, in)
+		defer stop()
+		cfg.lineContext = keys.untilCtrlC
+		loading, cancel := keys.untilCtrlC(ctx)
+		words := completionWords(loading, cfg.DB)
+		cancel()
 		lines.editor = &lineedit.Editor{
-			In: keys, Out: out, History: lines.history, MaxLine: maxText,
+			In: bufio.NewReader(keys), Out: out, History: lines.history, MaxLine: maxText,
 			Size:     func() (int, int) { return screen.Size(out) },
 			Complete: func(before string) []string { return completeWord(words, before) },
 		}
@@ -54,8 +58,8 @@ type terminalLines struct {
 	plain   *Script // reads the lines if editor is nil
 }
 
-// Line implements [Lines]. The terminal is raw only during the call, so that Ctrl-C interrupts a
-// running statement.
+// Line implements [Lines]. The terminal is raw only during the call, because results need
+// its conversion of line ends.
 func (t *terminalLines) Line(more bool) (string, error) {
 	prompt := "sql> "
 	if more {

@@ -3,6 +3,7 @@ package shell_test
 import (
 	"bufio"
 	"context"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -22,12 +23,12 @@ import (
 // terminalDatabase has the table notes, and calls a function for each query.
 type terminalDatabase struct {
 	database
-	onRead func(sql string)
+	onRead func(ctx context.Context, sql string)
 }
 
-func (d *terminalDatabase) Read(_ context.Context, sql string, _ ...record.Value) (query.Answer, error) {
-	d.onRead(sql)
-	return query.Answer{}, nil
+func (d *terminalDatabase) Read(ctx context.Context, sql string, _ ...record.Value) (query.Answer, error) {
+	d.onRead(ctx, sql)
+	return query.Answer{}, ctx.Err()
 }
 
 func (*terminalDatabase) ReadSchema(context.Context, string) (a query.Answer, _ error) {
@@ -45,26 +46,36 @@ func modeOf(t *testing.T, terminal *os.File) unix.Termios {
 }
 
 // typeInto runs a shell in a pseudo-terminal, and returns its queries. It types the keys at the first
-// prompt. The results go to out, or to the terminal if that is nil.
+// prompt. The results go to out, or to the terminal if that is nil. During the query "SELECT slow",
+// it presses Ctrl-C, enters "SELECT next", and ends the shell.
 func typeInto(t *testing.T, out io.Writer, history, keys string) (queries []string) {
 	t.Helper()
 	person, terminal := ptytest.Open(t)
 	before := modeOf(t, terminal)
+	typed := make(chan struct{})
 	var typist sync.WaitGroup
 	defer typist.Wait()
 	defer terminal.Close()
 	typist.Go(func() {
 		_, _ = bufio.NewReader(person).ReadString('>')
-		typist.Go(func() { _, _ = person.WriteString(keys) })
+		typist.Go(func() {
+			_, _ = person.WriteString(keys)
+			close(typed)
+		})
 		_, _ = io.Copy(io.Discard, person)
 	})
 	if out == nil {
 		out = terminal
 	}
-	db := &terminalDatabase{onRead: func(sql string) {
+	db := &terminalDatabase{onRead: func(ctx context.Context, sql string) {
 		queries = append(queries, strings.TrimSpace(sql))
-		if mode := modeOf(t, terminal); mode.Lflag&unix.ISIG == 0 || mode.Oflag != before.Oflag {
-			t.Error("the terminal is raw during a query, so Ctrl-C cannot interrupt it")
+		if modeOf(t, terminal).Oflag != before.Oflag {
+			t.Error("the terminal is raw during a query, so it would garble the result")
+		}
+		if sql == "SELECT slow" {
+			<-typed
+			_, _ = person.WriteString("\x03SELECT next;\r\x04")
+			<-ctx.Done()
 		}
 	}}
 	if err := shell.RunInTerminal(t.Context(), shell.Config{DB: db, Out: out, Err: terminal}, terminal, "hello", history); err != nil {
@@ -83,11 +94,13 @@ func TestATerminalRunsWhatWasTyped(t *testing.T) {
 		keys string
 		want []string
 	}{
-		"Ctrl-C":         {"SELECT 1;\x03SELECT 2;\r", []string{"SELECT 2"}},
-		"completion":     {"SELECT * FROM NO\t;\r", []string{"SELECT * FROM notes"}},
-		"paste":          {"\x1b[200~SELECT n\tx\rFROM t;\x1b[201~\r", []string{"SELECT n\tx\nFROM t"}},
-		"long lines":     {strings.Repeat(long+";\r", 3), []string{long, long, long}},
-		"over the limit": {"SELECT 1;" + strings.Repeat(" ", 1<<20) + "\rSELECT 2;\r", []string{"SELECT 2"}},
+		"Ctrl-C":            {"SELECT 1;\x03SELECT 2;\r", []string{"SELECT 2"}},
+		"Ctrl-C in a paste": {"SELECT slow; SELECT 1; SELECT\r" + strings.Repeat("SELECT 2;\r", 10_000), []string{"SELECT slow", "SELECT next"}},
+		"CRLF":              {"SELECT 'a\r\n\r\nb';\r\n", []string{"SELECT 'a\n\nb'"}},
+		"completion":        {"SELECT * FROM NO\t;\r", []string{"SELECT * FROM notes"}},
+		"paste":             {"\x1b[200~SELECT n\tx\rFROM t;\x1b[201~\r", []string{"SELECT n\tx\nFROM t"}},
+		"long lines":        {strings.Repeat(long+";\r", 3), []string{long, long, long}},
+		"over the limit":    {"SELECT 1;" + strings.Repeat(" ", 1<<20) + "\rSELECT 2;\r", []string{"SELECT 2"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if testing.Short() && len(c.keys) > 1<<20 {
@@ -97,6 +110,24 @@ func TestATerminalRunsWhatWasTyped(t *testing.T) {
 				t.Errorf("queries (-want +got):\n%.500s", diff)
 			}
 		})
+	}
+}
+
+func TestASignalAtThePromptEndsTheShell(t *testing.T) {
+	t.Setenv("TERM", "xterm")
+	person, terminal := ptytest.Open(t)
+	before := modeOf(t, terminal)
+	ctx, cancel := context.WithCancel(t.Context())
+	go func() {
+		_, _ = bufio.NewReader(person).ReadString('>')
+		cancel()
+	}()
+	err := shell.RunInTerminal(ctx, shell.Config{DB: &terminalDatabase{}, Out: terminal, Err: terminal}, terminal, "hello", "")
+	if !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want %v", err, context.Canceled)
+	}
+	if modeOf(t, terminal) != before {
+		t.Error("the shell has not restored the terminal")
 	}
 }
 
