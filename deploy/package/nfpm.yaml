@@ -39,4 +39,5 @@ overrides:
   deb:
     recommends: [systemd, ca-certificates]
   rpm:
+    depends: [/bin/sh] # for the scripts
     recommends: [ca-certificates]
