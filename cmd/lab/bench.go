@@ -26,7 +26,7 @@ func runBench(flags *flag.FlagSet, args []string, stdout io.Writer) error {
 		s.Only = strings.Split(names, ",")
 		return nil
 	})
-	flags.Func("program", "`path` of the firebreak program that fleets run (default: build it from this source tree)", func(path string) (err error) {
+	flags.Func("program", "`path` of the program that fleets run (default: build it from this source tree)", func(path string) (err error) {
 		s.Program, err = filepath.Abs(path) // edges start in directories of their own
 		return err
 	})

@@ -30,7 +30,7 @@ func TestBadInputIsAClearError(t *testing.T) {
 		{[]string{"sim", "-script", "/nonexistent"}, exit.Usage, "/nonexistent"},
 		{[]string{"claims", "-page", "/nonexistent"}, exit.Failed, "from the repository's root"},
 		{[]string{"bench", "-o", "yaml"}, exit.Usage, "table or json"},
-		{[]string{"bench", "-program", "/nonexistent"}, exit.Failed, "name a firebreak program"},
+		{[]string{"bench", "-program", "/nonexistent"}, exit.Failed, "name a build of Firebreak"},
 		{[]string{"bench", "apply"}, exit.Usage, "unexpected argument"},
 		{[]string{"bench", "-only", "apply", "-memory", "/nonexistent"}, exit.Failed, "/nonexistent"},
 	} {

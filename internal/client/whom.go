@@ -101,7 +101,7 @@ func (c *Client) Node(role string) (Endpoint, error) {
 		return Endpoint{Role: Region, Address: socket, Socket: true}, nil
 	}
 	return Endpoint{}, exit.With(exit.Usage, fmt.Errorf(
-		"this command needs one %s: give --node or --socket, or run it on the node's host", strings.TrimSpace(role+" node")))
+		"this command needs one %s: give --node or --socket; 'firebreak status' lists the nodes", strings.TrimSpace(role+" node")))
 }
 
 // Processes returns the routers and the node that the user has named, or else every process of

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/ops/manual"
 )
@@ -21,7 +22,7 @@ var failedLookup = regexp.MustCompile(`\blookup ([\w.-]+)(?: on \S+: |: no such 
 // explainLookup prints a remedy if an error is about a host name. Other programs may resolve that
 // name through modules of the C library, which a static program cannot load.
 func explainLookup(w io.Writer, errorText string) {
-	if m := failedLookup.FindStringSubmatch(errorText); m != nil {
+	if m := failedLookup.FindStringSubmatch(errorText); m != nil && !strings.Contains(errorText, "/etc/hosts") { // a child's log may have it
 		fmt.Fprintf(w, "If the name %s is right but not in DNS, add it to /etc/hosts.\n", m[1])
 	}
 }

@@ -53,7 +53,7 @@ func (s Suite) Measure(ctx context.Context) (Results, error) {
 	if s.Program != "" {
 		version, err := exec.CommandContext(ctx, s.Program, "version").Output()
 		if err != nil {
-			return Results{}, fmt.Errorf("run %s version: %w: name a firebreak program that runs on this machine", s.Program, err)
+			return Results{}, fmt.Errorf("run %s version: %w: name a build of Firebreak that runs on this machine", s.Program, err)
 		}
 		found.Machine.Program = fmt.Sprintf("%s (%s)", s.Program, strings.TrimSpace(string(version)))
 	}

@@ -74,6 +74,7 @@ func (s *session) countRequests(ctx context.Context, say func(string)) error {
 	proxies = append(proxies, deployProxy{"none", "Go catalog", s.catalog, judge.HTTP(app, judge.Request{Client: homeless})})
 
 	rows := [][]string{{"proxy", "home", "failed requests", "answered in"}}
+	slow := false
 	for _, p := range proxies {
 		if err := s.awaitDeploy(ctx, p); err != nil {
 			return err
@@ -82,6 +83,7 @@ func (s *session) countRequests(ctx context.Context, say func(string)) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
+		slow = slow || sent < deployRequests
 		rows = append(rows, []string{p.address, p.home, lab.OutOf(failed, sent), strings.Join(regions, ", ")})
 	}
 	var table strings.Builder
@@ -90,6 +92,9 @@ func (s *session) countRequests(ctx context.Context, say func(string)) error {
 	}
 	for line := range strings.Lines(table.String()) {
 		say(strings.TrimSpace(line))
+	}
+	if slow {
+		say(fmt.Sprintf("this machine is too busy to send %d requests to each proxy in %v", deployRequests, requestFor))
 	}
 	return nil
 }
