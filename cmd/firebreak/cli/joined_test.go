@@ -177,6 +177,7 @@ func TestTheAuthorityIsReplacedAfterAGlobalNodeWasStolen(t *testing.T) {
 		return slices.Contains(learned.Revoked, member.Revoked{Identity: "spiffe://acme/operator/gone"})
 	})
 
+	f.sees(ok, "authority use "+next+" --ttl 1h") // so that no certificate expires without a global node
 	f.hosts["g2"].stop()
 	if got := f.sees(says("NO GLOBAL NODE ANSWERS. The fleet can keep running for"), "status"); !strings.HasPrefix(got.out, "NO GLOBAL") {
 		t.Errorf("the runway is not the first line: %v", got)
