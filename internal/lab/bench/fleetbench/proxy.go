@@ -168,7 +168,7 @@ func (c *changer) measureSlow(ctx context.Context, r *bench.Run, probes []probe)
 		r.Latency(p.name, all[i], bench.AtMost(p.p50), bench.AtMost(p.p99))
 	}
 	r.Note("the proxies that use files or DNS ran side by side. "+
-		"Files wait for 200 ms of quiet; the proxies query DNS every %v", dnsRefresh)
+		"Files wait for 200 ms of quiet; HAProxy queries DNS every %v", dnsRefresh)
 	return nil
 }
 
