@@ -5,11 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"google.golang.org/grpc"
-
-	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
-	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
 
@@ -41,19 +37,16 @@ func (f *Follower) askNeighbours(ctx context.Context, neighbours func() []string
 
 // ask returns nothing if the neighbour is down, or lacks the service.
 func (f *Follower) ask(ctx context.Context, address string) []string {
-	conn, err := f.dial(address, identity.Router, identity.Node, identity.Gateway)
+	neighbour := peer{address: address}
+	conn, err := f.connect(neighbour)
 	if err != nil {
 		return nil
 	}
-	defer func() { _ = conn.Close() }()
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
-	answer, _ := issuerv1.NewFinderServiceClient(conn).GetGlobals(ctx, &issuerv1.GetGlobalsRequest{})
+	answer, err := issuerv1.NewFinderServiceClient(conn).GetGlobals(ctx, &issuerv1.GetGlobalsRequest{})
+	f.release(neighbour, conn, err)
 	return bounded(answer.GetGlobals())
-}
-
-func (f *Follower) dial(address string, roles ...identity.Role) (*grpc.ClientConn, error) {
-	return rpc.DialVia(f.cfg.Network, address, f.cfg.Identity, identity.HasRole(f.cfg.Identity.ID().Fleet, roles...))
 }
 
 // bounded returns the addresses of a list that are within the limits.

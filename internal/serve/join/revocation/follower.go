@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+	"google.golang.org/grpc"
 
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
@@ -33,6 +34,7 @@ const (
 	answerWithin   = 10 * time.Second // for the first message
 	retryWithin    = 5 * time.Second  // once the fleet is known to have an issuer
 	searchWithin   = 5 * time.Minute  // before that; also for asking neighbours
+	reuseFor       = 30 * time.Second // after the start, searches are frequent and share their connections
 	messagesPerSec = 10
 	messageBurst   = 50
 )
@@ -57,6 +59,7 @@ type Follower struct {
 
 	// Owned by Open, then by Run.
 	revoked   map[identity.Holder]bool
+	idle      map[peer]*grpc.ClientConn
 	complaint rate.Sometimes
 }
 
@@ -64,7 +67,7 @@ type Follower struct {
 func Open(cfg Config) *Follower {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	cfg.Network = network.OrHost(cfg.Network)
-	f := &Follower{cfg: cfg, changed: make(chan struct{}, 1), complaint: rate.Sometimes{Interval: time.Hour}}
+	f := &Follower{cfg: cfg, changed: make(chan struct{}, 1), idle: map[peer]*grpc.ClientConn{}, complaint: rate.Sometimes{Interval: time.Hour}}
 	f.state.Store(&Saved{})
 	for _, path := range []string{cfg.Earlier, f.path()} {
 		saved, err := Read(path)
@@ -112,6 +115,8 @@ func (f *Follower) Run(ctx context.Context, neighbours func() []string) {
 	retry := backoff.New(backoff.Config{Base: 200 * time.Millisecond, Max: retryWithin}, rand.Uint64())
 	search := backoff.New(backoff.Config{Base: time.Second, Max: searchWithin}, rand.Uint64())
 	var nextSearch time.Time
+	started := time.Now()
+	defer f.closeIdle()
 	for {
 		learned := f.state.Load().Globals
 		followed := f.followAny(ctx, network.Distinct(f.cfg.Globals, learned))
@@ -126,6 +131,9 @@ func (f *Follower) Run(ctx context.Context, neighbours func() []string) {
 		pause := retry.Next()
 		if !followed && len(learned) == 0 && !f.isGlobal() {
 			pause = time.Until(nextSearch)
+		}
+		if time.Since(started)+pause > reuseFor {
+			f.closeIdle()
 		}
 		if backoff.Wait(ctx, pause) != nil || ctx.Err() != nil {
 			return
@@ -147,12 +155,13 @@ func (f *Follower) followAny(ctx context.Context, globals []string) bool {
 }
 
 // follow runs one stream. heard reports whether it brought a message.
-func (f *Follower) follow(ctx context.Context, address string) (heard bool, _ error) {
-	conn, err := f.dial(address, identity.Global)
+func (f *Follower) follow(ctx context.Context, address string) (heard bool, err error) {
+	global := peer{address: address, global: true}
+	conn, err := f.connect(global)
 	if err != nil {
 		return false, err
 	}
-	defer func() { _ = conn.Close() }()
+	defer func() { f.release(global, conn, err) }()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	end := time.AfterFunc(answerWithin, cancel)
@@ -171,6 +180,7 @@ func (f *Follower) follow(ctx context.Context, address string) (heard bool, _ er
 		f.add(Saved{Globals: bounded(message.GetGlobals()), Revoked: f.verified(message.GetRevocations(), address)})
 		if !heard {
 			heard = true
+			f.closeIdle()
 			end.Reset(followAtMost/2 + rand.N(followAtMost/2))
 			f.cfg.Identity.SetFollowing(true)
 		}
