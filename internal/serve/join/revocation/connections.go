@@ -3,6 +3,7 @@ package revocation
 import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
@@ -19,7 +20,10 @@ type peer struct {
 func (f *Follower) connect(p peer) (*grpc.ClientConn, error) {
 	if conn, ok := f.idle[p]; ok {
 		delete(f.idle, p)
-		return conn, nil
+		if conn.GetState() == connectivity.Ready {
+			return conn, nil
+		}
+		_ = conn.Close() // it would connect again without resolving the name
 	}
 	roles := []identity.Role{identity.Router, identity.Node, identity.Gateway}
 	if p.global {

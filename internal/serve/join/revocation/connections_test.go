@@ -43,7 +43,7 @@ func (c countedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// searchBriefly lets a follower search for 8 s. Its global node has no issuer, and its neighbour knows no other.
+// searchBriefly lets a follower search for 3 s. Its global node has no issuer, and its neighbour knows no other.
 func searchBriefly(t *testing.T, f *issuertest.Fleet) *countingNetwork {
 	t.Helper()
 	global := &scripted{}
@@ -65,9 +65,10 @@ func searchBriefly(t *testing.T, f *issuertest.Fleet) *countingNetwork {
 		follower.Run(ctx, func() []string { return []string{neighbour} })
 		return nil
 	})
-	time.Sleep(8 * time.Second)
-	if global.calls.Load() < 4 || counts.made.Load() != 2 {
-		t.Fatalf("%d searches made %d connections, want at least 4 searches and 2 connections", global.calls.Load(), counts.made.Load())
+	time.Sleep(3 * time.Second)
+	synctest.Wait()
+	if global.calls.Load() < 3 || counts.made.Load() != 2 {
+		t.Fatalf("%d searches made %d connections, want at least 3 searches and 2 connections", global.calls.Load(), counts.made.Load())
 	}
 	return counts
 }

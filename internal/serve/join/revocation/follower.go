@@ -34,9 +34,12 @@ const (
 	answerWithin   = 10 * time.Second // for the first message
 	retryWithin    = 5 * time.Second  // once the fleet is known to have an issuer
 	searchWithin   = 5 * time.Minute  // before that; also for asking neighbours
-	reuseFor       = 30 * time.Second // after the start, searches are frequent and share their connections
 	messagesPerSec = 10
 	messageBurst   = 50
+
+	// For this long after the start, searches are frequent and share their connections. Later ones
+	// connect anew, so that a load balancer can lead them to another server.
+	reuseFor = 10 * time.Second
 )
 
 // Config configures a Follower.
