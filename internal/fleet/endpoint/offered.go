@@ -2,6 +2,7 @@ package endpoint
 
 import (
 	"cmp"
+	"hash/maphash"
 	"slices"
 )
 
@@ -97,13 +98,14 @@ func withoutRepeats(candidates []Endpoint) []Endpoint {
 	return out
 }
 
+// shareAnAddress reports whether an address may occur twice. It compares hashes, so it can err towards yes.
 func shareAnAddress(list []Endpoint) bool {
-	seen, n := make(map[string]struct{}, len(list)), 0
+	seed, hashes := maphash.MakeSeed(), make([]uint64, 0, 128) // on the stack
 	for i := range list {
 		for _, address := range list[i].Addresses {
-			seen[address] = struct{}{}
-			n++
+			hashes = append(hashes, maphash.String(seed, address))
 		}
 	}
-	return len(seen) < n
+	slices.Sort(hashes)
+	return len(slices.Compact(hashes)) < len(hashes)
 }

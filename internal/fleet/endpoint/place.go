@@ -61,11 +61,11 @@ func (p Place) Arrange(candidates []Endpoint) []Endpoint {
 		}
 		candidates = slices.DeleteFunc(candidates, func(e Endpoint) bool { return len(e.Addresses) == 0 })
 	}
-	slices.SortFunc(candidates, func(a, b Endpoint) int {
+	sortEndpoints(candidates, func(a, b *Endpoint) int {
 		if p.Home != "" && a.Region != b.Region {
-			return cmp.Or(level(&a)-level(&b), cmp.Compare(a.Region, b.Region))
+			return cmp.Or(level(a)-level(b), cmp.Compare(a.Region, b.Region))
 		}
-		switch ranks := healthRank(&a, p.Locality) - healthRank(&b, p.Locality); {
+		switch ranks := healthRank(a, p.Locality) - healthRank(b, p.Locality); {
 		case ranks != 0:
 			return ranks
 		case a.Region != b.Region:
@@ -76,6 +76,25 @@ func (p Place) Arrange(candidates []Endpoint) []Endpoint {
 		return strings.Compare(a.Machine, b.Machine)
 	})
 	return candidates
+}
+
+// sortEndpoints sorts positions, and then moves each endpoint once, because endpoints are large.
+func sortEndpoints(list []Endpoint, compare func(a, b *Endpoint) int) {
+	from := make([]int, 0, 64) // list[from[i]] belongs at i
+	for i := range list {
+		from = append(from, i)
+	}
+	slices.SortFunc(from, func(a, b int) int { return compare(&list[a], &list[b]) })
+	for start := range list {
+		if from[start] == start {
+			continue
+		}
+		first, i := list[start], start
+		for next := from[i]; next != start; i, next = next, from[next] {
+			list[i], from[i] = list[next], i
+		}
+		list[i], from[i] = first, i
+	}
 }
 
 // Distance returns the position of a region in the proxy's order. Regions may be equal.

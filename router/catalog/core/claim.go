@@ -73,7 +73,7 @@ func (c *Core) claimOf(region string, m *regionv1.Machine) string {
 		flags |= flagHasRoute
 	}
 	key := keyOf(m)
-	b := []byte(key)
+	b := append(make([]byte, 0, 256), key...) // on the stack
 	if labels := c.labelsOf(m); len(labels) > 0 {
 		b = appendStrings(binary.AppendUvarint(b, flagRoutes), labels)
 		b = append(append(b, 0), key...) // no services
@@ -137,7 +137,8 @@ func keyOf(m interface {
 	GetWorker() string
 	GetId() string
 }) string {
-	return string(varint.AppendString(varint.AppendString(nil, m.GetWorker()), m.GetId()))
+	b := make([]byte, 0, 128) // on the stack
+	return string(varint.AppendString(varint.AppendString(b, m.GetWorker()), m.GetId()))
 }
 
 // readClaim reads a claim from a file and checks its format.
