@@ -39,6 +39,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/join/revocation"
 	"github.com/firebreak-dev/firebreak/region"
 	"github.com/firebreak-dev/firebreak/router"
+	"github.com/firebreak-dev/firebreak/router/edge"
 )
 
 // Command returns `firebreak run`.
@@ -299,13 +300,15 @@ func run(ctx context.Context, f config.File, o options) error {
 
 // mostGarbage returns by how many percent the heap of a role may grow under load. A global node's
 // load is a snapshot for a router, or its own start; neither must double its memory. Likewise, queries
-// must not double the memory of a router.
+// must not double the memory of a router, nor a large deploy that of an edge.
 func mostGarbage(n role) int {
 	switch n.(type) {
 	case *global.Node:
 		return 35
 	case *router.Router:
 		return 60
+	case *edge.Edge:
+		return 50
 	}
 	return 100
 }

@@ -6,7 +6,8 @@
 //
 // [Tighten] also limits the growth of the heap between two collections. While a process allocates
 // little, its heap grows by 15 % or 8 MiB, whichever is more. Under load it may double, or grow by
-// 35 % on a global node and 60 % on a router. GOGC in the environment replaces that rule.
+// 35 % on a global node, 50 % on an edge and 60 % on a router. GOGC in the environment replaces
+// that rule.
 package memory
 
 import (
