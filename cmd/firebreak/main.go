@@ -21,6 +21,7 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/dev"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/run"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
+	_ "github.com/firebreak-dev/firebreak/internal/host/memory/startup" // a faster start
 )
 
 // commit is the source of this binary as TIME.HASH, followed by ".dirty" if files were modified.
