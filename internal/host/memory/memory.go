@@ -45,8 +45,11 @@ type heap struct {
 // A release costs a collection, whose time grows with the live heap. So it waits until the process
 // has allocated half of that, and for a period in which it allocates little. Under a steady load
 // there are at least four periods between two releases.
+//
+// Some data of a burst expires only after that release. So a heap that has shrunk by an eighth
+// since then gets another.
 func run(ctx context.Context, read func() heap, release, trim func()) {
-	var released, before uint64 // heap.allocated at the last release, and a period ago
+	var released, before heap // after the last release, and a period ago
 	for periods := 1; ; periods++ {
 		select {
 		case <-ctx.Done():
@@ -55,15 +58,17 @@ func run(ctx context.Context, read func() heap, release, trim func()) {
 		}
 		now := read()
 		worth := max(now.live/2, leastGarbage)
+		quiet := now.allocated-before.allocated < worth/4
+		shrunk := now.live+max(released.live/8, leastGarbage) <= released.live
 		switch {
-		case now.allocated-released >= worth && now.allocated-before < worth/4:
+		case quiet && (shrunk || now.allocated-released.allocated >= worth):
 			release()
 			trim()
-			released = now.allocated
+			released = read()
 		case periods%trimPeriods == 0:
 			trim()
 		}
-		before = now.allocated
+		before = now
 	}
 }
 

@@ -6,10 +6,34 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
+const mb = 1 << 20
+
+// releases returns the periods with a release. change updates the heap in each period, and each
+// release finds so many bytes dead that counted as live.
+func releases(t *testing.T, periods int, dead uint64, change func(period int, h *heap)) (got []int) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		now, i, at := heap{}, -1, time.Time{}
+		run(ctx, func() heap {
+			if time.Now().After(at) {
+				at, i = time.Now(), i+1
+				change(i, &now)
+			}
+			if i == periods-1 {
+				stop()
+			}
+			return now
+		}, func() { got, now.live = append(got, i), now.live-dead }, func() {})
+	})
+	return got
+}
+
 func TestMemoryIsReleasedOnceABurstIsOver(t *testing.T) {
-	const mb = 1 << 20
 	for name, c := range map[string]struct {
 		live      uint64
 		allocates []uint64 // MB in each period
@@ -22,22 +46,20 @@ func TestMemoryIsReleasedOnceABurstIsOver(t *testing.T) {
 		"burst of a small heap":   {1, []uint64{9, 1, 0}, []int{1}},
 		"small burst, large heap": {2000, []uint64{500, 0, 0}, nil},
 	} {
-		synctest.Test(t, func(t *testing.T) {
-			ctx, stop := context.WithCancel(t.Context())
-			var got []int
-			now, i := heap{live: c.live * mb}, -1
-			run(ctx, func() heap {
-				if i++; i == len(c.allocates)-1 {
-					stop()
-				}
-				now.allocated += c.allocates[i] * mb
-				return now
-			}, func() { got = append(got, i) }, func() {})
-			stop()
-			if !slices.Equal(got, c.want) {
-				t.Errorf("%s: releases in periods %v, want %v", name, got, c.want)
-			}
+		got := releases(t, len(c.allocates), 0, func(i int, h *heap) {
+			h.live, h.allocated = c.live*mb, h.allocated+c.allocates[i]*mb
 		})
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: releases in periods %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestMemoryThatExpiresAfterAReleaseIsReleasedToo(t *testing.T) {
+	live := []uint64{200, 200, 150, 140, 130, 80, 80} // each release finds 50 MB dead
+	got := releases(t, len(live), 50*mb, func(i int, h *heap) { h.live, h.allocated = live[i]*mb, 500*mb })
+	if want := []int{1, 4}; !slices.Equal(got, want) {
+		t.Errorf("releases in periods %v, want %v", got, want)
 	}
 }
 
