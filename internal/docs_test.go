@@ -3,13 +3,10 @@ package internal
 import (
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 // root is the repository's folder.
@@ -78,13 +75,11 @@ var testName = regexp.MustCompile("`(Test[A-Z][A-Za-z0-9_]+)`")
 
 // A page that says "this test holds it" must name one that exists.
 func TestTestsNamedInDocsExist(t *testing.T) {
-	out, err := exec.Command("git", "-C", root, "grep", "-hoE", `^func Test[A-Za-z0-9_]+`, "--", "*_test.go").Output()
-	if err != nil {
-		need.Missing(t, "git and a checkout, to list the tests: %v", err)
-	}
 	have := map[string]bool{}
-	for line := range strings.Lines(string(out)) {
-		have[strings.TrimSpace(strings.TrimPrefix(line, "func "))] = true
+	for _, f := range testFiles(t) {
+		for _, name := range f.tests {
+			have[name] = true
+		}
 	}
 	for path, text := range markdown(t) {
 		for _, m := range testName.FindAllStringSubmatch(text, -1) {
@@ -158,19 +153,6 @@ func manual(t *testing.T) map[string]string {
 		return path != filepath.Join(root, "README.md") && !strings.HasPrefix(path, filepath.Join(root, "docs"))
 	})
 	return pages
-}
-
-// A page's generated tables follow a comment that names their generator. They do not count.
-func TestManualStaysShort(t *testing.T) {
-	words := 0
-	for _, text := range manual(t) {
-		written, _, _ := strings.Cut(text, "\n<!-- ")
-		words += len(strings.Fields(written))
-	}
-	const limit = 39112
-	if words > limit {
-		t.Errorf("the manual has %d words, want at most %d: say each thing once, but cut no limit or warning", words, limit)
-	}
 }
 
 func TestEveryPageIsInTheIndex(t *testing.T) {

@@ -62,7 +62,7 @@ func (p pkg) files(t *testing.T) (*token.FileSet, []*ast.File) {
 }
 
 var list = sync.OnceValues(func() ([]pkg, error) {
-	cmd := exec.Command("go", "list", "-json=ImportPath,Dir,GoFiles,Imports,Deps,Module", module+"/...")
+	cmd := exec.Command("go", "list", "-tags=integration", "-json=ImportPath,Dir,GoFiles,Imports,Deps,Module", module+"/...")
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()

@@ -15,7 +15,7 @@ import (
 // that use synctest. See RACE_TOOLCHAIN in the Makefile.
 func TestTheRaceDetectorSurvivesConcurrentFakeTimers(t *testing.T) {
 	if version.Lang(runtime.Version()) == "go1.26" {
-		t.Skip("the race detector of Go 1.26 crashes here: use make race")
+		t.Fatal("the race detector of Go 1.26 crashes here: use make race")
 	}
 	synctest.Test(t, func(*testing.T) {
 		var group sync.WaitGroup

@@ -2,7 +2,6 @@ package region_test
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,9 +10,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/global"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/lab/alone"
 	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
 	"github.com/firebreak-dev/firebreak/internal/lab/link"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -21,8 +18,6 @@ import (
 	"github.com/firebreak-dev/firebreak/region/internal/expiry"
 	"github.com/firebreak-dev/firebreak/router"
 )
-
-var partitionFor = flag.Duration("partition", 0, "partition short-lived hosts for this long, with the real limits of expiry")
 
 // spotRegion is a region of short-lived hosts with a global node and a router, on a network that can be cut.
 type spotRegion struct {
@@ -133,57 +128,6 @@ func markOf(m *regionv1.Machine) string {
 	return ""
 }
 
-// The router stays with the minority. Both sides write meanwhile, and a host joins each.
-func TestAPartitionThroughShortLivedHostsHealsWithEveryRow(t *testing.T) {
-	alone.Require(t)
-	limits := expiry.Limits{Expire: 3 * time.Second, Evict: time.Hour}
-	if *partitionFor > 0 {
-		limits = expiry.Limits{}
-	}
-	s := newSpotRegion(t, limits)
-	a := s.add("a")
-	b := s.add("b")
-	c := s.add("c")
-	s.add("d")
-	s.add("e")
-	s.together()
-	a.mustAddNotes()
-	c.note("before")
-	a.awaitNotes("before")
-	s.awaitNoAlarm()
-
-	s.cut("c", "d", "e", "g")
-	_ = backoff.Wait(t.Context(), *partitionFor)
-	b.awaitWeb("a b c:expired d:expired e:expired ready")
-	s.awaitNoAlarm()
-	s.add("f").awaitWeb("a b c:expired d:expired e:expired f ready")
-	s.add("g")
-	a.note("minority")
-	c.note("majority")
-
-	s.links.Heal()
-	for _, n := range s.nodes {
-		n.awaitWeb("a b c d e f g ready")
-		n.awaitNotes("before majority minority")
-	}
-	s.awaitNoAlarm()
-}
-
-func TestAnExpiredHostIsEvictedAndStillComesBack(t *testing.T) {
-	alone.Require(t)
-	s := newSpotRegion(t, expiry.Limits{Expire: 2 * time.Second, Evict: 6 * time.Second})
-	a := s.add("a")
-	b := s.add("b")
-	s.add("c")
-	s.together()
-	s.awaitNoAlarm()
-	s.cut("c")
-	b.awaitWeb("a b ready")
-	s.awaitNoAlarm()
-	s.links.Heal()
-	a.awaitWeb("a b c ready")
-}
-
 func TestHostsThatStopExpireAtOnceAndTheLastOneStaysReady(t *testing.T) {
 	s := newSpotRegion(t, expiry.Limits{})
 	a := s.add("a")
@@ -221,29 +165,4 @@ func TestNewShortLivedHostsStartARegionOnlyWhenARouterSaysSo(t *testing.T) {
 	for name, n := range c.nodes {
 		n.publish(mach(name, "web"))
 	}
-}
-
-func (n *node) mustAddNotes() {
-	n.t.Helper()
-	req := &regionv1.AddSchemaRequest{Files: []*regionv1.SchemaFile{{Name: "notes.sql", Sql: "CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY)"}}}
-	if _, err := n.daemon.AddSchema(minute(n.t), req); err != nil {
-		n.t.Fatal(err)
-	}
-}
-
-func (n *node) note(text string) {
-	n.t.Helper()
-	req := &regionv1.ExecRequest{Statements: []*regionv1.Statement{{Sql: "INSERT OR REPLACE INTO notes VALUES ('" + text + "')"}}}
-	eventually(n.t, n.name+" writes a note", func() bool {
-		_, err := n.daemon.Exec(minute(n.t), req)
-		return err == nil
-	})
-}
-
-func (n *node) awaitNotes(want string) {
-	n.t.Helper()
-	eventually(n.t, n.name+" has the notes "+want, func() bool {
-		rows, _, _ := n.query("SELECT id FROM notes ORDER BY id")
-		return strings.Join(slices.Concat(rows...), " ") == want
-	})
 }

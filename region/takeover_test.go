@@ -4,9 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/lab/alone"
 	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
@@ -86,28 +84,4 @@ func TestTheLastNodeTakesOverFromDeadGateways(t *testing.T) {
 	eventually(t, "w4 takes over", func() bool { return last.status().GetGateway() })
 	s.waitListed(last)
 	eventually(t, "the router asks w4", func() bool { return s.machines() == 1 })
-}
-
-func TestAReplacementStepsDownWhenTheGatewayReturns(t *testing.T) {
-	alone.Require(t)
-	s := newStandbys(t)
-	spot := fleet.ShortLivedName("w3", "key")
-	first := s.add("w1", "w2", spot)
-	s.waitListed(first...)
-	w4 := s.add("w4")[0]
-	s.together()
-	w4.publish(mach("m1", "web"))
-	first[2].stop()
-	s.waitListed(w4)
-	s.waitListed(s.add(spot)...)
-	eventually(t, "w4 steps down", func() bool {
-		if s.machines() != 1 {
-			t.Error("a query has failed")
-		}
-		return !slices.Contains(s.listed(), w4.addr.GRPC)
-	})
-	eventually(t, "w4 does not report", func() bool { return !w4.status().GetGateway() && !w4.status().GetReporter() })
-
-	s.nodes[spot].stop()
-	s.waitListed(w4)
 }

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 	"github.com/firebreak-dev/firebreak/internal/lab/proof"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/internal/lab/uplink"
 )
 
@@ -46,7 +46,7 @@ func runProve(flags *flag.FlagSet, args []string, stdout io.Writer) (err error) 
 	ctx, stop := untilSignal()
 	defer stop()
 	if cfg.Binary == "" {
-		if cfg.Binary, err = real.Build(ctx, "cmd/firebreak"); err != nil {
+		if cfg.Binary, err = gobuild.Program(ctx, "cmd/firebreak"); err != nil {
 			return err
 		}
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/firebreak-dev/firebreak/global/directory"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 // stay is the time during which an app is in a region. `end` is zero if it stays.
@@ -105,20 +104,21 @@ func TestOrdinaryChangesNeverTripTheBrake(t *testing.T) {
 var realFleet = flag.String("fleet", "", "CSV of a real fleet's instances, with the columns instance_sn, app_name, creation_time and deletion_time in seconds")
 
 // The trace of a real fleet must not be copied into the repository, so its path is an
-// argument: go test ./global/directory -run RealFleet -fleet FILE. The test replays it
-// twice: with its apps, and with one app per instance.
-func TestTheBrakeHoldsNothingOfARealFleet(t *testing.T) {
+// argument: go test ./global/directory -run '^$' -bench RealFleet -benchtime 1x -fleet FILE.
+// The benchmark replays it twice, with its apps and with one app per instance, and counts
+// what the brake holds.
+func BenchmarkTheBrakeOnARealFleet(b *testing.B) {
 	if *realFleet == "" {
-		need.Request(t, "-fleet FILE replays a recorded fleet")
+		b.Skip("-fleet FILE replays a recorded fleet")
 	}
 	file, err := os.Open(*realFleet)
 	if err != nil {
-		t.Fatal(err)
+		b.Fatal(err)
 	}
 	defer func() { _ = file.Close() }()
 	rows, err := csv.NewReader(file).ReadAll()
 	if err != nil {
-		t.Fatal(err)
+		b.Fatal(err)
 	}
 	of := func(row []string, column string) string { return row[slices.Index(rows[0], column)] }
 	when := func(text string) time.Duration {
@@ -137,9 +137,9 @@ func TestTheBrakeHoldsNothingOfARealFleet(t *testing.T) {
 		braked, alarms := live(c, stays)
 		all := c.Present()
 		admitted := withdrawAll(c, 32*day)
-		t.Logf("%s: %d stays, %d held, %d alarms; then all %d are withdrawn at once: %d held", name, len(stays), braked, len(alarms), all, all-admitted)
+		b.Logf("%s: %d stays, %d held, %d alarms; then all %d are withdrawn at once: %d held", name, len(stays), braked, len(alarms), all, all-admitted)
 		if braked > 0 || len(alarms) > 0 {
-			t.Errorf("%s: %d withdrawals are held; alarms %v", name, braked, alarms)
+			b.Errorf("%s: %d withdrawals are held; alarms %v", name, braked, alarms)
 		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/user"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -14,7 +13,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/certtest"
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 // TestMain removes the user's settings from the environment of the tests.
@@ -98,17 +96,5 @@ func TestFlagsComeBeforeVariablesContextDevAndHost(t *testing.T) {
 				t.Errorf("node: %s, want %s", got, c.node)
 			}
 		})
-	}
-}
-
-func TestWithoutHomeTheContextsAreInTheAccountsHome(t *testing.T) {
-	u, err := user.Current()
-	if err != nil {
-		need.Missing(t, "an account for this user: %v", err)
-	}
-	t.Setenv("HOME", "")
-	t.Setenv("XDG_CONFIG_HOME", "")
-	if got, err := client.ContextsPath(); got != filepath.Join(u.HomeDir, ".config/firebreak/contexts.toml") {
-		t.Errorf("got %q, %v", got, err)
 	}
 }

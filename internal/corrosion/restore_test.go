@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/corrosion"
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 func (m move) restore(lines string, options ...option) outcome {
@@ -85,7 +84,7 @@ func TestTheStreamGoesOnWhileTheDiskOfTheUndoFileIsFull(t *testing.T) {
 	m.once().ends(0)
 	m.undo = filepath.Join(t.TempDir(), "undo")
 	if _, err := os.Stat("/dev/full"); err != nil || os.Symlink("/dev/full", m.undo) != nil {
-		need.Missing(t, "/dev/full")
+		t.Fatal("cannot link to /dev/full")
 	}
 	m.agent.Exec("DELETE FROM hosts WHERE id = 'h1'")
 	m.follow(tables("hosts")).says("no space left on device", "--undo-file")

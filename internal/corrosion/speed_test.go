@@ -1,17 +1,15 @@
+//go:build idle
+
 package corrosion_test
 
 import (
-	"flag"
 	"slices"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
-
-var measure = flag.Bool("measure", false, "measure the speed of follow corrosion")
 
 func cpuTime(t *testing.T) time.Duration {
 	var usage syscall.Rusage
@@ -23,9 +21,6 @@ func cpuTime(t *testing.T) time.Duration {
 
 // The figures of docs/guides/from-corrosion.md. Mock, follower and node share the process.
 func TestSpeedOfFollow(t *testing.T) {
-	if !*measure {
-		need.Request(t, "-measure measures speed with 100,000 rows")
-	}
 	m := startMove(t, corrosionSchema)
 	m.agent.Exec(`WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100000)
 		INSERT INTO hosts SELECT hex(randomblob(7)), 'iad', json_object('label', hex(randomblob(70))), i FROM n`)

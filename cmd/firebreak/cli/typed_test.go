@@ -1,7 +1,6 @@
 package cli_test
 
 import (
-	"os/exec"
 	"strings"
 	"testing"
 
@@ -64,25 +63,6 @@ func TestShellPrintsInEveryModeFromTheStart(t *testing.T) {
 	}
 	if got := n.run("", "sql", "-o", "xml", "SELECT 1"); got.code != 2 || !strings.Contains(got.err, "table, csv, json, line, ndjson") {
 		t.Error(got)
-	}
-}
-
-func TestDumpIsRefusedWithTheWayThatWorks(t *testing.T) {
-	n := startNode(t)
-	path := n.SQLiteFile("CREATE TABLE pairs (a TEXT, b INTEGER, PRIMARY KEY (a, b)); INSERT INTO pairs VALUES ('x', 1), ('y', 2);")
-	dump, err := exec.Command("sqlite3", path, ".dump").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, args := range [][]string{{"sql"}, {"sql", "--keep-going"}, {"exec", "-f", "-"}} {
-		got := n.run(string(dump), args...)
-		if got.code == 0 || strings.Count(got.err, "\n") != 1 || !strings.Contains(got.err, "sqlite3 new.db < dump.sql") || !strings.Contains(got.err, "firebreak import sqlite new.db") {
-			t.Errorf("%v: %v", args, got)
-		}
-	}
-	n.ok("", "import", "sqlite", n.SQLiteFile(string(dump)))
-	if got := n.rows("SELECT * FROM pairs"); !strings.Contains(got, `["x",1]`) || !strings.Contains(got, `["y",2]`) {
-		t.Errorf("after what the message says: %s", got)
 	}
 }
 

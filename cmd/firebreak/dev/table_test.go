@@ -7,7 +7,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/alone"
 	"github.com/firebreak-dev/firebreak/internal/lab/session"
 )
 
@@ -82,18 +81,5 @@ func TestCompareShowsThatOneRegionKeepsItsFault(t *testing.T) {
 				t.Errorf("the flat cluster wrote no more rows: %+v", got)
 			}
 		})
-	}
-}
-
-func TestCompareShowsThatCanariesSpareEdges(t *testing.T) {
-	alone.Require(t) // a canary that gets no processor looks hung, and the row goes to the next edge
-	out, code, errText := command(t, "compare", "--fault", "poison-edge", "--regions", "iad", "--workers", "1",
-		"--duration", "4s", "--requests", "off", "-o", "json")
-	var got session.Comparison
-	if err := json.Unmarshal([]byte(out), &got); code != 0 || err != nil {
-		t.Fatalf("exit %d: %s%v", code, errText, err)
-	}
-	if with := got.TwoLevels; with.Edges != 30 || with.Lost < 1 || with.Lost > 2 || got.Flat.Lost != 30 {
-		t.Errorf("%d of %d edges are lost with canaries, and %d without", with.Lost, with.Edges, got.Flat.Lost)
 	}
 }

@@ -12,23 +12,19 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
-	"github.com/firebreak-dev/firebreak/internal/lab/alone"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
+	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 )
 
 // TestReadmeCommandsWork runs the README's commands against a fleet
 // started as `make demo` starts it.
+// It runs alone, because on a starved machine, status rightly raises an alarm and exits with 4.
 func TestReadmeCommandsWork(t *testing.T) {
-	alone.Require(t) // on a starved machine, status rightly raises an alarm and exits with 4
-	if testing.Short() {
-		t.Skip("builds the binary and runs a fleet for ten seconds")
-	}
 	dir, err := os.MkdirTemp("", "readme")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	binary, err := real.Build(t.Context(), "cmd/firebreak")
+	binary, err := gobuild.Program(t.Context(), "cmd/firebreak")
 	if err != nil {
 		t.Fatal(err)
 	}

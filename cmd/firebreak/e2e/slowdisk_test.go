@@ -1,3 +1,5 @@
+//go:build integration
+
 package e2e
 
 import (
@@ -11,6 +13,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/internal/lab/store/diskfault"
@@ -21,11 +24,8 @@ import (
 // newWorldOnFaultyDisk starts a fleet of processes that share a disk whose calls can be slow.
 func newWorldOnFaultyDisk(t *testing.T) (*world, *diskfault.Disk) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("builds the binary")
-	}
 	need.Program(t, "gcc")
-	binary, err := real.Build(t.Context(), "cmd/firebreak")
+	binary, err := gobuild.Program(t.Context(), "cmd/firebreak")
 	if err != nil {
 		t.Fatal(err)
 	}

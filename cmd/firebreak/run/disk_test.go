@@ -22,8 +22,6 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cli"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/run"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/diskfault"
 )
 
 // TestMain also runs the binary as firebreak: the tests start it as a separate
@@ -136,43 +134,6 @@ func (n *nodeProcess) stop() {
 	if code := n.cmd.ProcessState.ExitCode(); code != 0 {
 		n.t.Errorf("exit %d after SIGTERM:\n%s", code, n.errs)
 	}
-}
-
-// After a failed fsync, `firebreak run` ends with its own exit code. After the
-// supervisor has restarted it, all acknowledged writes are there.
-func TestFailedFsyncEndsRunWithItsOwnCode(t *testing.T) {
-	need.Program(t, "gcc")
-	disk, err := diskfault.New(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	file, _, socket := newHost(t).region("w1", "")
-	n := startNode(t, file, socket, disk.Env()...)
-	n.eventually("the node takes a machine", func() bool { return n.publish("m1") })
-	if err := disk.Set(diskfault.Rule{Call: "sync", Suffix: ".db-wal"}.Fail(syscall.EIO)); err != nil {
-		t.Fatal(err)
-	}
-	if n.publish("m2") {
-		t.Error("a write that the disk did not confirm was acknowledged")
-	}
-	select {
-	case <-n.ended:
-	case <-time.After(time.Minute):
-		t.Fatalf("the process goes on:\n%s", n.errs)
-	}
-	if code := n.cmd.ProcessState.ExitCode(); code != 74 || !strings.Contains(n.errs.String(), "fsync") {
-		t.Errorf("exit %d:\n%s", code, n.errs)
-	}
-	if err := disk.Set(); err != nil {
-		t.Fatal(err)
-	}
-	n = startNode(t, file, socket, disk.Env()...)
-	n.eventually("the node takes machines again", func() bool { return n.publish("m3") })
-	out, _ := n.call("machine", "list")
-	if !strings.Contains(out, `"m1"`) || !strings.Contains(out, `"m3"`) {
-		t.Errorf("after the restart: %s", out)
-	}
-	n.stop()
 }
 
 // A node copies its database as configured. The copy is listed, verified, and

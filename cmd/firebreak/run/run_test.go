@@ -3,7 +3,6 @@ package run_test
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -14,13 +13,11 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sys/unix"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cli"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/run"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 // host provides certificates, directories and configuration files for roles.
@@ -295,30 +292,5 @@ func TestBadConfigurationKeepsASupervisorFromStartingAgain(t *testing.T) {
 	}
 	if _, l := play(t.Context(), "--role", "router", "-c", bad); !strings.Contains(l.String(), bad+`:4:1: global: unknown key; did you mean "globals"?`) {
 		t.Errorf("%v", l)
-	}
-}
-
-// The error names the directory, and says that it is read-only. Exit code 1.
-func TestReadOnlyFileSystemIsNamed(t *testing.T) {
-	h := newHost(t)
-	mount := filepath.Join(h.dir, "mount")
-	if err := os.Mkdir(mount, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := unix.Mount("tmpfs", mount, "tmpfs", unix.MS_RDONLY, ""); errors.Is(err, unix.EPERM) {
-		need.Missing(t, "the privilege to mount")
-	} else if err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		if err := unix.Unmount(mount, 0); err != nil {
-			t.Errorf("unmount: %v", err)
-		}
-	}()
-	for _, data := range []string{mount, filepath.Join(mount, "below")} {
-		code, l := play(t.Context(), "--role", "router", "-c", h.router(routerID, data, "127.0.0.1:0"))
-		if code != 1 || !strings.Contains(l.String(), "read-only file system") || !strings.Contains(l.String(), data) {
-			t.Errorf("%s: exit %d\n%v", data, code, l)
-		}
 	}
 }

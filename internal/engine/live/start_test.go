@@ -3,8 +3,6 @@ package live
 import (
 	"testing"
 	"time"
-
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 func TestStartOfTheMachineIsKnownWithoutABootID(t *testing.T) {
@@ -13,7 +11,7 @@ func TestStartOfTheMachineIsKnownWithoutABootID(t *testing.T) {
 	}
 	first := now()
 	if first.at.IsZero() {
-		need.Missing(t, "a clock that counts from the boot")
+		t.Fatal("no clock counts from the boot")
 	}
 	for range 100 {
 		if again := parseStart(now().String()); !first.same(again) {

@@ -15,7 +15,7 @@ import (
 )
 
 // Number is the number of this release. The program and the packages take their version from it.
-const Number = "0.5.0"
+const Number = "0.6.0"
 
 // Protocol is a version of the messages between processes.
 type Protocol uint32

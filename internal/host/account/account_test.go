@@ -57,16 +57,6 @@ func TestLocalAccountsAreFoundIfGetentIsBroken(t *testing.T) {
 	}
 }
 
-func TestTheSystemsGetentAnswersWithoutAPath(t *testing.T) {
-	if _, err := os.Stat("/usr/bin/getent"); err != nil {
-		t.Skip(err)
-	}
-	t.Setenv("PATH", "")
-	if u := parseUser(getent("passwd", "0")); u == nil || u.Username != "root" {
-		t.Errorf("user 0 is %v", u)
-	}
-}
-
 // Callers convert the ids without a check, and would take anything else for root's.
 func FuzzAUserHasNumericIDs(f *testing.F) {
 	f.Add("ann:x:1:2::/home/ann:/bin/sh")

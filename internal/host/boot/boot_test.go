@@ -2,18 +2,13 @@ package boot_test
 
 import (
 	"regexp"
-	"runtime"
 	"strings"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/host/boot"
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 func TestShortIDIsTheStartOfTheKernelsID(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		need.Missing(t, "Linux")
-	}
 	if id := boot.ShortID(); !regexp.MustCompile(`^[0-9a-f]{8}$`).MatchString(id) || !strings.HasPrefix(boot.ID(), id) {
 		t.Errorf("the id is %q, and the short one %q", boot.ID(), id)
 	}

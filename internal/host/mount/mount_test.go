@@ -4,8 +4,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 const table = `22 1 8:1 / / rw,relatime shared:1 - ext4 /dev/sda1 rw
@@ -67,7 +65,7 @@ func TestAFolderIsNotApartFromItsNeighbour(t *testing.T) {
 	dir := t.TempDir()
 	a, err := Of(filepath.Join(dir, "not", "yet"))
 	if err != nil {
-		need.Missing(t, "Linux's table of mounts: %v", err)
+		t.Fatal(err)
 	}
 	b, err := Of(dir)
 	if err != nil || a != b || SeparateDisks(a, b) {

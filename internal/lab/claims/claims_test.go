@@ -5,45 +5,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/firebreak-dev/firebreak/internal/lab/alone"
 )
 
 const thePage = "../../../docs/claims.md"
-
-func TestClaimsHoldInTheirShortForm(t *testing.T) {
-	if os.Getenv("CLAIMS") == "" {
-		t.Skip("takes minutes: CLAIMS=1 runs it")
-	}
-	runShort(t, func(c claim) bool { return !c.timed })
-}
-
-// Package e2e/upgrade runs the short form of dev upgrade, and checks more of its output.
-func TestClaimsThatJudgeTimeHold(t *testing.T) {
-	alone.Require(t)
-	runShort(t, func(c claim) bool { return c.timed && !strings.Contains(c.command, "dev upgrade") })
-}
-
-func runShort(t *testing.T, chosen func(claim) bool) {
-	_, claims, err := read(thePage)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, c := range claims {
-		if !chosen(c) {
-			continue
-		}
-		t.Run(c.title, func(t *testing.T) {
-			if !c.timed {
-				t.Parallel()
-			}
-			output, err := c.run(t.Context(), "../../..", true)
-			if t.Log("\n" + output); err != nil || !strings.Contains(output, "|") {
-				t.Errorf("%s: want a table, got %v", c.script(true), err)
-			}
-		})
-	}
-}
 
 func TestEveryClaimOfThePageShowsAnOutput(t *testing.T) {
 	page, claims, err := read(thePage)

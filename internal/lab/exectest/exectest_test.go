@@ -10,7 +10,7 @@ import (
 )
 
 func TestRunKeepsTheCodeAndBothOutputs(t *testing.T) {
-	got := Run(t, exec.Command("sh", "-c", "echo out; echo err >&2; exit 3"))
+	got := Run(t, exec.Command("/bin/sh", "-c", "echo out; echo err >&2; exit 3"))
 	if want := (Result{Code: 3, Out: "out\n", Err: "err\n"}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
@@ -38,8 +38,8 @@ func TestAProcessKeepsItsLogOverStartsAndIsKilledIfItHangs(t *testing.T) {
 		script string
 		limit  time.Duration
 		want   int
-	}{{"echo one >&2", time.Minute, 0}, {"echo two >&2; exit 75", time.Minute, 75}, {"exec sleep 60", 0, -1}} {
-		if err := p.Start(exec.Command("sh", "-c", c.script)); err != nil {
+	}{{"echo one >&2", time.Minute, 0}, {"echo two >&2; exit 75", time.Minute, 75}, {"exec /bin/sleep 60", 0, -1}} {
+		if err := p.Start(exec.Command("/bin/sh", "-c", c.script)); err != nil {
 			t.Fatal(err)
 		}
 		if got := p.Wait(c.limit); got != c.want {

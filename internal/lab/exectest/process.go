@@ -6,6 +6,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // Process is a program that a test starts, ends and starts again. It is not safe for concurrent use.
@@ -33,6 +35,16 @@ func (p *Process) Start(cmd *exec.Cmd) error {
 
 // Signal sends a signal to the process, which must have been started.
 func (p *Process) Signal(s syscall.Signal) error { return p.cmd.Process.Signal(s) }
+
+// Running reports whether the process has been started, and has not ended.
+func (p *Process) Running() bool {
+	if p.cmd == nil {
+		return false
+	}
+	var info unix.Siginfo // stays zero while the process runs
+	err := unix.Waitid(unix.P_PID, p.cmd.Process.Pid, &info, unix.WEXITED|unix.WNOHANG|unix.WNOWAIT, nil)
+	return err == nil && info.Signo == 0
+}
 
 // Wait waits for the end of the process, which must have been started, and kills it after a limit.
 // It returns the exit code, or -1 if a signal ended the process.

@@ -3,8 +3,8 @@ package fleettest
 import (
 	"cmp"
 	"context"
+	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -14,7 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
+	"github.com/firebreak-dev/firebreak/internal/lab/store/plain"
 	"github.com/firebreak-dev/firebreak/internal/ops/query"
 	"github.com/firebreak-dev/firebreak/internal/serve/jsonvalue"
 	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
@@ -136,17 +136,19 @@ func (d *Database) File(name, text string) string {
 	return path
 }
 
-// SQLiteFile creates a database with the sqlite3 shell and returns its path.
+// SQLiteFile creates a plain SQLite database from a script, and returns its path.
 func (d *Database) SQLiteFile(sql string) string {
 	d.t.Helper()
-	need.Program(d.t, "sqlite3")
-	path := filepath.Join(d.t.TempDir(), "other ?#%.db")
-	cmd := exec.Command("sqlite3", "-bail", path)
-	cmd.Stdin = strings.NewReader(sql)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		d.t.Fatalf("sqlite3: %v\n%s", err, out)
+	path := filepath.Join(d.t.TempDir(), "other.db")
+	db, err := plain.Open(path, plain.Config{})
+	if err != nil {
+		d.t.Fatal(err)
 	}
-	return path
+	awkward := filepath.Join(filepath.Dir(path), "other ?#%.db") // these characters mean something in a URI
+	if err := errors.Join(db.Script("PRAGMA journal_mode = DELETE;"+sql), db.Close(), os.Rename(path, awkward)); err != nil {
+		d.t.Fatal(err)
+	}
+	return awkward
 }
 
 // Eventually waits until look returns true.

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package kubetest runs a real Kubernetes cluster of one node for a test. [API] is the control plane
 // alone. [Full] adds kubelet, containerd, kube-proxy and CoreDNS, and runs pods. Both need root.
 //

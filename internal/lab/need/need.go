@@ -1,6 +1,7 @@
-// Package need reports that a test lacks a program, a privilege or a feature of the host. Such a
-// test is skipped, unless the variable NEED_ALL is set: then it fails. CI sets the variable, so a
-// run that passes there has run every test.
+//go:build integration
+
+// Package need fails a test whose host lacks a program, a privilege or a feature, and says how to
+// get it. The package has a build tag, so a test of make test cannot import it.
 package need
 
 import (
@@ -11,24 +12,11 @@ import (
 	"testing"
 )
 
-// The reason of a skipped test begins with one of these. The command cmd/lab/skipped reads them.
-const (
-	MissingPrefix = "missing: "
-	RequestPrefix = "on request: "
-)
-
-// All reports whether every test must run.
-func All() bool { return os.Getenv("NEED_ALL") != "" }
-
-// Missing ends the test, because the host lacks something. The text names that thing, and how to
+// Missing fails the test, because the host lacks something. The text names that thing, and how to
 // get it if there is a way.
 func Missing(t testing.TB, format string, args ...any) {
 	t.Helper()
-	reason := MissingPrefix + fmt.Sprintf(format, args...)
-	if All() {
-		t.Fatal(reason)
-	}
-	t.Skip(reason)
+	t.Fatal("missing: " + fmt.Sprintf(format, args...))
 }
 
 // Program returns the path of a program, or calls [Missing]. Besides PATH it searches /usr/sbin,
@@ -52,9 +40,16 @@ func Root(t testing.TB, purpose string) {
 	}
 }
 
-// Request skips a test that is no part of make test, such as a measurement. how says how to run it.
-// Every other test that never runs fails CI.
-func Request(t testing.TB, how string) {
+// Previous returns the path of a program of the previous release: firebreak, or the example proxy.
+func Previous(t testing.TB, name string) string {
 	t.Helper()
-	t.Skip(RequestPrefix + how)
+	module, err := exec.Command("go", "env", "GOMOD").Output()
+	if err != nil {
+		t.Fatalf("find the source of firebreak: %v", err)
+	}
+	path := filepath.Join(filepath.Dir(string(module)), ".tools", "previous", name)
+	if _, err := os.Stat(path); err != nil {
+		Missing(t, "the previous release (run make previous)")
+	}
+	return path
 }

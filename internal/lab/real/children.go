@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/fnv"
 	"net"
 	"os"
 	"os/exec"
@@ -26,50 +25,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/region/reseed"
 )
-
-// Build builds a program of this source tree, such as cmd/firebreak, and returns its path in
-// the user's cache. Processes that want the same program take turns, so only the first links it.
-// Ldflags are further flags for the linker.
-func Build(ctx context.Context, program string, ldflags ...string) (string, error) {
-	module, err := exec.CommandContext(ctx, "go", "env", "GOMOD").Output()
-	if err != nil {
-		return "", fmt.Errorf("find the source of firebreak: %w", err)
-	}
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		return "", err
-	}
-	key := fnv.New64a()
-	fmt.Fprintf(key, "%s %s%s", module, program, strings.Join(ldflags, " "))
-	binary := filepath.Join(cache, "firebreak-lab", strconv.FormatUint(key.Sum64(), 16), filepath.Base(program))
-	lock, err := lockDir(filepath.Dir(binary))
-	if err != nil {
-		return "", fmt.Errorf("build %s: %w", program, err)
-	}
-	defer lock.Close()
-	// -w leaves out the debugging information, which takes most of the linker's time.
-	build := exec.CommandContext(ctx, "go", "build", "-ldflags=-w "+strings.Join(ldflags, " "), "-o", binary,
-		"github.com/firebreak-dev/firebreak/"+program)
-	if out, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build %s: %w: %s", program, err, strings.TrimSpace(string(out)))
-	}
-	return binary, nil
-}
-
-// lockDir makes a directory, and waits for an exclusive lock on it. Closing the file unlocks it.
-func lockDir(dir string) (*os.File, error) {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, err
-	}
-	file, err := os.Open(dir)
-	if err != nil {
-		return nil, err
-	}
-	if err := unix.Flock(int(file.Fd()), unix.LOCK_EX); err != nil {
-		return nil, errors.Join(fmt.Errorf("lock %s: %w", dir, err), file.Close())
-	}
-	return file, nil
-}
 
 // thread is an operating system thread that starts all child processes. The kernel kills the
 // children when this thread ends, which it does only with this process.

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package s3test runs a real S3 server for tests, on loopback, behind a proxy
 // that can refuse, wait or be gone.
 package s3test

@@ -1,3 +1,5 @@
+//go:build alone
+
 package session
 
 import (
@@ -5,12 +7,10 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/firebreak-dev/firebreak/internal/lab/alone"
 )
 
+// It runs alone, because an edge tries another region if a machine takes 2 s to answer.
 func TestTheBannersBadDeployFailsNoRequestAtAnotherHomeAndRollsBack(t *testing.T) {
-	alone.Require(t) // an edge tries another region if a machine takes 2 s to answer
 	s := two(t, "")
 	s.Spec.Workers = 1
 	s.Rate = 0

@@ -1,3 +1,5 @@
+//go:build alone
+
 package session
 
 import (
@@ -8,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/alone"
 	"github.com/firebreak-dev/firebreak/internal/lab/session/ctl"
 )
 
@@ -21,7 +22,6 @@ var movingFaults = []string{"loss region iad 5%", "kill node iad/iad-2", "heal",
 // through the edges, and nodes, links and a host fail: no request fails, none reaches a
 // copy that has stopped, and at rest every machine has one place.
 func TestMachinesMoveWhileTheyServe(t *testing.T) {
-	alone.Require(t)
 	s := two(t, "")
 	s.Spec.Workers = 3
 	s.Requests, s.Moves, s.ExitAfter, s.warm = 100, 10, 0, true

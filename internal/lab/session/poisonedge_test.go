@@ -10,7 +10,6 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
-	"github.com/firebreak-dev/firebreak/internal/lab/alone"
 )
 
 // poisonCase is a bad row, and how many edges it costs.
@@ -21,12 +20,6 @@ type poisonCase struct {
 }
 
 const edgesOfCase = 6
-
-// An edge bypasses a router that stalls for 0.7 s, so this test needs a quiet machine.
-func TestARowThatPoisonsEdgesCostsTwoWithCanaries(t *testing.T) {
-	alone.Require(t)
-	poisonEdges(t, poisonCase{how: "hang", lost: 2}, poisonCase{how: "crash", lost: 2})
-}
 
 func TestARowThatPoisonsEdgesCostsAllWithoutCanaries(t *testing.T) {
 	if testing.Short() {

@@ -6,9 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -17,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/session/ctl"
+	"github.com/firebreak-dev/firebreak/internal/lab/store/plain"
 	"github.com/firebreak-dev/firebreak/internal/lab/trace"
 )
 
@@ -35,14 +34,10 @@ func readReport(t *testing.T, file string) Report {
 	return r
 }
 
-// liveRows asks Debian's sqlite3 what has not ended on one node of a region.
-func liveRows(t *testing.T, db string) int {
+// liveRows counts the machines that have not ended in the database of a node.
+func liveRows(t *testing.T, path string) int {
 	t.Helper()
-	out, err := exec.Command("sqlite3", "-readonly", db, "SELECT count(*) FROM fleet_machines WHERE state <> 'ended'").CombinedOutput()
-	if err != nil {
-		t.Fatalf("sqlite3 %s: %v: %s", db, err, out)
-	}
-	n, err := strconv.Atoi(strings.TrimSpace(string(out)))
+	n, err := plain.Count(path, "SELECT count(*) FROM fleet_machines WHERE state <> 'ended'")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -90,7 +90,7 @@ func (d *folder) copy() disk {
 		if _, err := os.Stat(from); errors.Is(err, os.ErrNotExist) {
 			continue
 		}
-		if text, err := exec.Command("cp", from, out.dir).CombinedOutput(); err != nil {
+		if text, err := exec.Command("/bin/cp", from, out.dir).CombinedOutput(); err != nil {
 			panic(fmt.Sprintf("copy a database: %v: %s", err, text))
 		}
 	}

@@ -18,7 +18,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timescale"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
+	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 )
 
 const (
@@ -41,7 +41,7 @@ type Config struct {
 
 // Build builds the program with shortened times, and returns its path.
 func Build(ctx context.Context) (string, error) {
-	return real.Build(ctx, "cmd/firebreak", "-X="+timescale.Symbol+"="+strconv.Itoa(factor))
+	return gobuild.Program(ctx, "cmd/firebreak", "-X="+timescale.Symbol+"="+strconv.Itoa(factor))
 }
 
 // Run runs a soak. It returns an error if the fleet does not start, a process ends by itself, or

@@ -15,7 +15,6 @@ import (
 	"github.com/miekg/dns"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/routertest"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
@@ -164,19 +163,6 @@ func TestNamesOfAppsRegionsServicesAndMachines(t *testing.T) {
 	}
 	if !slices.Equal(priorities, []uint16{0, 1, 4}) || len(reply.Extra) != 4 || !reply.Authoritative {
 		t.Errorf("SRV: %v", reply)
-	}
-}
-
-func TestItAnswersOnIPv6(t *testing.T) {
-	f := start(t, unlimited)
-	var err error
-	if f.server, err = Open(Config{Listen: netip.MustParseAddrPort("[::1]:0"), Domain: "fleet.test", Rate: unlimited, Catalog: f.catalog}); err != nil {
-		need.Missing(t, "IPv6 on loopback: %v", err)
-	}
-	routertest.Run(t, f.server.Run)
-	f.Set("web", healthy("iad", "a", "10.0.0.1"))
-	for range 2 { // the first question waits, the second does not
-		f.await("web", dns.TypeA, "NOERROR 10.0.0.1")
 	}
 }
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 package address
 
 import (
@@ -60,9 +62,6 @@ var lifeApps = []string{"web", "api", "shop"}
 // Static stability: a route stays in the catalog while its program runs, whatever happens to our
 // processes and to its source. The exception is a source that forgets the machine and lists others.
 func TestNoRouteLeadsToAnotherAppOnceWeCouldKnow(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it waits for real timers")
-	}
 	var running sync.WaitGroup
 	for seed := range seeded.Range(t, lives) {
 		running.Go(func() {

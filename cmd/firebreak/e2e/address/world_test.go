@@ -1,3 +1,5 @@
+//go:build integration
+
 package address
 
 import (
@@ -15,6 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
 	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
+	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/router/catalog"
@@ -23,7 +26,7 @@ import (
 	_ "github.com/firebreak-dev/firebreak/cmd/firebreak/run"
 )
 
-var build = sync.OnceValues(func() (string, error) { return real.Build(context.Background(), "cmd/firebreak") })
+var build = sync.OnceValues(func() (string, error) { return gobuild.Program(context.Background(), "cmd/firebreak") })
 
 // world is a fleet of real processes with one region, and a catalog whose home that is.
 type world struct {
@@ -48,9 +51,6 @@ type publisher struct {
 
 // newWorld starts a global node and a router. The workers do not run yet.
 func newWorld(t *testing.T, workers int) *world {
-	if testing.Short() {
-		t.Skip("it starts many processes")
-	}
 	t.Parallel()
 	binary, err := build()
 	must(t, err)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package guide
 
 import (
@@ -15,11 +17,10 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/alone"
 	"github.com/firebreak-dev/firebreak/internal/lab/corrosiontest"
+	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 	"github.com/firebreak-dev/firebreak/internal/lab/need"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
 )
 
 const guides = "../../../../docs/guides"
@@ -78,7 +79,7 @@ var programs = sync.OnceValue(func() (err error) {
 		return err
 	}
 	for _, program := range []string{"cmd/firebreak", "deploy/examples/proxy", "deploy/examples/workerd"} {
-		binary, err := real.Build(context.Background(), program)
+		binary, err := gobuild.Program(context.Background(), program)
 		if err != nil {
 			return err
 		}
@@ -100,9 +101,6 @@ func TestMain(m *testing.M) {
 // workplace makes a directory with the programs in bin.
 func workplace(t *testing.T) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("builds the binary and starts nodes")
-	}
 	t.Parallel() // the pages wait more than they compute
 	if err := programs(); err != nil {
 		t.Fatal(err)
@@ -213,47 +211,6 @@ var demoPages = []page{
 	{name: "migrate.md"},
 	{name: "dev.md"},
 	{name: "worker-daemon.md", means: []string{"/tmp/workerd.db", "$PWD/workerd.db", "go run ./deploy/examples/workerd", "workerd"}},
-}
-
-// terminals plays both: dev runs until the next one starts, or until it ends by
-// itself; what follows changes until Ctrl-C is stopped after a second.
-const terminals = `
-dev=
-interrupt() {
-  if [ -n "$dev" ]; then kill -INT "$dev"; wait "$dev"; dev=; fi
-}
-trap interrupt EXIT
-firebreak() {
-  case "$*" in
-    "dev ctl"*)
-      if [ -z "$dev" ]; then firebreak dev; fi
-      command firebreak "$@"
-      ;;
-    "dev compare"*) interrupt; command firebreak "$@" --duration 4s ;;
-    *--trace-until*) interrupt; command firebreak "$@" ;;
-    dev*)
-      interrupt
-      command firebreak "$@" > /dev/null &
-      dev=$!
-      until command firebreak where web &> /dev/null; do kill -0 "$dev"; sleep 0.2; done
-      ;;
-    watch*) command firebreak "$@" --for 1s ;;
-    *) command firebreak "$@" ;;
-  esac
-}
-workerd() {
-  if [ -z "$dev" ]; then firebreak dev; fi
-  command workerd "$@"
-}
-`
-
-func TestGuidesForTheDemoWorkAsPasted(t *testing.T) {
-	alone.Require(t) // dev checks how late its edges are
-	needPrograms(t, "bash")
-	dir := workplace(t)
-	cmd := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", terminals+script(t, demoPages))
-	cmd.Dir, cmd.Env = dir, append(patient(t, dir), "XDG_STATE_HOME="+dir, "FIREBREAK_DEV=")
-	run(t, cmd, "| bad-deploy region iad", "edge with a home  | 0 of 900", "the node is up to date")
 }
 
 // A page with commands belongs to one of the lists above, or to the test of

@@ -1,3 +1,5 @@
+//go:build integration
+
 package health
 
 import (
@@ -18,8 +20,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 	"github.com/firebreak-dev/firebreak/internal/lab/need"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/internal/lab/store/diskfault"
 
 	// The binary is made of this too, so go test runs the tests again when it changes.
@@ -37,7 +39,7 @@ const (
 var wholeFleet = []string{"g1", "g2", "iad/w1", "iad/w2", "iad/w3", "ams/w1", "ams/w2", "r1", "r2", "e1", "e2"}
 
 var (
-	build  = sync.OnceValues(func() (string, error) { return real.Build(context.Background(), "cmd/firebreak") })
+	build  = sync.OnceValues(func() (string, error) { return gobuild.Program(context.Background(), "cmd/firebreak") })
 	fleets atomic.Int32 // gives each fleet its own addresses
 )
 
@@ -57,9 +59,7 @@ type fleet struct {
 // newFleet prepares some processes, and starts none.
 func newFleet(t *testing.T, names ...string) *fleet {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts a fleet of processes, and waits for their alarms")
-	} else if noNamespace != nil {
+	if noNamespace != nil {
 		need.Missing(t, "root and ip, to make network namespaces: %v", noNamespace)
 	}
 	f := &fleet{t: t, dir: t.TempDir(), subnet: fmt.Sprintf("10.0.%d", fleets.Add(1))}

@@ -1,3 +1,5 @@
+//go:build integration
+
 package health
 
 import (
@@ -36,7 +38,7 @@ func TestMain(m *testing.M) {
 		noNamespace = cmd.Start()
 	}
 	if noNamespace != nil {
-		os.Exit(m.Run()) // every test that needs a fleet skips
+		os.Exit(m.Run()) // every test that needs a fleet fails, and says why
 	}
 	_ = cmd.Wait() // the exit code says it
 	os.Exit(cmd.ProcessState.ExitCode())

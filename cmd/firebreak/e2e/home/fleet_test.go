@@ -1,3 +1,5 @@
+//go:build integration
+
 package home
 
 import (
@@ -16,9 +18,9 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/internal/lab/wan"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -65,9 +67,9 @@ func newWorld(t *testing.T, long bool, kinds ...proxy.Kind) *world {
 	needTools(t)
 	w := &world{t: t, long: long, kinds: kinds, sites: map[string]*wan.Site{}}
 	var err error
-	w.binary, err = real.Build(t.Context(), "cmd/firebreak")
+	w.binary, err = gobuild.Program(t.Context(), "cmd/firebreak")
 	w.must(err)
-	w.proxyBinary, err = real.Build(t.Context(), "deploy/examples/proxy")
+	w.proxyBinary, err = gobuild.Program(t.Context(), "deploy/examples/proxy")
 	w.must(err)
 	w.dir, err = os.MkdirTemp("", "home") // t.TempDir is too long for a unix socket
 	w.must(err)

@@ -1,17 +1,16 @@
+//go:build integration
+
 package home
 
 import (
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"testing"
-	"text/tabwriter"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/lab/judge"
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 // The limits of the long form.
@@ -21,37 +20,7 @@ const (
 )
 
 func TestAccidentsAbroadHurtNoRequestAtHome(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it starts many processes")
-	}
 	play(newWorld(t, false, allKinds...), io.Discard, failovers, accidents)
-}
-
-func TestDeploysAndFailoverComeInTime(t *testing.T) {
-	table := longForm(t)
-	others := slices.DeleteFunc(slices.Clone(accidents), func(a accident) bool { return a.name == manyNewApps })
-	play(newWorld(t, true, allKinds...), table, failovers, others)
-}
-
-// A proxy that reads a file reloads all apps for each deploy. With 2,000 apps, several such proxies
-// on one machine would wait for each other's processor time, so each proxy gets a fleet of its own.
-func TestDeploysBesideManyAppsComeInTime(t *testing.T) {
-	table := longForm(t)
-	for _, kind := range allKinds {
-		t.Run(fmt.Sprint(manyNewApps, " at ", kind), func(t *testing.T) {
-			play(newWorld(t, true, kind), table, nil, []accident{{manyNewApps, manyApps}})
-		})
-	}
-}
-
-// longForm skips a test unless the long form was requested. It returns the table of results.
-func longForm(t *testing.T) io.Writer {
-	if os.Getenv("ACCIDENTS") == "" {
-		need.Request(t, "make test-accidents")
-	}
-	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
-	t.Cleanup(func() { _ = table.Flush() })
-	return table
 }
 
 // play plays the failovers first, because the last accidents leave the fleet recovering.

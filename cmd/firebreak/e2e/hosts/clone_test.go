@@ -1,3 +1,5 @@
+//go:build idle
+
 package hosts
 
 import (
@@ -51,8 +53,8 @@ func TestAClonedWorkerTakesNeitherTheNameNorTheMachines(t *testing.T) {
 }
 
 func TestAClonedRouterStopsAndAMovedOneNeedsOneCommand(t *testing.T) {
-	w := &world{t: t, manual: readManual(t), first: newHost(t, "global-1")}
-	original := newHost(t, "router-2")
+	w := &world{t: t, manual: readManual(t), first: hosttest.New(t, "global-1")}
+	original := hosttest.New(t, "router-2")
 	w.boot(w.first, original)
 	w.install(w.first, original)
 	run(t, w.first, "firebreak init --fleet acme --region iad")

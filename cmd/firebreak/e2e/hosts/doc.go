@@ -1,5 +1,5 @@
-// Package hosts tests the Debian package on hosts with real systemd, Docker and nginx. Tests boot hosts
-// only if HOSTS is set, which needs root:
+// Package hosts tests the Debian package on hosts with real systemd, Docker and nginx. The tests that
+// boot hosts have the build tag idle, and need root:
 //
 //	make test-hosts                 # the default run
 //	make test-hosts ONLY=Compose    # the tests whose names match

@@ -1,3 +1,5 @@
+//go:build integration
+
 package hosts
 
 import (
@@ -194,14 +196,14 @@ func (s *scene) replaceWorker() {
 	must(s.t, s.victim.Cut())
 	s.awaitVictim("dead")
 	s.hold()
-	h := worker{newHost(s.week.t, s.victim.Name), s.region}
+	h := worker{hosttest.New(s.week.t, s.victim.Name), s.region}
 	h.IP = s.victim.IP
 	s.region.workers[slices.Index(s.region.workers, s.victim)] = h
 	s.addWorker(h, "--replace "+h.Name)
 }
 
 func (s *scene) shortLivedHost() {
-	h := worker{newHost(s.t, "spot"), s.region}
+	h := worker{hosttest.New(s.t, "spot"), s.region}
 	s.addWorker(h, "--short-lived")
 	s.hold()
 	must(s.t, h.Shutdown(s.t.Context()))

@@ -1,3 +1,5 @@
+//go:build idle
+
 package hosts
 
 import (
@@ -8,7 +10,7 @@ import (
 )
 
 func TestSystemdHidesEachRolesKeysAndChecksGetNoCapability(t *testing.T) {
-	w := &world{t: t, manual: readManual(t), first: newHost(t, "global-1")}
+	w := &world{t: t, manual: readManual(t), first: hosttest.New(t, "global-1")}
 	h := w.first
 	w.boot(h)
 	w.install(h)

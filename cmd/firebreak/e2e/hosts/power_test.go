@@ -1,9 +1,13 @@
+//go:build idle
+
 package hosts
 
 import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/hosttest"
 )
 
 // witness is a unit that records its starts and orderly stops.
@@ -19,7 +23,7 @@ WantedBy=multi-user.target
 func TestAHostStopsItsUnitsInAShutdownButNotInACut(t *testing.T) {
 	const bootID = "cat /proc/sys/kernel/random/boot_id"
 	ctx := t.Context()
-	h := newHost(t, "one")
+	h := hosttest.New(t, "one")
 	must(t, h.Boot(ctx))
 	must(t, h.Write(ctx, "/etc/systemd/system/witness.service", []byte(witness)))
 	run(t, h, "systemctl enable --now witness nginx")

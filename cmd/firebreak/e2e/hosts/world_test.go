@@ -1,3 +1,5 @@
+//go:build integration
+
 package hosts
 
 import (
@@ -74,11 +76,11 @@ func newWorld(t *testing.T, regions ...fleet.Region) *world {
 
 // bootWorld returns running hosts without the package.
 func bootWorld(t *testing.T, regions ...fleet.Region) *world {
-	w := &world{t: t, manual: readManual(t), first: newHost(t, "global-1")}
+	w := &world{t: t, manual: readManual(t), first: hosttest.New(t, "global-1")}
 	for _, name := range regions {
-		r := &region{name: name, edge: newHost(t, fmt.Sprint("edge-", name))}
+		r := &region{name: name, edge: hosttest.New(t, fmt.Sprint("edge-", name))}
 		for i := range workersPerRegion {
-			h := newHost(t, fmt.Sprint(name, "-", i+1))
+			h := hosttest.New(t, fmt.Sprint(name, "-", i+1))
 			r.workers = append(r.workers, worker{h, r})
 		}
 		w.regions = append(w.regions, r)

@@ -1,3 +1,5 @@
+//go:build alone
+
 package issuing
 
 import (
@@ -6,12 +8,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/firebreak-dev/firebreak/internal/lab/alone"
 )
 
+// It runs alone, because beside any other test, 50 nodes do not get enough of the processors.
 func TestFiftyHostsJoinAtOnceWithOneToken(t *testing.T) {
-	alone.Require(t).Exclusively() // beside any other test, 50 nodes do not get enough of the processors
 	f := newFleet(t)
 	f.polite = true
 	token := f.token("--region", "iad", "--uses", "50")

@@ -1,3 +1,5 @@
+//go:build integration
+
 package issuing
 
 import (
@@ -18,13 +20,13 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
 var (
-	build = sync.OnceValues(func() (string, error) { return real.Build(context.Background(), "cmd/firebreak") })
+	build = sync.OnceValues(func() (string, error) { return gobuild.Program(context.Background(), "cmd/firebreak") })
 	poll  = exectest.Poll{Within: 3 * time.Minute, Every: 500 * time.Millisecond}
 )
 
@@ -66,9 +68,6 @@ func newFleet(t *testing.T, initFlags ...string) *fleet {
 // newFleetOf is newFleet with the program that a function builds.
 func newFleetOf(t *testing.T, build func() (string, error), initFlags ...string) *fleet {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("builds the program and runs its processes")
-	}
 	t.Parallel()
 	f := &fleet{t: t}
 	var err error

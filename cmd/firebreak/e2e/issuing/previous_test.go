@@ -1,3 +1,5 @@
+//go:build integration
+
 package issuing
 
 import (
@@ -69,9 +71,6 @@ func changeReleaseAndReturn(f *fleet, buildOther func() (string, error)) {
 }
 
 func TestEachReleaseReadsTheCAOfTheOther(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds both programs")
-	}
 	t.Parallel()
 	f := &fleet{t: t, dir: t.TempDir()}
 	current, err := build()

@@ -1,3 +1,5 @@
+//go:build idle
+
 package kubernetes
 
 import (
@@ -12,10 +14,9 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 	"github.com/firebreak-dev/firebreak/internal/lab/kubetest"
 	"github.com/firebreak-dev/firebreak/internal/lab/machine"
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
 )
 
 const repository = "../../../../"
@@ -54,13 +55,10 @@ type world struct {
 
 // newWorld returns an empty cluster without hosts.
 func newWorld(t *testing.T) *world {
-	if os.Getenv("KUBERNETES") == "" {
-		need.Request(t, "make test-kubernetes")
-	}
 	kubetest.Need(t, kubetest.Full)
 	w := &world{t: t, cluster: shared}
 	var err error
-	w.binary, err = real.Build(t.Context(), "cmd/firebreak")
+	w.binary, err = gobuild.Program(t.Context(), "cmd/firebreak")
 	w.must(err)
 	w.dir, err = os.MkdirTemp("", "kubernetes") // t.TempDir is too long for a unix socket
 	w.must(err)

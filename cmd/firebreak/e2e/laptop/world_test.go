@@ -1,3 +1,5 @@
+//go:build integration
+
 package laptop
 
 import (
@@ -19,8 +21,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 	"github.com/firebreak-dev/firebreak/internal/lab/need"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/internal/lab/wan"
 )
 
@@ -51,9 +53,6 @@ type world struct {
 }
 
 func newWorld(t *testing.T) *world {
-	if testing.Short() {
-		t.Skip("it runs processes")
-	}
 	need.Root(t, "make network namespaces")
 	need.Program(t, "ip")
 	need.Program(t, "nsenter")
@@ -62,7 +61,7 @@ func newWorld(t *testing.T) *world {
 		need.Missing(t, "network namespaces with a TUN device: %v", err)
 	}
 	t.Cleanup(lan.Close)
-	program := must(real.Build(t.Context(), "cmd/firebreak"))
+	program := must(gobuild.Program(t.Context(), "cmd/firebreak"))
 	add := func() user {
 		dir := must(os.MkdirTemp("", "laptop")) // t.TempDir is too long for a socket
 		t.Cleanup(func() { os.RemoveAll(dir) })

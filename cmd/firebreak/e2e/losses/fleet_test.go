@@ -1,3 +1,5 @@
+//go:build integration
+
 package losses
 
 import (
@@ -14,11 +16,11 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
+	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 )
 
 var (
-	build = sync.OnceValues(func() (string, error) { return real.Build(context.Background(), "cmd/firebreak") })
+	build = sync.OnceValues(func() (string, error) { return gobuild.Program(context.Background(), "cmd/firebreak") })
 	poll  = exectest.Poll{Within: 3 * time.Minute, Every: time.Second}
 )
 
@@ -56,9 +58,6 @@ func newFleet(t *testing.T, initFlags ...string) *fleet {
 // newOperator returns a fleet without any host.
 func newOperator(t *testing.T) *fleet {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("builds the program and runs its processes")
-	}
 	t.Parallel()
 	f := &fleet{t: t, hosts: map[string]*host{}, fill: map[string]string{}}
 	var err error

@@ -1,3 +1,5 @@
+//go:build integration
+
 package moving
 
 import (
@@ -15,14 +17,14 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 	"github.com/firebreak-dev/firebreak/internal/lab/need"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/internal/lab/wan"
 )
 
 var (
 	poll    = exectest.Poll{Within: 3 * time.Minute, Every: 500 * time.Millisecond}
-	program = sync.OnceValues(func() (string, error) { return real.Build(context.Background(), "cmd/firebreak") })
+	program = sync.OnceValues(func() (string, error) { return gobuild.Program(context.Background(), "cmd/firebreak") })
 )
 
 // world is one network. Its hosts resolve names with a common file.
@@ -34,9 +36,6 @@ type world struct {
 }
 
 func newWorld(t *testing.T) *world {
-	if testing.Short() {
-		t.Skip("it runs processes")
-	}
 	need.Root(t, "make network namespaces")
 	for _, name := range []string{"ip", "nsenter", "unshare"} {
 		need.Program(t, name)

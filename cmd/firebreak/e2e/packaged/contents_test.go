@@ -1,3 +1,5 @@
+//go:build integration
+
 package packaged
 
 import (
@@ -12,7 +14,6 @@ import (
 )
 
 func TestTheNoticesNameEverythingThatIsLinked(t *testing.T) {
-	requirePackages(t)
 	root := t.TempDir()
 	runScript(t, "tar", "-C", root, "--strip-components=1", "-xzf", built(t, "dist/*.tar.gz"))
 	info, err := buildinfo.ReadFile(filepath.Join(root, "usr/bin/firebreak"))
@@ -35,7 +36,6 @@ func TestTheNoticesNameEverythingThatIsLinked(t *testing.T) {
 }
 
 func TestAModuleWithoutALicenceStopsTheBuild(t *testing.T) {
-	requirePackages(t)
 	dir := t.TempDir()
 	shell(t, `cd "$1"; mkdir bare
 		printf 'module app\nrequire example.com/bare v1.0.0\nreplace example.com/bare => ./bare\n' >go.mod

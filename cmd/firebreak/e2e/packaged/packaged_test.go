@@ -1,7 +1,8 @@
+//go:build integration
+
 package packaged
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
@@ -13,14 +14,12 @@ import (
 const repository = "../../../.."
 
 func TestTheNodeExampleFindsAMachine(t *testing.T) {
-	requirePackages(t)
 	need.Program(t, "node")
 	need.Program(t, "npm")
 	runScript(t, "deploy/examples/node/run")
 }
 
 func TestTheRPMVerifiesAndTheDebRunsAFleet(t *testing.T) {
-	requirePackages(t)
 	need.Root(t, "install the deb")
 	need.Program(t, "dpkg")
 	need.Program(t, "rpm")
@@ -29,13 +28,11 @@ func TestTheRPMVerifiesAndTheDebRunsAFleet(t *testing.T) {
 }
 
 func TestTheImageRunsAFleet(t *testing.T) {
-	requirePackages(t)
 	podmantest.Require(t)
 	runScript(t, "deploy/package/test-image", ".tools/versitygw")
 }
 
 func TestTheProgramRunsAFleetInAnEmptyRootDirectory(t *testing.T) {
-	requirePackages(t)
 	need.Root(t, "change the root directory")
 	tarball := built(t, "dist/*.tar.gz")
 	runScript(t, "deploy/package/test-static", tarball, tarball)
@@ -53,13 +50,6 @@ func built(t *testing.T, pattern string) string {
 		t.Fatal(err)
 	}
 	return path
-}
-
-func requirePackages(t *testing.T) {
-	t.Helper()
-	if os.Getenv("PACKAGED") == "" {
-		t.Skip("uses the built packages: run make package-test")
-	}
 }
 
 // runScript runs a script in the repository's root.

@@ -1,3 +1,5 @@
+//go:build integration
+
 package page
 
 import (
@@ -149,9 +151,6 @@ func holdsAre(t *testing.T, d devfile.Dev, n int) {
 
 // The operator's environment names one of two routers, and both hold the row.
 func TestAnOperatorSeesAHoldAndEndsItAsPrinted(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a fleet and a browser")
-	}
 	f := startDev(t, "--regions", "iad", "--workers", "2", "--globals", "1", "--routers", "2", "--traffic", "off", "--trace", trace(t), "--trace-columns", "id=id,app=app,create=create,delete=delete")
 	d, err := devfile.Read(f.dir)
 	if err != nil {

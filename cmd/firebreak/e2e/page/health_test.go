@@ -1,3 +1,5 @@
+//go:build integration
+
 package page
 
 import (
@@ -13,9 +15,6 @@ import (
 
 // The cases share one browser, which takes longer to start than they take to run.
 func TestThePageShowsTheHealthThatItIsGiven(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a browser")
-	}
 	b, checker, now := openBrowser(t), readChecker(t), time.Now()
 	b.look(1240, 900, "light")
 	b.showsAlarms(now, checker)

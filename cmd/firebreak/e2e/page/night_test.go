@@ -1,3 +1,5 @@
+//go:build integration
+
 package page
 
 import (
@@ -102,9 +104,6 @@ func (o *output) String() string {
 
 // The fleet has no edge, so nobody watches the app. By the morning it is healthy, and has left fra.
 func TestAnOperatorFindsWhichRegionFailedLastNightWhenAndWhy(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a fleet and a browser")
-	}
 	b := openBrowser(t)
 	f := fleettest.New(t)
 	global, _ := f.Global("g1")

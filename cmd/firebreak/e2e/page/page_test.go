@@ -1,3 +1,5 @@
+//go:build integration
+
 package page
 
 import (
@@ -167,11 +169,11 @@ func quote(s string) string {
 
 const axe = "../../../../.tools/axe/node_modules/axe-core/axe.min.js"
 
-// readChecker returns the source of the check of accessibility, or "" if it is not installed.
+// readChecker returns the source of the check of accessibility.
 func readChecker(t *testing.T) string {
 	source, err := os.ReadFile(axe)
 	if err != nil {
-		t.Run("accessibility", func(t *testing.T) { need.Missing(t, "axe-core (run make deps)") })
+		need.Missing(t, "axe-core (run make deps)")
 	}
 	return string(source)
 }
@@ -235,9 +237,6 @@ func trace(t *testing.T) string {
 var wild = []string{`<img src=x onerror=document.title='hacked'>`, `"a" & 'b' \ ../..`, "\u202eevil", "日本語", strings.Repeat("x", 128)}
 
 func TestEveryPageShowsWhatIsTrue(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a fleet and a browser")
-	}
 	b := openBrowser(t)
 	checker := readChecker(t)
 	f := startDev(t, "--regions", "ams,iad", "--workers", "2", "--globals", "1", "--traffic", "off", "--trace", trace(t), "--trace-columns", "id=id,app=app,create=create,delete=delete")

@@ -1,3 +1,5 @@
+//go:build integration
+
 package page
 
 // mergesSQL follows a saved link, which answers for each region, and then merges its answer.

@@ -1,3 +1,5 @@
+//go:build integration
+
 package postgres
 
 import (
@@ -15,6 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
@@ -40,12 +43,9 @@ type world struct {
 
 func start(t *testing.T) *world {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("builds the binary and starts nodes")
-	}
 	w := &world{certs: t.TempDir()}
 	var err error
-	w.binary, err = real.Build(t.Context(), "cmd/firebreak")
+	w.binary, err = gobuild.Program(t.Context(), "cmd/firebreak")
 	must(t, err)
 	w.readOnly, err = loopback.Free()
 	must(t, err)

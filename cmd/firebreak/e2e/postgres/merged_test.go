@@ -1,3 +1,5 @@
+//go:build integration
+
 package postgres
 
 import (
@@ -28,6 +30,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 	"github.com/firebreak-dev/firebreak/internal/lab/sqltest"
@@ -44,12 +47,9 @@ type mergedWorld struct {
 }
 
 func startMerged(t *testing.T) *mergedWorld {
-	if testing.Short() {
-		t.Skip("builds the binary and starts nodes")
-	}
 	w := &mergedWorld{world: world{certs: t.TempDir()}, judge: sqltest.NewJudge(t), pace: rate.NewLimiter(45, 1)}
 	var err error
-	w.binary, err = real.Build(t.Context(), "cmd/firebreak")
+	w.binary, err = gobuild.Program(t.Context(), "cmd/firebreak")
 	must(t, err)
 	must(t, os.WriteFile(w.file("schema.sql"), []byte(sqltest.Schema), 0o600))
 	w.Fleet, err = real.Open(real.Config{

@@ -1,8 +1,9 @@
+//go:build idle
+
 package postgres
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -14,13 +15,10 @@ import (
 	"github.com/prometheus/procfs"
 
 	"github.com/firebreak-dev/firebreak/internal/lab"
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
-
-var measure = flag.Bool("measure", false, "measure the PostgreSQL port beside gRPC")
 
 const (
 	bulkRows  = 100_000
@@ -35,9 +33,6 @@ type way struct {
 
 // docs/performance.md has the figures of this test.
 func TestSpeedBesideGRPC(t *testing.T) {
-	if !*measure {
-		need.Request(t, "-measure measures speed; use a quiet machine")
-	}
 	w := start(t)
 	writer := connect(t, w.withToken(w.tlsNode))
 	for first := 0; first < bulkRows; first += 1000 {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package process
 
 import (
@@ -47,9 +49,6 @@ func (f *fleet) setClock(process string, d time.Duration) {
 // says so, and all that it writes is everywhere all the same; whoever writes a row
 // next wins.
 func TestNodeThatBootsWithAWrongClock(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts five processes, which compare their clocks every five seconds")
-	}
 	t.Parallel()
 	f := newFleet(t, os.Args[0])
 	f.startGlobals(1)

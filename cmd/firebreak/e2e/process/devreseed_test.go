@@ -1,3 +1,5 @@
+//go:build alone
+
 package process
 
 import (
@@ -13,14 +15,12 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
-	"github.com/firebreak-dev/firebreak/internal/lab/alone"
 )
 
 // Bad rows spread in a region while it serves. Once their writer is stopped, the region
 // goes on from a copy of before: no request fails, all machines are back, also those
 // that began after the copy, and the other region has noticed nothing.
 func TestAPoisonedRegionIsReseededWhileItServes(t *testing.T) {
-	alone.Require(t)
 	f := build(t)
 	dir, copies, report := f.path("dev"), f.path("copies"), f.path("report.json")
 	cmd := exec.Command(f.binary, "dev", "--data", dir, "--regions", "ams,iad", "--workers", "2", "--globals", "1", "--traffic", "20/s", "--requests", "50/s",

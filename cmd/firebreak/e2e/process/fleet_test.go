@@ -1,3 +1,5 @@
+//go:build integration
+
 package process
 
 import (
@@ -16,9 +18,6 @@ const (
 // TestFleetOfProcesses takes one fleet through the deaths of its
 // parts, each in turn; a failure names the step.
 func TestFleetOfProcesses(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts eleven processes and waits for deaths to be noticed: about a minute")
-	}
 	t.Parallel()
 	f := build(t)
 	f.startGlobals(3)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package process
 
 import (
@@ -119,9 +121,6 @@ func (f *fleet) has(node string, writers []*writer) error {
 // One node, two or all are killed at once while they write, and go on. A long run
 // has -kills 200 -timeout 1h.
 func TestKilledNodesLoseNoAcknowledgedWrite(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts four processes, and again after each kill")
-	}
 	t.Parallel()
 	f := build(t)
 	f.startGlobals(1)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package process
 
 import (
@@ -18,8 +20,8 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cli"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/dev"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
@@ -71,7 +73,7 @@ type fleet struct {
 	edge      *catalog.Client
 }
 
-var program = sync.OnceValues(func() (string, error) { return real.Build(context.Background(), "cmd/firebreak") })
+var program = sync.OnceValues(func() (string, error) { return gobuild.Program(context.Background(), "cmd/firebreak") })
 
 // build returns an empty fleet of the real binary.
 func build(t *testing.T) *fleet {

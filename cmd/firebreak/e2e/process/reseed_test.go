@@ -1,3 +1,5 @@
+//go:build integration
+
 package process
 
 import (
@@ -77,9 +79,6 @@ func (f *fleet) awaitCheckpoint(flags []string, moment time.Time) {
 // started since comes back from them, an edge misses nothing meanwhile, and nobody
 // else notices. Then it goes back again.
 func TestARegionGoesOnFromACopy(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts seven processes, and restarts a region twice")
-	}
 	t.Parallel()
 	f := build(t)
 	copies, ofGlobal := f.path("copies"), f.path("copies-of-global")

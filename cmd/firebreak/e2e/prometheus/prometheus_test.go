@@ -1,3 +1,5 @@
+//go:build integration
+
 package prometheus
 
 import (
@@ -264,9 +266,6 @@ func (p prometheus) doubles(dir string) {
 
 func needPrometheus(t *testing.T) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts Prometheus")
-	}
 	need.Program(t, "prometheus")
 }
 

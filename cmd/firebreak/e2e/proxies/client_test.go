@@ -1,3 +1,5 @@
+//go:build integration
+
 package proxies
 
 import (
@@ -32,22 +34,14 @@ type client struct {
 
 const often = 40 * time.Millisecond
 
-// installed returns the proxies of this machine, and reports the others as missing.
+// installed returns all proxies, each without an address.
 func installed(t *testing.T) map[proxy.Kind]string {
 	kinds := map[proxy.Kind]string{}
 	for _, kind := range proxy.Kinds() {
-		if _, err := kind.Program(); err != nil {
-			goOnWithout(t, string(kind), err)
-			continue
-		}
+		programOf(t, kind)
 		kinds[kind] = ""
 	}
 	return kinds
-}
-
-// goOnWithout reports a missing client in a subtest, so that the test still runs with the others.
-func goOnWithout(t *testing.T, client string, err error) {
-	t.Run(client, func(t *testing.T) { need.Missing(t, "%v", err) })
 }
 
 // programOf returns the path of a proxy without which the test cannot run.
@@ -71,16 +65,9 @@ func (w *world) clients(kinds map[proxy.Kind]string) (all []client) {
 	calls := proxy.NewCalls(w.catalog)
 	w.t.Cleanup(calls.Close)
 	all = append(all, client{name: "grpc-go", every: often, request: calls.Call})
-	if _, err := exec.LookPath("dig"); err != nil {
-		goOnWithout(w.t, "dig", err)
-	} else {
-		all = append(all, client{name: "dig", byDNS: true, every: 3 * often, request: w.dig})
-	}
-	call := w.proxyless()
-	if call == nil {
-		return all
-	}
-	all = append(all, client{name: "proxyless gRPC in Python", every: often, request: call})
+	need.Program(w.t, "dig")
+	all = append(all, client{name: "dig", byDNS: true, every: 3 * often, request: w.dig})
+	all = append(all, client{name: "proxyless gRPC in Python", every: often, request: w.proxyless()})
 	if host, port, _ := net.SplitHostPort(w.host.DNS); port == "53" {
 		cmd := exec.Command("unshare", "--mount", "sh", "-c", `mount --bind "$0" /etc/resolv.conf && exec python3 testdata/client.py libc "$1"`,
 			w.write("resolv.conf", "nameserver "+host+"\n"), fmt.Sprint(w.Hosts.Port()))
@@ -89,12 +76,10 @@ func (w *world) clients(kinds map[proxy.Kind]string) (all []client) {
 	return all
 }
 
-// proxyless starts a gRPC client with the example grpc-xds, and returns its calls. It returns nil
-// if the library is not installed.
+// proxyless starts a gRPC client with the example grpc-xds, and returns its calls.
 func (w *world) proxyless() judge.Sender {
 	if _, err := os.Stat(filepath.Join(proxy.Tools(), "python", "grpc")); err != nil {
-		goOnWithout(w.t, "grpcio", err)
-		return nil
+		need.Missing(w.t, "grpcio (run make deps)")
 	}
 	bootstrap, _ := example.Text("grpc-xds")
 	cmd := exec.Command("python3", "testdata/client.py", "grpc")

@@ -1,3 +1,5 @@
+//go:build integration
+
 package proxies
 
 import (
@@ -190,9 +192,6 @@ func (w *world) publishBadNames() {
 }
 
 func TestDevStartsAProxyForABrowser(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a fleet and HAProxy")
-	}
 	programOf(t, proxy.HAProxy)
 	t.Parallel()
 	binary, err := build()

@@ -1,3 +1,5 @@
+//go:build alone
+
 package proxies
 
 import (
@@ -12,9 +14,9 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
-	"github.com/firebreak-dev/firebreak/internal/lab/alone"
 	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 )
 
@@ -22,7 +24,6 @@ import (
 // part of Firebreak fails. No request may reach a machine of another app, and none may fail.
 // Only while a change is on its way may a request reach the machine that has just stopped.
 func TestEveryProxyRoutesWhileTheFleetChangesAndFails(t *testing.T) {
-	alone.Require(t)
 	w := newWorld(t, lab.Spec{Regions: []fleet.Region{"iad", "ams"}, Workers: 2, Globals: 2, Routers: 2})
 	ctx, plan := t.Context(), w.Plan()
 	iad := slices.IndexFunc(plan.Places(), func(p lab.Place) bool { return p.Region == "iad" })
@@ -31,12 +32,8 @@ func TestEveryProxyRoutesWhileTheFleetChangesAndFails(t *testing.T) {
 		w.change(i, start(fleet.MachineID(fmt.Sprint("web-", i)), "web"))
 	}
 	w.change(iad, start("api-a", "api"), start("api-b", "api"), start("api-c", "api"))
-	cfg := proxy.Config{Proxies: installed(t)}
-	if os.Getuid() == 0 { // libc asks only port 53
-		cfg.DNS = loopback.Host() + ":53"
-	} else {
-		goOnWithout(t, "libc", errors.New("root, to listen on port 53"))
-	}
+	need.Root(t, "listen on port 53, the only one that libc asks")
+	cfg := proxy.Config{Proxies: installed(t), DNS: loopback.Host() + ":53"}
 	w.startHost(cfg)
 	u := newUsers(w, w.clients(cfg.Proxies))
 	u.change("the start", iad, func() {})

@@ -1,3 +1,5 @@
+//go:build integration
+
 package proxies
 
 import (
@@ -10,6 +12,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/router/catalog"
@@ -26,9 +29,6 @@ type world struct {
 }
 
 func newWorld(t *testing.T, spec lab.Spec) *world {
-	if testing.Short() {
-		t.Skip("it starts many processes")
-	}
 	t.Parallel()
 	w := &world{t: t, dir: t.TempDir()}
 	var err error
@@ -47,7 +47,7 @@ func newWorld(t *testing.T, spec lab.Spec) *world {
 	return w
 }
 
-var build = sync.OnceValues(func() (string, error) { return real.Build(context.Background(), "cmd/firebreak") })
+var build = sync.OnceValues(func() (string, error) { return gobuild.Program(context.Background(), "cmd/firebreak") })
 
 // background runs a function until the test ends.
 func (w *world) background(run func(context.Context) error) {

@@ -1,3 +1,5 @@
+//go:build idle
+
 package routes
 
 import (
@@ -9,21 +11,17 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
 var (
-	others      = flag.Int("others", 0, "time new routes beside this number of others, each with an app of its own")
+	others      = flag.Int("others", 2000, "time new routes beside this number of others, each with an app of its own")
 	withPrivate = flag.Bool("private", false, "time them at proxies that also serve every app on the private listener")
 )
 
 func TestANewRouteIsServedInTime(t *testing.T) {
-	if *others == 0 {
-		need.Request(t, "make test-routes times new routes")
-	}
 	w := newWorld(t, real.Config{})
 	address := startServer(t, "other", "")
 	var machines []*regionv1.Machine

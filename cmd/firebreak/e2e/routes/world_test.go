@@ -1,3 +1,5 @@
+//go:build integration
+
 package routes
 
 import (
@@ -21,6 +23,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -40,10 +43,7 @@ type world struct {
 }
 
 func newWorld(t *testing.T, cfg real.Config) *world {
-	if testing.Short() {
-		t.Skip("it starts many processes")
-	}
-	binary, err := real.Build(t.Context(), "cmd/firebreak")
+	binary, err := gobuild.Program(t.Context(), "cmd/firebreak")
 	must(t, err)
 	cfg.Spec = lab.Spec{Regions: []fleet.Region{home, abroad}, Workers: 1, Globals: 1, Routers: 1}
 	f, err := real.Start(t.Context(), cfg)

@@ -1,31 +1,16 @@
+//go:build integration
+
 package sources
 
 import (
 	"fmt"
-	"os"
 	"testing"
-	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/alone"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
 	"github.com/firebreak-dev/firebreak/internal/lab/hashitest"
 )
 
 func TestConsulUnderTraffic(t *testing.T) { scenario(t, openConsul) }
-
-func TestConsulGivesAPassingMachineTrafficAtOnce(t *testing.T) {
-	alone.Require(t)
-	firstRequest(t, openConsulInMemory, 100*time.Millisecond)
-}
-
-// openConsulInMemory keeps Consul's data on a tmpfs. Consul reports a passing check only after an
-// fsync, so on a disk the test would measure the writes of other programs.
-func openConsulInMemory(w *world) system {
-	data := w.path("consul")
-	w.must(os.Mkdir(data, 0o700))
-	w.run("mount", "-t", "tmpfs", "tmpfs", data) // it ends with the namespace
-	return openConsul(w)
-}
 
 // consulAgent returns an agent that is not started yet: a server, or a client without servers.
 func (w *world) consulAgent(server bool, settings hashitest.Object) *hashitest.Agent {

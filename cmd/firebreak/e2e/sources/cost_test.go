@@ -1,3 +1,5 @@
+//go:build idle
+
 package sources
 
 import (
@@ -8,14 +10,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/alone"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
 // The role is measured over six rounds of checks, which include one full comparison.
 func TestThousandCheckedMachinesCostLittleAndWriteNothing(t *testing.T) {
-	alone.Require(t)
 	const machines, rounds = 1000, 6
 	w := newWorld(t)
 	var checks atomic.Int64

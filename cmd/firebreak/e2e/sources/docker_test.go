@@ -1,3 +1,5 @@
+//go:build integration
+
 package sources
 
 import (
@@ -7,17 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/alone"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
 	"github.com/firebreak-dev/firebreak/internal/lab/podmantest"
 )
 
 func TestDockerUnderTraffic(t *testing.T) { scenario(t, openDocker) }
-
-func TestDockerGivesAPassingMachineTrafficAtOnce(t *testing.T) {
-	alone.Require(t)
-	firstRequest(t, openDocker, 100*time.Millisecond)
-}
 
 // docker is Podman, which serves Docker's API.
 type docker struct {

@@ -1,21 +1,16 @@
+//go:build integration
+
 package sources
 
 import (
 	"fmt"
 	"os"
 	"testing"
-	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/alone"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
 )
 
 func TestFilesUnderTraffic(t *testing.T) { scenario(t, openFiles) }
-
-func TestFilesGiveAPassingMachineTrafficAtOnce(t *testing.T) {
-	alone.Require(t)
-	firstRequest(t, openFiles, 100*time.Millisecond)
-}
 
 // files is a directory of service files. It is down while it has another name.
 type files struct {

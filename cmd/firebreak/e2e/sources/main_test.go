@@ -1,3 +1,5 @@
+//go:build integration
+
 package sources
 
 import (
@@ -11,8 +13,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 	"github.com/firebreak-dev/firebreak/internal/lab/machine"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
 )
 
 // insideVariable is set in the namespaces. Its value is a directory that is removed afterwards.
@@ -25,7 +27,7 @@ var noNamespace error
 // all their processes and mounts when the tests end.
 func TestMain(m *testing.M) {
 	flag.Parse()
-	if os.Getenv(insideVariable) != "" || testing.Short() {
+	if os.Getenv(insideVariable) != "" {
 		os.Exit(m.Run())
 	}
 	if out, err := inNamespaces("true").CombinedOutput(); err != nil {
@@ -55,7 +57,7 @@ func inNamespaces(command ...string) *exec.Cmd {
 }
 
 var buildFirebreak = sync.OnceValues(func() (string, error) {
-	return real.Build(context.Background(), "cmd/firebreak")
+	return gobuild.Program(context.Background(), "cmd/firebreak")
 })
 
 var buildMachine = sync.OnceValues(func() (string, error) {

@@ -1,20 +1,15 @@
+//go:build integration
+
 package sources
 
 import (
 	"fmt"
 	"testing"
-	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/alone"
 	"github.com/firebreak-dev/firebreak/internal/lab/hashitest"
 )
 
 func TestNomadUnderTraffic(t *testing.T) { scenario(t, openNomad) }
-
-func TestNomadGivesAPassingMachineTrafficAtOnce(t *testing.T) {
-	alone.Require(t)
-	firstRequest(t, openNomad, 100*time.Millisecond)
-}
 
 // nomadSystem is a Nomad server and its client. Each machine is a job, so that the scenario
 // decides when it starts and stops.

@@ -1,3 +1,5 @@
+//go:build integration
+
 package sources
 
 import (
@@ -43,9 +45,6 @@ var worlds, ports atomic.Int32
 
 // newWorld returns a host on which nothing runs yet.
 func newWorld(t *testing.T) *world {
-	if testing.Short() {
-		t.Skip("it starts many processes")
-	}
 	if noNamespace != nil {
 		need.Missing(t, "root, unshare and ip, to make namespaces: %v", noNamespace)
 	}

@@ -1,3 +1,5 @@
+//go:build integration
+
 package spot
 
 import (
@@ -13,17 +15,17 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/timescale"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
 )
 
 const region = "iad"
 
 var (
 	build = sync.OnceValues(func() (string, error) {
-		return real.Build(context.Background(), "cmd/firebreak", "-X="+timescale.Symbol+"=30")
+		return gobuild.Program(context.Background(), "cmd/firebreak", "-X="+timescale.Symbol+"=30")
 	})
 	quickly = exectest.Poll{Within: 2 * time.Minute, Every: 100 * time.Millisecond}
 	slowly  = exectest.Poll{Within: 2 * time.Minute, Every: time.Second} // for commands

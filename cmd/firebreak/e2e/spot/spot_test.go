@@ -1,37 +1,20 @@
+//go:build integration
+
 package spot
 
 import (
 	"fmt"
-	"math/rand/v2"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/alone"
 	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
-	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 )
 
 const size = 7
-
-func TestEveryHostIsReplacedAndNobodyActs(t *testing.T) {
-	alone.Require(t) // a host that gets no processor would expire
-	play(t, 1, oldestFirst)
-}
-
-func TestEveryHostIsReplacedFiveTimes(t *testing.T) {
-	if os.Getenv("SPOT") == "" {
-		need.Request(t, "make test-spot")
-	}
-	random := rand.New(rand.NewPCG(seeded.First(t), 0))
-	t.Run("oldest", func(t *testing.T) { play(t, 5, oldestFirst) })
-	t.Run("random", func(t *testing.T) { play(t, 5, random.Shuffle) })
-}
 
 func oldestFirst(int, func(i, j int)) {}
 

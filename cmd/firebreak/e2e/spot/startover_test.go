@@ -1,3 +1,5 @@
+//go:build alone
+
 package spot
 
 import (
@@ -6,13 +8,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/alone"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 )
 
+// It runs alone, because a host that gets no processor would expire.
 func TestARegionWhoseHostsHaveAllVanishedStartsAgainByItself(t *testing.T) {
-	alone.Require(t) // a host that gets no processor would expire
 	w := newWorld(t)
 	old := w.boot(0, "spot", &lease{ip: loopback.Host()})
 	w.startEdge()

@@ -1,3 +1,5 @@
+//go:build integration
+
 package threats
 
 import (
@@ -19,8 +21,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/certtest"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/token"
@@ -77,10 +79,7 @@ func read(path string) string {
 }
 
 func newFleet(t *testing.T) *fleet {
-	if testing.Short() {
-		t.Skip("builds the program and runs its processes")
-	}
-	f := &fleet{t: t, program: must(real.Build(t.Context(), "cmd/firebreak")), foreign: certtest.New(t, "acme")}
+	f := &fleet{t: t, program: must(gobuild.Program(t.Context(), "cmd/firebreak")), foreign: certtest.New(t, "acme")}
 	f.dir = must(os.MkdirTemp("", "fb")) // the paths of sockets must be short
 	t.Cleanup(func() { _ = os.RemoveAll(f.dir) })
 	ip := loopback.Host()

@@ -1,3 +1,5 @@
+//go:build integration
+
 package upgrade
 
 import (
@@ -15,6 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 
 	// The program is made of these, so go test runs the tests again when they change.
@@ -37,18 +40,15 @@ var build = sync.OnceValues(func() (both [2]release, err error) {
 		return both, fmt.Errorf("%w: %s", err, out)
 	}
 	both = [2]release{{"previous", dir + "/firebreak", dir + "/proxy"}, {name: "this"}}
-	if both[1].firebreak, err = real.Build(context.Background(), "cmd/firebreak"); err != nil {
+	if both[1].firebreak, err = gobuild.Program(context.Background(), "cmd/firebreak"); err != nil {
 		return both, err
 	}
-	both[1].proxy, err = real.Build(context.Background(), "deploy/examples/proxy")
+	both[1].proxy, err = gobuild.Program(context.Background(), "deploy/examples/proxy")
 	return both, err
 })
 
 func releases(t *testing.T) (previous, this release) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("builds two releases and runs their processes")
-	}
 	both, err := build()
 	if err != nil {
 		t.Fatal(err)

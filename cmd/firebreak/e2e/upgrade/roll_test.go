@@ -1,3 +1,5 @@
+//go:build alone
+
 package upgrade
 
 import (
@@ -6,12 +8,10 @@ import (
 	"os/exec"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/alone"
 	"github.com/firebreak-dev/firebreak/internal/lab/upgrade"
 )
 
 func TestAFleetIsUpgradedAndGoesBackUnderTraffic(t *testing.T) {
-	alone.Require(t)
 	previous, this := releases(t)
 	cmd := exec.CommandContext(t.Context(), this.firebreak, "dev", "upgrade", "--from", previous.firebreak, "--regions", "iad", "--pause", "300ms", "-o", "json")
 	var progress bytes.Buffer

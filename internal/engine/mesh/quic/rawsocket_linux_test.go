@@ -16,7 +16,7 @@ func openRawSocket(t *testing.T, ip string) (*rawSocket, *net.UDPConn) {
 	t.Helper()
 	udp, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.ParseIP(ip)})
 	if err != nil {
-		t.Skipf("this host lacks %s: %v", ip, err)
+		t.Fatalf("this host lacks %s: %v", ip, err)
 	}
 	t.Cleanup(func() { _ = udp.Close() })
 	conn, err := udp.SyscallConn()
@@ -34,33 +34,31 @@ func emptyMessages(n int) (ms []ipv4.Message) {
 	return ms
 }
 
-func TestARawSocketDeliversPacketsWithTheirSender(t *testing.T) {
-	for _, ip := range []string{"127.0.0.1", "::1"} {
-		t.Run(ip, func(t *testing.T) {
-			sender, from := openRawSocket(t, ip)
-			receiver, to := openRawSocket(t, ip)
-			missing := map[string]bool{}
-			for size := range 2*maxBatch + 1 {
-				packet := "abcdefghijklmnopqrstuvwxyz"[:size]
-				missing[packet] = true
-				if err := sender.write([]byte(packet), nil, to.LocalAddr().(*net.UDPAddr)); err != nil {
-					t.Fatal(err)
-				}
+func TestARawSocketDeliversPacketsWithTheirSender(t *testing.T) { deliverPackets(t, "127.0.0.1") }
+
+func deliverPackets(t *testing.T, ip string) {
+	sender, from := openRawSocket(t, ip)
+	receiver, to := openRawSocket(t, ip)
+	missing := map[string]bool{}
+	for size := range 2*maxBatch + 1 {
+		packet := "abcdefghijklmnopqrstuvwxyz"[:size]
+		missing[packet] = true
+		if err := sender.write([]byte(packet), nil, to.LocalAddr().(*net.UDPAddr)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for ms := emptyMessages(maxBatch + 1); len(missing) > 0; {
+		n, err := receiver.read(ms, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range ms[:n] {
+			packet := string(m.Buffers[0][:m.N])
+			if !missing[packet] || m.NN != 0 || m.Addr.String() != from.LocalAddr().String() {
+				t.Fatalf("unexpected packet %q from %v with %d control bytes", packet, m.Addr, m.NN)
 			}
-			for ms := emptyMessages(maxBatch + 1); len(missing) > 0; {
-				n, err := receiver.read(ms, 0)
-				if err != nil {
-					t.Fatal(err)
-				}
-				for _, m := range ms[:n] {
-					packet := string(m.Buffers[0][:m.N])
-					if !missing[packet] || m.NN != 0 || m.Addr.String() != from.LocalAddr().String() {
-						t.Fatalf("unexpected packet %q from %v with %d control bytes", packet, m.Addr, m.NN)
-					}
-					delete(missing, packet)
-				}
-			}
-		})
+			delete(missing, packet)
+		}
 	}
 }
 

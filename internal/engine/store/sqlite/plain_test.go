@@ -3,8 +3,6 @@ package sqlite
 import (
 	"cmp"
 	"time"
-
-	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 )
 
 // testSchema is what the tests of this package store.
@@ -31,13 +29,6 @@ const TestSchema = testSchema
 func Patient(l Limits) Limits {
 	l.Time, l.Exec = cmp.Or(l.Time, time.Minute), cmp.Or(l.Exec, time.Minute)
 	return l
-}
-
-// LogPages returns how many pages the log of a database has, and how many of them are
-// in the file.
-func LogPages(path string) (all, moved int) {
-	all, moved, _ = dbfile.LogPages(path)
-	return all, moved
 }
 
 // AlarmAt lowers the size of the log from which on its readers are named. Call

@@ -16,7 +16,7 @@ func hold(t *testing.T, path string, child bool) (release func()) {
 	t.Helper()
 	cmd := exec.Command(os.Args[0])
 	if !child {
-		cmd = exec.Command("sh", "-c", `"$0"; exit $?`, os.Args[0])
+		cmd = exec.Command("/bin/sh", "-c", `"$0"; exit $?`, os.Args[0])
 	}
 	cmd.Env = append(os.Environ(), "FIREBREAK_TEST_HOLDER="+path)
 	cmd.Stderr = os.Stderr

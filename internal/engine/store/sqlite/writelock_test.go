@@ -36,7 +36,7 @@ func TestFileOfAnotherUserIsNamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	program := filepath.Join(t.TempDir(), "test") // where other users may run it
-	if out, err := exec.Command("cp", os.Args[0], program).CombinedOutput(); err != nil {
+	if out, err := exec.Command("/bin/cp", os.Args[0], program).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	cmd := exec.Command(program)

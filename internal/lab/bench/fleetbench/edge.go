@@ -17,6 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench/load"
+	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
@@ -76,7 +77,7 @@ func edgeCost(ctx context.Context, r *bench.Run) error {
 }
 
 func startBareCatalog(ctx context.Context, r *bench.Run, f processes) (*exec.Cmd, error) {
-	program, err := real.Build(ctx, "deploy/examples/proxy")
+	program, err := gobuild.Program(ctx, "deploy/examples/proxy")
 	if err != nil {
 		return nil, err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench/load"
+	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 )
 
@@ -75,7 +76,7 @@ func oneRegion(workers int) lab.Spec {
 func open(ctx context.Context, r *bench.Run, cfg real.Config) (p processes, err error) {
 	p.binary = r.Program
 	if p.binary == "" {
-		if p.binary, err = real.Build(ctx, "cmd/firebreak"); err != nil {
+		if p.binary, err = gobuild.Program(ctx, "cmd/firebreak"); err != nil {
 			return p, err
 		}
 	}

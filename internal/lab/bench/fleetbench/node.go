@@ -13,7 +13,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench/load"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
+	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 	"github.com/firebreak-dev/firebreak/internal/lab/store/plain"
 )
 
@@ -55,7 +55,7 @@ func nodeCost(ctx context.Context, r *bench.Run) error {
 
 // startBareNode starts a process for RunBareNode, and connects to it.
 func startBareNode(ctx context.Context, r *bench.Run) (pid int, socket net.Conn, err error) {
-	program, err := real.Build(ctx, "cmd/lab")
+	program, err := gobuild.Program(ctx, "cmd/lab")
 	if err != nil {
 		return 0, nil, err
 	}

@@ -1,3 +1,5 @@
+//go:build integration
+
 package diskfault
 
 import (
@@ -37,7 +39,7 @@ func MountSmall(dir, scratch string) (Small, error) {
 	return Small{dir, "tmpfs"}, unix.Mount("tmpfs", dir, "tmpfs", 0, "size=10m")
 }
 
-// MountTmpfs creates dir and mounts 64 MB of memory there until the test ends. It skips the test
+// MountTmpfs creates dir and mounts 64 MB of memory there until the test ends. It fails the test
 // if the user may not mount.
 func MountTmpfs(t testing.TB, dir string) Small {
 	t.Helper()

@@ -147,13 +147,21 @@ func (db *DB) Stored(sql string, fn func([]record.Value) error, args ...record.V
 
 // UsedBytes returns the size of the used pages in a SQLite file, which another process may have
 // open.
-func UsedBytes(path string) (size float64, err error) {
+func UsedBytes(path string) (float64, error) {
+	size, err := Count(path, `SELECT (p.page_count - f.freelist_count) * s.page_size
+		FROM pragma_page_count p, pragma_freelist_count f, pragma_page_size s`)
+	return float64(size), err
+}
+
+// Count returns the integer that a query yields from a SQLite file, which another process may have open.
+func Count(path, query string) (n int, err error) {
 	db, err := Open(path, Config{})
 	if err != nil {
 		return 0, err
 	}
-	const used = `SELECT (p.page_count - f.freelist_count) * s.page_size
-		FROM pragma_page_count p, pragma_freelist_count f, pragma_page_size s`
-	_, err = db.Stored(used, func(v []record.Value) error { size = float64(v[0].Int); return nil })
-	return size, errors.Join(err, db.Close())
+	_, err = db.Stored(query, func(v []record.Value) error {
+		n = int(v[0].Int)
+		return nil
+	})
+	return n, errors.Join(err, db.Close())
 }
