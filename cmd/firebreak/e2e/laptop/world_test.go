@@ -11,7 +11,6 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -21,12 +20,10 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
-	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/wan"
 )
-
-var poll = exectest.Poll{Within: 2 * time.Minute, Every: 300 * time.Millisecond}
 
 func must[T any](v T, err error) T {
 	check(err)
@@ -39,17 +36,14 @@ func check(err error) {
 	}
 }
 
-// user runs commands on a host, with files and contexts in one directory.
-type user struct {
-	*wan.Host
-	program, dir string
-}
+// user types lines into a shell on a host. Its files and contexts are in the host's directory.
+type user struct{ *harness.Host }
 
 // world has a fleet of two hosts, and a laptop that reaches only the router's port.
 type world struct {
+	*harness.Fleet
 	admin, node user
 	laptop      *wan.Host
-	router      *exectest.Process
 }
 
 func newWorld(t *testing.T) *world {
@@ -61,19 +55,15 @@ func newWorld(t *testing.T) *world {
 		need.Missing(t, "network namespaces with a TUN device: %v", err)
 	}
 	t.Cleanup(lan.Close)
-	program := must(gobuild.Program(t.Context(), "cmd/firebreak"))
-	add := func() user {
-		dir := must(os.MkdirTemp("", "laptop")) // t.TempDir is too long for a socket
-		t.Cleanup(func() { os.RemoveAll(dir) })
-		return user{must(lan.Sites[0].AddHost()), program, dir}
-	}
-	w := &world{admin: add(), node: add(), laptop: add().Host}
-	w.admin.run(t, 0, "init --fleet acme --name global-1 --dir "+w.admin.dir)
-	w.admin.startRole(t, "global")
-	w.router = w.admin.startRole(t, "router")
-	w.node.run(t, 0, w.admin.await(t, 0, "token create --region iad")+" --name iad-1 --dir "+w.node.dir)
-	w.node.startRole(t, "region")
-	w.admin.await(t, 0, "status", "iad-1")
+	w := &world{Fleet: harness.New(t)}
+	w.admin = w.addUser(must(lan.Sites[0].AddHost()), "global-1")
+	w.node = w.addUser(must(lan.Sites[0].AddHost()), "iad-1")
+	w.laptop = must(lan.Sites[0].AddHost())
+	w.admin.Init(t)
+	w.node.Join(t, w.admin.Token(t, "--region", "iad"))
+	w.admin.AwaitReady(t, "router")
+	w.AwaitSeen(t, w.admin.Host, w.node.Host)
+	w.admin.Observe(t, "iad-1", "status")
 	w.openOnePort(t)
 	return w
 }
@@ -108,15 +98,21 @@ func (w *world) openOnePort(t *testing.T) {
 	}()
 }
 
-func (w *world) colleague(t *testing.T) user { return user{w.laptop, w.admin.program, t.TempDir()} }
+func (w *world) addUser(network *wan.Host, name string) user {
+	h := w.AddHostIn(network, name, network.IP)
+	h.Home = h.Dir
+	check(os.Mkdir(h.Dir, 0o700))
+	return user{h}
+}
 
-func (w *world) authority() string { return filepath.Join(w.admin.dir, "authority") }
+func (w *world) colleague(name string) user { return w.addUser(w.laptop, name) }
+
+func (w *world) authority() string { return w.admin.Path("authority") }
 
 // command runs a line in a shell, with or without its first word "firebreak".
 func (u user) command(line string) *exec.Cmd {
-	cmd := u.Command("sh", "-c", `exec "$0" `+strings.TrimPrefix(line, "firebreak "), u.program)
-	cmd.Env = append(os.Environ(), "XDG_CONFIG_HOME="+u.dir, "XDG_STATE_HOME="+u.dir)
-	cmd.Dir = u.dir
+	cmd := u.Exec("sh", "-c", `exec "$0" `+strings.TrimPrefix(line, "firebreak "), u.Program)
+	cmd.Dir = u.Dir
 	return cmd
 }
 
@@ -141,30 +137,18 @@ func (u user) run(t *testing.T, code int, line string, texts ...string) string {
 	return out
 }
 
-// await repeats a command until run would accept it.
-func (u user) await(t *testing.T, code int, line string, texts ...string) (out string) {
+// awaitFailure repeats a command that only reads, until run would accept it.
+func (u user) awaitFailure(t *testing.T, code int, line string, texts ...string) {
 	t.Helper()
-	poll.Until(t, line, func() (err error) {
-		out, err = u.try(t, code, line, texts)
+	harness.AwaitCommands(t, line, func() error {
+		_, err := u.try(t, code, line, texts)
 		return err
 	})
-	return out
-}
-
-func (u user) start(t *testing.T, line string) *exectest.Process {
-	p := &exectest.Process{Log: filepath.Join(t.TempDir(), "log")}
-	check(p.Start(u.command(line)))
-	t.Cleanup(p.Kill)
-	return p
-}
-
-func (u user) startRole(t *testing.T, role string) *exectest.Process {
-	return u.start(t, "run --role "+role+" -c "+filepath.Join(u.dir, role+".toml"))
 }
 
 // certificate returns the certificate of the user's context.
 func (u user) certificate(t *testing.T) *identity.Source {
-	t.Setenv("XDG_CONFIG_HOME", u.dir)
+	t.Setenv("XDG_CONFIG_HOME", u.Dir)
 	s := must(client.ReadContexts()).Contexts["acme"]
 	return must(identity.Load(identity.Files{Cert: s.Cert, Key: s.Key, CA: s.CA}))
 }
