@@ -4,40 +4,30 @@ package upgrade
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"syscall"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/lab"
-	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 )
 
 // proxy runs the example proxy of a release, which embeds that release's catalog. It returns
 // the proxy's address.
 func (m *mixed) proxy(r release, dir string, flags ...string) (address string, stop func()) {
 	m.t.Helper()
-	address = loopback.Host() + ":8080"
-	ctx, cancel := context.WithCancel(m.t.Context())
+	h := m.clients.AddHost(fmt.Sprint("proxy-", m.proxies))
+	m.proxies++
+	address = h.IP + ":8080"
 	ca := filepath.Join(m.Dir(), "ca")
-	cmd := exec.CommandContext(ctx, r.proxy, "-listen", address, "-routers", m.router.GRPC, "-apps", "web", "-dir", dir,
-		"-cert", ca+"/client/cert.pem", "-key", ca+"/client/key.pem", "-ca", ca+"/ca.pem")
-	cmd.Args = append(cmd.Args, flags...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	m.check(cmd.Start())
-	stop = func() {
-		cancel()
-		_ = cmd.Wait() // it was killed
-	}
-	m.t.Cleanup(stop)
-	return address, stop
+	words := []string{r.proxy, "-listen", address, "-routers", m.router.GRPC, "-apps", "web", "-dir", dir,
+		"-cert", ca + "/client/cert.pem", "-key", ca + "/client/key.pem", "-ca", ca + "/ca.pem"}
+	return address, h.Launch(m.t, "proxy", h.Exec(append(words, flags...)...)).Kill
 }
 
 // deploy replaces the only machine of the app with one that answers with its own name.
@@ -52,13 +42,13 @@ func (m *mixed) deployOn(worker lab.Node, cli release, name string) {
 	m.t.Cleanup(server.Close)
 	list := fmt.Sprintf(`{"id":%q,"app":"web","state":"started","addresses":["127.0.0.1"],"services":[{"name":"http","protocol":"tcp","port":%d}]}`,
 		name, server.Listener.Addr().(*net.TCPAddr).Port)
-	m.prints("", cli, "machine", "reconcile", "-f", write(m.t, "list.ndjson", list+"\n"), "--allow-shrink", "--socket", m.Socket(worker))
+	m.run("", cli, "machine", "reconcile", "-f", write(m.t, "list.ndjson", list+"\n"), "--allow-shrink", "--socket", m.Socket(worker))
 }
 
 // reaches waits until a proxy passes requests to a machine.
 func reaches(t *testing.T, proxy, machine string) {
 	t.Helper()
-	until(t, func() error {
+	harness.Await(t, "the proxy reaches "+machine, func() error {
 		req, err := http.NewRequestWithContext(t.Context(), "GET", "http://"+proxy, nil)
 		if err != nil {
 			return err
@@ -79,7 +69,7 @@ func reaches(t *testing.T, proxy, machine string) {
 // saved waits until a file in a directory contains a text.
 func saved(t *testing.T, dir, text string) {
 	t.Helper()
-	until(t, func() error {
+	harness.Await(t, "a file has "+text, func() error {
 		files, _ := filepath.Glob(filepath.Join(dir, "[^.]*"))
 		for _, file := range files {
 			if data, _ := os.ReadFile(file); bytes.Contains(data, []byte(text)) && filepath.Base(file) != "log" {
@@ -129,7 +119,7 @@ func TestAProxyAndARouterStartColdFromTheFilesOfTheOtherRelease(t *testing.T) {
 			reaches(t, address, "machine-1")
 			m.Install(reader.firebreak, m.router)
 			m.check(m.Start(t.Context(), m.router))
-			until(t, func() error {
+			harness.Await(t, "the router finds the app", func() error {
 				found, err := m.Lookup(t.Context(), m.router, "web")
 				if err == nil && len(found.Regions) != 1 {
 					err = fmt.Errorf("the router finds the app in %v", found.Regions)

@@ -1,3 +1,3 @@
 // Package upgrade tests this program together with the real program of the previous release,
-// which .ci/previous builds from the repository's history.
+// which make previous builds from the repository's history.
 package upgrade

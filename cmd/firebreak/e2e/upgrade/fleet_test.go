@@ -3,21 +3,19 @@
 package upgrade
 
 import (
-	"bytes"
-	"context"
+	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
-	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 
 	// The program is made of these, so go test runs the tests again when they change.
@@ -26,40 +24,23 @@ import (
 	_ "github.com/firebreak-dev/firebreak/cmd/firebreak/run"
 )
 
-const root = "../../../.."
-
 // release is the programs of one release.
 type release struct{ name, firebreak, proxy string }
 
-var build = sync.OnceValues(func() (both [2]release, err error) {
-	dir, err := filepath.Abs(root + "/.tools/previous")
-	if err != nil {
-		return both, err
-	}
-	if out, err := exec.Command(root+"/.ci/previous", dir).CombinedOutput(); err != nil {
-		return both, fmt.Errorf("%w: %s", err, out)
-	}
-	both = [2]release{{"previous", dir + "/firebreak", dir + "/proxy"}, {name: "this"}}
-	if both[1].firebreak, err = gobuild.Program(context.Background(), "cmd/firebreak"); err != nil {
-		return both, err
-	}
-	both[1].proxy, err = gobuild.Program(context.Background(), "deploy/examples/proxy")
-	return both, err
-})
-
 func releases(t *testing.T) (previous, this release) {
 	t.Helper()
-	both, err := build()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return both[0], both[1]
+	previous = release{"previous", need.Previous(t, "firebreak"), need.Previous(t, "proxy")}
+	this = release{"this", harness.Build(t, "cmd/firebreak"), harness.Build(t, "deploy/examples/proxy")}
+	return previous, this
 }
 
 // mixed is a fleet whose processes can each run either release. w1 and w2 are in region iad.
 type mixed struct {
 	*real.Fleet
 	t              *testing.T
+	clients        *harness.Fleet // the hosts of commands and proxies
+	proxies        int            // how many have been started
+	operators      map[release]*harness.Host
 	w1, w2         lab.Node
 	global, router lab.Node
 }
@@ -68,26 +49,23 @@ func start(t *testing.T, r release, others ...fleet.Region) *mixed {
 	t.Helper()
 	spec := lab.Spec{Regions: append([]fleet.Region{"iad"}, others...), Workers: 2, Globals: 1, Routers: 1}
 	f, err := real.Open(real.Config{Spec: spec, Processes: true, Portable: true, Binary: r.firebreak})
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Check(t, err)
 	t.Cleanup(func() {
 		if err := f.Close(); err != nil {
 			t.Error(err)
 		}
 	})
-	if err := f.StartAll(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	harness.Check(t, f.StartAll(t.Context()))
 	p := f.Plan()
-	return &mixed{f, t, p.In("iad")[0], p.In("iad")[1], p.Of(lab.Global)[0], p.Of(lab.Router)[0]}
+	return &mixed{
+		Fleet: f, t: t, clients: harness.New(t), operators: map[release]*harness.Host{},
+		w1: p.In("iad")[0], w2: p.In("iad")[1], global: p.Of(lab.Global)[0], router: p.Of(lab.Router)[0],
+	}
 }
 
 func (m *mixed) check(err error) {
 	m.t.Helper()
-	if err != nil {
-		m.t.Fatal(err)
-	}
+	harness.Check(m.t, err)
 }
 
 // restart restarts nodes one by one with a release.
@@ -101,47 +79,65 @@ func (m *mixed) restart(r release, nodes ...lab.Node) {
 	}
 }
 
-// run runs a command of a release against the fleet.
-func (m *mixed) run(r release, args ...string) (string, error) {
-	cmd := m.command(r, args...)
-	var stderr bytes.Buffer
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		err = fmt.Errorf("%s firebreak %s: %w: %s%s", r.name, strings.Join(args, " "), err, out, &stderr)
+// operator returns a host that runs the commands of a release against the fleet.
+func (m *mixed) operator(r release) *harness.Host {
+	if m.operators[r] == nil {
+		h := m.clients.AddHost(r.name)
+		h.Program = r.firebreak
+		h.Env = []string{"FIREBREAK_DEV=" + m.Dir()}
+		m.operators[r] = h
 	}
-	return string(out), err
+	return m.operators[r]
 }
 
-func (m *mixed) command(r release, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(m.t.Context(), r.firebreak, args...)
-	cmd.Env = append(os.Environ(), "FIREBREAK_DEV="+m.Dir())
-	return cmd
-}
-
-// prints repeats a command until it succeeds and prints a text. It returns the output.
-func (m *mixed) prints(want string, r release, args ...string) (out string) {
+// try runs a command once, and returns whatever came of it.
+func (m *mixed) try(r release, args ...string) exectest.Result {
 	m.t.Helper()
-	until(m.t, func() (err error) {
-		if out, err = m.run(r, args...); err == nil && !strings.Contains(out, want) {
-			err = fmt.Errorf("%s firebreak %s printed no %q:\n%s", r.name, strings.Join(args, " "), want, out)
-		}
-		return err
-	})
-	return out
+	return m.operator(r).Try(m.t, args...)
 }
 
-func until(t *testing.T, ok func() error) {
-	t.Helper()
-	exectest.Poll{Within: time.Minute, Every: 100 * time.Millisecond}.Until(t, "the condition holds", ok)
+// run runs a command once. It must succeed, and print a text.
+func (m *mixed) run(want string, r release, args ...string) {
+	m.t.Helper()
+	if got := m.operator(r).Run(m.t, args...); !strings.Contains(got.Out, want) {
+		m.t.Fatalf("%s firebreak %s printed no %q: %v", r.name, strings.Join(args, " "), want, got)
+	}
+}
+
+// observe repeats a command that only reads, until it succeeds and prints a text. It returns the output.
+func (m *mixed) observe(want string, r release, args ...string) string {
+	m.t.Helper()
+	return m.operator(r).Observe(m.t, regexp.QuoteMeta(want), args...)
+}
+
+// selects waits until a query on a node's own database prints a text.
+func (m *mixed) selects(want string, r release, n lab.Node, query string) {
+	m.t.Helper()
+	m.awaitOutput(want, r, "sql", query, "--socket", m.Socket(n))
+}
+
+// renders waits until a template renders a text.
+func (m *mixed) renders(want string, r release, template string, flags ...string) {
+	m.t.Helper()
+	m.awaitOutput(want, r, append([]string{"template", write(m.t, "template", template) + ":-", "--once"}, flags...)...)
+}
+
+// awaitOutput is observe for a command that the harness does not know as an observation. The
+// command must only read.
+func (m *mixed) awaitOutput(want string, r release, args ...string) {
+	m.t.Helper()
+	harness.AwaitCommands(m.t, fmt.Sprintf("%s of the %s release prints %q", args[0], r.name, want), func() error {
+		if got := m.try(r, args...); got.Code != 0 || !strings.Contains(got.Out, want) {
+			return errors.New(got.String())
+		}
+		return nil
+	})
 }
 
 // write writes a file into a new directory, and returns its path.
 func write(t *testing.T, name, text string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), name)
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	harness.Check(t, os.WriteFile(file, []byte(text), 0o600))
 	return file
 }

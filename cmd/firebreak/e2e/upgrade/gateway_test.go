@@ -19,28 +19,27 @@ func TestAGatewayOnAnEmptyDiskFailsNoQuery(t *testing.T) {
 		t.Run(router.name+" router", func(t *testing.T) {
 			t.Parallel()
 			m := start(t, router)
-			m.prints("", this, "schema", "apply", write(t, "notes.sql", "CREATE TABLE notes (k TEXT NOT NULL PRIMARY KEY);"), "--socket", m.Socket(m.w1))
+			m.run("", this, "schema", "apply", write(t, "notes.sql", "CREATE TABLE notes (k TEXT NOT NULL PRIMARY KEY);"), "--socket", m.Socket(m.w1))
 			for _, n := range [][2]lab.Node{{m.w1, m.w2}, {m.w2, m.w1}} { // the router prefers one of them
 				emptied, peer := n[0], n[1]
-				m.prints("", this, "sql", "SELECT * FROM notes", "--socket", m.Socket(peer))
+				m.selects("", this, peer, "SELECT * FROM notes")
 				control := filepath.Join(filepath.Dir(m.DB(emptied)), "control.toml")
 				m.check(m.Stop(t.Context(), emptied))
 				m.check(m.Wipe(emptied))
 				m.check(os.WriteFile(control, []byte(`deny_node = ["`+peer.Name+`"]`), 0o600)) // so it stays empty
 				m.Install(gateway.firebreak, emptied)
 				m.check(m.Start(t.Context(), emptied))
-				m.prints("", this, "sql", "SELECT 1", "--socket", m.Socket(emptied))
+				m.selects("", this, emptied, "SELECT 1")
 				m.restart(router, m.router) // it forgets that the gateway was down
 				for range 10 {
-					if out, err := m.run(this, "query", "SELECT count(*) AS notes FROM notes"); !strings.Contains(out, "notes") {
-						t.Fatalf("while %v is empty: %v", emptied, err)
+					if got := m.try(this, "query", "SELECT count(*) AS notes FROM notes"); !strings.Contains(got.Out, "notes") {
+						t.Fatalf("while %v is empty: %v", emptied, got)
 					}
 				}
-				_, err := m.run(this, "query", "SELECT * FROM no_table")
-				if err == nil || !strings.Contains(err.Error(), "no such table: no_table") {
-					t.Errorf("a table that no gateway has: %v", err)
-				} else if !strings.Contains(err.Error(), "exit status 1") {
-					t.Errorf("an error in the SQL does not fail the query: %v", err)
+				if got := m.try(this, "query", "SELECT * FROM no_table"); !strings.Contains(got.String(), "no such table: no_table") {
+					t.Errorf("a table that no gateway has: %v", got)
+				} else if got.Code != 1 {
+					t.Errorf("an error in the SQL does not fail the query: %v", got)
 				}
 				m.check(os.Remove(control))
 				m.check(m.WaitReady(t.Context(), emptied))

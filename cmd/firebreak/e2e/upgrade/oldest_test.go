@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -26,18 +27,16 @@ func (oldestNode) Status(context.Context, *regionv1.StatusRequest) (*regionv1.St
 
 // Such a node would read the request to confirm as a list without machines.
 func TestCommandsSayWhatANodeOfTheOldestProtocolLacks(t *testing.T) {
-	_, this := releases(t)
+	program := harness.Build(t, "cmd/firebreak")
 	socket := filepath.Join(t.TempDir(), "s")
 	lis, err := net.Listen("unix", socket)
-	if err != nil {
-		t.Fatal(err)
-	}
+	harness.Check(t, err)
 	server := grpc.NewServer()
 	regionv1.RegisterRegionServiceServer(server, oldestNode{})
 	go server.Serve(lis)
 	defer server.Stop()
 	for command, want := range map[string]string{"machine confirm": "firebreak machine reconcile", "status": "the 'follow' and 'machine confirm' commands"} {
-		out, _ := exec.CommandContext(t.Context(), this.firebreak, append(strings.Fields(command), "--socket", socket)...).CombinedOutput()
+		out, _ := exec.CommandContext(t.Context(), program, append(strings.Fields(command), "--socket", socket)...).CombinedOutput()
 		if !strings.Contains(string(out), want) {
 			t.Errorf("%s printed no %q:\n%s", command, want, out)
 		}

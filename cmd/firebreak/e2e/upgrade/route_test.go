@@ -10,7 +10,7 @@ import (
 
 func (m *mixed) publishRouted(r release) {
 	m.t.Helper()
-	m.prints("1 changed", r, "machine", "publish", "m1", "--app", "web", "--address", "127.0.0.2", "--port", "http=81",
+	m.run("1 changed", r, "machine", "publish", "m1", "--app", "web", "--address", "127.0.0.2", "--port", "http=81",
 		"--route", "shop.example", "--socket", m.Socket(m.w1))
 }
 
@@ -22,7 +22,7 @@ func TestThePreviousReleaseRendersTheNewVersionsOfItsExamples(t *testing.T) {
 	m.publishRouted(this)
 	for _, name := range []string{"nginx", "haproxy", "traefik", "envoy-clusters"} {
 		text, _ := example.Text(name)
-		m.prints("127.0.0.2", previous, "template", write(t, name, text)+":-", "--once", "--apps", "web")
+		m.renders("127.0.0.2", previous, text, "--apps", "web")
 	}
 }
 
@@ -31,8 +31,11 @@ func TestRoutesPassThroughProcessesOfThePreviousRelease(t *testing.T) {
 	t.Parallel()
 	m := start(t, previous)
 	m.publishRouted(this)
-	routes := write(t, "routes", "{{range routes}}{{.Host}} {{.Endpoints}}{{end}}") + ":-"
-	m.prints("shop.example [127.0.0.2:81]", this, "template", routes, "--once")
-	m.restart(this, m.router)
-	m.prints("shop.example [127.0.0.2:81]", this, "template", routes, "--once")
+	const routes = "{{range routes}}{{.Host}} {{.Endpoints}}{{end}}"
+	for _, router := range []release{previous, this} {
+		m.restart(router, m.router)
+		for _, edge := range []release{this, previous} {
+			m.renders("shop.example [127.0.0.2:81]", edge, routes)
+		}
+	}
 }

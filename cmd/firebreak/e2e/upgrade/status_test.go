@@ -12,14 +12,16 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	fleetrelease "github.com/firebreak-dev/firebreak/internal/fleet/release"
+	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 )
 
-// shows waits until status groups the processes by their versions like this. Features wait for as
-// long as the versions differ.
+// shows waits until status groups the processes by their versions like this. No feature waits,
+// because both releases have the same protocol.
 func (m *mixed) shows(r release, flags []string, versions ...string) {
 	m.t.Helper()
-	until(m.t, func() error {
-		out, _ := m.run(r, append([]string{"status", "-o", "json"}, flags...)...) // a node may be down
+	harness.AwaitCommands(m.t, fmt.Sprintf("status shows %q", versions), func() error {
+		out := m.try(r, append([]string{"status", "-o", "json"}, flags...)...).Out // a node may be down
 		var got struct {
 			Versions []fleetrelease.Version
 			Waiting  []fleetrelease.Wait
@@ -31,7 +33,7 @@ func (m *mixed) shows(r release, flags []string, versions ...string) {
 		for _, v := range got.Versions {
 			groups = append(groups, strings.Join(slices.Sorted(slices.Values(v.Processes)), " "))
 		}
-		if (len(got.Waiting) > 0) != (len(versions) > 1) {
+		if len(got.Waiting) > 0 {
 			return fmt.Errorf("status %v says that these wait: %v", flags, got.Waiting)
 		}
 		if diff := cmp.Diff(slices.Sorted(slices.Values(versions)), slices.Sorted(slices.Values(groups))); diff != "" {
@@ -50,7 +52,8 @@ func TestStatusSaysWhichProcessesRunWhichVersion(t *testing.T) {
 		m.shows(this, []string{"--socket", n}, "iad/iad-1", "iad/iad-2")
 	}
 	m.shows(this, nil, "iad/iad-1", "global-1 iad/iad-2 router-1")
-	t.Log("\n" + m.prints("RUNS ON", this, "status"))
+	m.shows(previous, nil, "iad/iad-1", "global-1 iad/iad-2 router-1")
+	t.Log("\n" + m.observe("RUNS ON", this, "status"))
 
 	m.restart(this, m.router)
 	m.shows(this, nil, "iad/iad-1 router-1", "global-1 iad/iad-2")
@@ -59,7 +62,7 @@ func TestStatusSaysWhichProcessesRunWhichVersion(t *testing.T) {
 
 	m.restart(this, m.w2, m.global)
 	m.shows(this, nil, "global-1 iad/iad-1 iad/iad-2 router-1")
-	if out := m.prints("ready", this, "status"); strings.Contains(out, "VERSION") {
+	if out := m.observe("ready", this, "status"); strings.Contains(out, "VERSION") {
 		t.Errorf("after the upgrade status still compares versions:\n%s", out)
 	}
 	m.shows(this, []string{"--socket", m.Socket(m.w1)}, "iad/iad-1 iad/iad-2")
@@ -75,51 +78,33 @@ func TestTheCommandsOfEachReleaseWorkWithTheOther(t *testing.T) {
 			t.Parallel()
 			m := start(t, nodes)
 			at := func(args ...string) []string { return append(args, "--socket", m.Socket(m.w1)) }
-			m.prints("", cli, at("machine", "publish", "m-1", "--app", "web", "--address", "10.0.0.7", "--port", "http=80")...)
-			m.prints("m-1", cli, at("machine", "list")...)
-			m.prints("1 machines", cli, at("machine", "confirm")...)
-			m.prints("", cli, "canary", "list")
-			m.prints("m-1", cli, "machine", "get", "m-1")
-			m.prints("iad", cli, "where", "web")
-			m.prints("iad", cli, "explain", "web")
-			m.prints("web", cli, "app", "list")
-			m.prints("m-1", cli, "query", "SELECT id FROM fleet_current")
-			m.prints("m-1", cli, "watch", "web", "--for", "1s")
-			m.prints("iad", cli, "region", "list")
-			m.prints("iad-2", cli, "status")
-			m.prints("", cli, at("machine", "withdraw", "m-1")...)
+			m.run("", cli, at("machine", "publish", "m-1", "--app", "web", "--address", "10.0.0.7", "--port", "http=80")...)
+			m.observe("m-1", cli, at("machine", "list")...)
+			m.run("1 machines", cli, at("machine", "confirm")...)
+			m.observe("", cli, "canary", "list")
+			m.observe("m-1", cli, "machine", "get", "m-1")
+			m.observe("iad", cli, "where", "web")
+			m.observe("iad", cli, "explain", "web")
+			m.observe("web", cli, "app", "list")
+			m.observe("m-1", cli, "query", "SELECT id FROM fleet_current")
+			m.awaitOutput("m-1", cli, "watch", "web", "--for", "1s")
+			m.observe("iad", cli, "region", "list")
+			m.observe("iad-2", cli, "status")
+			m.run("", cli, at("machine", "withdraw", "m-1")...)
 		})
 	}
 }
 
-func TestTheHealthOfAppsIsUnknownUntilRouterAndGatewaysAreUpgraded(t *testing.T) {
+func TestBothReleasesShowTheHealthOfAppsThroughoutAnUpgrade(t *testing.T) {
 	previous, this := releases(t)
 	t.Parallel()
 	m := start(t, previous)
-	m.prints("", this, "machine", "publish", "m-1", "--app", "web", "--address", "10.0.0.7", "--socket", m.Socket(m.w1))
-	m.prints("unknown\n", this, "app", "list")
-	m.notes("the router's release does not have them: upgrade it", this, "events", "--app", "web")
-	m.restart(this, m.router)
-	m.prints(`"iad":null`, this, "app", "list", "--json")
-	m.notes("records no history of apps: upgrade them", this, "events", "--app", "web")
-	m.restart(this, m.w1, m.w2)
-	m.prints("1 of 1", this, "app", "list")
-	m.prints("has 1 of 1 machines healthy in iad", this, "events", "--app", "web")
-}
-
-// notes repeats a command until it succeeds and writes a text to standard error.
-func (m *mixed) notes(want string, r release, args ...string) {
-	m.t.Helper()
-	until(m.t, func() error {
-		var stderr strings.Builder
-		cmd := m.command(r, args...)
-		cmd.Stderr = &stderr
-		if err := cmd.Run(); err != nil {
-			return fmt.Errorf("%v: %w: %s", cmd, err, &stderr)
+	m.run("", this, "machine", "publish", "m-1", "--app", "web", "--address", "10.0.0.7", "--socket", m.Socket(m.w1))
+	for _, upgraded := range [][]lab.Node{nil, {m.router}, {m.w1, m.w2}} {
+		m.restart(this, upgraded...)
+		for _, cli := range []release{this, previous} {
+			m.observe("1 of 1", cli, "app", "list")
+			m.observe("has 1 of 1 machines healthy in iad", cli, "events", "--app", "web")
 		}
-		if !strings.Contains(stderr.String(), want) {
-			return fmt.Errorf("%v noted no %q:\n%s", cmd, want, &stderr)
-		}
-		return nil
-	})
+	}
 }

@@ -9,7 +9,9 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 )
 
 // stream is an answer of HTTP that does not end.
@@ -21,7 +23,7 @@ type stream struct {
 
 func open(t *testing.T, method, url, body string, header ...string) *stream {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
 	t.Cleanup(cancel)
 	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
 	if err != nil {
@@ -60,16 +62,17 @@ func TestASubscriptionGoesOnAfterItsNodeChangedItsRelease(t *testing.T) {
 	previous, this := releases(t)
 	t.Parallel()
 	m := start(t, previous)
-	m.prints("", this, "schema", "apply", write(t, "notes.sql", "CREATE TABLE notes (k TEXT NOT NULL PRIMARY KEY);"), "--socket", m.Socket(m.w1))
+	m.run("", this, "schema", "apply", write(t, "notes.sql", "CREATE TABLE notes (k TEXT NOT NULL PRIMARY KEY);"), "--socket", m.Socket(m.w1))
 	url := "http://" + m.w1.HTTP + "/v1/subscriptions"
 	s := open(t, "POST", url, `"SELECT k FROM notes"`)
 	s.upTo(`"change_id":0`)
-	m.prints("", this, "exec", "INSERT INTO notes VALUES ('first')", "--socket", m.Socket(m.w2))
+	m.selects("", this, m.w2, "SELECT * FROM notes")
+	m.run("", this, "exec", "INSERT INTO notes VALUES ('first')", "--socket", m.Socket(m.w2))
 	s.upTo(`["first"],1]`)
 	id := s.resp.Header.Get("corro-query-id")
 	for seen, r := range []release{this, previous} {
 		m.check(m.Stop(t.Context(), m.w1))
-		m.prints("", this, "exec", "INSERT INTO notes VALUES (?)", r.name, "--socket", m.Socket(m.w2))
+		m.run("", this, "exec", "INSERT INTO notes VALUES (?)", r.name, "--socket", m.Socket(m.w2))
 		m.restart(r, m.w1)
 		got := open(t, "GET", fmt.Sprintf("%s/%s?from=%d", url, id, seen+1), "").upTo(r.name)
 		if want := fmt.Sprintf(`{"change":["insert",%d,[%q],%d]}`, seen+2, r.name, seen+2); len(got) != 1 || got[0] != want {
@@ -83,7 +86,7 @@ func TestAWatchGoesOnAtTheOtherRelease(t *testing.T) {
 	t.Parallel()
 	m := start(t, previous)
 	publish := func(id string) {
-		m.prints("", this, "machine", "publish", id, "--app", "web", "--address", "10.0.0.7", "--socket", m.Socket(m.w2))
+		m.run("", this, "machine", "publish", id, "--app", "web", "--address", "10.0.0.7", "--socket", m.Socket(m.w2))
 	}
 	// watch follows the app from an event on, up to a new machine, and returns that event's id.
 	watch := func(from, machine string) (id string) {
@@ -115,13 +118,16 @@ func TestASchemaChangeOfEitherReleaseReachesTheOther(t *testing.T) {
 	t.Parallel()
 	m := start(t, previous)
 	m.restart(this, m.w1)
-	newer, older := m.Socket(m.w1), m.Socket(m.w2)
-	for _, step := range []struct{ from, to, table string }{{newer, older, "a"}, {older, newer, "b"}} {
+	m.check(m.WaitReady(t.Context(), m.w2)) // it sees the new process too
+	for _, step := range []struct {
+		from, to lab.Node
+		table    string
+	}{{m.w1, m.w2, "a"}, {m.w2, m.w1, "b"}} {
 		for _, columns := range []string{"", ", note TEXT NOT NULL DEFAULT 'added'"} {
 			file := write(t, "schema.sql", "CREATE TABLE "+step.table+" (k TEXT NOT NULL PRIMARY KEY"+columns+");")
-			m.prints("", this, "schema", "apply", file, "--socket", step.from)
-			m.prints("", this, "exec", "INSERT OR IGNORE INTO "+step.table+" (k) VALUES ('one')", "--socket", step.from)
+			m.run("", this, "schema", "apply", file, "--socket", m.Socket(step.from))
+			m.run("", this, "exec", "INSERT OR IGNORE INTO "+step.table+" (k) VALUES ('one')", "--socket", m.Socket(step.from))
 		}
-		m.prints("one added", this, "sql", "SELECT k || ' ' || note FROM "+step.table, "--socket", step.to)
+		m.selects("one added", this, step.to, "SELECT k || ' ' || note FROM "+step.table)
 	}
 }

@@ -20,14 +20,14 @@ func TestThePreviousReleaseReadsWeightsAndTags(t *testing.T) {
 		go http.Serve(lis, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, name) }))
 		port := fmt.Sprint("http=", lis.Addr().(*net.TCPAddr).Port)
 		flags = append(flags, "--app", "web", "--address", ip, "--port", port, "--socket", m.Socket(m.w1))
-		m.prints("1 changed", this, append([]string{"machine", "publish", name}, flags...)...)
+		m.run("1 changed", this, append([]string{"machine", "publish", name}, flags...)...)
 	}
 	publish("weightless", "127.0.0.1", "--weight", "0")
 	publish("blue-machine", "127.0.0.2", "--route", "shop.example", "--weight", "5", "--tag", "blue", "--tag", "rule=Host(`a`)")
-	m.prints("shop.example", this, "machine", "get", "blue-machine")
+	m.observe("shop.example", this, "machine", "get", "blue-machine")
 
-	m.prints("its weight is 0", previous, "explain", "web")
-	m.prints("its weight is 0", this, "explain", "web")
+	m.observe("its weight is 0", previous, "explain", "web")
+	m.observe("its weight is 0", this, "explain", "web")
 
 	_, stop := m.proxy(this, dir)
 	saved(t, dir, "rule=Host") // from nodes and a router of the previous release

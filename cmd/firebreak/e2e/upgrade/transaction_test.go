@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 )
 
 func TestThePreviousReleaseGetsALargeTransactionAndOpensItsFile(t *testing.T) {
@@ -21,18 +22,18 @@ func TestThePreviousReleaseGetsALargeTransactionAndOpensItsFile(t *testing.T) {
 	shows := func(want string, nodes ...lab.Node) {
 		t.Helper()
 		for _, n := range nodes {
-			m.prints("<"+want+">", this, "sql", "SELECT printf('<%d rows, %d changed>', count(*), total(n)) FROM t", "--socket", m.Socket(n))
+			m.selects("<"+want+">", this, n, "SELECT printf('<%d rows, %d changed>', count(*), total(n)) FROM t")
 		}
 	}
-	m.prints("", this, "schema", "apply", write(t, "t.sql", "CREATE TABLE t (id INTEGER NOT NULL PRIMARY KEY, n INTEGER, v BLOB);"), "--socket", newer)
+	m.run("", this, "schema", "apply", write(t, "t.sql", "CREATE TABLE t (id INTEGER NOT NULL PRIMARY KEY, n INTEGER, v BLOB);"), "--socket", newer)
 
 	// These are more bytes than the queue of pushes holds, so some come by a sync.
-	m.prints("5000 rows affected", this, "exec", "--socket", newer,
+	m.run("5000 rows affected", this, "exec", "--socket", newer, "--timeout", harness.Patience.String(),
 		"WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s LIMIT 5000) REPLACE INTO t SELECT i, 0, zeroblob(2000) FROM s")
 	shows("5000 rows, 0 changed", m.w1, m.w2)
 
 	body := "[" + strings.Repeat(`"INSERT INTO t (id, n) SELECT max(id) + 1, 1 FROM t",`, 1199) + `"UPDATE t SET n = 1 WHERE id = 1"]`
-	until(t, func() error { return post("http://"+m.w1.HTTP+"/v1/transactions", body) })
+	m.check(post("http://"+m.w1.HTTP+"/v1/transactions", body))
 	m.check(m.Stop(t.Context(), m.w2)) // so w1 has nothing but its file
 	m.check(m.Kill(t.Context(), m.w1))
 	m.Install(previous.firebreak, m.w1)
@@ -42,7 +43,7 @@ func TestThePreviousReleaseGetsALargeTransactionAndOpensItsFile(t *testing.T) {
 	m.check(m.Start(t.Context(), m.w2))
 	shows("6199 rows, 1200 changed", m.w2)
 	m.restart(this, m.w1)
-	m.prints("rows affected", this, "exec", "DELETE FROM t", "--socket", newer)
+	m.run("rows affected", this, "exec", "DELETE FROM t", "--socket", newer, "--timeout", harness.Patience.String())
 	shows("0 rows, 0 changed", m.w1, m.w2)
 }
 
