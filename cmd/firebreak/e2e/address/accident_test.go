@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -151,14 +152,14 @@ func TestAPublisherThatReturnsEndsARowWhoseAddressAnUnlistedPodHas(t *testing.T)
 func TestTheDeadPodsOfAHungDaemonLoseTheirTraffic(t *testing.T) {
 	c := newCluster(t)
 	hung, others := c.workers[0], c.workers[1:]
-	must(t, hung.daemon.Signal(syscall.SIGSTOP))
+	harness.Check(t, hung.daemon.Signal(syscall.SIGSTOP))
 	c.scaleUp(others...)
 	c.release(routesTo(c.workers[:1], c.pods[:2]...)...)
 	ended := c.scaleDown(others...)
 	c.drops(routesTo(c.workers[:1], ended...)...)
 
 	c.replace(ended[0], private)
-	must(t, hung.daemon.Signal(syscall.SIGCONT))
+	harness.Check(t, hung.daemon.Signal(syscall.SIGCONT))
 	c.keeps(routesTo(c.workers, c.pods...)...)
 	c.catchUp(hung)
 }
@@ -211,7 +212,7 @@ func TestSwappedPortsGetNoRequestsWhileNoNodeIsReady(t *testing.T) {
 		before = append(before, m)
 	}
 	for _, p := range w.workers {
-		must(t, w.WaitReady(t.Context(), p.node))
+		harness.Check(t, w.WaitReady(t.Context(), p.node))
 		p.nextBoot()
 	}
 	for _, p := range w.workers {

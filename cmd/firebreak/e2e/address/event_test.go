@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -96,10 +97,12 @@ func (l *life) reboot(h *host) {
 		for _, c := range l.running(h) {
 			l.release(c)
 		}
-		until(l.t, "the boot ends", func() error {
-			_, err := h.node.EndBoot(l.t.Context(), &regionv1.EndBootRequest{Shutdown: true})
+		until(l.t, "the node of "+h.name+" answers", func() error {
+			_, err := h.node.Status(l.t.Context(), &regionv1.StatusRequest{})
 			return err
 		})
+		_, err := h.node.EndBoot(l.t.Context(), &regionv1.EndBootRequest{Shutdown: true})
+		harness.Check(l.t, err)
 		for _, c := range slices.Clone(l.claims) {
 			if c.host == h {
 				l.disprove(c, byShutdown)

@@ -22,6 +22,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/link"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -63,7 +64,7 @@ func (h *host) path(suffix string) string { return filepath.Join(h.life.dir, h.n
 // logger returns a logger whose file stays if the test fails.
 func (l *life) logger(name string) *slog.Logger {
 	file, err := os.OpenFile(filepath.Join(l.dir, name+".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	must(l.t, err)
+	harness.Check(l.t, err)
 	l.t.Cleanup(func() { _ = file.Close() })
 	return slog.New(slog.NewTextHandler(file, nil))
 }
@@ -85,9 +86,9 @@ func (h *host) startNode() {
 		Gossip: h.gossip.String(), GRPC: h.grpc.String(), Socket: h.path(".sock"), Network: port,
 		Data: h.path(""), Durability: sqlite.OS, Logger: l.logger(h.name), Version: "test",
 	})
-	must(l.t, err)
+	harness.Check(l.t, err)
 	conn, err := rpc.DialSocket(h.path(".sock"))
-	must(l.t, err)
+	harness.Check(l.t, err)
 	h.node = &node{RegionServiceClient: regionv1.NewRegionServiceClient(conn), port: port}
 	h.node.stop = l.fleet.Go(func(ctx context.Context) error {
 		defer conn.Close()
@@ -145,13 +146,13 @@ func (h *host) startDaemon() {
 		return open(ctx, desc, conn, method, opts...)
 	}
 	conn, err := rpc.DialSocket(h.path(".sock"), grpc.WithChainUnaryInterceptor(holdCall), grpc.WithChainStreamInterceptor(holdStream))
-	must(l.t, err)
+	harness.Check(l.t, err)
 	cfg := worker.Config{Node: regionv1.NewRegionServiceClient(conn), Logger: l.logger(h.name).With("role", "daemon")}
 	for _, s := range h.sources {
 		cfg.Sources = append(cfg.Sources, s.forDaemon(&d.gate))
 	}
 	d.Daemon, err = worker.New(cfg)
-	must(l.t, err)
+	harness.Check(l.t, err)
 	d.stop = l.fleet.Go(func(ctx context.Context) error {
 		defer conn.Close()
 		return d.Run(ctx)

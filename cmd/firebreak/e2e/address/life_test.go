@@ -4,6 +4,7 @@ package address
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/link"
 	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
@@ -95,12 +97,12 @@ type life struct {
 
 func newLife(t *testing.T, seed uint64) *life {
 	dir, err := os.MkdirTemp("", "life") // t.TempDir is too long for a unix socket
-	must(t, err)
+	harness.Check(t, err)
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Log("the logs are in", dir)
 		} else {
-			must(t, os.RemoveAll(dir))
+			harness.Check(t, os.RemoveAll(dir))
 		}
 	})
 	l := &life{
@@ -171,14 +173,19 @@ func (l *life) startGlobal() {
 	l.global = at.GRPC
 	operator := l.fleet.Source(identity.ID{Role: identity.Operator, Name: "me"})
 	conn, err := rpc.Dial(l.global, operator, func(identity.ID) error { return nil })
-	must(l.t, err)
+	harness.Check(l.t, err)
 	defer conn.Close()
-	until(l.t, "the region is added", func() error {
-		_, err := globalv1.NewOperatorServiceClient(conn).AddRegion(l.t.Context(), &globalv1.AddRegionRequest{
-			Region: home, Generation: &clusterv1.Generation{Number: generation.Number, Bits: generation.Bits},
-		})
+	until(l.t, "the global node serves", func() error {
+		status, err := globalv1.NewDirectoryServiceClient(conn).Status(l.t.Context(), &globalv1.StatusRequest{})
+		if err == nil && !status.Serving {
+			return errors.New(status.NotServingBecause)
+		}
 		return err
 	})
+	_, err = globalv1.NewOperatorServiceClient(conn).AddRegion(l.t.Context(), &globalv1.AddRegionRequest{
+		Region: home, Generation: &clusterv1.Generation{Number: generation.Number, Bits: generation.Bits},
+	})
+	harness.Check(l.t, err)
 }
 
 func (l *life) startRouter() {
@@ -186,6 +193,6 @@ func (l *life) startRouter() {
 		Fleet: fleettest.Name, Node: "r1", Identity: l.fleet.Source(identity.ID{Role: identity.Router, Name: "r1"}),
 		Data: filepath.Join(l.dir, "router"), GRPC: l.router, Globals: []string{l.global}, Logger: l.logger("router"), Version: "test",
 	})
-	must(l.t, err)
+	harness.Check(l.t, err)
 	l.stopRouter = l.fleet.Go(r.Run)
 }

@@ -6,41 +6,22 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
-	"sync"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
 	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/judge"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
-
-const root = "../../../.."
-
-// previous returns the directory with the programs of the previous release.
-var previous = sync.OnceValues(func() (string, error) {
-	dir, err := filepath.Abs(root + "/.tools/previous")
-	if err != nil {
-		return "", err
-	}
-	if out, err := exec.Command(root+"/.ci/previous", dir).CombinedOutput(); err != nil {
-		return "", fmt.Errorf("%w: %s", err, out)
-	}
-	return dir, nil
-})
-
-func (w *world) previous(program string) string {
-	dir, err := previous()
-	must(w.t, err)
-	return filepath.Join(dir, program)
-}
 
 // startPreviousProxy starts the example proxy of the previous release, which embeds its catalog.
 func (w *world) startPreviousProxy() (address string) {
 	address = fleettest.Nowhere(w.t)
 	ca := filepath.Join(w.Dir(), "ca")
 	p := &exectest.Process{Log: filepath.Join(w.t.TempDir(), "proxy.log")}
-	must(w.t, p.Start(exec.Command(w.previous("proxy"), "-listen", address, "-routers", w.router.GRPC, "-apps", "web,api",
+	harness.Check(w.t, p.Start(exec.Command(need.Previous(w.t, "proxy"), "-listen", address, "-routers", w.router.GRPC, "-apps", "web,api",
 		"-cert", ca+"/client/cert.pem", "-key", ca+"/client/key.pem", "-ca", ca+"/ca.pem")))
 	w.t.Cleanup(p.Kill)
 	return address
@@ -68,7 +49,7 @@ func TestAProxyOfThePreviousReleaseDropsStaleMachines(t *testing.T) {
 			w := newWorld(t, 3)
 			rebooted, other, dead := w.workers[0], w.workers[1], w.workers[2]
 			if router == "previous" {
-				w.Install(w.previous("firebreak"), w.router)
+				w.Install(need.Previous(t, "firebreak"), w.router)
 				w.restart(w.router)
 			}
 			start(w.workers...)
@@ -96,8 +77,8 @@ func TestAProxyOfThePreviousReleaseDropsStaleMachines(t *testing.T) {
 func TestDaemonAndNodeMayBeOfDifferentReleases(t *testing.T) {
 	w := newWorld(t, 2)
 	oldNode, oldDaemon := w.workers[0], w.workers[1]
-	w.Install(w.previous("firebreak"), oldNode.node)
-	oldDaemon.binary = w.previous("firebreak")
+	w.Install(need.Previous(t, "firebreak"), oldNode.node)
+	oldDaemon.binary = need.Previous(t, "firebreak")
 	start(w.workers...)
 	for _, p := range w.workers {
 		web, api := w.run("web", "web"), w.run("api", "api")
@@ -119,8 +100,8 @@ func TestDaemonAndNodeMayBeOfDifferentReleases(t *testing.T) {
 		p.stop()
 	}
 	w.Install(w.binary, oldNode.node)
-	w.Install(w.previous("firebreak"), oldDaemon.node)
-	oldNode.binary, oldDaemon.binary = w.previous("firebreak"), w.binary
+	w.Install(need.Previous(t, "firebreak"), oldDaemon.node)
+	oldNode.binary, oldDaemon.binary = need.Previous(t, "firebreak"), w.binary
 	start(w.workers...)
 	for _, p := range w.workers {
 		w.catchUp(p)

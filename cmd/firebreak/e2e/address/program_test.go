@@ -7,10 +7,9 @@ import (
 	"net/http"
 	"net/netip"
 	"testing"
-	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 )
@@ -49,23 +48,17 @@ func freeSockets(t *testing.T, n int) (sockets []netip.AddrPort) {
 	ip := loopback.Host()
 	for range n {
 		listener, err := net.Listen("tcp", ip+":0")
-		must(t, err)
+		harness.Check(t, err)
 		defer listener.Close()
 		sockets = append(sockets, netip.MustParseAddrPort(listener.Addr().String()))
 	}
 	return sockets
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
+// until is harness.Await without a line in the log if the condition holds at once.
 func until(t *testing.T, what string, holds func() error) {
 	t.Helper()
-	if holds() != nil { // Poll logs each wait
-		exectest.Poll{Within: time.Minute, Every: 20 * time.Millisecond}.Until(t, what, holds)
+	if holds() != nil {
+		harness.Await(t, what, holds)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 )
 
 func TestADisplacementOutlastsItsCauseAndARestart(t *testing.T) {
@@ -71,7 +73,7 @@ func TestARouterLearnsOfAnEndThatItMissedWhileNoNodeIsReady(t *testing.T) {
 	w.catchUp(dead)
 	w.release(stale)
 	dead.losePower()
-	must(t, w.Pause(w.router, true))
+	harness.Check(t, w.Pause(w.router, true))
 	first.stop()
 	second.stop()
 	first.unlist(web)
@@ -85,7 +87,7 @@ func TestARouterLearnsOfAnEndThatItMissedWhileNoNodeIsReady(t *testing.T) {
 		}
 		return err
 	})
-	must(t, w.Pause(w.router, false))
+	harness.Check(t, w.Pause(w.router, false))
 	w.catchUp(first)
 	w.drops(stale)
 }

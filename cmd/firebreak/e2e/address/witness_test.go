@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
@@ -42,7 +43,7 @@ func newWitness(t *testing.T, cfg catalog.Config, apps ...string) *witness {
 	t.Helper()
 	cfg.Home = home
 	c, err := catalog.New(cfg)
-	must(t, err)
+	harness.Check(t, err)
 	w := &witness{t: t, catalog: c, apps: apps, promises: map[route]bool{}}
 	for _, app := range apps {
 		c.Watch(app)

@@ -3,21 +3,18 @@
 package address
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
 	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
-	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/router/catalog"
@@ -25,8 +22,6 @@ import (
 	// The program is made of these, so go test runs the tests again when they change.
 	_ "github.com/firebreak-dev/firebreak/cmd/firebreak/run"
 )
-
-var build = sync.OnceValues(func() (string, error) { return gobuild.Program(context.Background(), "cmd/firebreak") })
 
 // world is a fleet of real processes with one region, and a catalog whose home that is.
 type world struct {
@@ -52,20 +47,19 @@ type publisher struct {
 // newWorld starts a global node and a router. The workers do not run yet.
 func newWorld(t *testing.T, workers int) *world {
 	t.Parallel()
-	binary, err := build()
-	must(t, err)
+	binary := harness.Build(t, "cmd/firebreak")
 	spec := lab.Spec{Regions: []fleet.Region{home}, Workers: workers, Globals: 1, Routers: 1}
 	f, err := real.Open(real.Config{Spec: spec, Processes: true, Portable: true, Binary: binary})
-	must(t, err)
-	t.Cleanup(func() { must(t, f.Close()) })
+	harness.Check(t, err)
+	t.Cleanup(func() { harness.Check(t, f.Close()) })
 	w := &world{Fleet: f, t: t, binary: binary, router: f.Plan().Of(lab.Router)[0]}
 	global := f.Plan().Of(lab.Global)[0]
-	must(t, f.Start(t.Context(), global, w.router))
-	must(t, f.AddRegions(t.Context(), global))
+	harness.Check(t, f.Start(t.Context(), global, w.router))
+	harness.Check(t, f.AddRegions(t.Context(), global))
 	for _, n := range f.Plan().In(home) {
 		p := &publisher{w: w, node: n, dir: t.TempDir(), binary: binary}
 		p.daemon.Log = p.path("daemon.log")
-		must(t, os.Mkdir(p.path("services"), 0o755))
+		harness.Check(t, os.Mkdir(p.path("services"), 0o755))
 		t.Cleanup(func() {
 			if p.daemon.Kill(); t.Failed() {
 				t.Logf("the daemon of %v:%s", n, p.daemon.Tail())
@@ -120,8 +114,8 @@ func (w *world) awaitNodes(r route, has bool, workers ...*publisher) {
 }
 
 func (w *world) restart(nodes ...lab.Node) {
-	must(w.t, w.Stop(w.t.Context(), nodes...))
-	must(w.t, w.Start(w.t.Context(), nodes...))
+	harness.Check(w.t, w.Stop(w.t.Context(), nodes...))
+	harness.Check(w.t, w.Start(w.t.Context(), nodes...))
 }
 
 func start(workers ...*publisher) {
@@ -134,8 +128,8 @@ func start(workers ...*publisher) {
 func (p *publisher) path(name string) string { return filepath.Join(p.dir, name) }
 
 func (p *publisher) write(name, text string, mode os.FileMode) string {
-	must(p.w.t, os.WriteFile(p.path("new"), []byte(text), mode))
-	must(p.w.t, os.Rename(p.path("new"), p.path(name)))
+	harness.Check(p.w.t, os.WriteFile(p.path("new"), []byte(text), mode))
+	harness.Check(p.w.t, os.Rename(p.path("new"), p.path(name)))
 	return p.path(name)
 }
 
@@ -146,24 +140,26 @@ func (p *publisher) list(m *program) route {
 	return p.routeTo(m)
 }
 
-func (p *publisher) unlist(m *program) { must(p.w.t, os.Remove(p.path("services/"+m.name+".toml"))) }
+func (p *publisher) unlist(m *program) {
+	harness.Check(p.w.t, os.Remove(p.path("services/"+m.name+".toml")))
+}
 
 func (p *publisher) routeTo(m *program) route {
 	return route{m.app, fmt.Sprintf("%s.%s.%s", m.name, p.node.Name, home), m.socket}
 }
 
-func (p *publisher) startNode() { must(p.w.t, p.w.Start(p.w.t.Context(), p.node)) }
-func (p *publisher) stopNode()  { must(p.w.t, p.w.Stop(p.w.t.Context(), p.node)) }
+func (p *publisher) startNode() { harness.Check(p.w.t, p.w.Start(p.w.t.Context(), p.node)) }
+func (p *publisher) stopNode()  { harness.Check(p.w.t, p.w.Stop(p.w.t.Context(), p.node)) }
 
 func (p *publisher) startDaemon() {
 	text := fmt.Sprintf("socket = %q\naddress = '127.0.0.1'\nadmin = %q\n[files]\ndir = %q\n",
 		p.w.Socket(p.node), fleettest.Nowhere(p.w.t), p.path("services"))
-	must(p.w.t, p.daemon.Start(exec.Command(p.binary, "run", "--role", "worker", "-c", p.write("worker.toml", text, 0o644))))
+	harness.Check(p.w.t, p.daemon.Start(exec.Command(p.binary, "run", "--role", "worker", "-c", p.write("worker.toml", text, 0o644))))
 }
 
 func (p *publisher) stopDaemon() {
-	must(p.w.t, p.daemon.Signal(syscall.SIGTERM))
-	p.daemon.Wait(time.Minute)
+	harness.Check(p.w.t, p.daemon.Signal(syscall.SIGTERM))
+	p.daemon.Wait(harness.Patience)
 }
 
 func (p *publisher) stop() {
@@ -172,7 +168,7 @@ func (p *publisher) stop() {
 }
 
 func (p *publisher) losePower() {
-	must(p.w.t, p.w.Kill(p.w.t.Context(), p.node))
+	harness.Check(p.w.t, p.w.Kill(p.w.t.Context(), p.node))
 	p.daemon.Kill()
 }
 
