@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"net"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,7 +16,20 @@ func (h *Host) Init(t testing.TB, flags ...string) exectest.Result {
 	if h.fleet.Operator == nil {
 		h.fleet.Operator = h
 	}
-	return h.setUp(t, append([]string{"init", "--fleet", "acme"}, flags...))
+	r := h.setUp(t, append([]string{"init", "--fleet", "acme"}, flags...))
+	if slices.Contains(RolesIn(r.Out), "router") {
+		h.awaitIssuer(t)
+	}
+	return r
+}
+
+// awaitIssuer waits until the host's router leads to a global node, which the operator's next command
+// needs. On an installed host, init waits for that itself.
+func (h *Host) awaitIssuer(t testing.TB) {
+	t.Helper()
+	dir := h.Path("operator")
+	h.Observe(t, "", "token", "list", "--router", net.JoinHostPort(h.IP, "7601"),
+		"--cert", dir+"/operator.pem", "--key", dir+"/operator.key", "--ca", dir+"/ca.pem")
 }
 
 // Token creates a token with the flags of token create.
