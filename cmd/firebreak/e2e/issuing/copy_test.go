@@ -6,125 +6,115 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/machineid"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
-	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
 // disk is the directory of a host on a machine with an id.
 type disk struct {
-	*process
+	process
+	t         *testing.T
 	f         *fleet
 	machineID string
-	daemon    *process
 }
 
 func (f *fleet) newDisk(role, name, machineID string) *disk {
-	ip := loopback.Host()
-	return &disk{f.newProcess(role, name, ip), f, machineID, f.newProcess("worker", name, ip)}
+	h := f.AddHost(name)
+	h.Env = []string{machineid.Variable + "=" + machineID}
+	return &disk{process{h, role}, f.t, f, machineID}
 }
 
-// original joins a host, and starts it.
+// original joins a host, and waits until it is ready.
 func (f *fleet) original(token, role, name string) *disk {
+	f.t.Helper()
 	d := f.newDisk(role, name, "first-machine")
-	d.exits(0, "join", token, "--name", name, "--address", d.ip)
-	d.start(d.process)
-	f.logs("msg=started", d.process)
+	d.Join(f.t, token)
 	d.exits(0, "join")
 	return d
 }
 
 // copyTo copies the disk to a machine with another address, which its configuration files get too.
 func (d *disk) copyTo(name, machineID string) *disk {
+	d.t.Helper()
 	c := d.f.newDisk(d.role, name, machineID)
-	poll.Until(d.f.t, "no file vanishes during the copy", func() error { return exec.Command("cp", "-aT", d.dir, c.dir).Run() })
-	files, _ := filepath.Glob(c.dir + "/*.toml")
+	for line := range strings.Lines(exectest.Run(d.t, d.Exec("cp", "-aT", d.Dir, c.Dir)).Err) {
+		if !strings.Contains(line, "No such file") { // a running process renames its temporary files
+			d.t.Fatal(line)
+		}
+	}
+	files, _ := filepath.Glob(c.Path("*.toml"))
 	for _, path := range files {
-		c.write(filepath.Base(path), strings.NewReplacer(d.dir, c.dir, d.ip+":", c.ip+":").Replace(c.read(filepath.Base(path))))
+		file := filepath.Base(path)
+		c.Write(d.t, file, strings.NewReplacer(d.Dir, c.Dir, d.IP+":", c.IP+":").Replace(c.Read(file)))
 	}
 	return c
 }
 
-func (d *disk) read(pattern string) string {
-	d.f.t.Helper()
-	paths, _ := filepath.Glob(filepath.Join(d.dir, pattern))
+// readMatch returns the text of the only file that matches a pattern.
+func (d *disk) readMatch(pattern string) string {
+	d.t.Helper()
+	paths, _ := filepath.Glob(d.Path(pattern))
 	if len(paths) != 1 {
-		d.f.t.Fatalf("%s matches %q", pattern, paths)
+		d.t.Fatalf("%s matches %q", pattern, paths)
 	}
 	data, err := os.ReadFile(paths[0])
-	d.f.check(err)
+	harness.Check(d.t, err)
 	return string(data)
-}
-
-func (d *disk) write(name, text string) {
-	d.f.check(os.WriteFile(filepath.Join(d.dir, name), []byte(text), 0o600))
-}
-
-func (d *disk) command(args ...string) *exec.Cmd {
-	cmd := d.f.command(d.f.program, args...)
-	cmd.Env = append(cmd.Env, machineid.Variable+"="+d.machineID)
-	return cmd
 }
 
 // exits runs a command with the disk's --dir, and checks its exit code.
 func (d *disk) exits(code int, args ...string) {
-	d.f.t.Helper()
-	if r := exectest.Run(d.f.t, d.command(append(args, "--dir", d.dir)...)); r.Code != code {
-		d.f.t.Fatalf("%.20q on %s: want the exit code %d, got %v", args, d.name, code, r)
+	d.t.Helper()
+	if r := d.Try(d.t, append(args, "--dir", d.Dir)...); r.Code != code {
+		d.t.Fatalf("%.20q on %s: want the exit code %d, got %v", args, d.Name, code, r)
 	}
 }
 
-func (d *disk) start(p *process) {
-	d.f.check(p.Start(d.command("run", "--role", p.role, "-c", filepath.Join(d.dir, p.role+".toml"))))
-}
-
-func (d *disk) stop() {
-	d.f.check(d.Signal(syscall.SIGTERM))
-	d.Wait(poll.Within)
-}
+// launch starts a role that may exit at once.
+func (d *disk) launch(role string) *exectest.Process { return d.Launch(d.t, role, d.RoleCommand(role)) }
 
 // endsAsCopy waits for the exit that no supervisor follows with a restart.
-func (d *disk) endsAsCopy(p *process, reason string) {
-	d.f.t.Helper()
-	code := p.Wait(poll.Within)
-	for _, want := range []string{reason, "firebreak join TOKEN --dir " + d.dir, "firebreak join --moved --dir " + d.dir} {
+func (d *disk) endsAsCopy(role, reason string) {
+	d.t.Helper()
+	p := d.Process(role)
+	code := p.Wait(harness.Patience)
+	for _, want := range []string{reason, "firebreak join TOKEN --dir " + d.Dir, "firebreak join --moved --dir " + d.Dir} {
 		if code != exit.Config || !strings.Contains(p.Tail(), want) {
-			d.f.t.Fatalf("%s of %s exits with %d, want 78 and %q:%s", p.role, d.name, code, want, p.Tail())
+			d.t.Fatalf("%s of %s exits with %d, want 78 and %q:%s", role, d.Name, code, want, p.Tail())
 		}
 	}
 }
 
-func (d *disk) refusesToStart(p *process, reason string) {
-	d.f.t.Helper()
-	d.start(p)
-	d.endsAsCopy(p, reason)
+func (d *disk) refusesToStart(role, reason string) {
+	d.t.Helper()
+	d.launch(role)
+	d.endsAsCopy(role, reason)
 }
 
 // duplicated waits for the alarm with both addresses.
 func (f *fleet) duplicated(a, b *disk) {
 	f.t.Helper()
-	f.shows("an alarm has both addresses of "+a.name, func(got *routerv1.FleetResponse) bool {
+	f.shows("an alarm has both addresses of "+a.Name, func(got *routerv1.FleetResponse) bool {
 		return slices.ContainsFunc(got.GetTroubles(), func(t *routerv1.Trouble) bool {
-			return t.GetCause() == string(alarm.NameDuplicate) && strings.Contains(t.GetText(), a.ip) && strings.Contains(t.GetText(), b.ip)
+			return t.GetCause() == string(alarm.NameDuplicate) && strings.Contains(t.GetText(), a.IP) && strings.Contains(t.GetText(), b.IP)
 		})
 	})
 }
 
 func (f *fleet) tokenFor(role string) string {
 	if role == "region" {
-		return f.token("--region", "iad")
+		return f.Operator.Token(f.t, "--region", "iad")
 	}
-	return f.token("--role", role, "--uses", "3")
+	return f.Operator.Token(f.t, "--role", role, "--uses", "3")
 }
 
 const changedID = "the machine id has changed"
@@ -135,19 +125,19 @@ func TestACopyOfAnyRoleStopsLeavesAloneAndJoinsAsANewHost(t *testing.T) {
 		token := f.tokenFor(role)
 		original := f.original(token, role, role+"-1")
 		leaves := original.copyTo(role+"-leaves", "second-machine")
-		leaves.refusesToStart(leaves.process, changedID)
+		leaves.refusesToStart(leaves.role, changedID)
 		leaves.exits(exit.Config, "join")
 		leaves.exits(exit.Config, "init", "--fleet", "acme")
 		leaves.exits(0, "leave")
 
 		joins := original.copyTo(role+"-2", "third-machine")
-		joins.write(role+".toml", "\ufeff"+joins.read(role+".toml")+"[log]\r\nformat = 'json'\r\n")
-		f.check(joins.Start(joins.command("run", "--join", token, "--name", joins.name, "--address", joins.ip, "--dir", joins.dir)))
+		joins.Write(t, role+".toml", "\ufeff"+joins.Read(role+".toml")+"[log]\r\nformat = 'json'\r\n")
+		joins.Launch(t, role, joins.Command(append([]string{"run", "--join", token}, joins.Flags()...)...))
 		f.logs(`"msg":"joined and ready"`, joins.process)
-		if key := original.read("tls/*.host.key"); joins.read("tls/*.host.key") == key || joins.read("tls/*.host.key.copy-*") != key {
+		if key := original.readMatch("tls/*.host.key"); joins.readMatch("tls/*.host.key") == key || joins.readMatch("tls/*.host.key.copy-*") != key {
 			t.Errorf("the copy of the %s uses the original's key, or has not kept it", role)
 		}
-		joins.read(role + ".copy-*/owner")
+		joins.readMatch(role + ".copy-*/owner")
 		original.exits(0, "join") // a revoked host would need a token
 	}
 	f.settled(10)
@@ -159,28 +149,28 @@ func TestADiskThatHasMovedNeedsOneCommand(t *testing.T) {
 	old := f.original(token, "region", "w1")
 	old.exits(0, "join", "--files")
 	f.publish(old.process, "m-1", "web", "192.0.2.1")
-	old.stop()
-	old.write("tls/region.machine.json", `{"host_key": "one that release 0.4 has replaced", "machine_id": "another"}`)
-	old.start(old.process)
-	f.must("machine", "get", "m-1", "--socket", old.socket())
+	old.Stop(old.role)
+	old.Write(t, "tls/region.machine.json", `{"host_key": "one that release 0.4 has replaced", "machine_id": "another"}`)
+	old.Start(t, "region")
+	f.Operator.Observe(t, "", "machine", "get", "m-1", "--socket", old.Socket())
 
 	moved := old.copyTo("moved", "second-machine")
-	moved.refusesToStart(moved.process, changedID)
-	moved.refusesToStart(moved.daemon, changedID)
+	moved.refusesToStart(moved.role, changedID)
+	moved.refusesToStart("worker", changedID)
 	for _, hook := range []string{"boot", "shutdown"} {
-		if r := exectest.Run(t, moved.command("hook", hook, "-c", moved.dir+"/worker.toml")); !strings.Contains(r.Err, changedID) {
+		if r := moved.Try(t, "hook", hook, "-c", moved.Path("worker.toml")); !strings.Contains(r.Err, changedID) {
 			t.Errorf("hook %s: %v", hook, r)
 		}
 	}
 	moved.exits(exit.Config, "join", "--files")
-	moved.exits(exit.Denied, "join", token, "--name", "w1", "--address", moved.ip)
+	moved.exits(exit.Denied, "join", token, "--name", "w1", "--address", moved.IP)
 	moved.exits(exit.Failed, "join", "--moved")
-	old.stop()
+	old.Stop(old.role)
 	moved.exits(0, "join", "--moved")
-	moved.start(moved.process)
-	f.must("machine", "get", "m-1", "--socket", moved.socket())
-	moved.start(moved.daemon)
-	f.logs("msg=started", moved.daemon)
+	moved.Start(t, "region")
+	f.Operator.Observe(t, "", "machine", "get", "m-1", "--socket", moved.Socket())
+	moved.launch("worker")
+	moved.AwaitLog(t, "worker", "msg=started")
 	f.settled(3)
 }
 
@@ -190,37 +180,39 @@ func TestTheOriginalKeepsOrRegainsItsNameFromACopyWithItsMachineID(t *testing.T)
 	peer := f.original(token, "region", "peer")
 	original := f.original(token, "region", "w1")
 	original.exits(0, "join", "--files")
-	original.write("services/web.toml", "port = 8080\naddress = '192.0.2.1'\n")
-	original.start(original.daemon)
+	original.Write(t, "services/web.toml", "port = 8080\naddress = '192.0.2.1'\n")
+	original.launch("worker")
 	webIs := func(published bool) {
 		t.Helper()
-		poll.Until(t, fmt.Sprint("web is published: ", published), func() error {
-			if out := f.must("machine", "list", "--socket", peer.socket()); strings.Contains(out, "started") != published {
-				return errors.New(out)
+		harness.AwaitCommands(t, fmt.Sprint("web is published: ", published), func() error {
+			if r := peer.Try(t, "machine", "list", "--socket", peer.Socket()); r.Code != 0 || strings.Contains(r.Out, "started") != published {
+				return errors.New(r.String())
 			}
 			return nil
 		})
 	}
 	webIs(true)
-	reason := "the original runs at " + original.ip
+	reason := "the original runs at " + original.IP
 	early := original.copyTo("early", original.machineID)
-	early.refusesToStart(early.process, reason)
-	original.stop()
-	early.refusesToStart(early.process, reason)
+	early.refusesToStart(early.role, reason)
+	original.Stop(original.role)
+	early.refusesToStart(early.role, reason)
 
 	// While the original is off, nothing tells a copy from a change of address.
 	late := original.copyTo("late", original.machineID)
-	late.start(late.process)
-	f.must("machine", "withdraw", "web.w1.iad", "--socket", late.socket())
+	late.Start(t, "region")
+	late.AwaitReady(t, "region")
+	late.Observe(t, "", "machine", "get", "web.w1.iad", "--socket", late.Socket())
+	late.Run(t, "machine", "withdraw", "web.w1.iad", "--socket", late.Socket())
 	f.settled(4)
 	webIs(false)
-	original.start(original.process)
+	returned := original.launch("region")
 	f.duplicated(original, late)
-	if code := original.Wait(poll.Within); code != exit.Failed {
+	if code := returned.Wait(harness.Patience); code != exit.Failed {
 		t.Fatalf("the original exits with %d, want a restart", code)
 	}
-	late.endsAsCopy(late.process, reason)
-	original.start(original.process)
+	late.endsAsCopy(late.role, reason)
+	original.Start(t, "region")
 	webIs(true)
 	late.exits(0, "leave")
 	original.exits(0, "join")
@@ -234,8 +226,8 @@ func TestARouterOrEdgeThatRunsTwiceRaisesAnAlarmWhoseRemedyWorks(t *testing.T) {
 	for _, role := range []string{"edge", "router"} {
 		original := f.original(f.tokenFor(role), role, role+"-1")
 		twin := original.copyTo(role+"-twin", original.machineID)
-		f.check(os.Remove(filepath.Join(twin.dir, "tls", role+".machine.json"))) // as on an image of release 0.4
-		twin.start(twin.process)
+		harness.Check(t, os.Remove(twin.Path("tls/"+role+".machine.json"))) // as on an image of release 0.4
+		twin.Start(t, role)
 		twins[original] = twin
 	}
 	for original, twin := range twins {
@@ -249,11 +241,11 @@ func TestARouterOrEdgeThatRunsTwiceRaisesAnAlarmWhoseRemedyWorks(t *testing.T) {
 func TestACopyOfARouterGivesWayWhenTheOriginalReturns(t *testing.T) {
 	f := newFleet(t)
 	original := f.original(f.tokenFor("router"), "router", "r2")
-	original.stop()
+	original.Stop(original.role)
 	twin := original.copyTo("twin", original.machineID)
-	twin.start(twin.process)
+	twin.Start(t, "router")
 	f.logs("msg=started", twin.process)
-	original.start(original.process)
-	twin.endsAsCopy(twin.process, "the original runs at "+original.ip)
+	original.Start(t, "router")
+	twin.endsAsCopy(twin.role, "the original runs at "+original.IP)
 	original.exits(0, "join")
 }

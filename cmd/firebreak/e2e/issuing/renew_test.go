@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -16,7 +15,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
-	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
@@ -46,23 +45,18 @@ func traffic(t *testing.T, requests map[string]func(context.Context) error) (sto
 }
 
 // resolve returns the addresses of an app from the name server of an edge.
-func resolve(ctx context.Context, edge *process, app string) ([]string, error) {
+func resolve(ctx context.Context, edge process, app string) ([]string, error) {
 	r := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "tcp", edge.ip+":7753")
+		return new(net.Dialer).DialContext(ctx, "tcp", edge.IP+":7753")
 	}}
 	return r.LookupHost(ctx, app+".firebreak.internal.")
 }
 
-func (p *process) count(text string) int {
-	log, _ := os.ReadFile(p.Log)
-	return strings.Count(string(log), text)
-}
-
 func TestTenRenewalsUnderTrafficWithGlobalDownDuringOne(t *testing.T) {
 	f := newFleet(t, "--ttl", "1m")
-	token := f.token("--region", "iad")
-	a, b := f.join(token, "region", "a"), f.join(token, "region", "b")
-	x, edge := f.join(f.token("--region", "fra"), "region", "x"), f.join(f.token("--role", "edge"), "edge", "e")
+	token := f.Operator.Token(t, "--region", "iad")
+	a, b := f.container(token, "region", "a"), f.container(token, "region", "b")
+	x, edge := f.container(f.Operator.Token(t, "--region", "fra"), "region", "x"), f.container(f.Operator.Token(t, "--role", "edge"), "edge", "e")
 	f.logs("joined and ready", a, b, x, edge)
 	f.publish(a, "m-1", "web", "192.0.2.1")
 	f.publish(x, "m-2", "web", "192.0.2.2")
@@ -76,11 +70,11 @@ func TestTenRenewalsUnderTrafficWithGlobalDownDuringOne(t *testing.T) {
 	both := func(ctx context.Context) error {
 		return errors.Join(serves(ctx, "192.0.2.1"), serves(ctx, "192.0.2.2"))
 	}
-	poll.Until(t, "the edge has both regions", func() error { return both(t.Context()) })
+	harness.Await(t, "the edge has both regions", func() error { return both(t.Context()) })
 
 	router, moves := f.routerClient(), 0
-	peer := f.client(b.files(), client.Settings{Node: a.ip + ":7401"}) // each call has the newest certificates of both
-	writer := f.client(f.operator, client.Settings{Node: b.ip + ":7401"})
+	peer := f.client(b.Files("region"), client.Settings{Node: a.IP + ":7401"}) // each call has the newest certificates of both
+	writer := f.client(f.operator, client.Settings{Node: b.IP + ":7401"})
 	stop := traffic(t, map[string]func(context.Context) error{
 		"the edge resolves the app": both,
 		"the router reads both regions": func(ctx context.Context) error {
@@ -115,22 +109,23 @@ func TestTenRenewalsUnderTrafficWithGlobalDownDuringOne(t *testing.T) {
 		},
 	})
 
-	others := []*process{f.router, a, b, x, edge}
+	others := []process{{f.first, "router"}, a, b, x, edge}
 	renewed := func(times int) {
-		exectest.Poll{Within: 5 * time.Minute, Every: 500 * time.Millisecond}.Until(t, fmt.Sprint(times, " renewals"),
-			func() error {
-				for _, p := range append(others, f.global) {
-					if n := p.count("certificate renewed"); n < times {
-						return fmt.Errorf("%s %s has renewed %d times", p.role, p.name, n)
+		for n := 1; n <= times; n++ { // all of them together take longer than one wait may
+			harness.AwaitCommands(t, fmt.Sprint(n, " renewals"), func() error {
+				for _, p := range append(others, process{f.first, "global"}) {
+					if got := strings.Count(p.Log(p.role), "certificate renewed"); got < n {
+						return fmt.Errorf("%s %s has renewed %d times", p.role, p.Name, got)
 					}
 				}
 				return nil
 			})
+		}
 	}
 	renewed(4)
-	f.global.Kill()
+	f.first.Kill("global")
 	f.logs("certificate renewal failed", others...)
-	f.start(f.global, f.program)
+	f.first.Start(t, "global")
 	renewed(10)
 	f.settled(len(others) + 1)
 	stop()

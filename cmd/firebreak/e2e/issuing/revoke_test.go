@@ -3,33 +3,25 @@
 package issuing
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 )
 
 func TestARevokedNodeIsCutOffAlsoAfterARestartWithGlobalDown(t *testing.T) {
 	f := newFleet(t)
-	token := f.token("--region", "iad")
-	a := f.join(token, "region", "a")
+	token := f.Operator.Token(t, "--region", "iad")
+	a := f.container(token, "region", "a")
 	f.logs("joined and ready", a)
-	thief := f.join(token, "region", "thief")
+	thief := f.container(token, "region", "thief")
 	f.logs("joined and ready", thief)
-	status := func(c *client.Client) (s *regionv1.StatusResponse, err error) {
-		err = c.AskNode(t.Context(), client.Region, func(ctx context.Context, conn *client.Conn) (err error) {
-			s, err = conn.Region().Status(ctx, &regionv1.StatusRequest{})
-			return err
-		})
-		return s, err
-	}
-	atA := client.Settings{Node: a.ip + ":7401"}
+	atA := client.Settings{Node: a.IP + ":7401"}
 	cutOff := func() error {
-		s, err := status(f.client(f.operator, atA))
+		s, err := f.regionStatus(f.client(f.operator, atA))
 		if err != nil {
 			return err
 		}
@@ -38,7 +30,7 @@ func TestARevokedNodeIsCutOffAlsoAfterARestartWithGlobalDown(t *testing.T) {
 				return errors.New("they gossip")
 			}
 		}
-		if _, err := status(f.client(thief.files(), atA)); exit.Code(err) != exit.Denied {
+		if _, err := f.regionStatus(f.client(thief.Files("region"), atA)); exit.Code(err) != exit.Denied {
 			return fmt.Errorf("a call with its certificate: %v", err)
 		}
 		return nil
@@ -46,10 +38,10 @@ func TestARevokedNodeIsCutOffAlsoAfterARestartWithGlobalDown(t *testing.T) {
 	if cutOff() == nil {
 		t.Fatal("it is cut off before the revocation")
 	}
-	f.must("revoke", "thief", "--force")
-	poll.Until(t, "cut off", cutOff)
+	f.Operator.Run(t, "revoke", "thief", "--force")
+	harness.AwaitCommands(t, "cut off", cutOff)
 
-	f.global.Kill()
-	f.restart(a, f.program)
-	poll.Until(t, "cut off after the restart", cutOff)
+	f.first.Kill("global")
+	a.Start(t, "region")
+	harness.AwaitCommands(t, "cut off after the restart", cutOff)
 }
