@@ -116,7 +116,7 @@ func workplace(t *testing.T) string {
 	return dir
 }
 
-// patient is the environment of a reader who tries again what was only slow.
+// patient is the environment of a reader who repeats a command that only reads, if the fleet was slow.
 func patient(t *testing.T, dir string) []string {
 	t.Helper()
 	again, err := filepath.Abs("testdata/patient")

@@ -11,10 +11,10 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
@@ -47,9 +47,10 @@ var tokenPages = []page{
 		name: "../runbooks/region-gone.md",
 		before: `for host in iad-1 iad-2 iad-4; do ssh root@$host 'systemctl stop firebreak-region && rm -r /var/lib/firebreak/region'; done
 			for host in iad-1 iad-2 iad-4; do ssh root@$host systemctl start firebreak-region; done
-			until grep 'Data lost with a disk.*iad-1' <<< "$(firebreak status)"; do sleep 1; done`,
+			until grep 'Data lost with a disk.*iad-1' <<< "$("$GUIDE_PROGRAM" status)"; do sleep 1; done`,
 		after: `until ssh root@iad-1 firebreak machine get m-1; do sleep 1; done
-			until firebreak status; do ssh root@iad-1 firebreak machine confirm; sleep 1; done`,
+			ssh root@iad-1 firebreak machine confirm
+			until firebreak status; do sleep 1; done`,
 	},
 	{name: "../runbooks/global-gone.md", before: `for host in global-1 global-2 global-3; do
 		ssh root@$host 'systemctl stop firebreak-global && rm -r /var/lib/firebreak/global'
@@ -100,7 +101,9 @@ func TestGuidesForRealHostsWorkAsPasted(t *testing.T) {
 }
 
 func TestGuideForYourOwnAuthorityWorksAsPasted(t *testing.T) {
-	onHosts(t, "laptop", byHandPages, "0.4.0")
+	version, err := exec.CommandContext(t.Context(), need.Previous(t, "firebreak"), "version").Output()
+	harness.Check(t, err)
+	onHosts(t, "laptop", byHandPages, strings.TrimSpace(string(version))) // status lists it for iad-2
 }
 
 func TestTheSetUpOnlyInitsAndJoins(t *testing.T) {
@@ -147,10 +150,8 @@ func runOnHosts(t *testing.T, reader, text string, want ...string) {
 	t.Helper()
 	need.Root(t, "make network namespaces")
 	needPrograms(t, "unshare", "nsenter", "pivot_root", "ip", "setpriv", "useradd", "curl", "sqlite3", "python3")
+	need.Previous(t, "firebreak") // testdata/hosts mounts its directory
 	dir := workplace(t)
-	if err := buildPrevious(); err != nil {
-		t.Fatal(err)
-	}
 	text = "PS4='+ ${SECONDS}s '; set -x\n" + text
 	if err := os.WriteFile(filepath.Join(dir, "script"), []byte(text), 0o644); err != nil {
 		t.Fatal(err)
@@ -171,11 +172,3 @@ func runOnHosts(t *testing.T, reader, text string, want ...string) {
 		}
 	}
 }
-
-var buildPrevious = sync.OnceValue(func() error {
-	const root = "../../../../"
-	if out, err := exec.Command(root+".ci/previous", root+".tools/previous").CombinedOutput(); err != nil {
-		return fmt.Errorf("build the previous release: %w: %s", err, out)
-	}
-	return nil
-})
