@@ -62,6 +62,13 @@ func (w *world) dockerRun(h worker, app fleet.App) string {
 	return id
 }
 
+// dockerRunForGood starts a container of each app, which Docker starts again at each boot.
+func (w *world) dockerRunForGood(h worker, apps ...fleet.App) {
+	for _, app := range apps {
+		run(w.t, h.Host, "docker update --restart unless-stopped "+w.dockerRun(h, app))
+	}
+}
+
 // composeUp starts or replaces the containers of shop on a host.
 func (w *world) composeUp(h worker, r release) {
 	for _, app := range shopApps {

@@ -6,6 +6,9 @@
 //	make test-hosts REBOOTS=10      # ten reboots and ten power cuts, instead of three
 //	make test-week SEED=7 FOR=1h    # overlapping incidents in one fleet; FOR=0 plays each once
 //
+// The tests with the tag integration need no host. They check that the guides still have the commands
+// that the others paste, and they check the plan and the verdicts of the bad week.
+//
 // Each test has a fleet of its own. The commands that set it up come from the README and the guides,
 // with only their placeholders filled in. The set-up edits no configuration file, except for the
 // template that the guide adds to an edge.

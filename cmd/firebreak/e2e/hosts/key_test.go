@@ -3,10 +3,10 @@
 package hosts
 
 import (
-	"os/exec"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/lab/hosttest"
+	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
 func TestSystemdHidesEachRolesKeysAndChecksGetNoCapability(t *testing.T) {
@@ -14,26 +14,18 @@ func TestSystemdHidesEachRolesKeysAndChecksGetNoCapability(t *testing.T) {
 	h := w.first
 	w.boot(h)
 	w.install(h)
-	w.upload(h, repository+".tools/previous/firebreak", "previous")
+	w.upload(h, need.Previous(t, "firebreak"), "previous")
 	w.upload(h, "../guide/testdata/role-units", "role-units")
 	run(t, h, "chmod 755 previous; PREVIOUS=previous bash -x role-units || { journalctl -n 60 -u 'firebreak-*'; false; }")
 	w.checksGetNoCapability(h)
 	w.rollBackAndUpgrade(h)
 }
 
-// rollBackAndUpgrade runs all roles with the program and the units of release 0.4, which had one group.
+// rollBackAndUpgrade runs all roles with the package of the previous release, and then with this one.
 func (w *world) rollBackAndUpgrade(h *hosttest.Host) {
-	for _, role := range []string{"global", "router", "region", "edge"} {
-		unit := "firebreak-" + role + ".service"
-		text, err := exec.CommandContext(w.t.Context(), "git", "show", "2f5ad7b2:deploy/systemd/"+unit).Output()
-		must(w.t, err)
-		must(w.t, h.Write(w.t.Context(), "old/"+unit, text))
-	}
-	for _, change := range []string{
-		"sed -i /^home/d /etc/firebreak/edge.toml; install previous /usr/bin/firebreak; cp old/* /usr/lib/systemd/system",
-		"dpkg -i dist/*.deb",
-	} {
-		run(w.t, h, change+"; systemctl daemon-reload; systemctl restart firebreak-{global,router,region,edge}")
+	w.upload(h, oldDeb, "firebreak_OLD.deb")
+	for _, deb := range []string{"firebreak_OLD.deb", "dist/*.deb"} {
+		run(w.t, h, "dpkg -i "+deb+"; systemctl daemon-reload; systemctl restart firebreak-{global,router,region,edge}")
 		w.await(h, "firebreak where web", "live")
 	}
 }

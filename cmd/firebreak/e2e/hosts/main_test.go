@@ -1,24 +1,25 @@
-//go:build integration
+//go:build idle
 
 package hosts
 
 import (
+	"cmp"
+	"os"
+	"strconv"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/lab/hosttest"
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
+func TestMain(m *testing.M) {
+	os.Exit(hosttest.Main(m))
 }
 
-// run runs a script that must succeed on a host, and returns its output.
-func run(t *testing.T, h *hosttest.Host, script string) string {
-	t.Helper()
-	out, err := h.Run(t.Context(), script)
-	must(t, err)
-	return out
+// rounds returns how often a scenario repeats each kind of reboot.
+func rounds(t *testing.T) int {
+	n, err := strconv.Atoi(cmp.Or(os.Getenv("REBOOTS"), "3"))
+	if err != nil || n < 1 {
+		t.Fatalf("REBOOTS=%s: want a positive number", os.Getenv("REBOOTS"))
+	}
+	return n
 }

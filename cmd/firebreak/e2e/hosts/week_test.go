@@ -13,6 +13,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/lab/hosttest"
 	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 )
 
@@ -145,13 +146,44 @@ func (k *week) awaitWhole(t *testing.T) {
 	})
 }
 
-// logJournals logs what the fleet's processes have logged since a time.
-func (w *world) logJournals(since time.Time) {
-	for _, h := range w.hosts() {
-		out, err := h.Run(w.t.Context(), fmt.Sprintf("journalctl -q -o short-precise -n 150 -u 'firebreak-*' --since @%d", since.Unix()))
-		if err != nil {
-			out = err.Error()
+func newWeek(t *testing.T) *week {
+	w := bootWorld(t, weekRegions...)
+	w.public = true
+	w.second = hosttest.New(t, "global-2")
+	w.boot(w.second)
+	w.install(w.hosts()...)
+	w.setUp()
+	k := &week{world: w, outages: newOutages()}
+	for i, kind := range []string{"caddy", "haproxy", "nginx"} {
+		r := w.regions[i]
+		run(t, r.edge, "rm /etc/nginx/sites-enabled/default; systemctl restart nginx; systemctl enable --now "+kind)
+		w.paste(r.edge, "firebreak join --acme off --proxy "+kind)
+		for _, h := range r.workers {
+			w.composeUp(h, v1)
+			w.dockerRunForGood(h, localApp(r.name))
 		}
-		w.t.Logf("the journal of %s:\n%s", h.Name, out)
+		foreign := localApp(weekRegions[(i+1)%len(weekRegions)])
+		for name, address := range map[string]string{"example": r.proxy(), kind: r.edge.IP + ":80"} {
+			for _, app := range append([]fleet.App{foreign}, shopApps...) {
+				k.traffic = append(k.traffic, judge.Route{
+					Proxy: r.edge.Name + "/" + name, Region: r.name, App: app, Send: judge.HTTP(address, judge.Mixed...), Every: weekRequestEvery,
+				})
+			}
+		}
+	}
+	k.awaitServing(t)
+	k.awaitWhole(t)
+	return k
+}
+
+// record judges a request as soon as it has ended.
+func (k *week) record(r judge.Result) {
+	k.all.Record(r)
+	excused := k.outages.excuse(r)
+	if !excused {
+		k.unexcused.Record(r)
+	}
+	if err := verdict(r, excused); err != nil && k.bad.Add(1) <= printedPerRound {
+		k.t.Errorf("BAD REQUEST, after %v: %v", r.Took.Round(time.Millisecond), err)
 	}
 }

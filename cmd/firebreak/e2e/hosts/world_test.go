@@ -195,3 +195,18 @@ func (w *world) await(h *hosttest.Host, command string, words ...string) {
 		return err
 	})
 }
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// run runs a script that must succeed on a host, and returns its output.
+func run(t *testing.T, h *hosttest.Host, script string) string {
+	t.Helper()
+	out, err := h.Run(t.Context(), script)
+	must(t, err)
+	return out
+}
