@@ -11,18 +11,14 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
 	"github.com/firebreak-dev/firebreak/internal/lab/need"
-	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 )
 
 func TestNodesAndEdgesRunThePreviousReleaseIfItIsTheProgram(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
 	t.Parallel()
-	program, err := filepath.EvalSymlinks(filepath.Join(proxy.Tools(), "previous", "firebreak"))
+	program, err := filepath.EvalSymlinks(need.Previous(t, "firebreak"))
 	if err != nil {
-		need.Missing(t, "the previous release is not built: run make previous")
+		t.Fatal(err)
 	}
 	b := bench.Bench{Run: func(ctx context.Context, r *bench.Run) error {
 		f, err := start(ctx, r, real.Config{Spec: oneRegion(1)})
