@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"strconv"
 	"syscall"
 	"text/tabwriter"
 
@@ -71,6 +72,13 @@ func DrillCommand() []string { return []string{"checkpoint", "drill", "-o", "jso
 
 func (f *flags) addOutput(c *cobra.Command) {
 	c.Flags().StringVarP(&f.output, "output", "o", "table", "output format: table or json")
+	c.Flags().BoolFunc("json", "the same as -o json", func(text string) error {
+		on, err := strconv.ParseBool(text)
+		if on {
+			f.output = "json"
+		}
+		return err
+	})
 }
 
 func (f *flags) print(out io.Writer, v any, table func(w io.Writer)) error {

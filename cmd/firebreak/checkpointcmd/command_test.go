@@ -89,3 +89,13 @@ func TestDiscardRemovesTheCopyOfAnUpgradeAlone(t *testing.T) {
 		t.Errorf("without a copy: code %d: %s", code, out)
 	}
 }
+
+func TestJSONIsShortForOutputJSON(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "node.db")
+	if err := os.WriteFile(path+".format5", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if out, code := run(t, "discard", "--database", path, "--json"); code != exit.Complete || !strings.HasPrefix(out, "{") {
+		t.Errorf("code %d: %s", code, out)
+	}
+}
