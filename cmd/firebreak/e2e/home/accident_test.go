@@ -11,11 +11,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -80,7 +80,7 @@ func (w *world) hurtsControl(kind proxy.Kind, app fleet.App, how string, match f
 		probing, stop := context.WithCancel(ctx)
 		defer stop()
 		go judge.Run(probing, log.Record, *route) // its open requests end with the test
-		w.until("the control is hurt: "+how, func() error {
+		harness.Await(w.t, "the control is hurt: "+how, func() error {
 			if !slices.ContainsFunc(log.Results(), match) {
 				return errors.New(log.Results().Count().String())
 			}
@@ -103,11 +103,11 @@ func closedPort(w *world) effect {
 
 func loopbackInFile(w *world) effect {
 	h := w.a[2]
-	w.write(h.path("services/web.toml"), "app = 'web'\naddress = '127.0.0.1'\nport = 8700\n")
-	w.write(h.path("worker.toml"), fmt.Sprintf("socket = %q\n[files]\ndir = %q\n", h.path("region.sock"), h.path("services")))
-	daemon := w.start(h, "worker", w.roleCommand(h, "worker")...)
+	h.Write(w.t, "services/web.toml", "app = 'web'\naddress = '127.0.0.1'\nport = 8700\n")
+	h.Write(w.t, "worker.toml", fmt.Sprintf("socket = %q\n[files]\ndir = %q\n", h.Socket(), h.Path("services")))
+	w.t.Cleanup(h.Launch(w.t, "worker", h.RoleCommand("worker")).Kill)
 	return func() string {
-		w.awaitText("not published.*(loopback|127.0.0.1)", func() string { return read(daemon.Log) })
+		harness.AwaitText(w.t, "not published.*(loopback|127.0.0.1)", func() string { return h.Log("worker") })
 		return "the worker daemon refuses the file"
 	}
 }
@@ -124,7 +124,7 @@ func reusedIDs(w *world) effect {
 		for _, row := range rows {
 			w.awaitListed(row)
 		}
-		w.must(w.withdraw(w.a[0], regionv1.EndWhy_END_WHY_DESTROYED, rows...))
+		harness.Check(w.t, w.a[0].withdraw(regionv1.EndWhy_END_WHY_DESTROYED, rows...))
 		w.awaitUnlisted("api a ")
 		return "without a home: the copies enter the pool, and leave it"
 	}
@@ -142,7 +142,7 @@ func awkwardNames(w *world) effect {
 }
 
 func (w *world) awaitForeignApp(app string) {
-	w.each(w.edge.fronts, time.Now(), func(f front) error { return w.probe(f.route(fleet.App(app)), 1, servedAbroad) })
+	w.each(w.edge.fronts, time.Now(), func(f front) error { return probe(f.route(fleet.App(app)), 1, servedAbroad) })
 }
 
 func refusedRow(w *world) effect {
@@ -156,9 +156,9 @@ func refusedRow(w *world) effect {
 
 func brokenProxies(w *world) effect {
 	for _, e := range w.foreignEdges {
-		marker := w.write(e.path("broken"), "")
-		w.t.Cleanup(func() { w.must(os.Remove(marker)) })
-		w.must(os.RemoveAll(e.path("list"))) // the edge writes it again, and so runs its check
+		marker := e.Write(w.t, "broken", "")
+		w.t.Cleanup(func() { harness.Check(w.t, os.Remove(marker)) })
+		harness.Check(w.t, os.RemoveAll(e.Path("list"))) // the edge writes it again, and so runs its check
 	}
 	return func() string {
 		for _, e := range w.foreignEdges {
@@ -191,7 +191,7 @@ func addressOfEdgeHost(ip string) func(*world) effect {
 		const port = 8700
 		var stranger *machine
 		for _, h := range []*host{w.edge.host, w.fronts[len(w.kinds)].host, w.control.host} {
-			w.must(h.Configure("address replace " + ip + "/8 dev lo"))
+			harness.Check(w.t, h.network.Configure("address replace "+ip+"/8 dev lo"))
 			stranger = w.newMachineAt(h, "stranger", ip, port)
 		}
 		w.publish(w.a[0], newRow("web", ip, port))
@@ -220,16 +220,14 @@ func leftovers(w *world) effect {
 // wrongLocality gives b's locality to c, whose only host is sure to be its reporter. That stays.
 func wrongLocality(w *world) effect {
 	h := w.c[0]
-	w.write(h.path("region.toml"), strings.Replace(read(h.path("region.toml")), "north", localityOfB, 1))
-	w.must(h.process.Signal(syscall.SIGTERM))
-	h.process.Wait(time.Minute)
-	w.must(h.process.Start(h.Command(w.roleCommand(h, "region")...)))
-	w.awaitReady(h, 7402)
+	h.Write(w.t, "region.toml", strings.Replace(h.Read("region.toml"), "north", localityOfB, 1))
+	h.Start(w.t, "region")
+	h.AwaitReady(w.t, "region")
 	m := w.newMachine(h, "web")
 	m.broken.Store(true)
 	w.publish(h, m.row)
 	return func() string {
-		w.awaitText("web c "+m.row.Id+" "+localityOfB, w.list)
+		harness.AwaitText(w.t, "web c "+m.row.Id+" "+localityOfB, w.list)
 		return w.hurtsControl(proxy.Envoy, "web", "status 500 from c, which has b's locality", m.answered)()
 	}
 }
@@ -249,9 +247,9 @@ func churn(w *world) effect {
 	w.keepMoving("web")
 	return func() string {
 		if w.long {
-			w.must(w.reloadsOnlyControl(3))
+			harness.Check(w.t, w.reloadsOnlyControl(3))
 		} else { // on a busy machine, earlier changes may still arrive
-			w.until("b's proxies do not reload", func() error { return w.reloadsOnlyControl(1) })
+			harness.Await(w.t, "b's proxies do not reload", func() error { return w.reloadsOnlyControl(1) })
 		}
 		w.awaitListed(w.keepMoving("job"))
 		return "without a home: web's churn reloads nginx"
@@ -270,7 +268,7 @@ func (w *world) keepMoving(app string) *regionv1.Machine {
 	moving.Go(func() {
 		for i := uint32(1); backoff.Wait(w.t.Context(), 100*time.Millisecond) == nil; i++ {
 			row.Services[0].Port = closed + i%2000
-			if err := w.update(h, row); err != nil {
+			if err := h.update(row); err != nil {
 				w.t.Error(err)
 			}
 		}
@@ -283,7 +281,7 @@ func (w *world) reloadsOnlyControl(n int) error {
 	before := w.lastWrite(w.edge)
 	for range n + 1 { // the first may be almost over
 		last := w.lastWrite(w.control)
-		w.until("the control reloads", func() error {
+		harness.Await(w.t, "the control reloads", func() error {
 			if w.lastWrite(w.control).Equal(last) {
 				return errors.New("its file has not changed")
 			}
@@ -305,13 +303,17 @@ func manyApps(w *world) effect {
 	}
 	rows = append(rows, w.newMachine(w.a[0], "preview-last").row)
 	w.t.Cleanup(func() { // the proxies unload the apps before the next accident
-		w.each(w.edge.fronts, time.Now(), func(f front) error { return w.probe(f.route("preview-last"), 1, judge.Result.Failed) })
+		w.each(w.edge.fronts, time.Now(), func(f front) error { return probe(f.route("preview-last"), 1, judge.Result.Failed) })
 	})
 	w.publish(w.a[0], rows...)
 	return func() string {
 		for _, file := range w.edge.files {
-			w.until(file+" has all apps", func() error {
-				names := previewName.FindAllString(read(file), -1)
+			harness.Await(w.t, file+" has all apps", func() error {
+				text, err := os.ReadFile(file)
+				if err != nil {
+					return err
+				}
+				names := previewName.FindAllString(string(text), -1)
 				slices.Sort(names)
 				if n := len(slices.Compact(names)); n < len(rows) {
 					return fmt.Errorf("it has %d", n)
@@ -339,7 +341,12 @@ func deadRegion(w *world) effect {
 
 // awaitSilence waits until the router misses a region.
 func (w *world) awaitSilence() {
-	w.awaitText("^exit 4", func() string { return w.try(w.global, "query", "SELECT count(*) FROM fleet_current").String() })
+	harness.AwaitCommands(w.t, "the router misses a region", func() error {
+		if r := w.Operator.Try(w.t, "query", "SELECT count(*) FROM fleet_current"); r.Code != 4 {
+			return errors.New(r.String())
+		}
+		return nil
+	})
 }
 
 func newEdge(w *world) effect {

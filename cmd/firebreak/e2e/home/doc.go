@@ -9,7 +9,7 @@
 // deploys. A second edge in b has no home. It is the control: it shows that the accident has
 // happened, and what harm it can do.
 //
-// The short form runs in make test, and judges no time. The long form, make test-accidents, has
-// larger accidents, judges times, and prints a table. It plays the accident with 2,000 apps once for
-// each proxy alone. Keep the machine otherwise idle for it.
+// The short form runs in make test-integration, and judges no time. The long form, make
+// test-accidents, has larger accidents, judges times, and prints a table. It plays the accident with
+// 2,000 apps once for each proxy alone. Keep the machine otherwise idle for it.
 package home

@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -37,20 +37,19 @@ type edge struct {
 
 func (w *world) addEdges() {
 	const list = "{{range apps}}{{range endpoints .}}{{.App}} {{.Region}} {{.Machine}} {{.Locality}}\n{{end}}{{end}}"
-	listing := w.write(filepath.Join(w.dir, "list.tmpl"), list)
+	listing := w.Operator.Write(w.t, "list.tmpl", list)
 	for _, region := range []string{"a", "c"} {
 		e := w.joinEdge(region, "edge-"+region, region)
-		w.startEdge(e, nil, config.Template{From: listing, To: e.path("list"), Check: "test ! -e " + e.path("broken")})
+		w.startEdge(e, nil, config.Template{From: listing, To: e.Path("list"), Check: "test ! -e " + e.Path("broken")})
 		w.foreignEdges = append(w.foreignEdges, e)
 	}
 	w.control = w.joinEdge("b", "control", "")
 	// The control shares the processors with b's proxies, so it does not load thousands of apps too.
 	apps := fmt.Sprintf(`["web", "api", "job", "newcomer", %q, %q, %q]`, edgeApp, failoverApp, refusedApp)
-	file := w.control.path("edge.toml")
-	w.write(file, strings.Replace(read(file), `["*"]`, apps, 1))
-	w.startEdge(w.control, []proxy.Kind{proxy.Nginx, proxy.Envoy}, config.Template{From: listing, To: w.control.path("list")})
+	w.control.Write(w.t, "edge.toml", strings.Replace(w.control.Read("edge.toml"), `["*"]`, apps, 1))
+	w.startEdge(w.control, []proxy.Kind{proxy.Nginx, proxy.Envoy}, config.Template{From: listing, To: w.control.Path("list")})
 	w.edge, w.fronts = w.addHomeProxies("1")
-	w.awaitReady(w.control.host, 7702)
+	w.control.AwaitReady(w.t, "edge")
 	w.awaitHome(w.control.fronts, "api")
 }
 
@@ -60,9 +59,10 @@ func (w *world) addHomeProxies(suffix string) (*edge, []front) {
 	w.startEdge(e, w.kinds)
 	h := w.joinEdge("b", "transport-b"+suffix, "b").host
 	transport := front{name: "Transport", host: h, address: "127.0.0.1:8080", deployed: transportApp}
-	w.start(h, "proxy", w.proxyBinary, "--listen", transport.address, "--home", "b", "--routers", w.global.IP+":7601",
+	files := h.Files("edge")
+	h.Launch(w.t, "proxy", h.Exec(w.proxyBinary, "--listen", transport.address, "--home", "b", "--routers", w.Operator.IP+":7601",
 		"--apps", "web,api,"+failoverApp+","+transportApp,
-		"--cert", h.path("tls/edge.pem"), "--key", h.path("tls/edge.key"), "--ca", h.path("tls/edge-ca.pem"))
+		"--cert", files.Cert, "--key", files.Key, "--ca", files.CA))
 	fronts := append(slices.Clone(e.fronts), transport)
 	w.awaitHome(fronts, "web")
 	w.awaitHome(fronts, "api")
@@ -75,7 +75,7 @@ func (w *world) joinEdge(site, name, home string, flags ...string) *edge {
 	if home != "" {
 		role = append(role, "--region", home)
 	}
-	w.join(h, w.token(role...), flags...)
+	h.Prepare(w.t, w.Operator.Token(w.t, role...), flags...)
 	return &edge{host: h}
 }
 
@@ -86,31 +86,28 @@ func (w *world) startEdge(e *edge, kinds []proxy.Kind, more ...config.Template) 
 		listen[kind] = fmt.Sprint("127.0.0.1:", 8080+i)
 		e.fronts = append(e.fronts, front{name: string(kind), host: e.host, address: listen[kind], deployed: edgeApp})
 	}
-	w.write(e.path("nginx/firebreak-own.conf"), "upstream app_"+refusedApp+" { server 127.0.0.1:9; }\n")
-	templates, stop, err := proxy.StartBeside(w.t.Context(), e.dir, e.Prefix(), listen)
-	w.must(err)
+	e.Write(w.t, "nginx/firebreak-own.conf", "upstream app_"+refusedApp+" { server 127.0.0.1:9; }\n")
+	templates, stop, err := proxy.StartBeside(w.t.Context(), e.Dir, e.network.Prefix(), listen)
+	harness.Check(w.t, err)
 	w.t.Cleanup(stop)
 	for _, t := range templates {
 		e.files = append(e.files, t.To)
 		if !w.long { // while a region is dead, a new edge keeps an older file for 10 s
-			w.write(t.To, "")
+			harness.Check(w.t, os.WriteFile(t.To, nil, 0o600))
 		}
 	}
-	text := read(e.path("edge.toml"))
-	for _, t := range append(templates, more...) {
-		text += fmt.Sprintf("\n[[template]]\nfrom = %q\nto = %q\ncheck = %q\nreload = %q\n", t.From, t.To, t.Check, t.Reload)
-	}
-	w.write(e.path("edge.toml"), text)
-	w.startRole(e.host, "edge")
+	e.AddTemplates(w.t, append(templates, more...)...)
+	w.t.Cleanup(e.KillAll) // before its proxies stop
+	e.Start(w.t, "edge")
 }
 
 // list returns a line for each endpoint of the control: app, region, machine and locality.
-func (w *world) list() string { return read(w.control.path("list")) }
+func (w *world) list() string { return w.control.Read("list") }
 
 // awaitListed waits until a row of region a has reached the control.
 func (w *world) awaitListed(row *regionv1.Machine) {
 	w.t.Helper()
-	w.awaitText(row.App+" a "+row.Id+" ", w.list)
+	harness.AwaitText(w.t, row.App+" a "+row.Id+" ", w.list)
 }
 
 // awaitFailedCheck waits until an edge cannot update a file.
@@ -122,8 +119,8 @@ func (w *world) awaitFailedCheck(e *edge) {
 // awaitMetric waits until the metrics of an edge match a pattern.
 func (w *world) awaitMetric(e *edge, pattern string) {
 	w.t.Helper()
-	w.awaitText(pattern, func() string {
-		metrics, _ := e.admin(7702, "/metrics") // the next try may work
+	harness.AwaitText(w.t, pattern, func() string {
+		metrics, _ := e.Admin("edge", "/metrics") // the next try may work
 		return metrics
 	})
 }
@@ -132,7 +129,7 @@ func (w *world) awaitMetric(e *edge, pattern string) {
 func (w *world) lastWrite(e *edge) (last time.Time) {
 	for _, file := range e.files {
 		info, err := os.Stat(file)
-		w.must(err)
+		harness.Check(w.t, err)
 		if info.ModTime().After(last) {
 			last = info.ModTime()
 		}
@@ -143,7 +140,7 @@ func (w *world) lastWrite(e *edge) (last time.Time) {
 // awaitUnlisted waits until the control's list lacks a text.
 func (w *world) awaitUnlisted(text string) {
 	w.t.Helper()
-	w.until("the control has forgotten "+text, func() error {
+	harness.Await(w.t, "the control has forgotten "+text, func() error {
 		if strings.Contains(w.list(), text) {
 			return errors.New("it is still listed")
 		}

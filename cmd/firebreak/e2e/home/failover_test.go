@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -43,12 +44,12 @@ func (w *world) addFailoverApp() []*machine {
 			server.Host = w.b[0].Host
 		}
 		last := w.addMachines([]*host{&server}, failoverApp, 10)[9]
-		w.awaitText(" "+last.row.Id+" ", w.list)
+		harness.AwaitText(w.t, " "+last.row.Id+" ", w.list)
 	}
 	machines := w.addMachines(w.b, failoverApp, 10)
 	w.each(w.fronts, time.Now(), func(f front) error {
 		route := f.route(failoverApp)
-		return w.probe(route, 30, func(r judge.Result) bool {
+		return probe(route, 30, func(r judge.Result) bool {
 			return succeeded(r) && slices.ContainsFunc(machines, func(m *machine) bool { return m.Machine == r.Machine })
 		})
 	})
@@ -59,7 +60,7 @@ func (w *world) addFailoverApp() []*machine {
 func (w *world) awaitTakeover(tr *traffic, known time.Time) []time.Duration {
 	times := w.each(w.fronts, known, func(f front) error {
 		name := f.route(failoverApp).Proxy
-		return w.eventually(func() error {
+		return harness.Eventually(func() error {
 			if slices.ContainsFunc(tr.Results(), func(r judge.Result) bool { return r.Route.Proxy == name && servedAbroad(r) }) {
 				return nil
 			}
@@ -81,7 +82,7 @@ func (w *world) awaitShare(least, most int) int {
 	var total atomic.Int64
 	w.each(w.fronts, time.Now(), func(f front) error {
 		route := f.route(failoverApp)
-		return w.eventually(func() error {
+		return harness.Eventually(func() error {
 			var log judge.Log
 			var sending sync.WaitGroup
 			for range clients {
@@ -105,14 +106,14 @@ func (w *world) awaitShare(least, most int) int {
 
 // awaitAbroad waits until other regions get the requests.
 func (w *world) awaitAbroad() {
-	w.each(w.fronts, time.Now(), func(f front) error { return w.probe(f.route(failoverApp), 5, servedAbroad) })
+	w.each(w.fronts, time.Now(), func(f front) error { return probe(f.route(failoverApp), 5, servedAbroad) })
 }
 
 func allDie(w *world) outcome {
 	machines := w.addFailoverApp()
 	tr := w.startTraffic(w.fronts, failoverApp)
 	for _, m := range machines {
-		w.must(m.server.Close())
+		harness.Check(w.t, m.server.Close())
 	}
 	known := time.Now()
 	w.setHealth(machines, failing)
@@ -148,10 +149,10 @@ func nineFail(w *world) outcome {
 func drain(w *world) outcome {
 	w.addFailoverApp()
 	tr := w.startTraffic(w.fronts, failoverApp, "api")
-	undrain := sync.OnceFunc(func() { w.run(w.global, "region", "undrain", "b") })
+	undrain := sync.OnceFunc(func() { w.Operator.Run(w.t, "region", "undrain", "b") })
 	defer undrain()
 	known := time.Now()
-	w.run(w.global, "region", "drain", "b")
+	w.Operator.Run(w.t, "region", "drain", "b")
 	times := w.awaitTakeover(tr, known)
 	w.awaitAbroad()
 	undrain()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 )
 
@@ -31,7 +32,7 @@ func play(w *world, table io.Writer, failovers []failover, accidents []accident)
 	}
 	fmt.Fprintln(table, "observed")
 	w.deploy(w, func(judge.Result) {})
-	w.each(w.fronts, time.Now(), func(f front) error { return w.probe(f.route(f.deployed), 30, servedAtHome) })
+	w.each(w.fronts, time.Now(), func(f front) error { return probe(f.route(f.deployed), 30, servedAtHome) })
 	var usual []time.Duration
 	if w.long {
 		o := w.usualDeploy()
@@ -73,7 +74,7 @@ func (o outcome) print(table io.Writer, t *testing.T, name string) {
 }
 
 // pause spaces the deploys of the long form, so that none waits for the previous one.
-func (w *world) pause() { w.must(backoff.Wait(w.t.Context(), time.Second)) }
+func (w *world) pause() { harness.Check(w.t, backoff.Wait(w.t.Context(), time.Second)) }
 
 // usualDeploy measures deploys under traffic, without an accident.
 func (w *world) usualDeploy() outcome {

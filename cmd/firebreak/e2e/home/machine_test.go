@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -41,7 +42,7 @@ func (w *world) newMachine(h *host, app string) *machine {
 
 func (w *world) newMachineAt(h *host, app, ip string, port uint32) *machine {
 	m := &machine{host: h, row: newRow(app, ip, port)}
-	m.Machine = judge.ParseMachine(app, h.region+"/"+h.name+"/"+m.row.Id)
+	m.Machine = judge.ParseMachine(app, h.region+"/"+h.Name+"/"+m.row.Id)
 	w.listen(m)
 	return m
 }
@@ -50,7 +51,7 @@ func (m *machine) port() uint32 { return m.row.Services[0].Port }
 
 func (w *world) listen(m *machine) {
 	listener, err := m.host.Listen(fmt.Sprint(m.row.Addresses[0], ":", m.port()))
-	w.must(err)
+	harness.Check(w.t, err)
 	server := &http.Server{Handler: m}
 	m.server = server
 	go server.Serve(listener)
@@ -99,27 +100,27 @@ const rowsPerCall = 500
 // publish publishes rows until the test ends.
 func (w *world) publish(h *host, rows ...*regionv1.Machine) {
 	for part := range slices.Chunk(rows, rowsPerCall) {
-		w.must(w.update(h, part...))
-		w.t.Cleanup(func() { w.must(w.withdraw(h, regionv1.EndWhy_END_WHY_WITHDRAWN, part...)) })
+		harness.Check(w.t, h.update(part...))
+		w.t.Cleanup(func() { harness.Check(w.t, h.withdraw(regionv1.EndWhy_END_WHY_WITHDRAWN, part...)) })
 	}
 }
 
-func (w *world) update(h *host, rows ...*regionv1.Machine) error {
-	return w.eventually(func() error {
-		_, err := h.node.Publish(context.Background(), &regionv1.PublishRequest{Machines: rows})
-		return err
-	})
+func (h *host) update(rows ...*regionv1.Machine) error {
+	ctx, cancel := context.WithTimeout(context.Background(), harness.Patience)
+	defer cancel()
+	_, err := h.node.Publish(ctx, &regionv1.PublishRequest{Machines: rows})
+	return err
 }
 
-func (w *world) withdraw(h *host, why regionv1.EndWhy, rows ...*regionv1.Machine) error {
+func (h *host) withdraw(why regionv1.EndWhy, rows ...*regionv1.Machine) error {
 	request := &regionv1.WithdrawRequest{Why: why}
 	for _, row := range rows {
 		request.Ids = append(request.Ids, row.Id)
 	}
-	return w.eventually(func() error {
-		_, err := h.node.Withdraw(context.Background(), request)
-		return err
-	})
+	ctx, cancel := context.WithTimeout(context.Background(), harness.Patience) // it also runs in a cleanup
+	defer cancel()
+	_, err := h.node.Withdraw(ctx, request)
+	return err
 }
 
 func (w *world) setHealth(machines []*machine, health regionv1.HealthStatus) {
@@ -129,6 +130,6 @@ func (w *world) setHealth(machines []*machine, health regionv1.HealthStatus) {
 		rows[m.host] = append(rows[m.host], m.row)
 	}
 	for h := range rows {
-		w.must(w.update(h, rows[h]...))
+		harness.Check(w.t, h.update(rows[h]...))
 	}
 }

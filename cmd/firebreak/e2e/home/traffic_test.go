@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -27,7 +28,7 @@ type front struct {
 // route alternates between GET and POST.
 func (f front) route(app fleet.App) *judge.Route {
 	send := judge.HTTP(f.address, judge.Request{Client: f.host.client}, judge.Request{Client: f.host.client, Body: "an order"})
-	return &judge.Route{Proxy: f.name + " on " + f.host.name, Region: "b", App: app, Send: send}
+	return &judge.Route{Proxy: f.name + " on " + f.host.Name, Region: "b", App: app, Send: send}
 }
 
 func servedAtHome(r judge.Result) bool { return r.Check() == nil && !r.LeftRegion() }
@@ -39,8 +40,8 @@ func describe(r judge.Result) error {
 }
 
 // probe sends requests until n in a row match.
-func (w *world) probe(route *judge.Route, n int, match func(judge.Result) bool) error {
-	return w.eventually(func() error {
+func probe(route *judge.Route, n int, match func(judge.Result) bool) error {
+	return harness.Eventually(func() error {
 		for range n {
 			if r := route.Try(context.Background()); !match(r) {
 				return describe(r)
@@ -63,14 +64,14 @@ func (w *world) each(fronts []front, since time.Time, do func(front) error) []ti
 		})
 	}
 	calls.Wait()
-	w.must(errors.Join(errs...))
+	harness.Check(w.t, errors.Join(errs...))
 	return took
 }
 
 // awaitHome waits until b gets all requests for an app.
 func (w *world) awaitHome(fronts []front, app fleet.App) {
 	w.t.Helper()
-	w.each(fronts, time.Now(), func(f front) error { return w.probe(f.route(app), 30, servedAtHome) })
+	w.each(fronts, time.Now(), func(f front) error { return probe(f.route(app), 30, servedAtHome) })
 }
 
 // traffic is steady requests and one WebSocket through each proxy.
@@ -109,7 +110,7 @@ func (w *world) startTraffic(fronts []front, apps ...fleet.App) *traffic {
 func (w *world) openSocket(f front) judge.Sender {
 	header := http.Header{"Connection": {"Upgrade"}, "Upgrade": {"websocket"}, "Sec-Websocket-Version": {"13"}, "Sec-Websocket-Key": {socketKey}}
 	resp, err := judge.Request{Client: f.host.client, Header: header}.Open(context.Background(), f.address, "api")
-	w.must(err)
+	harness.Check(w.t, err)
 	hangUp := func() { _ = resp.Body.Close() }
 	w.t.Cleanup(hangUp)
 	if resp.StatusCode != http.StatusSwitchingProtocols {
@@ -166,9 +167,9 @@ func (w *world) deploy(during *world, record func(judge.Result)) []time.Duration
 		rows = append(rows, m.row)
 	}
 	began := time.Now()
-	during.must(w.update(w.b[2], rows...))
+	harness.Check(during.t, w.b[2].update(rows...))
 	return during.each(w.fronts, began, func(f front) error {
-		return during.probe(f.route(f.deployed), 1, func(r judge.Result) bool {
+		return probe(f.route(f.deployed), 1, func(r judge.Result) bool {
 			record(r)
 			return r.Machine == machines[f.deployed]
 		})
