@@ -3,46 +3,45 @@
 package moving
 
 import (
+	"errors"
+	"os"
 	"regexp"
 	"strings"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 )
 
 func TestMachinesFollowAWorkerThatMovesWhileTheGlobalNodeIsDown(t *testing.T) {
 	w := newWorld(t)
 	first := w.add("first")
-	first.init("--region", "iad")
-	first.start("global", "router", "region")
+	first.Init(t, "--region", "iad")
 	worker := w.add("worker")
-	worker.join(first.token("--region", "iad"), "--files")
-	worker.serve("web")
-	worker.start("region", "worker")
-	first.startEdge(first.token("--role", "edge", "--region", "iad"))
+	worker.Join(t, first.Token(t, "--region", "iad"), "--files")
+	worker.deploy("web")
+	first.startEdge(first.Token(t, "--role", "edge", "--region", "iad"))
 	first.awaitRoute("web", worker)
-	file := worker.read("region.toml")
+	file := worker.Read("region.toml")
 
-	first.processes["global"].Kill()
+	first.Kill("global")
 	worker.move()
-	worker.kill()
-	worker.start("region", "worker")
+	worker.boot("region", "worker")
 	first.awaitRoute("web", worker)
 
 	// At the next boot the network is late, and a public one comes first.
 	worker.unplug()
-	worker.kill()
-	w.must(worker.Configure("address add 198.51.100.7/24 dev eth0", "route add default dev eth0"))
-	worker.start("region", "worker")
-	worker.awaitText("region.log", "waits for a new one")
-	worker.await("machine", "list", "--socket", worker.path("region.sock"))
+	worker.KillAll()
+	harness.Check(t, worker.network.Configure("address add 198.51.100.7/24 dev eth0", "route add default dev eth0"))
+	worker.boot("region", "worker")
+	worker.AwaitLog(t, "region", "waits for a new one")
+	worker.Observe(t, "", "machine", "list", "--socket", worker.Socket())
 	worker.move()
 	first.awaitRoute("web", worker)
 
-	first.start("global")
+	first.Start(t, "global")
 	worker.awaitCertificates("region")
-	first.await("status")
-	if worker.read("region.toml") != file {
+	first.Observe(t, "", "status")
+	if worker.Read("region.toml") != file {
 		t.Error("the process has written its configuration file, which a unit cannot")
 	}
 }
@@ -50,59 +49,62 @@ func TestMachinesFollowAWorkerThatMovesWhileTheGlobalNodeIsDown(t *testing.T) {
 func TestAllHostsFindTheFirstHostAtItsNewAddress(t *testing.T) {
 	w := newWorld(t)
 	first := w.add("first")
-	first.init("--region", "iad", "--files")
-	first.serve("web")
-	first.start("global", "router", "region", "worker")
-	oldToken := first.token("--region", "fra")
+	first.Init(t, "--region", "iad", "--files")
+	first.deploy("web")
+	oldToken := first.Token(t, "--region", "fra")
 	gateway := w.add("gateway")
 	gateway.startJoining(oldToken)
-	gateway.awaitText("region.log", "joined and ready")
+	gateway.AwaitLog(t, "region", "joined and ready")
 	worker := w.add("worker")
-	worker.join(oldToken, "--files")
-	worker.write("region.toml", strings.NewReplacer("gateway = true", "", "[gossip]", "gateway = false\n[gossip]").Replace(worker.read("region.toml")))
-	worker.start("region", "worker")
+	worker.Prepare(t, oldToken, "--files")
+	worker.Write(t, "region.toml", strings.NewReplacer("gateway = true", "", "[gossip]", "gateway = false\n[gossip]").Replace(worker.Read("region.toml")))
+	worker.Start(t, "region", "worker")
 	router := w.add("router")
-	router.join(first.token("--role", "router"))
+	router.Prepare(t, first.Token(t, "--role", "router"))
 	edge := w.add("edge")
-	edge.startEdge(first.token("--role", "edge", "--region", "fra"))
+	edge.startEdge(first.Token(t, "--role", "edge", "--region", "fra"))
 	homeless := w.add("homeless")
-	homeless.startEdge(first.token("--role", "edge"))
-	first.startEdge(first.token("--role", "edge"))
+	homeless.startEdge(first.Token(t, "--role", "edge"))
+	first.startEdge(first.Token(t, "--role", "edge"))
 	for _, s := range []*server{first, edge, homeless} {
 		s.awaitRoute("web", first)
 	}
 
 	old := first.IP
 	first.move()
-	first.kill()
-	first.start("global", "router", "region", "worker", "edge")
-	worker.serve("api")
+	first.boot("global", "router", "region", "worker", "edge")
+	worker.deploy("api")
 	for _, s := range []*server{first, edge} {
 		s.awaitRoute("web", first)
 		s.awaitRoute("api", worker)
 	}
 	first.awaitCertificates("global", "router", "region")
 	global := first.IP + ":7501"
-	worker.awaitText("tls/region.learned.json", global)
+	worker.awaitLearned("region", global)
 
 	// It knows nobody who could tell it, because the second router is off.
-	homeless.join("--global", global)
+	homeless.rejoin("--global", global)
 	homeless.awaitRoute("api", worker)
-	router.start("router")
-	router.awaitText("tls/router.learned.json", global)
+	router.Start(t, "router")
+	router.awaitLearned("router", global)
 
-	wantText(t, exectest.Run(t, first.command("status", "--timeout", "2s")).String(), "new address")
-	wantText(t, first.join().Err, "--global "+global)
+	harness.AwaitCommands(t, "an alarm names the move", func() error {
+		if r := first.Try(t, "status", "--timeout", "2s"); !strings.Contains(r.String(), "new address") {
+			return errors.New(r.String())
+		}
+		return nil
+	})
+	wantText(t, first.rejoin().Err, "--global "+global)
 	for _, file := range []string{"global.toml", "router.toml", "region.toml", "edge.toml", "firebreak/contexts.toml"} {
-		if text := first.read(file); regexp.MustCompile(regexp.QuoteMeta(old) + ":7[456]").MatchString(text) {
+		if text := first.Read(file); regexp.MustCompile(regexp.QuoteMeta(old) + ":7[456]").MatchString(text) {
 			t.Errorf("%s has the old address:\n%s", file, text)
 		}
 	}
 	late := w.add("late")
 	late.startJoining(oldToken, "--global", global)
-	late.awaitText("region.log", "joined and ready")
-	first.await("status")
-	first.await("status", "--router", router.IP+":7601", "--context", "acme")
+	late.AwaitLog(t, "region", "joined and ready")
+	first.Observe(t, "", "status")
+	first.Observe(t, "", "status", "--router", router.IP+":7601", "--context", "acme")
 }
 
 func TestNamesAreResolvedAgain(t *testing.T) {
@@ -112,54 +114,52 @@ func TestNamesAreResolvedAgain(t *testing.T) {
 	b := w.add("b")
 	updateNames := func() { w.setNames(first.IP+" first.test", a.IP+" fra.test", b.IP+" fra.test") }
 	updateNames()
-	first.init("--region", "iad", "--files", "--address", "first.test")
-	first.serve("web")
-	first.start("global", "router", "region", "worker")
-	fra := first.token("--region", "fra")
+	first.Init(t, "--region", "iad", "--files", "--address", "first.test")
+	first.deploy("web")
+	fra := first.Token(t, "--region", "fra")
 	for _, s := range []*server{a, b} {
 		s.startJoining(fra, "--seed", "fra.test:7400")
-		s.awaitText("region.log", "joined and ready")
+		s.AwaitLog(t, "region", "joined and ready")
 	}
 	edge := w.add("edge")
-	edge.startEdge(first.token("--role", "edge"))
+	edge.startEdge(first.Token(t, "--role", "edge"))
 	edge.awaitRoute("web", first)
 
-	first.processes["global"].Kill()
+	first.Kill("global")
 	for _, s := range []*server{a, b} {
 		s.move()
-		s.kill()
+		s.KillAll()
 	}
 	for _, s := range []*server{a, b} {
-		s.write("region.log", "")
+		harness.Check(t, os.Truncate(s.Process("region").Log, 0))
 		s.startJoining()
 	}
-	a.awaitText("region.log", "msg=started")
+	a.AwaitLog(t, "region", "msg=started")
 	first.move()
 	updateNames()
-	a.join() // it waits for a peer
+	a.rejoin() // it waits for a peer
 
-	first.start("global")
+	first.Start(t, "global")
 	edge.awaitRoute("web", first)
-	first.await("status")
+	first.Observe(t, "", "status")
 }
 
 func TestAGivenAddressStaysUntilTheUserGivesAnother(t *testing.T) {
 	w := newWorld(t)
 	first := w.add("first")
-	w.must(first.Configure("address add 198.51.100.7/24 dev eth0", "route replace default dev eth0 src 198.51.100.7"))
-	wantText(t, first.init("--region", "iad").Err, "198.51.100.7", "firebreak join --address "+first.IP, "DNS name")
-	first.init("--region", "iad", "--address", first.IP)
-	first.start("global", "router", "region")
-	wantText(t, first.await("status", "--json"), first.IP+":7501")
+	harness.Check(t, first.network.Configure("address add 198.51.100.7/24 dev eth0", "route replace default dev eth0 src 198.51.100.7"))
+	detected := first.Run(t, append([]string{"init", "--fleet", "acme", "--region", "iad"}, first.Flags()...)...)
+	wantText(t, detected.Err, "198.51.100.7", "firebreak join --address "+first.IP, "DNS name")
+	first.Init(t, "--region", "iad", "--address", first.IP)
+	wantText(t, first.Observe(t, "", "status", "--json"), first.IP+":7501")
 
 	first.move()
-	first.kill()
-	first.start("global")
-	first.processes["global"].Wait(poll.Within)
-	wantText(t, first.read("global.log"), "firebreak join --address")
-	wantText(t, first.join().Err, "firebreak join --address")
-	first.join("--address", first.IP)
-	first.start("global", "router", "region")
+	first.boot("global")
+	first.Process("global").Wait(harness.Patience)
+	wantText(t, first.Log("global"), "firebreak join --address")
+	wantText(t, first.rejoin().Err, "firebreak join --address")
+	first.rejoin("--address", first.IP)
+	first.Start(t, "global", "router", "region")
 	first.awaitCertificates("global", "router", "region")
-	first.await("status")
+	first.Observe(t, "", "status")
 }
