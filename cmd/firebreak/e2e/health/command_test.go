@@ -4,7 +4,9 @@ package health
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +14,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
 )
 
 // remedy is an alarm that a test causes, and a command that the alarm prints.
@@ -125,6 +128,11 @@ func (f *fleet) try(r remedy) {
 		return err
 	})
 	steps := s.Attention[0].Steps
+	if r.command == "region remove" {
+		f.awaitDisconnected(victim.id.Region)
+	} else if r.ends && r.place == "" {
+		f.awaitMissed(victim)
+	}
 	f.obey(r, steps[slices.IndexFunc(steps, r.isFor)].Command[1:])
 	if r.ends {
 		for _, router := range f.where(func(p *process) bool { return p.role == alarm.RoleRouter && p != victim }) {
@@ -135,10 +143,60 @@ func (f *fleet) try(r remedy) {
 		end()
 		if r.command == "worker evict" && isNode(victim) { // its daemon would do this
 			f.await("its machine is back", f.router, has(r.victim, alarm.UnconfirmedAfterEviction))
-			f.succeeds("machine", "confirm", "--socket", victim.path("socket"))
+			victim.awaitReady()
+			f.must("machine", "confirm", "--socket", victim.path("socket"))
 		}
 		f.awaitAllWell()
 	}
+}
+
+// awaitMissed waits until the peers of a process and all routers have noticed its end. One alarm
+// does not prove that, and each of them can refuse to remove a process that it takes for alive.
+func (f *fleet) awaitMissed(p *process) {
+	for _, router := range f.where(func(o *process) bool { return o.role == alarm.RoleRouter && o != p }) {
+		f.await(fmt.Sprintf("%v misses %v", router, p), router, func(s status) error {
+			if s.answers(p.String()) {
+				return fmt.Errorf("want no answer of %v", p)
+			}
+			return nil
+		})
+	}
+	if p.role == alarm.RoleRouter { // it counts as running while a global node sends it the directory
+		f.awaitGlobalSum("firebreak_global_watches", len(f.peersOf(p)))
+	}
+	if gossips(p) {
+		for _, peer := range f.peersOf(p) {
+			f.awaitWith(fmt.Sprintf("%v misses %v", peer, p), []string{"--node", peer.grpc()}, func(s status) error { return s.hasLost(p) })
+		}
+	}
+}
+
+// awaitDisconnected waits until only the gateways of other regions are connected to a global node.
+// Before that, it refuses to remove a region even with --force.
+func (f *fleet) awaitDisconnected(region string) {
+	others := f.where(func(p *process) bool { return p.id.Role == identity.Gateway && p.id.Region != region })
+	f.awaitGlobalSum("firebreak_global_report_sessions", len(others))
+}
+
+// awaitGlobalSum waits until the values of a gauge at all global nodes add up to a number.
+func (f *fleet) awaitGlobalSum(gauge string, want int) {
+	line := regexp.MustCompile(`(?m)^` + gauge + ` (\d+)$`)
+	f.eventually(fmt.Sprint(gauge, " is ", want), func() error {
+		sum := 0
+		for _, global := range f.in(alarm.RoleGlobal) {
+			metrics, err := f.fetchFrom(global, f.operator(), "/metrics")
+			match := line.FindSubmatch(metrics)
+			if match == nil {
+				return errors.Join(err, fmt.Errorf("%v has no such metric", global))
+			}
+			n, _ := strconv.Atoi(string(match[1])) // it has only digits
+			sum += n
+		}
+		if sum != want {
+			return fmt.Errorf("it is %d", sum)
+		}
+		return nil
+	})
 }
 
 func (r remedy) flags(f *fleet) []string {
@@ -155,22 +213,16 @@ func (r remedy) flags(f *fleet) []string {
 func (f *fleet) obey(r remedy, args []string) {
 	f.t.Logf("firebreak %s", strings.Join(args, " "))
 	if r.guard != "" {
-		f.eventually("its guard names "+r.guard, func() error {
-			got := f.run(args...)
-			if got.Code == 0 {
-				f.t.Fatalf("no guard refuses it: %v", got)
-			} else if !strings.Contains(got.Err, r.guard) {
-				return fmt.Errorf("%v", got)
-			}
-			return nil
-		})
+		if got := f.run(args...); got.Code == 0 || !strings.Contains(got.Err, r.guard) {
+			f.t.Fatalf("want a refusal that names %s: %v", r.guard, got)
+		}
 		args = append(slices.Clone(args), r.guard)
 	}
 	code := 0
 	if r.command == "status" {
 		code = exit.Partial
 	}
-	if got := f.exits(code, args...); !strings.Contains(got.Out, r.prints) {
-		f.t.Errorf("want %q in its output: %v", r.prints, got)
+	if got := f.run(args...); got.Code != code || !strings.Contains(got.Out, r.prints) {
+		f.t.Fatalf("want exit %d, and %q in its output: %v", code, r.prints, got)
 	}
 }

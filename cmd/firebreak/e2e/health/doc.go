@@ -3,7 +3,7 @@
 //
 // The seeded test runs a few seeds by default. To run others:
 //
-//	go test ./cmd/firebreak/e2e/health -run Combinations -timeout 1h -v -seeds 1-30
+//	go test -tags integration ./cmd/firebreak/e2e/health -run Combinations -timeout 1h -v -seeds 1-30
 //
-// The flag -long adds what takes a minute of waiting. The tests need root and ip(8), and skip without.
+// The flag -long adds what takes a minute of waiting. The tests need root and ip(8).
 package health

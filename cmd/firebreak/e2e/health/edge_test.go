@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
@@ -57,7 +58,7 @@ func killWithAlarm(f *fleet, edge *process) {
 // startUnready starts an edge that cannot write its first file.
 func startUnready(f *fleet, edge *process) {
 	edge.stop()
-	check(f.t, os.Remove(edge.path("proxy.conf")))
+	harness.Check(f.t, os.Remove(edge.path("proxy.conf")))
 	edge.startWith(strings.Replace(edge.config, "template = [{", `template = [{check = "false", `, 1))
 	f.await("the edge is not ready", f.router, has("e1", alarm.NotReady))
 	if r := f.run("status"); r.Code != exit.Partial {
@@ -89,11 +90,11 @@ func expireAndReconnect(f *fleet, edge *process) {
 // leaveWithGoodbye runs a catalog, as a proxy does, and ends it.
 func leaveWithGoodbye(f *fleet, _ *process) {
 	id, err := identity.Load(f.issue(identity.ID{Role: identity.Client, Name: "proxy"}, filepath.Join(f.dir, "proxy"), longTTL, hub))
-	check(f.t, err)
+	harness.Check(f.t, err)
 	c, err := catalog.New(catalog.Config{
 		Routers: []string{f.router.grpc()}, Client: "proxy", Fleet: fleetName, TLS: id.Client(identity.HasRole(fleetName, identity.Router)),
 	})
-	check(f.t, err)
+	harness.Check(f.t, err)
 	c.Watch("web")
 	ctx, cancel := context.WithCancel(f.t.Context())
 	defer cancel()
@@ -109,7 +110,7 @@ func leaveWithGoodbye(f *fleet, _ *process) {
 	}
 	awaitListed(true)
 	cancel()
-	check(f.t, <-ended)
+	harness.Check(f.t, <-ended)
 	awaitListed(false)
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -98,7 +99,7 @@ func stop(p *process) func() {
 func misspell(p *process) func() {
 	p.stop()
 	p.startWith("locallity = \"east\"\n" + p.config)
-	if p.Wait(patience) == 0 {
+	if p.Wait(harness.Patience) == 0 {
 		p.f.t.Fatalf("%v exits with 0 for an unknown key", p)
 	}
 	return p.start
@@ -141,10 +142,10 @@ func flap(p *process) func() {
 // deathsOf returns how many deaths of a peer the region node p has counted.
 func (p *process) deathsOf(peer *process) uint32 {
 	conn, err := grpc.NewClient("unix:"+p.path("socket"), grpc.WithTransportCredentials(insecure.NewCredentials()))
-	check(p.f.t, err)
+	harness.Check(p.f.t, err)
 	defer conn.Close()
 	s, err := regionv1.NewRegionServiceClient(conn).Status(p.f.t.Context(), &regionv1.StatusRequest{})
-	check(p.f.t, err)
+	harness.Check(p.f.t, err)
 	return s.GetFacts().GetGossip().GetDeaths()[peer.id.Name]
 }
 
@@ -159,8 +160,8 @@ func cutFromGlobal(p *process) func() { return p.f.cut(wholeCluster(p), p.f.in(a
 
 func fillDisk(p *process) func() {
 	free, err := p.disk.Fill()
-	check(p.f.t, err)
-	return func() { check(p.f.t, free()) }
+	harness.Check(p.f.t, err)
+	return func() { harness.Check(p.f.t, free()) }
 }
 
 func slowFsync(p *process) func() {
@@ -225,5 +226,5 @@ func breakTemplate(p *process) func() {
 
 func setSwitch(p *process) func() {
 	p.write("control.toml", "deny_node = [\"stranger\"]\n")
-	return func() { check(p.f.t, os.Remove(p.path("control.toml"))) }
+	return func() { harness.Check(p.f.t, os.Remove(p.path("control.toml"))) }
 }

@@ -3,7 +3,6 @@
 package health
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -20,7 +18,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/store/diskfault"
 
@@ -38,15 +36,12 @@ const (
 // and the edge e2 is short-lived.
 var wholeFleet = []string{"g1", "g2", "iad/w1", "iad/w2", "iad/w3", "ams/w1", "ams/w2", "r1", "r2", "e1", "e2"}
 
-var (
-	build  = sync.OnceValues(func() (string, error) { return gobuild.Program(context.Background(), "cmd/firebreak") })
-	fleets atomic.Int32 // gives each fleet its own addresses
-)
+var fleets atomic.Int32 // gives each fleet its own addresses
 
 // fleet is some processes, and an operator at the hub.
 type fleet struct {
 	t         *testing.T
-	binary    string
+	hub       *harness.Host // where the operator runs commands
 	dir       string
 	subnet    string // the first three bytes of its addresses
 	authority *identity.Authority
@@ -62,13 +57,12 @@ func newFleet(t *testing.T, names ...string) *fleet {
 	if noNamespace != nil {
 		need.Missing(t, "root and ip, to make network namespaces: %v", noNamespace)
 	}
-	f := &fleet{t: t, dir: t.TempDir(), subnet: fmt.Sprintf("10.0.%d", fleets.Add(1))}
+	base := harness.New(t)
+	f := &fleet{t: t, hub: base.AddHostIn(nil, "hub", hub), dir: base.Dir, subnet: fmt.Sprintf("10.0.%d", fleets.Add(1))}
 	var err error
-	f.binary, err = build()
-	check(t, err)
 	f.authority, err = identity.NewAuthority(fleetName, time.Now().Add(-2*longTTL))
-	check(t, err)
-	check(t, f.authority.Save(filepath.Join(f.dir, "ca")))
+	harness.Check(t, err)
+	harness.Check(t, f.authority.Save(filepath.Join(f.dir, "ca")))
 	f.issue(identity.ID{Role: identity.Operator, Name: "ops"}, filepath.Join(f.dir, "ops"), longTTL, hub)
 	for _, name := range names {
 		f.add(name)
@@ -111,11 +105,11 @@ func (f *fleet) issue(id identity.ID, dir string, ttl time.Duration, host string
 	f.t.Helper()
 	id.Fleet = fleetName
 	cert, key, err := f.authority.IssueBetween(id, []string{host, everyHost}, time.Now().Add(-longTTL), time.Now().Add(ttl))
-	check(f.t, err)
+	harness.Check(f.t, err)
 	files := f.filesIn(dir)
-	check(f.t, os.MkdirAll(dir, 0o700))
-	check(f.t, renameio.WriteFile(files.Key, key, 0o600))
-	check(f.t, renameio.WriteFile(files.Cert, cert, 0o600))
+	harness.Check(f.t, os.MkdirAll(dir, 0o700))
+	harness.Check(f.t, renameio.WriteFile(files.Key, key, 0o600))
+	harness.Check(f.t, renameio.WriteFile(files.Cert, cert, 0o600))
 	return files
 }
 
@@ -160,18 +154,20 @@ func list(all []*process, address func(*process) string) []byte {
 func (f *fleet) start() *fleet {
 	f.t.Helper()
 	each(f.in(alarm.RoleGlobal), (*process).start)
+	each(f.in(alarm.RoleGlobal), (*process).awaitReady)
 	generations := map[string]string{}
 	workers := f.where(func(p *process) bool { return p.role == alarm.RoleRegion })
 	for _, p := range workers {
 		if generations[p.id.Region] == "" {
-			generations[p.id.Region] = f.succeeds("region", "add", p.id.Region, "--node", f.get("g1").grpc())
+			generations[p.id.Region] = f.must("region", "add", p.id.Region, "--node", f.get("g1").grpc())
 		}
 		p.config += generations[p.id.Region]
 		p.start()
 	}
 	each(f.in(alarm.RoleRouter), (*process).start)
 	for i, p := range workers {
-		f.succeeds("machine", "publish", fmt.Sprint("m", i), "--app", "web", "--address", fmt.Sprint("192.0.2.", i+1), "--port", "8080", "--socket", p.path("socket"))
+		p.awaitReady()
+		f.must("machine", "publish", fmt.Sprint("m", i), "--app", "web", "--address", fmt.Sprint("192.0.2.", i+1), "--port", "8080", "--socket", p.path("socket"))
 	}
 	each(f.in(alarm.RoleEdge), (*process).start)
 	f.awaitAllWell()

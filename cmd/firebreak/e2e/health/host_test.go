@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 )
 
 // insideVariable is set for the copy of the test binary that has namespaces of its own.
@@ -66,16 +68,16 @@ func newHost(t *testing.T, ip string) *host {
 	}()
 	t.Cleanup(func() { close(h.todo) })
 	var thread int
-	check(t, h.do(func() (err error) {
+	harness.Check(t, h.do(func() (err error) {
 		thread = unix.Gettid()
 		h.syncs, err = newSyncDelay()
 		return errors.Join(err, unix.Unshare(unix.CLONE_NEWNET))
 	}))
 	link := "h" + ip
-	check(t, os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0))
-	check(t, ipCommands("link set lo up", fmt.Sprintf("link add name %s type veth peer name eth0 netns %d", link, thread),
+	harness.Check(t, os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0))
+	harness.Check(t, ipCommands("link set lo up", fmt.Sprintf("link add name %s type veth peer name eth0 netns %d", link, thread),
 		fmt.Sprintf("address add %s peer %s dev %s", hub, ip, link), "link set "+link+" up"))
-	check(t, h.do(func() error {
+	harness.Check(t, h.do(func() error {
 		return ipCommands("link set lo up", fmt.Sprintf("address add %s peer %s dev eth0", ip, hub), "link set eth0 up", "route add default via "+hub)
 	}))
 	return h
@@ -110,8 +112,8 @@ func (f *fleet) drop(selectors ...string) (end func()) {
 		rule := fmt.Sprintf("priority %d %s blackhole", f.rules, s)
 		add, remove = append(add, "rule add "+rule), append(remove, "rule delete "+rule)
 	}
-	check(f.t, ipCommands(add...))
-	return func() { check(f.t, ipCommands(remove...)) }
+	harness.Check(f.t, ipCommands(add...))
+	return func() { harness.Check(f.t, ipCommands(remove...)) }
 }
 
 // cut drops the connections that some processes open to others. The other direction still works.
@@ -123,11 +125,4 @@ func (f *fleet) cut(from, to []*process) (end func()) {
 		}
 	}
 	return f.drop(selectors...)
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

@@ -15,18 +15,23 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 )
 
 // fetch gets a path from the router over HTTPS, as Prometheus does.
 func (f *fleet) fetch(as identity.Files, path string) ([]byte, error) {
+	return f.fetchFrom(f.router, as, path)
+}
+
+func (f *fleet) fetchFrom(p *process, as identity.Files, path string) ([]byte, error) {
 	cert, err := tls.LoadX509KeyPair(as.Cert, as.Key)
-	check(f.t, err)
+	harness.Check(f.t, err)
 	authority, err := os.ReadFile(as.CA)
-	check(f.t, err)
+	harness.Check(f.t, err)
 	cfg := &tls.Config{Certificates: []tls.Certificate{cert}, RootCAs: x509.NewCertPool(), ServerName: everyHost}
 	cfg.RootCAs.AppendCertsFromPEM(authority)
-	client := http.Client{Timeout: patience, Transport: &http.Transport{TLSClientConfig: cfg, DisableKeepAlives: true}}
-	resp, err := client.Get("https://" + f.router.grpc() + path)
+	client := http.Client{Timeout: harness.Patience, Transport: &http.Transport{TLSClientConfig: cfg, DisableKeepAlives: true}}
+	resp, err := client.Get("https://" + p.grpc() + path)
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,8 @@
 package health
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -15,6 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/store/diskfault"
 )
 
@@ -23,7 +26,8 @@ const (
 	grpcPort   = 7401
 )
 
-// process is one process of a fleet, on its own host.
+// process is one process of a fleet, on its own host. The harness does not start it: it has to
+// inherit the namespace and the seccomp filter of its host's thread.
 type process struct {
 	exectest.Process
 	*host
@@ -54,7 +58,7 @@ func (p *process) path(file string) string {
 
 func (p *process) write(file, text string) {
 	p.f.t.Helper()
-	check(p.f.t, renameio.WriteFile(p.path(file), []byte(text), 0o600))
+	harness.Check(p.f.t, renameio.WriteFile(p.path(file), []byte(text), 0o600))
 }
 
 // certify gives the process a new certificate, which it notices by itself.
@@ -71,8 +75,8 @@ func (p *process) start() {
 func (p *process) startWith(config string) {
 	p.f.t.Helper()
 	p.write("config.toml", config)
-	cmd := exec.Command(p.f.binary, "run", "--role", p.role, "-c", p.path("config.toml"))
-	check(p.f.t, p.do(func() error { return p.Start(cmd) }))
+	cmd := exec.Command(p.f.hub.Program, "run", "--role", p.role, "-c", p.path("config.toml"))
+	harness.Check(p.f.t, p.do(func() error { return p.Start(cmd) }))
 }
 
 // awaitRunning waits until the process has recorded its start, so that its end counts as a crash.
@@ -87,15 +91,32 @@ func (p *process) awaitRunning(since time.Time) {
 	})
 }
 
+// awaitReady waits until a region or global node has caught up with its peers, and so accepts commands.
+func (p *process) awaitReady() {
+	p.f.t.Helper()
+	at := []string{"--node", p.grpc()}
+	if isNode(p) {
+		at = []string{"--socket", p.path("socket")}
+	}
+	harness.AwaitCommands(p.f.t, p.String()+" is ready", func() error {
+		r := p.f.runInside(append([]string{"status", "-o", "json"}, at...)...)
+		var s status
+		if json.Unmarshal([]byte(r.Out), &s) != nil || len(s.Nodes) == 0 || !s.Nodes[0].Ready {
+			return errors.New(r.String())
+		}
+		return nil
+	})
+}
+
 func (p *process) signal(s syscall.Signal) {
 	p.f.t.Helper()
-	check(p.f.t, p.Signal(s))
+	harness.Check(p.f.t, p.Signal(s))
 }
 
 func (p *process) stop() {
 	p.f.t.Helper()
 	p.signal(syscall.SIGTERM)
-	if code := p.Wait(patience); code != 0 {
+	if code := p.Wait(harness.Patience); code != 0 {
 		p.f.t.Fatalf("%v exits with %d after SIGTERM", p, code)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 )
 
 // The default seeds fit into one fleet.
@@ -23,9 +24,9 @@ func seedsToRun(t *testing.T) (seeds []uint64) {
 	for part := range strings.SplitSeq(*seedList, ",") {
 		from, to, _ := strings.Cut(part, "-")
 		first, err := strconv.ParseUint(from, 10, 32)
-		check(t, err)
+		harness.Check(t, err)
 		last, err := strconv.ParseUint(cmp.Or(to, from), 10, 32)
-		check(t, err)
+		harness.Check(t, err)
 		for seed := first; seed <= last; seed++ {
 			seeds = append(seeds, seed)
 		}

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os/exec"
 	"slices"
 	"strings"
 	"time"
@@ -16,31 +15,35 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 )
 
-const (
-	patience  = 2 * time.Minute // for anything; several times what it takes on an idle machine
-	pollPause = time.Second     // status -o json connects to every process
-)
+// pollPause is longer than that of the harness, because status -o json connects to every process.
+const pollPause = time.Second
 
-// run runs a command as an operator who has set a certificate and a router.
+// run runs a command once, as an operator who has set a certificate and a router.
 func (f *fleet) run(args ...string) exectest.Result {
 	f.t.Helper()
-	ctx, cancel := context.WithTimeout(f.t.Context(), patience)
-	defer cancel()
+	return f.terminal().Try(f.t, args...)
+}
+
+// must runs a command once, and returns its output. The command has to succeed.
+func (f *fleet) must(args ...string) string {
+	f.t.Helper()
+	return f.terminal().Run(f.t, args...).Out
+}
+
+// terminal returns the operator's host, set up for the router that the operator asks now.
+func (f *fleet) terminal() *harness.Host {
 	files := f.operator()
-	cmd := exec.CommandContext(ctx, f.binary, args...)
-	cmd.Env = []string{"HOME=" + f.dir, "FIREBREAK_CERT=" + files.Cert, "FIREBREAK_KEY=" + files.Key, "FIREBREAK_CA=" + files.CA}
-	if f.router != nil {
-		cmd.Env = append(cmd.Env, "FIREBREAK_ROUTER="+f.router.grpc())
-	}
-	return exectest.Run(f.t, cmd)
+	f.hub.Env = []string{"FIREBREAK_CERT=" + files.Cert, "FIREBREAK_KEY=" + files.Key, "FIREBREAK_CA=" + files.CA, "FIREBREAK_ROUTER=" + f.router.grpc()}
+	return f.hub
 }
 
 // runInside runs a command in this process, which costs a fraction of a start of the binary. The
 // arguments have to name the process to ask.
 func (f *fleet) runInside(args ...string) exectest.Result {
-	ctx, cancel := context.WithTimeout(f.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(f.t.Context(), harness.Patience)
 	defer cancel()
 	files := f.operator()
 	args = append(args, "--cert", files.Cert, "--key", files.Key, "--ca", files.CA)
@@ -49,28 +52,10 @@ func (f *fleet) runInside(args ...string) exectest.Result {
 	return exectest.Result{Code: code, Out: out.String(), Err: errs.String()}
 }
 
-// succeeds repeats a command until it succeeds, and returns its output.
-func (f *fleet) succeeds(args ...string) string {
-	f.t.Helper()
-	return f.exits(0, args...).Out
-}
-
-// exits repeats a command until it exits with a code.
-func (f *fleet) exits(code int, args ...string) (r exectest.Result) {
-	f.t.Helper()
-	f.eventually("firebreak "+strings.Join(args[:min(len(args), 3)], " "), func() error {
-		if r = f.run(args...); r.Code != code {
-			return fmt.Errorf("want exit %d, got %v", code, r)
-		}
-		return nil
-	})
-	return r
-}
-
-// eventually waits until a function returns nil.
+// eventually waits until a function returns nil. The function must change nothing.
 func (f *fleet) eventually(what string, holds func() error) {
 	f.t.Helper()
-	exectest.Poll{Within: patience, Every: pollPause}.Until(f.t, what, holds)
+	exectest.Poll{Within: harness.Patience, Every: pollPause}.Until(f.t, what, holds)
 }
 
 // status is the output of firebreak status.
@@ -82,7 +67,13 @@ type status struct {
 type node struct {
 	Region, Name string
 	Answers      bool
-	Members      []struct{ Node, State string }
+	Ready        bool
+	Members      []member
+}
+
+type member struct {
+	Node, State string
+	Connected   bool
 }
 
 // status runs firebreak status. Its exit code has to be 0 exactly if it names no alarm.
@@ -212,4 +203,17 @@ func (s status) hasMember(peer *process, state string) error {
 		}
 	}
 	return fmt.Errorf("want %v %s among %v", peer, state, s.Nodes[0].Members)
+}
+
+// hasLost returns nil if the process that was asked no longer takes a peer for alive.
+func (s status) hasLost(peer *process) error {
+	if len(s.Nodes) == 0 || !s.Nodes[0].Answers {
+		return errors.New("want an answer")
+	}
+	for _, m := range s.Nodes[0].Members {
+		if m.Node == peer.id.Name && (m.Connected || m.State == alarm.Alive || m.State == "suspected") {
+			return fmt.Errorf("it sees %+v", m)
+		}
+	}
+	return nil
 }

@@ -233,6 +233,7 @@ func (f *fleet) cold() error {
 type status struct {
 	Name, Root string
 	Answers    bool
+	Ready      bool
 	Gaps       uint64
 	Withheld   uint64
 	Machines   uint64

@@ -16,6 +16,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cli"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/run"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 )
 
 // clockFile is the variable that names a file with the offset of a process's clock.
@@ -50,34 +51,23 @@ func (f *fleet) setClock(process string, d time.Duration) {
 // next wins.
 func TestNodeThatBootsWithAWrongClock(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, os.Args[0])
+	f := newFleet(t)
+	var err error
+	f.Program, err = os.Executable()
+	harness.Check(t, err)
 	f.startGlobals(1)
 	f.setClock("iad-w1", -time.Duration(time.Now().Unix()-30)*time.Second)
 	f.startRegion("iad", 4)
-	at := func(worker string) []string {
-		return append([]string{"--node", f.workers["iad/"+worker]}, f.as("ops")...)
-	}
 	schema := f.path("flags.sql")
 	if err := os.WriteFile(schema, []byte("CREATE TABLE flags (name TEXT NOT NULL PRIMARY KEY, v TEXT)"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	f.step("the schema is applied", healed, func() error {
-		if r := f.run(append([]string{"schema", "apply", schema}, at("w1")...)...); r.Code != 0 {
-			return fmt.Errorf("%v", r)
-		}
-		return nil
-	})
+	f.mustAt("iad/w1", "schema", "apply", schema)
 	set := func(worker, v string) {
 		t.Helper()
-		f.step(worker+" writes "+v, soon, func() error {
-			r := f.run(append([]string{"exec", "INSERT INTO flags VALUES ('f', '" + v + "') ON CONFLICT DO UPDATE SET v = excluded.v"}, at(worker)...)...)
-			if r.Code != 0 {
-				return fmt.Errorf("%v", r)
-			}
-			return nil
-		})
+		f.mustAt("iad/"+worker, "exec", "INSERT INTO flags VALUES ('f', '"+v+"') ON CONFLICT DO UPDATE SET v = excluded.v")
 		for name, addr := range f.workers {
-			f.step(name+" has "+v, soon, func() error {
+			f.step(name+" has "+v, func() error {
 				r := f.run(append([]string{"query", "SELECT v FROM flags", "-o", "json", "--node", addr}, f.as("ops")...)...)
 				if !strings.Contains(r.Out, `"`+v+`"`) {
 					return fmt.Errorf("%v", r)
@@ -91,13 +81,13 @@ func TestNodeThatBootsWithAWrongClock(t *testing.T) {
 		wrong string
 	}{{0, "behind the median of 3 peers"}, {365 * 24 * time.Hour, "ahead of the median of 3 peers"}} {
 		if c.off != 0 {
-			f.each("iad-w1", (*process).Kill)
+			f.each("iad-w1", (*process).KillAll)
 			f.setClock("iad-w1", c.off)
 			f.each("iad-w1", (*process).start)
 		}
 		f.publish("iad/w1", "web", fmt.Sprintf("m%d", i))
-		f.step("its clock is known to be "+c.wrong, healed, func() error {
-			if r := f.run(append([]string{"status"}, at("w1")...)...); !strings.Contains(r.Out+r.Err, c.wrong) {
+		f.step("its clock is known to be "+c.wrong, func() error {
+			if r := f.run(append([]string{"status"}, f.at("iad/w1")...)...); !strings.Contains(r.Out+r.Err, c.wrong) {
 				return fmt.Errorf("%v", r)
 			}
 			return nil
@@ -109,5 +99,5 @@ func TestNodeThatBootsWithAWrongClock(t *testing.T) {
 	f.each("iad-w1", func(p *process) { p.stop(); p.start() })
 	f.publish("iad/w1", "web", "m9") // by a boot above that of the year ahead
 	set("w1", "again")
-	f.step("all nodes are equal", soon, f.equal)
+	f.step("all nodes are equal", f.equal)
 }

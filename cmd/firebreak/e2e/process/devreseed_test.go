@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"regexp"
 	"strings"
 	"syscall"
@@ -15,28 +14,18 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 )
 
 // Bad rows spread in a region while it serves. Once their writer is stopped, the region
 // goes on from a copy of before: no request fails, all machines are back, also those
 // that began after the copy, and the other region has noticed nothing.
 func TestAPoisonedRegionIsReseededWhileItServes(t *testing.T) {
-	f := build(t)
+	f := newFleet(t)
 	dir, copies, report := f.path("dev"), f.path("copies"), f.path("report.json")
-	cmd := exec.Command(f.binary, "dev", "--data", dir, "--regions", "ams,iad", "--workers", "2", "--globals", "1", "--traffic", "20/s", "--requests", "50/s",
-		"--checkpoints", copies, "--report", report)
-	var log strings.Builder
-	cmd.Stderr = &log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		_ = cmd.Process.Kill() // if it runs still
-		if t.Failed() {
-			t.Log(log.String())
-		}
-	}()
+	host := f.AddHost("laptop")
+	dev := host.Launch(t, "dev", host.Command("dev", "--data", dir, "--regions", "ams,iad", "--workers", "2", "--globals", "1",
+		"--traffic", "20/s", "--requests", "50/s", "--checkpoints", copies, "--report", report))
 	at := []string{"--dev", dir}
 	copied := func(after time.Time) func() error {
 		return func() error {
@@ -58,10 +47,10 @@ func TestAPoisonedRegionIsReseededWhileItServes(t *testing.T) {
 			return fmt.Errorf("%v", r)
 		}
 	}
-	f.step("the fleet is ready", healed, func() error { _, err := devfile.Read(dir); return err })
-	f.step("a copy is there", healed, copied(time.Now()))
+	f.step("the fleet is ready", func() error { _, err := devfile.Read(dir); return err })
+	f.step("a copy is there", copied(time.Now()))
 	good := time.Now()
-	f.step("it reaches up to now", healed, copied(good))
+	f.step("it reaches up to now", copied(good))
 	f.must("dev", "ctl", "--data", dir, "poison", "region", "iad")
 	f.must("dev", "ctl", "--data", dir, "heal")
 	plan := f.must(append([]string{"region", "reseed", "iad", "--from", copies + "/iad", "--of", "iad-1", "--at", good.UTC().Format(time.RFC3339Nano)}, at...)...)
@@ -70,17 +59,15 @@ func TestAPoisonedRegionIsReseededWhileItServes(t *testing.T) {
 		t.Fatalf("the plan names no command: %s", plan)
 	}
 	f.must(append(strings.Fields(strings.ReplaceAll(next[1], "'", "")), at...)...)
-	f.step("the region has spoken", healed, func() error {
+	f.step("the region has spoken", func() error {
 		if r := f.run(append([]string{"status"}, at...)...); r.Code != 0 || strings.Contains(r.Out, "was reseeded") {
 			return fmt.Errorf("%v", r)
 		}
 		return nil
 	})
-	if err := cmd.Process.Signal(os.Interrupt); err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Wait(); err != nil {
-		t.Errorf("what dev checks at its end: %v", err)
+	harness.Check(t, dev.Signal(syscall.SIGINT))
+	if code := dev.Wait(harness.Patience); code != 0 {
+		t.Errorf("what dev checks at its end: exit code %d", code)
 	}
 	var found struct {
 		OK    bool

@@ -4,22 +4,15 @@ package process
 
 import (
 	"fmt"
+	"strings"
 	"testing"
-	"time"
-)
-
-// How long a step may take: three times the product's own bounds, for a host that does
-// ten things at once.
-const (
-	soon   = 60 * time.Second // a write is everywhere, an answer falls back
-	healed = 90 * time.Second // a restarted part is back; a dead one is noticed
 )
 
 // TestFleetOfProcesses takes one fleet through the deaths of its
 // parts, each in turn; a failure names the step.
 func TestFleetOfProcesses(t *testing.T) {
 	t.Parallel()
-	f := build(t)
+	f := newFleet(t)
 	f.startGlobals(3)
 	f.startRegion("iad", 3)
 	f.startRegion("ams", 3)
@@ -30,40 +23,40 @@ func TestFleetOfProcesses(t *testing.T) {
 	f.publish("ams/w1", "web", "m4")
 	f.publish("ams/w2", "far", "m5")
 	f.startCatalog("web", "far")
-	f.step("all is found, from everywhere", healed, f.complete)
-	f.step("an unknown app is not found", soon, f.unknown)
+	f.step("all is found, from everywhere", f.complete)
+	f.step("an unknown app is not found", f.unknown)
 
-	f.each("iad-w3", (*process).Kill)
-	f.step("a dead node is seen", healed, func() error { return f.member("iad/w1", "w3", "dead") })
-	f.step("a dead node takes no machine away", soon, f.complete)
+	f.each("iad-w3", (*process).KillAll)
+	f.step("a dead node is seen", func() error { return f.member("iad/w1", "w3", "dead") })
+	f.step("a dead node takes no machine away", f.complete)
 	f.each("iad-w3", (*process).start)
-	f.step("complete after a region node's restart", healed, f.complete)
+	f.step("complete after a region node's restart", f.complete)
 
-	f.each("g1", (*process).Kill)
-	f.step("routers leave a dead global node", healed, func() error { return f.notFollowed("g1") })
-	f.step("a dead global node is not missed", soon, f.complete)
+	f.each("g1", (*process).KillAll)
+	f.step("routers leave a dead global node", func() error { return f.notFollowed("g1") })
+	f.step("a dead global node is not missed", f.complete)
 	f.each("g1", (*process).start)
-	f.step("complete after a global node's restart", healed, f.complete)
+	f.step("complete after a global node's restart", f.complete)
 
-	f.each("ams-", (*process).Kill)
-	f.step("a dead region is partial and never empty", healed, func() error { return f.without("ams") })
+	f.each("ams-", (*process).KillAll)
+	f.step("a dead region is partial and never empty", func() error { return f.without("ams") })
 	f.each("ams-", (*process).start)
-	f.step("complete after a region's restart", healed, f.complete)
+	f.step("complete after a region's restart", f.complete)
 
-	f.each("g", (*process).Kill)
-	f.step("without global all is found", soon, f.found)
+	f.each("g", (*process).KillAll)
+	f.step("without global all is found", f.found)
 	f.publish("iad/w1", "web", "m6")
-	f.step("without global a new machine is found", soon, f.found)
-	f.each("r", (*process).Kill)
-	f.step("without routers the catalog serves", soon, f.edgeServes)
+	f.step("without global a new machine is found", f.found)
+	f.each("r", (*process).KillAll)
+	f.step("without routers the catalog serves", f.edgeServes)
 	f.each("r", (*process).start)
-	f.step("routers start cold from the last good map", soon, f.cold)
+	f.step("routers start cold from the last good map", f.cold)
 	f.each("g", (*process).start)
-	f.step("complete after global's restart", healed, f.complete)
+	f.step("complete after global's restart", f.complete)
 
 	f.each("r", func(p *process) { p.stop(); p.start() })
-	f.step("complete after every router's clean restart", healed, f.complete)
-	f.step("all nodes are equal", soon, f.equal)
+	f.step("complete after every router's clean restart", f.complete)
+	f.step("all nodes are equal", f.equal)
 	f.each("", (*process).stop)
 }
 
@@ -72,7 +65,7 @@ func (f *fleet) each(prefix string, do func(*process)) {
 	f.t.Helper()
 	n := 0
 	for _, p := range f.processes {
-		if len(p.name) >= len(prefix) && p.name[:len(prefix)] == prefix {
+		if strings.HasPrefix(p.Name, prefix) {
 			do(p)
 			n++
 		}

@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -83,7 +84,7 @@ func (w *writer) written() int {
 func (f *fleet) after(w *writer, more int) {
 	f.t.Helper()
 	from := w.written()
-	f.step(fmt.Sprintf("%s writes %d more rows", w.name, more), healed, func() error {
+	harness.Await(f.t, fmt.Sprintf("%s writes %d more rows", w.name, more), func() error {
 		if w.written() < from+more {
 			w.mu.Lock()
 			defer w.mu.Unlock()
@@ -122,19 +123,14 @@ func (f *fleet) has(node string, writers []*writer) error {
 // has -kills 200 -timeout 1h.
 func TestKilledNodesLoseNoAcknowledgedWrite(t *testing.T) {
 	t.Parallel()
-	f := build(t)
+	f := newFleet(t)
 	f.startGlobals(1)
 	f.startRegion("iad", 3)
 	schema := f.path("written.sql")
 	if err := os.WriteFile(schema, []byte(killSchema), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	f.step("the schema is taken", healed, func() error {
-		if r := f.run(append([]string{"schema", "apply", schema, "--node", f.workers["iad/w1"]}, f.as("ops")...)...); r.Code != 0 {
-			return fmt.Errorf("%v", r)
-		}
-		return nil
-	})
+	f.mustAt("iad/w1", "schema", "apply", schema)
 	files := f.as("ops")
 	id, err := identity.Load(identity.Files{Cert: files[1], Key: files[3], CA: files[5]})
 	if err != nil {
@@ -162,7 +158,7 @@ func TestKilledNodesLoseNoAcknowledgedWrite(t *testing.T) {
 		down := writers[:1+random.IntN(len(writers))]
 		f.after(down[0], 1+random.IntN(40))
 		for _, w := range down {
-			f.each("iad-"+w.name, (*process).Kill)
+			f.each("iad-"+w.name, (*process).KillAll)
 		}
 		for _, w := range down {
 			f.each("iad-"+w.name, (*process).start)
@@ -174,7 +170,7 @@ func TestKilledNodesLoseNoAcknowledgedWrite(t *testing.T) {
 	stop()
 	wg.Wait()
 	for _, node := range nodes {
-		f.step(node+" has all that was acknowledged", healed, func() error { return f.has(node, writers) })
+		f.step(node+" has all that was acknowledged", func() error { return f.has(node, writers) })
 	}
-	f.step("all nodes are equal", soon, f.equal)
+	f.step("all nodes are equal", f.equal)
 }

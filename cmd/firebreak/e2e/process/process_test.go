@@ -5,14 +5,9 @@ package process
 import (
 	"context"
 	"fmt"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
-	"syscall"
 	"testing"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -20,50 +15,41 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cli"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/dev"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
-	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
-// process is one role of the fleet, started from its file.
+// process is one role of the fleet, started from its file. The name of its host is unique.
 type process struct {
-	exectest.Process
+	*harness.Host
 	f    *fleet
 	role string
-	name string // unique
-	file string
 }
 
-// start starts the binary. It ends with the test at the latest.
+// start starts the process, and does not wait for it.
 func (p *process) start() {
 	p.f.t.Helper()
-	cmd := exec.Command(p.f.binary, "run", "--role", p.role, "-c", p.file)
-	cmd.Env = append(os.Environ(), clockFile+"="+p.f.path(p.name+".clock"))
-	if err := p.Start(cmd); err != nil {
-		p.f.t.Fatalf("start %s: %v", p.name, err)
-	}
+	p.Launch(p.f.t, p.role, p.RoleCommand(p.role))
 }
 
 // stop is SIGTERM: the process drains and exits 0.
 func (p *process) stop() {
 	p.f.t.Helper()
-	if err := p.Signal(syscall.SIGTERM); err != nil {
-		p.f.t.Fatalf("stop %s: %v", p.name, err)
+	if !p.Process(p.role).Running() {
+		p.f.t.Fatalf("%s has ended by itself", p.Name)
 	}
-	begun := time.Now()
-	if code := p.Wait(time.Minute); code != 0 {
-		p.f.t.Errorf("%s exits with %d after SIGTERM:%s", p.name, code, p.Tail())
+	if code := p.Stop(p.role); code != 0 {
+		p.f.t.Errorf("%s exits with %d after SIGTERM", p.Name, code)
 	}
-	p.f.t.Logf("%5.1f s  %s stops", time.Since(begun).Seconds(), p.name)
 }
 
 // fleet is a fleet of processes on this host.
 type fleet struct {
+	*harness.Fleet
 	t         *testing.T
-	dir       string
 	host      string // of all processes
-	binary    string
-	port      int // taken last
+	port      int    // taken last
 	processes []*process
 	globals   []string          // gRPC addresses
 	routers   []string          // gRPC addresses
@@ -73,30 +59,10 @@ type fleet struct {
 	edge      *catalog.Client
 }
 
-var program = sync.OnceValues(func() (string, error) { return gobuild.Program(context.Background(), "cmd/firebreak") })
-
-// build returns an empty fleet of the real binary.
-func build(t *testing.T) *fleet {
-	t.Helper()
-	binary, err := program()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return newFleet(t, binary)
-}
-
 // newFleet returns an empty fleet, whose processes end with the test.
-func newFleet(t *testing.T, binary string) *fleet {
+func newFleet(t *testing.T) *fleet {
 	t.Helper()
-	f := &fleet{t: t, dir: t.TempDir(), host: loopback.Host(), binary: binary, port: 7000, workers: map[string]string{}}
-	t.Cleanup(func() {
-		for _, p := range f.processes {
-			if t.Failed() {
-				t.Logf("%s:%s", p.name, p.Tail())
-			}
-			p.Kill()
-		}
-	})
+	f := &fleet{Fleet: harness.New(t), t: t, host: loopback.Host(), port: 7000, workers: map[string]string{}}
 	f.must("tls", "init", "--fleet", "acme", "--dir", f.path("ca"))
 	f.issue("operator", "", "ops")
 	f.issue("client", "", "edge")
@@ -109,13 +75,13 @@ func (f *fleet) address() string {
 }
 
 func (f *fleet) path(parts ...string) string {
-	return filepath.Join(append([]string{f.dir}, parts...)...)
+	return filepath.Join(append([]string{f.Dir}, parts...)...)
 }
 
-// run runs a command in this process. The tests repeat commands while they wait, and a start of the
+// run runs a command in this process. The tests poll commands that read, and a start of the
 // binary costs several times as much as a command.
 func (f *fleet) run(args ...string) exectest.Result {
-	ctx, cancel := context.WithTimeout(f.t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(f.t.Context(), harness.Patience)
 	defer cancel()
 	var out, errs strings.Builder
 	code := cli.Main(ctx, cli.Config{
@@ -125,7 +91,7 @@ func (f *fleet) run(args ...string) exectest.Result {
 	return exectest.Result{Code: code, Out: out.String(), Err: errs.String()}
 }
 
-// must runs a command that has to succeed.
+// must runs a command once. It has to succeed.
 func (f *fleet) must(args ...string) string {
 	f.t.Helper()
 	r := f.run(args...)
@@ -155,28 +121,38 @@ func (f *fleet) add(role, region, name, text string) *process {
 	dir := f.tlsDir(region, name)
 	text = fmt.Sprintf("fleet = \"acme\"\nnode = %q\ndata = %q\n%s[tls]\ncert = %q\nkey = %q\nca = %q\n", name, f.path("data", unique), text,
 		filepath.Join(dir, name+".pem"), filepath.Join(dir, name+".key"), filepath.Join(dir, "ca.pem"))
-	p := &process{f: f, role: role, name: unique, file: f.path(unique + ".toml")}
-	p.Log = f.path(unique + ".log")
-	if err := os.WriteFile(p.file, []byte(text), 0o600); err != nil {
-		f.t.Fatal(err)
-	}
-	f.must("config", "check", p.file, "--role", role)
+	p := &process{Host: f.AddHostIn(nil, unique, f.host), f: f, role: role}
+	p.Env = []string{clockFile + "=" + f.path(unique+".clock")}
+	f.must("config", "check", p.Write(f.t, role+".toml", text), "--role", role)
 	f.processes = append(f.processes, p)
 	return p
 }
 
-// step waits until check has nothing to say, within bound.
-func (f *fleet) step(name string, bound time.Duration, check func() error) {
+// step waits until check has nothing to say. Check must change nothing.
+func (f *fleet) step(name string, check func() error) {
 	f.t.Helper()
-	exectest.Poll{Within: bound, Every: 200 * time.Millisecond}.Until(f.t, name, check)
+	harness.AwaitCommands(f.t, name, check)
 }
 
-func (f *fleet) signal(name string, s syscall.Signal) func() {
-	return func() {
-		f.each(name, func(p *process) {
-			if err := p.Signal(s); err != nil {
-				f.t.Fatal(err)
-			}
-		})
-	}
+// awaitReady waits until the node at an address has caught up with its peers, and so accepts commands.
+func (f *fleet) awaitReady(address string) {
+	f.t.Helper()
+	f.step(address+" is ready", func() error {
+		if s := f.status("--node", address); len(s) == 0 || !s[0].Ready {
+			return fmt.Errorf("its status is %+v", s)
+		}
+		return nil
+	})
+}
+
+// at returns the flags that ask a region node as the operator.
+func (f *fleet) at(worker string) []string {
+	return append([]string{"--node", f.workers[worker]}, f.as("ops")...)
+}
+
+// mustAt waits until a region node is ready, and then runs a command at it once.
+func (f *fleet) mustAt(worker string, args ...string) string {
+	f.t.Helper()
+	f.awaitReady(f.workers[worker])
+	return f.must(append(args, f.at(worker)...)...)
 }

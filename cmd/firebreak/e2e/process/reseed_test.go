@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 )
 
 // again waits until nodes have ended to begin anew, and starts them as a supervisor
@@ -24,8 +25,8 @@ import (
 func (f *fleet) again(prefix string) {
 	f.t.Helper()
 	f.each(prefix, func(p *process) {
-		if code := p.Wait(10 * time.Minute); code != 75 {
-			f.t.Errorf("%s: exit code %d, want 75:%s", p.name, code, p.Tail())
+		if code := p.Process(p.role).Wait(10 * time.Minute); code != 75 {
+			f.t.Errorf("%s: exit code %d, want 75", p.Name, code)
 		}
 		p.start()
 	})
@@ -35,6 +36,18 @@ func (f *fleet) again(prefix string) {
 func (f *fleet) notes(worker string) string {
 	r := f.run(append([]string{"sql", "SELECT group_concat(id || '=' || v, ' ') FROM (SELECT * FROM notes ORDER BY id)", "--node", f.workers[worker], "-o", "json"}, f.as("ops")...)...)
 	return r.Out + r.Err
+}
+
+// allNotesHave returns a check that the table has a text at each node of iad.
+func (f *fleet) allNotesHave(text string) func() error {
+	return func() error {
+		for _, w := range []string{"iad/w1", "iad/w2", "iad/w3"} {
+			if got := f.notes(w); !strings.Contains(got, text) {
+				return fmt.Errorf("%s: %s", w, got)
+			}
+		}
+		return nil
+	}
 }
 
 // onlyAlarm returns a check that status has one line, of a cause and with a text. With an empty
@@ -59,7 +72,7 @@ func (f *fleet) onlyAlarm(cause, text string) func() error {
 // awaitCheckpoint waits until the node that the flags name has copied all that it wrote before a moment.
 func (f *fleet) awaitCheckpoint(flags []string, moment time.Time) {
 	f.t.Helper()
-	f.step("all is copied", healed, func() error {
+	f.step("all is copied", func() error {
 		var s struct {
 			Nodes []struct {
 				Checkpoints struct {
@@ -80,7 +93,7 @@ func (f *fleet) awaitCheckpoint(flags []string, moment time.Time) {
 // else notices. Then it goes back again.
 func TestARegionGoesOnFromACopy(t *testing.T) {
 	t.Parallel()
-	f := build(t)
+	f := newFleet(t)
 	copies, ofGlobal := f.path("copies"), f.path("copies-of-global")
 	f.more = fmt.Sprintf("[checkpoint]\ndir = %q\n", ofGlobal)
 	f.startGlobals(1)
@@ -96,21 +109,16 @@ func TestARegionGoesOnFromACopy(t *testing.T) {
 	if err := os.WriteFile(schema+"/a.sql", []byte("CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY, v TEXT);"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	at := append([]string{"--node", f.workers["iad/w1"]}, f.as("ops")...)
+	at := f.at("iad/w1")
 	global := append([]string{"--node", f.globals[0], "-o", "json"}, f.as("ops")...)
-	f.step("the table is there", healed, func() error {
-		if r := f.run(append([]string{"schema", "apply", schema}, at...)...); r.Code != 0 {
-			return fmt.Errorf("%v", r)
-		}
-		return nil
-	})
+	f.mustAt("iad/w1", "schema", "apply", schema)
 	f.publish("iad/w1", "web", "m1")
 	f.publish("iad/w2", "web", "m2")
 	f.publish("iad/w3", "web", "m3")
 	f.publish("ams/w1", "far", "m4")
 	f.must(append([]string{"exec", "INSERT INTO notes VALUES ('a', 'good')"}, at...)...)
 	f.startCatalog("web", "far")
-	f.step("all is found", healed, f.complete)
+	f.step("all is found", f.complete)
 
 	f.awaitCheckpoint(at, time.Now()) // a restore takes the last checkpoint before its moment
 	moment := time.Now()
@@ -118,7 +126,7 @@ func TestARegionGoesOnFromACopy(t *testing.T) {
 	f.publish("iad/w2", "web", "m5")
 	f.must(append([]string{"exec", "UPDATE notes SET v = 'bad'"}, at...)...)
 	f.must(append([]string{"exec", "INSERT INTO notes VALUES ('b', 'late')"}, at...)...)
-	f.step("the edge has the new machine", soon, f.edgeServes)
+	f.step("the edge has the new machine", f.edgeServes)
 	others := f.status("--node", f.workers["ams/w1"])
 
 	// From here on the edge may miss no endpoint.
@@ -164,7 +172,7 @@ func TestARegionGoesOnFromACopy(t *testing.T) {
 	}
 
 	// One node misses it, and comes back as it was.
-	f.each("iad-w3", (*process).Kill)
+	f.each("iad-w3", (*process).KillAll)
 	begin := append(append(slices.Clone(from), "--generation", plan.Generation), global...)
 	if r := f.run(begin...); r.Code != 4 || !strings.Contains(r.Err, "nodes w3 were not reached") {
 		t.Errorf("a reseed without w3: %v", r)
@@ -172,7 +180,7 @@ func TestARegionGoesOnFromACopy(t *testing.T) {
 	f.again("iad-w1")
 	f.again("iad-w2")
 	f.each("iad-w3", (*process).start)
-	f.step("the node that missed it says so", healed, func() error {
+	f.step("the node that missed it says so", func() error {
 		if r := f.run(append([]string{"status", "--node", f.workers["iad/w3"]}, f.as("ops")...)...); !strings.Contains(r.Out, "firebreak region reseed iad --join "+f.workers["iad/w3"]) || strings.Contains(r.Out, "gateway = true") {
 			return fmt.Errorf("%v", r)
 		}
@@ -180,14 +188,7 @@ func TestARegionGoesOnFromACopy(t *testing.T) {
 	})
 	f.must(append([]string{"region", "reseed", "iad", "--join", f.workers["iad/w3"]}, global...)...)
 	f.again("iad-w3")
-	f.step("the table is as it was", healed, func() error {
-		for _, w := range []string{"iad/w1", "iad/w2", "iad/w3"} {
-			if got := f.notes(w); !strings.Contains(got, `a=good"`) {
-				return fmt.Errorf("%s: %s", w, got)
-			}
-		}
-		return nil
-	})
+	f.step("the table is as it was", f.allNotesHave(`a=good"`))
 	speak := func() {
 		t.Helper()
 		machines := map[string][]int{"iad/w1": {1}, "iad/w2": {2, 5}, "iad/w3": {3}}
@@ -200,29 +201,19 @@ func TestARegionGoesOnFromACopy(t *testing.T) {
 			if err := os.WriteFile(file, []byte(list.String()), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			f.step("the daemon of "+worker+" says what runs", healed, func() error {
-				if r := f.run(append([]string{"machine", "reconcile", "-f", file, "--node", f.workers[worker]}, f.as("ops")...)...); r.Code != 0 {
-					return fmt.Errorf("%v", r)
-				}
-				return nil
-			})
+			// A reseeded node is not ready until its workers have spoken.
+			f.must(append([]string{"machine", "reconcile", "-f", file}, f.at(worker)...)...)
 		}
 	}
-	f.step("the region waits for its workers", healed, f.onlyAlarm("reseed-settling", plan.Generation))
+	f.step("the region waits for its workers", f.onlyAlarm("reseed-settling", plan.Generation))
 	speak()
-	f.step("all is found after the reseed", healed, f.complete)
-	f.step("the configuration files are behind", healed, f.onlyAlarm("reseed-unwritten", plan.Generation))
+	f.step("all is found after the reseed", f.complete)
+	f.step("the configuration files are behind", f.onlyAlarm("reseed-unwritten", plan.Generation))
 	f.each("iad-", func(p *process) {
-		text, err := os.ReadFile(p.file)
-		if err == nil {
-			err = os.WriteFile(p.file, regexp.MustCompile(`generation = ".*"`).ReplaceAll(text, fmt.Appendf(nil, "generation = %q", plan.Generation)), 0o600)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		p.Write(t, "region.toml", regexp.MustCompile(`generation = ".*"`).ReplaceAllString(p.Read("region.toml"), fmt.Sprintf("generation = %q", plan.Generation)))
+		harness.Check(t, p.Process(p.role).Signal(syscall.SIGHUP))
 	})
-	f.signal("iad-", syscall.SIGHUP)()
-	f.step("the reseed is over", healed, f.onlyAlarm("", ""))
+	f.step("the reseed is over", f.onlyAlarm("", ""))
 
 	if r := f.run(append([]string{"region", "reseed", "iad", "--undo=9-00000000000000aa"}, global...)...); r.Code != 3 || !strings.Contains(r.Err, "data of generation 9") {
 		t.Errorf("back to a generation that nobody knows: %v", r)
@@ -233,34 +224,29 @@ func TestARegionGoesOnFromACopy(t *testing.T) {
 	}
 	f.must(append(append(undo, "--generation", plan.Generation), global...)...)
 	f.again("iad-")
-	f.step("the table is as it was before the reseed", healed, func() error {
-		if got := f.notes("iad/w3"); !strings.Contains(got, "a=bad b=late") {
-			return fmt.Errorf("%s", got)
-		}
-		return nil
-	})
+	f.step("the table is as it was before the reseed", f.allNotesHave("a=bad b=late"))
 	speak()
-	f.step("all is found after the undo", healed, f.complete)
+	f.step("all is found after the undo", f.complete)
 	if now := f.status("--node", f.workers["ams/w1"]); len(now) == 0 || len(others) == 0 || now[0].Machines != others[0].Machines || now[0].Withheld != others[0].Withheld {
 		t.Errorf("the other region had %+v, and has %+v", others, now)
 	}
 
 	// Global loses its disk, and fills from what the regions say.
 	f.each("g1", func(p *process) {
-		p.Kill()
+		p.KillAll()
 		if err := os.RemoveAll(f.path("data", "g1")); err != nil {
 			t.Fatal(err)
 		}
 		p.start()
 	})
-	f.step("global knows the regions again", healed, func() error {
+	f.step("global knows the regions again", func() error {
 		r := f.run(append([]string{"region", "list"}, global...)...)
 		if !strings.Contains(r.Out, `"ams"`) || !strings.Contains(r.Out, plan.Generation) {
 			return fmt.Errorf("%v", r)
 		}
 		return nil
 	})
-	f.step("all is found after the loss of global", healed, f.complete)
+	f.step("all is found after the loss of global", f.complete)
 
 	// A copy has what no region says: regions that nobody reports for.
 	f.must(append([]string{"region", "add", "nrt"}, global...)...)
@@ -272,7 +258,7 @@ func TestARegionGoesOnFromACopy(t *testing.T) {
 		f.must("checkpoint", "restore", "--dir", ofGlobal, "--node", "g1", "--to", f.path("data", "g1", "global.db"))
 		p.start()
 	})
-	f.step("global has the list of its copy", healed, func() error {
+	f.step("global has the list of its copy", func() error {
 		if r := f.run(append([]string{"region", "list"}, global...)...); !strings.Contains(r.Out, `"nrt"`) {
 			return fmt.Errorf("%v", r)
 		}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
@@ -38,21 +39,16 @@ func (f *fleet) startGlobals(n int) {
 		f.add("global", "", name, fmt.Sprintf("%s[gossip]\nlisten = %q\nseeds = %s\n[grpc]\nlisten = %q\n",
 			f.more, gossip[i], quoted(others(gossip, i)), f.globals[i])).start()
 	}
+	for _, address := range f.globals {
+		f.awaitReady(address)
+	}
 }
 
 // startRegion makes a region known and starts its nodes with the generation
 // that the command printed. The first two are gateways.
 func (f *fleet) startRegion(region string, n int) {
 	f.t.Helper()
-	var generation string
-	f.step("region "+region+" is added", healed, func() error {
-		r := f.run(append([]string{"region", "add", region, "--node", f.globals[0]}, f.as("ops")...)...)
-		if r.Code != 0 {
-			return fmt.Errorf("%v", r)
-		}
-		generation = r.Out
-		return nil
-	})
+	generation := f.must(append([]string{"region", "add", region, "--node", f.globals[0]}, f.as("ops")...)...)
 	var gossip []string
 	for range n {
 		gossip = append(gossip, f.address())
@@ -84,19 +80,12 @@ func (f *fleet) startRouters(n int) {
 // publish writes a machine at its worker and waits until its region has it.
 func (f *fleet) publish(worker, app, id string) {
 	f.t.Helper()
-	flags := append([]string{"--node", f.workers[worker], "-o", "json"}, f.as("ops")...)
-	var points []string
-	f.step("publish "+id+" of "+app+" at "+worker, healed, func() error {
-		r := f.run(append([]string{"machine", "publish", id, "--app", app, "--address", fmt.Sprintf("192.0.2.%d", len(f.truth)+1), "--port", "8080"}, flags...)...)
-		var w struct{ Points, Standing []string }
-		if err := json.Unmarshal([]byte(r.Out), &w); r.Code != 0 || err != nil {
-			return fmt.Errorf("%v", r)
-		}
-		points = append(w.Points, w.Standing...)
-		return nil
-	})
-	f.step("all live nodes of the region have "+id, soon, func() error {
-		if r := f.run(append(append([]string{"wait", "--scope", "region"}, points...), flags...)...); r.Code != 0 {
+	out := f.mustAt(worker, "machine", "publish", id, "--app", app, "--address", fmt.Sprintf("192.0.2.%d", len(f.truth)+1), "--port", "8080", "-o", "json")
+	var written struct{ Points, Standing []string }
+	harness.Check(f.t, json.Unmarshal([]byte(out), &written))
+	wait := slices.Concat([]string{"wait", "--scope", "region"}, written.Points, written.Standing, f.at(worker))
+	f.step("all live nodes of the region have "+id, func() error {
+		if r := f.run(wait...); r.Code != 0 {
 			return fmt.Errorf("%v", r)
 		}
 		return nil
