@@ -8,9 +8,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 	"github.com/firebreak-dev/firebreak/internal/ops/join"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
@@ -21,7 +21,7 @@ func TestContainerOutlivesAReseedAndRestartsAloneAtANewAddress(t *testing.T) {
 	first, h := newFleet(t), newHost(t, "h2")
 	text := newToken(t, "--region", "ams").Text()
 	logs := func(what string, times int) {
-		patiently.Until(t, what, func() error {
+		harness.Await(t, what, func() error {
 			if strings.Count(h.read("region.log"), what) < times {
 				return errors.New(h.read("region.log"))
 			}
@@ -32,9 +32,9 @@ func TestContainerOutlivesAReseedAndRestartsAloneAtANewAddress(t *testing.T) {
 	logs("joined and ready", 1)
 	reseed := []string{"region", "reseed", "ams", "--from", h.path("checkpoints"), "--of", "h2"}
 	var plan struct{ Generation string }
-	patiently.Until(t, "there is a checkpoint", func() error {
-		return json.Unmarshal([]byte(exectest.Run(t, command(append(reseed, "--json")...)).Out), &plan)
-	})
+	observe(t, `"h2"`, "checkpoint", "list", "--dir", h.path("checkpoints"), "-o", "json")
+	observe(t, h.ip+":7401", "region", "list", "--json")
+	must(t, json.Unmarshal([]byte(operator(t, append(reseed, "--json")...)), &plan))
 	operator(t, append(reseed, "--generation", plan.Generation)...)
 	logs("msg=started", 2) // it has started again by itself
 	if r := exectest.Run(t, command("run", "--join", "--name", text, "--dir", h.layout.Config)); r.Code != 78 ||
@@ -42,7 +42,7 @@ func TestContainerOutlivesAReseedAndRestartsAloneAtANewAddress(t *testing.T) {
 		t.Errorf("a token as the name: %v", r)
 	}
 	must(t, p.Signal(syscall.SIGTERM))
-	p.Wait(time.Minute)
+	p.Wait(harness.Patience)
 
 	// Only its data directory has the new generation.
 	operator(t, "revoke", "ams/h2", "--force")

@@ -3,16 +3,13 @@
 package join_test
 
 import (
-	"errors"
 	"os"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
 	"github.com/firebreak-dev/firebreak/internal/ops/join"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
@@ -90,12 +87,7 @@ func TestNewHostMeetsARegionOfHandMadeNodes(t *testing.T) {
 	first, h := newFleet(t), newHost(t, "h2")
 	operator(t, "revoke", "iad/h1", "--force")
 	first.byHand(first)
-	patiently.Until(t, "the region is back", func() error {
-		if r := exectest.Run(t, command("status")); r.Code != 0 {
-			return errors.New(r.String())
-		}
-		return nil
-	})
+	awaitStatus(t, "region iad h1")
 	h.join(newToken(t, "--region", "iad"))
 	if seeds := mustLoad(h).(*config.Region).Gossip.Seeds; !cmp.Equal(seeds, []string{first.ip + ":7400"}) {
 		t.Errorf("seeds: %v", seeds)
@@ -111,12 +103,7 @@ func TestNewHostStartsARegionAgainOnlyIfItsGatewaysAreRevoked(t *testing.T) {
 	first.edit("region.toml", `node = "h1"`, `node = "own"`, `seeds = ["`+first.ip+`:7400"]`, "seeds = []",
 		":7401", ":7411")
 	first.byHand(first)
-	patiently.Until(t, "the region has reported its new gateway", func() error {
-		if out := operator(t, "region", "list", "--json"); !strings.Contains(out, ":7411") {
-			return errors.New(out)
-		}
-		return nil
-	})
+	observe(t, ":7411", "region", "list", "--json") // its new gateway
 	first.systemctl("stop", config.RoleRegion)
 	made := newToken(t, "--region", "iad", "--uses", "2")
 	for _, h := range []*testHost{h, newHost(t, "h3")} { // the second must not take the first for the region

@@ -3,7 +3,6 @@
 package join_test
 
 import (
-	"errors"
 	"net"
 	"slices"
 	"strings"
@@ -30,13 +29,9 @@ func TestAnEdgeIsWarnedUntilItHasAHome(t *testing.T) {
 	h := newHost(t, "e1")
 	cfg := h.config(newToken(t, "--role", "edge"))
 	cfg.Locality = "iad"
-	patiently.Until(t, "join warns", func() error { // of the locality only once a router answers
-		r, err := join.Join(h.enter(), cfg)
-		if err != nil || !slices.EqualFunc(r.Warnings, []string{"no home", "locality iad"}, strings.Contains) {
-			return errors.Join(err, errors.New(strings.Join(r.Warnings, "\n")))
-		}
-		return nil
-	})
+	if r := h.joinWith(cfg); !slices.EqualFunc(r.Warnings, []string{"no home", "locality iad"}, strings.Contains) {
+		t.Errorf("join warns of %q", r.Warnings)
+	}
 	if strings.Contains(h.read("edge.toml"), "home =") {
 		t.Error("edge.toml has a key that the previous release refuses")
 	}
@@ -65,18 +60,4 @@ func TestAnEdgeIsWarnedUntilItHasAHome(t *testing.T) {
 	if !strings.Contains(warnings, "TCP port 7401 from this host to the home region's gateway") {
 		t.Errorf("join does not name the blocked port:\n%s", warnings)
 	}
-}
-
-// awaitStatus returns the output of status, once that exits with 0 and has some words in a row.
-func awaitStatus(t *testing.T, words string) (out string) {
-	t.Helper()
-	patiently.Until(t, "status says "+words, func() error {
-		r := exectest.Run(t, command("status"))
-		out = r.Out
-		if r.Code != 0 || !strings.Contains(strings.Join(strings.Fields(out), " "), words) {
-			return errors.New(r.String())
-		}
-		return nil
-	})
-	return out
 }

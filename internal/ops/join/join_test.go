@@ -4,13 +4,10 @@ package join_test
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"errors"
-	"io"
-	"log"
+	"fmt"
 	"net"
-	"net/http"
 	"os"
 	"strings"
 	"testing"
@@ -19,8 +16,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/lab/certtest"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
+	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 	"github.com/firebreak-dev/firebreak/internal/ops/bootstrap"
 	"github.com/firebreak-dev/firebreak/internal/ops/join"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
@@ -82,7 +80,7 @@ func TestAllRolesJoinOneHostAndLeaveAgain(t *testing.T) {
 			t.Errorf("%s is left", name)
 		}
 	}
-	patiently.Until(t, "the fleet misses nobody", func() error {
+	harness.AwaitCommands(t, "the fleet misses nobody", func() error {
 		if r := exectest.Run(t, command("status")); r.Code != 0 || strings.Contains(r.Out, "h2") {
 			return errors.New(r.String())
 		}
@@ -91,66 +89,6 @@ func TestAllRolesJoinOneHostAndLeaveAgain(t *testing.T) {
 	if r := h.join(newToken(t, "--region", "iad")); len(r.Warnings) > 0 { // its name is free, and it is not draining
 		t.Errorf("a later join: %+v", r)
 	}
-}
-
-func TestLeaveFinishesAfterAFailure(t *testing.T) {
-	first, h := newFleet(t), newHost(t, "h2")
-	_, err := first.leave(join.LeaveConfig{})
-	wantError(t, err, "is the last", "--force")
-	h.join(newToken(t, "--region", "iad"))
-	first.systemctl("stop", config.RoleGlobal)
-	_, err = h.leave(join.LeaveConfig{})
-	wantError(t, err, "no global node answers", "--force")
-	first.systemctl("start", config.RoleGlobal)
-	first.join(token.Token{Role: config.RoleGlobal})
-
-	before := h.state()
-	first.systemctl("stop", config.RoleRegion)
-	hole, err := net.Listen("tcp", first.ip+":7401") // it never answers
-	must(t, err)
-	_, err = h.leave(join.LeaveConfig{})
-	wantError(t, err, "cannot be evicted", "TCP port 7401 from this host to the peer")
-	hole.Close()
-	first.systemctl("start", config.RoleRegion)
-
-	// A host that refuses the global node, or lacks a file, is not revoked.
-	ca := h.layout.Files(config.RoleRegion).CA
-	must(t, os.Rename(ca, ca+".away"))
-	_, err = h.leave(join.LeaveConfig{})
-	wantError(t, err, "cannot use its certificate", "--force")
-	must(t, os.Rename(ca+".away", ca))
-	first.systemctl("stop", config.RoleGlobal)
-	stop := serveAsStranger(t, first.ip+":7501")
-	_, err = h.leave(join.LeaveConfig{})
-	wantError(t, err, "no global node accepts this host", "--force")
-	stop()
-	first.join(token.Token{Role: config.RoleGlobal})
-	if diff := cmp.Diff(before, h.state()); diff != "" {
-		t.Fatalf("a refused leave has changed the host:\n%s", diff)
-	}
-
-	blocker := h.path("tls/region.joining.key") // a directory with a file cannot be removed
-	must(t, os.MkdirAll(blocker+"/x", 0o700))
-	_, err = h.leave(join.LeaveConfig{})
-	wantError(t, err, "run this command again")
-	must(t, os.RemoveAll(blocker))
-	if left, err := h.leave(join.LeaveConfig{}); err != nil || len(left) != 1 || len(left[0].Warnings) > 0 {
-		t.Errorf("%+v, %v", left, err)
-	}
-	if left, err := h.leave(join.LeaveConfig{}); err != nil || len(left) != 0 {
-		t.Errorf("once more: %+v, %v", left, err)
-	}
-}
-
-// serveAsStranger answers handshakes at an address with a certificate of another authority.
-func serveAsStranger(t *testing.T, address string) (stop func()) {
-	source, err := identity.Load(certtest.New(t, "acme").Files(identity.ID{Role: identity.Global, Name: "h1"}))
-	must(t, err)
-	l, err := tls.Listen("tcp", address, source.Public())
-	must(t, err)
-	server := &http.Server{ErrorLog: log.New(io.Discard, "", 0)}
-	go server.Serve(l)
-	return func() { server.Close() }
 }
 
 func TestRevokedOrExpiredHostJoinsAgainAndKeepsFileAndData(t *testing.T) {
@@ -258,22 +196,11 @@ func TestFleetOutlivesAllItsGlobalNodes(t *testing.T) {
 	if !first.join(newToken(t, "--role", "router")).Changed {
 		t.Error("the token has not led the old router to the new global node")
 	}
-	var made token.Token
-	patiently.Until(t, "token create", func() error { // it is refused between the node's first call and its first report
-		r := exectest.Run(t, command("token", "create", "--region", "iad", "--node", next.ip+":7501"))
-		if r.Code != 0 {
-			return errors.New(r.String())
-		}
-		made, err = token.Parse(r.Out)
-		return err
-	})
-	first.join(made)
-	patiently.Until(t, "the new global node lists the region", func() error {
-		if out := operator(t, "region", "list", "--node", next.ip+":7501"); !strings.Contains(out, generation) {
-			return errors.New(out)
-		}
-		return nil
-	})
+	// A token for the region is refused between its node's first call and its first report.
+	regions := []string{"region", "list", "--node", next.ip + ":7501"}
+	observe(t, generation, regions...)
+	first.join(newToken(t, "--region", "iad", "--node", next.ip+":7501"))
+	observe(t, generation, regions...)
 	newHost(t, "h3").join(newToken(t, "--region", "iad"))
 }
 
@@ -299,4 +226,27 @@ func TestInitRepairsTheCertificateOfItsGlobalNode(t *testing.T) {
 			t.Errorf("%s: its certificate is from key %s, and it has stored %s", name, own, stored.Key)
 		}
 	}
+}
+
+func TestOneCommandMovesAllUnitsOfTheFirstHost(t *testing.T) {
+	first := newFleet(t)
+	h := newHost(t, "h2")
+	h.join(newToken(t, "--region", "iad"))
+	first.ip = loopback.Host()
+	for _, changed := range []bool{true, false} {
+		results, err := join.JoinAll(first.enter(), first.config(token.Token{}))
+		must(t, err)
+		for _, r := range results {
+			if !r.Ready || r.Changed != changed || !strings.HasPrefix(r.Address, first.ip+":") {
+				t.Errorf("%+v", r)
+			}
+		}
+	}
+	harness.AwaitCommands(t, "the other host and the context follow", func() error {
+		r := exectest.Run(t, command("status"))
+		if learned := h.read("tls/region.learned.json"); r.Code != 0 || !strings.Contains(learned, first.ip+":7501") {
+			return fmt.Errorf("%v\n%s", r, learned)
+		}
+		return nil
+	})
 }

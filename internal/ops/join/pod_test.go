@@ -13,6 +13,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cli"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
@@ -31,7 +32,7 @@ func (h *testHost) awaitProbe(path string, code int) {
 	request, err := http.NewRequest(http.MethodGet, "http://"+h.ip+":7404"+path, nil)
 	must(h.t, err)
 	request.Host = "pod.example.net"
-	patiently.Until(h.t, fmt.Sprint(h.name, path, " gives ", code), func() error {
+	harness.AwaitCommands(h.t, fmt.Sprint(h.name, path, " gives ", code), func() error {
 		answer, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
 		if err != nil {
 			return err
@@ -48,7 +49,7 @@ func (h *testHost) awaitProbe(path string, code int) {
 func (h *testHost) awaitOwnStatus() {
 	h.t.Setenv("XDG_CONFIG_HOME", h.path("none"))
 	h.t.Setenv("XDG_STATE_HOME", h.path("none"))
-	patiently.Until(h.t, "status shows "+h.name, func() error {
+	harness.AwaitCommands(h.t, "status shows "+h.name, func() error {
 		var out strings.Builder
 		code := cli.Main(h.t.Context(), cli.Config{Args: []string{"status"}, Out: &out, Err: &out, Run: h.path("none"), Volume: h.layout.Config})
 		if code != 0 && code != 4 || !strings.Contains(out.String(), " "+h.name+" ") {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/ops/join"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/token"
 )
@@ -58,7 +59,7 @@ func TestAnEdgeGetsItsProxyWithOrWithoutAToken(t *testing.T) {
 	if err != nil || strings.Contains(warnings+h.read("edge.toml"), "apps =") {
 		t.Fatal(warnings, err)
 	}
-	patiently.Until(t, "the edge writes the routes", func() error {
+	harness.Await(t, "the edge writes the routes", func() error {
 		_, err := os.Stat(h.path(nginxRoutes))
 		return err
 	})

@@ -3,7 +3,6 @@
 package bootstrap_test
 
 import (
-	"context"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,7 +12,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/ops/bootstrap"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 )
@@ -22,8 +21,7 @@ func TestInitFinishesWhatIsLeftAndThenChangesNothing(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it runs processes")
 	}
-	program, err := gobuild.Program(context.Background(), "cmd/firebreak")
-	must(t, err)
+	program := harness.Build(t, "cmd/firebreak")
 	cfg := newConfig(t)
 	l := cfg.Layout
 	if _, err := bootstrap.Init(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), "process exited") {
