@@ -61,3 +61,9 @@ func runScript(t *testing.T, script string, args ...string) {
 		t.Fatalf("%s: %v\n%s", script, err, out)
 	}
 }
+
+// shell runs commands in the repository's root, with args as $1 and so on.
+func shell(t *testing.T, commands string, args ...string) {
+	t.Helper()
+	runScript(t, "bash", append([]string{"-euo", "pipefail", "-c", commands, "shell"}, args...)...)
+}

@@ -19,28 +19,24 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
 // eventually waits until check succeeds, and returns what it saw.
-func eventually(t *testing.T, what string, check func() (seen string, ok bool)) string {
+func eventually(t *testing.T, what string, check func() (seen string, ok bool)) (seen string) {
 	t.Helper()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for limit := time.After(time.Minute); ; {
-		seen, ok := check()
-		if ok {
-			return seen
+	harness.Await(t, what, func() error {
+		var ok bool
+		if seen, ok = check(); !ok {
+			return fmt.Errorf("last seen:\n%s", seen)
 		}
-		select {
-		case <-tick.C:
-		case <-limit:
-			t.Fatalf("%s: not within a minute; last seen:\n%s", what, seen)
-		}
-	}
+		return nil
+	})
+	return seen
 }
 
-// prints waits until a command prints a pattern n times, and returns its output. The answer
+// prints waits until a command that only reads prints a pattern n times, and returns its output. The answer
 // may be partial: explain's is, while a hold keeps a machine out of it.
 func prints(t *testing.T, n int, pattern string, args ...string) string {
 	t.Helper()
@@ -56,11 +52,7 @@ func pastes(t *testing.T, printed, line string) string {
 	if !strings.Contains(printed, line) {
 		t.Fatalf("%s is not in:\n%s", line, printed)
 	}
-	out, code := command(t.Context(), strings.Fields(line)[1:]...)
-	if code != 0 {
-		t.Fatalf("%s: exit code %d\n%s", line, code, out)
-	}
-	return out
+	return succeeds(t, strings.Fields(line)[1:]...)
 }
 
 // proxies are catalogs of one app whose check hangs on the machine APP-bad.
@@ -165,7 +157,9 @@ func TestAnOperatorSeesAHoldAndEndsItAsPrinted(t *testing.T) {
 	published := 0
 	publish := func(t *testing.T, app, name, worker string) {
 		published++
-		prints(t, 0, "firebreak:", "machine", "publish", app+"-"+name, "--app", app, "--address", fmt.Sprint("192.0.2.", published), "--dev", f.dir, "--node", worker)
+		if out := succeeds(t, "machine", "publish", app+"-"+name, "--app", app, "--address", fmt.Sprint("192.0.2.", published), "--dev", f.dir, "--node", worker); strings.Contains(out, "firebreak:") {
+			t.Errorf("publish complains: %s", out)
+		}
 	}
 	// poison makes an app wait at both routers.
 	poison := func(app, worker string) proxies {

@@ -8,6 +8,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"image"
 	"image/color"
@@ -53,7 +54,7 @@ type message struct {
 	} `json:"error,omitempty"`
 }
 
-// openBrowser starts Chromium, or skips the test where there is none.
+// openBrowser starts Chromium, or fails the test where there is none.
 func openBrowser(t *testing.T) *browser {
 	t.Helper()
 	path := need.Program(t, "chromium-headless-shell")
@@ -289,4 +290,14 @@ func few(from image.Image) image.Image {
 	to := image.NewPaletted(bounds, colors[:min(len(colors), 256)])
 	draw.Draw(to, bounds, from, bounds.Min, draw.Src)
 	return to
+}
+
+var shots = flag.String("shots", "", "write screenshots to this directory")
+
+// wait lets the page run for a while.
+func (b *browser) wait(d time.Duration) {
+	b.t.Helper()
+	for ; d > 0; d -= time.Minute { // one call may not take much longer
+		b.eval(fmt.Sprintf("new Promise(done => setTimeout(done, %d))", min(d, time.Minute).Milliseconds()), nil)
+	}
 }

@@ -112,8 +112,11 @@ func TestAnOperatorFindsWhichRegionFailedLastNightWhenAndWhy(t *testing.T) {
 		t.Setenv("FIREBREAK_"+name, value)
 	}
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	prints(t, 1, `"ready": ?true`, "status", "--json", "--node", global.GRPC)
 	for _, name := range []string{"fra", "iad"} {
-		prints(t, 0, "firebreak:", "region", "add", name, "--generation", "1-0000000000000007", "--node", global.GRPC)
+		if out := succeeds(t, "region", "add", name, "--generation", "1-0000000000000007", "--node", global.GRPC); strings.Contains(out, "firebreak:") {
+			t.Errorf("region add complains: %s", out)
+		}
 	}
 	r, err := router.New(t.Context(), router.Config{
 		Fleet: fleettest.Name, Node: "r1", Identity: f.Source(identity.ID{Role: identity.Router, Name: "r1"}), Version: "test",

@@ -25,6 +25,7 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/dev"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/run"
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
@@ -62,32 +63,33 @@ func startDev(t *testing.T, args ...string) *devFleet {
 		}
 		_ = os.RemoveAll(parent)
 	})
-	wait := time.NewTicker(100 * time.Millisecond)
-	defer wait.Stop()
-	for limit := time.After(2 * time.Minute); f.url == ""; {
-		select {
-		case <-wait.C:
-			if d, err := devfile.Read(f.dir); err == nil {
-				f.url = "http://" + d.Of("router")[0].HTTP
-			}
-		case out := <-ended:
-			ended <- out
-			t.Fatalf("dev ended: %s", out)
-		case <-limit:
-			t.Fatal("dev is not ready within two minutes")
+	harness.Await(t, "dev is ready", func() error {
+		if len(ended) > 0 {
+			t.Fatal("dev has ended") // the cleanup logs its output
 		}
-	}
+		d, err := devfile.Read(f.dir)
+		if err == nil {
+			f.url = "http://" + d.Of("router")[0].HTTP
+		}
+		return err
+	})
 	return f
+}
+
+// succeeds runs a command once, and returns its output. The command has to succeed.
+func succeeds(t *testing.T, args ...string) string {
+	t.Helper()
+	out, code := command(t.Context(), args...)
+	if code != 0 {
+		t.Fatalf("firebreak %s: exit code %d\n%s", strings.Join(args, " "), code, out)
+	}
+	return out
 }
 
 // run runs a command on the fleet.
 func (f *devFleet) run(args ...string) string {
 	f.t.Helper()
-	out, code := command(f.t.Context(), args...)
-	if code != 0 {
-		f.t.Fatalf("firebreak %s: exit code %d\n%s", strings.Join(args, " "), code, out)
-	}
-	return out
+	return succeeds(f.t, args...)
 }
 
 // ctl breaks and heals.

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
@@ -81,7 +82,7 @@ func (w *world) describe(t *testing.T, psql string) {
 
 // complete runs psql in a pseudo-terminal, because psql completes nothing in a pipe.
 func (w *world) complete(t *testing.T, psql string) {
-	ctx, cancel := context.WithTimeout(t.Context(), poll.Within)
+	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
 	defer cancel()
 	for _, c := range completions {
 		cmd := exec.CommandContext(ctx, need.Program(t, "python3"), "-c", "import pty, sys; pty.spawn(sys.argv[1:])",

@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
@@ -114,7 +115,7 @@ func (l fixedLimit) retry(t *testing.T, script func() string) string {
 // run returns the output of a script, and its errors if it fails.
 func (w *world) run(t *testing.T, command []string) string {
 	dir, err := filepath.Abs(installed)
-	must(t, err)
+	harness.Check(t, err)
 	cmd := exec.CommandContext(t.Context(), command[0], command[1:]...)
 	cmd.Env = append(environment(),
 		"PYTHONPATH="+dir+"/python", "PYTHONUTF8=1", "NODE_PATH="+dir+"/node_modules", "CLASSPATH="+dir+"/postgresql.jar",

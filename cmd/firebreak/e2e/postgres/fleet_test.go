@@ -10,14 +10,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
-	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
@@ -27,8 +26,6 @@ const token = "0fba11ed0fba11ed"
 
 // options of every session give a statement the longest time allowed, so that a busy host fails no test.
 const options = "-c statement_timeout=1min"
-
-var poll = exectest.Poll{Within: 2 * time.Minute, Every: 100 * time.Millisecond}
 
 // world is a fleet with one node in each of the regions ams, iad and syd, and two routers.
 type world struct {
@@ -43,36 +40,32 @@ type world struct {
 
 func start(t *testing.T) *world {
 	t.Helper()
-	w := &world{certs: t.TempDir()}
+	w := &world{binary: harness.Build(t, "cmd/firebreak"), certs: t.TempDir()}
 	var err error
-	w.binary, err = gobuild.Program(t.Context(), "cmd/firebreak")
-	must(t, err)
 	w.readOnly, err = loopback.Free()
-	must(t, err)
+	harness.Check(t, err)
 	schema, err := filepath.Abs("testdata/schema.sql")
-	must(t, err)
-	must(t, os.WriteFile(w.file("token"), []byte(token+"\n"), 0o600))
+	harness.Check(t, err)
+	harness.Check(t, os.WriteFile(w.file("token"), []byte(token+"\n"), 0o600))
 	w.Fleet, err = real.Open(real.Config{
 		Spec:      lab.Spec{Regions: []fleet.Region{"ams", "iad", "syd"}, Workers: 1, Globals: 1, Routers: 2},
 		Processes: true, Binary: w.binary, Schema: schema, Edit: w.configure,
 	})
-	must(t, err)
-	t.Cleanup(func() { must(t, w.Close()) })
+	harness.Check(t, err)
+	t.Cleanup(func() { harness.Check(t, w.Close()) })
 	plan := w.Plan()
 	w.node, w.tlsNode = plan.In("iad")[0], plan.In("ams")[0]
 	w.router, w.tlsRouter = plan.Of(lab.Router)[0], plan.Of(lab.Router)[1]
-	must(t, w.StartAll(t.Context()))
+	harness.Check(t, w.StartAll(t.Context()))
 
 	w.firebreak(t, "tls", "issue", "--dir", filepath.Join(w.Dir(), "ca"), "--out", w.certs, "--role", "client", "--name", "tool")
 	w.firebreak(t, "tls", "issue", "--dir", filepath.Join(w.Dir(), "ca"), "--out", w.certs, "--role", "operator", "--name", "me")
 	for _, n := range plan.Of(lab.Region) {
-		poll.Until(t, "pets in "+n.String(), func() error {
-			return exec.Command(w.binary, "exec", "--socket", w.Socket(n), "REPLACE INTO pets VALUES ('cat', 4, 4.5), ('hen', 2, 2.25)").Run()
-		})
+		w.firebreak(t, "exec", "--socket", w.Socket(n), "REPLACE INTO pets VALUES ('cat', 4, 4.5), ('hen', 2, 2.25)")
 	}
 	for _, url := range []string{plain(w.router.Postgres), w.withToken(w.tlsRouter)} {
 		conn := connect(t, url)
-		poll.Until(t, "a router reaches all regions", func() error {
+		harness.Await(t, "a router reaches all regions", func() error {
 			tag, err := conn.Exec(t.Context(), "SELECT name FROM pets")
 			if err == nil && tag.RowsAffected() != 6 {
 				err = fmt.Errorf("%d pets", tag.RowsAffected())
@@ -135,16 +128,9 @@ func port(n lab.Node) string {
 func connect(t *testing.T, url string) *pgx.Conn {
 	t.Helper()
 	conn, err := pgx.Connect(t.Context(), url)
-	must(t, err)
+	harness.Check(t, err)
 	t.Cleanup(func() { conn.PgConn().Conn().Close() })
 	return conn
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // All clients share one fleet: first whole, then without the region syd.
@@ -160,7 +146,7 @@ func TestClients(t *testing.T) {
 		t.Run("psql", w.psqlWhileAlive)
 		t.Run("grafana", w.grafanaWhileAlive)
 	})
-	must(t, w.Kill(t.Context(), w.Plan().In("syd")...))
+	harness.Check(t, w.Kill(t.Context(), w.Plan().In("syd")...))
 	t.Run("dead", func(t *testing.T) {
 		w.drivers(t, "dead", whileDead)
 		t.Run("tools", w.toolsWhileDead)

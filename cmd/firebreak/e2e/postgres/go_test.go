@@ -14,6 +14,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 )
 
 // goDriver is one way to use pgx.
@@ -43,7 +45,7 @@ func (w *world) play(t *testing.T, d goDriver, phase string) string {
 	ctx := t.Context()
 	open := func(url string) client {
 		cfg, err := pgx.ParseConfig(url)
-		must(t, err)
+		harness.Check(t, err)
 		cfg.DefaultQueryExecMode = d.mode
 		cfg.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { warnings.WriteString(n.Message) }
 		return d.open(t, cfg)
@@ -116,7 +118,7 @@ type native struct{ conn *pgx.Conn }
 
 func openNative(t *testing.T, cfg *pgx.ConnConfig) client {
 	conn, err := pgx.ConnectConfig(t.Context(), cfg)
-	must(t, err)
+	harness.Check(t, err)
 	t.Cleanup(func() { conn.Close(context.Background()) })
 	return native{conn}
 }

@@ -19,6 +19,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -35,10 +36,10 @@ type source func(sql string) ([][]any, error)
 func (w *world) eachSource(t *testing.T, test func(*testing.T, source)) {
 	t.Run("pq", func(t *testing.T) {
 		connector, err := pq.NewConnector(w.provisioned(t, false))
-		must(t, err)
+		harness.Check(t, err)
 		db := sql.OpenDB(connector)
 		defer db.Close()
-		must(t, db.Ping())
+		harness.Check(t, db.Ping())
 		test(t, func(sql string) ([][]any, error) {
 			columns, rows, err := queryStandard(t.Context(), db, sql)
 			return append([][]any{{strings.Join(columns, "|")}}, rows...), err
@@ -46,9 +47,9 @@ func (w *world) eachSource(t *testing.T, test func(*testing.T, source)) {
 	})
 	t.Run("pgconn", func(t *testing.T) {
 		conn, err := pgconn.Connect(t.Context(), w.provisioned(t, true))
-		must(t, err)
+		harness.Check(t, err)
 		defer conn.Close(context.Background())
-		must(t, conn.Ping(t.Context()))
+		harness.Check(t, conn.Ping(t.Context()))
 		test(t, func(sql string) ([][]any, error) {
 			results, err := conn.Exec(t.Context(), sql).ReadAll()
 			if err != nil {
@@ -74,7 +75,7 @@ func selected(t *testing.T, results []*pgconn.Result) (rows [][]any) {
 		for _, values := range r.Rows {
 			row := make([]any, len(values))
 			for i, f := range r.FieldDescriptions {
-				must(t, types.Scan(f.DataTypeOID, f.Format, values[i], &row[i]))
+				harness.Check(t, types.Scan(f.DataTypeOID, f.Format, values[i], &row[i]))
 			}
 			rows = append(rows, row)
 		}
@@ -86,7 +87,7 @@ func selected(t *testing.T, results []*pgconn.Result) (rows [][]any) {
 // With remote, it first edits the file as its comment says.
 func (w *world) provisioned(t *testing.T, remote bool) string {
 	data, err := os.ReadFile(deployed + "datasource.yml")
-	must(t, err)
+	harness.Check(t, err)
 	text := strings.Replace(string(data), "127.0.0.1:7604", w.router.Postgres, 1)
 	if remote {
 		text = strings.NewReplacer(w.router.Postgres, w.tlsRouter.Postgres, "      sslmode: disable\n", "", "    # ", "    ",
@@ -99,10 +100,10 @@ func (w *world) provisioned(t *testing.T, remote bool) string {
 			Secure    map[string]string `yaml:"secureJsonData"`
 		}
 	}
-	must(t, yaml.Unmarshal([]byte(text), &file))
+	harness.Check(t, yaml.Unmarshal([]byte(text), &file))
 	s := file.Datasources[0]
 	host, port, err := net.SplitHostPort(s.URL)
-	must(t, err)
+	harness.Check(t, err)
 	return fmt.Sprintf("user='%s' password='%s' host='%s' dbname='%s' port=%s sslmode='%s' sslrootcert='%s' options='%s'",
 		s.User, s.Secure["password"], host, s.Data["database"], port, s.Data["sslmode"], s.Data["sslRootCertFile"], options)
 }
@@ -111,7 +112,7 @@ func (w *world) provisioned(t *testing.T, remote bool) string {
 // their panel. A variable that selection lacks has the value All.
 func dashboard(t *testing.T, selection map[string]string) map[string]string {
 	data, err := os.ReadFile(deployed + "machines.json")
-	must(t, err)
+	harness.Check(t, err)
 	var d struct {
 		Templating struct {
 			List []struct{ Name, Type, Query, AllValue string }
@@ -121,7 +122,7 @@ func dashboard(t *testing.T, selection map[string]string) map[string]string {
 			Targets []struct{ RawSQL string }
 		}
 	}
-	must(t, json.Unmarshal(data, &d))
+	harness.Check(t, json.Unmarshal(data, &d))
 	queries := map[string]string{}
 	var values []string
 	for _, v := range d.Templating.List {
@@ -178,7 +179,7 @@ func (w *world) publish(t *testing.T, region fleet.Region, health map[string]reg
 		req.Machines = append(req.Machines, &regionv1.Machine{Id: id, App: app, State: regionv1.MachineState_MACHINE_STATE_STARTED, Health: status})
 	}
 	_, err := w.Daemon(w.Plan().In(region)[0]).Publish(t.Context(), &req)
-	must(t, err)
+	harness.Check(t, err)
 }
 
 const healths = "passing|warning|failing, "
@@ -207,7 +208,7 @@ func (w *world) grafanaWhileAlive(t *testing.T) {
 // editor asks for the version, tables and columns, as the query editor does, and sends expanded macros.
 func editor(t *testing.T, query source) {
 	text, err := os.ReadFile("testdata/grafana.sql")
-	must(t, err)
+	harness.Check(t, err)
 	for block := range strings.SplitSeq(string(text), "\n\n") {
 		sql, want, found := strings.Cut(block, "\n-- matches: ")
 		if !found {

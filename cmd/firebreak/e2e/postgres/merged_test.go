@@ -30,7 +30,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
-	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 	"github.com/firebreak-dev/firebreak/internal/lab/sqltest"
@@ -48,27 +48,23 @@ type mergedWorld struct {
 
 func startMerged(t *testing.T) *mergedWorld {
 	w := &mergedWorld{world: world{certs: t.TempDir()}, judge: sqltest.NewJudge(t), pace: rate.NewLimiter(45, 1)}
+	w.binary = harness.Build(t, "cmd/firebreak")
+	harness.Check(t, os.WriteFile(w.file("schema.sql"), []byte(sqltest.Schema), 0o600))
 	var err error
-	w.binary, err = gobuild.Program(t.Context(), "cmd/firebreak")
-	must(t, err)
-	must(t, os.WriteFile(w.file("schema.sql"), []byte(sqltest.Schema), 0o600))
 	w.Fleet, err = real.Open(real.Config{
 		Spec:      lab.Spec{Regions: []fleet.Region{"ams", "iad", "nrt"}, Workers: 1, Globals: 1, Routers: 1},
 		Processes: true, Binary: w.binary, Schema: w.file("schema.sql"),
 	})
-	must(t, err)
-	t.Cleanup(func() { must(t, w.Close()) })
+	harness.Check(t, err)
+	t.Cleanup(func() { harness.Check(t, w.Close()) })
 	w.router = w.Plan().Of(lab.Router)[0]
 	w.url = strings.Replace(plain(w.router.Postgres), "/fleet", "/merged", 1)
-	must(t, w.StartAll(t.Context()))
+	harness.Check(t, w.StartAll(t.Context()))
 	w.firebreak(t, "tls", "issue", "--dir", filepath.Join(w.Dir(), "ca"), "--out", w.certs, "--role", "client", "--name", "tool")
 	for _, n := range w.Plan().Of(lab.Region) {
-		script := strings.ReplaceAll(strings.Join(sqltest.Inserts(string(n.Region)), ";"), "INSERT", "REPLACE")
-		poll.Until(t, "rows in "+n.String(), func() error {
-			return exec.Command(w.binary, "exec", "--socket", w.Socket(n), script).Run()
-		})
+		w.firebreak(t, "exec", "--socket", w.Socket(n), strings.ReplaceAll(strings.Join(sqltest.Inserts(string(n.Region)), ";"), "INSERT", "REPLACE"))
 	}
-	poll.Until(t, "the router reaches all regions", func() error {
+	harness.Await(t, "the router reaches all regions", func() error {
 		return w.overGRPC(t, sqltest.Statement{SQL: "SELECT count(*) FROM vms"})
 	})
 	return w
@@ -123,17 +119,17 @@ func TestEveryInterfaceAnswersLikeOneDatabase(t *testing.T) {
 	}.check(t)
 	t.Run("binary COPY", w.copyBinary)
 
-	must(t, w.Kill(t.Context(), w.Plan().In("nrt")...))
+	harness.Check(t, w.Kill(t.Context(), w.Plan().In("nrt")...))
 	t.Run("without a region", w.withoutNRT)
 }
 
 func (w *mergedWorld) copyBinary(t *testing.T) {
 	conn, err := pgconn.Connect(t.Context(), w.url)
-	must(t, err)
+	harness.Check(t, err)
 	defer conn.Close(t.Context())
 	var out bytes.Buffer
 	_, err = conn.CopyTo(t.Context(), &out, "COPY (SELECT count(*) FROM vms) TO STDOUT (FORMAT binary)")
-	must(t, err)
+	harness.Check(t, err)
 	const (
 		header = "PGCOPY\n\xff\r\n\x00" + "\x00\x00\x00\x00\x00\x00\x00\x00"
 		row    = "\x00\x01" + "\x00\x00\x00\x08" + "\x00\x00\x00\x00\x00\x00\x01\x2c" // one value of eight bytes: 300
@@ -177,13 +173,13 @@ func (w *mergedWorld) overGRPC(t *testing.T, s sqltest.Statement) error {
 
 func (w *mergedWorld) overHTTP(t *testing.T, s sqltest.Statement) error {
 	request, err := json.Marshal(map[string]any{"sql": s.SQL, "args": sqlvalue.Row(s.Args)})
-	must(t, err)
-	must(t, w.pace.Wait(t.Context()))
+	harness.Check(t, err)
+	harness.Check(t, w.pace.Wait(t.Context()))
 	resp, err := http.Post("http://"+w.router.HTTP+"/api/v1/query?merged=true", "application/json", bytes.NewReader(request))
-	must(t, err)
+	harness.Check(t, err)
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
-	must(t, err)
+	harness.Check(t, err)
 	if !bytes.Contains(body, []byte(`"complete":true`)) {
 		return fmt.Errorf("no complete answer: %s", body)
 	}
@@ -244,14 +240,14 @@ func results(t *testing.T, text string, parse func(json.RawMessage) (record.Valu
 			Columns []string
 			Row     []json.RawMessage
 		}
-		must(t, json.Unmarshal([]byte(line), &decoded))
+		harness.Check(t, json.Unmarshal([]byte(line), &decoded))
 		if decoded.Columns != nil {
 			all = append(all, sqltest.Result{Columns: decoded.Columns})
 		}
 		var row []record.Value
 		for _, raw := range decoded.Row {
 			v, err := parse(raw)
-			must(t, err)
+			harness.Check(t, err)
 			row = append(row, v)
 		}
 		if row != nil {
@@ -280,11 +276,11 @@ func portable(all []sqltest.Statement) (same []sqltest.Statement) {
 
 func (w *mergedWorld) overDriver(t *testing.T, driver, parameters string) func(*testing.T, sqltest.Statement) error {
 	db, err := sql.Open(driver, w.url+parameters)
-	must(t, err)
+	harness.Check(t, err)
 	t.Cleanup(func() { db.Close() })
 	return func(t *testing.T, s sqltest.Statement) error {
 		want, err := w.judge.Answer(s)
-		must(t, err)
+		harness.Check(t, err)
 		_, rows, err := queryStandard(t.Context(), db, s.SQL)
 		if err != nil && comparesNumberWithWord.MatchString(err.Error()) && !slices.ContainsFunc(sqltest.Everyday(), func(e sqltest.Statement) bool { return e.SQL == s.SQL }) {
 			return nil

@@ -13,6 +13,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 )
@@ -100,8 +101,8 @@ func (w *world) interrupt(t *testing.T, url string) string {
 	cmd := psql(t, url, "-c", "WITH RECURSIVE up(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM up) SELECT count(*) FROM pets, up")
 	cmd.Stdout, cmd.Stderr = &out, &out
 	before := w.cpu(w.node)
-	must(t, cmd.Start())
-	poll.Until(t, "the query runs", func() error {
+	harness.Check(t, cmd.Start())
+	harness.Await(t, "the query runs", func() error {
 		if w.cpu(w.node)-before < 300*time.Millisecond {
 			return errors.New("the node is idle")
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/procfs"
 
 	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -39,20 +40,20 @@ func TestSpeedBesideGRPC(t *testing.T) {
 		// Two numbers of 8 bytes, and texts of 8 and 176.
 		_, err := writer.Exec(t.Context(), fmt.Sprintf(`WITH RECURSIVE up(n) AS (SELECT %d UNION ALL SELECT n + 1 FROM up LIMIT 1000)
 			INSERT INTO bulk SELECT n, printf('app-%%04d', n %% 1000), random(), hex(randomblob(88)) FROM up`, first))
-		must(t, err)
+		harness.Check(t, err)
 	}
-	must(t, w.Stop(t.Context(), w.tlsNode)) // the writes have left it with a large heap
-	must(t, w.Start(t.Context(), w.tlsNode))
-	must(t, w.WaitReady(t.Context(), w.tlsNode))
+	harness.Check(t, w.Stop(t.Context(), w.tlsNode)) // the writes have left it with a large heap
+	harness.Check(t, w.Start(t.Context(), w.tlsNode))
+	harness.Check(t, w.WaitReady(t.Context(), w.tlsNode))
 	compare(t, w, w.tlsNode, "", func() int {
 		stream, err := w.Region(w.tlsNode).Query(t.Context(), &regionv1.QueryRequest{Sql: selectAll})
-		must(t, err)
+		harness.Check(t, err)
 		return count(t, stream.Recv)
 	})
 	compare(t, w, w.tlsRouter, "&options=-c%20firebreak.regions%3Dams", func() int {
 		req := &routerv1.QueryRequest{Sql: selectAll, Where: &routerv1.QueryRequest_Region{Region: "ams"}}
 		stream, err := w.Router(w.tlsRouter).Query(t.Context(), req)
-		must(t, err)
+		harness.Check(t, err)
 		return count(t, stream.Recv)
 	})
 }
@@ -93,10 +94,10 @@ func scan(t *testing.T, conn *pgx.Conn, mode pgx.QueryExecMode) int {
 	var region, app, doc string
 	var id, n int64
 	rows, err := conn.Query(t.Context(), selectAll, mode)
-	must(t, err)
+	harness.Check(t, err)
 	values := []any{&region, &id, &app, &n, &doc}
 	tag, err := pgx.ForEachRow(rows, values[len(values)-len(rows.FieldDescriptions()):], func() error { return nil })
-	must(t, err)
+	harness.Check(t, err)
 	return int(tag.RowsAffected())
 }
 
@@ -107,18 +108,18 @@ func count[M interface{ GetRows() []*clusterv1.Row }](t *testing.T, receive func
 		if errors.Is(err, io.EOF) {
 			return n
 		}
-		must(t, err)
+		harness.Check(t, err)
 		n += len(m.GetRows())
 	}
 }
 
 // peakMemory returns the most resident memory of a process while f runs, in MiB.
 func peakMemory(t *testing.T, pid int, f func()) int {
-	must(t, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0)) // resets the peak
+	harness.Check(t, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0)) // resets the peak
 	f()
 	p, err := procfs.NewProc(pid)
-	must(t, err)
+	harness.Check(t, err)
 	status, err := p.NewStatus()
-	must(t, err)
+	harness.Check(t, err)
 	return int(status.VmHWM >> 20)
 }

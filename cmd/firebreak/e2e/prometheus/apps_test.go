@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 )
 
 func TestOnlyALastingShortageOfHealthyMachinesIsAnAlert(t *testing.T) {
@@ -54,13 +55,13 @@ func (p prometheus) appFallsShort(dir string) {
 		p.t.Fatal(err)
 	}
 	run("machine", "publish", "-f", file)
-	until(p.t, "the app is short", func() error { return p.has(alert) })
-	until(p.t, "the alert's command says why", func() error {
+	harness.Await(p.t, "the app is short", func() error { return p.has(alert) })
+	harness.Await(p.t, "the alert's command says why", func() error {
 		if out, _ := firebreak(p.t.Context(), "explain", "sick", "--dev", dir); !strings.Contains(out, "failing") {
 			return fmt.Errorf("it prints %q", out)
 		}
 		return nil
 	})
 	run("machine", "drain", "sick-1")
-	until(p.t, "a drained machine is not missed", func() error { return p.has("absent(" + alert + ")") })
+	harness.Await(p.t, "a drained machine is not missed", func() error { return p.has("absent(" + alert + ")") })
 }

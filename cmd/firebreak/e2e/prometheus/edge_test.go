@@ -6,14 +6,12 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 )
 
 const edgeFile = `fleet = %q
@@ -28,25 +26,11 @@ tls = { cert = "%[2]s/e1.pem", key = "%[2]s/e1.key", ca = "%[2]s/ca.pem" }
 // startEdge runs the edge e1 as a process, until it is killed or the test ends.
 func startEdge(t *testing.T, devDir string, d devfile.Dev) (kill func()) {
 	t.Helper()
-	dir := t.TempDir()
-	out, code := firebreak(t.Context(), "tls", "issue", "--dir", filepath.Join(devDir, "ca"), "--role", "client", "--name", "e1", "--host", "127.0.0.1", "--out", dir)
-	if code != exit.Complete {
-		t.Fatal(out)
-	}
-	file := filepath.Join(dir, "edge.toml")
-	if err := os.WriteFile(file, fmt.Appendf(nil, edgeFile, d.Fleet, dir, d.Of("router")[0].GRPC), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	edge := &exectest.Process{Log: filepath.Join(dir, "edge.log")}
-	if err := edge.Start(exec.Command(os.Args[0], "run", "--role", "edge", "-c", file)); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if edge.Kill(); t.Failed() {
-			t.Log("edge:", edge.Tail())
-		}
-	})
-	return edge.Kill
+	h := harness.New(t).AddHost("e1")
+	h.Write(t, "edge.toml", fmt.Sprintf(edgeFile, d.Fleet, h.Dir, d.Of("router")[0].GRPC))
+	h.Run(t, "tls", "issue", "--dir", filepath.Join(devDir, "ca"), "--role", "client", "--name", "e1", "--host", "127.0.0.1", "--out", h.Dir)
+	h.Launch(t, "edge", h.RoleCommand("edge"))
+	return h.KillAll
 }
 
 // losesEdge kills the edge, which stays a target with an alert until an operator forgets it.
@@ -54,7 +38,7 @@ func (p prometheus) losesEdge(dir string, kill func()) {
 	p.t.Helper()
 	shows := func(what, query string) {
 		p.t.Helper()
-		until(p.t, what, func() error { return p.has(query) })
+		harness.Await(p.t, what, func() error { return p.has(query) })
 	}
 	shows("the edge's metrics arrive", `firebreak_edge_alarms{role="edge", node="e1", instance="edge/e1"}`)
 	shows("none of them is dropped", `scrape_samples_scraped{role="edge"} == scrape_samples_post_metric_relabeling`)
@@ -94,7 +78,7 @@ func TestAnEdgeCannotPoseAsARouterOrARegion(t *testing.T) {
 		Nodes:    []devfile.Node{{Role: "router", HTTP: srv.Listener.Addr().String()}},
 		Operator: &devfile.Identity{Cert: dir + "/p.pem", Key: dir + "/p.key", CA: dir + "/ca.pem"},
 	})
-	until(t, "the edge is scraped", func() error { return p.has(`up{role="edge"} == 1`) })
+	harness.Await(t, "the edge is scraped", func() error { return p.has(`up{role="edge"} == 1`) })
 	for _, query := range []string{`firebreak_disk_writable{role="edge", node="e1", region=""}`, `scrape_samples_post_metric_relabeling == 1`} {
 		if err := p.has(query); err != nil {
 			t.Error(err)

@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"os"
 	"strings"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 )
 
 // panelsHaveData waits until every query of the dashboards' panels of one type gives data.
@@ -23,7 +25,7 @@ func (p prometheus) panelsHaveData(panelType string) {
 			}
 			for _, target := range panel.Targets {
 				queries++
-				until(p.t, name+": "+panel.Title, func() error { return p.has(variables.Replace(target.Expr)) })
+				harness.Await(p.t, name+": "+panel.Title, func() error { return p.has(variables.Replace(target.Expr)) })
 			}
 		}
 	}

@@ -12,36 +12,31 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/checkpointcmd"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cli"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/dev"
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/run"
 	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 	"github.com/firebreak-dev/firebreak/internal/lab/need"
 )
 
-// TestMain lets the test binary stand in for the program: as an edge, and as the process that
-// makes checkpoints.
+// TestMain lets the test binary stand in for the program, as the process that makes checkpoints.
 func TestMain(m *testing.M) {
 	if len(os.Args) < 2 || strings.HasPrefix(os.Args[1], "-") {
 		os.Exit(m.Run())
 	}
 	os.Exit(cli.Main(context.Background(), cli.Config{
-		Args: os.Args[1:], In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Version: "test", Extra: []*cobra.Command{run.Command("test"), checkpointcmd.Command()},
+		Args: os.Args[1:], In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Version: "test", Extra: []*cobra.Command{checkpointcmd.Command()},
 	}))
 }
 
@@ -51,9 +46,6 @@ func firebreak(ctx context.Context, args ...string) (string, int) {
 	code := cli.Main(ctx, cli.Config{Args: args, In: strings.NewReader(""), Out: &out, Err: &out, Version: "test", Extra: []*cobra.Command{dev.Command("test")}})
 	return out.String(), code
 }
-
-// until waits until a function returns nil.
-var until = exectest.Poll{Within: 2 * time.Minute, Every: 200 * time.Millisecond}.Until
 
 // startDev runs a fleet until the test ends.
 func startDev(t *testing.T) (dir string, d devfile.Dev) {
@@ -77,7 +69,7 @@ func startDev(t *testing.T) (dir string, d devfile.Dev) {
 		}
 		_ = os.RemoveAll(parent)
 	})
-	until(t, "the fleet is ready", func() (err error) { d, err = devfile.Read(dir); return err })
+	harness.Await(t, "the fleet is ready", func() (err error) { d, err = devfile.Read(dir); return err })
 	return dir, d
 }
 
@@ -92,7 +84,9 @@ type prometheus struct {
 // addresses, paths and times are others.
 func startPrometheus(t *testing.T, d devfile.Dev) prometheus {
 	t.Helper()
-	router, dir, told := d.Of("router")[0], t.TempDir(), startAlertmanager(t)
+	router := d.Of("router")[0]
+	told := startAlertmanager(t)
+	h := harness.New(t).AddHost("monitor")
 	address, err := loopback.Free()
 	if err != nil {
 		t.Fatal(err)
@@ -104,26 +98,10 @@ func startPrometheus(t *testing.T, d devfile.Dev) prometheus {
 		"alerts.yml": func(s string) string { return regexp.MustCompile(`for: \w+`).ReplaceAllString(s, "for: 0s") },
 	} {
 		data, err := os.ReadFile(deployed + "prometheus/" + name)
-		if err == nil {
-			err = os.WriteFile(filepath.Join(dir, name), []byte(change(string(data))), 0o600)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		harness.Check(t, err)
+		h.Write(t, name, change(string(data)))
 	}
-	var log bytes.Buffer
-	cmd := exec.Command("prometheus", "--config.file="+filepath.Join(dir, "prometheus.yml"), "--storage.tsdb.path="+filepath.Join(dir, "data"), "--web.listen-address="+address)
-	cmd.Stderr = &log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Signal(os.Interrupt)
-		if err := cmd.Wait(); err != nil || t.Failed() {
-			t.Logf("prometheus: %v\n%s", err, log.String())
-		}
-	})
+	h.Launch(t, "prometheus", h.Exec("prometheus", "--config.file="+h.Path("prometheus.yml"), "--storage.tsdb.path="+h.Path("data"), "--web.listen-address="+address))
 	return prometheus{t, "http://" + address, told}
 }
 
@@ -217,7 +195,7 @@ func (p prometheus) firing() (string, error) {
 // fires waits until an alert fires. It is given as in the result of firing.
 func (p prometheus) fires(alert string) {
 	p.t.Helper()
-	until(p.t, alert, func() error {
+	harness.Await(p.t, alert, func() error {
 		names, err := p.firing()
 		if !strings.Contains(names, alert) {
 			err = fmt.Errorf("%s: %w", names, errors.Join(err, errors.New("it does not fire")))
@@ -254,7 +232,7 @@ func (p prometheus) doubles(dir string) {
 	at("iad/iad-1", "machine", "publish", "twin", "--app", "twice", "--address", "192.0.2.1")
 	p.fires("FirebreakMachinesInSeveralRegions")
 	ends("iad/iad-1")
-	until(p.t, "it is over", func() error {
+	harness.Await(p.t, "it is over", func() error {
 		names, err := p.firing()
 		if err == nil && names != "" {
 			err = errors.New(names)
@@ -274,7 +252,7 @@ func TestPrometheusFindsTheFleetAndItsAlertsFire(t *testing.T) {
 	dir, d := startDev(t)
 	killEdge := startEdge(t, dir, d)
 	p := startPrometheus(t, d)
-	until(t, "every process is found and scraped", func() error {
+	harness.Await(t, "every process is found and scraped", func() error {
 		want := len(d.Of("region")) + len(d.Of("global")) + len(d.Of("router")) + 1 // the edge
 		if err := p.has(fmt.Sprintf(`count(up{job="firebreak"} == 1) == %d`, want)); err != nil {
 			return fmt.Errorf("%w: %s", err, p.failures())
@@ -282,7 +260,7 @@ func TestPrometheusFindsTheFleetAndItsAlertsFire(t *testing.T) {
 		return nil
 	})
 	machines := prometheus{t: t, base: "http://" + d.Of("router")[0].HTTP}
-	until(t, "the machines are found by the port that they serve", func() error {
+	harness.Await(t, "the machines are found by the port that they serve", func() error {
 		var found []struct {
 			Targets []string
 			Labels  map[string]string
@@ -303,15 +281,15 @@ func TestPrometheusFindsTheFleetAndItsAlertsFire(t *testing.T) {
 		}
 		return err
 	}
-	until(t, "nothing fires while all is well", quiet)
+	harness.Await(t, "nothing fires while all is well", quiet)
 	p.losesEdge(dir, killEdge)
 	p.appFallsShort(dir)
 	p.doubles(dir)
-	until(t, "what was ended fires no more", quiet)
+	harness.Await(t, "what was ended fires no more", quiet)
 	if out, code := firebreak(t.Context(), "dev", "ctl", "--data", dir, "kill", "region", "ams"); code != 0 {
 		t.Fatal(out)
 	}
-	until(t, "the region that is down is one alert, and somebody is told", func() error {
+	harness.Await(t, "the region that is down is one alert, and somebody is told", func() error {
 		names, err := p.firing()
 		if err != nil || !strings.Contains(names, "FirebreakRegionNotCovered ams") || strings.Contains(names, "FirebreakNodeDown") || !p.told.was("FirebreakRegionNotCovered") {
 			return fmt.Errorf("%s fires, %v", names, err)
@@ -321,7 +299,7 @@ func TestPrometheusFindsTheFleetAndItsAlertsFire(t *testing.T) {
 	if out, code := firebreak(t.Context(), "dev", "ctl", "--data", dir, "heal"); code != 0 {
 		t.Fatal(out)
 	}
-	until(t, "the alerts clear", quiet)
+	harness.Await(t, "the alerts clear", quiet)
 }
 
 // Every alert names a section that says what ends it.

@@ -13,7 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/internal/lab"
-	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 	"github.com/firebreak-dev/firebreak/internal/lab/link"
 	"github.com/firebreak-dev/firebreak/internal/lab/machine"
@@ -34,8 +34,8 @@ type stage struct {
 
 func newStage(t *testing.T) *stage {
 	s := &stage{world: newWorld(t, lab.Spec{Regions: []fleet.Region{"iad"}, Workers: 1, Globals: 1, Routers: 1})}
-	program, err := gobuild.Program(t.Context(), "deploy/examples/proxy")
-	s.must(err)
+	program := harness.Build(t, "deploy/examples/proxy")
+	var err error
 	s.relay, err = link.OpenRelay(t.Context(), s.Plan().Addresses(lab.Router)[0], 0)
 	s.must(err)
 	s.background(func(ctx context.Context) error { s.relay.Run(ctx); return nil })

@@ -22,6 +22,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -194,10 +195,7 @@ func (w *world) publishBadNames() {
 func TestDevStartsAProxyForABrowser(t *testing.T) {
 	programOf(t, proxy.HAProxy)
 	t.Parallel()
-	binary, err := build()
-	if err != nil {
-		t.Fatal(err)
-	}
+	binary := harness.Build(t, "cmd/firebreak")
 	// With invented traffic, so small a fleet has no machine of web at times.
 	trace := filepath.Join(t.TempDir(), "fleet.csv")
 	if err := os.WriteFile(trace, []byte("id,app,create,delete\nm1,web,,\n"), 0o600); err != nil {

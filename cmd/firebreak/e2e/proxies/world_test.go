@@ -4,15 +4,14 @@ package proxies
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
-	"sync"
 	"testing"
-	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
-	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/router/catalog"
@@ -30,10 +29,7 @@ type world struct {
 
 func newWorld(t *testing.T, spec lab.Spec) *world {
 	t.Parallel()
-	w := &world{t: t, dir: t.TempDir()}
-	var err error
-	w.binary, err = build()
-	w.must(err)
+	w := &world{t: t, binary: harness.Build(t, "cmd/firebreak"), dir: t.TempDir()}
 	f, err := real.Open(real.Config{Spec: spec, Processes: true, Binary: w.binary, Guest: true})
 	w.must(err)
 	t.Cleanup(func() { w.must(f.Close()) })
@@ -46,8 +42,6 @@ func newWorld(t *testing.T, spec lab.Spec) *world {
 	w.background(w.catalog.Run)
 	return w
 }
-
-var build = sync.OnceValues(func() (string, error) { return gobuild.Program(context.Background(), "cmd/firebreak") })
 
 // background runs a function until the test ends.
 func (w *world) background(run func(context.Context) error) {
@@ -100,13 +94,10 @@ func start(id fleet.MachineID, app fleet.App) lab.Change { return lab.Change{ID:
 // eventually waits until why returns "".
 func (w *world) eventually(why func() string) {
 	w.t.Helper()
-	deadline, tick := time.After(2*time.Minute), time.NewTicker(50*time.Millisecond)
-	defer tick.Stop()
-	for last := why(); last != ""; last = why() {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			w.t.Fatal("not in time: " + last)
+	harness.Await(w.t, "the expected state", func() error {
+		if text := why(); text != "" {
+			return errors.New(text)
 		}
-	}
+		return nil
+	})
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
@@ -29,13 +30,13 @@ func TestCaddyAndTraefikGetCertificatesByACME(t *testing.T) {
 				cfg.Routes.HTTPS = freePort(t)
 				cfg.Routes.ACME, log = startPebble(t, cfg.Routes.HTTP, cfg.Routes.HTTPS)
 			})
-			eventually(t, "a certificate from Pebble", func() error { return f.https.checkIssuer("shop."+plain, "Pebble") })
+			harness.Await(t, "a certificate from Pebble", func() error { return f.https.checkIssuer("shop."+plain, "Pebble") })
 			f.https.await(t, request{host: "shop." + plain}, "web")
 			f.http.await(t, request{method: "POST", host: "shop." + plain}, "308")
 			f.http.await(t, request{host: "a.w." + plain}, "web")
-			must(t, f.https.checkIssuer("shop."+secure, "all"))
+			harness.Check(t, f.https.checkIssuer("shop."+secure, "all"))
 			text, err := os.ReadFile(log)
-			must(t, err)
+			harness.Check(t, err)
 			for name, want := range map[string]bool{"shop." + plain: true, "w." + plain: false, secure: false} {
 				if strings.Contains(string(text), name) != want {
 					t.Errorf("Pebble was asked for %s: %t, want %t\n%s", name, !want, want, text)
@@ -76,23 +77,23 @@ func startPebble(t *testing.T, httpPort, httpsPort string) (directoryURL, logPat
 		"certificate": "api.crt", "privateKey": "api.key", "keyAlgorithm": "ecdsa"}}`,
 		port, httpPort[1:], httpsPort[1:]))
 	log, err := os.Create(filepath.Join(dir, "log"))
-	must(t, err)
+	harness.Check(t, err)
 	defer log.Close()
 	cmd := exec.CommandContext(t.Context(), program, "-config", "config.json", "-dnsserver", startLoopbackDNS(t))
 	cmd.Dir = dir
 	cmd.Env = []string{"PEBBLE_VA_NOSLEEP=1", "PEBBLE_WFE_NONCEREJECT=0", "PEBBLE_AUTHZREUSE=0"}
 	cmd.Stdout = log
 	cmd.Stderr = log
-	must(t, cmd.Start())
+	harness.Check(t, cmd.Start())
 	t.Cleanup(func() { _ = cmd.Wait() })
-	eventually(t, "Pebble listens", func() error { return listener{address: "127.0.0.1" + port, tls: true}.checkIssuer("localhost", "api") })
+	harness.Await(t, "Pebble listens", func() error { return listener{address: "127.0.0.1" + port, tls: true}.checkIssuer("localhost", "api") })
 	return "https://localhost" + port + "/dir", log.Name()
 }
 
 // startLoopbackDNS starts a name server on TCP for which every name has the address 127.0.0.1.
 func startLoopbackDNS(t *testing.T) (address string) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
+	harness.Check(t, err)
 	t.Cleanup(func() { l.Close() })
 	answer := func(w dns.ResponseWriter, query *dns.Msg) {
 		reply := new(dns.Msg).SetReply(query)

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
@@ -24,7 +25,7 @@ import (
 func TestCaddy(t *testing.T) {
 	w := newWorld(t, real.Config{NoCanary: true})
 	dead, err := loopback.Free()
-	must(t, err)
+	harness.Check(t, err)
 	var dropped atomic.Int32
 	posts := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
@@ -48,13 +49,13 @@ func TestCaddy(t *testing.T) {
 		writeFile(t, cfg.Routes.Settings, "login."+plain+".caddy", "basicauth {\n}\n")
 		writeFile(t, cfg.Routes.Settings, "half."+plain+".caddy", "uri strip_prefix /a\n")
 		dir := filepath.Join(cfg.Dir, "caddy")
-		must(t, os.Mkdir(dir, 0o700))
+		harness.Check(t, os.Mkdir(dir, 0o700))
 		writeFile(t, dir, "own.site", fmt.Sprintf(ownSites, cfg.Routes.HTTP))
 	})
 	for _, app := range []string{"shop", "chat", "half"} {
 		f.http.await(t, request{host: app + "." + plain}, app)
 	}
-	eventually(t, "a POST arrives", func() error { return oneOf("outcome", f.post("first"), "first") })
+	harness.Await(t, "a POST arrives", func() error { return oneOf("outcome", f.post("first"), "first") })
 
 	t.Run("OwnSitesKeepTheirNames", func(t *testing.T) {
 		f.http.await(t, request{host: "other.test"}, "default")
@@ -65,32 +66,32 @@ func TestCaddy(t *testing.T) {
 	t.Run("RetriesObeyTheSettings", func(t *testing.T) {
 		f.http.await(t, request{host: "login." + plain}, "401")
 		for range 30 {
-			must(t, oneOf("target", f.http.await(t, request{host: "half." + plain, target: "/a/a/b"}, "half").Get("Got-Target"), "/a/b"))
+			harness.Check(t, oneOf("target", f.http.await(t, request{host: "half." + plain, target: "/a/a/b"}, "half").Get("Got-Target"), "/a/b"))
 		}
 	})
 	t.Run("AWebSocketSurvivesDeploysAndARestartOfTheEdge", func(t *testing.T) {
 		socket, err := f.http.dial("")
-		must(t, err)
+		harness.Check(t, err)
 		defer socket.Close()
-		must(t, upgrade(socket, "chat."+plain))
+		harness.Check(t, upgrade(socket, "chat."+plain))
 		before := f.caddyFile(t, "firebreak.caddy")
 
 		_, err = w.node(home).Withdraw(t.Context(), &regionv1.WithdrawRequest{Ids: []string{shop.Id}})
-		must(t, err)
+		harness.Check(t, err)
 		w.publish(t, home, startMachine(t, "new", ""))
 		f.http.await(t, request{host: "shop." + plain}, "503")
 		f.private.await(t, request{host: "new.firebreak.internal"}, "new")
 		f.private.await(t, request{host: "far.firebreak.internal"}, "far")
 		f.StopEdge()
-		must(t, f.StartEdge(t.Context())) // so it has rendered the gap
-		must(t, oneOf("the file", f.caddyFile(t, "firebreak.caddy"), before))
+		harness.Check(t, f.StartEdge(t.Context())) // so it has rendered the gap
+		harness.Check(t, oneOf("the file", f.caddyFile(t, "firebreak.caddy"), before))
 		w.publish(t, home, startMachine(t, "shop", "", "shop."+plain))
 		f.http.await(t, request{host: "shop." + plain}, "shop")
-		must(t, echo(socket))
+		harness.Check(t, echo(socket))
 	})
 	t.Run("APOSTWaitsForTheEdgeAndIsSentOnce", func(t *testing.T) {
 		for _, c := range [][]string{{"body", "body"}, {"drop", "502", "503"}} {
-			eventually(t, "a POST over a restart", func() error { return oneOf("outcome", f.postOverRestart(t, c[0]), c[1:]...) })
+			harness.Check(t, oneOf("outcome", f.postOverRestart(t, c[0]), c[1:]...))
 		}
 		if n := dropped.Load(); n > 1 {
 			t.Errorf("a POST arrived %d times", n)
@@ -98,9 +99,9 @@ func TestCaddy(t *testing.T) {
 	})
 	t.Run("CaseDoesNotCountAmongManyNewRoutes", func(t *testing.T) {
 		socket, err := f.http.dial("")
-		must(t, err)
+		harness.Check(t, err)
 		defer socket.Close()
-		must(t, upgrade(socket, "chat."+plain))
+		harness.Check(t, upgrade(socket, "chat."+plain))
 		var hosts []string
 		for i := range 99 {
 			hosts = append(hosts, fmt.Sprint("many", i, ".", plain))
@@ -109,7 +110,7 @@ func TestCaddy(t *testing.T) {
 		f.http.await(t, request{host: "Many1." + plain + "."}, "many")
 		f.http.await(t, request{host: "MANY1." + plain}, "many")
 		if strings.Contains(f.caddyFile(t, "firebreak.caddy"), "stream_close_delay") {
-			must(t, echo(socket))
+			harness.Check(t, echo(socket))
 			t.Log("this Caddy has kept a WebSocket over a reload")
 		}
 	})
@@ -129,7 +130,7 @@ own.secure.test, mine.test {
 
 func (f *front) caddyFile(t *testing.T, name string) string {
 	text, err := os.ReadFile(filepath.Join(f.Dir, "caddy", name))
-	must(t, err)
+	harness.Check(t, err)
 	return string(text)
 }
 
@@ -144,13 +145,13 @@ func (f *front) postOverRestart(t *testing.T, body string) string {
 	logged := len(f.caddyFile(t, "log"))
 	outcome := make(chan string, 1)
 	go func() { outcome <- f.post(body) }()
-	eventually(t, "Caddy misses the edge", func() error {
+	harness.Await(t, "Caddy misses the edge", func() error {
 		if !strings.Contains(f.caddyFile(t, "log")[logged:], "dynamic upstreams") {
 			return errors.New("its log has no failed lookup")
 		}
 		return nil
 	})
-	must(t, f.StartEdge(t.Context()))
+	harness.Check(t, f.StartEdge(t.Context()))
 	return <-outcome
 }
 

@@ -11,6 +11,8 @@ import (
 	"net/http/httptest"
 	"sync/atomic"
 	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 )
 
 func (f *front) testEnvoy(t *testing.T) {
@@ -22,14 +24,14 @@ func (f *front) testEnvoy(t *testing.T) {
 // The lab's Envoy has no drain time, so a changed listener would close the connection at once.
 func (f *front) testNoDrain(t *testing.T) {
 	conn, err := f.https.dial("shop." + secure)
-	must(t, err)
+	harness.Check(t, err)
 	defer conn.Close()
-	must(t, upgrade(conn, "shop."+secure))
+	harness.Check(t, upgrade(conn, "shop."+secure))
 	host := "new." + f.domain
 	f.world.publish(t, home, asAdmin(startMachine(t, "v2", "", host+"=admin")))
 	writeCertificate(t, f.Routes.Certificates, "new", "new", host)
 	f.https.await(t, request{host: host}, "v2")
-	must(t, echo(conn))
+	harness.Check(t, echo(conn))
 }
 
 func (f *front) testLogin(t *testing.T) {
@@ -45,7 +47,7 @@ func (f *front) testLogin(t *testing.T) {
 	login := "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte("ann:secret"))
 	for _, l := range []listener{f.http, {address: f.OwnListener}} {
 		l.await(t, request{host: host, target: "/admin", headers: []string{login}}, "web")
-		must(t, errors.Join(
+		harness.Check(t, errors.Join(
 			l.check(request{host: host}, "web"),
 			l.check(request{host: host, target: "//%61dmin", headers: []string{"X-Firebreak-Path: /"}}, "401"),
 			l.check(request{host: host, target: "/admin/../x"}, "400"),
@@ -68,7 +70,7 @@ func (f *front) testRepeats(t *testing.T) {
 	f.world.publish(t, home, asAdmin(machineAt(t, s.Listener.Addr().String(), "wild", "", host+"=admin")))
 	f.http.await(t, request{host: host}, "200")
 	for method, want := range map[string]int32{"GET": 2, "POST": 1} {
-		must(t, f.http.check(request{method: method, host: host, target: "/crash"}, "503"))
+		harness.Check(t, f.http.check(request{method: method, host: host, target: "/crash"}, "503"))
 		if got := crashes.Swap(0); got != want {
 			t.Errorf("a %s has arrived %d times, want %d", method, got, want)
 		}

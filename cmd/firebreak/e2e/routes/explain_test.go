@@ -9,11 +9,12 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 )
 
 func (f *front) testExplain(t *testing.T) {
 	rows := table
-	eventually(t, "explain agrees with the table", func() error {
+	harness.AwaitCommands(t, "explain agrees with the table", func() error {
 		for ; len(rows) > 0; rows = rows[1:] {
 			url := "http://" + inDomain(rows[0].host, plain) + rows[0].target
 			if err := oneOf(url, f.explain(t, url), rows[0].want); err != nil {

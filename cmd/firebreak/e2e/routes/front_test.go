@@ -24,6 +24,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
@@ -75,7 +76,7 @@ func (w *world) startFront(t *testing.T, kind proxy.Kind, changes ...func(*proxy
 	}
 	var err error
 	f.Host, err = proxy.Start(t.Context(), cfg)
-	must(t, err)
+	harness.Check(t, err)
 	t.Cleanup(f.Close)
 	f.http = listener{address: "127.0.0.1" + port}
 	f.https = listener{address: f.Routes.HTTPS, tls: true}
@@ -90,7 +91,7 @@ func freePort(t *testing.T) string {
 	for range 100 {
 		port := fmt.Sprint(":", 61000+(os.Getpid()*16+int(portsTried.Add(1)))%4500)
 		if l, err := net.Listen("tcp", port); err == nil {
-			must(t, l.Close())
+			harness.Check(t, l.Close())
 			return port
 		}
 	}
@@ -114,7 +115,7 @@ func (l listener) dial(host string) (net.Conn, error) {
 		host, _, _ = strings.Cut(strings.ToLower(host), ":")
 		conn = tls.Client(conn, &tls.Config{ServerName: cmp.Or(l.serverName, host), InsecureSkipVerify: true})
 	}
-	return conn, conn.SetDeadline(time.Now().Add(*within))
+	return conn, conn.SetDeadline(time.Now().Add(harness.Patience))
 }
 
 // request is sent byte for byte, where a client would clean it.
@@ -166,7 +167,7 @@ func (l listener) check(r request, outcomes ...string) error {
 // await repeats a request until it has an outcome.
 func (l listener) await(t *testing.T, r request, outcome string) (a answer) {
 	t.Helper()
-	eventually(t, r.host+r.target+" gives "+outcome, func() error {
+	harness.Await(t, r.host+r.target+" gives "+outcome, func() error {
 		a = l.send(r)
 		return oneOf("outcome", a.outcome, outcome)
 	})
@@ -190,13 +191,13 @@ var mustStaple = pkix.Extension{Id: []int{1, 3, 6, 1, 5, 5, 7, 1, 24}, Value: []
 
 func writeSelfSigned(t *testing.T, dir, file string, leaf *x509.Certificate) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	must(t, err)
+	harness.Check(t, err)
 	leaf.NotBefore = time.Now().Add(-time.Hour)
 	leaf.NotAfter = time.Now().AddDate(0, 3, 0)
 	certDER, err := x509.CreateCertificate(rand.Reader, leaf, leaf, key.Public(), key)
-	must(t, err)
+	harness.Check(t, err)
 	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
-	must(t, err)
+	harness.Check(t, err)
 	writeFile(t, dir, file+".crt", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certDER})))
 	writeFile(t, dir, file+".key", string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})))
 }
@@ -204,6 +205,6 @@ func writeSelfSigned(t *testing.T, dir, file string, leaf *x509.Certificate) {
 // writeFile replaces a file in one step.
 func writeFile(t *testing.T, dir, name, text string) {
 	temporary := filepath.Join(t.TempDir(), name)
-	must(t, os.WriteFile(temporary, []byte(text), 0o600))
-	must(t, os.Rename(temporary, filepath.Join(dir, name)))
+	harness.Check(t, os.WriteFile(temporary, []byte(text), 0o600))
+	harness.Check(t, os.Rename(temporary, filepath.Join(dir, name)))
 }

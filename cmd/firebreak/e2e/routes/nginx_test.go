@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 )
@@ -21,7 +22,7 @@ func TestNginxTakesLargeResponseHeadersAndTheUsersOwnHeaders(t *testing.T) {
 	}
 	r := request{host: "http." + plain}
 	writeFile(t, f.Routes.Settings, r.host+".conf", "proxy_set_header Host own.test;\nproxy_set_header X-Forwarded-Proto https;\n")
-	eventually(t, "the headers of the settings replace the defaults", func() error {
+	harness.Await(t, "the headers of the settings replace the defaults", func() error {
 		a := f.http.send(r)
 		return errors.Join(
 			oneOf("Host", a.Get("Got-Host"), "own.test"),

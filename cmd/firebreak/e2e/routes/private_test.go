@@ -6,6 +6,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 )
@@ -24,13 +25,13 @@ func TestProxiesWithOnlyAPrivateListener(t *testing.T) {
 			db := request{host: "db.firebreak.internal"}
 			f.private.await(t, db, "db")
 			t.Run("NothingIsPublic", func(t *testing.T) {
-				eventually(t, "no route", func() error { return f.private.check(request{host: "shop." + plain}, "404", "503") })
+				harness.Await(t, "no route", func() error { return f.private.check(request{host: "shop." + plain}, "404", "503") })
 				if f.http.send(db).outcome == "db" {
 					t.Error("the private listener answers on another address")
 				}
 			})
 			t.Run("ConnectionsAreReusedOnRequest", func(t *testing.T) {
-				eventually(t, "two clients share a connection to the machine", func() error {
+				harness.Await(t, "two clients share a connection to the machine", func() error {
 					first := f.private.send(db)
 					return errors.Join(oneOf("outcome", first.outcome, "db"), oneOf("peer", f.private.send(db).Get("Got-Peer"), first.Get("Got-Peer")))
 				})

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/health/grpc_health_v1"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
@@ -31,7 +32,7 @@ var kinds = []proxy.Kind{proxy.Caddy, proxy.Envoy, proxy.HAProxy, proxy.Nginx, p
 func TestProxiesServeRoutesAlike(t *testing.T) {
 	w := newWorld(t, real.Config{NoCanary: true}) // no proxy waits for another
 	dead, err := loopback.Free()
-	must(t, err)
+	harness.Check(t, err)
 	w.publish(t, home,
 		startMachine(t, "h2c", "h2c", inBothDomains("h2c.@")...),
 		startMachine(t, "tls", "https", inBothDomains("tls.@")...),
@@ -127,7 +128,7 @@ func (f *front) testForwarding(t *testing.T) {
 			r.host = "shop." + secure + ":8443"
 		}
 		a := l.await(t, r, "api")
-		must(t, errors.Join(
+		harness.Check(t, errors.Join(
 			oneOf("host", a.Get("Got-Host"), r.host), oneOf("target", a.Get("Got-Target"), r.target),
 			oneOf("X-Forwarded-For", strings.Join(a.Values("Got-For"), ","), "127.0.0.1"),
 			oneOf("X-Forwarded-Proto", strings.Join(a.Values("Got-Proto"), ","), scheme),
@@ -145,11 +146,11 @@ func (f *front) testProtocols(t *testing.T) {
 func (f *front) testGRPC(t *testing.T) {
 	secured := credentials.NewTLS(&tls.Config{ServerName: "grpc." + secure, InsecureSkipVerify: true})
 	conn, err := grpc.NewClient("passthrough:///"+f.https.address, grpc.WithTransportCredentials(secured), grpc.WithNoProxy())
-	must(t, err)
+	harness.Check(t, err)
 	defer conn.Close()
 	client := grpc_health_v1.NewHealthClient(conn)
-	eventually(t, "a call and a stream", func() error {
-		ctx, cancel := context.WithTimeout(t.Context(), *within)
+	harness.Await(t, "a call and a stream", func() error {
+		ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
 		defer cancel()
 		if _, err := client.Check(ctx, &grpc_health_v1.HealthCheckRequest{}); err != nil {
 			return err
@@ -164,7 +165,7 @@ func (f *front) testGRPC(t *testing.T) {
 
 func (f *front) testWebSocket(t *testing.T) {
 	for host, l := range map[string]listener{"shop." + plain: f.http, "shop." + secure: f.https, "tls." + secure: f.https} {
-		eventually(t, "an echo from "+host, func() error {
+		harness.Await(t, "an echo from "+host, func() error {
 			conn, err := l.dial(host)
 			if err != nil {
 				return err
@@ -206,7 +207,7 @@ func (f *front) testRedirect(t *testing.T) {
 	_, port, _ := net.SplitHostPort(f.https.address)
 	for _, host := range []string{"shop." + secure, "a.w." + secure} {
 		a := f.http.await(t, request{host: host + f.Routes.HTTP, target: target}, f.redirect())
-		must(t, oneOf("location", a.Get("Location"), "https://"+host+target, "https://"+host+":"+port+target))
+		harness.Check(t, oneOf("location", a.Get("Location"), "https://"+host+target, "https://"+host+":"+port+target))
 	}
 	if f.kind == proxy.Traefik {
 		return // it serves such a host only by HTTPS
@@ -218,10 +219,10 @@ func (f *front) testRedirect(t *testing.T) {
 func (f *front) testRetry(t *testing.T) {
 	f.http.await(t, request{host: "ready." + plain}, "half") // in another pool, so that the dead machine stays untried
 	for range 5 {
-		must(t, f.http.check(request{method: "POST", host: "half." + plain, headers: []string{"Content-Length: 0"}}, "half"))
+		harness.Check(t, f.http.check(request{method: "POST", host: "half." + plain, headers: []string{"Content-Length: 0"}}, "half"))
 	}
 	for range 5 {
-		must(t, f.http.check(request{host: "half." + plain}, "half"))
+		harness.Check(t, f.http.check(request{host: "half." + plain}, "half"))
 	}
 }
 
@@ -235,13 +236,13 @@ func (f *front) testCertificates(t *testing.T) {
 	writeSelfSigned(t, dir, "staple", &x509.Certificate{DNSNames: []string{"staple." + plain}, ExtraExtensions: []pkix.Extension{mustStaple}})
 	for _, name := range []string{"first", "renewed"} {
 		writeCertificate(t, dir, "cert", name, r.host)
-		eventually(t, "the "+name+" certificate", func() error {
+		harness.Await(t, "the "+name+" certificate", func() error {
 			a := f.https.send(r)
 			return errors.Join(oneOf("outcome", a.outcome, "blog"), oneOf("certificate", a.certificate, name))
 		})
 	}
 	f.http.await(t, r, f.redirect())
-	must(t, oneOf("certificate", f.https.await(t, request{host: "shop." + secure}, "web").certificate, "all"))
+	harness.Check(t, oneOf("certificate", f.https.await(t, request{host: "shop." + secure}, "web").certificate, "all"))
 }
 
 func (f *front) testSettings(t *testing.T) {
@@ -256,7 +257,7 @@ func (f *front) testSettings(t *testing.T) {
 		a := l.send(r)
 		return errors.Join(oneOf(r.host+r.target, a.outcome, app), oneOf("X-Setting of "+r.host+r.target, a.Get("X-Setting"), header))
 	}
-	eventually(t, "the settings apply", func() error {
+	harness.Await(t, "the settings apply", func() error {
 		return errors.Join(
 			check(f.http, broken, "503", ""),
 			check(f.http, request{host: "login." + plain}, "blog", "yes"),
@@ -269,7 +270,7 @@ func (f *front) testSettings(t *testing.T) {
 	})
 	// Some apps read each of these as a path below /api.
 	for _, target := range []string{"/api/../x", "/api/%2e%2E/x", "/api/%7B/../../x%7D", "/x/..;/api", "/x/..%5Capi", "/x%5c..%5Capi"} {
-		eventually(t, target+" does not avoid the settings", func() error {
+		harness.Await(t, target+" does not avoid the settings", func() error {
 			a := f.https.send(request{host: "shop." + secure, target: target})
 			if got := a.Get("Got-Target"); got == "/x" || got == "/x%7D" { // the proxy has resolved the dots
 				return nil
@@ -277,7 +278,7 @@ func (f *front) testSettings(t *testing.T) {
 			return oneOf("outcome", a.outcome, "400", "404")
 		})
 	}
-	must(t, os.Remove(filepath.Join(dir, broken.host+"."+samples.Ext)))
+	harness.Check(t, os.Remove(filepath.Join(dir, broken.host+"."+samples.Ext)))
 	f.http.await(t, broken, "blog")
 }
 
@@ -289,7 +290,7 @@ func (f *front) testVacant(t *testing.T) {
 	f.world.publish(t, home, blog, asAdmin(startMachine(t, "web", "", host+"=admin")))
 	f.http.await(t, r, "blog")
 	_, err := f.world.node(home).Withdraw(t.Context(), &regionv1.WithdrawRequest{Ids: []string{blog.Id}})
-	must(t, err)
+	harness.Check(t, err)
 	f.http.await(t, r, "503")
 
 	f.StopEdge()
@@ -298,9 +299,9 @@ func (f *front) testVacant(t *testing.T) {
 		f.http.await(t, r, "503")
 	}
 	f.world.publish(t, home, asAdmin(startMachine(t, "api", "", host+"/new=admin")))
-	must(t, f.StartEdge(t.Context()))
+	harness.Check(t, f.StartEdge(t.Context()))
 	f.http.await(t, request{host: host, target: "/new"}, "api")
 	f.http.await(t, r, "503")
 	f.http.await(t, request{host: "shop." + secure}, f.redirect())
-	must(t, oneOf("certificate", f.https.await(t, request{host: "shop." + secure}, "web").certificate, "all"))
+	harness.Check(t, oneOf("certificate", f.https.await(t, request{host: "shop." + secure}, "web").certificate, "all"))
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/routertest"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
@@ -29,7 +30,7 @@ func (w *world) publishTable(t *testing.T) {
 	c := w.newCatalog(t)
 	defer routertest.Run(t, c.Run)()
 	for _, app := range []string{"web", "api", "v2", "wild"} {
-		eventually(t, "the router has the routes of "+app, func() error {
+		harness.Await(t, "the router has the routes of "+app, func() error {
 			if !slices.ContainsFunc(backend.Routes(c).All(), func(r route.Route) bool { return r.App == app }) {
 				return errors.New("it has none")
 			}
@@ -167,7 +168,7 @@ func checkTable(l listener, domain string) (err error) {
 }
 
 func (f *front) testTable(t *testing.T) {
-	eventually(t, "the table", func() error { return errors.Join(checkTable(f.http, plain), checkTable(f.https, secure)) })
+	harness.Await(t, "the table", func() error { return errors.Join(checkTable(f.http, plain), checkTable(f.https, secure)) })
 }
 
 // newCatalog returns a catalog at home that has no history.
@@ -175,7 +176,7 @@ func (w *world) newCatalog(t *testing.T) *catalog.Client {
 	c, err := catalog.New(catalog.Config{
 		Routers: w.Plan().Addresses(lab.Router), TLS: w.EdgeTLS(), Home: home, AllApps: true, Routes: true,
 	})
-	must(t, err)
+	harness.Check(t, err)
 	return c
 }
 
@@ -183,7 +184,7 @@ func (w *world) newCatalog(t *testing.T) *catalog.Client {
 func (w *world) awaitCatalog(t *testing.T) {
 	c := w.newCatalog(t)
 	defer routertest.Run(t, c.Run)()
-	eventually(t, "the catalog agrees with the table", func() error {
+	harness.Await(t, "the catalog agrees with the table", func() error {
 		if refused := backend.Routes(c).Refusals(); len(refused) != refusedClaims {
 			return fmt.Errorf("it refuses %d claims, want %d: %v", len(refused), refusedClaims, refused)
 		}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/router/edge/example"
 )
 
@@ -22,7 +23,7 @@ func (w *world) testTemplateCommand(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		writeFile(t, dir, "from", text)
-		eventually(t, "the command prints "+want, func() error {
+		harness.AwaitCommands(t, "the command prints "+want, func() error {
 			cmd := exec.CommandContext(t.Context(), w.binary, "template", "--once", "--home", home, "--dev", w.Dir(), dir+"/from:-")
 			if result := exectest.Run(t, cmd); !strings.Contains(result.Out, want) {
 				return fmt.Errorf("got %v", result)

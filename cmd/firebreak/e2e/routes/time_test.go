@@ -11,6 +11,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -40,7 +41,7 @@ func TestANewRouteIsServedInTime(t *testing.T) {
 				}
 			})
 			missing := machines
-			eventually(t, "the other routes", func() error {
+			harness.Await(t, "the other routes", func() error {
 				for ; len(missing) > 0; missing = missing[1:] {
 					if err := f.https.check(request{host: missing[0].App + "." + secure}, "other"); err != nil {
 						return err
@@ -65,7 +66,7 @@ func (f *front) timeNewRoutes(t *testing.T, region fleet.Region, limit time.Dura
 		m := startMachine(t, app, "", r.host)
 		begun := time.Now()
 		f.world.publish(t, region, m)
-		poll := exectest.Poll{Within: *within, Every: 50 * time.Millisecond}
+		poll := exectest.Poll{Within: harness.Patience, Every: 50 * time.Millisecond}
 		poll.Until(t, "a new route in "+string(region), func() error { return f.https.check(r, app) })
 		if took := time.Since(begun); took > limit {
 			t.Errorf("a new route in %s took %v, want at most %v", region, took, limit)

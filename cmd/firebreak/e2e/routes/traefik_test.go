@@ -9,6 +9,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
@@ -20,7 +21,7 @@ func TestTraefik(t *testing.T) {
 	w.publish(t, home, startMachine(t, "web", "", "shop."+plain, "*."+plain))
 	w.publish(t, abroad, startMachine(t, "far", ""))
 	resolver, err := loopback.Free()
-	must(t, err)
+	harness.Check(t, err)
 	f := w.startFront(t, proxy.Traefik, func(cfg *proxy.Config) {
 		ip, _, _ := net.SplitHostPort(resolver)
 		cfg.Routes.Private = ip + cfg.Routes.HTTP
@@ -41,14 +42,14 @@ func TestTraefik(t *testing.T) {
 
 	t.Run("NoOtherRouteServesTheURLsOfABrokenLogin", func(t *testing.T) {
 		f.http.await(t, request{host: "login." + plain}, "401")
-		must(t, f.http.check(request{host: "list." + plain}, "503"))
-		must(t, f.http.check(request{host: "shop." + plain, target: "/admin/x"}, "503"))
-		must(t, f.http.check(request{host: "shop." + plain, target: "/x/..%2Fadmin"}, "400", "404"))
+		harness.Check(t, f.http.check(request{host: "list." + plain}, "503"))
+		harness.Check(t, f.http.check(request{host: "shop." + plain, target: "/admin/x"}, "503"))
+		harness.Check(t, f.http.check(request{host: "shop." + plain, target: "/x/..%2Fadmin"}, "400", "404"))
 	})
 	t.Run("ALookupBringsAForeignAppToThePrivateListener", func(t *testing.T) {
 		far := request{host: "far.firebreak.internal"}
-		must(t, f.private.check(far, "503"))
-		reply, _, err := (&dns.Client{Timeout: *within}).Exchange(new(dns.Msg).SetQuestion(far.host+".", dns.TypeA), resolver)
+		harness.Check(t, f.private.check(far, "503"))
+		reply, _, err := (&dns.Client{Timeout: harness.Patience}).Exchange(new(dns.Msg).SetQuestion(far.host+".", dns.TypeA), resolver)
 		if err != nil || len(reply.Answer) != 1 {
 			t.Fatal(reply, err)
 		}

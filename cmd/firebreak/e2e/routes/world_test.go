@@ -4,7 +4,6 @@ package routes
 
 import (
 	"crypto/rand"
-	"flag"
 	"fmt"
 	"io"
 	"log"
@@ -13,7 +12,6 @@ import (
 	"net/http/httptest"
 	"net/netip"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/health"
@@ -22,13 +20,10 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/internal/lab"
-	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
-	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
-
-var within = flag.Duration("within", 2*time.Minute, "how long a test waits for an answer")
 
 // The regions.
 const (
@@ -43,12 +38,11 @@ type world struct {
 }
 
 func newWorld(t *testing.T, cfg real.Config) *world {
-	binary, err := gobuild.Program(t.Context(), "cmd/firebreak")
-	must(t, err)
+	binary := harness.Build(t, "cmd/firebreak")
 	cfg.Spec = lab.Spec{Regions: []fleet.Region{home, abroad}, Workers: 1, Globals: 1, Routers: 1}
 	f, err := real.Start(t.Context(), cfg)
-	must(t, err)
-	t.Cleanup(func() { must(t, f.Close()) })
+	harness.Check(t, err)
+	t.Cleanup(func() { harness.Check(t, f.Close()) })
 	return &world{f, binary}
 }
 
@@ -59,14 +53,14 @@ func (w *world) node(region fleet.Region) regionv1.RegionServiceClient {
 func (w *world) publish(t *testing.T, region fleet.Region, machines ...*regionv1.Machine) {
 	t.Helper()
 	_, err := w.node(region).Publish(t.Context(), &regionv1.PublishRequest{Machines: machines})
-	must(t, err)
+	harness.Check(t, err)
 }
 
 // machineAt returns a machine whose service http is at an address.
 func machineAt(t *testing.T, address, app, protocol string, routes ...string) *regionv1.Machine {
 	at := netip.MustParseAddrPort(address)
 	metadata, err := trait.Set("", trait.Traits{Routes: routes})
-	must(t, err)
+	harness.Check(t, err)
 	return &regionv1.Machine{
 		Id: fmt.Sprintf("%s-%.8x", app, rand.Text()), App: app, State: regionv1.MachineState_MACHINE_STATE_STARTED,
 		Addresses: []string{at.Addr().String()}, Metadata: metadata,
@@ -98,7 +92,7 @@ func startServer(t *testing.T, app, protocol string) (address string) {
 
 func startGRPCServer(t *testing.T) (address string) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
+	harness.Check(t, err)
 	s := grpc.NewServer()
 	grpc_health_v1.RegisterHealthServer(s, health.NewServer())
 	go func() { _ = s.Serve(listener) }()
@@ -133,16 +127,4 @@ func (m mirror) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprintf(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"+
 		"Sec-WebSocket-Accept: %s\r\n\r\n", socketAccept)
 	_, _ = io.Copy(conn, buffered.Reader)
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-func eventually(t *testing.T, what string, holds func() error) {
-	t.Helper()
-	exectest.Poll{Within: *within, Every: 200 * time.Millisecond}.Until(t, what, holds)
 }

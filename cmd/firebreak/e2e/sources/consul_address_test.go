@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/hashitest"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 )
@@ -19,7 +20,7 @@ import (
 // awaitApps waits until the node's machines are of these apps, in the order of their names.
 func (w *world) awaitApps(want ...string) {
 	w.t.Helper()
-	w.until(fmt.Sprint("the apps are ", want), func() error {
+	harness.Await(w.t, fmt.Sprint("the apps are ", want), func() error {
 		var got []string
 		for _, m := range w.machines() {
 			got = append(got, m.GetApp())
@@ -93,7 +94,7 @@ func TestADatabaseWithoutALeaderIsNotServed(t *testing.T) {
 		for _, id := range ids {
 			want = append(want, answer{Socket: w.address(ports[id])})
 		}
-		w.until(fmt.Sprint(app, " is served by ", ids), func() error {
+		harness.Await(w.t, fmt.Sprint(app, " is served by ", ids), func() error {
 			var got []answer
 			for _, a := range w.srv(edge.DNS, "_http._tcp.primary._tag."+app+".firebreak.internal.") {
 				got = append(got, answer{Socket: a.Socket})

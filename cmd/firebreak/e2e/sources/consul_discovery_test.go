@@ -17,6 +17,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/hashitest"
 	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 )
@@ -200,7 +201,7 @@ func (c *consulCatalog) clear() {
 // updated the catalog before it answers a change.
 func (c *consulCatalog) compare(what string) {
 	c.t.Helper()
-	c.until(what, func() error {
+	harness.Await(c.t, what, func() error {
 		var fromAPI, fromDNS, likeDNS []answer
 		for _, app := range c.apps {
 			fromAPI = append(fromAPI, c.healthy(app)...)

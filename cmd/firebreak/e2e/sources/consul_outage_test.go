@@ -17,6 +17,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/hashitest"
 )
 
@@ -66,7 +67,7 @@ func TestConsulOutagesWriteNoRow(t *testing.T) {
 	w.awaitStatus("source consul", "renew it, and reload the agent")
 	begun := time.Now()
 	connections.Store(0)
-	w.until("the role tries again", func() error {
+	harness.Await(w.t, "the role tries again", func() error {
 		// Each pause is at least 25 ms, and that doubles. A slow machine only makes it longer.
 		tries := connections.Load()
 		if tries == 0 {
@@ -86,7 +87,7 @@ func TestConsulOutagesWriteNoRow(t *testing.T) {
 
 	t.Log("That is renewed too. The checks have not run since the agent's restart.")
 	issue("role", time.Hour)
-	w.until("the source answers", func() error {
+	harness.Await(w.t, "the source answers", func() error {
 		metrics, err := get(w.admin, "/metrics")
 		if err == nil && !strings.Contains(metrics, `firebreak_worker_source_up{source="consul"} 1`) {
 			err = errors.New("not yet")
@@ -139,7 +140,7 @@ func (w *world) relay(target string) (address string, connections *atomic.Int32)
 // awaitStatus waits until `firebreak status` prints all these texts about the node.
 func (w *world) awaitStatus(texts ...string) {
 	w.t.Helper()
-	exectest.Poll{Within: 2 * time.Minute, Every: 500 * time.Millisecond}.Until(w.t, fmt.Sprint(texts), func() error {
+	harness.AwaitCommands(w.t, fmt.Sprint(texts), func() error {
 		r := exectest.Run(w.t, exec.Command(w.binary, "status", "--socket", w.fleet.Socket(w.node)))
 		for _, text := range texts {
 			if !strings.Contains(strings.Join(strings.Fields(r.Out), " "), text) {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -33,7 +34,7 @@ func TestThousandCheckedMachinesCostLittleAndWriteNothing(t *testing.T) {
 	w.startFleet()
 	first := w.writes()
 	w.startRole(source.tables())
-	w.until("all machines have started", func() error {
+	harness.Await(w.t, "all machines have started", func() error {
 		started := 0
 		for _, m := range w.machines() {
 			if m.GetState() == regionv1.MachineState_MACHINE_STATE_STARTED {
@@ -48,7 +49,7 @@ func TestThousandCheckedMachinesCostLittleAndWriteNothing(t *testing.T) {
 
 	writes, begun, goal := w.writes(), time.Now(), checks.Load()+machines*rounds
 	before, _ := real.Usage(w.rolePID)
-	w.until("the rounds are over", func() error {
+	harness.Await(w.t, "the rounds are over", func() error {
 		if left := goal - checks.Load(); left > 0 {
 			return fmt.Errorf("%d checks are left", left)
 		}

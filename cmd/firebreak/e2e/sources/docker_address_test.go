@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/podmantest"
@@ -28,7 +29,7 @@ func TestAPrivateContainerGetsNoRequestsOfARemovedOne(t *testing.T) {
 			w.startRole(d.tables())
 			port := w.port()
 			d.serveText("blog", port, "index.html healthz", "-l firebreak.app=blog -l firebreak.check=http:/healthz")
-			w.until("blog answers", func() error {
+			harness.Await(w.t, "blog answers", func() error {
 				_, err := ask()
 				return err
 			})
@@ -43,7 +44,7 @@ func TestAPrivateContainerGetsNoRequestsOfARemovedOne(t *testing.T) {
 				w.startRole(d.tables())
 			}
 			w.awaitMachines(0)
-			w.until("blog's requests fail", func() error {
+			harness.Await(w.t, "blog's requests fail", func() error {
 				if body, err := ask(); err == nil {
 					return fmt.Errorf("the answer is %q", body)
 				}
@@ -74,7 +75,7 @@ func (d *docker) serveText(name string, port int, files, flags string) {
 	args := strings.Fields(fmt.Sprintf("run -d --name %s -p %d:80 %s %s sh -c", name, port, flags, podmantest.Image))
 	script := fmt.Sprintf("mkdir /site; cd /site; for f in %s; do echo %s >$f; done; exec httpd -f -p 80", files, name)
 	d.podman.Docker(append(args, script)...)
-	d.w.until(name+" answers at its port", func() error {
+	harness.Await(d.w.t, name+" answers at its port", func() error {
 		_, err := get(d.w.address(port), "/")
 		return err
 	})
@@ -96,7 +97,7 @@ func dockerScene(t *testing.T, flags string) (*scene, *docker) {
 // awaitOnly waits until the node has only the machine of a container, in this state.
 func (w *world) awaitOnly(container string, state regionv1.MachineState) {
 	w.t.Helper()
-	w.until(fmt.Sprint(container, " is ", state), func() error {
+	harness.Await(w.t, fmt.Sprint(container, " is ", state), func() error {
 		all := w.machines()
 		if len(all) != 1 || !strings.HasPrefix(all[0].GetId(), container+".") || all[0].GetState() != state {
 			return fmt.Errorf("the machines are %v", all)
@@ -124,7 +125,7 @@ func TestATerminatingContainerIsTheLastResortWhileItsCheckPasses(t *testing.T) {
 	s.served("the healthy one has ended", 1)
 
 	s.tell(1, "/fail") // only its check fails, so it would still answer
-	s.until("no proxy sends it requests", func() error {
+	harness.Await(s.t, "no proxy sends it requests", func() error {
 		for _, u := range s.users {
 			if _, failed := u.latest(1); failed == nil {
 				return errors.New(string(u.kind) + " still does")

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/region/worker"
 )
 
@@ -87,7 +88,7 @@ func (f *follower) await(want string) []worker.Machine {
 
 func (f *follower) awaitList(what string, holds func([]worker.Machine) bool) (machines []worker.Machine) {
 	f.w.t.Helper()
-	f.w.until(what, func() error {
+	harness.Await(f.w.t, what, func() error {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		if machines = f.machines; f.err == nil && !holds(machines) {
@@ -101,7 +102,7 @@ func (f *follower) awaitList(what string, holds func([]worker.Machine) bool) (ma
 // awaitError waits for an error that contains text.
 func (f *follower) awaitError(text string) {
 	f.w.t.Helper()
-	f.w.until("an error with "+text, func() error {
+	harness.Await(f.w.t, "an error with "+text, func() error {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		if f.err == nil || !strings.Contains(f.err.Error(), text) {

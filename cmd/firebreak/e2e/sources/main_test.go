@@ -13,7 +13,6 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 	"github.com/firebreak-dev/firebreak/internal/lab/machine"
 )
 
@@ -55,10 +54,6 @@ func inNamespaces(command ...string) *exec.Cmd {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	return cmd
 }
-
-var buildFirebreak = sync.OnceValues(func() (string, error) {
-	return gobuild.Program(context.Background(), "cmd/firebreak")
-})
 
 var buildMachine = sync.OnceValues(func() (string, error) {
 	return machine.Build(context.Background(), os.Getenv(insideVariable))

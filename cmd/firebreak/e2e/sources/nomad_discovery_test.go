@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 	"github.com/firebreak-dev/firebreak/region/worker/source/nomad"
 )
@@ -163,7 +164,7 @@ func (c *nomadCatalog) killTask(j *randomJob) {
 // stopJob returns once the group's services are deregistered. Those of the tasks stay for the delay.
 func (c *nomadCatalog) stopJob(j *randomJob) {
 	c.server.Do("DELETE", "/v1/job/"+j.name, "")
-	c.w.until("the group of "+j.name+" is deregistered", func() error {
+	harness.Await(c.w.t, "the group of "+j.name+" is deregistered", func() error {
 		if text := c.server.Do("GET", "/v1/allocation/"+j.allocation+"/services", ""); strings.Contains(text, "-group-g-") {
 			return fmt.Errorf("the services are %s", text)
 		}
@@ -172,7 +173,7 @@ func (c *nomadCatalog) stopJob(j *randomJob) {
 }
 
 func (c *nomadCatalog) awaitTask(j *randomJob, task, state string) {
-	c.w.until(fmt.Sprint(j.name, ": ", task, " is ", state), func() error {
+	harness.Await(c.w.t, fmt.Sprint(j.name, ": ", task, " is ", state), func() error {
 		var a struct {
 			TaskStates map[string]struct{ State string }
 		}
@@ -187,7 +188,7 @@ func (c *nomadCatalog) awaitTask(j *randomJob, task, state string) {
 // compare waits until Nomad has the latest result of each check, and our endpoints equal Nomad's.
 func (c *nomadCatalog) compare(what string) {
 	c.w.t.Helper()
-	c.w.until(what, func() error {
+	harness.Await(c.w.t, what, func() error {
 		var theirs []answer
 		for _, j := range c.jobs {
 			answers, err := c.healthy(j)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/hashitest"
 	"github.com/firebreak-dev/firebreak/internal/lab/podmantest"
 )
@@ -16,7 +17,7 @@ import (
 // awaitRoutes waits until the node has exactly these machines, each as its app and its routes.
 func (w *world) awaitRoutes(want ...string) {
 	w.t.Helper()
-	w.until(fmt.Sprint(want), func() error {
+	harness.Await(w.t, fmt.Sprint(want), func() error {
 		var got []string
 		for _, m := range w.machines() {
 			got = append(got, fmt.Sprint(m.GetApp(), trait.Routes(m.GetMetadata())))

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 )
@@ -93,7 +94,7 @@ func (s *scene) served(phase string, machines ...int) {
 	for _, u := range s.users {
 		u.reset()
 	}
-	s.until(phase, func() error {
+	harness.Await(s.t, phase, func() error {
 		for _, u := range s.users {
 			got, failed := u.latest(8 * (len(want) + 1))
 			if failed != nil {
@@ -164,34 +165,10 @@ func (s *scene) wroteNothing(when string, before uint64) {
 // awaitMachines waits until the node has n machines.
 func (w *world) awaitMachines(n int) {
 	w.t.Helper()
-	w.until(fmt.Sprint("the node has ", n, " machines"), func() error {
+	harness.Await(w.t, fmt.Sprint("the node has ", n, " machines"), func() error {
 		if got := len(w.machines()); got != n {
 			return fmt.Errorf("it has %d", got)
 		}
 		return nil
 	})
-}
-
-// firstRequest measures the time from a passing check to the first request through Envoy, and fails
-// the test if the median is over the limit. The machine itself takes both times.
-func firstRequest(t *testing.T, open func(*world) system, limit time.Duration) {
-	s := newScene(t, open, 3*time.Millisecond, proxy.Envoy)
-	s.add(2)
-	s.served("two machines", 1, 2)
-	var lags []time.Duration
-	for round := range 5 {
-		n := 1 + round%2 // in turns, so that no machine reaches its limit of writes
-		s.tell(n, "/fail")
-		s.served("a check fails", 3-n)
-		s.tell(n, "/pass")
-		s.served("it passes", 1, 2)
-		lag, err := time.ParseDuration(s.tell(n, "/lag"))
-		s.must(err)
-		lags = append(lags, lag.Round(100*time.Microsecond))
-	}
-	slices.Sort(lags)
-	t.Logf("from a passing check to the first request: %v", lags)
-	if median := lags[len(lags)/2]; median > limit || lags[0] <= 0 {
-		t.Errorf("the times are %v, want all above zero and the median under %v", lags, limit)
-	}
 }

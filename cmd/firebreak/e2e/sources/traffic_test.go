@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 )
@@ -21,7 +22,7 @@ type users struct {
 // startUsers waits until the proxy routes the app, and then sends a request after each pause.
 func (w *world) startUsers(host *proxy.Host, kind proxy.Kind, pause time.Duration) *users {
 	route := judge.Route{Proxy: string(kind), App: app, Send: judge.HTTP(host.Addr(kind), judge.Mixed...), Every: pause, Serial: true}
-	w.until(string(kind)+" routes the app", func() error { return route.Try(w.t.Context()).Check() })
+	harness.Await(w.t, string(kind)+" routes the app", func() error { return route.Try(w.t.Context()).Check() })
 	u := &users{kind: kind}
 	var running sync.WaitGroup
 	running.Go(func() { judge.Run(w.t.Context(), u.log.Record, route) })

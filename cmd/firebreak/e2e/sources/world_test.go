@@ -20,6 +20,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/need"
 	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
 	"github.com/firebreak-dev/firebreak/internal/lab/real"
@@ -53,8 +54,7 @@ func newWorld(t *testing.T) *world {
 	var err error
 	w.dir, err = os.MkdirTemp(os.Getenv(insideVariable), "") // short enough for unix sockets
 	w.must(err)
-	w.binary, err = buildFirebreak()
-	w.must(err)
+	w.binary = harness.Build(t, "cmd/firebreak")
 	w.machine, err = buildMachine()
 	w.must(err)
 	w.run("ip", "address", "add", w.ip+"/32", "dev", "lo")
@@ -95,7 +95,7 @@ func (w *world) port() int { return 10_000 + int(ports.Add(1)) }
 // address returns the host's address with a port.
 func (w *world) address(port int) string { return net.JoinHostPort(w.ip, strconv.Itoa(port)) }
 
-// program finds a program in PATH or among those that make deps installs, or skips the test.
+// program finds a program in PATH or among those that make deps installs, or fails the test.
 func (w *world) program(name string) string {
 	w.t.Helper()
 	for _, path := range []string{filepath.Join(proxy.Tools(), "hashicorp", "bin", name), name} {
@@ -139,13 +139,7 @@ func (w *world) spawnMachine(n, port int) *exectest.Process {
 func (w *world) terminate(p *exectest.Process) {
 	w.t.Helper()
 	w.must(p.Signal(syscall.SIGTERM))
-	p.Wait(time.Minute)
-}
-
-// until waits until holds returns nil.
-func (w *world) until(what string, holds func() error) {
-	w.t.Helper()
-	exectest.Poll{Within: 2 * time.Minute, Every: 50 * time.Millisecond}.Until(w.t, what, holds)
+	p.Wait(harness.Patience)
 }
 
 // startFleet starts a region of one node, a global node and a router.
@@ -168,7 +162,7 @@ func (w *world) startRole(tables string) {
 	w.must(w.role.Start(cmd))
 	w.rolePID = cmd.Process.Pid
 	w.t.Cleanup(w.role.Kill)
-	w.until("the role is ready", func() error {
+	harness.Await(w.t, "the role is ready", func() error {
 		_, err := get(w.admin, "/readyz")
 		return err
 	})
@@ -181,7 +175,7 @@ func (w *world) writes() uint64 {
 	w.awaitSweep()
 	var last uint64
 	agreeing := 0
-	w.until("count the writes", func() error {
+	harness.Await(w.t, "count the writes", func() error {
 		metrics, err := w.fleet.Metrics(w.t.Context(), w.node)
 		w.must(err)
 		n := uint64(metrics["firebreak_region_changes_total"] - metrics["firebreak_region_probes_total"])
@@ -202,7 +196,7 @@ func (w *world) writes() uint64 {
 // its own, up to a second after the withdrawal.
 func (w *world) awaitSweep() {
 	w.t.Helper()
-	w.until("ended rows are deleted", func() error {
+	harness.Await(w.t, "ended rows are deleted", func() error {
 		for _, m := range w.list(&regionv1.ListMachinesRequest{Ended: true}) {
 			if m.GetState() == regionv1.MachineState_MACHINE_STATE_ENDED {
 				return fmt.Errorf("%s is left", m.GetId())
