@@ -261,10 +261,10 @@ sim-long: lab ## Run long simulations with new seeds and up to 256 nodes (SIM_LO
 	$(GO) test -count=1 -timeout 0 ./internal/lab/sim/proxies -run Seeds -seed $$(date +%s) -seeds 20000
 	$(SIMULATE) -contain all -seeds 200
 
-SEEDED = $$($(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | grep -E '/lab/seeded[] ]|/rapid[] ]' | cut -d' ' -f1)
+SEEDED = $$($(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | grep '/lab/seeded[] ]' | cut -d' ' -f1)
 .PHONY: properties
 properties: ## Run the packages that have property tests with other seeds (SEED=n)
-	FIRST_SEED=$(SEED) RAPID_SEED=$(or $(SEED),1) $(GO) test -count=1 -vet=off -p 4 -timeout 30m $(SEEDED)
+	FIRST_SEED=$(SEED) $(GO) test -count=1 -vet=off -p 4 -timeout 30m $(SEEDED)
 
 .PHONY: bench
 bench: lab ## Measure against the targets, within 10 minutes, and print a verdict for each figure (ONLY=path,proxy, PROGRAM=/usr/bin/firebreak)

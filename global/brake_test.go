@@ -33,6 +33,7 @@ func (g *gateway) withdraw(n int) (admitted uint64) {
 }
 
 func TestAMassWithdrawalIsHeldShownAndSaysWhatEndsIt(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	nodes := w.trio()
 	w.addRegion(nodes[0], "iad")

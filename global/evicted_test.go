@@ -12,6 +12,7 @@ import (
 )
 
 func TestEvictedGatewayIsRefusedUntilItRestarts(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	g1 := w.start("g1")
 	w.addRegion(g1, "iad")

@@ -49,6 +49,7 @@ func (w *world) wantApps(node *running, region string, n int) {
 }
 
 func TestAReportAtOneNodeReachesAll(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	nodes := w.trio()
 	w.addRegion(nodes[0], "iad")

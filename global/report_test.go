@@ -186,6 +186,7 @@ func TestARegionIsToldOfItselfAlone(t *testing.T) {
 
 // Reports that exceed the budget of the region are delayed and then accepted.
 func TestRegionOverItsBudgetIsDelayedAndTold(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	w.budget = sqlite.Budget{Rate: 10, Burst: 10} // 30 records too many cause a delay of 3 s
 	g1 := w.start("g1")

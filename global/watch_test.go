@@ -190,6 +190,7 @@ func TestNobodyIsServedBeforeTheNodeCaughtUp(t *testing.T) {
 }
 
 func TestARestartedNodeCatchesUpBeforeItServes(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t)
 	nodes := w.trio()
 	w.addRegion(nodes[0], "iad")

@@ -19,6 +19,7 @@ import (
 // has the new generation, but its database stores the old one, so no peer accepts its
 // abandoned rows. The command in the alarm makes the node start with an empty database.
 func TestOldDiskImageStaysOutOfAReseededRegion(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, "w1", "w2")
 	w1, w2 := c.nodes["w1"], c.nodes["w2"]
 	w2.publish(mach("old", "web"))

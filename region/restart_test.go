@@ -289,6 +289,7 @@ func TestNodeThatCameBackAloneIsStaleUntilAllAreBack(t *testing.T) {
 
 // Not parallel: a node with an old disk waits no longer than 2 s for its peers.
 func TestUnconfirmedMachinesAreMarkedUntilTheDaemonSpeaks(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, "w1", "w2")
 	c.together()
 	n := c.nodes["w1"]

@@ -38,6 +38,7 @@ func TestStatusIncludesTheOtherNodes(t *testing.T) {
 
 // Otherwise a restart would remove a dead node from status and end its alarm.
 func TestANodeThatIsDownStaysAMemberOverRestarts(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, "w1", "w2")
 	c.together()
 	c.nodes["w2"].publish(mach("m2", "web"))

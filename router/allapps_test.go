@@ -85,6 +85,7 @@ func TestARegionThatIsListedAgainKeepsItsMachinesUntilItReports(t *testing.T) {
 }
 
 func TestAWatchOfAllAppsFollowsThoseThatComeAndGo(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "iad", "ams")
 	w.runs("iad", "web", 2)
 	w.runs("ams", "web", 1)

@@ -12,6 +12,7 @@ import (
 // A machine that runs in two regions raises an alarm until one copy has ended. A machine
 // that moves between regions never does.
 func TestMachineInTwoRegionsIsAnAlarm(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "ams", "iad")
 	moving, moved := w.regions["ams"].machine("web", "moves"), w.regions["iad"].machine("web", "moves")
 	moving.MovedTo, moved.Epoch = "iad/iad-w1", 2

@@ -33,6 +33,7 @@ func switches(t *testing.T, c routerv1.RouterServiceClient, data, text string) {
 }
 
 func TestADeniedAppReachesNobodyUntilItIsAllowed(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "iad")
 	r := w.regions["iad"]
 	for _, app := range []string{"web", "api"} {
@@ -66,6 +67,7 @@ func TestADeniedAppReachesNobodyUntilItIsAllowed(t *testing.T) {
 }
 
 func TestServeLastGoodKeepsTheDirectory(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "iad")
 	w.regions["iad"].set("web", 1)
 	w.global.report("iad", "web")
@@ -92,6 +94,7 @@ func TestServeLastGoodKeepsTheDirectory(t *testing.T) {
 }
 
 func TestADeniedGatewayIsLeft(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "iad")
 	first := w.regions["iad"]
 	first.set("web", 1)

@@ -205,28 +205,6 @@ func TestAppsCanBePaged(t *testing.T) {
 	}
 }
 
-func TestAppsThatNoRegionAnswersForAreListed(t *testing.T) {
-	w, b := fleetOfTwo(t, "")
-	for _, region := range []string{"ams", "iad"} {
-		w.regions[region].set("both", 1)
-		w.global.report(region, "both")
-	}
-	lost := func() string {
-		_, got := b.get("/api/v1/apps?lost=true")
-		var names []string
-		for _, app := range got["apps"].([]any) {
-			names = append(names, app.(map[string]any)["app"].(string))
-		}
-		return strings.Join(names, " ")
-	}
-	eventually(t, "two apps", func() bool { _, all := b.get("/api/v1/apps"); return len(all["apps"].([]any)) == 2 })
-	if got := lost(); got != "" {
-		t.Errorf("%s is lost, though all regions answer", got)
-	}
-	w.global.change(func() { w.global.hidden["iad"] = true })
-	eventually(t, "the app that runs only there", func() bool { return lost() == "web" })
-}
-
 func TestHTTPAsksForItsTokenAndThePageDoesNot(t *testing.T) {
 	_, b := fleetOfTwo(t, "secret")
 	if status, _ := b.get("/api/v1/fleet"); status != http.StatusUnauthorized {
@@ -245,6 +223,7 @@ func TestHTTPAsksForItsTokenAndThePageDoesNot(t *testing.T) {
 
 // The number of HTTP clients does not change how often a region is asked.
 func TestViewersShareOneWatch(t *testing.T) {
+	t.Parallel()
 	w, b := fleetOfTwo(t, "")
 	const viewers = 100
 	ctx, leave := context.WithCancel(t.Context())
@@ -282,6 +261,7 @@ func TestViewersShareOneWatch(t *testing.T) {
 }
 
 func TestChangesAreTold(t *testing.T) {
+	t.Parallel()
 	w, b := fleetOfTwo(t, "")
 	var seen []string
 	first := any(nil)

@@ -12,6 +12,7 @@ import (
 // A global node that lost its disk does not report any region as removed. The router keeps
 // its regions, also after a restart, and its alarm says how to restore the global node.
 func TestGlobalNodesThatLostTheirDisksEmptyNoRouter(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "ams", "iad")
 	w.regions["iad"].set("web", 3)
 	w.global.report("iad", "web")

@@ -136,6 +136,7 @@ func TestLookupAnswersFromMemoryAndAsksNobody(t *testing.T) {
 // If the directory lacks an app that a region runs, the region's digest does not match. The
 // region is then asked.
 func TestLaggingDirectoryNeverSaysNotFound(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "ams", "iad")
 	c, _, _ := w.router(t.TempDir(), w.global.addr)
 	ready(t, c, 2)
@@ -181,6 +182,7 @@ func TestUnconfirmedRegionIsAskedAndOthersAreNot(t *testing.T) {
 }
 
 func TestFailingRegionCostsItsOwnPartOnly(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "ams", "dead", "hang", "iad", "refuse", "cut", "odd", "unready")
 	for _, r := range w.regions {
 		r.set("web", 2)

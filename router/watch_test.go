@@ -171,6 +171,7 @@ func (r *region) interests(app string) int {
 }
 
 func TestWatchJoinsTheRegionsThatRunTheApp(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "ams", "iad", "nrt")
 	w.regions["ams"].set("web", 1)
 	w.regions["iad"].set("web", 2)
@@ -246,6 +247,7 @@ func TestLostRegionKeepsItsMachinesMarkedStale(t *testing.T) {
 // An operator removes a region that is closed for good. Open watches drop its machines and
 // become complete.
 func TestARemovedRegionLeavesOpenWatches(t *testing.T) {
+	t.Parallel()
 	for _, running := range []bool{false, true} {
 		w := newWorld(t, "ams", "iad")
 		w.global.hidden["iad"] = true // its reporters are down
@@ -275,6 +277,7 @@ func TestARemovedRegionLeavesOpenWatches(t *testing.T) {
 // The directory of a router that has just started lags behind the regions. The router asks
 // the regions that it cannot rule out.
 func TestWatchFindsWhatTheDirectoryLacks(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, "ams", "iad")
 	c, _, _ := w.router(t.TempDir(), w.global.addr)
 	ready(t, c, 2)

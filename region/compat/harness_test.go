@@ -87,6 +87,7 @@ func (s *server) start() {
 	go func() { webDone <- lis.Run(until) }()
 	go func() { belowDone <- engine.Run(below) }()
 	s.stop = func() {
+		h2.CloseIdleConnections() // or the server waits a second for the client to close them
 		stopWeb()
 		err := <-webDone
 		h1.CloseIdleConnections() // the next server may listen on the same address

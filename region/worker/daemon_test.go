@@ -13,6 +13,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/internal/lab/nodetest"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/worker"
 	"github.com/firebreak-dev/firebreak/region/worker/check"
@@ -454,7 +455,7 @@ func TestNodeEndsWithTheListWhateverFails(t *testing.T) {
 		m.State, m.Weight = worker.State(rapid.IntRange(1, 2).Draw(rt, "state")), new(rapid.IntRange(0, 2).Draw(rt, "weight"))
 		return withHealth(m, worker.Health(rapid.IntRange(0, 3).Draw(rt, "health")))
 	})
-	rapid.Check(t, func(rt *rapid.T) {
+	seeded.Check(t, func(rt *rapid.T) {
 		failures := rapid.SliceOfN(rapid.IntRange(0, 3), 0, 30).Draw(rt, "failures")
 		lists := rapid.SliceOfN(rapid.SliceOfDistinct(machine, func(m worker.Machine) string { return m.ID }), 1, 30).Draw(rt, "lists")
 		events := rapid.SliceOfN(rapid.IntRange(0, 5), len(lists), len(lists)).Draw(rt, "events")

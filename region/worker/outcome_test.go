@@ -25,6 +25,7 @@ const (
 )
 
 func TestSecretsOfChecksStayOnTheirHost(t *testing.T) {
+	t.Parallel()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, "secret body", http.StatusServiceUnavailable)
 	}))

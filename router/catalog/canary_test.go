@@ -110,6 +110,7 @@ func onTrial(address string) *routerv1.WatchResponse {
 }
 
 func TestTheHelloSaysWhetherAndWhenTheCatalogAnswers(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		cfg     catalog.Config
 		answers bool
@@ -192,6 +193,7 @@ func TestAliveThatHangsIsNotCalledAgainEvenForAnotherStream(t *testing.T) {
 }
 
 func TestTheFileAtTheExitHasOnlyChangesThatPassed(t *testing.T) {
+	t.Parallel()
 	for name, tc := range map[string]struct {
 		then  func(*canary)
 		saved bool

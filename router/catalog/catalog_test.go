@@ -244,6 +244,7 @@ func TestKeepsServingWhenEveryRouterIsDown(t *testing.T) {
 }
 
 func TestColdRouterTakesNothingAway(t *testing.T) {
+	t.Parallel()
 	e := newEdge(t)
 	// The second router has just started and cannot reach the region.
 	lost := &routerv1.WatchResponse{App: "web", Event: &routerv1.WatchResponse_AppSynced{AppSynced: &routerv1.AppSynced{
@@ -493,6 +494,7 @@ func TestComesBackWithWhatItHas(t *testing.T) {
 
 // The fake router knows no "all apps", like one of an older release.
 func TestWithAnOlderRouterAllAppsAreThoseFromBefore(t *testing.T) {
+	t.Parallel()
 	e := newEdge(t)
 	r := e.router("r1", machine("1"), live, synced(true))
 	cfg := catalog.Config{Routers: []string{r.addr}, TLS: e.tls(), Dir: t.TempDir()}

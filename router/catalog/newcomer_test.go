@@ -45,6 +45,7 @@ func plainTLS(t *testing.T, cert, key, ca string) *tls.Config {
 }
 
 func TestARouterIsKnownByItsIdentityAndNotByAHostName(t *testing.T) {
+	t.Parallel()
 	e := newEdge(t)
 	e.hosts = nil
 	r := e.router("r1", machine("1"), live, synced(true))

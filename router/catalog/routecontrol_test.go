@@ -13,6 +13,7 @@ import (
 )
 
 func TestARouterThatLacksADecisionDoesNotEraseTheSavedOne(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	for _, pattern := range []string{"first.test", "second.test"} {
 		r := routertest.StartScripted(t)

@@ -52,6 +52,7 @@ func resolver(e *edge.Edge) func() string {
 }
 
 func TestAnAppThatWasAskedForIsKeptOverRestarts(t *testing.T) {
+	t.Parallel()
 	r := routertest.Start(t)
 	cfg := config(t, r)
 	r.Set("web", routertest.Healthy("iad", "a", "10.0.0.1"))
@@ -75,6 +76,7 @@ func TestAnAppThatWasAskedForIsKeptOverRestarts(t *testing.T) {
 }
 
 func TestAnEdgeThatKnowsNothingIsNotReadyAndLeavesTheFileAlone(t *testing.T) {
+	t.Parallel()
 	r := routertest.Start(t)
 	r.Stop()
 	cfg := config(t, r)

@@ -329,6 +329,7 @@ func TestPublishSaysWhatIsNotShown(t *testing.T) {
 }
 
 func TestACallThatEndsWithItsTimeSaysHowToGiveItMore(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t)
 	addr := f.ServeRegion(&fakeRegion{hangs: true})
 	got := run(t, "", words("machine list --timeout 2s --node "+addr, f.as(identity.Operator)...)...)

@@ -55,6 +55,7 @@ func reads(t *testing.T, lines <-chan string, want string) {
 }
 
 func TestEventsTellWhatChangedAndWhatChanges(t *testing.T) {
+	t.Parallel()
 	s := newServed(t, "ams", "iad")
 	second, stop := s.Router("r2", s.global)
 	comesTo(t, func(o outcome) bool { return strings.Contains(o.out, "iad") }, words("status --router "+second, s.flags[2:]...)...)

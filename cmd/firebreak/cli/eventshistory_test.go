@@ -14,6 +14,7 @@ import (
 )
 
 func TestEventsKeepAlarmsAndActionsOverARestartOfTheRouter(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t)
 	g, _ := f.Global("g1")
 	as, data := f.as(identity.Operator), t.TempDir()

@@ -41,6 +41,7 @@ func row(out string, cells ...string) bool {
 }
 
 func TestExplainSaysWhyEachMachineGetsTrafficOrNot(t *testing.T) {
+	t.Parallel()
 	s := newServed(t, "ams", "iad")
 	s.workers["iad"].says("publish good --app web --address 10.0.0.1", 0)
 	s.workers["iad"].says("publish bare --app web", 0)

@@ -16,6 +16,7 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/cli"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
+	"github.com/firebreak-dev/firebreak/internal/lab/testmain"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	globalpb "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -24,6 +25,8 @@ import (
 
 // TestMain removes the user's settings from the environment of the tests.
 func TestMain(m *testing.M) {
+	testmain.Overlap(4)
+	testmain.UseSystemTools()
 	dir, err := os.MkdirTemp("", "fb")
 	if err != nil {
 		panic(err)

@@ -142,6 +142,7 @@ func TestTheAlarmOfTheBrakeNamesTheCommandThatEndsIt(t *testing.T) {
 }
 
 func TestARegionIsRemovedAtAnyGlobalNodeOnceItsGatewaysAreGone(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t)
 	g1, _ := f.Global("g1")
 	g2, _ := f.Global("g2", g1.Gossip)
@@ -227,6 +228,7 @@ func TestAGlobalNodeThatIsGoneIsEvictedFromStatus(t *testing.T) {
 
 // This test follows docs/runbooks/global-gone.md.
 func TestRegionsComeBackAfterGlobalLostItsDisks(t *testing.T) {
+	t.Parallel()
 	f := newFleet(t)
 	g1, stop := f.Global("g1")
 	as := f.as(identity.Operator)

@@ -1,3 +1,5 @@
+//go:build integration
+
 package cli_test
 
 import (
@@ -75,11 +77,6 @@ func (p person) acts(want func(outcome) bool, args ...string) {
 	if got := p.sees(final, slices.Concat(args, []string{"--timeout", "50s"})...); !want(got) {
 		p.t.Fatalf("%q: %v", args, got)
 	}
-}
-
-// prints accepts a command that succeeds and prints a text.
-func prints(text string) func(outcome) bool {
-	return func(o outcome) bool { return ok(o) && strings.Contains(o.out, text) }
 }
 
 // refusedFor accepts a command that a guard refuses with the name of a flag.

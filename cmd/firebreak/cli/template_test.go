@@ -6,6 +6,7 @@ import (
 )
 
 func TestTemplateFollowsItsHomeAndFailoverFlags(t *testing.T) {
+	t.Parallel()
 	web := trafficCase{app: "web", machines: []string{"iad a 10.0.0.1 80", "ams b 10.0.0.2 80"}}
 	f := newTrafficFleet(t, "", []trafficCase{trafficCases[0], web}) // the fleet waits for the first case
 	from := f.write("web.tmpl", []byte(`pool:{{range endpoints "web" "http"}} {{.Address}}{{end}}`))

@@ -115,6 +115,7 @@ var trafficCases = []trafficCase{{
 // TestEveryInterfaceGivesTheSameMachines runs one table of cases against everything that says
 // where traffic goes. The fleet and the servers are real; no machine is dialed.
 func TestEveryInterfaceGivesTheSameMachines(t *testing.T) {
+	t.Parallel()
 	f := newTrafficFleet(t, "", trafficCases)
 	for _, c := range trafficCases {
 		t.Run(c.app, func(t *testing.T) {

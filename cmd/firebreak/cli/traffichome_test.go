@@ -29,6 +29,7 @@ var homeCases = []trafficCase{{
 }}
 
 func TestEveryInterfacePrefersTheHome(t *testing.T) {
+	t.Parallel()
 	f := newTrafficFleet(t, "iad", homeCases)
 	comesTo(t, ok, words("explain ranks --edge edge", f.flags...)...)
 	for _, c := range homeCases {

@@ -140,6 +140,7 @@ func judged(t *testing.T, steps func(), routes ...judge.Route) {
 
 // The steps share one fleet, and run in order.
 func TestAJoinedFleetServesThroughDeploysAndOutages(t *testing.T) {
+	t.Parallel()
 	f := harness.New(t)
 	f.AddHost("first").Init(t)
 	iad := addSite(t, f, "iad", 2)

@@ -1,98 +1,70 @@
 package e2e
 
 import (
-	"context"
+	"bufio"
 	"errors"
 	"os"
 	"os/exec"
-	"path/filepath"
+	"regexp"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
-	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
+	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 )
 
-// TestReadmeCommandsWork runs the README's commands against a fleet
-// started as `make demo` starts it.
-// It runs alone, because on a starved machine, status rightly raises an alarm and exits with 4.
+// TestReadmeCommandsWork runs the README's commands against a fleet that starts as in make demo.
 func TestReadmeCommandsWork(t *testing.T) {
-	dir, err := os.MkdirTemp("", "readme")
-	if err != nil {
-		t.Fatal(err)
+	t.Parallel()
+	laptop := harness.New(t).AddHost("laptop")
+	laptop.Launch(t, "dev", laptop.Command("dev", "--traffic", "20/s"))
+	laptop.AwaitLog(t, "dev", "press Ctrl-C")
+	shell := func(line string) *exec.Cmd {
+		return laptop.Exec("/bin/sh", "-c", `exec "$0"`+strings.TrimPrefix(line, "bin/firebreak"), laptop.Program)
 	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	binary, err := gobuild.Program(t.Context(), "cmd/firebreak")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Setenv("FIREBREAK_DEV", filepath.Join(dir, "dev"))
-	stop := startDev(t, binary)
-	defer stop()
+
+	// These commands only read. Each exits with 4 while a region is late, or an alarm lasts.
 	for _, line := range readmeBlock(t, "While the demo runs") {
-		t.Run(line, func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			defer cancel()
-			var last []byte // the deadline may kill the last try before it prints
-			for {
-				out, err := readmeCommand(ctx, strings.Replace(line, "bin/firebreak", binary, 1))
-				if err == nil && len(out) > 0 {
-					return
-				}
-				if len(out) > 0 {
-					last = out
-				}
-				if backoff.Wait(ctx, 200*time.Millisecond) != nil { // an exit code also tells that a region was late
-					t.Fatalf("%v, output:\n%s", err, last)
-				}
+		if strings.Contains(line, " watch ") {
+			awaitFirstLine(t, laptop, shell(line))
+			continue
+		}
+		harness.AwaitCommands(t, line, func() error {
+			if r := exectest.Run(t, shell(line)); r.Code != 0 || r.Out == "" {
+				return errors.New(r.String())
 			}
+			return nil
 		})
 	}
+
+	var printed string
+	for _, line := range readmeBlock(t, "ship a bad deploy") {
+		r := exectest.Run(t, shell(line))
+		if r.Code != 0 {
+			t.Fatalf("%s: %v", line, r)
+		}
+		printed += r.Out
+	}
+	const failedAtHomes = `(?s)iad +\| 900 of 900 .*ams +\| 0 of 900 .*nrt +\| 0 of 900 .*healed.*iad +\| 0 of 900 `
+	if !regexp.MustCompile(failedAtHomes).MatchString(printed) {
+		t.Errorf("want failed requests only in iad, and none after the rollback:\n%s", printed)
+	}
+
+	if code := laptop.Stop("dev"); code != 0 {
+		t.Errorf("dev exits with %d", code)
+	}
 }
 
-// readmeCommand runs a line of the README. One that follows something is stopped after
-// a while.
-func readmeCommand(ctx context.Context, line string) (out []byte, err error) {
-	follows := strings.Contains(line, " watch ")
-	if follows {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, 5*time.Second)
-		defer cancel()
-	}
-	out, err = exec.CommandContext(ctx, "bash", "-c", "exec "+line).CombinedOutput()
-	if follows && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		err = nil
-	}
-	return out, err
-}
-
-// startDev runs dev until stop, and returns once it is ready and complete.
-func startDev(t *testing.T, binary string) (stop func()) {
+// awaitFirstLine runs a command that follows something, until it has printed a line.
+func awaitFirstLine(t *testing.T, h *harness.Host, cmd *exec.Cmd) {
 	t.Helper()
-	cmd := exec.Command(binary, "dev", "--traffic", "20/s")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	var log strings.Builder
-	cmd.Stdout, cmd.Stderr = &log, &log
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
+	out, err := cmd.StdoutPipe()
+	harness.Check(t, err)
+	p := h.Launch(t, "watch", cmd)
+	defer p.Kill()
+	if !bufio.NewScanner(out).Scan() {
+		t.Fatalf("%v ended without a line:%s", cmd, p.Tail())
 	}
-	stop = func() {
-		_ = cmd.Process.Signal(os.Interrupt)
-		if err := cmd.Wait(); err != nil {
-			t.Errorf("dev: %v\n%s", err, log.String())
-		}
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-	for exec.CommandContext(ctx, binary, "where", "web").Run() != nil {
-		if backoff.Wait(ctx, 100*time.Millisecond) != nil {
-			stop()
-			t.Fatalf("web is nowhere:\n%s", log.String())
-		}
-	}
-	return stop
 }
 
 // readmeBlock returns the lines of the first shell block after a sentence.

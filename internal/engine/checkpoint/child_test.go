@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/lab/testmain"
 )
 
 // The test binary is also the child.
@@ -29,6 +30,7 @@ var children = map[string]func(context.Context, string) error{
 }
 
 func TestMain(m *testing.M) {
+	testmain.UseSystemTools()
 	if do := children[os.Getenv(childEnv)]; do != nil {
 		if err := do(context.Background(), os.Getenv(argEnv)); err != nil {
 			fmt.Fprintln(os.Stderr, err)

@@ -8,10 +8,11 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/hlc"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 )
 
 func TestTimestampsRiseWhateverTheWallDoes(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	seeded.Check(t, func(t *rapid.T) {
 		var c hlc.Clock
 		wall := time.UnixMilli(1_764_000_000_000)
 		last := hlc.Timestamp(0)

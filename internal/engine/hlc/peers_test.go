@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/hlc"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 )
 
 func readings(offsets ...time.Duration) (out []hlc.Reading) {
@@ -48,7 +49,7 @@ func TestClockIsJudgedByTheMedianOfItsPeers(t *testing.T) {
 // A node whose clock agrees with the majority has no alarm, however wrong the
 // other clocks are.
 func TestMinorityOfBadClocksDecidesNothing(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	seeded.Check(t, func(t *rapid.T) {
 		good := rapid.IntRange(2, 9).Draw(t, "good")
 		bad := rapid.IntRange(0, good-1).Draw(t, "bad")
 		own := time.Duration(rapid.Int64Range(-int64(time.Hour), int64(time.Hour)).Draw(t, "own"))

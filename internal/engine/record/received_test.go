@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 )
 
 func drawPoint(t *rapid.T, n record.Node) record.Position {
@@ -59,7 +60,7 @@ func allPoints() (out []record.Position) {
 
 // What two nodes have received together is what either has.
 func TestJoinCoversWhatEitherCovers(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	seeded.Check(t, func(t *rapid.T) {
 		a, b := drawHave(t).Shared, drawHave(t).Shared
 		ab, ba := maps.Clone(a), maps.Clone(b)
 		ab.Join(b)
@@ -83,7 +84,7 @@ func TestJoinCoversWhatEitherCovers(t *testing.T) {
 // A node that has forgotten goes back behind nothing that it had, and is ahead of who
 // has not heard of that.
 func TestForgettingLosesNothing(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	seeded.Check(t, func(t *rapid.T) {
 		before, most := drawHave(t), rapid.IntRange(0, 4).Draw(t, "most")
 		after, horizon := record.Received{Nodes: maps.Clone(before.Nodes), Shared: maps.Clone(before.Shared)}, record.Vector{}
 		if !after.Forget(horizon, most, staying(after)) {
@@ -162,7 +163,7 @@ func TestNamesThatAreUsedOnceAreForgotten(t *testing.T) {
 }
 
 func TestHaveRoundTripsAndComparesAsItsParts(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	seeded.Check(t, func(t *rapid.T) {
 		a, b := drawHave(t), drawHave(t)
 		back, rest, err := record.ReadReceived(record.AppendReceived(nil, a))
 		if err != nil || len(rest) > 0 {

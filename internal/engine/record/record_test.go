@@ -12,6 +12,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/hlc"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 )
 
 func anyValue() *rapid.Generator[record.Value] {
@@ -35,7 +36,7 @@ func keyValue() *rapid.Generator[record.Value] {
 }
 
 func TestValueRoundTrips(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	seeded.Check(t, func(t *rapid.T) {
 		v := anyValue().Draw(t, "v")
 		got, rest, err := record.ReadValue(append(record.AppendValue(nil, v), 9, 9))
 		if err != nil || !got.Equal(v) || len(rest) != 2 {
@@ -47,7 +48,7 @@ func TestValueRoundTrips(t *testing.T) {
 // The encoding of keys must sort as SQLite sorts the columns: by type, then
 // numbers by value and bytes as memcmp, a shorter prefix first.
 func TestKeysSortAsTheirColumns(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	seeded.Check(t, func(t *rapid.T) {
 		a := rapid.SliceOfN(keyValue(), 1, 3).Draw(t, "a")
 		b := rapid.SliceOfN(keyValue(), len(a), len(a)).Draw(t, "b")
 		ka, errA := record.EncodeKey(a...)
@@ -131,7 +132,7 @@ func naiveWins(a record.Record, pa record.Position, b record.Record, pb record.P
 }
 
 func TestMergeIsTheNaiveRuleInAnyOrder(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	seeded.Check(t, func(t *rapid.T) {
 		type offered struct {
 			r record.Record
 			p record.Position
@@ -169,7 +170,7 @@ func TestMergeIsTheNaiveRuleInAnyOrder(t *testing.T) {
 }
 
 func TestFingerprintForgetsOrder(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	seeded.Check(t, func(t *rapid.T) {
 		hashes := rapid.SliceOf(rapid.Custom(func(t *rapid.T) record.Hash {
 			return record.Hash(rapid.SliceOfN(rapid.Byte(), 16, 16).Draw(t, "h"))
 		})).Draw(t, "hashes")

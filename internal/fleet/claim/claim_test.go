@@ -11,6 +11,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 )
 
 func at(worker string, epoch uint64, s claim.State) claim.Row {
@@ -109,7 +110,7 @@ func drawRows(t *rapid.T) []claim.Row {
 }
 
 func TestOrderOfRowsDoesNotMatter(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	seeded.Check(t, func(t *rapid.T) {
 		rows := drawRows(t)
 		if diff := cmp.Diff(claim.Resolve(rows), claim.Resolve(rapid.Permutation(rows).Draw(t, "order"))); diff != "" {
 			t.Fatalf("(-want +got):\n%s", diff)
@@ -119,7 +120,7 @@ func TestOrderOfRowsDoesNotMatter(t *testing.T) {
 
 // A region's row can hide another region's row only if that one names it.
 func TestUnnamedForeignRowsHideNothing(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	seeded.Check(t, func(t *rapid.T) {
 		rows := drawRows(t)
 		alone := map[claim.Location]bool{}
 		home := slices.DeleteFunc(slices.Clone(rows), func(r claim.Row) bool { return r.Location.Region != "iad" })
@@ -140,7 +141,7 @@ func TestUnnamedForeignRowsHideNothing(t *testing.T) {
 
 // Without a destroy, some claim is always left.
 func TestClaimsNeverHideEachOtherAway(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	seeded.Check(t, func(t *rapid.T) {
 		rows := slices.DeleteFunc(drawRows(t), func(r claim.Row) bool { return !r.IsClaim() || r.IsDestroy() })
 		if len(rows) > 0 && len(shownAt(claim.Resolve(rows))) == 0 {
 			t.Fatalf("all of %+v are hidden", rows)

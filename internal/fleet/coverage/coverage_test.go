@@ -10,6 +10,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 )
 
@@ -79,7 +80,7 @@ func parts(t *rapid.T, label string) coverage.Part {
 }
 
 func TestMergeIsASemilattice(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	seeded.Check(t, func(t *rapid.T) {
 		a, b, c := parts(t, "a"), parts(t, "b"), parts(t, "c")
 		m := coverage.Merge
 		if diff := cmp.Diff(m(a, b), m(b, a)); diff != "" {
@@ -98,7 +99,7 @@ func TestMergeIsASemilattice(t *testing.T) {
 }
 
 func TestFormsComeBackAsTheyWere(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	seeded.Check(t, func(t *rapid.T) {
 		p := parts(t, "p")
 		if diff := cmp.Diff(p, coverage.FromProto(p.Proto())); diff != "" {
 			t.Errorf("proto: %s", diff)

@@ -89,6 +89,7 @@ func TestThePoolOfAProxyWithAHome(t *testing.T) {
 		{name: "a list has its own order", machines: "a 12, c 3, d 1, n 1", failover: []string{"c", "a", "d"}, want: "c 100 | a"},
 		{name: "an empty list stays home", machines: "a 2, b 2 failing", failover: []string{}, want: "b failing 100"},
 		{name: "home-only machines stay home", machines: "a 2 home-only, b 1 home-only failing", want: "b home-only failing 100"},
+		{name: "a list does not open home-only machines", machines: "a 2 home-only, b 1 failing", failover: []string{"a"}, want: "b failing 100"},
 		{name: "a silent foreign region comes last", machines: "n 12 silent, c 3", want: "c 100 | n silent"},
 		{name: "and takes no spill", machines: "a 9 silent, b 1, b 9 failing", want: "b 100 | a silent"},
 		{name: "but beats failing machines", machines: "a 1 silent, b 1 failing", want: "a silent 100 | b failing"},

@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 )
 
 const hour = int64(60 * 60 * 1000)
@@ -103,7 +104,7 @@ func TestLosingAlarmsAboveFifteenPercentInTenMinutes(t *testing.T) {
 // than 20 or half, whichever is more, and a brake built anew from the outcome
 // holds what was held.
 func TestBrakeNeverLetsMoreThanHalfThrough(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	seeded.Check(t, func(t *rapid.T) {
 		present := rapid.IntRange(0, 300).Draw(t, "present")
 		b := presence.NewBrake(present, nil)
 		var since, held []int64

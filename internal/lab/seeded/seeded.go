@@ -1,14 +1,17 @@
-// Package seeded gives property tests their seeds. They start at 0, so every run of make test is
-// the same. make soak sets the variable FIRST_SEED to start elsewhere. It finds the tests by their
-// calls of this package, so make the call in the Test function itself.
+// Package seeded gives property tests their seeds. They start at 0, so every run is the same. make
+// soak and make properties set the variable FIRST_SEED to start elsewhere.
 package seeded
 
 import (
 	"cmp"
+	"flag"
 	"iter"
 	"os"
 	"strconv"
+	"sync"
 	"testing"
+
+	"pgregory.net/rapid"
 )
 
 // First returns the first seed, and logs how to repeat it.
@@ -33,4 +36,19 @@ func Range[N int | uint64](t testing.TB, n N) iter.Seq[uint64] {
 			}
 		}
 	}
+}
+
+var seedRapid sync.Once
+
+// Check is rapid.Check, which by itself draws a new seed in each run. The flag -rapid.seed still
+// replays a failure.
+func Check(t *testing.T, property func(*rapid.T)) {
+	t.Helper()
+	first := First(t)
+	seedRapid.Do(func() {
+		if seed := flag.Lookup("rapid.seed").Value; seed.String() == "0" { // 0 asks for a random one
+			_ = seed.Set(strconv.FormatUint(first+1, 10)) // it takes any number
+		}
+	})
+	rapid.Check(t, property)
 }

@@ -2,8 +2,6 @@ package session
 
 import (
 	"context"
-	"flag"
-	"fmt"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -14,6 +12,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/run"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/lab/testmain"
 )
 
 // asNode makes this binary a node's: a fleet of processes starts it again
@@ -22,10 +21,7 @@ const asNode = "FIREBREAK_TEST_AS_NODE"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asNode) == "" {
-		// Fleets wait far more than they compute. A -parallel that is given counts.
-		if err := flag.Set("test.parallel", "4"); err != nil {
-			panic(err)
-		}
+		testmain.Overlap(4)
 		os.Exit(m.Run())
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
@@ -36,17 +32,6 @@ func TestMain(m *testing.M) {
 	os.Exit(exit.Code(root.ExecuteContext(ctx)))
 }
 
-// nodeBinary is this test's binary as the nodes of a fleet of processes.
-func nodeBinary(t *testing.T) string {
-	t.Helper()
-	binary := filepath.Join(t.TempDir(), "firebreak")
-	script := fmt.Sprintf("#!/bin/sh\n%s=1 exec %s \"$@\"\n", asNode, os.Args[0])
-	if err := os.WriteFile(binary, []byte(script), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	return binary
-}
-
 func writeFile(t *testing.T, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "file")
@@ -54,9 +39,4 @@ func writeFile(t *testing.T, text string) string {
 		t.Fatal(err)
 	}
 	return path
-}
-
-func exists(path string) bool {
-	_, err := os.Lstat(path)
-	return err == nil
 }

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 	"github.com/firebreak-dev/firebreak/internal/lab/trace"
 )
 
@@ -47,7 +48,7 @@ func play(events []trace.Event) map[fleet.App]int {
 }
 
 func TestAReplayEndsAtTheDefinition(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	seeded.Check(t, func(t *rapid.T) {
 		machines := generate(shape{
 			Seed:     rapid.Uint64().Draw(t, "seed"),
 			Machines: rapid.IntRange(1, 300).Draw(t, "machines"),

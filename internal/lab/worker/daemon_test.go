@@ -21,6 +21,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/nodetest"
 	"github.com/firebreak-dev/firebreak/internal/lab/propagation"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 	"github.com/firebreak-dev/firebreak/internal/lab/worker"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -76,7 +77,7 @@ func run(t *testing.T, d *worker.Daemon) func() {
 }
 
 func TestANodeEndsWithTheTruthWhateverFails(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	seeded.Check(t, func(rt *rapid.T) {
 		failures := rapid.SliceOfN(rapid.IntRange(0, 4), 0, 30).Draw(rt, "failures")
 		changes := rapid.SliceOfN(rapid.Custom(func(rt *rapid.T) lab.Change {
 			return lab.Change{

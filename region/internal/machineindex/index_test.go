@@ -11,6 +11,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
 )
 
@@ -97,7 +98,7 @@ func TestDeletingAnUnknownRowNamesItsKey(t *testing.T) {
 
 // An index depends only on its current rows, not on earlier ones.
 func TestIndexDependsOnItsRowsAlone(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	seeded.Check(t, func(t *rapid.T) {
 		r := machineindex.New()
 		last := map[machineindex.Key]claim.Row{}
 		for range rapid.IntRange(0, 60).Draw(t, "steps") {

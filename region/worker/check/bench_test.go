@@ -17,12 +17,15 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/health"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/testmain"
 )
 
 const serverVariable = "FIREBREAK_TEST_CHECKED_SERVER"
 
 // TestMain also is the server of the benchmark, whose time must not count.
 func TestMain(m *testing.M) {
+	testmain.UseSystemTools()
 	if os.Getenv(serverVariable) == "" {
 		os.Exit(m.Run())
 	}

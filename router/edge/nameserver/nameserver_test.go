@@ -261,6 +261,7 @@ func TestALostRouterEndsDenials(t *testing.T) {
 }
 
 func TestAQuestionThatWaitsDelaysNoOther(t *testing.T) {
+	t.Parallel()
 	f := start(t, unlimited)
 	f.Set("web", healthy("iad", "a", "10.0.0.1"))
 	f.await("web", dns.TypeA, "NOERROR 10.0.0.1")

@@ -159,6 +159,7 @@ func TestTheResolverForwardsNothingForPublicClientsOrBeyondItsLimit(t *testing.T
 }
 
 func TestALoopOfForwardersEnds(t *testing.T) {
+	t.Parallel()
 	var self atomic.Value
 	var rounds atomic.Int32
 	f, _ := startResolver(t, func(query *dns.Msg) *dns.Msg {

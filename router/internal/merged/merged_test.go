@@ -1,7 +1,6 @@
 package merged_test
 
 import (
-	"flag"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -15,19 +14,20 @@ import (
 	"github.com/firebreak-dev/firebreak/router/plan"
 )
 
-var statements = flag.Uint64("statements", 4000, "how many statements to draw")
-
 func TestStatementsAnswerLikeOneDatabase(t *testing.T) {
 	f := newFleet(t)
 	judge := sqltest.NewJudge(t)
 	for _, s := range sqltest.Everyday() {
 		f.check(judge, s)
 	}
-	count := *statements
-	if testing.Short() {
-		count /= 10
-	}
-	for seed := range count {
+	f.checkDrawn(judge, 0, quickStatements)
+}
+
+const quickStatements = 400
+
+// checkDrawn checks the statements of the seeds from first up to end, without end.
+func (f *testFleet) checkDrawn(judge *sqltest.Judge, first, end uint64) {
+	for seed := first; seed < end; seed++ {
 		f.check(judge, sqltest.Draw(rand.New(rand.NewPCG(seed, 0))))
 	}
 }

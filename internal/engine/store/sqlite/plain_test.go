@@ -3,6 +3,8 @@ package sqlite
 import (
 	"cmp"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 )
 
 // testSchema is what the tests of this package store.
@@ -34,3 +36,10 @@ func Patient(l Limits) Limits {
 // AlarmAt lowers the size of the log from which on its readers are named. Call
 // it before the store is used.
 func (db *DB) AlarmAt(bytes int64) { db.file.Log.Alarm = bytes }
+
+// LogPages returns how many pages the log of a database has, and how many of them are
+// in the file.
+func LogPages(path string) (all, moved int) {
+	all, moved, _ = dbfile.LogPages(path)
+	return all, moved
+}

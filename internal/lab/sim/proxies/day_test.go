@@ -1,3 +1,5 @@
+//go:build integration
+
 package proxies
 
 import (
@@ -24,12 +26,6 @@ const (
 	wrongGuess     = 10 * time.Second // after a wrong guess, beside the round trips
 	byFailedChecks = 3 * time.Second  // if checks fail by chance, and no proxy is lost
 )
-
-func (h *history) every(d time.Duration, times int, do func(i int)) {
-	for i := range times {
-		h.After(time.Duration(i+1)*d, nil, func() { do(i) })
-	}
-}
 
 // canary returns a proxy that has changes on trial, or else the first one.
 func (h *history) canary() *proxy {

@@ -537,3 +537,9 @@ var histories = map[string]func(*testing.T){
 		h.after(1100*ms).wantLost("p1", "p2", "p3", "p4", "p5").wantHolds()
 	},
 }
+
+func (h *history) every(d time.Duration, times int, do func(i int)) {
+	for i := range times {
+		h.After(time.Duration(i+1)*d, nil, func() { do(i) })
+	}
+}

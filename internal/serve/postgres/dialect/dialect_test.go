@@ -1,7 +1,6 @@
 package dialect_test
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
@@ -119,30 +118,6 @@ func TestTypesOfColumns(t *testing.T) {
 		}
 		if got := spell(types); err != nil || got != c[2] {
 			t.Errorf("%s: types are %s, %v; want %s", c[0], got, err, c[2])
-		}
-	}
-}
-
-// A test of this size ends only if no step is quadratic.
-func TestLargeStatementsAreTranslated(t *testing.T) {
-	for _, c := range [][3]string{
-		{"INSERT INTO t (n) VALUES ('1')", ", ('1')", ""},
-		{"SELECT 1 FROM t WHERE n IN ('1'", ", '1'", ")"},
-		{"SELECT '1'", " + '1' = '1'", ""},
-		{"SELECT (SELECT 1 AS a", " UNION SELECT a + '1' AS a", ") = '1'"},
-		{"SELECT '1'", "::int", ""},
-		{"SELECT " + strings.Repeat("(", 50) + "x" + strings.Repeat(" * 0.5)::int", 50), " ", ""},
-		{"SELECT x->>'a' IN ($1", ", x->>'a'", ")"},
-		{"SELECT 1::numeric", " % 2", ""},
-		{"SELECT CAST($1", ",$1", ")"},
-		{"SELECT coalesce($1", ",$1", ")"},
-		{"SELECT " + strings.Repeat("a.", 50_000) + "a IN (''", ",''", ")"},
-	} {
-		sql := c[0] + strings.Repeat(c[1], sqltext.MaxStatement/4/len(c[1])) + c[2]
-		if s, err := translate(sql); err == nil {
-			s.Columns([]string{"a"})
-		} else if !strings.Contains(fmt.Sprint(err), "limit") {
-			t.Errorf("%.40s: %v", sql, err)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 	"github.com/firebreak-dev/firebreak/internal/serve/postgres/pgvalue"
 )
 
@@ -27,7 +28,7 @@ func TestEveryNumberOfAMixedColumnArrivesExactly(t *testing.T) {
 		}
 		return big.NewFloat(v.Real)
 	}
-	rapid.Check(t, func(t *rapid.T) {
+	seeded.Check(t, func(t *rapid.T) {
 		values := rapid.SliceOfN(number, 1, 4).Draw(t, "values")
 		var kinds pgvalue.Kinds
 		for _, v := range values {

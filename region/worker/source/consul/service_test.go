@@ -12,10 +12,15 @@ import (
 // describe returns the machine of a service at an agent that advertises an address.
 func describe(t *testing.T, open func(Config) (worker.Source, error), advertised, fields string) worker.Machine {
 	t.Helper()
+	return describeWithChecks(t, open, advertised, fields, "{}")
+}
+
+func describeWithChecks(t *testing.T, open func(Config) (worker.Source, error), advertised, fields, checks string) worker.Machine {
+	t.Helper()
 	answers := map[string]string{
 		"/v1/agent/self": fmt.Sprintf(`{"Member": {"Addr": %q}}`, advertised),
 		servicesPath:     `{"a": {"Service": "web", ` + fields + `}}`,
-		checksPath:       "{}",
+		checksPath:       checks,
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, answers[r.URL.Path])
@@ -68,5 +73,21 @@ func TestEachNamedPortIsAService(t *testing.T) {
 		if got := fmt.Sprint(describe(t, New, "127.0.0.1", fields).Services); got != want {
 			t.Errorf("%s: got %s, want %s", fields, got, want)
 		}
+	}
+}
+
+func TestTheChecksOfTheNodeCountForEachService(t *testing.T) {
+	withCheck := func(id, status string) worker.Machine {
+		checks := fmt.Sprintf(`{%[1]q: {"CheckID": %[1]q, "Status": %[2]q, "Output": "text"}}`, id, status)
+		return describeWithChecks(t, New, "203.0.113.11", `"Port": 80`, checks)
+	}
+	if m := withCheck("disk", "passing"); m.Health != worker.Passing || m.State == worker.Stopping {
+		t.Errorf("with a passing check: %+v", m)
+	}
+	if m := withCheck("disk", "critical"); m.Health != worker.Failing {
+		t.Errorf("with a critical check: %+v", m)
+	}
+	if m := withCheck("_node_maintenance", "critical"); m.State != worker.Stopping {
+		t.Errorf("in maintenance: %+v", m)
 	}
 }

@@ -1,0 +1,12 @@
+package global_test
+
+import (
+	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/testmain"
+)
+
+func TestMain(m *testing.M) {
+	testmain.Overlap(6)
+	m.Run()
+}

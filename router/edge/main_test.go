@@ -1,0 +1,13 @@
+package edge_test
+
+import (
+	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/testmain"
+)
+
+func TestMain(m *testing.M) {
+	testmain.Overlap(4)
+	testmain.UseSystemTools()
+	m.Run()
+}
