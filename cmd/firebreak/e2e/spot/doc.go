@@ -8,5 +8,5 @@
 // The program is linked so that hosts expire in 20 s: see package timescale. The hosts are loopback
 // addresses, so a dead one refuses connections, where a real one would be silent.
 //
-// make test replaces each host once. make test-spot does so five times, in each of two orders.
+// make test-integration replaces each host once. make test-spot does so five times, in each of two orders.
 package spot

@@ -5,16 +5,13 @@ package spot
 import (
 	"errors"
 	"fmt"
-	"io"
-	"net"
-	"net/http"
-	"path/filepath"
+	"os"
 	"regexp"
-	"syscall"
+	"testing"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 )
 
@@ -28,53 +25,48 @@ type lease struct {
 
 // host is one virtual machine.
 type host struct {
-	w            *world
-	id           fleet.Worker // unique; its apps answer with it
-	name, dir    string
-	lease        *lease
-	node, daemon *exectest.Process
-	servers      []*http.Server
+	*harness.Host
+	t        *testing.T
+	id       fleet.Worker // unique; its apps answer with it
+	lease    *lease
+	machines []harness.Machine
 }
 
-// boot starts a host on an empty disk, and runs its start-up script.
+// boot starts a host on an empty disk, and runs its start-up script. That does not wait until the node
+// is ready.
 func (w *world) boot(number int, name string, l *lease) *host {
 	id := fmt.Sprint("vm", number)
-	h := &host{w: w, id: fleet.Worker(id), name: name, dir: filepath.Join(w.dir, id), lease: l}
+	h := &host{Host: w.AddHostIn(nil, id, l.ip), t: w.t, id: fleet.Worker(id), lease: l}
+	h.Name = name                                               // only the directory has the id
+	h.Env = []string{"PATH=" + w.Dir + ":" + os.Getenv("PATH")} // for systemctl
 	l.uses++
-	w.run("join", w.token, "--files", "--name", name, "--address", l.ip, "--dir", h.dir)
-	h.node = w.start(h.dir, "region")
-	h.daemon = w.start(h.dir, "worker")
+	h.Prepare(w.t, w.token, "--files")
+	h.Start(w.t, "region", "worker")
 	for i, app := range apps {
-		h.serve(app, 8000+(i+l.uses)%len(apps))
+		h.deploy(app, 8000+(i+l.uses)%len(apps))
 	}
 	return h
 }
 
-// serve starts an app, and then writes its service file.
-func (h *host) serve(app fleet.App, port int) {
-	listener, err := net.Listen("tcp", fmt.Sprint(h.lease.ip, ":", port))
-	h.w.must(err)
-	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		judge.Machine{App: app, Region: region, Worker: h.id}.Identify(w.Header())
-		body, _ := io.ReadAll(r.Body) // the judge notices a short echo
-		_, _ = w.Write(body)
-	})}
-	go server.Serve(listener)
-	h.w.t.Cleanup(func() { _ = server.Close() })
-	h.servers = append(h.servers, server)
-	h.w.write(filepath.Join(h.dir, "services", string(app)+".toml"), fmt.Sprintf("app = %q\nport = %d\ncheck = 'http:/'\n", app, port))
+// deploy starts an app, and then writes its service file.
+func (h *host) deploy(app fleet.App, port int) {
+	h.machines = append(h.machines, h.Serve(h.t, judge.Machine{App: app, Region: region, Worker: h.id}, port))
+	h.Write(h.t, "services/"+string(app)+".toml", fmt.Sprintf("app = %q\nport = %d\ncheck = 'http:/'\n", app, port))
 }
 
 // shutDown stops everything in the order of the systemd units.
 func (h *host) shutDown() {
-	h.w.run("hook", "shutdown", "-c", filepath.Join(h.dir, "worker.toml"))
-	for _, server := range h.servers {
-		h.w.must(server.Shutdown(h.w.t.Context()))
+	h.Run(h.t, "hook", "shutdown", "-c", h.Path("worker.toml"))
+	for _, m := range h.machines {
+		harness.Check(h.t, m.Shutdown(h.t.Context()))
 	}
-	for _, p := range []*exectest.Process{h.daemon, h.node} {
-		h.w.must(p.Signal(syscall.SIGTERM))
-		if code := p.Wait(time.Minute); code != 0 {
-			h.w.t.Errorf("a process of %s exits with %d:%s", h.id, code, p.Tail())
+	for _, role := range []string{"worker", "region"} {
+		p := h.Process(role)
+		if !p.Running() {
+			h.t.Errorf("%s on %s has ended by itself:%s", role, h.id, p.Tail())
+		}
+		if code := h.Stop(role); code != 0 {
+			h.t.Errorf("%s on %s exits with %d:%s", role, h.id, code, p.Tail())
 		}
 	}
 }
@@ -84,11 +76,10 @@ type death struct{ from, to time.Time }
 
 // kill ends the node first, so that it can tell nobody.
 func (h *host) kill() death {
-	h.node.Kill()
-	h.daemon.Kill()
+	h.Kill("region", "worker")
 	from := time.Now()
-	for _, server := range h.servers {
-		h.w.must(server.Close())
+	for _, m := range h.machines {
+		harness.Check(h.t, m.Close())
 	}
 	return death{from, time.Now()}
 }
@@ -97,8 +88,10 @@ func (h *host) kill() death {
 // cloud frees an address and boots a host, which is longer than the seconds in which peers notice a death.
 func (w *world) awaitNoticed(l *lease) {
 	primary := regexp.MustCompile(`server ` + regexp.QuoteMeta(l.ip) + `:\d+( weight=\d+)?;`)
-	quickly.Until(w.t, l.ip+" is free", func() error {
-		if line := primary.FindString(w.read(w.proxyFile)); line != "" {
+	harness.Await(w.t, l.ip+" is free", func() error {
+		text, err := os.ReadFile(w.proxyFile)
+		harness.Check(w.t, err)
+		if line := primary.FindString(string(text)); line != "" {
 			return errors.New("nginx has " + line)
 		}
 		return nil

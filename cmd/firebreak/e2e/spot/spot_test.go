@@ -4,12 +4,12 @@ package spot
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 )
@@ -24,7 +24,7 @@ func play(t *testing.T, times int, shuffle func(n int, swap func(i, j int))) {
 	var routes []judge.Route
 	for _, app := range apps {
 		route := judge.Route{Proxy: "nginx", Region: region, App: app, Send: judge.HTTP(g.proxy, judge.Mixed...), Every: 30 * time.Millisecond}
-		quickly.Until(t, "nginx serves "+string(app), func() error { return route.Try(t.Context()).Check() })
+		harness.Await(t, "nginx serves "+string(app), func() error { return route.Try(t.Context()).Check() })
 		routes = append(routes, route)
 	}
 	stop := judge.Start(g.log.Record, routes...)
@@ -41,16 +41,11 @@ func play(t *testing.T, times int, shuffle func(n int, swap func(i, j int))) {
 	}
 	g.awaitNoticed(g.spare)
 	g.awaitGateways()
-	g.await("status") // it fails while there is an alarm
+	g.Operator.Observe(t, "", "status") // it fails while there is an alarm
 	stop()
 	g.checkRequests()
-	expiry := regexp.MustCompile(g.hosts[places[len(places)-1]].name + `--\w+ has expired`)
-	slowly.Until(t, "the last expiry is an event", func() error {
-		if events := g.await("events", "--since", "1h"); !expiry.MatchString(events) {
-			return fmt.Errorf("the events are:\n%s", events)
-		}
-		return nil
-	})
+	lastExpiry := g.hosts[places[len(places)-1]].Name + `--\w+ has expired`
+	g.Operator.Observe(t, lastExpiry, "events", "--since", "1h")
 }
 
 // group is an autoscaling group.
@@ -81,7 +76,7 @@ func (g *group) replace(place int, withoutWarning bool) {
 		old.shutDown()
 	}
 	g.awaitNoticed(g.spare)
-	g.hosts[place] = g.boot(g.booted, old.name, g.spare)
+	g.hosts[place] = g.boot(g.booted, old.Name, g.spare)
 	g.booted++
 	g.spare = old.lease
 	g.awaitServing(g.hosts[place])
@@ -90,10 +85,10 @@ func (g *group) replace(place int, withoutWarning bool) {
 // awaitServing waits until each app of the hosts has answered through nginx.
 func (g *group) awaitServing(hosts ...*host) {
 	for _, h := range hosts {
-		quickly.Until(g.t, string(h.id)+" serves", func() error {
+		harness.Await(g.t, string(h.id)+" serves", func() error {
 			for _, app := range apps {
 				if !slices.ContainsFunc(g.log.Results(), func(r judge.Result) bool { return r.Machine.Worker == h.id && r.Machine.App == app }) {
-					return fmt.Errorf("no request for %s has reached it:%s", app, h.node.Tail())
+					return fmt.Errorf("no request for %s has reached it:%s", app, h.Process("region").Tail())
 				}
 			}
 			return nil
@@ -103,8 +98,8 @@ func (g *group) awaitServing(hosts ...*host) {
 
 // awaitGateways waits until the region reports three gateways, all on live hosts.
 func (g *group) awaitGateways() {
-	slowly.Until(g.t, "the region has three live gateways", func() error {
-		list := g.await("region", "list", "-o", "json")
+	harness.AwaitCommands(g.t, "the region has three live gateways", func() error {
+		list := g.Operator.Observe(g.t, "", "region", "list", "-o", "json")
 		if strings.Count(list, ":7401") != 3 || strings.Contains(list, g.spare.ip+":7401") {
 			return fmt.Errorf("the list of regions is %s", list)
 		}
