@@ -8,9 +8,8 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 )
 
 // The paths of the apps' objects at the API server.
@@ -23,20 +22,20 @@ const (
 // send sends JSON to the API server. It also works in a test's cleanup.
 func (w *world) send(method, path, format string, args ...any) {
 	w.t.Helper()
-	w.must(w.cluster.Call(context.Background(), method, strings.TrimSuffix(path, "/"), fmt.Sprintf(format, args...), nil))
+	harness.Check(w.t, w.cluster.Call(context.Background(), method, strings.TrimSuffix(path, "/"), fmt.Sprintf(format, args...), nil))
 }
 
 // listObjects decodes the objects that have some labels into result.
 func (w *world) listObjects(path, selector string, result any) {
 	w.t.Helper()
-	w.must(w.cluster.Call(w.t.Context(), http.MethodGet, strings.TrimSuffix(path, "/")+"?labelSelector="+url.QueryEscape(selector), "", result))
+	harness.Check(w.t, w.cluster.Call(w.t.Context(), http.MethodGet, strings.TrimSuffix(path, "/")+"?labelSelector="+url.QueryEscape(selector), "", result))
 }
 
 // onNode runs a command on the cluster's node. It also works in a test's cleanup.
 func (w *world) onNode(command string) {
 	w.t.Helper()
 	_, err := w.cluster.Run(context.Background(), "sh", "-ec", command)
-	w.must(err)
+	harness.Check(w.t, err)
 }
 
 // podIPs returns the address of each pod that has some labels, terminating ones included.
@@ -92,22 +91,18 @@ func (w *world) setServicePort(name string, port int) {
 // restartAPI starts the API server, and returns once Kubernetes can start a pod and list it as ready.
 // Until then, its own programs may still wait to reconnect.
 func (w *world) restartAPI() {
-	w.must(w.cluster.StartAPI(w.t.Context()))
+	harness.Check(w.t, w.cluster.StartAPI(w.t.Context()))
 	w.createService("private", "test", "private", 8080)
 	want := endpoints{"private": {w.createPod("private", "private") + ":8080"}}
-	poll.Until(w.t, "Kubernetes works again", func() error { return w.readyEndpoints("test", "private").check(want) })
+	harness.Await(w.t, "Kubernetes works again", func() error { return w.readyEndpoints("test", "private").check(want) })
 	w.send(http.MethodDelete, servicesPath+"private", "")
 	w.send(http.MethodDelete, podsPath+"private", "")
 }
 
-// awaitQuietly is like poll.Until for a step that repeats often: it logs nothing.
+// awaitQuietly is like harness.Await for a step that repeats often: it logs nothing.
 func (w *world) awaitQuietly(what string, holds func() error) {
 	w.t.Helper()
-	ctx, cancel := context.WithTimeout(w.t.Context(), poll.Within)
-	defer cancel()
-	for err := holds(); err != nil; err = holds() {
-		if backoff.Wait(ctx, 50*time.Millisecond) != nil {
-			w.t.Fatalf("%s: not within %v: %v", what, poll.Within, err)
-		}
+	if err := harness.Eventually(holds); err != nil {
+		w.t.Fatalf("%s: not within %v: %v", what, harness.Patience, err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 )
 
@@ -55,13 +56,13 @@ func (w *world) deployApp(app, region string, replicas int) {
 // route sends GET and POST in turn from the host to a proxy.
 func (h *host) route(address string, app fleet.App) judge.Route {
 	send := judge.HTTP(address, judge.Request{Client: h.client}, judge.Request{Client: h.client, Body: "an order"})
-	return judge.Route{Proxy: h.name, Region: fleet.Region(h.region), App: app, Send: send, Every: 100 * time.Millisecond}
+	return judge.Route{Proxy: h.Name, Region: fleet.Region(h.region), App: app, Send: send, Every: 100 * time.Millisecond}
 }
 
 // awaitServed waits until a region answers ten requests of a route in a row.
 func (w *world) awaitServed(route judge.Route, region fleet.Region) {
 	w.t.Helper()
-	poll.Until(w.t, fmt.Sprintf("%s serves %s through %s", region, route.App, route.Proxy), func() error {
+	harness.Await(w.t, fmt.Sprintf("%s serves %s through %s", region, route.App, route.Proxy), func() error {
 		for range 10 {
 			result := route.Try(w.t.Context())
 			if err := result.Check(); err != nil {

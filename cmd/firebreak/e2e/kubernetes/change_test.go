@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"slices"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 )
 
 // changeWithin is longer than the write limit delays a machine, and far shorter than the time between
@@ -128,7 +130,7 @@ func (s *shuffle) change() string {
 	case pod.failing || n < 8:
 		pod.failing = !pod.failing
 		_, err := s.global.get("http://" + pod.ip + map[bool]string{true: ":8080/fail", false: ":8080/pass"}[pod.failing])
-		s.must(err)
+		harness.Check(s.t, err)
 		return "change readiness"
 	case n < 12:
 		service.deleted = true

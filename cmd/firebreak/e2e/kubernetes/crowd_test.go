@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 )
 
 const (
@@ -82,8 +83,8 @@ func (s *site) withCrowd(prefix string, apps int, test func([]crowdSlice)) {
 	})
 	s.awaitValue("all replicas have withdrawn them", rows, 0)
 	for _, edge := range s.edges() {
-		poll.Until(s.t, edge.name+" has dropped them", func() error {
-			if strings.Contains(read(edge.path("nginx/firebreak.conf")), "server 10.245.") {
+		harness.Await(s.t, edge.Name+" has dropped them", func() error {
+			if strings.Contains(edge.Read("nginx/firebreak.conf"), "server 10.245.") {
 				return errors.New("nginx still has some")
 			}
 			return nil
@@ -98,11 +99,11 @@ func (s *site) timeChanges(crowd []crowdSlice) {
 	apps := slices.Sorted(maps.Keys(readyIn(crowd)))
 	followed := []*pools{s.followPools(s.home, apps...), s.followPools(s.abroad, apps...)}
 	for _, p := range followed {
-		s.awaitPools(p, readyIn(crowd), poll.Within)
+		s.awaitPools(p, readyIn(crowd), harness.Patience)
 	}
 	for _, edge := range s.edges() {
-		poll.Until(s.t, edge.name+" has written all endpoints", func() error {
-			if n := strings.Count(read(edge.path("nginx/firebreak.conf")), "max_fails=0"); n < crowdSlices*sliceSize {
+		harness.Await(s.t, edge.Name+" has written all endpoints", func() error {
+			if n := strings.Count(edge.Read("nginx/firebreak.conf"), "max_fails=0"); n < crowdSlices*sliceSize {
 				return fmt.Errorf("it has %d", n)
 			}
 			return nil
@@ -127,7 +128,7 @@ func (s *site) timeChanges(crowd []crowdSlice) {
 		s.t.Logf("%s: median %v, maximum %v, of %v", p.edge, sorted[samples/2], sorted[samples-1], took[i])
 	}
 	if slowest := slices.Max(took[0]); slowest > changeTarget {
-		s.t.Errorf("a change took %v to %s, want at most %v (is the machine idle?)", slowest, s.home.name, changeTarget)
+		s.t.Errorf("a change took %v to %s, want at most %v (is the machine idle?)", slowest, s.home.Name, changeTarget)
 	}
 }
 

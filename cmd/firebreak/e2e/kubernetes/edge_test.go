@@ -16,6 +16,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/certtest"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 	"github.com/firebreak-dev/firebreak/internal/lab/kubetest"
 	"github.com/firebreak-dev/firebreak/internal/lab/need"
@@ -33,20 +34,20 @@ patches:
 func TestEdgePodsServeTheRoutesOfTheFleet(t *testing.T) {
 	w := newWorld(t)
 	image := regexp.MustCompile(`\S+/envoy:\S+`).FindString(read(repository + "deploy/kubernetes/edge/statefulset.yaml"))
-	w.must(w.cluster.Import(t.Context(), kubetest.Image{Name: image, Programs: []string{need.Program(t, repository+".tools/envoy")}}))
+	harness.Check(w.t, w.cluster.Import(t.Context(), kubetest.Image{Name: image, Programs: []string{need.Program(t, repository+".tools/envoy")}}))
 	w.startFleet()
 	iad := w.addRegion("iad")
 	m := w.addMachine(iad, "shop", 8000)
-	w.run(iad, "machine", "publish", string(m.ID), "--socket", iad.path("region.sock"),
+	iad.Run(t, "machine", "publish", string(m.ID), "--socket", iad.Socket(),
 		"--app", "shop", "--address", iad.IP, "--port", "8000", "--route", "shop.example.com")
 	w.addRestrictedNamespace()
 	w.paste(w.global, w.blocks("kubernetes.md", "bash")[1], "fra", "iad")
-	w.write(filepath.Join(w.dir, "overlay", "shop.example.com.yaml"), "response_headers_to_add: [{header: {key: x-own, value: set}}]")
+	w.write(filepath.Join(w.Dir, "overlay", "shop.example.com.yaml"), "response_headers_to_add: [{header: {key: x-own, value: set}}]")
 	w.applyShipped("edge", quickEdges+
 		"configMapGenerator: [{name: firebreak-edge-routes, namespace: firebreak, behavior: merge, files: [shop.example.com.yaml]}]")
 	w.awaitRollout("firebreak", "statefulset/firebreak-edge")
 	ip, err := w.cluster.Balance(t.Context(), "firebreak", "firebreak-edge")
-	w.must(err)
+	harness.Check(w.t, err)
 	user := w.addHost("user")
 	w.awaitServed(user.route(ip, "shop"), "iad")
 	w.awaitEdgeHeader(user, ip, "X-Own", "set")
@@ -71,7 +72,7 @@ func TestEdgePodsServeTheRoutesOfTheFleet(t *testing.T) {
 	w.subtest("a rolling restart fails no request", restart)
 	w.subtest("a crash of an edge fails no request", func(w *world) {
 		w.failsNoRequest(routes, func() {
-			w.must(w.cluster.Signal(w.t.Context(), "firebreak", "firebreak-edge-0", "edge", syscall.SIGKILL))
+			harness.Check(w.t, w.cluster.Signal(w.t.Context(), "firebreak", "firebreak-edge-0", "edge", syscall.SIGKILL))
 			for _, state := range []string{"restartCount}=1", "ready}=true"} {
 				w.kubectl("-n", "firebreak", "wait", "pod/firebreak-edge-0", "--timeout=3m", "--for=jsonpath={.status.initContainerStatuses[1]."+state)
 			}
@@ -104,7 +105,7 @@ func (w *world) storeEdgeCertificate() *tls.Config {
 func (w *world) awaitEdgeHeader(from *host, address, name, want string) {
 	client := *from.client
 	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	poll.Until(w.t, "the answer has the header "+name, func() error {
+	harness.Await(w.t, "the answer has the header "+name, func() error {
 		resp, err := judge.Request{Client: &client}.Open(w.t.Context(), address, "shop")
 		if err != nil {
 			return err
@@ -157,5 +158,5 @@ func (w *world) failsNoRequest(routes []judge.Route, event func()) {
 	event()
 	stop()
 	w.t.Log(log.Results().Count())
-	w.must(log.Results().Check())
+	harness.Check(w.t, log.Results().Check())
 }

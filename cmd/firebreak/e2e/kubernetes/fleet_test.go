@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/kubetest"
 )
 
@@ -70,7 +71,7 @@ func newPodFleet(t *testing.T) podFleet {
 	if len(f.steps) != fleetSteps {
 		t.Fatalf("the guide has %d blocks, want %d", len(f.steps), fleetSteps)
 	}
-	resolver := w.write(filepath.Join(w.dir, "resolv.conf"), "nameserver "+kubetest.NodeIP+"\n")
+	resolver := w.write(filepath.Join(w.Dir, "resolv.conf"), "nameserver "+kubetest.NodeIP+"\n")
 	w.wrapper = []string{"unshare", "--mount", "sh", "-c", `mount --bind "$0" /etc/resolv.conf && exec "$@"`, resolver}
 	return f
 }
@@ -87,18 +88,18 @@ func (f podFleet) enter(commands string, fill ...string) {
 	commands = strings.NewReplacer(append(fill, "fra.example.net", "firebreak.example.net")...).Replace(commands)
 	commands = exampleImage.ReplaceAllString(commands, firebreakImage)
 	functions := shellFunction.FindAllString(strings.Join(f.steps, ""), -1)
-	script := f.write(filepath.Join(f.dir, "step"), strings.Join(functions, "")+commands)
+	script := f.write(filepath.Join(f.Dir, "step"), strings.Join(functions, "")+commands)
 	f.paste(f.global, "timeout 3m bash -euxo pipefail "+script+" 2>&1")
 }
 
 // install applies the manifests under the strictest pod policy, and then acts as the cloud.
 func (f podFleet) install() {
-	f.must(f.global.Configure("route delete " + kubetest.Pods))
+	harness.Check(f.t, f.global.network.Configure("route delete "+kubetest.Pods))
 	const restrict = "kubectl label namespace firebreak pod-security.kubernetes.io/enforce=restricted\n"
 	f.enter(f.steps[stepInstall], "kubectl apply", restrict+"kubectl apply")
 	for _, service := range f.list("firebreak", "services", "metadata.name") {
 		_, err := f.cluster.Balance(f.t.Context(), "firebreak", service)
-		f.must(err)
+		harness.Check(f.t, err)
 	}
 	if jobs := f.list("firebreak", "jobs", "metadata.name"); len(jobs) > 0 {
 		f.t.Fatalf("the manifests alone have started %v", jobs)
@@ -110,10 +111,10 @@ func (f podFleet) list(namespace, kind, field string) []string {
 	return strings.Fields(f.kubectl("-n", namespace, "get", kind, "-o", "jsonpath={.items[*]."+field+"}"))
 }
 
-// awaitOutput waits until the output of a command has all the given texts.
+// awaitOutput repeats a command that only reads, until its output has all the given texts.
 func (f podFleet) awaitOutput(command string, texts ...string) {
 	f.t.Helper()
-	slowPoll.Until(f.t, fmt.Sprintf("%s shows %v", command, texts), func() error {
+	harness.AwaitCommands(f.t, fmt.Sprintf("%s shows %v", command, texts), func() error {
 		out := f.paste(f.global, command+" 2>&1 || true")
 		for _, text := range texts {
 			if !strings.Contains(out, text) {
@@ -130,7 +131,7 @@ func (f podFleet) awaitHealthy() {
 	f.awaitRollout("firebreak", "statefulsets")
 	want := append(f.list(appNamespace, "pods", "status.podIP"), "iad-1")
 	f.awaitOutput("firebreak query 'SELECT * FROM fleet_current'", want...)
-	f.run(f.global, "status")
+	f.global.Observe(f.t, "", "status")
 }
 
 // replaceAllPods deletes every pod of the fleet at once, and meanwhile adds one to the app.
@@ -163,6 +164,10 @@ func (f podFleet) rebuild() {
 	temporary := f.kubectl("-n", "firebreak", "get", "pods", "-l", "job-name", "-o", "jsonpath={.items[*].status.podIP}")
 	f.awaitOutput("firebreak status", "finish-rebuild", temporary+":7501", temporary+":7601")
 	f.enter(f.steps[stepRemoveInit])
-	f.enter("until firebreak global finish-rebuild && firebreak status; do sleep 1; done")
+	for i := range 3 { // any of them may get the next command, and needs the temporary node's data for it
+		f.global.Observe(f.t, "global", "token", "list", fmt.Sprintf("--node=firebreak-global-%d.firebreak.example.net:7501", i))
+	}
+	f.awaitOutput("firebreak status", "finish-rebuild")
+	f.global.Run(f.t, "global", "finish-rebuild")
 	f.awaitHealthy()
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 	"github.com/firebreak-dev/firebreak/internal/lab/kubetest"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -35,13 +36,13 @@ func TestPodsReachImportedApps(t *testing.T) {
 	w.kubectl("-n", "firebreak", "label", "service", "billing", "firebreak.app=loop")
 	w.applyShipped("import", "")
 	w.awaitRollout("firebreak", "deployment/firebreak-import")
-	node := &host{name: "kube-proxy", client: &http.Client{Transport: &http.Transport{DialContext: w.cluster.Node.Dial, DisableKeepAlives: true}}}
+	node := w.hostIn(w.cluster.Node, "kube-proxy")
 	route := node.route(w.kubectl("-n", "firebreak", "get", "service", "billing", "-o", "jsonpath={.spec.clusterIP}"), "billing")
 	w.awaitServed(route, "iad")
 	w.kubectl("run", "caller", "--rm", "--attach", "--restart=Never", "--image", kubetest.Pause, "--command", "--",
 		"wget", "-qO-", "http://billing.firebreak/")
 	addBilling := func(h *host, port int) { w.addMachine(h, "billing", port) } // outlives a subtest
-	withdraw := func(w *world, id string) { w.run(iad, "machine", "withdraw", id, "--socket", iad.path("region.sock")) }
+	withdraw := func(w *world, id string) { iad.Run(w.t, "machine", "withdraw", id, "--socket", iad.Socket()) }
 
 	w.subtest("a new port and a new pod fail no request", func(w *world) {
 		w.failsNoRequest([]judge.Route{route}, func() {
@@ -54,15 +55,15 @@ func TestPodsReachImportedApps(t *testing.T) {
 	})
 	w.subtest("changes during an outage of the API server arrive after it", func(w *world) {
 		w.failsNoRequest([]judge.Route{route}, func() {
-			w.must(w.cluster.KillAPI(w.t.Context()))
+			harness.Check(w.t, w.cluster.KillAPI(w.t.Context()))
 			addBilling(ams, 32770)
-			slowPoll.Until(w.t, "an alarm names the import", func() error {
-				if status := w.try(w.global, "status"); !strings.Contains(status.Out, "kubernetes-apply.sh") {
+			harness.AwaitCommands(w.t, "an alarm names the import", func() error {
+				if status := w.global.Try(w.t, "status"); !strings.Contains(status.Out, "kubernetes-apply.sh") {
 					return fmt.Errorf("%v", status)
 				}
 				return nil
 			})
-			w.must(w.cluster.StartAPI(w.t.Context()))
+			harness.Check(w.t, w.cluster.StartAPI(w.t.Context()))
 			w.awaitImported("billing", "32769:1 32770:1")
 		})
 	})
@@ -79,7 +80,7 @@ func TestPodsReachImportedApps(t *testing.T) {
 	w.subtest("imported endpoints are not exported", (*world).checkNoImportLoop)
 	w.subtest("an app without machines has no slices", func(w *world) {
 		withdraw(w, "billing-32769")
-		w.run(ams, "machine", "withdraw", "billing-32770", "--socket", ams.path("region.sock"))
+		ams.Run(w.t, "machine", "withdraw", "billing-32770", "--socket", ams.Socket())
 		w.awaitImported("billing", "")
 		w.kubectl("-n", "firebreak", "get", "endpointslice", "own")
 	})
@@ -93,7 +94,7 @@ func TestPodsReachImportedApps(t *testing.T) {
 				Id: fmt.Sprint("it's \"", i), App: "big_app", Addresses: []string{address},
 				Services: []*regionv1.Service{{Name: "no", Port: 53, Protocol: "udp"}}, State: regionv1.MachineState_MACHINE_STATE_STARTED,
 			}}})
-			w.must(err)
+			harness.Check(w.t, err)
 		}
 		w.awaitImported("big-app", "53:1000 53:2 53:1")
 	})
@@ -114,11 +115,11 @@ func (w *world) restartImporter() {
 func (w *world) checkNoImportLoop() {
 	w.kubectl("-n", "firebreak", "expose", "deployment", "firebreak-import", "--labels", "firebreak.app=sentinel")
 	h := w.addRegion("fra")
-	w.write(h.path("worker.toml"), fmt.Sprintf("socket = %q\n[kubernetes]\nnamespaces = ['firebreak']\nserver = %q\nca = %q\ntoken_file = %q\n",
-		h.path("region.sock"), "https://"+kubetest.NodeIP+":6443", w.cluster.CAFile, w.write(h.path("token"), w.cluster.Token)))
-	w.startRole(h, "worker")
-	slowPoll.Until(w.t, "only the Service with a selector is exported", func() error {
-		list := w.run(h, "machine", "list", "--socket", h.path("region.sock"))
+	h.Write(w.t, "worker.toml", fmt.Sprintf("socket = %q\n[kubernetes]\nnamespaces = ['firebreak']\nserver = %q\nca = %q\ntoken_file = %q\n",
+		h.Socket(), "https://"+kubetest.NodeIP+":6443", w.cluster.CAFile, h.Write(w.t, "token", w.cluster.Token)))
+	h.Launch(w.t, "worker", h.RoleCommand("worker"))
+	harness.AwaitCommands(w.t, "only the Service with a selector is exported", func() error {
+		list := h.Observe(w.t, "", "machine", "list", "--socket", h.Socket())
 		if !strings.Contains(list, "sentinel") || strings.Contains(list, "loop") {
 			return errors.New(list)
 		}
@@ -129,7 +130,7 @@ func (w *world) checkNoImportLoop() {
 // awaitImported waits until the slices of a Service are as wanted, each as PORT:ENDPOINTS.
 func (w *world) awaitImported(service, want string) {
 	w.t.Helper()
-	poll.Until(w.t, "the slices of "+service, func() error {
+	harness.Await(w.t, "the slices of "+service, func() error {
 		var list struct {
 			Items []struct {
 				Ports     []struct{ Port int }

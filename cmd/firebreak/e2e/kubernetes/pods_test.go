@@ -12,25 +12,20 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/kubetest"
 )
 
 // guideRegion is a fleet whose only region is the guide's.
 type guideRegion struct {
 	*world
-	globalNode *exectest.Process
-	pods       []string
-	apps       int // published so far
+	pods []string
+	apps int // published so far
 }
 
 func TestRegionPodsOutliveWhatHappensToPods(t *testing.T) {
 	f := &guideRegion{world: newWorld(t), pods: []string{"firebreak-region-0", "firebreak-region-1", "firebreak-region-2"}}
-	f.global = f.addHost("global-1")
-	f.run(f.global, "init", "--fleet", "acme", "--name", f.global.name, "--dir", f.global.dir)
-	f.globalNode = f.startRole(f.global, "global")
-	f.startRole(f.global, "router")
-	f.run(f.global, "token", "list")
+	f.startFleet()
 	f.deployApp("web", "fra", 1)
 	for _, step := range []struct {
 		claim string
@@ -57,10 +52,10 @@ func (f *guideRegion) own(args ...string) string {
 	return f.kubectl(append([]string{"-n", "firebreak"}, args...)...)
 }
 
-// awaitOutput repeats own until it succeeds, and prints a text.
+// awaitOutput repeats a kubectl command that only reads, until it succeeds and prints a text.
 func (f *guideRegion) awaitOutput(text string, args ...string) {
 	f.t.Helper()
-	slowPoll.Until(f.t, fmt.Sprintf("%v prints %q", args, text), func() error {
+	harness.AwaitCommands(f.t, fmt.Sprintf("%v prints %q", args, text), func() error {
 		out, err := f.cluster.Kubectl(f.t.Context(), "", append([]string{"-n", "firebreak"}, args...)...)
 		if err == nil && !strings.Contains(out, text) {
 			return fmt.Errorf("it prints %s", out)
@@ -100,8 +95,8 @@ func (f *guideRegion) renameApp() string {
 func (f *guideRegion) awaitWorking() {
 	f.t.Helper()
 	f.awaitPods()
-	f.run(f.global, "where", f.renameApp())
-	f.run(f.global, "status")
+	f.global.Observe(f.t, "", "where", f.renameApp())
+	f.global.Observe(f.t, "", "status")
 }
 
 func (f *guideRegion) checkSecrets() {
@@ -114,7 +109,7 @@ func (f *guideRegion) checkSecrets() {
 
 // customize applies the guide's kustomization with further lines.
 func (f *guideRegion) customize(lines string) {
-	path := filepath.Join(f.dir, "fra", "kustomization.yaml")
+	path := filepath.Join(f.Dir, "fra", "kustomization.yaml")
 	original := read(path)
 	f.kubectl("apply", "-k", filepath.Dir(f.write(path, original+lines)))
 	f.write(path, original)
@@ -126,7 +121,7 @@ func (f *guideRegion) stopPods() {
 
 // moveAll also lets kubelet change the mode of every file, as some storage drivers always do.
 func (f *guideRegion) moveAll() {
-	f.globalNode.Kill()
+	f.global.Kill("global")
 	f.own("patch", "secret", "firebreak-region", "-p", `{"data": null}`)
 	f.stopPods()
 	f.customize(`patches: [{target: {kind: StatefulSet}, patch: '[{"op": "remove", "path": "/spec/template/spec/securityContext/fsGroupChangePolicy"}]'}]`)
@@ -139,22 +134,22 @@ func (f *guideRegion) moveAll() {
 	if modes != "660\n600\n600" {
 		f.t.Errorf("the modes of a file that kubelet has changed, and of the keys:\n%s", modes)
 	}
-	f.globalNode = f.startRole(f.global, "global")
+	f.global.Start(f.t, "global")
 }
 
 func (f *guideRegion) shuffleAddresses() {
 	ips := strings.Fields(f.own("get", "pods", "--sort-by", ".status.podIP", "-o", "jsonpath={.items[*].status.podIP}"))
 	for _, pod := range f.pods {
-		f.must(f.cluster.Signal(f.t.Context(), "firebreak", pod, "node", syscall.SIGSTOP)) // so it says no goodbye
+		harness.Check(f.t, f.cluster.Signal(f.t.Context(), "firebreak", pod, "node", syscall.SIGSTOP)) // so it says no goodbye
 	}
 	f.own("delete", "statefulset", "firebreak-region", "--cascade=orphan")
 	f.own("delete", "pods", "--all", "--grace-period=1")
-	f.must(f.cluster.OfferIP(f.t.Context(), ips[1]))
+	harness.Check(f.t, f.cluster.OfferIP(f.t.Context(), ips[1]))
 	f.customize("")
 }
 
 func (f *guideRegion) loseVolume() {
-	f.own("patch", "secret", "firebreak-region", "-p", fmt.Sprintf(`{"stringData": {"token": %q}}`, f.token("--region", "fra")))
+	f.own("patch", "secret", "firebreak-region", "-p", fmt.Sprintf(`{"stringData": {"token": %q}}`, f.global.Token(f.t, "--region", "fra")))
 	f.loseVolumes(f.pods[1])
 	f.awaitOutput("--replace "+f.pods[1], "logs", f.pods[1])
 	f.pasteBlock("--replace")
@@ -162,7 +157,7 @@ func (f *guideRegion) loseVolume() {
 
 // useNodePorts also restarts two pods with the token that has replaced the third.
 func (f *guideRegion) useNodePorts() {
-	f.must(f.global.Configure("route delete " + kubetest.Pods))
+	harness.Check(f.t, f.global.network.Configure("route delete "+kubetest.Pods))
 	f.customize("components: [../deploy/kubernetes/region/nodeport]")
 }
 
@@ -173,14 +168,14 @@ func (f *guideRegion) useBalancers() {
 		"components: [../deploy/kubernetes/region/loadbalancer]")
 	for i, service := range f.pods {
 		status := fmt.Sprintf(`{"status": {"loadBalancer": {"ingress": [{"ip": "10.78.0.20%d"}]}}}`, i)
-		f.must(f.cluster.Call(f.t.Context(), http.MethodPatch, "/api/v1/namespaces/firebreak/services/"+service+"/status", status, nil))
+		harness.Check(f.t, f.cluster.Call(f.t.Context(), http.MethodPatch, "/api/v1/namespaces/firebreak/services/"+service+"/status", status, nil))
 	}
 }
 
 func (f *guideRegion) reinstall() {
 	f.pasteBlock("region remove")
 	f.kubectl("delete", "namespace", "firebreak")
-	f.must(os.RemoveAll(filepath.Join(f.dir, "fra")))
-	f.must(f.global.Configure("route add " + kubetest.Pods + " via " + kubetest.NodeIP))
+	harness.Check(f.t, os.RemoveAll(filepath.Join(f.Dir, "fra")))
+	harness.Check(f.t, f.global.network.Configure("route add "+kubetest.Pods+" via "+kubetest.NodeIP))
 	f.install()
 }

@@ -17,6 +17,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 )
 
 // endpoints has the sorted addresses of each app that has any.
@@ -52,13 +54,13 @@ type pools struct {
 func (w *world) followPools(edge *host, apps ...string) *pools {
 	conn, err := grpc.NewClient("passthrough:127.0.0.1:7701", grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) { return edge.Dial(ctx, "tcp", address) }))
-	w.must(err)
-	p := &pools{edge: edge.name, changed: make(chan struct{}, 1), now: endpoints{}, ever: map[string]bool{}}
+	harness.Check(w.t, err)
+	p := &pools{edge: edge.Name, changed: make(chan struct{}, 1), now: endpoints{}, ever: map[string]bool{}}
 	var following sync.WaitGroup
 	following.Go(func() {
 		defer conn.Close()
 		if err := p.follow(w.t.Context(), conn, apps); w.t.Context().Err() == nil {
-			w.t.Errorf("xDS of %s: %v", edge.name, err)
+			w.t.Errorf("xDS of %s: %v", edge.Name, err)
 		}
 	})
 	w.t.Cleanup(following.Wait)

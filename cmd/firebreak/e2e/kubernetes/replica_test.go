@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"sync"
 	"syscall"
+
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 )
 
 var replicaPods = []string{"firebreak-region-0", "firebreak-region-1", "firebreak-region-2"}
@@ -24,15 +26,15 @@ func (s *site) replicaIP(pod string) string {
 	return s.podIPs("firebreak", "statefulset.kubernetes.io/pod-name="+pod)[pod]
 }
 
-// decode runs a command of the operator until it succeeds, and decodes its JSON.
+// decode repeats an observation of the operator until it succeeds, and decodes its JSON.
 func (s *site) decode(result any, args ...string) {
 	s.t.Helper()
-	s.must(json.Unmarshal([]byte(s.run(s.global, append(args, "--json")...)), result))
+	harness.Check(s.t, json.Unmarshal([]byte(s.global.Observe(s.t, "", append(args, "--json")...)), result))
 }
 
 // value returns the single value that a query has in fra, or else what went wrong.
 func (s *site) value(sql string) string {
-	result := s.try(s.global, "query", "--region", "fra", "--json", sql)
+	result := s.global.Try(s.t, "query", "--region", "fra", "--json", sql)
 	var answer struct{ Rows [][]any }
 	if json.Unmarshal([]byte(result.Out), &answer) != nil || len(answer.Rows) != 1 {
 		return result.String()
@@ -42,7 +44,7 @@ func (s *site) value(sql string) string {
 
 func (s *site) awaitValue(what, sql string, want any) {
 	s.t.Helper()
-	slowPoll.Until(s.t, what, func() error {
+	harness.AwaitCommands(s.t, what, func() error {
 		if got := s.value(sql); got != fmt.Sprint(want) {
 			return fmt.Errorf("%s: got %s, want %v", sql, got, want)
 		}
@@ -66,7 +68,7 @@ func (s *site) awaitCurrent(n int) {
 
 func (s *site) signal(signal syscall.Signal, pod string, containers ...string) {
 	for _, container := range containers {
-		s.must(s.cluster.Signal(context.Background(), "firebreak", pod, container, signal))
+		harness.Check(s.t, s.cluster.Signal(context.Background(), "firebreak", pod, container, signal))
 	}
 }
 
@@ -111,7 +113,7 @@ func (s *site) sumOf(metrics, pattern string) (sum float64) {
 	}
 	for _, match := range matches {
 		value, err := strconv.ParseFloat(match[1], 64)
-		s.must(err)
+		harness.Check(s.t, err)
 		sum += value
 	}
 	return sum
@@ -119,16 +121,16 @@ func (s *site) sumOf(metrics, pattern string) (sum float64) {
 
 func (s *site) metrics(pod string, port int) string {
 	text, err := s.global.get(fmt.Sprint("http://", s.replicaIP(pod), ":", port, "/metrics"))
-	s.must(err)
+	harness.Check(s.t, err)
 	return text
 }
 
 // routersGateway returns the replica that the router watches. The edge of fra watches one too, so it
 // is down meanwhile.
 func (s *site) routersGateway() string {
-	s.home.process.Kill()
+	s.home.Kill("edge")
 	var watched []string
-	slowPoll.Until(s.t, "only the router watches a replica", func() error {
+	harness.AwaitCommands(s.t, "only the router watches a replica", func() error {
 		watched = nil
 		for _, pod := range replicaPods {
 			if s.sumOf(s.metrics(pod, nodeMetrics), "firebreak_watch_sessions") > 0 {
@@ -140,7 +142,7 @@ func (s *site) routersGateway() string {
 		}
 		return nil
 	})
-	s.must(s.home.process.Start(s.roleCommand(s.home, "edge")))
-	s.awaitReady(s.home, 7702)
+	s.home.Start(s.t, "edge")
+	s.home.AwaitReady(s.t, "edge")
 	return watched[0]
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
 )
@@ -72,7 +73,7 @@ func followGuide(w *world) *site {
 		w.awaitServed(edge.route(proxyAddress, "web"), "fra")
 		w.awaitServed(edge.route(proxyAddress, "billing"), "iad")
 	}
-	w.run(w.global, "status")
+	w.global.Observe(w.t, "", "status")
 	return s
 }
 
@@ -97,7 +98,7 @@ func (s *site) countPods() {
 	if counts != [2]int{webPods, webPods} || len(explained.Machines) != webPods || len(explained.Attention) > 0 {
 		s.t.Errorf("explain has %+v, want %d machines and no alarm", explained, webPods)
 	}
-	slowPoll.Until(s.t, "where has the class of three machines", func() error { // a class falls with a delay
+	harness.AwaitCommands(s.t, "where has the class of three machines", func() error { // a class falls with a delay
 		var where struct {
 			Regions []struct {
 				AtLeast int `json:"at_least"`
@@ -145,25 +146,28 @@ func (s *site) rollWithSilentWatch() {
 	})
 }
 
-// rollWhileReplicasRestart repeats the update until the last replica is new.
+// rollWhileReplicasRestart updates web again and again until the last replica is new. Each update must succeed.
 func (s *site) rollWhileReplicasRestart() {
 	s.underTraffic(func() {
 		s.kubectl("-n", "firebreak", "rollout", "restart", "statefulset/firebreak-region")
-		poll.Until(s.t, "all replicas have restarted", func() error {
+		deadline := time.Now().Add(harness.Patience)
+		for {
 			s.rollWeb()
 			status := s.kubectl("-n", "firebreak", "rollout", "status", "--watch=false", "statefulset/firebreak-region")
-			if !strings.Contains(status, "complete") || strings.Contains(strings.ToLower(status), "waiting") {
-				return fmt.Errorf("kubectl says %q", status)
+			if strings.Contains(status, "complete") && !strings.Contains(strings.ToLower(status), "waiting") {
+				return
 			}
-			return nil
-		})
+			if time.Now().After(deadline) {
+				s.t.Fatalf("the replicas do not restart: kubectl says %q", status)
+			}
+		}
 	})
 }
 
 func (s *site) rollAfterAPIRestart() {
 	s.underTraffic(func() {
-		s.must(s.cluster.KillAPI(s.t.Context()))
-		s.must(s.cluster.StartAPI(s.t.Context()))
+		harness.Check(s.t, s.cluster.KillAPI(s.t.Context()))
+		harness.Check(s.t, s.cluster.StartAPI(s.t.Context()))
 		s.rollWeb()
 	})
 }
@@ -175,7 +179,7 @@ func (s *site) loseAPI() {
 	}
 	before := containers()
 	s.underTraffic(func() {
-		s.must(s.cluster.KillAPI(s.t.Context()))
+		harness.Check(s.t, s.cluster.KillAPI(s.t.Context()))
 		defer s.restartAPI()
 		s.awaitCurrent(0)
 		s.letPass(65 * time.Second)
@@ -196,14 +200,14 @@ func (s *site) reuseAddress() {
 		ip := s.freeAddress()
 		s.awaitUpstreams()
 		followed := []*pools{s.followPools(s.home, "web"), s.followPools(s.abroad, "web")}
-		s.must(s.cluster.OfferIP(s.t.Context(), ip))
+		harness.Check(s.t, s.cluster.OfferIP(s.t.Context(), ip))
 		if got := s.createPod("intruder", "mail"); got != ip {
 			s.t.Fatalf("the new pod has the address %s, want %s", got, ip)
 		}
 		s.awaitServed(s.home.route(ip+":8080", "mail"), "fra")
 
 		restart()
-		poll.Until(s.t, "the node of "+pod+" is back", func() error {
+		harness.Await(s.t, "the node of "+pod+" is back", func() error {
 			_, err := s.global.get(fmt.Sprint("http://", s.replicaIP(pod), ":", nodeMetrics, "/readyz"))
 			return err
 		})
@@ -218,7 +222,7 @@ func (s *site) reuseAddress() {
 
 		s.scaleWeb(webPods)
 		for _, p := range followed {
-			s.awaitPools(p, s.readyEndpoints("firebreak.app", "web"), poll.Within)
+			s.awaitPools(p, s.readyEndpoints("firebreak.app", "web"), harness.Patience)
 			if p.everHad(ip + ":8080") {
 				s.t.Errorf("%s has listed %s for web again", p.edge, ip)
 			}
@@ -249,7 +253,7 @@ func (s *site) loseCluster() {
 	s.addMachine(ams, "web", 8080)
 	awaitPrimaries := func(what string, want ...string) {
 		slices.Sort(want)
-		poll.Until(s.t, what, func() error {
+		harness.Await(s.t, what, func() error {
 			return endpoints{"web": s.abroad.upstream("web", primaryServer)}.check(endpoints{"web": want})
 		})
 	}
@@ -257,7 +261,7 @@ func (s *site) loseCluster() {
 	s.saveLogs()
 	shared = nil
 	s.t.Cleanup(s.cluster.Close)
-	s.must(s.cluster.Cut())
+	harness.Check(s.t, s.cluster.Cut())
 	route := s.abroad.route(proxyAddress, "web")
 	s.judgeRoutes([]judge.Route{route}, func() { // requests that a pod had received are lost with it
 		awaitPrimaries("the edge of iad uses only ams", ams.IP+":8080")

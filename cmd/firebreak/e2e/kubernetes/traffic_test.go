@@ -13,6 +13,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/judge"
 )
 
@@ -24,7 +25,7 @@ var (
 
 // upstream returns the sorted addresses that the nginx of an edge has for an app.
 func (h *host) upstream(app fleet.App, server *regexp.Regexp) (addresses []string) {
-	_, text, _ := strings.Cut(read(h.path("nginx/firebreak.conf")), "upstream app_"+string(app)+" {")
+	_, text, _ := strings.Cut(h.Read("nginx/firebreak.conf"), "upstream app_"+string(app)+" {")
 	text, _, _ = strings.Cut(text, "}")
 	for _, match := range server.FindAllStringSubmatch(text, -1) {
 		addresses = append(addresses, match[1])
@@ -37,7 +38,7 @@ func (h *host) upstream(app fleet.App, server *regexp.Regexp) (addresses []strin
 // it fails for a stale endpoint that nginx would hide by trying the next.
 func (h *host) strictRoute(app fleet.App) judge.Route {
 	route := h.route(proxyAddress, app)
-	route.Proxy = "each endpoint of " + h.name
+	route.Proxy = "each endpoint of " + h.Name
 	route.Send = func(ctx context.Context, app fleet.App) (m judge.Machine, err error) {
 		err = errors.New("there is none")
 		for _, address := range h.upstream(app, anyServer) {
@@ -85,7 +86,7 @@ func (s *site) judgeRoutes(routes []judge.Route, play func()) {
 }
 
 // letPass gives a fault time to show.
-func (s *site) letPass(d time.Duration) { s.must(backoff.Wait(s.t.Context(), d)) }
+func (s *site) letPass(d time.Duration) { harness.Check(s.t, backoff.Wait(s.t.Context(), d)) }
 
 func (s *site) awaitSettled() {
 	s.t.Helper()
@@ -96,12 +97,12 @@ func (s *site) awaitSettled() {
 // awaitUpstreams waits until both proxies have exactly the ready pods of web, and none as a backup.
 func (s *site) awaitUpstreams() {
 	s.t.Helper()
-	poll.Until(s.t, "the proxies have the ready pods", func() error {
+	harness.Await(s.t, "the proxies have the ready pods", func() error {
 		want := s.readyEndpoints("firebreak.app", "web")["web"]
 		for _, edge := range s.edges() {
 			for _, server := range []*regexp.Regexp{anyServer, primaryServer} {
 				if got := edge.upstream("web", server); !slices.Equal(got, want) {
-					return fmt.Errorf("%s has %q, want %q", edge.name, got, want)
+					return fmt.Errorf("%s has %q, want %q", edge.Name, got, want)
 				}
 			}
 		}
@@ -120,7 +121,7 @@ func (s *site) rollWeb() {
 // awaitWebPods waits until web has n ready pods, and no terminating ones.
 func (s *site) awaitWebPods(n int) {
 	s.awaitRollout(appNamespace, "deployment/web")
-	slowPoll.Until(s.t, "the old pods are gone", func() error {
+	harness.AwaitCommands(s.t, "the old pods are gone", func() error {
 		if pods := s.podIPs(appNamespace, "app=web"); len(pods) != n {
 			return fmt.Errorf("web has %v", pods)
 		}

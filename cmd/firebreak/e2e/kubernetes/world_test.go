@@ -10,11 +10,12 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
-	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/kubetest"
 	"github.com/firebreak-dev/firebreak/internal/lab/machine"
 )
@@ -25,11 +26,6 @@ const repository = "../../../../"
 const (
 	firebreakImage = "localhost/firebreak:1"
 	machineImage   = "localhost/machine:1"
-)
-
-var (
-	poll     = exectest.Poll{Within: 3 * time.Minute, Every: 100 * time.Millisecond}
-	slowPoll = exectest.Poll{Within: poll.Within, Every: time.Second} // for conditions that start a program
 )
 
 // shared is the cluster of all tests. It is nil until one needs it, and after one has ended it.
@@ -44,26 +40,25 @@ func TestMain(m *testing.M) {
 
 // world is the cluster, and the hosts of one test. Its methods fail the test if they cannot do their work.
 type world struct {
-	t       *testing.T
-	cluster *kubetest.Cluster
-	dir     string // has a copy of deploy/kubernetes; shells start here
-	binary  string // firebreak
-	global  *host  // ran init, and has the operator's certificate; nil before startFleet
+	*harness.Fleet // its directory has a copy of deploy/kubernetes
+	t              *testing.T
+	cluster        *kubetest.Cluster
+	global         *host // has the operator's certificate; nil before startFleet
 
-	wrapper []string // runs each command of a host; may be nil
+	wrapper []string // runs each command of the hosts that are added later; may be nil
 }
 
 // newWorld returns an empty cluster without hosts.
 func newWorld(t *testing.T) *world {
 	kubetest.Need(t, kubetest.Full)
-	w := &world{t: t, cluster: shared}
-	var err error
-	w.binary, err = gobuild.Program(t.Context(), "cmd/firebreak")
-	w.must(err)
-	w.dir, err = os.MkdirTemp("", "kubernetes") // t.TempDir is too long for a unix socket
-	w.must(err)
-	t.Cleanup(w.cleanUp)
-	w.must(os.CopyFS(filepath.Join(w.dir, "deploy"), os.DirFS(repository+"deploy")))
+	w := &world{Fleet: harness.New(t), t: t, cluster: shared}
+	t.Cleanup(func() {
+		if t.Failed() {
+			w.saveLogs()
+			t.Log("the logs of pods, and the cluster's events, are in", w.Dir)
+		}
+	})
+	harness.Check(w.t, os.CopyFS(filepath.Join(w.Dir, "deploy"), os.DirFS(repository+"deploy")))
 	if shared == nil {
 		w.startCluster()
 	} else {
@@ -76,23 +71,14 @@ func newWorld(t *testing.T) *world {
 func (w *world) startCluster() {
 	ctx := w.t.Context()
 	program, err := machine.Build(ctx, w.t.TempDir())
-	w.must(err)
+	harness.Check(w.t, err)
 	begun := time.Now()
 	shared, err = kubetest.Open(ctx, kubetest.Full)
-	w.must(err)
+	harness.Check(w.t, err)
 	w.cluster = shared
-	w.must(shared.Import(ctx, kubetest.Firebreak(firebreakImage, w.binary)))
-	w.must(shared.Import(ctx, kubetest.Image{Name: machineImage, Programs: []string{program}, User: 1000, Entrypoint: []string{"machine"}}))
+	harness.Check(w.t, shared.Import(ctx, kubetest.Firebreak(firebreakImage, w.Program)))
+	harness.Check(w.t, shared.Import(ctx, kubetest.Image{Name: machineImage, Programs: []string{program}, User: 1000, Entrypoint: []string{"machine"}}))
 	w.t.Logf("%5.1f s  the cluster runs", time.Since(begun).Seconds())
-}
-
-func (w *world) cleanUp() {
-	if !w.t.Failed() {
-		w.must(os.RemoveAll(w.dir))
-		return
-	}
-	w.saveLogs()
-	w.t.Log("the logs of hosts and pods, and the cluster's events, are in", w.dir)
 }
 
 // saveLogs copies what it can get from the cluster, which may be broken.
@@ -101,8 +87,8 @@ func (w *world) saveLogs() {
 		return
 	}
 	events, _ := shared.Kubectl(context.Background(), "", "get", "pods,events", "--all-namespaces", "-o", "wide")
-	w.write(filepath.Join(w.dir, "events"), events)
-	_ = os.CopyFS(filepath.Join(w.dir, "pods"), os.DirFS(shared.Path("/var/log/pods")))
+	w.write(filepath.Join(w.Dir, "events"), events)
+	_ = os.CopyFS(filepath.Join(w.Dir, "pods"), os.DirFS(shared.Path("/var/log/pods")))
 }
 
 // subtest runs a subtest with its own copy of the world.
@@ -114,13 +100,6 @@ func (w *world) subtest(name string, test func(*world)) {
 	})
 }
 
-func (w *world) must(err error) {
-	w.t.Helper()
-	if err != nil {
-		w.t.Fatal(err)
-	}
-}
-
 // read returns the text of a file. A missing file is empty.
 func read(path string) string {
 	text, _ := os.ReadFile(path)
@@ -128,8 +107,8 @@ func read(path string) string {
 }
 
 func (w *world) write(path, text string) string {
-	w.must(os.MkdirAll(filepath.Dir(path), 0o700))
-	w.must(os.WriteFile(path, []byte(text), 0o600))
+	harness.Check(w.t, os.MkdirAll(filepath.Dir(path), 0o700))
+	harness.Check(w.t, os.WriteFile(path, []byte(text), 0o600))
 	return path
 }
 
@@ -138,7 +117,7 @@ func (w *world) kubectl(args ...string) string {
 	ctx, cancel := context.WithTimeout(w.t.Context(), 6*time.Minute) // longer than awaitRollout
 	defer cancel()
 	out, err := w.cluster.Kubectl(ctx, "", args...)
-	w.must(err)
+	harness.Check(w.t, err)
 	return out
 }
 
@@ -146,14 +125,14 @@ func (w *world) kubectl(args ...string) string {
 func (w *world) apply(manifests string) {
 	w.t.Helper()
 	_, err := w.cluster.Kubectl(w.t.Context(), manifests, "apply", "--server-side", "--validate=false", "-f", "-")
-	w.must(err)
+	harness.Check(w.t, err)
 }
 
 // applyShipped applies a folder of deploy/kubernetes with the test's image. more is added to the kustomization.
 func (w *world) applyShipped(folder, more string) {
 	w.t.Helper()
 	const overlay = "resources: [../deploy/kubernetes/%s]\nimages: [{name: firebreak, newName: localhost/firebreak, newTag: '1'}]\n%s"
-	file := w.write(filepath.Join(w.dir, "overlay", "kustomization.yaml"), fmt.Sprintf(overlay, folder, more))
+	file := w.write(filepath.Join(w.Dir, "overlay", "kustomization.yaml"), fmt.Sprintf(overlay, folder, more))
 	w.kubectl("apply", "-k", filepath.Dir(file))
 }
 
@@ -172,7 +151,7 @@ func (w *world) deleteOwn(objects ...string) {
 	}
 	old := strings.Fields(uids())
 	w.kubectl(append([]string{"-n", "firebreak", "delete", "--wait=false"}, objects...)...)
-	slowPoll.Until(w.t, fmt.Sprint(len(old), " objects are gone"), func() error {
+	harness.AwaitCommands(w.t, fmt.Sprint(len(old), " objects are gone"), func() error {
 		for _, uid := range strings.Fields(uids()) {
 			if slices.Contains(old, uid) {
 				return fmt.Errorf("%s is left", uid)
@@ -202,14 +181,16 @@ func (w *world) blocks(page, language string) (blocks []string) {
 	return blocks
 }
 
-// paste runs commands in a host's shell, which has firebreak and kubectl. Each pair of fill is a
+// paste runs commands once in a host's shell, which has firebreak and kubectl. Each pair of fill is a
 // placeholder and its value.
 func (w *world) paste(h *host, commands string, fill ...string) string {
 	w.t.Helper()
 	commands = strings.NewReplacer(fill...).Replace(commands)
-	result := exectest.Run(w.t, w.command(h, "bash", "-euo", "pipefail", "-c", commands))
+	shell := h.Exec("bash", "-euo", "pipefail", "-c", commands)
+	shell.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	result := exectest.Run(w.t, shell)
 	if result.Code != 0 {
-		w.t.Fatalf("on %s:\n%s\n%v", h.name, commands, result)
+		w.t.Fatalf("on %s:\n%s\n%v", h.Name, commands, result)
 	}
 	return result.Out
 }
