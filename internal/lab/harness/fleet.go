@@ -43,6 +43,9 @@ func (f *Fleet) close(t testing.TB) {
 	for _, h := range f.hosts {
 		h.KillAll()
 	}
+	for _, h := range f.hosts {
+		h.AwaitChildren(t, "region", "global")
+	}
 	if !t.Failed() {
 		Check(t, os.RemoveAll(f.Dir))
 		return
@@ -93,6 +96,7 @@ func (f *Fleet) AddHostIn(namespace Namespace, name, ip string) *Host {
 		fleet:     f,
 		namespace: namespace,
 		processes: map[string]*exectest.Process{},
+		lifelines: map[string]*os.File{},
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -28,6 +28,7 @@ type Host struct {
 	fleet     *Fleet
 	namespace Namespace                    // nil on loopback
 	processes map[string]*exectest.Process // by role or name, also those that have ended
+	lifelines map[string]*os.File          // by role; see AwaitChildren
 }
 
 // Path returns the path of a file of the host.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
@@ -29,8 +30,37 @@ func (h *Host) Launch(t testing.TB, name string, cmd *exec.Cmd) *exectest.Proces
 	h.Stop(name)
 	p := h.Process(name)
 	h.processes[name] = p
+	if name == "region" || name == "global" {
+		lifeline, inherited, err := os.Pipe()
+		Check(t, err)
+		defer inherited.Close()
+		cmd.ExtraFiles = append(cmd.ExtraFiles, inherited)
+		if earlier := h.lifelines[name]; earlier != nil {
+			_ = earlier.Close()
+		}
+		h.lifelines[name] = lifeline
+	}
 	Check(t, p.Start(cmd))
 	return p
+}
+
+// AwaitChildren waits until the children of killed roles have ended. A node's child finishes its
+// checkpoint after the node's death, so call this before deleting the node's files. The node and its
+// children inherit one end of a pipe, which closes when the last of them ends.
+func (h *Host) AwaitChildren(t testing.TB, roles ...string) {
+	t.Helper()
+	for _, role := range roles {
+		lifeline := h.lifelines[role]
+		if lifeline == nil {
+			continue
+		}
+		delete(h.lifelines, role)
+		Check(t, lifeline.SetReadDeadline(time.Now().Add(Patience)))
+		if _, err := io.Copy(io.Discard, lifeline); err != nil {
+			t.Errorf("a child of %s on %s does not end: %v", role, h.Name, err)
+		}
+		_ = lifeline.Close()
+	}
 }
 
 // RoleCommand returns the command of a role's unit.
