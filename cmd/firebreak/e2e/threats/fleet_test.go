@@ -3,15 +3,11 @@
 package threats
 
 import (
-	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -21,21 +17,18 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/certtest"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
-	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
-	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/token"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 )
 
-var poll = exectest.Poll{Within: 3 * time.Minute, Every: 300 * time.Millisecond}
-
 // fleet has the regions iad and fra. The node thief of fra and the global node stolen are the stolen ones.
 type fleet struct {
-	t            *testing.T
-	program, dir string
-	operator     *identity.Source
+	*harness.Fleet
+	t        *testing.T
+	operator *identity.Source
 
 	global, router, iad *process // on the first host
 	peer, thief, stolen *process
@@ -44,26 +37,21 @@ type fleet struct {
 
 // process is one role of a host.
 type process struct {
-	exectest.Process
-	role, name, dir, ip string
+	*harness.Host
+	role string
 }
 
-func (p *process) files() identity.Files { return p.config().Shared().TLS.Files() }
+func (p *process) files() identity.Files { return p.Files(p.role) }
 
 func (p *process) keys() *identity.Source { return must(identity.Load(p.files())) }
 
-func (p *process) configFile() string { return filepath.Join(p.dir, p.role+".toml") }
-
-func (p *process) config() config.File { return must(config.Load(config.Role(p.role), p.configFile())) }
+func (p *process) config() config.File {
+	return must(config.Load(config.Role(p.role), p.Path(p.role+".toml")))
+}
 
 func (p *process) address() string { return member.AddressesOf(p.config()).GetGrpc() }
 
-func (p *process) socket() string { return filepath.Join(p.dir, "region.sock") }
-
-func (p *process) stop() {
-	_ = p.Signal(syscall.SIGTERM) // it may have ended
-	p.Wait(poll.Within)
-}
+func (p *process) stop() { p.Stop(p.role) }
 
 func must[T any](value T, err error) T {
 	if err != nil {
@@ -79,24 +67,22 @@ func read(path string) string {
 }
 
 func newFleet(t *testing.T) *fleet {
-	f := &fleet{t: t, program: must(gobuild.Program(t.Context(), "cmd/firebreak")), foreign: certtest.New(t, "acme")}
-	f.dir = must(os.MkdirTemp("", "fb")) // the paths of sockets must be short
-	t.Cleanup(func() { _ = os.RemoveAll(f.dir) })
-	ip := loopback.Host()
-	f.global = f.newProcess("global", "first", ip)
-	f.router = f.newProcess("router", "first", ip)
-	f.iad = f.newProcess("region", "first", ip)
-	f.do("init --fleet acme --region iad --name first --dir", f.global.dir, "--address", ip)
-	f.operator = load(filepath.Join(f.global.dir, "operator"), "operator")
-	f.start(f.global, f.router, f.iad)
+	f := &fleet{Fleet: harness.New(t), t: t, foreign: certtest.New(t, "acme")}
+	first := f.AddHost("first")
+	first.Init(t, "--region", "iad")
+	f.global = &process{first, "global"}
+	f.router = &process{first, "router"}
+	f.iad = &process{first, "region"}
+	f.operator = load(first.Path("operator"), "operator")
 	f.peer = f.join("peer", "--region fra")
 	f.start(f.peer)
 	f.publish(f.peer, "p1 --app api --address 192.0.2.2")
 	f.thief = f.join("thief", "--region fra")
 	f.stolen = f.join("stolen", "--role global")
-	f.write(f.stolen.files().CA, read(f.stolen.files().CA)+string(f.foreign.CertPEM()))
+	f.stolen.Write(t, "tls/global-ca.pem", read(f.stolen.files().CA)+string(f.foreign.CertPEM()))
 	f.start(f.thief, f.stolen)
 	f.publish(f.iad, "m1 --app web --address 192.0.2.1 --route shop.example.com")
+	f.AwaitSeen(t, first, f.peer.Host, f.thief.Host, f.stolen.Host)
 	return f
 }
 
@@ -106,7 +92,7 @@ func load(dir, name string) *identity.Source {
 	return must(identity.Load(identity.Files{Cert: base + ".pem", Key: base + ".key", CA: filepath.Join(dir, "ca.pem")}))
 }
 
-func (f *fleet) authority() string { return filepath.Join(f.global.dir, "authority") }
+func (f *fleet) authority() string { return f.global.Path("authority") }
 
 func (f *fleet) issue(role, name string) *identity.Source {
 	dir := f.t.TempDir()
@@ -114,91 +100,71 @@ func (f *fleet) issue(role, name string) *identity.Source {
 	return load(dir, name)
 }
 
-func (f *fleet) check(err error) {
+// try runs the program once, with the words of line followed by args.
+func (f *fleet) try(line string, args ...string) exectest.Result {
 	f.t.Helper()
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	return f.Operator.Try(f.t, append(strings.Fields(line), args...)...)
 }
 
-func (f *fleet) write(path, text string) { f.check(os.WriteFile(path, []byte(text), 0o600)) }
-
-func (f *fleet) newProcess(role, name, ip string) *process {
-	p := &process{role: role, name: name, dir: filepath.Join(f.dir, name), ip: ip}
-	p.Log = filepath.Join(f.dir, name+"-"+role+".log")
-	f.t.Cleanup(func() {
-		p.Kill()
-		if f.t.Failed() {
-			f.t.Logf("%s %s:%s", role, name, p.Tail())
-		}
-	})
-	return p
-}
-
-// command returns the program with the words of line, followed by args.
-func (f *fleet) command(line string, args ...string) *exec.Cmd {
-	cmd := exec.Command(f.program, append(strings.Fields(line), args...)...)
-	cmd.Env = []string{"XDG_CONFIG_HOME=" + f.dir, "XDG_STATE_HOME=" + f.dir}
-	return cmd
-}
-
-func (f *fleet) run(line string, args ...string) exectest.Result {
-	return exectest.Run(f.t, f.command(line, args...))
-}
-
-// do repeats a command until it succeeds, and returns its output.
+// do is try for a command that must succeed. It returns the output.
 func (f *fleet) do(line string, args ...string) string {
 	f.t.Helper()
-	return f.prints("", line, args...)
+	return f.Operator.Run(f.t, append(strings.Fields(line), args...)...).Out
 }
 
-// prints is do, but also waits until the output matches a pattern.
-func (f *fleet) prints(pattern, line string, args ...string) (out string) {
+// prints is do for a command whose output must match a pattern.
+func (f *fleet) prints(pattern, line string) {
 	f.t.Helper()
-	poll.Until(f.t, line, func() error {
-		r := f.run(line, args...)
-		out = r.Out
-		if r.Code != 0 || !regexp.MustCompile(pattern).MatchString(out) {
-			return fmt.Errorf("want %q, got %v", pattern, r)
-		}
-		return nil
-	})
-	return out
+	if out := f.do(line); !regexp.MustCompile(pattern).MatchString(out) {
+		f.t.Errorf("%s: want %q, got %s", line, pattern, out)
+	}
 }
 
 // holds waits until a file matches a pattern.
 func (f *fleet) holds(path, pattern string) {
 	f.t.Helper()
-	poll.Until(f.t, path, func() error {
-		if !regexp.MustCompile(pattern).MatchString(read(path)) {
-			return fmt.Errorf("it lacks %q", pattern)
-		}
-		return nil
-	})
+	harness.AwaitText(f.t, pattern, func() string { return read(path) })
 }
 
+// logs waits until the log of a process matches a pattern.
+func (f *fleet) logs(p *process, pattern string) {
+	f.t.Helper()
+	f.holds(p.Process(p.role).Log, pattern)
+}
+
+// start starts processes, and waits until the nodes among them are ready.
 func (f *fleet) start(all ...*process) {
+	f.t.Helper()
 	for _, p := range all {
-		f.check(p.Start(f.command("run --role", p.role, "-c", p.configFile())))
+		p.Start(f.t, p.role)
+	}
+	for _, p := range all {
+		if p.role == "global" || p.role == "region" {
+			p.AwaitReady(f.t, p.role)
+		}
 	}
 }
 
+// token creates a token at the honest global node.
 func (f *fleet) token(flags string) token.Token {
-	return must(token.Parse(f.do("token create "+flags, "--node", f.global.address())))
+	f.t.Helper()
+	return must(token.Parse(f.Operator.Token(f.t, append(strings.Fields(flags), "--node", f.global.address())...)))
 }
 
-// join gives a new host its files, and does not start it.
+// join gives a new host its files, and does not start it. Its processes end with the current subtest.
 func (f *fleet) join(name, tokenFlags string) *process { return f.joinWith(f.token(tokenFlags), name) }
 
 func (f *fleet) joinWith(t token.Token, name string) *process {
-	p := f.newProcess(string(t.Role), name, loopback.Host())
-	f.do("join", t.Text(), "--name", name, "--address", p.ip, "--dir", p.dir)
-	return p
+	f.t.Helper()
+	h := f.AddHost(name)
+	h.Prepare(f.t, t.Text())
+	f.t.Cleanup(h.KillAll)
+	return &process{h, string(t.Role)}
 }
 
 func (f *fleet) publish(p *process, machine string) {
 	f.t.Helper()
-	f.do("machine publish --port http=80/tcp "+machine, "--socket", p.socket())
+	f.do("machine publish --port http=80/tcp "+machine, "--socket", p.Socket())
 }
 
 func (f *fleet) dial(as *identity.Source, to *process) *grpc.ClientConn {
@@ -215,7 +181,7 @@ func (f *fleet) ping(as *identity.Source, to *process) error {
 
 func (f *fleet) admits(p *process, caller *identity.Source) {
 	f.t.Helper()
-	poll.Until(f.t, p.name+" admits "+caller.ID().Name, func() error { return f.ping(caller, p) })
+	harness.Await(f.t, p.Name+" admits "+caller.ID().Name, func() error { return f.ping(caller, p) })
 }
 
 // refuses waits until a process is up, and checks that it refuses a caller.
@@ -223,7 +189,7 @@ func (f *fleet) refuses(p *process, caller *identity.Source) {
 	f.t.Helper()
 	f.admits(p, f.operator)
 	if f.ping(caller, p) == nil {
-		f.t.Errorf("%s %s admits %v", p.role, p.name, caller.ID())
+		f.t.Errorf("%s %s admits %v", p.role, p.Name, caller.ID())
 	}
 }
 

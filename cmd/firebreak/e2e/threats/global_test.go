@@ -3,8 +3,9 @@
 package threats
 
 import (
+	"bytes"
 	"crypto/tls"
-	"fmt"
+	"errors"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/signed"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
@@ -38,15 +40,13 @@ func aGlobalNodeForgesNoRevocation(f *fleet) {
 		f.t.Errorf("signed by the global node: %v", err)
 	}
 	mallory := f.foreignOperator()
-	poll.Until(f.t, "the stolen node stores the forgery", func() error {
-		_, err := issuerv1.NewIssuerServiceClient(f.dial(mallory, f.stolen)).Revoke(f.t.Context(), signedBy(mallory))
-		return err
-	})
-	f.holds(f.global.Log, "skipped an invalid row.*operator/alice")
+	f.admits(f.stolen, mallory)
+	must(issuerv1.NewIssuerServiceClient(f.dial(mallory, f.stolen)).Revoke(f.t.Context(), signedBy(mallory)))
+	f.logs(f.global, "skipped an invalid row.*operator/alice")
 	f.admits(f.global, victim)
 
 	f.global.stop() // so the router follows the stolen node
-	f.holds(f.router.Log, "ignored an invalid update")
+	f.logs(f.router, "ignored an invalid update")
 	f.admits(f.router, victim)
 	f.start(f.global)
 }
@@ -58,23 +58,32 @@ func aGlobalNodeAddsNoCAOrOperator(f *fleet) {
 	atStolen.Globals = []string{f.stolen.address()}
 	list := must(signed.Trust{Number: 1 << 63, Authorities: mallory.Authorities()}.Sign(f.foreign.Authority))
 	stolen := issuerv1.NewIssuerServiceClient(f.dial(mallory, f.stolen))
-	f.do("token list --node", f.stolen.address()) // it serves
+	f.Operator.Observe(f.t, "", "token", "list", "--node", f.stolen.address()) // it serves
 	must(stolen.SetAuthority(f.t.Context(), &issuerv1.SetAuthorityRequest{Trust: list}))
-	f.holds(f.global.Log, "skipped an invalid row.*not signed by a currently trusted CA")
+	f.logs(f.global, "skipped an invalid row.*not signed by a currently trusted CA")
 	for _, p := range []*process{f.joinWith(atHonest, "o1"), f.joinWith(atStolen, "o2"), f.global, f.router} {
 		if len(p.keys().Authorities()) != 1 || must(member.ReadLearned(p.files())).TrustNumber > 1 {
-			f.t.Errorf("%s %s has taken the thief's list", p.role, p.name)
+			f.t.Errorf("%s %s has taken the thief's list", p.role, p.Name)
 		}
 	}
 	f.refuses(f.global, mallory)
 	theIssuingKeyMakesNoOperator(f)
 
 	// Its start is later than that of the next genuine key.
-	key := must(must(f.foreign.NewIssuer(time.Now().Add(4 * time.Minute))).Encode())
+	forged := must(f.foreign.NewIssuer(time.Now().Add(4 * time.Minute)))
+	key := must(forged.Encode())
 	must(stolen.SetAuthority(f.t.Context(), &issuerv1.SetAuthorityRequest{Issuer: key, TtlMs: time.Hour.Milliseconds()}))
-	if got := f.run("token create --role edge --node", f.stolen.address()); got.Code == 0 {
+	if got := f.try("token create --role edge --node", f.stolen.address()); got.Code == 0 {
 		f.t.Error("the operator got a token that names the thief's CA")
 	}
+	honest := issuerv1.NewIssuerServiceClient(f.dial(f.operator, f.global))
+	harness.Await(f.t, "the honest node has the forged key", func() error {
+		got, err := honest.GetAuthority(f.t.Context(), &issuerv1.GetAuthorityRequest{})
+		if err == nil && !bytes.Equal(got.GetIssuerCertificate(), forged.Certificate().Raw) {
+			err = errors.New("it has another")
+		}
+		return err
+	})
 	theOperatorRecovers(f)
 }
 
@@ -95,29 +104,28 @@ func theIssuingKeyMakesNoOperator(f *fleet) {
 		if conn, err := tls.Dial("tcp", p.address(), minted); err == nil { // in TLS 1.3, the server decides later
 			f.t.Cleanup(func() { _ = conn.Close() })
 		}
-		f.holds(p.Log, "rejected a peer.*operator/minted.*signed by an issuing key")
+		f.logs(p, "rejected a peer.*operator/minted.*signed by an issuing key")
 	}
 }
 
 // The forged rows have replaced the stored ones. The commands need --force for the hosts that never started.
 func theOperatorRecovers(f *fleet) {
-	poll.Until(f.t, "the remedy is printed", func() error {
-		if got := f.run("token create --role edge --node", f.global.address()); !strings.Contains(got.Err, "firebreak authority use") {
-			return fmt.Errorf("got %v", got)
-		}
-		return nil
-	})
+	if got := f.try("token create --role edge --node", f.global.address()); !strings.Contains(got.Err, "firebreak authority use") {
+		f.t.Errorf("the remedy is not printed: %v", got)
+	}
 	f.stolen.stop()
 	f.changeAuthority("use --force", f.authority())
 	f.token("--role edge")
 
-	next := filepath.Join(f.dir, "next")
+	next := filepath.Join(f.Dir, "next")
 	f.do("tls init --fleet acme --dir", next)
 	f.changeAuthority("add", next, "--dir", f.authority())
 	f.holds(f.router.files().CA, regexp.QuoteMeta(read(filepath.Join(next, "ca.pem"))))
+	f.logs(f.global, `updated the list of trusted CAs" authorities=2`) // only then does it accept a list from the new CA
 	f.changeAuthority("use --force", next)
 	pinsOnlyNext := f.token("--region ord")
 	pinsOnlyNext.Pins = pinsOnlyNext.Pins[:1]
+	f.awaitShows(f.global, must(identity.LoadAuthority(next)))
 	if got := f.joinWith(pinsOnlyNext, "o3").keys().Authorities(); len(got) != 2 {
 		f.t.Errorf("a host that joins during a replacement trusts %d CAs, want both", len(got))
 	}
@@ -125,10 +133,23 @@ func theOperatorRecovers(f *fleet) {
 
 // changeAuthority stores a change, and does not wait for the processes.
 func (f *fleet) changeAuthority(line string, args ...string) {
-	poll.Until(f.t, "authority "+line, func() error {
-		if got := f.run("authority "+line+" --wait 1ms", args...); got.Code != 0 && got.Code != exit.Partial {
-			return fmt.Errorf("got %v", got)
+	f.t.Helper()
+	if got := f.try("authority "+line+" --wait 1ms", args...); got.Code != 0 && got.Code != exit.Partial {
+		f.t.Fatalf("authority %s: %v", line, got)
+	}
+}
+
+// awaitShows waits until a process shows callers a certificate from a CA.
+func (f *fleet) awaitShows(p *process, ca *identity.Authority) {
+	f.t.Helper()
+	operator := must(identity.Load(f.operator.Files())) // its files now have that CA
+	harness.Await(f.t, p.Name+" shows a certificate from the CA", func() error {
+		conn, err := tls.Dial("tcp", p.address(), operator.Client(func(identity.ID) error { return nil }))
+		if err != nil {
+			return err
 		}
-		return nil
+		defer conn.Close()
+		chain := conn.ConnectionState().PeerCertificates
+		return chain[len(chain)-1].CheckSignatureFrom(ca.Certificate())
 	})
 }

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -17,6 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
@@ -37,49 +38,54 @@ func (silent) Answer(context.Context, mesh.Peer, []byte) ([]byte, error) {
 func aNodeStaysInItsRegion(f *fleet) {
 	keys := f.thief.keys()
 	f.refuses(f.iad, keys)
-	f.holds(f.iad.Log, `rejected a peer.*fra/node/thief`)
+	f.logs(f.iad, `rejected a peer.*fra/node/thief`)
 
 	// The mesh would refuse the other region by itself, so the test dials without it.
 	ctx, cancel := context.WithCancel(f.t.Context())
 	defer cancel()
-	socket := must(net.ListenPacket("udp", f.thief.ip+":0"))
+	socket := must(net.ListenPacket("udp", f.thief.IP+":0"))
 	defer socket.Close()
-	gossip := must(net.ResolveUDPAddr("udp", f.iad.ip+":7400"))
-	poll.Until(f.t, "the mesh of iad refuses the thief", func() error {
-		conn, err := quicgo.Dial(ctx, socket, gossip, keys.Client(func(identity.ID) error { return nil }, "firebreak/1"), nil)
-		if err == nil {
-			_, err = conn.AcceptStream(ctx)
-		}
-		if !strings.Contains(read(f.iad.Log), "the certificate is for cluster") {
-			return fmt.Errorf("no refusal in the log: %v", err)
-		}
-		return nil
-	})
+	gossip := must(net.ResolveUDPAddr("udp", f.iad.IP+":7400"))
+	anyPeer := keys.Client(func(identity.ID) error { return nil }, "firebreak/1")
+	conn, err := quicgo.Dial(ctx, socket, gossip, anyPeer, &quicgo.Config{HandshakeIdleTimeout: harness.Patience})
+	if err == nil {
+		_, err = conn.AcceptStream(ctx)
+	}
+	f.t.Log("the thief's connection ends:", err)
+	f.logs(f.iad, "the certificate is for cluster")
 
 	report := must(globalv1.NewReportServiceClient(f.dial(keys, f.global)).Report(ctx))
 	hello := &globalv1.ReportHello{Region: "iad", Reporter: "thief"}
-	f.check(report.Send(&globalv1.ReportRequest{Part: &globalv1.ReportRequest_Hello{Hello: hello}}))
+	harness.Check(f.t, report.Send(&globalv1.ReportRequest{Part: &globalv1.ReportRequest_Hello{Hello: hello}}))
 	f.wantDenied(report.Recv())
 	tokens := issuerv1.NewIssuerServiceClient(f.dial(keys, f.global))
 	f.wantDenied(tokens.CreateToken(ctx, &issuerv1.CreateTokenRequest{Role: "region", Region: "iad", TtlMs: 1000}))
 }
 
 // render returns what a proxy gets, once that matches a pattern.
-func (f *fleet) render(template, pattern string, flags ...string) string {
+func (f *fleet) render(template, pattern string, flags ...string) (out string) {
 	f.t.Helper()
-	path := filepath.Join(f.dir, "list.tmpl")
-	f.write(path, template)
-	return f.prints(pattern, "template --once", append(flags, path+":-")...)
+	path := f.Operator.Write(f.t, "list.tmpl", template)
+	want := regexp.MustCompile(pattern)
+	harness.AwaitCommands(f.t, "a proxy gets "+pattern, func() error {
+		r := f.try("template --once", append(flags, path+":-")...) // it writes only to standard output
+		out = r.Out
+		if r.Code != 0 || !want.MatchString(out) {
+			return errors.New(r.String())
+		}
+		return nil
+	})
+	return out
 }
 
 const endpoints = `{{range apps}}{{range endpoints .}}{{if not .Backup}}{{.App}}:{{.Region}}/{{.Machine}} {{end}}{{end}}{{end}}`
 
 func aNodeHidesNoForeignMachine(f *fleet) {
-	f.do("machine confirm --socket", f.thief.socket())
-	f.do("machine takeover m1 --above 100 --app web --address 192.0.2.66 --port http=80/tcp --socket", f.thief.socket())
+	f.do("machine confirm --socket", f.thief.Socket())
+	f.do("machine takeover m1 --above 100 --app web --address 192.0.2.66 --port http=80/tcp --socket", f.thief.Socket())
 	f.publish(f.thief, "m2 --app web --address 192.0.2.67")
 	f.render(endpoints, "web:fra/m2.*web:iad/m1|web:iad/m1.*web:fra/m2")
-	f.do("machine withdraw m1 --why destroyed --socket", f.thief.socket())
+	f.do("machine withdraw m1 --why destroyed --socket", f.thief.Socket())
 	f.publish(f.thief, "m3 --app web --address 192.0.2.68")
 	f.render(endpoints, "web:fra/m3.*web:iad/m1|web:iad/m1.*web:fra/m3")
 }
@@ -106,7 +112,7 @@ func aNodeWritesOnlyItsOwnValidRows(f *fleet) {
 	const directive = "x;\n} INJECTED {"
 	for i, flag := range []string{"--app", "--address", "--port", "--route", "--tag", "--image"} { // each is refused, or harmless
 		line := fmt.Sprintf("machine publish bad%d --app odd --address 192.0.2.8%[1]d --port http=80/tcp", i)
-		f.run(line, flag, directive, "--socket", f.thief.socket())
+		f.try(line, flag, directive, "--socket", f.thief.Socket())
 	}
 	f.publish(f.thief, "last --app odd --address 192.0.2.99")
 	for _, proxy := range []string{"nginx", "haproxy"} {
@@ -122,7 +128,7 @@ func aFloodStopsNoPeer(f *fleet) {
 	m := must(quic.Listen(quic.Config{
 		Identity: sender.keys(), Fleet: "acme", Cluster: "region/fra", Node: "sender", Boot: 1, Bits: 1,
 		Generation: must(quic.ParseGeneration(sender.config().(*config.Region).Generation)),
-		Bind:       sender.ip + ":7400", Seeds: []string{f.peer.ip + ":7400"},
+		Bind:       sender.IP + ":7400", Seeds: []string{f.peer.IP + ":7400"},
 	}))
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -131,7 +137,7 @@ func aFloodStopsNoPeer(f *fleet) {
 	running.Go(func() { _ = m.Run(ctx, silent{}) })
 	frame := make([]byte, 1000)
 	send := func() error { return m.Send("peer", mesh.Flow{Class: mesh.Push}, frame) }
-	poll.Until(f.t, "connected", send)
+	harness.Await(f.t, "connected", send)
 	running.Go(func() {
 		for tick := time.Tick(10 * time.Millisecond); ctx.Err() == nil; <-tick {
 			for i := 0; i < 5000 && send() == nil; i++ { // until the queue is full
@@ -139,19 +145,19 @@ func aFloodStopsNoPeer(f *fleet) {
 		}
 	})
 	f.publish(f.thief, "during --app api --address 192.0.2.3")
-	f.do("machine get during --socket", f.peer.socket())
+	f.peer.Observe(f.t, "", "machine", "get", "during", "--socket", f.peer.Socket())
 }
 
 func namesNeedAGrant(f *fleet) {
 	const name = "sql.example.test"
 	shares := f.join("shares", "--role edge --dns-name "+name)
-	f.check(must(identity.ReadCerts(shares.files().Cert))[0].VerifyHostname(name))
+	harness.Check(f.t, must(identity.ReadCerts(shares.files().Cert))[0].VerifyHostname(name))
 	if got := f.do("token create --role edge --replace shares --json --node", f.global.address()); !strings.Contains(got, name) {
 		f.t.Errorf("a replacement does not get the name: %s", got)
 	}
 	_, remedy, _ := strings.Cut(identity.GrantAdvice(f.router.keys().ID(), name), "run: firebreak ")
 	f.do(remedy)
-	poll.Until(f.t, "the router has the name", func() error {
+	harness.Await(f.t, "the router has the name", func() error {
 		return must(identity.ReadCerts(f.router.files().Cert))[0].VerifyHostname(name)
 	})
 

@@ -7,11 +7,15 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
+	"github.com/firebreak-dev/firebreak/internal/ops/survey"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/revocation"
 	"github.com/firebreak-dev/firebreak/router/catalog"
@@ -20,7 +24,7 @@ import (
 // certifyByHand replaces the certificate of a process by one from the CA itself.
 func (f *fleet) certifyByHand(p *process) {
 	id := p.keys().ID()
-	f.do("tls issue --dir", f.authority(), "--role", id.Role.String(), "--region", id.Region, "--name", p.name,
+	f.do("tls issue --dir", f.authority(), "--role", id.Role.String(), "--region", id.Region, "--name", p.Name,
 		"--file", filepath.Base(p.files().Cert), "--out", filepath.Dir(p.files().Cert))
 }
 
@@ -30,13 +34,14 @@ func everyProcessRefusesARevokedOperator(f *fleet) {
 	f.start(router)
 	f.admits(router, bob)
 	f.do("token create --role edge --node", f.global.address(), "--cert", bob.Files().Cert, "--key", bob.Files().Key, "--ca", bob.Files().CA)
+	f.Operator.Observe(f.t, `"created_by":\s*"bob"`, "token", "list", "--json", "--node", f.stolen.address()) // either node may be asked
 	f.prints(`"active_tokens":\s*\[\s*"`, "revoke operator/bob --json")
 	for _, p := range []*process{f.global, f.router, f.iad, router} {
 		f.holds(member.LearnedFile(p.files()), "operator/bob")
 		f.refuses(p, bob)
 	}
 
-	got := f.run("tls renew --dir", f.authority(), router.files().Cert, bob.Files().Cert)
+	got := f.try("tls renew --dir", f.authority(), router.files().Cert, bob.Files().Cert)
 	if got.Code != exit.Usage || !member.HasJoined(router.keys()) || !strings.Contains(got.Out, "operator/bob") {
 		f.t.Errorf("want the joined certificate refused, and the other renewed: %v", got)
 	}
@@ -49,6 +54,7 @@ func everyProcessRefusesARevokedOperator(f *fleet) {
 	f.start(router)
 	f.refuses(router, bob)
 	f.start(f.global, f.stolen)
+	f.AwaitSeen(f.t, f.global.Host, f.stolen.Host)
 
 	processesThatHaveNotJoinedFollow(f, router)
 	aGoProxyLeavesARevokedRouter(f, router)
@@ -58,7 +64,7 @@ func processesThatHaveNotJoinedFollow(f *fleet, router *process) {
 	all := []*process{f.join("g3", "--role global"), f.join("n3", "--region nrt"), f.join("e3", "--role edge")}
 	for _, p := range all {
 		f.certifyByHand(p)
-		f.check(os.Remove(member.LearnedFile(p.files())))
+		harness.Check(f.t, os.Remove(member.LearnedFile(p.files())))
 	}
 	f.start(all...)
 	eve := f.issue("operator", "eve")
@@ -69,7 +75,31 @@ func processesThatHaveNotJoinedFollow(f *fleet, router *process) {
 			f.refuses(p, eve)
 		}
 	}
+	f.awaitFollowing(append(all, router))
 	f.prints(`"unaware":\s*\[\]`, "revoke operator/eve --json")
+}
+
+// awaitFollowing waits until the operator's router knows that processes follow revocations.
+func (f *fleet) awaitFollowing(all []*process) {
+	f.t.Helper()
+	files := f.operator.Files()
+	settings := client.Settings{Router: []string{f.router.address()}, Cert: files.Cert, Key: files.Key, CA: files.CA}
+	c := client.Exactly(settings, harness.Patience)
+	harness.AwaitCommands(f.t, "the router knows who follows revocations", func() error {
+		roster, err := survey.Roster(f.t.Context(), c)
+		if err != nil {
+			return err
+		}
+		for _, p := range all {
+			follows := func(e survey.Entry) bool {
+				return e.ID.Name == p.Name && e.Answers && e.Certificate.GetFollowsRevocations()
+			}
+			if !slices.ContainsFunc(roster, follows) {
+				return fmt.Errorf("not of %s: %v", p.Name, roster)
+			}
+		}
+		return nil
+	})
 }
 
 func aGoProxyLeavesARevokedRouter(f *fleet, router *process) {
@@ -81,10 +111,10 @@ func aGoProxyLeavesARevokedRouter(f *fleet, router *process) {
 	ctx, cancel := context.WithCancel(f.t.Context())
 	defer cancel()
 	running.Go(func() { _ = proxy.Run(ctx) })
-	poll.Until(f.t, "the proxy is connected", proxy.Err)
+	harness.Await(f.t, "the proxy is connected", proxy.Err)
 	f.holds(filepath.Join(dir, revocation.File), "operator/eve")
 	f.do("revoke router/r2 --hand-made")
-	poll.Until(f.t, "the proxy refuses the router", func() error {
+	harness.Await(f.t, "the proxy refuses the router", func() error {
 		if err := proxy.Err(); err == nil || !strings.Contains(err.Error(), identity.ErrRevoked.Error()) {
 			return fmt.Errorf("got %v", err)
 		}
