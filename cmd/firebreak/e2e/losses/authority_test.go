@@ -3,10 +3,10 @@
 package losses
 
 import (
+	"context"
 	"crypto/rand"
 	"crypto/x509"
 	"errors"
-	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -15,11 +15,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
+	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
-
-// removeFirst has the commands that status may print for the lost first host.
-var removeFirst = []string{"leave global/first", "leave router/first", "worker evict first", "router forget first"}
 
 func TestAnExpiredCAIsReplacedAndAllDataStays(t *testing.T) {
 	f := newFleet(t)
@@ -29,21 +30,21 @@ func TestAnExpiredCAIsReplacedAndAllDataStays(t *testing.T) {
 	f.settle()
 	f.expireAuthority()
 
-	old := f.first.path("authority")
-	f.must("tls", "init", "--fleet", "acme", "--dir", "next")
+	old := f.first.Path("authority")
+	f.Operator.Run(t, "tls", "init", "--fleet", "acme", "--dir", "next")
 	for _, args := range [][]string{
 		{"token", "list"}, {"where", "iad-app"}, {"authority", "add", "next", "--dir", old}, {"authority", "use", "next", "--force"},
-		{"tls", "renew", f.first.path("operator/operator.pem"), "--dir", old},
-		{"tls", "issue", "--dir", old, "--role", "operator", "--name", "bob"}, {"init", "--dir", f.first.dir},
+		{"tls", "renew", f.first.Path("operator/operator.pem"), "--dir", old},
+		{"tls", "issue", "--dir", old, "--role", "operator", "--name", "bob"}, {"init", "--dir", f.first.Dir},
 	} {
 		f.refusal("the CA expired", args...)
 	}
-	f.refusal("add --new-authority", "init", "--dir", f.first.dir, "--authority", "next")
+	f.refusal("add --new-authority", "init", "--dir", f.first.Dir, "--authority", "next")
 	remedy := f.printed(f.refusal("the CA expired", "status"), "init")
-	f.rejoinAsPrinted(f.first.join(remedy...).Out)
+	f.rejoinAsPrinted(f.first.setUp(remedy...).Out)
 	f.recover()
 
-	f.first.join(remedy...) // a repetition must not make yet another CA
+	f.first.setUp(remedy...) // a repetition must not make yet another CA
 	f.recover()
 }
 
@@ -51,19 +52,19 @@ func TestALostCAIsReplacedOnASurvivingGlobalHost(t *testing.T) {
 	f := newFleet(t)
 	second := f.add("second", "--role", "global")
 	node := f.addRegion("iad", 1)[0]
-	oldToken := f.token("--region", "iad")
+	oldToken := f.Operator.Token(t, "--region", "iad")
 	f.settle()
 	thief := f.saveAuthority()
 	f.loseFirstWithItsContext()
 
-	remedy := f.printed(f.refusal("If the key is lost", "init", "--dir", second.dir), "init --new-authority")
-	f.rejoinAsPrinted(second.join(remedy...).Out)
-	f.recover(removeFirst...)
+	remedy := f.printed(f.refusal("If the key is lost", "init", "--dir", second.Dir), "init --new-authority")
+	f.rejoinAsPrinted(second.setUp(remedy...).Out)
+	f.removeFirst(second)
 
-	f.must(node.local(oldToken)...) // as a boot script does
-	f.must("tls", "issue", "--dir", thief, "--role", "operator", "--name", "thief")
-	f.shell("cat " + second.path("authority/ca.pem") + " >> ca.pem")
-	f.refusal("refused our certificate", "token", "list", "--node", second.ip+":7501", "--cert", "thief.pem", "--key", "thief.key", "--ca", "ca.pem")
+	node.Prepare(t, oldToken) // as a boot script does
+	f.Operator.Run(t, "tls", "issue", "--dir", thief, "--role", "operator", "--name", "thief")
+	f.shell("cat " + second.Path("authority/ca.pem") + " >> ca.pem")
+	f.refusal("refused our certificate", "token", "list", "--node", second.IP+":7501", "--cert", "thief.pem", "--key", "thief.key", "--ca", "ca.pem")
 }
 
 func TestATokenOfANewFleetWithTheSameNameMovesAHostOnlyOnRequest(t *testing.T) {
@@ -77,13 +78,13 @@ func TestALostCAIsReplacedOnANewHost(t *testing.T) {
 func moveToANewFirstHost(f *fleet, initFlags ...string) {
 	node := f.addRegion("iad", 1)[0]
 	f.settle()
-	f.must("context", "remove", "acme")
-	f.newHost("next").init(initFlags...)
+	f.Operator.Run(f.t, "context", "remove", "acme")
+	f.newHost("next").Init(f.t, initFlags...)
 
-	join := f.token("--region", "iad")
+	join := []string{"join", f.Operator.Token(f.t, "--region", "iad")}
 	f.refusal("add --new-authority", node.local(join)...)
 	f.first.lose()
-	node.join(append(join, "--new-authority")...)
+	node.setUp(append(join, "--new-authority")...)
 	f.awaitRegions("iad") // the new global node has met a region that is older than itself
 	f.recover("global finish-rebuild")
 }
@@ -91,48 +92,59 @@ func moveToANewFirstHost(f *fleet, initFlags ...string) {
 func TestTheOneFileThatInitNamesRestoresAccessOnASurvivor(t *testing.T) {
 	f := newOperator(t)
 	f.first = f.newHost("first")
-	f.fill["FILE"] = filepath.Join(f.dir, "saved")
-	f.check(os.Rename(regexp.MustCompile(`\S+ca-key.pem`).FindString(f.first.init().Out), f.fill["FILE"]))
+	f.fill["FILE"] = filepath.Join(f.Dir, "saved")
+	harness.Check(t, os.Rename(regexp.MustCompile(`\S+ca-key.pem`).FindString(f.first.Init(t).Out), f.fill["FILE"]))
 	second := f.add("second", "--role", "global")
 	f.addRegion("iad", 1)
 	f.settle()
 	f.loseFirstWithItsContext()
 
-	second.join(f.printed(f.refusal("saved ca-key.pem", "init", "--dir", second.dir), "init --authority")...)
-	f.recover(removeFirst...)
+	second.setUp(f.printed(f.refusal("saved ca-key.pem", "init", "--dir", second.Dir), "init --authority")...)
+	f.removeFirst(second)
 }
 
 func (f *fleet) loseFirstWithItsContext() {
 	f.first.lose()
-	f.must("context", "remove", "acme")
+	f.Operator.Run(f.t, "context", "remove", "acme")
 }
 
-// refusal waits until a command fails with a text, and returns its error. It must never succeed.
+// removeFirst follows the alarms about the lost first host. A new router misses that host at once,
+// but the surviving global node refuses to evict a peer until it has noticed the loss too.
+func (f *fleet) removeFirst(survivor *host) {
+	f.t.Helper()
+	seesItDown := func(ctx context.Context, conn *client.Conn) error {
+		s, err := conn.Directory().Status(ctx, &globalv1.StatusRequest{})
+		for _, m := range s.GetMembers() {
+			if state := m.GetState(); m.GetNode() == "first" && (state == alarm.Alive || state == "suspected") {
+				return errors.New("it is " + state)
+			}
+		}
+		return err
+	}
+	harness.AwaitCommands(f.t, survivor.Name+" sees first as down", func() error { return survivor.ask("global", "7501", seesItDown) })
+	f.recover("leave global/first", "leave router/first", "worker evict first", "router forget first")
+}
+
+// refusal runs a command that must fail with a text, and returns its error.
 func (f *fleet) refusal(text string, args ...string) (stderr string) {
 	f.t.Helper()
-	poll.Until(f.t, args[0]+" says "+text, func() error {
-		r := f.run(args...)
-		if r.Code == 0 {
-			f.t.Fatalf("%q succeeds: %v", args, r)
-		}
-		stderr = r.Err
-		if !strings.Contains(stderr, text) {
-			return errors.New(r.String())
-		}
-		return nil
-	})
-	return stderr
+	r := f.Operator.Try(f.t, args...)
+	if r.Code == 0 || !strings.Contains(r.Err, text) {
+		f.t.Fatalf("%q: want a refusal with %q, got %v", args, text, r)
+	}
+	return r.Err
 }
 
 // rejoinAsPrinted follows the output of init --new-authority, on the hosts that still exist.
 func (f *fleet) rejoinAsPrinted(out string) {
 	f.t.Helper()
 	f.t.Log(out)
+	f.Operator.Observe(f.t, "", "token", "list") // the restarted router leads to a global node
 	for _, line := range regexp.MustCompile(`(?m)^  for (.*): firebreak .*`).FindAllStringSubmatch(out, -1) {
-		join := f.printed(f.must(f.printed(line[0], "token create")...).Out, "join")
+		join := f.printed(f.Operator.Run(f.t, f.printed(line[0], "token create")...).Out, "join")
 		for _, name := range regexp.MustCompile(`[\w-]+`).FindAllString(line[1], -1) {
 			if h := f.hosts[name]; h != nil {
-				h.join(append(join, "--new-authority")...)
+				h.setUp(append(join, "--new-authority")...)
 			}
 		}
 	}
@@ -141,24 +153,22 @@ func (f *fleet) rejoinAsPrinted(out string) {
 // expireAuthority gives every copy of the CA's certificate an end in the past, and restarts all
 // processes. A CA that really ended soon would race with the fleet's set-up.
 func (f *fleet) expireAuthority() {
-	a, err := identity.LoadAuthority(f.first.path("authority"))
-	f.check(err)
+	a, err := identity.LoadAuthority(f.first.Path("authority"))
+	harness.Check(f.t, err)
 	ended := *a.Certificate()
 	ended.NotAfter = time.Now().Add(-time.Second)
 	ended.Raw, err = x509.CreateCertificate(rand.Reader, &ended, &ended, ended.PublicKey, a.Signer())
-	f.check(err)
+	harness.Check(f.t, err)
 	for _, h := range f.hosts {
-		roles := slices.Sorted(maps.Keys(h.running))
+		roles := slices.DeleteFunc([]string{"edge", "global", "region", "router"}, func(role string) bool { return !h.Process(role).Running() })
 		for _, role := range roles {
-			h.stop(role)
+			h.Stop(role)
 		}
-		files, err := filepath.Glob(h.path("*/*ca.pem"))
-		f.check(err)
+		files, err := filepath.Glob(h.Path("*/*ca.pem"))
+		harness.Check(f.t, err)
 		for _, file := range files {
-			f.check(os.WriteFile(file, identity.EncodeCerts(&ended), 0o600))
+			harness.Check(f.t, os.WriteFile(file, identity.EncodeCerts(&ended), 0o600))
 		}
-		for _, role := range roles {
-			h.start(role)
-		}
+		h.Start(f.t, roles...)
 	}
 }

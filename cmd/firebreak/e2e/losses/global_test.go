@@ -12,6 +12,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 )
 
 // diskLosses are the two ways in which a host that survives loses a role's data.
@@ -28,24 +29,22 @@ func (f *fleet) loseDisks(loss func(*host, string), role string, hosts ...*host)
 	}
 	f.noticed()
 	for _, h := range hosts {
-		h.start(role)
+		h.Start(f.t, role)
 	}
 }
 
 // giveOrders stores what only global nodes have on their disks.
 func (f *fleet) giveOrders() {
 	f.t.Helper()
-	f.must("region", "drain", "iad")
-	f.must("region", "set", "iad", "--home-only")
+	f.Operator.Run(f.t, "region", "drain", "iad")
+	f.Operator.Run(f.t, "region", "set", "iad", "--home-only")
 }
 
 var generationLine = regexp.MustCompile(`generation = "(.*)"`)
 
 // generation returns that in a node's configuration file.
 func (h *host) generation() string {
-	text, err := os.ReadFile(h.path("region.toml"))
-	h.f.check(err)
-	return string(generationLine.FindSubmatch(text)[1])
+	return generationLine.FindStringSubmatch(h.Read("region.toml"))[1]
 }
 
 // newFleetWithOrders returns a fleet with a region of one node. It expects the region's generation and orders.
@@ -62,8 +61,13 @@ func newFleetWithOrders(t *testing.T) (*fleet, *host) {
 func (f *fleet) finishRebuild(regions string, chosen ...string) {
 	f.t.Helper()
 	f.awaitRegions(regions)
+	for _, h := range f.hosts { // any global node may get the orders
+		if h.Process("global").Running() {
+			f.Operator.Observe(f.t, "iad", "region", "list", "--node", h.IP+":7501")
+		}
+	}
 	f.giveOrders()
-	poll.Until(f.t, "nothing is missing", f.missing)
+	harness.AwaitCommands(f.t, "nothing is missing", f.missing)
 	f.recover(append(chosen, "global finish-rebuild")...)
 }
 
@@ -95,18 +99,21 @@ func TestOneGlobalNodeGetsEverythingFromItsPeer(t *testing.T) {
 }
 
 func TestAllGlobalNodesLoseTheirDisks(t *testing.T) {
-	f, _ := newFleetWithOrders(t)
+	f, node := newFleetWithOrders(t)
 	second := f.add("second", "--role", "global")
 	f.settle()
 	for _, loss := range diskLosses {
 		f.loseDisks(loss, "global", f.first, second)
 		use := f.step(alarm.IssuingKeyLost, "authority use")
-		if r := f.run("global", "finish-rebuild"); r.Code == 0 {
+		if r := f.Operator.Try(t, "global", "finish-rebuild"); r.Code == 0 {
 			t.Errorf("the rebuild was finished without a key: %v", r)
 		}
-		f.must(use...)
+		f.first.AwaitReady(t, "global")
+		second.AwaitReady(t, "global")
+		f.AwaitSeen(t, f.first.Host, second.Host, node.Host) // the command refuses while a process is silent
+		f.Operator.Run(t, use...)
 		f.finishRebuild("iad")
-		f.token("--region", "iad")
+		f.Operator.Token(t, "--region", "iad")
 	}
 }
 
@@ -115,20 +122,20 @@ func TestTheOnlyGlobalHostIsRebuiltAtItsAddress(t *testing.T) {
 	f.settle()
 	f.first.lose()
 	next := f.newHost("first")
-	next.ip = f.first.ip
-	next.init("--authority", f.fill["DIR"])
+	next.IP = f.first.IP
+	next.rebuild("--authority", f.fill["DIR"])
 	f.finishRebuild("iad")
 
 	// Only the list of regions is lost, so the issuing key gives no hint.
-	next.kill("global")
+	next.Kill("global")
 	for _, suffix := range []string{"", "-wal", "-shm"} {
-		f.check(os.RemoveAll(next.path("global/global.db" + suffix)))
+		harness.Check(t, os.RemoveAll(next.Path("global/global.db"+suffix)))
 	}
-	node.stop("region")
+	node.Stop("region")
 	f.noticed()
-	next.start("global")
+	next.Start(t, "global")
 	f.awaitRegions("none")
-	node.start("region")
+	node.Start(t, "region")
 	f.finishRebuild("iad")
 }
 
@@ -137,25 +144,26 @@ func TestTheOnlyGlobalHostIsRebuiltAtANewAddress(t *testing.T) {
 	fra := f.addRegion("fra", 1)[0]
 	edge := f.addEdge("edge", fra)
 	router := f.add("router", "--role", "router")
-	f.expectOutput([]string{`"edge"`, router.ip}, "status", "--json")
+	f.expectOutput([]string{`"edge"`, router.IP}, "status", "--json")
 	f.settle()
 	f.first.lose()
 	next := f.newHost("a-new-host")
-	said := next.init("--authority", f.fill["DIR"]).Out
+	said := next.rebuild("--authority", f.fill["DIR"]).Out
 	f.awaitRegions("none")
 
 	// The token lists the region with a new generation, and the restart forgets that the list was empty.
-	join := f.token("--region", "iad")
-	next.start("global")
-	iad.join(join...)
+	token := f.Operator.Token(t, "--region", "iad")
+	next.Start(t, "global")
+	next.AwaitReady(t, "global")
+	iad.setUp("join", token)
 	f.awaitRegions("iad")
 
-	fra.join(f.printed(said, "join --global")...)
+	fra.setUp(f.printed(said, "join --global")...)
 	for _, h := range []*host{router, edge} {
-		h.join(f.step(alarm.RebuildUnfinished, "join")...)
+		h.setUp(f.step(alarm.RebuildUnfinished, "join")...)
 	}
 	f.finishRebuild("fra, iad", "leave global/first", "leave router/first")
-	f.must("status", "--router", router.ip+":7601")
+	f.Operator.Observe(t, "", "status", "--router", router.IP+":7601")
 }
 
 func TestAnOperatorChoosesBetweenTwoGenerations(t *testing.T) {
@@ -165,28 +173,25 @@ func TestAnOperatorChoosesBetweenTwoGenerations(t *testing.T) {
 	f.settle()
 	f.first.lose()
 	next := f.newHost("next")
-	said := next.init("--authority", safe, "--region", "iad").Out // too early for a new node
+	said := next.rebuild("--authority", safe, "--region", "iad").Out // too early for a new node
 	f.awaitRegions("iad")
-	f.run(old.local(append(f.printed(said, "join --global"), "--timeout", "5s"))...) // the node cannot become ready
+	f.Operator.Try(t, old.local(append(f.printed(said, "join --global"), "--timeout", "5s"))...) // the node cannot become ready
 
 	keep := func(h *host) string {
-		return f.must(f.step(alarm.GenerationsConflict, "region reseed iad --undo="+h.generation())...).Out
+		return f.Operator.Run(t, f.step(alarm.GenerationsConflict, "region reseed iad --undo="+h.generation())...).Out
 	}
 	keep(next)
 	preview := keep(old)
 	if !strings.Contains(preview, "2 nodes") {
 		t.Fatalf("the preview lacks a node: %s", preview)
 	}
-	line := generationLine.FindString(f.must(f.printed(preview, "region reseed")...).Out)
+	line := generationLine.FindString(f.Operator.Run(t, f.printed(preview, "region reseed")...).Out)
 	for _, h := range []*host{old, next} {
-		if code := h.running["region"].Wait(poll.Within); code != exit.Restart {
-			t.Fatalf("%s exits with %d", h.name, code)
+		if code := h.Process("region").Wait(harness.Patience); code != exit.Restart {
+			t.Fatalf("%s exits with %d", h.Name, code)
 		}
-		h.kill("region")
-		text, err := os.ReadFile(h.path("region.toml"))
-		f.check(err)
-		f.check(os.WriteFile(h.path("region.toml"), generationLine.ReplaceAll(text, []byte(line)), 0o600))
-		h.start("region")
+		h.rewrite("region.toml", generationLine.String(), line)
+		h.Start(t, "region")
 	}
 	f.recover("machine confirm", "global finish-rebuild")
 }

@@ -5,59 +5,44 @@ package losses
 import (
 	"bytes"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
-	"strings"
-	"syscall"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
-	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	layout "github.com/firebreak-dev/firebreak/internal/ops/host"
 )
 
-// host has an address of its own, and all its files in one directory.
+// host is a host that can suffer losses.
 type host struct {
-	f             *fleet
-	name, dir, ip string
-	running       map[string]*exectest.Process // by role
+	*harness.Host
+	f *fleet
 }
 
-// newHost returns an empty host at a new address. To use another address, set ip.
+// newHost returns an empty host at a new address. To use another address, set IP.
 func (f *fleet) newHost(name string) *host {
-	h := &host{f: f, name: name, dir: filepath.Join(f.dir, name), ip: loopback.Host(), running: map[string]*exectest.Process{}}
+	h := &host{f.AddHost(name), f}
 	f.hosts[name] = h
-	f.t.Cleanup(func() {
-		for role, p := range h.running {
-			p.Kill()
-			if f.t.Failed() {
-				f.t.Logf("%s %s:%s", role, name, p.Tail())
-			}
-		}
-	})
 	return h
 }
 
-func (h *host) path(name string) string { return filepath.Join(h.dir, name) }
-
-func (h *host) socket() string { return h.path("region.sock") }
-
-// init runs that command, and starts the roles that it names.
-func (h *host) init(flags ...string) exectest.Result {
+// setUp runs an init or join command, and starts or restarts the roles that it names. It does not wait
+// until they are ready: after a loss, that may take further commands.
+func (h *host) setUp(args ...string) exectest.Result {
 	h.f.t.Helper()
-	return h.join(append([]string{"init", "--fleet", "acme"}, flags...)...)
+	r := h.Run(h.f.t, h.local(args)...)
+	h.Start(h.f.t, harness.RolesIn(r.Out)...)
+	return r
 }
 
-// join runs a join command, and starts or restarts the roles that it names.
-func (h *host) join(args ...string) exectest.Result {
+// rebuild runs init for a fleet that has lost its global nodes.
+func (h *host) rebuild(flags ...string) exectest.Result {
 	h.f.t.Helper()
-	r := h.f.must(h.local(args)...)
-	for line := range strings.Lines(r.Out) {
-		if _, rest, ok := strings.Cut(line, "firebreak run --role "); ok {
-			h.start(strings.Fields(rest)[0])
-		}
-	}
-	return r
+	return h.setUp(append([]string{"init", "--fleet", "acme"}, flags...)...)
 }
 
 // local adds to a command what an installed host finds by itself.
@@ -66,55 +51,38 @@ func (h *host) local(args []string) []string {
 	case slices.Contains(args, "--dir"), slices.Contains(args, "--socket"), slices.Contains(args, "--node"):
 		return args
 	case args[0] == "init", args[0] == "join":
-		return slices.Concat(args, []string{"--dir", h.dir, "--name", h.name, "--address", h.ip})
+		return slices.Concat(args, h.Flags())
 	}
-	return slices.Concat(args, []string{"--socket", h.socket()})
+	return slices.Concat(args, []string{"--socket", h.Socket()})
 }
 
-// start starts a role, and waits until it has its data directory. If the role runs, it is stopped first.
-func (h *host) start(role string) {
+// ask calls a role of the host at a port, with the role's own certificate.
+func (h *host) ask(role, port string, call client.Call) error {
+	files := h.Files(role)
+	settings := client.Settings{Node: net.JoinHostPort(h.IP, port), Cert: files.Cert, Key: files.Key, CA: files.CA}
+	return client.Exactly(settings, harness.Patience).AskNode(h.f.t.Context(), role, call)
+}
+
+// rewrite replaces a pattern in a file.
+func (h *host) rewrite(name, pattern, with string) {
 	h.f.t.Helper()
-	h.stop(role)
-	p := &exectest.Process{Log: h.dir + "-" + role + ".log"}
-	h.f.check(p.Start(h.f.command("run", "--role", role, "-c", h.path(role+".toml"))))
-	h.running[role] = p
-	exectest.Poll{Within: poll.Within, Every: poll.Every / 20}.Until(h.f.t, "start "+role+" on "+h.name, func() error {
-		if !layout.InUse(h.path(role)) {
-			return os.ErrProcessDone
-		}
-		return nil
-	})
-}
-
-// stop shuts a role down, unless it is down.
-func (h *host) stop(role string) {
-	if p := h.running[role]; p != nil {
-		_ = p.Signal(syscall.SIGTERM) // fails if it has exited
-		p.Wait(poll.Within)
-		delete(h.running, role)
-	}
-}
-
-// kill ends a role with SIGKILL, unless it is down.
-func (h *host) kill(role string) {
-	if p := h.running[role]; p != nil {
-		p.Kill()
-		delete(h.running, role)
-	}
+	h.Write(h.f.t, name, regexp.MustCompile(pattern).ReplaceAllLiteralString(h.Read(name), with))
 }
 
 // wipe kills a role, and deletes its data directory. Configuration, keys and checkpoints stay.
 func (h *host) wipe(role string) {
 	h.f.t.Helper()
-	h.kill(role)
-	h.f.check(os.RemoveAll(h.path(role)))
+	h.Kill(role)
+	h.AwaitChildren(h.f.t, role)
+	harness.Check(h.f.t, os.RemoveAll(h.Path(role)))
 }
 
 // damage kills a role, and overwrites the files in its data directory, except the one that names its owner.
 func (h *host) damage(role string) {
 	h.f.t.Helper()
-	h.kill(role)
-	h.f.check(filepath.WalkDir(h.path(role), func(path string, d fs.DirEntry, err error) error {
+	h.Kill(role)
+	h.AwaitChildren(h.f.t, role)
+	harness.Check(h.f.t, filepath.WalkDir(h.Path(role), func(path string, d fs.DirEntry, err error) error {
 		if err != nil || !d.Type().IsRegular() || d.Name() == layout.OwnerFile {
 			return err
 		}
@@ -129,9 +97,8 @@ func (h *host) damage(role string) {
 // lose kills all roles, and deletes all files of the host.
 func (h *host) lose() {
 	h.f.t.Helper()
-	for role := range h.running {
-		h.kill(role)
-	}
-	h.f.check(os.RemoveAll(h.dir))
-	delete(h.f.hosts, h.name)
+	h.KillAll()
+	h.AwaitChildren(h.f.t, "region", "global")
+	harness.Check(h.f.t, os.RemoveAll(h.Dir))
+	delete(h.f.hosts, h.Name)
 }

@@ -13,11 +13,12 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 )
 
 // status returns all alarms, with their effects. The error is nil only if status is clean.
 func (f *fleet) status() (all []alarm.Alarm, _ error) {
-	r := f.run("status", "--json")
+	r := f.Operator.Try(f.t, "status", "--json")
 	if r.Code == 0 {
 		return nil, nil
 	}
@@ -36,7 +37,7 @@ func (f *fleet) status() (all []alarm.Alarm, _ error) {
 // settle waits until the fleet has all that is expected, and status is clean. Call it before the first loss.
 func (f *fleet) settle() {
 	f.t.Helper()
-	poll.Until(f.t, "the fleet is complete", func() error {
+	harness.AwaitCommands(f.t, "the fleet is complete", func() error {
 		_, err := f.status()
 		return cmp.Or(err, f.missing())
 	})
@@ -51,9 +52,9 @@ func (f *fleet) seen(h *host, machines int) {
 		Answers  bool
 		Machines int
 	}
-	matches := func(p process) bool { return p.Name == h.name && p.Answers && p.Machines >= machines }
-	poll.Until(f.t, "status shows "+h.name, func() error {
-		r := f.run("status", "--json")
+	matches := func(p process) bool { return p.Name == h.Name && p.Answers && p.Machines >= machines }
+	harness.AwaitCommands(f.t, "status shows "+h.Name, func() error {
+		r := f.Operator.Try(f.t, "status", "--json")
 		var answer struct{ Nodes []process }
 		if json.Unmarshal([]byte(r.Out), &answer) != nil || !slices.ContainsFunc(answer.Nodes, matches) {
 			return errors.New(r.String())
@@ -66,7 +67,7 @@ func (f *fleet) seen(h *host, machines int) {
 // two seconds old, and recover must not see one from before the loss.
 func (f *fleet) noticed() {
 	f.t.Helper()
-	poll.Until(f.t, "status shows the loss", func() error {
+	harness.AwaitCommands(f.t, "status shows the loss", func() error {
 		if _, err := f.status(); err == nil {
 			return errors.New("it is clean")
 		}
@@ -78,7 +79,7 @@ func (f *fleet) noticed() {
 // after a moment at which data is missing.
 func (f *fleet) await(what string, done func(all []alarm.Alarm, unclean error) error) {
 	f.t.Helper()
-	poll.Until(f.t, what, func() error {
+	harness.AwaitCommands(f.t, what, func() error {
 		all, err := f.status()
 		if err != nil {
 			return done(all, err)
@@ -111,19 +112,34 @@ func (f *fleet) step(cause alarm.Cause, command string) (args []string) {
 // that begin with one of chosen: many steps have a condition that only the operator can judge.
 func (f *fleet) recover(chosen ...string) {
 	f.t.Helper()
+	f.followUntil("the fleet has recovered", func(unclean error) error { return unclean }, chosen...)
+}
+
+// followUntil is recover with another goal. Each command runs once, and must succeed. Status is read
+// again after each, because one remedy may end several alarms.
+func (f *fleet) followUntil(what string, goal func(unclean error) error, chosen ...string) {
+	f.t.Helper()
 	done := map[string]bool{}
-	f.await("the fleet has recovered", func(all []alarm.Alarm, unclean error) error {
-		for _, command := range chosen {
-			for _, args := range f.commands(all, command) {
-				if line := strings.Join(args, " "); !done[line] {
-					r := f.run(args...)
-					f.t.Logf("firebreak %s: %v", line, r)
-					done[line] = r.Code == 0
+	for {
+		var next []string
+		f.await(what+", or status names a command", func(all []alarm.Alarm, unclean error) error {
+			for _, command := range chosen {
+				for _, args := range f.commands(all, command) {
+					if !done[strings.Join(args, " ")] {
+						next = args
+						return nil
+					}
 				}
 			}
+			return goal(unclean)
+		})
+		if next == nil {
+			return
 		}
-		return unclean
-	})
+		line := strings.Join(next, " ")
+		done[line] = true
+		f.t.Logf("firebreak %s: %v", line, f.Operator.Run(f.t, next...))
+	}
 }
 
 // commands returns the arguments of the alarms' commands that begin with some words.

@@ -4,9 +4,8 @@ package losses
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
-	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
+	"github.com/firebreak-dev/firebreak/internal/lab/harness"
 	"github.com/firebreak-dev/firebreak/internal/lab/s3test"
 	"github.com/firebreak-dev/firebreak/internal/ops/risk"
 )
@@ -24,15 +24,15 @@ func TestEachRiskEndsWithItsRemedy(t *testing.T) {
 	bucket := s3test.Start(t)
 	f.first = f.newHost("first")
 	aged, err := identity.NewAuthority("acme", time.Now().AddDate(-9, -6, 0))
-	f.check(err)
-	f.check(aged.Save(f.first.path("authority")))
-	f.first.init()
+	harness.Check(t, err)
+	harness.Check(t, aged.Save(f.first.Path("authority")))
+	f.first.Init(t)
 	f.first.rewrite("authority/ca-key.pem", `(?s)-----BEGIN CERTIFICATE.*`, "") // as release 0.4 wrote it
 	node := f.addRegion("iad", 1)[0]
 	edge := f.add("edge", "--role", "edge")
 	all := f.awaitRisks(risk.AuthorityExpires, risk.KeyOnHost, risk.SingleGlobal, risk.SingleRouter, risk.LocalCheckpoints, risk.NoHome)
-	t.Log(f.must("status", "--risks").Out)
-	if out := f.must("status").Out; !regexp.MustCompile(`The CA expires on .*status --risks`).MatchString(out) {
+	t.Log(f.Operator.Observe(t, "", "status", "--risks"))
+	if out := f.Operator.Observe(t, "", "status"); !regexp.MustCompile(`The CA expires on .*status --risks`).MatchString(out) {
 		t.Errorf("status does not point to the risks:\n%s", out)
 	}
 
@@ -42,14 +42,15 @@ func TestEachRiskEndsWithItsRemedy(t *testing.T) {
 	}
 	second := f.newHost("second")
 	for _, kind := range []risk.Kind{risk.SingleGlobal, risk.SingleRouter} {
-		second.join(f.printed(f.shell(all[kind].Commands[0]), "join")...)
+		second.setUp(f.printed(f.shell(all[kind].Commands[0]), "join")...)
+		f.Operator.Run(t, "join", "--dir", second.Dir) // as join says, to wait until the host is ready
 	}
 	setting := regexp.MustCompile(`\w+ = ".*?"`).FindString
 	node.rewrite("region.toml", `(?m)^dir *= .*checkpoints"`,
 		strings.Replace(setting(all[risk.LocalCheckpoints].Remedy), "s3://BUCKET/iad", bucket.Address, 1))
-	node.start("region")
+	node.Start(t, "region")
 	edge.rewrite("edge.toml", `\A`, strings.Replace(setting(all[risk.NoHome].Remedy), "REGION", "iad", 1)+"\n")
-	edge.start("edge")
+	edge.Start(t, "edge")
 	f.awaitRisks()
 }
 
@@ -57,9 +58,13 @@ func TestEachRiskEndsWithItsRemedy(t *testing.T) {
 func (f *fleet) awaitRisks(want ...risk.Kind) map[risk.Kind]risk.Risk {
 	f.t.Helper()
 	byKind := map[risk.Kind]risk.Risk{}
-	poll.Until(f.t, fmt.Sprint("the risks are ", want), func() error {
+	harness.AwaitCommands(f.t, fmt.Sprint("the risks are ", want), func() error {
 		var got risk.Report
-		f.check(json.Unmarshal([]byte(f.must("status", "--risks", "--json").Out), &got))
+		r := f.Operator.Try(f.t, "status", "--risks", "--json")
+		if r.Code != 0 {
+			return errors.New(r.String())
+		}
+		harness.Check(f.t, json.Unmarshal([]byte(r.Out), &got))
 		if len(got.Unchecked) > 1 || !slices.EqualFunc(got.Risks, want, func(r risk.Risk, k risk.Kind) bool { return r.Kind == k }) {
 			return fmt.Errorf("%+v", got)
 		}
@@ -71,26 +76,12 @@ func (f *fleet) awaitRisks(want ...risk.Kind) map[risk.Kind]risk.Risk {
 	return byKind
 }
 
-// shell runs a line in the operator's shell until it succeeds, and returns its output.
-func (f *fleet) shell(line string) (out string) {
+// shell runs a line in the operator's shell, and returns its output. The line must succeed.
+func (f *fleet) shell(line string) string {
 	f.t.Helper()
-	poll.Until(f.t, line, func() error {
-		cmd := exec.Command("sh", "-c", `firebreak() { "$0" "$@"; }; `+line, f.program)
-		cmd.Dir = f.dir
-		cmd.Env = append(f.command().Env, "PATH="+os.Getenv("PATH"))
-		r := exectest.Run(f.t, cmd)
-		out = r.Out
-		if r.Code != 0 {
-			return fmt.Errorf("%v", r)
-		}
-		return nil
-	})
-	return out
-}
-
-// rewrite replaces a pattern in a file.
-func (h *host) rewrite(name, pattern, with string) {
-	text, err := os.ReadFile(h.path(name))
-	h.f.check(err)
-	h.f.check(os.WriteFile(h.path(name), regexp.MustCompile(pattern).ReplaceAllLiteral(text, []byte(with)), 0o600))
+	r := exectest.Run(f.t, f.Operator.Exec("sh", "-c", `firebreak() { "$0" "$@"; }; `+line, f.Program))
+	if r.Code != 0 {
+		f.t.Fatalf("%s: %v", line, r)
+	}
+	return r.Out
 }

@@ -15,16 +15,16 @@ import (
 // fleet expects the node's machine in its DNS answers.
 func (f *fleet) addEdge(name string, node *host) *host {
 	f.t.Helper()
-	region, _, _ := strings.Cut(node.name, "-")
+	region, _, _ := strings.Cut(node.Name, "-")
 	f.expected = append(f.expected, func() error {
 		edge := f.hosts[name]
 		if edge == nil {
 			return nil
 		}
 		resolver := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, network, edge.ip+":7753")
+			return new(net.Dialer).DialContext(ctx, network, edge.IP+":7753")
 		}}
-		if got, err := resolver.LookupHost(f.t.Context(), region+"-app.firebreak.internal."); !slices.Contains(got, node.ip) {
+		if got, err := resolver.LookupHost(f.t.Context(), region+"-app.firebreak.internal."); !slices.Contains(got, node.IP) {
 			return fmt.Errorf("edge %s answers %v, %v", name, got, err)
 		}
 		return nil
@@ -38,12 +38,12 @@ func (f *fleet) replaceHost(old *host, sameAddress bool, tokenFlags ...string) {
 	f.seen(old, 0)
 	old.lose()
 	f.noticed()
-	next := f.newHost(old.name)
+	next := f.newHost(old.Name)
 	if sameAddress {
-		next.ip = old.ip
+		next.IP = old.IP
 	}
-	next.join(f.token(append(tokenFlags, "--replace", old.name)...)...)
-	f.must("join", "--dir", next.dir) // as join says, to wait until the host is ready
+	next.Join(f.t, f.Operator.Token(f.t, append(tokenFlags, "--replace", old.Name)...))
+	f.Operator.Run(f.t, "join", "--dir", next.Dir) // as join says, to wait until the host is ready
 	f.recover()
 }
 
@@ -58,7 +58,7 @@ func (f *fleet) playLosses(role string, one, other *host, tokenFlags ...string) 
 		}
 	}
 	for _, sameAddress := range []bool{true, false} {
-		f.replaceHost(f.hosts[one.name], sameAddress, append(tokenFlags, "--role", role)...)
+		f.replaceHost(f.hosts[one.Name], sameAddress, append(tokenFlags, "--role", role)...)
 	}
 }
 
