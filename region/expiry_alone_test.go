@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/lab/link"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/internal/expiry"
 )
@@ -88,4 +89,9 @@ func (n *node) awaitNotes(want string) {
 		rows, _, _ := n.query("SELECT id FROM notes ORDER BY id")
 		return strings.Join(slices.Concat(rows...), " ") == want
 	})
+}
+
+// cut separates hosts from all other processes.
+func (s *spotRegion) cut(hosts ...link.Node) {
+	s.links.Add(link.Rule{Nodes: hosts, Across: true, Quality: link.Quality{Cut: true}})
 }

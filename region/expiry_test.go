@@ -75,11 +75,6 @@ func (s *spotRegion) add(base string) *node {
 	return n
 }
 
-// cut separates hosts from all other processes.
-func (s *spotRegion) cut(hosts ...link.Node) {
-	s.links.Add(link.Rule{Nodes: hosts, Across: true, Quality: link.Quality{Cut: true}})
-}
-
 func (s *spotRegion) awaitNoAlarm() {
 	s.t.Helper()
 	eventually(s.t, "the router has no alarm", func() bool {

@@ -11,7 +11,7 @@ import (
 )
 
 func TestAnOperatorRenewsAsStatusSays(t *testing.T) {
-	f := &joinedFleet{fleet: newFleet(t)}
+	f := &operated{fleet: newFleet(t)}
 	f.check(f.CA.Save(filepath.Join(f.Dir, "authority")))
 	me := identity.ID{Fleet: "acme", Role: identity.Operator, Name: "me"}
 	cert, key, err := f.CA.IssueBetween(me, nil, time.Now().Add(-time.Hour), time.Now().Add(10*time.Minute))

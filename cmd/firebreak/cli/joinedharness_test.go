@@ -1,20 +1,32 @@
+//go:build integration
+
 package cli_test
 
 import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/cli"
+	"github.com/spf13/cobra"
+
+	runcmd "github.com/firebreak-dev/firebreak/cmd/firebreak/run"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/token"
+	issuerpb "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
 
 // joinedFleet is a fleet whose processes have joined with tokens, and its operator. It begins with
 // global node g1 and router r1.
 type joinedFleet struct {
-	*fleet
-	authority string         // its directory
-	operator  identity.Files // where 'tls issue' puts them
-	whom      []string       // the address flag of the operator's commands
+	operated
+	authority string // its directory
 	hosts     map[string]*joinedHost
 }
 
@@ -27,63 +39,110 @@ type joinedHost struct {
 	stop            func()
 }
 
-func (f *joinedFleet) check(err error) {
+func (h *joinedHost) files() identity.Files {
+	return identity.Files{Cert: filepath.Join(h.dir, "own.pem"), Key: filepath.Join(h.dir, "own.key"), CA: filepath.Join(h.dir, "ca.pem")}
+}
+
+// newJoinedFleet starts a global node with a certificate made by hand, turns issuing on, and lets it
+// and a router join.
+func newJoinedFleet(t *testing.T) *joinedFleet {
+	f := &joinedFleet{operated: operated{fleet: newFleet(t)}, hosts: map[string]*joinedHost{}}
+	f.authority = filepath.Join(f.Dir, "authority")
+	f.check(f.CA.Save(f.authority))
+	f.operator = f.install(identity.ID{Role: identity.Operator, Name: "me"}, filepath.Join(f.Dir, "me"))
+	g := f.newHost("global", "g1")
+	f.install(identity.ID{Role: identity.Global, Name: "g1"}, g.dir)
+	f.start(g)
+	f.whom = []string{"--node", g.grpc}
+	f.sees(says("the fleet has no issuing key"), "token create --role router")
+	f.does("authority use " + f.authority + " --ttl 1m")
+	line := f.does("token create --role global").out
+	f.check(f.enroll(g, line))
+	g.stop()
+	f.start(g)
+	f.whom = []string{"--router", f.join("--role router", "r1").grpc}
+	return f
+}
+
+// install makes a certificate by hand.
+func (f *joinedFleet) install(id identity.ID, dir string) identity.Files {
+	id.Fleet = fleettest.Name
+	cert, key, err := f.CA.Issue(id, nil, identity.ExpiryNotice*3)
+	f.check(err)
+	files, err := f.CA.Install(dir, "own", cert, key)
+	f.check(err)
+	return files
+}
+
+func (f *joinedFleet) newHost(role, name string) *joinedHost {
+	dir, err := os.MkdirTemp("", "fb") // a unix socket's path must be short
+	f.check(err)
+	f.t.Cleanup(func() { os.RemoveAll(dir) })
+	h := &joinedHost{role: role, name: name, dir: dir}
+	if role != "edge" {
+		h.grpc = fleettest.Nowhere(f.t)
+	}
+	if role == "region" || role == "global" {
+		h.gossip = h.grpc
+	}
+	f.hosts[name] = h
+	return h
+}
+
+// join makes a token with flags, and starts a new host with it.
+func (f *joinedFleet) join(flags, name string) *joinedHost {
 	f.t.Helper()
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	line := f.sees(ok, "token create "+flags).out
+	t, err := token.Parse(line)
+	f.check(err)
+	h := f.newHost(string(t.Role), name)
+	f.check(f.enroll(h, line))
+	f.start(h)
+	return h
 }
 
-// runs runs a command of the operator.
-func (f *joinedFleet) runs(line string) outcome {
+// enroll gets a host its certificate with the line that token create has printed.
+func (f *joinedFleet) enroll(h *joinedHost, line string) error {
+	t, err := token.Parse(line)
+	f.check(err)
+	r, err := member.Join(f.t.Context(), member.Request{
+		Token: t, Name: h.name, Addresses: &issuerpb.Addresses{Grpc: h.grpc, Gossip: h.gossip}, Files: h.files(),
+	})
+	globals, _ := json.Marshal(r.GetDirections().GetGlobals())
+	routers, _ := json.Marshal(r.GetDirections().GetRouters())
+	h.settings = map[string]string{
+		"router": fmt.Sprintf("globals = %s", globals),
+		"edge":   fmt.Sprintf("routers = %s\napps = ['*']\nsocket = '%s/s'\n[xds]\nlisten = %q", routers, h.dir, fleettest.Nowhere(f.t)),
+		"region": fmt.Sprintf("globals = %s\nregion = %q\ngeneration = %q\ngateway = true\nsocket = '%s/s'",
+			globals, t.Region, r.GetGeneration(), h.dir),
+	}[h.role]
+	return err
+}
+
+func (f *joinedFleet) start(h *joinedHost) {
+	files := h.files()
+	text := fmt.Sprintf("fleet = 'acme'\nnode = %q\ndata = '%s/data'\nadmin = %q\n%s\n", h.name, h.dir, fleettest.Nowhere(f.t), h.settings)
+	if h.gossip != "" {
+		text += fmt.Sprintf("durability = 'os'\n[gossip]\nlisten = %q\nprobe_interval = '300ms'\n", h.gossip)
+	}
+	if h.seed != "" {
+		text += fmt.Sprintf("seeds = [%q]\n", h.seed)
+	}
+	if h.grpc != "" {
+		text += fmt.Sprintf("[grpc]\nlisten = %q\n", h.grpc)
+	}
+	text += fmt.Sprintf("[tls]\ncert = %q\nkey = %q\nca = %q\n", files.Cert, files.Key, files.CA)
+	path := filepath.Join(h.dir, "config.toml")
+	f.check(os.WriteFile(path, []byte(text), 0o600))
+	root := &cobra.Command{SilenceUsage: true}
+	root.AddCommand(runcmd.Command("test"))
+	root.SetErr(io.Discard)
+	root.SetArgs([]string{"run", "--role", h.role, "-c", path})
+	h.stop = f.Go(func(ctx context.Context) error { return root.ExecuteContext(ctx) })
+}
+
+// isCalmWith waits until nothing needs attention, and status lists a number of processes.
+func (f *joinedFleet) isCalmWith(n int) {
 	f.t.Helper()
-	args := words(strings.TrimPrefix(line, "firebreak "))
-	if args[0] != "tls" {
-		args = append(args, "--cert", f.operator.Cert, "--key", f.operator.Key, "--ca", f.operator.CA)
-		if !strings.Contains(line, "--node") && !strings.Contains(line, "--socket") {
-			args = append(args, f.whom...)
-		}
-	}
-	var out, errs strings.Builder
-	code := cli.Main(f.t.Context(), cli.Config{Args: args, In: strings.NewReader(""), Out: &out, Err: &errs})
-	return outcome{code, out.String(), errs.String()}
-}
-
-func (f *joinedFleet) does(line string) outcome { f.t.Helper(); return f.ends(0, line) }
-
-// ends runs a command, and checks its exit code and parts of its output.
-func (f *joinedFleet) ends(code int, line string, parts ...string) outcome {
-	f.t.Helper()
-	got := f.runs(line)
-	if got.code != code || !says(parts...)(got) {
-		f.t.Fatalf("%s: %v\nwant exit code %d and %q", line, got, code, parts)
-	}
-	return got
-}
-
-func (f *joinedFleet) sees(want func(outcome) bool, line string) outcome {
-	f.t.Helper()
-	return repeat(f.t, func() outcome { return f.runs(line) }, want, line)
-}
-
-func says(parts ...string) func(outcome) bool {
-	return func(o outcome) bool {
-		for _, part := range parts {
-			if !strings.Contains(o.out+o.err, part) {
-				return false
-			}
-		}
-		return true
-	}
-}
-
-// commandAfter returns the command that follows some words and ends its line.
-func commandAfter(t *testing.T, text, words string) string {
-	t.Helper()
-	_, rest, found := strings.Cut(text, words)
-	if !found {
-		t.Fatalf("no %q in %s", words, text)
-	}
-	line, _, _ := strings.Cut(rest, "\n")
-	return strings.TrimSpace(line)
+	f.sees(func(o outcome) bool { return ok(o) && strings.Count(o.out, " ready") == n }, "status")
 }
