@@ -16,7 +16,7 @@ GO ?= go
 # Everything else is compiled without flags, and shares its build cache with a plain go build or go test.
 package release vulncheck previous: export GOFLAGS += -trimpath -tags=netgo,osusergo,sqlite_omit_load_extension
 # Compilers, linkers, linters and simulations spend a third of their time collecting garbage, unless
-# their heaps may grow. The tests that run alone and the packages keep Go's defaults.
+# their heaps may grow. The tests that run alone or measure time keep Go's defaults.
 ROOMY := build test integration-together race race-build vet lint previous lab sim-equal
 $(ROOMY): export GOGC := 400
 $(ROOMY): export GOMEMLIMIT := 2GiB
@@ -43,8 +43,8 @@ else
 endif
 
 .PHONY: test-idle
-test-idle: ## As root on an idle machine, run all targets of the third tier: several hours
-	@.ci/stages $(patsubst %,'make %',test-timing test-accidents test-routes test-spot test-hosts test-week test-kubernetes test-release soak claims)
+test-idle: cross-compiler ## As root on an idle machine, run all targets of the third tier: several hours
+	@.ci/stages $(patsubst %,'make %',test-timing test-release test-accidents test-routes test-spot test-hosts test-week test-kubernetes soak claims)
 
 # With more packages at once, two processors are so overloaded that handshakes can time out.
 .PHONY: integration-together
@@ -57,13 +57,15 @@ integration-alone: $(TOOLS)/gotestsum
 	EXCEPT=FiftyHosts .ci/tagged alone -p 2 -parallel 1 -timeout 30m || status=$$?; \
 	  if .ci/tagged alone -list | grep FiftyHosts >/dev/null; then ONLY=FiftyHosts .ci/tagged alone; fi; exit $${status:-0}
 
-##@ The third tier, in parts
+##@ The third tier, in parts (as root)
 
 IDLE := $(GO) test -tags integration,idle -vet=off -count=1 -v
 
+OWN_TARGET := e2e/(hosts |kubernetes |(home|routes) .*InTime|spot .*FiveTimes|packaged TestTheRelease)
 .PHONY: test-timing
 test-timing: deps ## Run the tests that measure time, and have no target below (ONLY=pattern)
-	REPEAT='make test-timing' EXCEPT='e2e/(hosts|kubernetes) |InTime|FiveTimes|TestTheRelease' .ci/tagged idle -p 1 -parallel 1 -timeout 1h
+	@.ci/tagged idle -list | grep . >/dev/null || { echo "ONLY matches no folder or test of this tier" >&2; exit 2; }
+	REPEAT='make test-timing' EXCEPT='$(OWN_TARGET)' .ci/tagged idle -p 1 -parallel 1 -timeout 1h
 
 .PHONY: test-accidents
 test-accidents: deps ## Play 20 accidents outside a region, and judge its requests and deploy times (ONLY=pattern)
@@ -207,7 +209,7 @@ generate-check:
 # downloads a release that has the fix.
 RACE_TOOLCHAIN := GOTOOLCHAIN=go1.27.3
 .PHONY: race race-build
-race: $(TOOLS)/gotestsum ## Run the short tests of concurrent packages under the race detector (ONLY=folder)
+race: $(TOOLS)/gotestsum ## As root, after make deps, run the short tests of concurrent packages under the race detector (ONLY=folder)
 	$(RACE_TOOLCHAIN) .ci/gotest 'make race' "$$(.ci/concurrent)" -tags integration -race -short -p 4 -timeout 20m
 # Compiles these tests into the build cache, and neither links nor runs them.
 race-build:
@@ -262,10 +264,10 @@ sim-long: lab ## Run long simulations with new seeds and up to 256 nodes (SIM_LO
 	$(GO) test -count=1 -timeout 0 ./internal/lab/sim/proxies -run Seeds -seed $$(date +%s) -seeds 20000
 	$(SIMULATE) -contain all -seeds 200
 
-SEEDED = $$($(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | grep '/lab/seeded[] ]' | cut -d' ' -f1)
+SEEDED = $$($(GO) list -tags integration -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | grep '/lab/seeded[] ]' | cut -d' ' -f1)
 .PHONY: properties
-properties: ## Run the packages that have property tests with other seeds (SEED=n)
-	FIRST_SEED=$(SEED) $(GO) test -count=1 -vet=off -p 4 -timeout 30m $(SEEDED)
+properties: ## As root, after make deps, run the packages that have property tests with other seeds (SEED=n)
+	FIRST_SEED=$(SEED) $(GO) test -tags integration -count=1 -vet=off -p 4 -timeout 30m $(SEEDED)
 
 .PHONY: bench
 bench: lab ## Measure against the targets, within 10 minutes, and print a verdict for each figure (ONLY=path,proxy, PROGRAM=/usr/bin/firebreak)

@@ -67,7 +67,7 @@ func parseTestFile(path, source string) (testFile, error) {
 	}
 	for _, decl := range syntax.Decls {
 		fn, ok := decl.(*ast.FuncDecl)
-		if !ok || strings.HasPrefix(fn.Name.Name, "Benchmark") || strings.HasPrefix(fn.Name.Name, "Fuzz") {
+		if !ok || strings.HasPrefix(fn.Name.Name, "Benchmark") || strings.HasPrefix(fn.Name.Name, "Fuzz") { // these skip bad input
 			continue
 		}
 		if fn.Recv == nil && strings.HasPrefix(fn.Name.Name, "Test") {

@@ -45,9 +45,6 @@ func TestTheRelease(t *testing.T) {
 			diff {.,"$1"}/dist/release/SHA256SUMS`, t.TempDir())
 	})
 	t.Run("RunsAFleetAfterGoInstall", func(t *testing.T) {
-		if os.Getenv("COLD") != "" { // a user has no build tags, but that compiles everything again
-			t.Setenv("GOFLAGS", "")
-		}
 		runScript(t, "deploy/package/test-go-install", t.TempDir())
 	})
 }

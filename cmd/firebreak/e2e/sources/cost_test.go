@@ -1,4 +1,4 @@
-//go:build idle
+//go:build integration
 
 package sources
 
@@ -15,8 +15,9 @@ import (
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
-// The role is measured over six rounds of checks, which include one full comparison.
-func TestThousandCheckedMachinesCostLittleAndWriteNothing(t *testing.T) {
+// restWithThousandMachines checks that the role writes nothing in six rounds of checks, which include
+// one full comparison. It returns the percentage of a core that the role took.
+func restWithThousandMachines(t *testing.T) float64 {
 	const machines, rounds = 1000, 6
 	w := newWorld(t)
 	var checks atomic.Int64
@@ -58,10 +59,8 @@ func TestThousandCheckedMachinesCostLittleAndWriteNothing(t *testing.T) {
 	after, memory := real.Usage(w.rolePID)
 	share := 100 * (after - before).Seconds() / time.Since(begun).Seconds()
 	t.Logf("the start took %d changesets; at rest: %.1f %% of a core, %d MiB", writes-first, share, memory>>20)
-	if share <= 0 || share >= 10 {
-		t.Errorf("the role takes %.1f %% of a core, want under 10", share)
-	}
 	if n := w.writes() - writes; n != 0 {
 		t.Errorf("%d writes at rest", n)
 	}
+	return share
 }

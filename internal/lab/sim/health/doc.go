@@ -15,6 +15,6 @@
 //
 // Package cmd/firebreak/e2e/health checks the same with real processes in network namespaces.
 //
-//	go test ./internal/lab/sim/health -seeds 100000
-//	go test ./internal/lab/sim/health -seed 17 -seeds 1 -v
+//	go test -tags integration ./internal/lab/sim/health -run Every -seeds 100000
+//	go test -tags integration ./internal/lab/sim/health -run Every -seed 17 -seeds 1 -v
 package health
