@@ -18,7 +18,7 @@ func TestEventsKeepAlarmsAndActionsOverARestartOfTheRouter(t *testing.T) {
 	f := newFleet(t)
 	g, _ := f.Global("g1")
 	as, data := f.as(identity.Operator), t.TempDir()
-	comesTo(t, ok, words("region add iad --generation 1-0000000000000007 --node "+g.GRPC, as...)...)
+	addRegion(t, "iad --generation 1-0000000000000007", words("--node "+g.GRPC, as...)...)
 	w1 := f.workerWith("iad", "w1", func(c *region.Config) { c.Globals, c.HTTP = []string{g.GRPC}, "127.0.0.1:0" })
 	w2 := f.workerWith("iad", "w2", func(c *region.Config) { c.Seeds, c.Gateway = []string{w1.gossip}, false })
 	startRouter := func() (flags []string, stop func()) {
@@ -38,7 +38,7 @@ func TestEventsKeepAlarmsAndActionsOverARestartOfTheRouter(t *testing.T) {
 			return !slices.ContainsFunc(lines, func(l string) bool { return len(regexp.MustCompile(`(?m)^\S+ `+l).FindAllString(o.out, -1)) != 1 })
 		}
 	}
-	comesTo(t, ok, words("worker drain --socket "+w2.socket)...)
+	once(t, ok, words("worker drain --socket "+w2.socket)...)
 	want := []string{`  me added region iad \(through g1\)`, `  local drained worker iad/w2`}
 	comesTo(t, has(want...), words("events", flags...)...)
 
@@ -47,7 +47,8 @@ func TestEventsKeepAlarmsAndActionsOverARestartOfTheRouter(t *testing.T) {
 	want = append(want, `! Machine list rejected`)
 	comesTo(t, has(want...), words("events", flags...)...)
 	w2.stop()
-	comesTo(t, ok, words("worker evict w2 --allow-shrink --node "+w1.grpc, as...)...)
+	comesTo(t, hasLost("w1", "w2"), words("status -o json --socket "+w1.socket)...)
+	once(t, ok, words("worker evict w2 --allow-shrink --node "+w1.grpc, as...)...)
 	want = append(want, `  me evicted worker iad/w2 \(through iad/w1\)`, `  cleared: Machine list rejected`)
 	comesTo(t, has(want...), words("events", flags...)...)
 

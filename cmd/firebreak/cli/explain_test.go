@@ -27,7 +27,7 @@ func newServed(t *testing.T, regions ...string) *served {
 	s := &served{fleet: f, workers: map[string]*worker{}, global: g.GRPC}
 	as := f.as(identity.Operator)
 	for _, name := range regions {
-		comesTo(t, ok, words("region add "+name+" --generation 1-0000000000000007 --node "+g.GRPC, as...)...)
+		addRegion(t, name+" --generation 1-0000000000000007", words("--node "+g.GRPC, as...)...)
 		s.workers[name] = f.worker(name, name+"-1", g.GRPC)
 	}
 	s.flags = append(f.routerOf(g.GRPC), as...)

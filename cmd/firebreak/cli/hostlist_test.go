@@ -3,7 +3,6 @@
 package cli_test
 
 import (
-	"path/filepath"
 	"regexp"
 	"testing"
 
@@ -18,13 +17,13 @@ func newLastingFleet(t *testing.T) *joinedFleet {
 	}
 	t.Parallel()
 	f := newJoinedFleet(t)
-	f.sees(ok, "authority use "+f.authority+" --ttl 1h")
+	f.lengthenCertificates(f.authority)
 	return f
 }
 
 // newToken returns the line that token create prints, and the token's id.
 func (f *joinedFleet) newToken(flags string) (line, id string) {
-	line = f.sees(ok, "token create "+flags).out
+	line = f.createToken(flags).out
 	t, err := token.Parse(line)
 	f.check(err)
 	return line, t.Secret.ID()
@@ -35,9 +34,7 @@ func (f *joinedFleet) joinWorker(line, name string) (socket string) {
 	h := f.newHost("region", name)
 	f.check(f.enroll(h, line))
 	f.start(h)
-	socket = " --socket " + filepath.Join(h.dir, "s")
-	f.sees(ok, "machine reconcile -f -"+socket)
-	return socket
+	return f.sendEmptyList(h)
 }
 
 func hasLine(pattern string) func(outcome) bool {
@@ -107,10 +104,13 @@ func TestLeaveNamesTheTokensThatLoseTheirLastGlobalNode(t *testing.T) {
 	f.joinWorker(line, "w1")
 	g2 := f.join("--role global", "g2")
 	f.isCalmWith(4)
-	_, late := f.newToken("--region iad --node " + g2.grpc)
+	atG2 := *f
+	atG2.whom = []string{"--node", g2.grpc}
+	_, late := atG2.newToken("--region iad")
 	f.hosts["g1"].stop()
+	f.awaitSilence("global/g1")
 	for _, command := range []string{"leave global/g1", "token list"} {
-		if got := f.sees(ok, command); !says("no remaining global node: " + early + ". ")(got) {
+		if got := f.does(command + " " + longTimeout); !says("no remaining global node: " + early + ". ")(got) {
 			t.Errorf("%s must name %s, and not %s: %v", command, early, late, got)
 		}
 	}

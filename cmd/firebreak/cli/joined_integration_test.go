@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
+	"github.com/firebreak-dev/firebreak/internal/ops/authority"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
 )
 
@@ -26,7 +27,7 @@ func TestHostsJoinAreReplacedAndLeave(t *testing.T) {
 	}
 	t.Parallel()
 	f := newJoinedFleet(t)
-	first := f.sees(ok, "token create --region iad")
+	first := f.createToken("--region iad")
 	if !regexp.MustCompile(`^firebreak join fb1_\w+\n$`).MatchString(first.out) || !says("region iad is new", "any number of hosts")(first) {
 		t.Errorf("token create: %v", first)
 	}
@@ -39,7 +40,7 @@ func TestHostsJoinAreReplacedAndLeave(t *testing.T) {
 	f.ends(0, "token list", "revoked", "1 of 1")
 
 	for _, name := range []string{"w1", "w2", "w3"} {
-		f.sees(ok, "machine reconcile -f - --socket "+filepath.Join(f.join("--region iad", name).dir, "s"))
+		f.sendEmptyList(f.join("--region iad", name))
 	}
 	w2 := f.hosts["w2"].grpc
 	f.join("--role edge", "w2")
@@ -97,8 +98,8 @@ func TestARouterThatWasDownLearnsWhichHostsHaveLeft(t *testing.T) {
 	}
 	t.Parallel()
 	f := newJoinedFleet(t)
-	f.sees(ok, "authority use "+f.authority+" --ttl 1h") // so that no certificate expires while its host is down
-	f.sees(ok, "machine reconcile -f - --socket "+filepath.Join(f.join("--region iad", "w1").dir, "s"))
+	f.lengthenCertificates(f.authority) // so that no certificate expires while its host is down
+	f.sendEmptyList(f.join("--region iad", "w1"))
 	f.join("--role edge", "e1")
 	f.join("--role router", "r3")
 	r1 := f.hosts["r1"]
@@ -118,7 +119,10 @@ func TestARouterThatWasDownLearnsWhichHostsHaveLeft(t *testing.T) {
 	r1.stop()
 	f.start(r2)
 	f.whom[1] = r2.grpc
-	f.sees(ok, "leave r1")
+	f.awaitAuthority(func(s authority.Status) bool {
+		return slices.ContainsFunc(s.Processes, func(p authority.Process) bool { return p.Name == "router/r1" && !p.Answers })
+	})
+	f.does("leave r1 " + longTimeout)
 	f.isCalmWith(3)
 
 	successor := f.join("--role edge", "e1")
@@ -136,7 +140,7 @@ func TestTheAuthorityIsReplacedAfterAGlobalNodeWasStolen(t *testing.T) {
 	f := newJoinedFleet(t)
 	f.join("--role global", "g2")
 	w1 := f.join("--region iad", "w1")
-	f.sees(ok, "machine reconcile -f - --socket "+filepath.Join(w1.dir, "s"))
+	f.sendEmptyList(w1)
 	edge := f.join("--role edge", "e1")
 	f.isCalmWith(5)
 	got := f.ends(0, "revoke g1", "global/g1 is revoked")
@@ -178,7 +182,7 @@ func TestTheAuthorityIsReplacedAfterAGlobalNodeWasStolen(t *testing.T) {
 		return slices.Contains(learned.Revoked, member.Revoked{Identity: "spiffe://acme/operator/gone"})
 	})
 
-	f.sees(ok, "authority use "+next+" --ttl 1h") // so that no certificate expires without a global node
+	f.lengthenCertificates(next) // so that no certificate expires without a global node
 	f.hosts["g2"].stop()
 	if got := f.sees(says("NO GLOBAL NODE ANSWERS. The fleet can keep running for"), "status"); !strings.HasPrefix(got.out, "NO GLOBAL") {
 		t.Errorf("the runway is not the first line: %v", got)

@@ -9,14 +9,17 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
 
 	runcmd "github.com/firebreak-dev/firebreak/cmd/firebreak/run"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
+	"github.com/firebreak-dev/firebreak/internal/ops/authority"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/token"
 	issuerpb "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
@@ -54,7 +57,8 @@ func newJoinedFleet(t *testing.T) *joinedFleet {
 	f.install(identity.ID{Role: identity.Global, Name: "g1"}, g.dir)
 	f.start(g)
 	f.whom = []string{"--node", g.grpc}
-	f.sees(says("the fleet has no issuing key"), "token create --role router")
+	f.sees(ok, "token list")
+	f.ends(exit.Failed, "token create --role router "+longTimeout, "the fleet has no issuing key")
 	f.does("authority use " + f.authority + " --ttl 1m")
 	line := f.does("token create --role global").out
 	f.check(f.enroll(g, line))
@@ -89,10 +93,53 @@ func (f *joinedFleet) newHost(role, name string) *joinedHost {
 	return h
 }
 
+// awaitAuthority waits until want accepts the answer of authority status. That command reads the same
+// global node and the same roster as the commands that change tokens, members and authorities.
+func (f *joinedFleet) awaitAuthority(want func(authority.Status) bool) {
+	f.t.Helper()
+	f.sees(func(o outcome) bool {
+		var s authority.Status
+		return ok(o) && json.Unmarshal([]byte(o.out), &s) == nil && want(s)
+	}, "authority status -o json")
+}
+
+// awaitSilence waits until the roster says that the named processes do not answer, and that all others do.
+func (f *joinedFleet) awaitSilence(names ...string) {
+	f.t.Helper()
+	f.awaitAuthority(func(s authority.Status) bool {
+		return !slices.ContainsFunc(s.Processes, func(p authority.Process) bool { return p.Answers == slices.Contains(names, p.Name) })
+	})
+}
+
+// lengthenCertificates gives every process a certificate for an hour, from the authority in dir. The
+// command refuses unless every process answers.
+func (f *joinedFleet) lengthenCertificates(dir string) {
+	f.t.Helper()
+	f.awaitSilence()
+	f.does("authority use " + dir + " --ttl 1h " + longTimeout)
+}
+
+// createToken waits for a global node that has the issuing key, and then runs token create.
+func (f *joinedFleet) createToken(flags string) outcome {
+	f.t.Helper()
+	f.awaitAuthority(func(s authority.Status) bool { return s.IssuingKey != "" })
+	return f.does("token create " + flags + " " + longTimeout)
+}
+
+// sendEmptyList waits until a region node answers, and tells it that its worker has no machines. The
+// command itself waits until the node accepts writes. It returns the flag for the node's socket.
+func (f *joinedFleet) sendEmptyList(h *joinedHost) (socket string) {
+	f.t.Helper()
+	socket = " --socket " + filepath.Join(h.dir, "s")
+	f.sees(reaches(h.name), "status -o json"+socket)
+	f.does("machine reconcile -f - " + longTimeout + socket)
+	return socket
+}
+
 // join makes a token with flags, and starts a new host with it.
 func (f *joinedFleet) join(flags, name string) *joinedHost {
 	f.t.Helper()
-	line := f.sees(ok, "token create "+flags).out
+	line := f.createToken(flags).out
 	t, err := token.Parse(line)
 	f.check(err)
 	h := f.newHost(string(t.Role), name)

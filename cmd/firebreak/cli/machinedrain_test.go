@@ -111,8 +111,10 @@ func TestDrainFindsTheWorkerAndIsShownWithItsUndo(t *testing.T) {
 	ams.says("publish b --app web --address 10.0.0.2", 0)
 	me := s.person()
 	me.sees(func(o outcome) bool { return strings.Contains(o.out, "2 of 2 machines") }, "explain", "web")
+	me.sees(reaches("iad-1"), "status", "-o", "json") // the command gets the workers' addresses from the same list
+	me.sees(reaches("ams-1"), "status", "-o", "json")
 
-	drained := me.sees(ok, "machine", "drain", "b", "a.iad-1.iad")
+	drained := me.acts(ok, "machine", "drain", "b", "a.iad-1.iad")
 	wantText(t, drained, 0, "a.iad-1.iad is drained", "b is drained")
 	const undo = "To send traffic to drained machines again: firebreak machine undrain b\n"
 	ams.says("list", 0, "  drained", undo)

@@ -49,9 +49,10 @@ func (f *operated) ends(code int, line string, parts ...string) outcome {
 	return got
 }
 
+// sees repeats a command that only reads, until want accepts its outcome.
 func (f *operated) sees(want func(outcome) bool, line string) outcome {
 	f.t.Helper()
-	return repeat(f.t, func() outcome { return f.runs(line) }, want, line)
+	return repeat(f.t, func() outcome { return f.runs(line) }, want, words(line))
 }
 
 func says(parts ...string) func(outcome) bool {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -47,6 +48,23 @@ func (p person) runs(args ...string) outcome {
 	return outcome{code, out.String(), errs.String()}
 }
 
+// acts runs a command once, and fails the test unless want accepts its outcome.
+func (p person) acts(want func(outcome) bool, args ...string) outcome {
+	p.t.Helper()
+	got := p.runs(append(slices.Clone(args), longTimeout)...)
+	if !want(got) {
+		p.t.Fatalf("%q: %v", args, got)
+	}
+	return got
+}
+
+// awaitGlobal waits until the router leads to a global node that serves.
+func (p person) awaitGlobal() {
+	p.t.Helper()
+	p.sees(ok, "region", "list")
+}
+
+// sees repeats a command that only reads, until want accepts its outcome.
 func (p person) sees(want func(outcome) bool, args ...string) outcome {
 	p.t.Helper()
 	return repeat(p.t, func() outcome { return p.runs(args...) }, want, args)

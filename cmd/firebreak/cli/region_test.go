@@ -27,34 +27,6 @@ func (f *fleet) routerOf(global string) []string {
 	return []string{"--router", addr}
 }
 
-// comesTo repeats a command until want accepts its outcome.
-func comesTo(t *testing.T, want func(outcome) bool, args ...string) outcome {
-	t.Helper()
-	return repeat(t, func() outcome { return run(t, "", args...) }, want, args)
-}
-
-// repeat runs a command until want accepts its outcome. The pauses grow, because each run costs
-// several TLS handshakes.
-func repeat(t *testing.T, run func() outcome, want func(outcome) bool, what any) outcome {
-	t.Helper()
-	end := time.After(2 * time.Minute)
-	for pause := 25 * time.Millisecond; ; pause = min(2*pause, longestPause) {
-		got := run()
-		if want(got) {
-			return got
-		}
-		select {
-		case <-end:
-			t.Fatalf("%q goes on with %v", what, got)
-		case <-time.After(pause):
-		}
-	}
-}
-
-const longestPause = 500 * time.Millisecond
-
-func ok(o outcome) bool { return o.code == exit.Complete }
-
 // reporter is a gateway's report session that the test controls.
 type reporter struct {
 	t      *testing.T
@@ -62,6 +34,7 @@ type reporter struct {
 	g      *clusterpb.Generation
 }
 
+// report starts a report session. end returns once the global node has ended the session.
 func (f *fleet) report(addr, region string, g *clusterpb.Generation) (r *reporter, end func()) {
 	f.t.Helper()
 	conn, err := rpc.Dial(addr, f.Source(identity.ID{Role: identity.Gateway, Region: region, Name: "w1"}), identity.HasRole("acme", identity.Global))
@@ -75,7 +48,12 @@ func (f *fleet) report(addr, region string, g *clusterpb.Generation) (r *reporte
 	}
 	r = &reporter{f.t, stream, g}
 	r.send(&globalpb.ReportRequest{Part: &globalpb.ReportRequest_Hello{Hello: &globalpb.ReportHello{Region: region, Reporter: "w1", Generation: g}}})
-	return r, func() { _ = conn.Close() }
+	return r, func() {
+		for err := stream.CloseSend(); err == nil; {
+			_, err = stream.Recv()
+		}
+		_ = conn.Close()
+	}
 }
 
 func (r *reporter) send(m *globalpb.ReportRequest) {
@@ -115,7 +93,7 @@ func TestTheAlarmOfTheBrakeNamesTheCommandThatEndsIt(t *testing.T) {
 	g1, _ := f.Global("g1")
 	as := f.as(identity.Operator)
 	at := append([]string{"--node", g1.GRPC}, as...)
-	comesTo(t, ok, words("region add ams --generation 1-00000000000000ff", at...)...)
+	addRegion(t, "ams --generation 1-00000000000000ff", at...)
 	r, _ := f.report(g1.GRPC, "ams", &clusterpb.Generation{Number: 1, Bits: 0xff})
 	r.apps(60, 1, time.Now().Add(-2*presence.MinBrakeAge))
 	if n := r.apps(60, 0, time.Now()); n != 30 {
@@ -148,7 +126,7 @@ func TestARegionIsRemovedAtAnyGlobalNodeOnceItsGatewaysAreGone(t *testing.T) {
 	g2, _ := f.Global("g2", g1.Gossip)
 	as := f.as(identity.Operator)
 	at1, at2 := append([]string{"--node", g1.GRPC}, as...), append([]string{"--node", g2.GRPC}, as...)
-	comesTo(t, ok, words("region add ams --generation 1-00000000000000ff", at1...)...)
+	addRegion(t, "ams --generation 1-00000000000000ff", at1...)
 	comesTo(t, func(o outcome) bool { return strings.Contains(o.out, "ams") }, words("region list", at2...)...)
 	r, end := f.report(g2.GRPC, "ams", &clusterpb.Generation{Number: 1, Bits: 0xff})
 	r.apps(3, 1, time.Now())
@@ -156,10 +134,10 @@ func TestARegionIsRemovedAtAnyGlobalNodeOnceItsGatewaysAreGone(t *testing.T) {
 		t.Errorf("remove while a gateway is connected: %+v", got)
 	}
 	end()
-	comesTo(t, func(o outcome) bool {
+	once(t, func(o outcome) bool {
 		return o.code == exit.Failed && strings.Contains(o.err, "firebreak region remove ams --force")
 	}, words("region remove ams", at2...)...)
-	comesTo(t, ok, words("region remove ams --force", at2...)...)
+	once(t, ok, words("region remove ams --force", at2...)...)
 	comesTo(t, func(o outcome) bool { return ok(o) && !strings.Contains(o.out, "ams") }, words("region list", at1...)...)
 	for _, line := range []string{"region remove ams --force", "region release ams", "region drain nowhere"} {
 		if got := run(t, "", words(line, at1...)...); got.code != exit.NotFound {
@@ -184,9 +162,9 @@ func TestADrainSaysWhichRegionsAreLeft(t *testing.T) {
 	f := newFleet(t)
 	g, _ := f.Global("g1")
 	at := append([]string{"--node", g.GRPC}, f.as(identity.Operator)...)
-	comesTo(t, ok, words("region add empty", at...)...)
+	addRegion(t, "empty", at...)
 	for _, region := range []string{"ams", "iad", "staging"} {
-		comesTo(t, ok, words("region add "+region+" --generation 1-00000000000000ff", at...)...)
+		addRegion(t, region+" --generation 1-00000000000000ff", at...)
 		r, _ := f.report(g.GRPC, region, &clusterpb.Generation{Number: 1, Bits: 0xff})
 		r.apps(2, 1, time.Now())
 	}
@@ -217,7 +195,8 @@ func TestAGlobalNodeThatIsGoneIsEvictedFromStatus(t *testing.T) {
 		t.Errorf("evict the node that is asked: %+v", got)
 	}
 	stop()
-	comesTo(t, ok, words("worker evict g2", at...)...)
+	comesTo(t, hasLost("g1", "g2"), words("status -o json", at...)...)
+	once(t, ok, words("worker evict g2", at...)...)
 	if got := run(t, "", words("status -o json", at...)...); strings.Contains(got.out, `"g2"`) {
 		t.Errorf("status still has it: %s", got.out)
 	}
@@ -233,7 +212,7 @@ func TestRegionsComeBackAfterGlobalLostItsDisks(t *testing.T) {
 	g1, stop := f.Global("g1")
 	as := f.as(identity.Operator)
 	at := append([]string{"--node", g1.GRPC}, as...)
-	comesTo(t, ok, words("region add ams --generation 1-00000000000000ff", at...)...)
+	addRegion(t, "ams --generation 1-00000000000000ff", at...)
 	r, _ := f.report(g1.GRPC, "ams", &clusterpb.Generation{Number: 1, Bits: 0xff})
 	r.apps(3, 1, time.Now())
 	asks := append(f.routerOf(g1.GRPC), as...)
@@ -249,7 +228,8 @@ func TestRegionsComeBackAfterGlobalLostItsDisks(t *testing.T) {
 	if got := run(t, "", words("where app-1", asks...)...); !knows(got) {
 		t.Errorf("the router forgot the app: %+v", got)
 	}
-	comesTo(t, ok, words(command.FindStringSubmatch(told.out)[1], at...)...)
+	comesTo(t, ok, words("region list", at...)...)
+	once(t, ok, words(command.FindStringSubmatch(told.out)[1], at...)...)
 	again, _ := f.report(g1.GRPC, "ams", &clusterpb.Generation{Number: 1, Bits: 0xff})
 	if n := again.apps(3, 1, time.Now()); n != 3 {
 		t.Errorf("%d of 3 apps are taken after the region was added again", n)
@@ -263,7 +243,7 @@ func TestARegionInAnOldGenerationSaysWhichOneCounts(t *testing.T) {
 	f := newFleet(t)
 	g, _ := f.Global("g1")
 	const now = "2-00000000000000ff"
-	comesTo(t, ok, words("region add iad --generation "+now+" --node "+g.GRPC, f.as(identity.Operator)...)...)
+	addRegion(t, "iad --generation "+now, append(f.as(identity.Operator), "--node", g.GRPC)...)
 	w := f.worker("iad", "w1", g.GRPC)
 	remedy := `the connecting region node is in 1-0000000000000007: set generation = "` + now + `" in the configuration files`
 	comesTo(t, func(o outcome) bool { return strings.Contains(o.out, remedy) }, words("status --socket "+w.socket)...)

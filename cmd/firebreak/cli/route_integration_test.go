@@ -13,6 +13,7 @@ import (
 func claimsAreRefused(t *testing.T, shared *stage) {
 	f := newServed(t, "ams", "iad")
 	home := &scene{fleet: f.fleet, region: "iad", me: f.person(), stage: shared}
+	home.me.awaitGlobal()
 	abroad := *home
 	abroad.region = "ams"
 	publish := func(region, id, app, label string) {

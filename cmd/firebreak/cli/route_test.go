@@ -44,6 +44,12 @@ func TestOperatorsSeeAndDecideTheRoutesOfEdgesAtTwoRouters(t *testing.T) {
 		t.Helper()
 		me.sees(want, words(line)...)
 	}
+	decides := func(line string, want func(outcome) bool) {
+		t.Helper()
+		me.awaitGlobal()
+		sees("route list", ok) // a decision's text depends on the answers of all edges
+		me.acts(want, words(line)...)
+	}
 	s.workers["iad"].says("publish web1 --app web --address 10.0.0.1 --port 80 --route shop.example.com", 0)
 	s.workers["iad"].says("publish db1 --app db --address 10.0.0.2 --port 80", 0)
 	s.workers["ams"].says("publish web2 --app web --address 10.0.0.3 --port 80 --route staging.example.com", 0)
@@ -64,18 +70,18 @@ func TestOperatorsSeeAndDecideTheRoutesOfEdgesAtTwoRouters(t *testing.T) {
 	sees("explain shop.example.com --edge e-iad", exitsWith(0, "without a health check: web1", "does not cover certificates"))
 	sees("explain db.example.com", exitsWith(exit.NotFound, "404"))
 	sees("route list --edge nobody", exitsWith(exit.Failed, "no edge"))
-	me.sees(exitsWith(exit.Usage), "route", "accept", "shop.example.com", "")
+	me.acts(exitsWith(exit.Usage), "route", "accept", "shop.example.com", "")
 
-	sees("route accept shop.example.com/api api --home iad", prints("accepted for app api"))
-	sees("route accept shop.example.com next", prints("no request moves"))
+	decides("route accept shop.example.com/api api --home iad", prints("accepted for app api"))
+	decides("route accept shop.example.com next", prints("no request moves"))
 	sees("route list", hasRow("shop.example.com/api", "api", "http", "active", "ams, iad", "e-ams, e-iad *$"))
 	sees("status", says("notice: at old,", "APP.anything: db. "))
-	sees("route remove shop.example.com/api", prints("machines of api still claim it"))
+	decides("route remove shop.example.com/api", prints("machines of api still claim it"))
 	sees("explain shop.example.com/api --edge e-iad", prints("leads to the service http of app web"))
 
 	s.workers["ams"].says("withdraw web2", 0)
 	sees("explain staging.example.com", exitsWith(exit.NotFound, "503", "firebreak route remove staging.example.com"))
-	sees("route remove staging.example.com", ok)
+	decides("route remove staging.example.com", ok)
 	sees("explain staging.example.com", exitsWith(exit.NotFound, "the answer is 404"))
 	stop()
 	sees("route list", exitsWith(exit.Partial, "e-ams: ", "shop.example.com"))
@@ -86,7 +92,7 @@ func TestADecisionSaysThatItNeedsAGlobalNode(t *testing.T) {
 	g, stop := f.Global("g1")
 	stop()
 	line := words("route accept a.test a --node "+g.GRPC, f.as(identity.Operator)...)
-	comesTo(t, exitsWith(exit.Unanswered, "needs a global node"), line...)
+	once(t, exitsWith(exit.Unanswered, "needs a global node"), line...)
 }
 
 // prints accepts a command that succeeds and prints a text.

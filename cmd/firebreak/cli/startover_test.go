@@ -18,7 +18,8 @@ func TestARegionWhoseHostsAreGoneStartsOverByThePrintedCommand(t *testing.T) {
 	f.hosts["w2"].stop()
 	f.ends(exit.Failed, "region start-over iad", "may still be running")
 	f.hosts["w1"].stop()
-	f.sees(says("first join a new one"), "region start-over iad")
+	f.awaitSilence("iad/w1", "iad/w2")
+	f.ends(exit.Failed, "region start-over iad "+longTimeout, "first join a new one")
 
 	h := f.newHost("region", "new")
 	h.seed = f.hosts["w1"].gossip

@@ -56,7 +56,7 @@ func TestEveryCommandOfAnAlarmWorksAsPrinted(t *testing.T) {
 	var played atomic.Int64
 	t.Run("shared", func(t *testing.T) {
 		s := newServed(t)
-		s.person()
+		s.person().awaitGlobal()
 		var all errgroup.Group // not t.Parallel, which allows one case for each core: they mostly wait
 		all.SetLimit(10)
 		for _, c := range scenes {
@@ -122,7 +122,7 @@ func nodeIsMissedAndReturns(s *scene) {
 	s.me.sees(func(o outcome) bool { return strings.Contains(o.out, w1.cfg.GRPC) }, "status", "-o", "json")
 	w2.stop()
 	w1.stop()
-	w1.start()
+	w1.start().misses(w2)
 	s.shows(alarm.RowsMissed).isGuarded(1, "--allow-shrink").run(1, "evicted", "--allow-shrink").ends()
 	w2.start()
 	s.shows(alarm.UnconfirmedAfterEviction).run(1, "").ends()
@@ -182,6 +182,7 @@ func globalLosesItsDisk(t *testing.T, shared *stage) {
 	g, stop := f.Global("g1")
 	served := &served{fleet: f, global: g.GRPC, flags: append(f.routerOf(g.GRPC), f.as(identity.Operator)...)}
 	s := &scene{fleet: f, global: g.GRPC, region: "ams", me: served.person(), stage: shared}
+	s.me.awaitGlobal()
 	s.list()
 	s.me.sees(func(o outcome) bool { return strings.Contains(o.out, "ams") }, "status")
 	stop()
@@ -189,6 +190,7 @@ func globalLosesItsDisk(t *testing.T, shared *stage) {
 		t.Fatal(err)
 	}
 	f.GlobalAt(g.GRPC, "g1")
+	s.me.awaitGlobal()
 	s.shows(alarm.GlobalLacksRegion).run(0, firstGeneration).ends()
 
 	// Explain finds this alarm only in the moments in which status does not know the cause yet.

@@ -67,18 +67,6 @@ func (s *scene) looks(args []string) outcome {
 	return s.status
 }
 
-// acts runs a command that may change something, until want accepts its outcome. Every such command
-// of a scene goes through here. On a busy host a command may find a region silent, or a node not yet
-// connected or not yet dead. It fails then without having changed anything, and is repeated. The
-// timeout is long, because a try that timed out may have had its effect, and the next would fail.
-func (p person) acts(want func(outcome) bool, args ...string) {
-	p.t.Helper()
-	final := func(o outcome) bool { return want(o) || ok(o) || o.code == exit.Usage || o.code == exit.Denied }
-	if got := p.sees(final, slices.Concat(args, []string{"--timeout", "50s"})...); !want(got) {
-		p.t.Fatalf("%q: %v", args, got)
-	}
-}
-
 // refusedFor accepts a command that a guard refuses with the name of a flag.
 func refusedFor(flag string) func(outcome) bool {
 	return func(o outcome) bool { return o.code == exit.Failed && strings.Contains(o.err, flag) }
@@ -148,20 +136,29 @@ func (h *host) listed() *host {
 	return h
 }
 
-// does repeats a machine command on the host until it succeeds.
+// does runs a machine command on the host once. The command must succeed.
 func (h *host) does(line string) {
 	h.t.Helper()
 	h.gets(ok, line)
 }
 
-// gets repeats a machine command on the host until want accepts its outcome.
+// gets runs a machine command on the host once. want must accept its outcome.
 func (h *host) gets(want func(outcome) bool, line string) {
 	h.t.Helper()
 	h.scene.me.acts(want, words("machine "+line+" --socket "+h.socket)...)
 }
 
 // has waits until the node knows a machine.
-func (h *host) has(id string) { h.does("get " + id) }
+func (h *host) has(id string) {
+	h.t.Helper()
+	h.scene.me.sees(ok, "machine", "get", id, "--socket", h.socket)
+}
+
+// misses waits until the node no longer takes a stopped peer for alive.
+func (h *host) misses(peer *host) {
+	h.t.Helper()
+	h.scene.me.sees(hasLost(string(h.cfg.Node), string(peer.cfg.Node)), "status", "-o", "json", "--socket", h.socket)
+}
 
 // machines writes a file with n machines, and returns its path. In line, # stands for the number.
 func (s *scene) machines(n int, line string) string {

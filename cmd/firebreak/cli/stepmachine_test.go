@@ -50,7 +50,8 @@ func contest(w1, w2 *host, file string) {
 func machinesAreContested(s *scene) {
 	w1, w2 := s.two()
 	contest(w1, w2, s.machines(11, `{"id":"it's #","app":"contested","state":"started","addresses":["10.0.0.1"]}`))
-	s.shows(alarm.MoreCopies).run(0, "contested")
+	me, list := s.shows(alarm.MoreCopies).step(0)
+	wantText(s.t, me.sees(ok, list...), 0, "contested")
 	for step := range 2 {
 		t := s.shows(alarm.MachineContested, "explain", "contested").run(step, "")
 		s.polls([]string{"machine", "get", t.Args["machine"], "-o", "json"}, func(o outcome) bool {
@@ -69,6 +70,7 @@ func workerWithCopiesIsSilent(s *scene) {
 	w1.does("takeover silent-old --app silent --address 10.0.0.4")
 	w1.does("destroy silent-dead")
 	w2.stop()
+	w1.misses(w2)
 	const hint = "worker evict"
 	old := s.showsWith(alarm.OldCopyRuns, hint, "status").isGuarded(1, "--allow-shrink")
 	dead := s.showsWith(alarm.DestroyedCopyRuns, hint, "status").isGuarded(1, "--allow-shrink")
@@ -80,6 +82,7 @@ func workerWithCopiesIsSilent(s *scene) {
 func moveIsNotFinished(s *scene) {
 	w := s.one()
 	w.does("publish move-m --app move --address 10.0.0.1")
+	w.has("move-m")
 	for _, step := range []int{2, 1} {
 		w.does("move move-m --to elsewhere/w9")
 		s.shows(alarm.MoveUnfinished).tryPrints(0, "move/w1").run(step, "").ends()

@@ -74,7 +74,7 @@ func (t seen) ends() {
 	})
 }
 
-// polls repeats a command until want accepts its outcome.
+// polls repeats a command that only reads, until want accepts its outcome.
 func (s *scene) polls(args []string, want func(outcome) bool) {
 	s.t.Helper()
 	repeat(s.t, func() outcome { return s.looks(args) }, want, args)
@@ -109,7 +109,7 @@ func (t seen) step(index int) (person, []string) {
 	return me, step.Command[1:]
 }
 
-// run runs the command of a step, which must succeed and print a text.
+// run runs the command of a step once. It must succeed and print a text.
 func (t seen) run(index int, text string, more ...string) seen {
 	t.scene.t.Helper()
 	me, args := t.step(index)
@@ -117,7 +117,7 @@ func (t seen) run(index int, text string, more ...string) seen {
 	return t
 }
 
-// isGuarded runs the command of a step, which a guard must refuse with the name of a flag.
+// isGuarded runs the command of a step once. A guard must refuse it with the name of a flag.
 func (t seen) isGuarded(index int, flag string) seen {
 	t.scene.t.Helper()
 	me, args := t.step(index)

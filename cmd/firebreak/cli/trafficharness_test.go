@@ -51,7 +51,7 @@ func newTrafficFleet(t *testing.T, home string, cases []trafficCase) *trafficFle
 	g, _ := f.Global("g1")
 	operator := f.as(identity.Operator)
 	for name, locality := range map[string]string{"iad": "near", "ams": "far", "ewr": "near", "ord": "near"} {
-		comesTo(t, ok, words("region add "+name+" --generation 1-0000000000000007 --node "+g.GRPC, operator...)...)
+		addRegion(t, name+" --generation 1-0000000000000007", words("--node "+g.GRPC, operator...)...)
 		w := f.workerWith(name, name+"-1", func(c *region.Config) { c.Globals, c.Locality, c.HTTP = []string{g.GRPC}, locality, "127.0.0.1:0" })
 		rows := ""
 		for _, c := range cases {
@@ -64,9 +64,9 @@ func newTrafficFleet(t *testing.T, home string, cases []trafficCase) *trafficFle
 		case "iad":
 			f.regionHTTP = w.http
 		case "ewr":
-			comesTo(t, ok, words("worker drain --socket "+w.socket)...)
+			once(t, ok, words("worker drain --socket "+w.socket)...)
 		case "ord":
-			comesTo(t, ok, words("region drain ord --node "+g.GRPC, operator...)...)
+			once(t, ok, words("region drain ord --node "+g.GRPC, operator...)...)
 		}
 	}
 	r, err := router.New(t.Context(), router.Config{

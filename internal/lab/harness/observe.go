@@ -43,9 +43,15 @@ func AwaitText(t testing.TB, pattern string, read func() string) {
 
 // observations are the commands that only read.
 var observations = []string{
-	"status", "where", "explain", "query", "events",
+	"status", "where", "explain", "query", "events", "top", "__complete",
 	"access list", "app list", "authority status", "canary list", "checkpoint list", "host list",
 	"machine get", "machine list", "region list", "route list", "schema status", "token list", "withheld list",
+}
+
+// IsObservation reports whether the arguments are those of a command that only reads.
+func IsObservation(args ...string) bool {
+	line := strings.Join(args, " ") + " "
+	return slices.ContainsFunc(observations, func(o string) bool { return strings.HasPrefix(line, o+" ") })
 }
 
 // Observe repeats a command that only reads, until it succeeds and its output matches a pattern.
@@ -53,7 +59,7 @@ var observations = []string{
 func (h *Host) Observe(t testing.TB, pattern string, args ...string) (out string) {
 	t.Helper()
 	line := strings.Join(args, " ")
-	if !slices.ContainsFunc(observations, func(o string) bool { return strings.HasPrefix(line+" ", o+" ") }) {
+	if !IsObservation(args...) {
 		t.Fatalf("firebreak %s may change the fleet, so it must not be repeated: use Run", line)
 	}
 	want := regexp.MustCompile(pattern)
