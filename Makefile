@@ -61,7 +61,7 @@ integration-alone: $(TOOLS)/gotestsum
 
 IDLE := $(GO) test -tags integration,idle -vet=off -count=1 -v
 
-OWN_TARGET := e2e/(hosts |kubernetes |(home|routes) .*InTime|spot .*FiveTimes|packaged TestTheRelease)
+OWN_TARGET := e2e/(install/(hosts |kubecluster |packaged TestTheRelease)|traffic/((homefirst|routes) .*InTime|spot .*FiveTimes))
 .PHONY: test-timing
 test-timing: deps ## Run the tests that measure time, and have no target below (ONLY=pattern)
 	@.ci/tagged idle -list | grep . >/dev/null || { echo "ONLY matches no folder or test of this tier" >&2; exit 2; }
@@ -69,36 +69,36 @@ test-timing: deps ## Run the tests that measure time, and have no target below (
 
 .PHONY: test-accidents
 test-accidents: deps ## Play 20 accidents outside a region, and judge its requests and deploy times (ONLY=pattern)
-	cd cmd/firebreak/e2e/home && $(GO) test -tags integration,idle -vet=off -count=1 -timeout 30m -run 'InTime/$(ONLY)'
+	cd cmd/firebreak/e2e/traffic/homefirst && $(GO) test -tags integration,idle -vet=off -count=1 -timeout 30m -run 'InTime/$(ONLY)'
 
 .PHONY: test-routes
 test-routes: deps ## Time new routes beside 2,000 others at five proxies (ONLY=nginx, PRIVATE=1)
-	$(IDLE) -timeout 30m -run 'InTime/$(ONLY)' ./cmd/firebreak/e2e/routes $(if $(PRIVATE),-private)
+	$(IDLE) -timeout 30m -run 'InTime/$(ONLY)' ./cmd/firebreak/e2e/traffic/routes $(if $(PRIVATE),-private)
 
 .PHONY: test-spot
 test-spot: deps ## Replace each of seven short-lived hosts five times, and judge every request (ONLY=oldest or random)
-	$(IDLE) -timeout 30m -run 'FiveTimes/$(ONLY)' ./cmd/firebreak/e2e/spot
+	$(IDLE) -timeout 30m -run 'FiveTimes/$(ONLY)' ./cmd/firebreak/e2e/traffic/spot
 
 .PHONY: test-hosts
 test-hosts: deps ## Follow the README on hosts with real systemd and Docker (ONLY=pattern, REBOOTS=10)
 	@.ci/hosts-deps
 	.ci/previous-deb $(TOOLS)/previous $(TOOLS)/nfpm
-	$(IDLE) -timeout 2h -run '$(ONLY)' -skip BadWeek ./cmd/firebreak/e2e/hosts
+	$(IDLE) -timeout 2h -run '$(ONLY)' -skip BadWeek ./cmd/firebreak/e2e/install/hosts
 
 .PHONY: test-week
 test-week: ## Play a bad week of overlapping incidents on such hosts, and judge every request (SEED=1, FOR=1h)
 	@.ci/hosts-deps
 	$(MAKE) package
-	LAB=week $(IDLE) -timeout 0 -run BadWeek ./cmd/firebreak/e2e/hosts -seed $(or $(SEED),1) -for $(or $(FOR),1h)
+	LAB=week $(IDLE) -timeout 0 -run BadWeek ./cmd/firebreak/e2e/install/hosts -seed $(or $(SEED),1) -for $(or $(FOR),1h)
 
 .PHONY: test-kubernetes
 test-kubernetes: downloads ## Follow the guides on a real Kubernetes cluster, and judge every request (ONLY=pattern)
 	@.ci/kubernetes-deps
-	$(IDLE) -timeout 1h -run '$(ONLY)' ./cmd/firebreak/e2e/kubernetes
+	$(IDLE) -timeout 1h -run '$(ONLY)' ./cmd/firebreak/e2e/install/kubecluster
 
 .PHONY: test-release
 test-release: release $(TOOLS)/versitygw ## On amd64, after make deps, test arm64, the images, a second build and go install (ONLY=pattern, COLD=1)
-	$(IDLE) -timeout 2h -run 'TestTheRelease/$(ONLY)' ./cmd/firebreak/e2e/packaged
+	$(IDLE) -timeout 2h -run 'TestTheRelease/$(ONLY)' ./cmd/firebreak/e2e/install/packaged
 
 .PHONY: soak
 soak: lab deps ## For 30 minutes, look for leaks, and run the long scenarios and fresh seeds (FOR=10m; SEED=n repeats a run)
@@ -261,10 +261,10 @@ sim-long: lab ## Run long simulations with new seeds and up to 256 nodes (SIM_LO
 	$(SIMULATE) -seed $$(date +%s) -seeds 1000000 -for $(SIM_LONG) -must-hit
 	$(SIMULATE) -seed $$(date +%s) -seeds 1000000 -for $(SIM_LONG) -sqlite -once
 	$(SIMULATE) -seed $$(date +%s) -seeds 1000000 -for $(SIM_LONG) -regions 1 -nodes 256 -globals -1 -actions 300
-	$(GO) test -count=1 -timeout 0 ./internal/lab/sim/proxies -run Seeds -seed $$(date +%s) -seeds 20000
+	$(GO) test -count=1 -timeout 0 ./internal/lab/sim/canarysim -run Seeds -seed $$(date +%s) -seeds 20000
 	$(SIMULATE) -contain all -seeds 200
 
-SEEDED = $$($(GO) list -tags integration -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | grep '/lab/seeded[] ]' | cut -d' ' -f1)
+SEEDED = $$($(GO) list -tags integration -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | grep '/testkit/seeded[] ]' | cut -d' ' -f1)
 .PHONY: properties
 properties: ## As root, after make deps, run the packages that have property tests with other seeds (SEED=n)
 	FIRST_SEED=$(SEED) $(GO) test -tags integration -count=1 -vet=off -p 4 -timeout 30m $(SEEDED)

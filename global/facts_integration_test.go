@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/diskfault"
+	"github.com/firebreak-dev/firebreak/internal/testkit/diskfault"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
 

@@ -11,11 +11,11 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
-	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/renewal"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/signed"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/token"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/fleettest"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
 
@@ -44,7 +44,7 @@ func TestANewGlobalNodeIssuesWithAllThatItsPeerKnew(t *testing.T) {
 		dir := t.TempDir()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		_, err := member.Join(ctx, member.Request{
+		_, err := renewal.Join(ctx, renewal.Request{
 			Token: with, Name: name, Addresses: &issuerv1.Addresses{Grpc: "127.0.0.1:1", Gossip: "127.0.0.1:1"},
 			Files: identity.Files{Cert: filepath.Join(dir, "x.pem"), Key: filepath.Join(dir, "x.key"),
 				CA: filepath.Join(dir, "ca.pem")},
@@ -79,7 +79,7 @@ func TestANewGlobalNodeIssuesWithAllThatItsPeerKnew(t *testing.T) {
 	}{{"a", issuerv1.Refusal_REFUSAL_NAME_IN_USE}, {"b", issuerv1.Refusal_REFUSAL_UNSPECIFIED},
 		{"c", issuerv1.Refusal_REFUSAL_TOKEN_USED}} {
 		err := join(twice, step.name)
-		if refused, ok := errors.AsType[*member.RefusedError](err); ok != (err != nil) || ok != (step.want != 0) ||
+		if refused, ok := errors.AsType[*renewal.RefusedError](err); ok != (err != nil) || ok != (step.want != 0) ||
 			ok && refused.Refusal != step.want {
 			t.Errorf("%s: %v, want %v", step.name, err, step.want)
 		}

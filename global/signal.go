@@ -3,7 +3,7 @@ package global
 import (
 	"sync"
 
-	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 )
 
 // wakeSignal wakes one goroutine. Its capacity is 1, so that sending never blocks and

@@ -12,7 +12,7 @@ import (
 // belongs to a benchmark.
 var opens = []string{
 	"internal/engine/store/dbfile.OpenDSN Cgo",
-	"internal/lab/store/plain.Open Cgo",
+	"internal/lab/plainsqlite.Open Cgo",
 	"internal/engine/checkpoint/child.openDatabase Modernc",
 }
 

@@ -8,7 +8,7 @@ import (
 )
 
 // engine packages replicate rows and know no product noun.
-var engine = []string{"internal/engine/hlc", "internal/engine/record", "internal/engine/schema", "internal/engine/replica", "internal/engine/store", "internal/lab/link", "internal/lab/sim/kernel"}
+var engine = []string{"internal/engine/hlc", "internal/engine/record", "internal/engine/schema", "internal/engine/replica", "internal/engine/store", "internal/dev/fault/link", "internal/lab/sim/kernel"}
 
 func TestTiersNeverImportEachOther(t *testing.T) {
 	tiers := []string{"region", "global", "router"}
@@ -27,7 +27,7 @@ func TestTiersNeverImportEachOther(t *testing.T) {
 }
 
 func TestLibrariesLinkNeitherCanariesNorAlarms(t *testing.T) {
-	for _, server := range []string{"router/canary", "internal/fleet/alarm"} {
+	for _, server := range []string{"router/watch/canary", "internal/fleet/alarm"} {
 		find(t, server) // a package that moves must not escape the rule
 		for _, library := range libraries {
 			if slices.Contains(find(t, library).Deps, module+"/"+server) {
@@ -47,7 +47,9 @@ var floors = [][]string{
 	{"region", "global", "router"},
 	{"internal/client", "internal/corrosion"},
 	{"internal/ops"},
+	{"internal/dev"},
 	{"internal/lab"},
+	{"internal/testkit"},
 	{"cmd", "deploy"},
 }
 
@@ -69,6 +71,16 @@ func TestImportsGoDownOnly(t *testing.T) {
 	}
 }
 
+// The simulator, the proofs and the helpers of tests would make the program larger, and users
+// cannot run them.
+func TestTheProgramLinksNeitherLabNorTestkit(t *testing.T) {
+	for _, dep := range find(t, "cmd/firebreak").Deps {
+		if anyWithin(dep, module+"/internal/lab", module+"/internal/testkit") {
+			t.Errorf("the program depends on %s: move the code that it needs to internal/dev", dep)
+		}
+	}
+}
+
 func TestEngineKnowsNoProductNounAndFleetNoEngine(t *testing.T) {
 	for _, p := range packages(t) {
 		for _, imp := range p.imports() {
@@ -85,7 +97,7 @@ func TestEngineKnowsNoProductNounAndFleetNoEngine(t *testing.T) {
 func TestOnlyTheStoreTouchesADatabase(t *testing.T) {
 	drivers := []string{"github.com/mattn/go-sqlite3", "database/sql", "database/sql/driver", "modernc.org/sqlite"}
 	for _, p := range packages(t) {
-		if anyWithin(p.path(), "internal/engine/store/dbfile", "internal/engine/store/layout", "internal/engine/store/sqlite", "internal/lab/bench", "internal/lab/store") { // benches measure plain SQLite, on files of their own
+		if anyWithin(p.path(), "internal/engine/store/dbfile", "internal/engine/store/layout", "internal/engine/store/sqlite", "internal/lab/bench", "internal/lab/plainsqlite") { // benches measure plain SQLite, on files of their own
 			continue
 		}
 		for _, imp := range p.Imports {
@@ -98,8 +110,8 @@ func TestOnlyTheStoreTouchesADatabase(t *testing.T) {
 
 func TestOnePackageLooksUpAccounts(t *testing.T) {
 	for _, p := range packages(t) {
-		if slices.Contains(p.Imports, "os/user") && !anyWithin(p.path(), "internal/host/account", "internal/lab") {
-			t.Errorf("%s imports os/user, which misses the accounts of LDAP in a static program: use internal/host/account", p.path())
+		if slices.Contains(p.Imports, "os/user") && !anyWithin(p.path(), "internal/host/system/account", "internal/lab", "internal/testkit") {
+			t.Errorf("%s imports os/user, which misses the accounts of LDAP in a static program: use internal/host/system/account", p.path())
 		}
 	}
 }
@@ -131,7 +143,7 @@ func TestOnlyCmdKnowsTheCommandLine(t *testing.T) {
 // a procedure, and belongs below internal/ops.
 func TestCommandsAreThin(t *testing.T) {
 	for _, p := range packages(t) {
-		if p.path() != "cmd/firebreak/cli" {
+		if p.path() != "cmd/firebreak/internal/cli" {
 			continue
 		}
 		fset, files := p.files(t)
@@ -154,7 +166,7 @@ func TestCommandsAreThin(t *testing.T) {
 		}
 		return
 	}
-	t.Error("there is no package cmd/firebreak/cli")
+	t.Error("there is no package cmd/firebreak/internal/cli")
 }
 
 // formatFiles set the output format, or print by it.

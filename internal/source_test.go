@@ -22,17 +22,17 @@ func TestEveryPackageSaysWhatItIsFor(t *testing.T) {
 }
 
 // A retry that sleeps by itself has no jitter and no cap. Retries wait in
-// internal/host/backoff.
+// internal/host/timing/backoff.
 func TestOnePlaceSleepsBetweenRetries(t *testing.T) {
 	for _, p := range packages(t) {
-		if within(p.path(), "internal/host/backoff") {
+		if within(p.path(), "internal/host/timing/backoff") {
 			continue
 		}
 		fset, files := p.files(t)
 		for _, f := range files {
 			ast.Inspect(f, func(n ast.Node) bool {
 				if sel, ok := n.(*ast.SelectorExpr); ok && isPkg(sel, "time") && sel.Sel.Name == "Sleep" {
-					t.Errorf("%v: time.Sleep outside internal/host/backoff", fset.Position(n.Pos()))
+					t.Errorf("%v: time.Sleep outside internal/host/timing/backoff", fset.Position(n.Pos()))
 				}
 				return true
 			})

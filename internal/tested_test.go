@@ -8,16 +8,16 @@ import (
 
 // untested lists the packages of the product that need no test of their own, and why.
 var untested = map[string]string{
-	"internal/engine/mesh":   "an interface and its types; its implementations are tested",
-	"internal/host/screen":   "calls of the terminal; the test of top runs them in a pseudo-terminal",
-	"internal/serve/finding": "copies the engine's problems into findings, and has no rule of its own",
+	"internal/engine/mesh":          "an interface and its types; its implementations are tested",
+	"internal/host/terminal/screen": "calls of the terminal; the test of top runs them in a pseudo-terminal",
+	"internal/serve/finding":        "copies the engine's problems into findings, and has no rule of its own",
 }
 
 // A test in the package's folder tells whoever changes it, within seconds, that a rule broke.
 func TestPackagesAreTestedWhereTheyAre(t *testing.T) {
 	left := maps.Clone(untested)
 	for _, p := range packages(t) {
-		if anyWithin(p.path(), "cmd", "deploy", "internal/lab", "proto") {
+		if anyWithin(p.path(), "cmd", "deploy", "internal/dev", "internal/lab", "internal/testkit", "proto") {
 			continue
 		}
 		tests, _ := filepath.Glob(filepath.Join(p.Dir, "*_test.go"))

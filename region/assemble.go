@@ -18,26 +18,26 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/facts"
 	"github.com/firebreak-dev/firebreak/internal/serve/finding"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
-	"github.com/firebreak-dev/firebreak/region/barrier"
-	"github.com/firebreak-dev/firebreak/region/clock"
-	"github.com/firebreak-dev/firebreak/region/daemon"
 	"github.com/firebreak-dev/firebreak/region/evict"
-	"github.com/firebreak-dev/firebreak/region/fitness"
 	"github.com/firebreak-dev/firebreak/region/handover/driver"
-	"github.com/firebreak-dev/firebreak/region/internal/recorder"
-	"github.com/firebreak-dev/firebreak/region/internal/replicaset"
-	"github.com/firebreak-dev/firebreak/region/internal/standin"
-	"github.com/firebreak-dev/firebreak/region/ledger"
-	"github.com/firebreak-dev/firebreak/region/massend"
-	"github.com/firebreak-dev/firebreak/region/member"
-	"github.com/firebreak-dev/firebreak/region/outage"
-	"github.com/firebreak-dev/firebreak/region/peer"
-	"github.com/firebreak-dev/firebreak/region/probe"
-	"github.com/firebreak-dev/firebreak/region/read"
+	"github.com/firebreak-dev/firebreak/region/internal/api/barrier"
+	"github.com/firebreak-dev/firebreak/region/internal/api/read"
+	"github.com/firebreak-dev/firebreak/region/internal/api/status"
+	"github.com/firebreak-dev/firebreak/region/internal/apps/outage"
+	"github.com/firebreak-dev/firebreak/region/internal/apps/recorder"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/bulkremoval"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/daemon"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/ledger"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/replicaset"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/standin"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/unconfirmed"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/clock"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/member"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/peer"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/probe"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/readiness"
 	"github.com/firebreak-dev/firebreak/region/reseed"
-	"github.com/firebreak-dev/firebreak/region/status"
 	"github.com/firebreak-dev/firebreak/region/table"
-	"github.com/firebreak-dev/firebreak/region/unconfirmed"
 )
 
 // assemble creates the parts between the engine and the listeners, and then the servers.
@@ -59,7 +59,7 @@ func (n *Node) assemble(start *reseed.Start) error {
 	if err := n.openUnconfirmed(); err != nil {
 		return err
 	}
-	n.bulkRemovals = massend.Open(massend.Config{
+	n.bulkRemovals = bulkremoval.Open(bulkremoval.Config{
 		Self: cfg.self(), Data: cfg.Data, Index: n.hub, Now: cfg.Now, Logger: n.log,
 	})
 	if err := n.openRunner(); err != nil {
@@ -175,7 +175,7 @@ func (n *Node) openUnconfirmed() (err error) {
 // assembleMembership creates the parts that judge this node's place in its region.
 func (n *Node) assembleMembership(start *reseed.Start, statuses *status.Peers) {
 	cfg := n.cfg
-	source := &fitness.Replica{
+	source := &readiness.Replica{
 		Self: record.Node(cfg.Node), Started: n.started, Store: n.db, Index: n.hub,
 		Peers: n.mesh.Peers, Survey: n.peers.Survey, OwnSeed: n.ownSeed, Expiry: n.expiry,
 	}
@@ -192,7 +192,7 @@ func (n *Node) assembleMembership(start *reseed.Start, statuses *status.Peers) {
 		Connected: n.members.ConnectedCount, LaterGeneration: n.mesh.LaterGeneration,
 		Now: cfg.Now, Logger: n.log,
 	}, start)
-	n.readiness = fitness.New(fitness.Config{
+	n.readiness = readiness.New(readiness.Config{
 		Region: cfg.Region, Gateway: cfg.Gateway, Seedless: len(cfg.Seeds) == 0, Reseeded: start.Unsettled(),
 		Started: n.started, AlarmsEarlier: cfg.AlarmsEarlier,
 		Source: source, Connected: n.members.Connected, Slowdown: n.mesh.Slowdown, Unsettled: n.unsettledReason,

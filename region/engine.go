@@ -15,7 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/region/schemafile"
+	"github.com/firebreak-dev/firebreak/region/internal/database/schemafile"
 	"github.com/firebreak-dev/firebreak/region/table"
 	"github.com/firebreak-dev/firebreak/region/watch"
 )

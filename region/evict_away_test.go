@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/loopback"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
-	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
 	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
-	"github.com/firebreak-dev/firebreak/region/internal/expiry"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/expiry"
 )
 
 // openExpiry creates the part that expires short-lived hosts. Only gateways evict them, so that few nodes

@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
-	"github.com/firebreak-dev/firebreak/internal/lab/link"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault/link"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/region/internal/expiry"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/expiry"
 )
 
 var partitionFor = flag.Duration("partition", 0, "partition short-lived hosts for this long, with the real limits of expiry")

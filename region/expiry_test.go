@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/global"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault/link"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
-	"github.com/firebreak-dev/firebreak/internal/lab/link"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/fleettest"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
-	"github.com/firebreak-dev/firebreak/region/internal/expiry"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/expiry"
 	"github.com/firebreak-dev/firebreak/router"
 )
 

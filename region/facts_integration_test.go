@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/store/diskfault"
+	"github.com/firebreak-dev/firebreak/internal/testkit/diskfault"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 

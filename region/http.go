@@ -10,17 +10,17 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/action"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/region/api"
-	"github.com/firebreak-dev/firebreak/region/compat"
-	"github.com/firebreak-dev/firebreak/region/jsonapi"
+	"github.com/firebreak-dev/firebreak/region/internal/api/corrosionapi"
+	"github.com/firebreak-dev/firebreak/region/internal/api/grpcapi"
+	"github.com/firebreak-dev/firebreak/region/internal/api/jsonapi"
 )
 
 // openHTTP opens the HTTP listener if an address is configured.
-func (n *Node) openHTTP(service *api.Server, actions *action.Journal) (err error) {
+func (n *Node) openHTTP(service *grpcapi.Server, actions *action.Journal) (err error) {
 	if n.cfg.HTTP == "" {
 		return nil
 	}
-	v1 := compat.New(compat.Config{
+	v1 := corrosionapi.New(corrosionapi.Config{
 		DB: n.db, Live: n.liveQueries, Node: httpNode{service.Barrier, n.health},
 		Token: n.cfg.HTTPToken, Endpoint: n.cfg.HTTPEndpoint, Logger: n.log,
 	})
@@ -72,19 +72,21 @@ func (n *Node) serveHome(w http.ResponseWriter, r *http.Request) {
 		"Metrics are served at the <code>admin</code> address in its configuration.\n", n.cfg.Node, n.cfg.Region)
 }
 
-// httpNode implements compat.Node.
+// httpNode implements corrosionapi.Node.
 type httpNode struct {
-	api.Barrier
-	health func() compat.Health
+	grpcapi.Barrier
+	health func() corrosionapi.Health
 }
 
-// Health implements compat.Node.
-func (h httpNode) Health(ctx context.Context) (compat.Health, error) { return h.health(), ctx.Err() }
+// Health implements corrosionapi.Node.
+func (h httpNode) Health(ctx context.Context) (corrosionapi.Health, error) {
+	return h.health(), ctx.Err()
+}
 
 // health returns the current figures for /v1/health.
-func (n *Node) health() compat.Health {
+func (n *Node) health() corrosionapi.Health {
 	_, p99 := n.probes.Percentiles(1)
-	return compat.Health{
+	return corrosionapi.Health{
 		Members: len(n.mesh.Peers()), Failed: n.ready(), Gaps: n.runner.Stats().MostBehind(),
 		P99Lag: float64(max(p99, 0)) / 1000, Queue: n.db.Backlog(),
 	}

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
+	"github.com/firebreak-dev/firebreak/internal/testkit/need"
 )
 
 // nginx runs the server from docs/reference/http.md as a proxy for a node and its

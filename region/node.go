@@ -50,28 +50,28 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
 	"github.com/firebreak-dev/firebreak/internal/serve/facts"
 	"github.com/firebreak-dev/firebreak/internal/serve/watchdog"
-	"github.com/firebreak-dev/firebreak/region/clock"
-	"github.com/firebreak-dev/firebreak/region/daemon"
 	"github.com/firebreak-dev/firebreak/region/evict"
-	"github.com/firebreak-dev/firebreak/region/fitness"
 	"github.com/firebreak-dev/firebreak/region/handover/driver"
-	"github.com/firebreak-dev/firebreak/region/internal/expiry"
-	"github.com/firebreak-dev/firebreak/region/internal/recorder"
-	"github.com/firebreak-dev/firebreak/region/internal/recovery"
-	"github.com/firebreak-dev/firebreak/region/internal/replicaset"
-	"github.com/firebreak-dev/firebreak/region/internal/standin"
-	"github.com/firebreak-dev/firebreak/region/ledger"
-	"github.com/firebreak-dev/firebreak/region/massend"
-	"github.com/firebreak-dev/firebreak/region/member"
-	"github.com/firebreak-dev/firebreak/region/outage"
-	"github.com/firebreak-dev/firebreak/region/peer"
-	"github.com/firebreak-dev/firebreak/region/probe"
+	"github.com/firebreak-dev/firebreak/region/internal/api/status"
+	"github.com/firebreak-dev/firebreak/region/internal/apps/outage"
+	"github.com/firebreak-dev/firebreak/region/internal/apps/recorder"
+	"github.com/firebreak-dev/firebreak/region/internal/database/recovery"
+	"github.com/firebreak-dev/firebreak/region/internal/database/schemafile"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/bulkremoval"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/daemon"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/ledger"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/replicaset"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/standin"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/unconfirmed"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/clock"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/expiry"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/member"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/peer"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/probe"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/readiness"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/standby"
 	"github.com/firebreak-dev/firebreak/region/report/reporter"
 	"github.com/firebreak-dev/firebreak/region/reseed"
-	"github.com/firebreak-dev/firebreak/region/schemafile"
-	"github.com/firebreak-dev/firebreak/region/standby"
-	"github.com/firebreak-dev/firebreak/region/status"
-	"github.com/firebreak-dev/firebreak/region/unconfirmed"
 	"github.com/firebreak-dev/firebreak/region/watch"
 )
 
@@ -129,7 +129,7 @@ type Node struct {
 	evictor      *evict.Evictor
 	reseeder     *reseed.Reseeder
 	recovery     *recovery.Guard
-	readiness    *fitness.Monitor
+	readiness    *readiness.Monitor
 	clock        *clock.Monitor
 	sweeper      *ledger.Sweeper
 	roster       *standby.Roster
@@ -137,7 +137,7 @@ type Node struct {
 	handovers    *driver.Driver
 	daemons      *daemon.Registry
 	replicaState *replicaset.Writer
-	bulkRemovals *massend.Recorder
+	bulkRemovals *bulkremoval.Recorder
 	outages      *outage.Monitor
 	recorder     *recorder.Recorder
 	status       *status.Service

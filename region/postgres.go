@@ -2,7 +2,7 @@ package region
 
 import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/serve/postgres"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres"
 )
 
 // openPostgres opens the PostgreSQL ports that are configured.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/serve/apphint"
-	"github.com/firebreak-dev/firebreak/internal/serve/ownquery"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/apphint"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/ownquery"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 

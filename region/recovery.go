@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/region/internal/recovery"
-	"github.com/firebreak-dev/firebreak/region/peer"
+	"github.com/firebreak-dev/firebreak/region/internal/database/recovery"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/peer"
 )
 
 // readMarker reads the record of the node's last start. The copy in the data directory outlasts a

@@ -15,9 +15,9 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
-	"github.com/firebreak-dev/firebreak/region/fitness"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/readiness"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/standby"
 	"github.com/firebreak-dev/firebreak/region/report/reporter"
-	"github.com/firebreak-dev/firebreak/region/standby"
 	"github.com/firebreak-dev/firebreak/region/watch"
 )
 
@@ -57,7 +57,7 @@ func (n *Node) assembleReporter() error {
 type reporterView struct {
 	self      fleet.Worker
 	hub       *watch.Hub
-	readiness *fitness.Monitor
+	readiness *readiness.Monitor
 	roster    *standby.Roster
 	isGateway func() bool
 }

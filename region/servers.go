@@ -9,16 +9,16 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/action"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
-	"github.com/firebreak-dev/firebreak/internal/serve/postgres"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres"
 	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/region/api"
-	"github.com/firebreak-dev/firebreak/region/barrier"
 	"github.com/firebreak-dev/firebreak/region/evict"
-	"github.com/firebreak-dev/firebreak/region/ledger"
-	"github.com/firebreak-dev/firebreak/region/read"
+	"github.com/firebreak-dev/firebreak/region/internal/api/barrier"
+	"github.com/firebreak-dev/firebreak/region/internal/api/grpcapi"
+	"github.com/firebreak-dev/firebreak/region/internal/api/read"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/ledger"
 	"github.com/firebreak-dev/firebreak/region/watch"
 )
 
@@ -46,8 +46,8 @@ func (s *servers) listen(cfg Config) (err error) {
 }
 
 // newAPI returns the gRPC service, which also serves the JSON API.
-func (n *Node) newAPI(rows *ledger.Ledger, reader *read.Reader, waits *barrier.Barrier) *api.Server {
-	service := &api.Server{
+func (n *Node) newAPI(rows *ledger.Ledger, reader *read.Reader, waits *barrier.Barrier) *grpcapi.Server {
+	service := &grpcapi.Server{
 		Worker: n.cfg.Node, Ledger: rows, Reader: reader, Hub: n.hub, ListEvents: n.bulkRemovals,
 		SQL: n.db, Write: n.db, Live: n.liveQueries, Schemas: n.schemaFiles.Database(),
 		Barrier: waits, Reseeds: n.reseeder, Recovery: n.recovery,
@@ -63,7 +63,7 @@ func (n *Node) newAPI(rows *ledger.Ledger, reader *read.Reader, waits *barrier.B
 }
 
 // assembleGRPC creates the servers for the gRPC listener and the unix socket.
-func (n *Node) assembleGRPC(service *api.Server, evictor *evict.Evictor, actions *action.Journal) {
+func (n *Node) assembleGRPC(service *grpcapi.Server, evictor *evict.Evictor, actions *action.Journal) {
 	cfg := n.cfg
 	info := admin.NewService(admin.Info{
 		Version: cfg.Version, Role: "region", Fleet: cfg.Fleet, Cluster: cfg.cluster(), Node: string(cfg.Node),
@@ -73,7 +73,7 @@ func (n *Node) assembleGRPC(service *api.Server, evictor *evict.Evictor, actions
 	newServer := func(c rpc.ServerConfig) *rpc.Server {
 		c.Succeeded, c.Logger, c.Metrics = actions.Record, n.log, cfg.Registry
 		server := rpc.NewServer(c)
-		regionv1.RegisterRegionServiceServer(server, api.Fenced{Server: service, Outdated: n.reseeder.Outdated})
+		regionv1.RegisterRegionServiceServer(server, grpcapi.Fenced{Server: service, Outdated: n.reseeder.Outdated})
 		adminv1.RegisterAdminServiceServer(server, info)
 		return server
 	}

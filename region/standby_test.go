@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/fleettest"
 	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )

@@ -13,8 +13,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/finding"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/region/probe"
-	"github.com/firebreak-dev/firebreak/region/status"
+	"github.com/firebreak-dev/firebreak/region/internal/api/status"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/probe"
 )
 
 // assembleStatus creates the service that describes the node. Build it after all parts that

@@ -9,7 +9,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
-	"github.com/firebreak-dev/firebreak/router/hub"
+	"github.com/firebreak-dev/firebreak/router/watch/hub"
 )
 
 // catalog runs a catalog of the client edge-7.

@@ -11,12 +11,12 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/apphealth"
-	"github.com/firebreak-dev/firebreak/internal/fleet/applist"
+	"github.com/firebreak-dev/firebreak/internal/fleet/app/apphealth"
+	"github.com/firebreak-dev/firebreak/internal/fleet/app/applist"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
-	"github.com/firebreak-dev/firebreak/router/overview"
+	"github.com/firebreak-dev/firebreak/router/monitor/overview"
 )
 
 const (

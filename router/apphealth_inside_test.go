@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/applist"
+	"github.com/firebreak-dev/firebreak/internal/fleet/app/applist"
 )
 
 func TestViewersOfTheAppListShareOneRoundOfRequests(t *testing.T) {

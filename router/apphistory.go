@@ -10,12 +10,12 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/apphistory"
+	"github.com/firebreak-dev/firebreak/internal/fleet/app/apphistory"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/host/beat"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/beat"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/router/canary"
-	"github.com/firebreak-dev/firebreak/router/history"
+	"github.com/firebreak-dev/firebreak/router/monitor/history"
+	"github.com/firebreak-dev/firebreak/router/watch/canary"
 )
 
 const (

@@ -11,11 +11,11 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/serve/ownquery"
-	"github.com/firebreak-dev/firebreak/internal/serve/rowwire"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/ownquery"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/rowwire"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/router/health"
+	"github.com/firebreak-dev/firebreak/router/monitor/health"
 )
 
 // answer is a region's answer. If the region gave none, part says why.

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/time/rate"
 	"google.golang.org/grpc/codes"
 
-	"github.com/firebreak-dev/firebreak/internal/serve/ownquery"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/ownquery"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/plan"
 )

@@ -15,7 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
-	"github.com/firebreak-dev/firebreak/internal/serve/ownquery"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/ownquery"
 )
 
 // twoGateways returns the client of a region whose gateways answer pings for some time.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
-	"github.com/firebreak-dev/firebreak/router/canary"
-	"github.com/firebreak-dev/firebreak/router/health"
+	"github.com/firebreak-dev/firebreak/router/monitor/health"
+	"github.com/firebreak-dev/firebreak/router/watch/canary"
 )
 
 // runCanaries keeps the time of the canaries until ctx ends.

@@ -6,9 +6,9 @@ import (
 	"io/fs"
 	"slices"
 
-	"github.com/firebreak-dev/firebreak/internal/host/statefile"
-	"github.com/firebreak-dev/firebreak/router/canary"
-	"github.com/firebreak-dev/firebreak/router/hub"
+	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
+	"github.com/firebreak-dev/firebreak/router/watch/canary"
+	"github.com/firebreak-dev/firebreak/router/watch/hub"
 )
 
 // canariesName is the file in the data directory that says which canaries watch which apps.

@@ -13,13 +13,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
-	"github.com/firebreak-dev/firebreak/internal/host/printable"
-	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
+	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
-	"github.com/firebreak-dev/firebreak/router/hub"
-	"github.com/firebreak-dev/firebreak/router/position"
-	"github.com/firebreak-dev/firebreak/router/transit"
+	"github.com/firebreak-dev/firebreak/router/watch/hub"
+	"github.com/firebreak-dev/firebreak/router/watch/position"
+	"github.com/firebreak-dev/firebreak/router/watch/transit"
 )
 
 const (

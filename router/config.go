@@ -11,7 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
-	"github.com/firebreak-dev/firebreak/internal/serve/postgres"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
-	"github.com/firebreak-dev/firebreak/router/health"
+	"github.com/firebreak-dev/firebreak/router/monitor/health"
 )
 
 // sendReports tells the regions which hosts this router reaches. It does not wait, so that a slow region

@@ -7,8 +7,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
-	"github.com/firebreak-dev/firebreak/internal/host/printable"
-	"github.com/firebreak-dev/firebreak/router/overview"
+	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
+	"github.com/firebreak-dev/firebreak/router/monitor/overview"
 )
 
 // gauges are the metrics that are computed when Prometheus reads them. They match firebreak

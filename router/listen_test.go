@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/lab/certtest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/certtest"
 )
 
 func TestAnHTTPPortInUseIsAnError(t *testing.T) {

@@ -10,12 +10,12 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
-	"github.com/firebreak-dev/firebreak/internal/lab/certtest"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
 	"github.com/firebreak-dev/firebreak/internal/serve/facts"
-	"github.com/firebreak-dev/firebreak/router/health"
-	"github.com/firebreak-dev/firebreak/router/history"
+	"github.com/firebreak-dev/firebreak/internal/testkit/certtest"
+	"github.com/firebreak-dev/firebreak/router/monitor/health"
+	"github.com/firebreak-dev/firebreak/router/monitor/history"
 )
 
 func loadIdentity(t *testing.T) *identity.Source {

@@ -14,9 +14,9 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/serve/postgres"
-	"github.com/firebreak-dev/firebreak/internal/serve/postgres/sqlstate"
-	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlvalue"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 

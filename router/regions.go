@@ -18,10 +18,10 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/router/hub"
-	"github.com/firebreak-dev/firebreak/router/packed"
-	"github.com/firebreak-dev/firebreak/router/transit"
 	"github.com/firebreak-dev/firebreak/router/watch"
+	"github.com/firebreak-dev/firebreak/router/watch/hub"
+	"github.com/firebreak-dev/firebreak/router/watch/packed"
+	"github.com/firebreak-dev/firebreak/router/watch/transit"
 )
 
 // denialCheckEvery is how often connections are compared with the control file.

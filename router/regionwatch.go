@@ -15,14 +15,14 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
-	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/router/hub"
-	"github.com/firebreak-dev/firebreak/router/packed"
-	"github.com/firebreak-dev/firebreak/router/position"
-	"github.com/firebreak-dev/firebreak/router/transit"
 	"github.com/firebreak-dev/firebreak/router/watch"
+	"github.com/firebreak-dev/firebreak/router/watch/hub"
+	"github.com/firebreak-dev/firebreak/router/watch/packed"
+	"github.com/firebreak-dev/firebreak/router/watch/position"
+	"github.com/firebreak-dev/firebreak/router/watch/transit"
 )
 
 const (

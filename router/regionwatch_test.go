@@ -22,9 +22,9 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/router/hub"
-	"github.com/firebreak-dev/firebreak/router/transit"
 	"github.com/firebreak-dev/firebreak/router/watch"
+	"github.com/firebreak-dev/firebreak/router/watch/hub"
+	"github.com/firebreak-dev/firebreak/router/watch/transit"
 )
 
 // idleHub returns a hub without canaries for a service.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/router/overview"
+	"github.com/firebreak-dev/firebreak/router/monitor/overview"
 )
 
 // findProcess returns the address of the process that a host:port means, or "". People often type a DNS

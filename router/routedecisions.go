@@ -10,7 +10,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route/decision"
-	"github.com/firebreak-dev/firebreak/internal/host/statefile"
+	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
 

@@ -11,13 +11,13 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
+	"github.com/firebreak-dev/firebreak/internal/fleet/route/routeview"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route/routewire"
-	"github.com/firebreak-dev/firebreak/internal/fleet/routeview"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpapi"
-	"github.com/firebreak-dev/firebreak/internal/serve/ownquery"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/ownquery"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
-	"github.com/firebreak-dev/firebreak/router/overview"
+	"github.com/firebreak-dev/firebreak/router/monitor/overview"
 )
 
 const routedSQL = `SELECT DISTINCT app, metadata, services FROM fleet_current WHERE instr(metadata, '"routes"') > 0`

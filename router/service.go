@@ -18,9 +18,9 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
-	"github.com/firebreak-dev/firebreak/router/hub"
 	"github.com/firebreak-dev/firebreak/router/internal/merged"
-	"github.com/firebreak-dev/firebreak/router/overview"
+	"github.com/firebreak-dev/firebreak/router/monitor/overview"
+	"github.com/firebreak-dev/firebreak/router/watch/hub"
 )
 
 // service implements the router's gRPC API. Safe for concurrent use.

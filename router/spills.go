@@ -7,7 +7,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
-	"github.com/firebreak-dev/firebreak/router/history"
+	"github.com/firebreak-dev/firebreak/router/monitor/history"
 )
 
 // watchSpills records when edges send traffic out of their home, until ctx ends.

@@ -19,10 +19,10 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/host/spelling"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/router/history"
-	"github.com/firebreak-dev/firebreak/router/overview"
+	"github.com/firebreak-dev/firebreak/router/monitor/history"
+	"github.com/firebreak-dev/firebreak/router/monitor/overview"
+	"github.com/firebreak-dev/firebreak/router/monitor/web"
 	"github.com/firebreak-dev/firebreak/router/watch"
-	"github.com/firebreak-dev/firebreak/router/web"
 )
 
 // webRouter implements [web.Router].

@@ -15,13 +15,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/benchcmd"
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/checkpointcmd"
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/cli"
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/dev"
-	"github.com/firebreak-dev/firebreak/cmd/firebreak/run"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/benchcmd"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/checkpointcmd"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/cli"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/devcmd"
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/run"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
-	_ "github.com/firebreak-dev/firebreak/internal/host/memory/startup" // a faster start
+	_ "github.com/firebreak-dev/firebreak/internal/host/goruntime/memory/startup" // a faster start
 )
 
 // commit is the source of this binary as TIME.HASH, followed by ".dirty" if files were modified.
@@ -71,6 +71,6 @@ func main() {
 	version := fullVersion(commit, info)
 	os.Exit(cli.Main(ctx, cli.Config{
 		Args: os.Args[1:], In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Version: version,
-		Extra: []*cobra.Command{run.Command(version), dev.Command(version), benchcmd.Command(), checkpointcmd.Command()},
+		Extra: []*cobra.Command{run.Command(version), devcmd.Command(version), benchcmd.Command(), checkpointcmd.Command()},
 	}))
 }

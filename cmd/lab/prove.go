@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 	"github.com/firebreak-dev/firebreak/internal/lab/proof"
 	"github.com/firebreak-dev/firebreak/internal/lab/uplink"
@@ -60,7 +60,7 @@ func runProve(flags *flag.FlagSet, args []string, stdout io.Writer) (err error) 
 		return uplink.Isolate(slices.Concat([]string{"prove"}, args, []string{"-program", cfg.Binary}))
 	}
 	if len(table) > 1 {
-		err = errors.Join(err, lab.WriteTable(stdout, table))
+		err = errors.Join(err, devfleet.WriteTable(stdout, table))
 	}
 	return err
 }

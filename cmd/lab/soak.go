@@ -8,7 +8,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	"github.com/firebreak-dev/firebreak/internal/lab/soak"
 )
 
@@ -43,9 +43,9 @@ func runSoak(flags *flag.FlagSet, args []string, stdout io.Writer) (err error) {
 // printSoak prints the result, and returns its problems.
 func printSoak(stdout io.Writer, result soak.Result) error {
 	series, work, problems := result.Tables()
-	err := lab.WriteTable(stdout, work)
+	err := devfleet.WriteTable(stdout, work)
 	fmt.Fprintln(stdout)
-	err = errors.Join(err, lab.WriteTable(stdout, series))
+	err = errors.Join(err, devfleet.WriteTable(stdout, series))
 	for _, p := range problems {
 		err = errors.Join(err, errors.New(p))
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	process "github.com/firebreak-dev/firebreak/internal/serve/join/member"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/renewal"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
 
@@ -80,7 +80,7 @@ func (v *views) directions(g group) *issuerv1.Directions {
 		return found
 	})
 	return &issuerv1.Directions{
-		Globals: last(addresses(globals, grpcOf), process.MaxAddresses),
+		Globals: last(addresses(globals, grpcOf), renewal.MaxAddresses),
 		Routers: v.choose(addresses(routers, grpcOf)),
 		Seeds:   v.seeds(g, peers),
 		Gone:    last(gone, maxGone),
@@ -104,7 +104,7 @@ func addresses(all []Process, of func(Process) string) (out []string) {
 // choose returns as many routers as a process takes. Those that follow this node go before the
 // others, and new ones before old ones: containers may have vanished without leaving.
 func (v *views) choose(routers []string) []string {
-	if len(routers) <= process.MaxAddresses {
+	if len(routers) <= renewal.MaxAddresses {
 		return routers
 	}
 	following := addresses(v.cfg.Directory.Routers(), grpcOf)
@@ -116,7 +116,7 @@ func (v *views) choose(routers []string) []string {
 			others = append(others, address)
 		}
 	}
-	return last(append(others, running...), process.MaxAddresses)
+	return last(append(others, running...), renewal.MaxAddresses)
 }
 
 func last(list []string, n int) []string { return list[max(0, len(list)-n):] }

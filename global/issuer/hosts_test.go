@@ -14,9 +14,9 @@ import (
 	"github.com/firebreak-dev/firebreak/global/issuer"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/lab/issuertest"
-	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/renewal"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/signed"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/issuertest"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
@@ -135,7 +135,7 @@ func TestADepartureLastsUntilAnotherHostTakesTheName(t *testing.T) {
 		revoke(edge, &issuerv1.RevokeRequest{})
 		check("a new signature, as for a new CA", "e1")
 
-		own := must(signed.Resign(router.Source.ID(), must(member.OpenHostKey(router.Files))))
+		own := must(signed.Resign(router.Source.ID(), must(renewal.OpenHostKey(router.Files))))
 		// The global node may close the connection before it answers.
 		_, _ = f.As(router.Source).Revoke(t.Context(), &issuerv1.RevokeRequest{Revocations: []*issuerv1.Signed{own}, Force: true})
 		check("a host's own leave", "e1 r1")

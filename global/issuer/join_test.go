@@ -14,11 +14,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/lab/certtest"
-	"github.com/firebreak-dev/firebreak/internal/lab/issuertest"
-	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/renewal"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/signed"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/token"
+	"github.com/firebreak-dev/firebreak/internal/testkit/certtest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/issuertest"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
 
@@ -37,7 +37,7 @@ func iad(f *issuertest.Fleet, uses uint32) token.Token {
 func wantRefusal(t *testing.T, h *issuertest.Host, with token.Token, why issuerv1.Refusal, words string) {
 	t.Helper()
 	_, err := h.Join(with)
-	if refused, ok := errors.AsType[*member.RefusedError](err); !ok || refused.Refusal != why ||
+	if refused, ok := errors.AsType[*renewal.RefusedError](err); !ok || refused.Refusal != why ||
 		!strings.Contains(err.Error(), words) {
 		t.Errorf("got %v, want %v with %q", err, why, words)
 	}

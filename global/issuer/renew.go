@@ -15,7 +15,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
-	process "github.com/firebreak-dev/firebreak/internal/serve/join/member"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/renewal"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
@@ -75,8 +75,8 @@ func hostsOf(id identity.ID, at *issuerv1.Addresses) (hosts []string, err error)
 		if address == "" {
 			continue
 		}
-		if len(address) > process.MaxAddress {
-			return nil, fmt.Errorf("an address of %d bytes is over the limit of %d", len(address), process.MaxAddress)
+		if len(address) > renewal.MaxAddress {
+			return nil, fmt.Errorf("an address of %d bytes is over the limit of %d", len(address), renewal.MaxAddress)
 		}
 		host, _, _ := net.SplitHostPort(address) // CheckDialable reports the error
 		if err := cmp.Or(config.CheckDialable(address), identity.CheckHost(host)); err != nil {

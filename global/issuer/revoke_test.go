@@ -15,10 +15,10 @@ import (
 
 	"github.com/firebreak-dev/firebreak/global/issuer"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/lab/certtest"
-	"github.com/firebreak-dev/firebreak/internal/lab/issuertest"
-	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/renewal"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/signed"
+	"github.com/firebreak-dev/firebreak/internal/testkit/certtest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/issuertest"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
 
@@ -67,7 +67,7 @@ func TestAProcessRevokesOnlyItselfAndIsThenNotRenewed(t *testing.T) {
 				&issuerv1.RevokeRequest{Revocations: []*issuerv1.Signed{s}, DryRun: dry})
 			return status.Code(err)
 		}
-		own := must(signed.Resign(a.Source.ID(), must(member.OpenHostKey(a.Files))))
+		own := must(signed.Resign(a.Source.ID(), must(renewal.OpenHostKey(a.Files))))
 		if got := revoke(must(signed.Revoke(b.Source.Holder(), a.Source)), false); got != codes.InvalidArgument {
 			t.Errorf("a revokes b: %v", got)
 		}
@@ -79,13 +79,13 @@ func TestAProcessRevokesOnlyItselfAndIsThenNotRenewed(t *testing.T) {
 		if err := b.Accepts(a.Source); err != nil {
 			t.Errorf("after a dry run: %v", err)
 		}
-		client, renewal := f.As(a.Source),
+		client, request := f.As(a.Source),
 			&issuerv1.RenewRequest{PublicKey: must(identity.NewKey()).Public, Addresses: a.Addresses}
-		must(client.Renew(t.Context(), renewal))
+		must(client.Renew(t.Context(), request))
 		if got := revoke(own, false); got != codes.OK {
 			t.Errorf("a revokes itself: %v", got)
 		}
-		if _, err := client.Renew(t.Context(), renewal); err == nil { // before any process has heard of it
+		if _, err := client.Renew(t.Context(), request); err == nil { // before any process has heard of it
 			t.Error("a revoked process was renewed")
 		}
 		time.Sleep(time.Second)
@@ -209,12 +209,12 @@ func TestRoutersThatHaveVanishedHideNoNewOne(t *testing.T) {
 	f := issuertest.New(t, time.Hour)
 	shared := f.Token(&issuerv1.CreateTokenRequest{Role: "router"})
 	var newest *issuertest.Host
-	for i := range member.MaxAddresses + 1 {
+	for i := range renewal.MaxAddresses + 1 {
 		newest = f.NewHost(fmt.Sprintf("r%02d", i))
 		must(newest.Join(shared))
 	}
 	got := must(f.NewHost("e1").Join(f.Token(&issuerv1.CreateTokenRequest{Role: "edge"}))).GetDirections().GetRouters()
-	if len(got) != member.MaxAddresses || !slices.Contains(got, newest.Addresses.GetGrpc()) {
+	if len(got) != renewal.MaxAddresses || !slices.Contains(got, newest.Addresses.GetGrpc()) {
 		t.Errorf("an edge is told %v", got)
 	}
 }

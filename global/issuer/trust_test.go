@@ -9,9 +9,9 @@ import (
 
 	"github.com/firebreak-dev/firebreak/global/issuer"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/lab/certtest"
-	"github.com/firebreak-dev/firebreak/internal/lab/issuertest"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/signed"
+	"github.com/firebreak-dev/firebreak/internal/testkit/certtest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/issuertest"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
 

@@ -15,10 +15,10 @@ import (
 	"github.com/google/renameio/v2"
 	"github.com/pelletier/go-toml/v2"
 
-	"github.com/firebreak-dev/firebreak/internal/host/account"
-	"github.com/firebreak-dev/firebreak/internal/host/configfile"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/file/configfile"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/host/system/account"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/serve/relay"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
-	"github.com/firebreak-dev/firebreak/router/health"
+	"github.com/firebreak-dev/firebreak/router/monitor/health"
 )
 
 // handshakeTime returns the time limit for the next of n handshakes: an equal part of the remaining

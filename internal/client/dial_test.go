@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/lab/certtest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/certtest"
 )
 
 func TestEndpointsShareTheTimeForHandshakes(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/firebreak-dev/firebreak/internal/host/devfile"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/file/devfile"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 )
 

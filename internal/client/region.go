@@ -8,7 +8,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
-	"github.com/firebreak-dev/firebreak/router/overview"
+	"github.com/firebreak-dev/firebreak/router/monitor/overview"
 )
 
 // ErrNoRegions is the error for an answer that covers no region at all.

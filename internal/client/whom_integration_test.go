@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
+	"github.com/firebreak-dev/firebreak/internal/testkit/need"
 )
 
 func TestWithoutHomeTheContextsAreInTheAccountsHome(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/host/devfile"
+	"github.com/firebreak-dev/firebreak/internal/host/file/devfile"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/lab/certtest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/certtest"
 )
 
 // TestMain removes the user's settings from the environment of the tests.

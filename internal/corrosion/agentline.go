@@ -10,7 +10,7 @@ import (
 	"strconv"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/serve/jsonvalue"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/jsonvalue"
 )
 
 // maxLine limits one line of Corrosion's streams, in bytes.

@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/serve/jsonvalue"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/jsonvalue"
 )
 
 // observed has the kinds of lines that the real agent was seen to send.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlvalue"
 )
 
 // readsPerGrace is how often a comparison reads a differing row within the grace period.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/corrosion"
-	"github.com/firebreak-dev/firebreak/internal/lab/corrosiontest"
-	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/corrosiontest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/fleettest"
 )
 
 // grace sets the grace period, and gives the comparison a clock that only its pauses advance. Each

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/serve/jsonvalue"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/jsonvalue"
 )
 
 // database is the agent or the node, as the source or the target. Its methods are safe for

@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/corrosion"
-	"github.com/firebreak-dev/firebreak/internal/lab/corrosiontest"
-	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
-	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/corrosiontest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/fleettest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/seeded"
 )
 
 var seeds = flag.Int("seeds", 3, "number of seeds of TestTheDaysOfAMoveLoseNoWrite")

@@ -3,8 +3,8 @@ package corrosion_test
 import (
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/corrosiontest"
-	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/corrosiontest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/fleettest"
 )
 
 func TestTheWayBackWithoutAFilterSparesRowsOfOtherRegions(t *testing.T) {

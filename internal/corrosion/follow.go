@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 )
 
 // schemaEvery is the longest pause between two reads of the schemas.

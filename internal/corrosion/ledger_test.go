@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/fleettest"
 )
 
 // place is an agent or a node.

@@ -13,8 +13,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	"github.com/firebreak-dev/firebreak/internal/host/textfile"
-	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
+	"github.com/firebreak-dev/firebreak/internal/host/file/textfile"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlvalue"
 )
 
 // maxRestore limits the input of Restore, in bytes. An undo file exceeds its limit by one batch.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlvalue"
 )
 
 // maxNamed limits how many rows are named between two sweeps.

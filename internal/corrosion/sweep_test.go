@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/lab/corrosiontest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/corrosiontest"
 )
 
 const services = `CREATE TABLE services (node TEXT NOT NULL, id INTEGER NOT NULL, region TEXT, PRIMARY KEY (node, id));

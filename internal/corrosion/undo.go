@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
-	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlvalue"
 )
 
 // Limits of the undo file. A full one becomes FILE.1, that becomes FILE.2, and so on.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/corrosiontest"
-	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/corrosiontest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/fleettest"
 )
 
 func TestWritesOfALateAgentStay(t *testing.T) {

@@ -19,10 +19,10 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
-	"github.com/firebreak-dev/firebreak/region/peer"
-	"github.com/firebreak-dev/firebreak/region/read"
+	"github.com/firebreak-dev/firebreak/region/internal/api/read"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/peer"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
-	"github.com/firebreak-dev/firebreak/region/peer"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/peer"
 )
 
 // checkSilent returns an error if a node answers at its gRPC address. Membership cannot tell a

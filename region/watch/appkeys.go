@@ -3,7 +3,7 @@ package watch
 import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/machineindex"
 )
 
 // KeysOfApps returns the keys that the rows of some apps had at a position of the store. It returns

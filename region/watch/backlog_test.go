@@ -11,10 +11,10 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/region/internal/api/read"
 	"github.com/firebreak-dev/firebreak/region/machine"
-	"github.com/firebreak-dev/firebreak/region/read"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
@@ -58,7 +58,7 @@ func TestNewChangesComeBeforeOldSnapshots(t *testing.T) {
 	for _, when := range []string{"before its interest", "while it waits", "after its snapshot"} {
 		t.Run(when, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				n := start(t, &memory.Disk{})
+				n := start(t, &memstore.Disk{})
 				n.putApps(apps, "")
 				c := n.watch()
 				changed := mach("new", "app-1") // its snapshot would be among the last
@@ -91,7 +91,7 @@ func TestNewChangesComeBeforeOldSnapshots(t *testing.T) {
 func TestTheLastAppOfALongBurstComesFirstIfItWasWrittenLast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const apps = 3000
-		n := start(t, &memory.Disk{})
+		n := start(t, &memstore.Disk{})
 		n.putApps(apps, "")
 		changed := mach("new", "web")
 		changed.Worker = "w2"
@@ -116,7 +116,7 @@ func TestTheLastAppOfALongBurstComesFirstIfItWasWrittenLast(t *testing.T) {
 func TestSmallAppsAreReadTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const apps = 1000
-		n := start(t, &memory.Disk{})
+		n := start(t, &memstore.Disk{})
 		n.putApps(apps, "")
 		st := &counted{Store: n.store}
 		n.srv.Reader = &read.Reader{Region: "iad", Store: st, Index: n.hub}
@@ -139,7 +139,7 @@ func (n *node) overflowHistory() {
 }
 
 func TestAnUnchangedAppResumesHoweverMuchElseHasChanged(t *testing.T) {
-	n := start(t, &memory.Disk{})
+	n := start(t, &memstore.Disk{})
 	n.put(mach("w", "web"), mach("a", "api"))
 	c := n.watch(app(1, "web"))
 	_, web := c.until(synced)
@@ -186,7 +186,7 @@ func (f countedFeed) Next(ctx context.Context) ([]store.Entry, error) {
 
 func TestPositionsThatAreTooOldCostOneReadingOfTheFeed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := start(t, &memory.Disk{})
+		n := start(t, &memstore.Disk{})
 		n.putApps(1, "")
 		c := n.watch(app(1, "app-0"))
 		_, position := c.until(synced)
@@ -208,7 +208,7 @@ func TestPositionsThatAreTooOldCostOneReadingOfTheFeed(t *testing.T) {
 }
 
 func TestResumeDoesNotDecodeTheChangesOfOtherApps(t *testing.T) {
-	n := start(t, &memory.Disk{})
+	n := start(t, &memstore.Disk{})
 	n.put(mach("w1", "web"))
 	c := n.watch(app(1, "web"))
 	_, position := c.until(synced)
@@ -229,7 +229,7 @@ func TestResumeDoesNotDecodeTheChangesOfOtherApps(t *testing.T) {
 }
 
 func TestALargeRequestIsServedLikeAnyOther(t *testing.T) {
-	n := start(t, &memory.Disk{})
+	n := start(t, &memstore.Disk{})
 	c := n.watch(app(1, "web", make([]byte, 4096)...))
 	got, _ := c.until(synced)
 	want(t, got, "resync", "snapshot", "synced")

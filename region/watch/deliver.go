@@ -13,7 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/machineindex"
 )
 
 // sendPending sends one round of changes, and then one round of the backlog. Rounds are

@@ -14,8 +14,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
-	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/machineindex"
 	"github.com/firebreak-dev/firebreak/region/table"
 	"github.com/firebreak-dev/firebreak/region/watch"
 )
@@ -33,8 +33,8 @@ func onPort80(worker fleet.Worker, id, app string) table.Machine {
 }
 
 // diskWithOldMachine returns a disk that has the row of oldMachine, of the app api.
-func diskWithOldMachine(t *testing.T) *memory.Disk {
-	n := start(t, &memory.Disk{})
+func diskWithOldMachine(t *testing.T) *memstore.Disk {
+	n := start(t, &memstore.Disk{})
 	defer n.stop()
 	n.remote(record.Incarnation{Node: "w2", Boot: 1, Bits: 2}, 1, machineRecord(t, onPort80("w2", "old", "api")))
 	return n.disk
@@ -47,7 +47,7 @@ func (n *node) takeSocket() {
 }
 
 // startWithFile starts a node that keeps its displacements in a file. stop returns its log.
-func startWithFile(t *testing.T, disk *memory.Disk, file string) (n *node, stop func() string) {
+func startWithFile(t *testing.T, disk *memstore.Disk, file string) (n *node, stop func() string) {
 	var log strings.Builder
 	n = startConfigured(t, disk, func(c *watch.Config) {
 		c.Worker = "w1"

@@ -11,11 +11,11 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
-	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlvalue"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/region/read"
+	"github.com/firebreak-dev/firebreak/region/internal/api/read"
 	"github.com/firebreak-dev/firebreak/region/table"
 	"github.com/firebreak-dev/firebreak/region/watch"
 )
@@ -23,26 +23,26 @@ import (
 // node is a store with a hub and without a network.
 type node struct {
 	t     *testing.T
-	disk  *memory.Disk
-	store *memory.Store
+	disk  *memstore.Disk
+	store *memstore.Store
 	hub   *watch.Hub
 	srv   *watch.Server
 	stop  func()
 }
 
-func start(t *testing.T, disk *memory.Disk) *node {
+func start(t *testing.T, disk *memstore.Disk) *node {
 	t.Helper()
 	return startWith(t, disk, nil)
 }
 
 // startWith starts a node whose hub calls onEntry.
-func startWith(t *testing.T, disk *memory.Disk, onEntry func(store.Entry)) *node {
+func startWith(t *testing.T, disk *memstore.Disk, onEntry func(store.Entry)) *node {
 	t.Helper()
 	return startOver(t, disk, onEntry, func(s store.Store) store.Store { return s })
 }
 
 // startOver starts a node whose hub reads the store through wrap.
-func startOver(t *testing.T, disk *memory.Disk, onEntry func(store.Entry), wrap func(store.Store) store.Store) *node {
+func startOver(t *testing.T, disk *memstore.Disk, onEntry func(store.Entry), wrap func(store.Store) store.Store) *node {
 	t.Helper()
 	return startConfigured(t, disk, func(c *watch.Config) {
 		c.Store = wrap(c.Store)
@@ -51,9 +51,9 @@ func startOver(t *testing.T, disk *memory.Disk, onEntry func(store.Entry), wrap 
 }
 
 // startConfigured starts a node after change has edited the config of its hub.
-func startConfigured(t *testing.T, disk *memory.Disk, change func(*watch.Config)) *node {
+func startConfigured(t *testing.T, disk *memstore.Disk, change func(*watch.Config)) *node {
 	t.Helper()
-	st, err := memory.Open(memory.Config{Fleet: "f", Cluster: "region/iad", Node: "w1", Tables: table.All(), Disk: disk})
+	st, err := memstore.Open(memstore.Config{Fleet: "f", Cluster: "region/iad", Node: "w1", Tables: table.All(), Disk: disk})
 	if err != nil {
 		t.Fatal(err)
 	}

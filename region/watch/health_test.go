@@ -6,16 +6,16 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/apphealth"
+	"github.com/firebreak-dev/firebreak/internal/fleet/app/apphealth"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 	"github.com/firebreak-dev/firebreak/region/machine"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
 func TestTheHealthyMachinesAreThoseThatServe(t *testing.T) {
-	n := start(t, &memory.Disk{})
+	n := start(t, &memstore.Disk{})
 	expect := func(when string, want apphealth.Count) {
 		t.Helper()
 		machines, err := n.srv.Reader.Machines(t.Context(), n.hub.Keys("web", ""))

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
@@ -18,7 +18,7 @@ func TestAReplacementIsSentBeforeTheMachineThatItReplaces(t *testing.T) {
 		},
 	} {
 		t.Run(word, func(t *testing.T) {
-			n := start(t, &memory.Disk{})
+			n := start(t, &memstore.Disk{})
 			old := mach("m1", "web")
 			n.put(old)
 			c := n.watch(app(1, "web"))

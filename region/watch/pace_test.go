@@ -14,7 +14,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
@@ -140,7 +140,7 @@ func TestALoopCostsARouterUnder10MbitAndItsLastValueArrives(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				const period = 8 * time.Second
-				n := start(t, &memory.Disk{})
+				n := start(t, &memstore.Disk{})
 				router := n.mirror("router/r1", c.apps)
 				c.run(n, 2, c.pause)
 				before := router.now().bytes
@@ -162,7 +162,7 @@ func TestALoopCostsARouterUnder10MbitAndItsLastValueArrives(t *testing.T) {
 // inStorm runs a test while most machines of a loop in app-0 wait for their turn.
 func inStorm(t *testing.T, odd func(*table.Machine), test func(t *testing.T, n *node, router *mirror, last []table.Machine)) {
 	synctest.Test(t, func(t *testing.T) {
-		n := start(t, &memory.Disk{})
+		n := start(t, &memstore.Disk{})
 		n.srv.StatusInterval = 100 * time.Millisecond
 		router := n.mirror("router/r1", 1)
 		proxy := n.mirror("proxy/p1", 1)
@@ -248,7 +248,7 @@ func TestARouterThatResumesInAStormMissesNothing(t *testing.T) {
 
 func TestLargeSnapshotsAndDeploysDoNotWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := start(t, &memory.Disk{})
+		n := start(t, &memstore.Disk{})
 		l := loop{machines: 200, apps: 2, size: 16000, odd: func(m *table.Machine) { m.State = claim.Starting }}
 		last := l.run(n, 2, 0)
 		router := n.mirror("router/r1", 2)
@@ -265,7 +265,7 @@ func TestLargeSnapshotsAndDeploysDoNotWait(t *testing.T) {
 
 func TestTheSlowLoopOfALargeRegionIsNotForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := start(t, &memory.Disk{})
+		n := start(t, &memstore.Disk{})
 		router := n.mirror("router/r1", 1)
 		l := loop{machines: 150, apps: 1, size: 16000}
 		l.run(n, 1, 0)

@@ -5,8 +5,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
-	"github.com/firebreak-dev/firebreak/region/internal/replicaset"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/machineindex"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/replicaset"
 	"github.com/firebreak-dev/firebreak/region/machine"
 	"github.com/firebreak-dev/firebreak/region/table"
 )

@@ -13,8 +13,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
-	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
+	"github.com/firebreak-dev/firebreak/internal/testkit/seeded"
 	"github.com/firebreak-dev/firebreak/region/machine"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
@@ -27,7 +27,7 @@ type replicas struct {
 }
 
 func startReplicas(t *testing.T) *replicas {
-	return &replicas{node: start(t, new(memory.Disk)), sequences: map[string]record.Sequence{}}
+	return &replicas{node: start(t, new(memstore.Disk)), sequences: map[string]record.Sequence{}}
 }
 
 func (r *replicas) send(worker string, rec record.Record) {
@@ -162,7 +162,7 @@ func TestANewPodArrivesBeforeTheOldOneStopsEvenIfTheHubIsBehind(t *testing.T) {
 		var slow atomic.Bool
 		resume := make(chan struct{})
 		r := &replicas{sequences: map[string]record.Sequence{}}
-		r.node = startWith(t, new(memory.Disk), func(store.Entry) {
+		r.node = startWith(t, new(memstore.Disk), func(store.Entry) {
 			if slow.Load() {
 				<-resume
 			}

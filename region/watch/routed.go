@@ -6,7 +6,7 @@ import (
 	"time"
 
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/machineindex"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
@@ -15,7 +15,7 @@ func TestTheListOfRoutedAppsChangesOnlyWithTheFirstAndLastRoute(t *testing.T) {
 		m.Metadata = `{"firebreak":{"routes":["example.com"]}}`
 		return m
 	}
-	n := start(t, &memory.Disk{})
+	n := start(t, &memstore.Disk{})
 	n.put(routed("m1", "shop"), mach("m2", "db"))
 	list := &regionv1.WatchInterest_RoutedApps{RoutedApps: true}
 	c := n.watch(&regionv1.WatchInterest{Id: 1, What: list})

@@ -8,7 +8,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
-	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlvalue"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/region/read"
+	"github.com/firebreak-dev/firebreak/region/internal/api/read"
 )
 
 // MaxInterests limits the interests of one stream. A client with more apps opens

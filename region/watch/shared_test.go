@@ -14,12 +14,12 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
-	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
+	"github.com/firebreak-dev/firebreak/internal/testkit/seeded"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
+	"github.com/firebreak-dev/firebreak/region/internal/api/read"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/machineindex"
 	"github.com/firebreak-dev/firebreak/region/machine"
-	"github.com/firebreak-dev/firebreak/region/read"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
@@ -35,7 +35,7 @@ func (c *counted) Snapshot(ctx context.Context) (store.Snapshot, error) {
 }
 
 func TestAChangeIsReadOnceHoweverManyWatchIt(t *testing.T) {
-	n := start(t, &memory.Disk{})
+	n := start(t, &memstore.Disk{})
 	st := &counted{Store: n.store}
 	n.srv.Reader = &read.Reader{Region: "iad", Store: st, Index: n.hub}
 	var clients []*client
@@ -67,7 +67,7 @@ func TestClientsHoldWhatReadersAreAnswered(t *testing.T) {
 	for seed := range seeded.Range(t, 20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			n, r := start(t, &memory.Disk{}), rand.New(rand.NewPCG(seed, 1))
+			n, r := start(t, &memstore.Disk{}), rand.New(rand.NewPCG(seed, 1))
 			apps := []string{"web", "api", "db"}
 			var holders []*holder
 			for range 2 {

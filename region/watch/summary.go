@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/machineindex"
 )
 
 // maxTouchedApps bounds the set of touched apps on a node that no longer takes them.

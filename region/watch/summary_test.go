@@ -5,13 +5,13 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/apphealth"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
+	"github.com/firebreak-dev/firebreak/internal/fleet/app/apphealth"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 	"github.com/firebreak-dev/firebreak/region/machine"
 )
 
 func TestADeadNodeTouchesItsAppsAndTheSummaryNamesFewMachines(t *testing.T) {
-	n := start(t, &memory.Disk{})
+	n := start(t, &memstore.Disk{})
 	for i, id := range []string{"g", "f", "e", "d", "c", "b", "a"} {
 		m := mach(id, "web")
 		m.Image = []string{"v2", "v1", ""}[i%3]

@@ -16,10 +16,10 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/region/internal/machineindex"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/machineindex"
 	"github.com/firebreak-dev/firebreak/region/machine"
 	"github.com/firebreak-dev/firebreak/region/table"
 	"github.com/firebreak-dev/firebreak/region/watch"
@@ -33,7 +33,7 @@ func want(t *testing.T, got []string, want ...string) {
 }
 
 func TestAppWatchIsASnapshotAndThenChanges(t *testing.T) {
-	n := start(t, &memory.Disk{})
+	n := start(t, &memstore.Disk{})
 	n.put(mach("m1", "web"), mach("m2", "web"), mach("x", "api"))
 	c := n.watch(app(1, "web"))
 	got, _ := c.until(synced)
@@ -57,7 +57,7 @@ func TestAppWatchIsASnapshotAndThenChanges(t *testing.T) {
 }
 
 func TestHealthAndDrainingAreToldAgain(t *testing.T) {
-	n := start(t, &memory.Disk{})
+	n := start(t, &memstore.Disk{})
 	n.put(mach("m1", "web"))
 	c := n.watch(app(1, "web"))
 	c.until(synced)
@@ -77,7 +77,7 @@ func TestHealthAndDrainingAreToldAgain(t *testing.T) {
 }
 
 func TestSuspectContestedAndUnconfirmedAreToldAgain(t *testing.T) {
-	n := start(t, &memory.Disk{})
+	n := start(t, &memstore.Disk{})
 	n.put(mach("m1", "web"))
 	c := n.watch(app(1, "web"))
 	c.until(synced)
@@ -101,7 +101,7 @@ func TestSuspectContestedAndUnconfirmedAreToldAgain(t *testing.T) {
 }
 
 func TestTableAndKeyWatch(t *testing.T) {
-	n := start(t, &memory.Disk{})
+	n := start(t, &memstore.Disk{})
 	n.write(func(tx store.Tx) error {
 		return tx.Put(table.Probe, store.Row{record.Of("w1"), record.Of(1)})
 	})
@@ -133,7 +133,7 @@ func TestTableAndKeyWatch(t *testing.T) {
 
 func TestAWriteBeforeAWatchComesOnceThoughTheHubLags(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := startWith(t, &memory.Disk{}, func(store.Entry) { time.Sleep(time.Second) })
+		n := startWith(t, &memstore.Disk{}, func(store.Entry) { time.Sleep(time.Second) })
 		put := func(value int) func(store.Tx) error {
 			return func(tx store.Tx) error { return tx.Put(table.Probe, store.Row{record.Of("w1"), record.Of(value)}) }
 		}
@@ -152,7 +152,7 @@ func TestAWriteBeforeAWatchComesOnceThoughTheHubLags(t *testing.T) {
 // A watch of an invalid app, table or key is refused, and the other interests of the
 // stream continue.
 func TestRefusedInterestsSayWhyAndHarmNoOther(t *testing.T) {
-	n := start(t, &memory.Disk{})
+	n := start(t, &memstore.Disk{})
 	c := n.watch(app(1, "web"))
 	c.until(synced)
 	key := func(cols ...*clusterv1.Value) *regionv1.WatchInterest {
@@ -183,7 +183,7 @@ func TestRefusedInterestsSayWhyAndHarmNoOther(t *testing.T) {
 }
 
 func TestStreamThatDoesNotSayWhoItIsIsRefused(t *testing.T) {
-	n := start(t, &memory.Disk{})
+	n := start(t, &memstore.Disk{})
 	c := &client{t: t, ctx: t.Context(), in: make(chan *regionv1.WatchRequest, 1)}
 	c.in <- &regionv1.WatchRequest{Part: &regionv1.WatchRequest_Add{Add: app(1, "web")}}
 	if err := n.srv.Serve(c); !errors.Is(err, watch.ErrHello) {
@@ -192,7 +192,7 @@ func TestStreamThatDoesNotSayWhoItIsIsRefused(t *testing.T) {
 }
 
 func TestRemovedInterestIsToldNothing(t *testing.T) {
-	n := start(t, &memory.Disk{})
+	n := start(t, &memstore.Disk{})
 	c := n.watch(app(1, "web"), app(2, "api"))
 	c.until(synced)
 	c.until(synced)
@@ -207,7 +207,7 @@ func TestRemovedInterestIsToldNothing(t *testing.T) {
 func TestResumeTellsOnlyWhatChanged(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		t.Run(fmt.Sprintf("restart=%v", restart), func(t *testing.T) {
-			n := start(t, &memory.Disk{})
+			n := start(t, &memstore.Disk{})
 			n.put(mach("m1", "web"), mach("m2", "web"))
 			c := n.watch(app(1, "web"))
 			_, position := c.until(synced)
@@ -240,7 +240,7 @@ func TestResumeTellsOnlyWhatChanged(t *testing.T) {
 }
 
 func TestResumeOverARestartNeedsNoSnapshotIfNothingElseChanged(t *testing.T) {
-	n := start(t, &memory.Disk{})
+	n := start(t, &memstore.Disk{})
 	n.put(mach("m1", "web"), mach("m2", "web"))
 	c := n.watch(app(1, "web"))
 	_, position := c.until(synced)
@@ -254,7 +254,7 @@ func TestResumeOverARestartNeedsNoSnapshotIfNothingElseChanged(t *testing.T) {
 }
 
 func TestResumeTellsWhatIsGone(t *testing.T) {
-	n := start(t, &memory.Disk{})
+	n := start(t, &memstore.Disk{})
 	n.put(mach("m1", "web"), mach("m2", "web"))
 	c := n.watch(app(1, "web"))
 	_, position := c.until(synced)
@@ -267,7 +267,7 @@ func TestResumeTellsWhatIsGone(t *testing.T) {
 }
 
 func TestResumeTellsWhoBecameSuspectMeanwhile(t *testing.T) {
-	n := start(t, &memory.Disk{})
+	n := start(t, &memstore.Disk{})
 	n.put(mach("m1", "web"))
 	c := n.watch(app(1, "web"))
 	_, position := c.until(synced)
@@ -279,7 +279,7 @@ func TestResumeTellsWhoBecameSuspectMeanwhile(t *testing.T) {
 }
 
 func TestARestartThatTakesTooLongReachesOpenAndResumedWatches(t *testing.T) {
-	n := start(t, &memory.Disk{})
+	n := start(t, &memstore.Disk{})
 	n.put(mach("m1", "web"))
 	n.hub.SetSuspects(map[fleet.Worker]machine.NodeState{"w1": machine.NodeRestarting})
 	c := n.watch(app(1, "web"))
@@ -292,12 +292,12 @@ func TestARestartThatTakesTooLongReachesOpenAndResumedWatches(t *testing.T) {
 }
 
 func TestPositionOffTheLineIsAResync(t *testing.T) {
-	n := start(t, &memory.Disk{})
+	n := start(t, &memstore.Disk{})
 	n.put(mach("m1", "web"))
 	c := n.watch(app(1, "web"))
 	_, position := c.until(synced)
 	c.end()
-	other := start(t, &memory.Disk{}) // a store with the same name and another disk
+	other := start(t, &memstore.Disk{}) // a store with the same name and another disk
 	for i, p := range [][]byte{position, {1, 2, 3}, {9}} {
 		c = other.watch(app(uint64(i)+1, "web", p...))
 		got, _ := c.until(synced)
@@ -309,7 +309,7 @@ func TestPositionOffTheLineIsAResync(t *testing.T) {
 // A client that does not read delays no other client and needs only a bounded queue.
 // Later it receives the newest value of each key once.
 func TestSlowClientIsToldTheNewestValueOfEachKey(t *testing.T) {
-	n := start(t, &memory.Disk{})
+	n := start(t, &memstore.Disk{})
 	n.put(mach("m1", "web"))
 	slow := n.watch(app(1, "web"))
 	slow.until(synced)
@@ -331,7 +331,7 @@ func TestSlowClientIsToldTheNewestValueOfEachKey(t *testing.T) {
 }
 
 func TestSameAnswerIsNotToldTwice(t *testing.T) {
-	n := start(t, &memory.Disk{})
+	n := start(t, &memstore.Disk{})
 	n.put(mach("m1", "web"))
 	c := n.watch(app(1, "web"))
 	c.until(synced)
@@ -350,7 +350,7 @@ func TestSameAnswerIsNotToldTwice(t *testing.T) {
 }
 
 func TestCountsAndEndsFollowTheFeed(t *testing.T) {
-	n := start(t, &memory.Disk{})
+	n := start(t, &memstore.Disk{})
 	_, changed := n.hub.Counts()
 	n.put(mach("m1", "web"), mach("m2", "web"))
 	<-changed
@@ -371,7 +371,7 @@ func TestCountsAndEndsFollowTheFeed(t *testing.T) {
 // An app may lose its last machine while the hub is behind the feed and has to reload
 // all rows.
 func TestAppThatVanishesDuringAReloadCountsAsChanged(t *testing.T) {
-	st, err := memory.Open(memory.Config{Fleet: "f", Cluster: "region/iad", Node: "w1", Tables: table.All(), Keep: 2})
+	st, err := memstore.Open(memstore.Config{Fleet: "f", Cluster: "region/iad", Node: "w1", Tables: table.All(), Keep: 2})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -417,7 +417,7 @@ func TestAppThatVanishesDuringAReloadCountsAsChanged(t *testing.T) {
 }
 
 func TestOnlyAChangeOfItsRowSaysWhenAMachineWasCommitted(t *testing.T) {
-	n := start(t, &memory.Disk{})
+	n := start(t, &memstore.Disk{})
 	n.put(mach("old", "web"))
 	c := n.watch(app(1, "web"))
 	times := func(word string) (got *regionv1.ChangeTimes) {

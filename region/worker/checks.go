@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/region/internal/recheck"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/recheck"
 	"github.com/firebreak-dev/firebreak/region/worker/check"
 )
 

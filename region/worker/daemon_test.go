@@ -12,8 +12,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
-	"github.com/firebreak-dev/firebreak/internal/lab/nodetest"
-	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/nodetest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/seeded"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/worker"
 	"github.com/firebreak-dev/firebreak/region/worker/check"

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/region/internal/recheck"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/recheck"
 )
 
 // doubt is a time in which a machine's source cannot confirm it. The machine keeps its own check,

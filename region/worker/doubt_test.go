@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
-	"github.com/firebreak-dev/firebreak/internal/lab/nodetest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/nodetest"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/worker"

@@ -7,7 +7,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/region/internal/recheck"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/recheck"
 	"github.com/firebreak-dev/firebreak/region/worker/check"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
-	"github.com/firebreak-dev/firebreak/internal/host/printable"
-	"github.com/firebreak-dev/firebreak/region/internal/redact"
+	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/redact"
 	"github.com/firebreak-dev/firebreak/region/worker/check"
 )
 

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
-	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
-	"github.com/firebreak-dev/firebreak/internal/lab/nodetest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/exectest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/nodetest"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/worker"
 	"github.com/firebreak-dev/firebreak/region/worker/check"

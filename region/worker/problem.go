@@ -9,8 +9,8 @@ import (
 
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 
-	"github.com/firebreak-dev/firebreak/internal/host/printable"
-	"github.com/firebreak-dev/firebreak/region/internal/redact"
+	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/redact"
 )
 
 // Problem is something that the daemon cannot put right by itself.

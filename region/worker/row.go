@@ -12,9 +12,9 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
-	"github.com/firebreak-dev/firebreak/internal/host/printable"
+	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/region/internal/recheck"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/recheck"
 	"github.com/firebreak-dev/firebreak/region/worker/check"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/nodetest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/nodetest"
 	"github.com/firebreak-dev/firebreak/region/worker"
 )
 

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
-	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
-	"github.com/firebreak-dev/firebreak/internal/ops/machine"
+	"github.com/firebreak-dev/firebreak/internal/ops/steer/machineadmin"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/fleettest"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region"
 	"github.com/firebreak-dev/firebreak/region/worker"
@@ -93,7 +93,7 @@ func TestReadersGetTheListOfACurrentReplicaOrElseOfTheLastOne(t *testing.T) {
 		t.Errorf("the drain of one copy: %v", err)
 	}
 
-	if _, err := machine.FindReturning(t.Context(), r2.realNode, []string{"c.r2.iad"}); !errors.Is(err, trait.ErrShared) {
+	if _, err := machineadmin.FindReturning(t.Context(), r2.realNode, []string{"c.r2.iad"}); !errors.Is(err, trait.ErrShared) {
 		t.Errorf("before the withdrawal of one copy: %v", err)
 	}
 

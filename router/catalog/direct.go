@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
 	"github.com/firebreak-dev/firebreak/router/catalog/internal/homewatch"

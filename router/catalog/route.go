@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
-	"github.com/firebreak-dev/firebreak/internal/host/statefile"
+	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
 )
 
 // routesFile is the name of the file in Config.Dir that says which app has each route.

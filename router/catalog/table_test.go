@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
+	"github.com/firebreak-dev/firebreak/internal/testkit/seeded"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"io"
 
-	"github.com/firebreak-dev/firebreak/internal/serve/access"
+	"github.com/firebreak-dev/firebreak/internal/serve/accesstable"
 	"github.com/firebreak-dev/firebreak/internal/serve/admin"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
 )
@@ -36,7 +36,7 @@ func (e *Edge) openMetrics() (_ io.Closer, err error) {
 	}
 	id := e.cfg.Identity
 	e.metrics, err = httpd.New(httpd.Config{
-		Name: "metrics", Listen: e.cfg.Metrics, TLS: id.Server(access.Accept(id.ID()), "http/1.1"), Secured: true,
+		Name: "metrics", Listen: e.cfg.Metrics, TLS: id.Server(accesstable.Accept(id.ID()), "http/1.1"), Secured: true,
 		Handler: e.facts.Callers.Count(admin.Public(e.AdminConfig())), Conns: maxScrapers, Logger: e.cfg.Logger,
 		ConnState: closeRevoked(id),
 	})

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/lab/routertest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
 )
 
 // statusOf returns the status of a GET, or 0 if there is no response.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
-	"github.com/firebreak-dev/firebreak/internal/host/boot"
+	"github.com/firebreak-dev/firebreak/internal/host/system/boot"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
 

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/host/boot"
-	"github.com/firebreak-dev/firebreak/internal/lab/routertest"
+	"github.com/firebreak-dev/firebreak/internal/host/system/boot"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
 	"github.com/firebreak-dev/firebreak/router/edge"
 	"github.com/firebreak-dev/firebreak/router/edge/template"
 )

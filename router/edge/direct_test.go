@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/lab/fleettest"
-	"github.com/firebreak-dev/firebreak/internal/lab/routertest"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/fleettest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/edge"
 	"github.com/firebreak-dev/firebreak/router/edge/template"

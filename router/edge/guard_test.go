@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/lab/routertest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
 )
 
 func TestARevokedScraperLosesItsConnection(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/router/edge/nameserver"
 )
 

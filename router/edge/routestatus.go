@@ -9,7 +9,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
-	"github.com/firebreak-dev/firebreak/internal/fleet/routeview"
+	"github.com/firebreak-dev/firebreak/internal/fleet/route/routeview"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
-	"github.com/firebreak-dev/firebreak/router/packed"
+	"github.com/firebreak-dev/firebreak/router/watch/packed"
 )
 
 // clientClaim is one claim as the client has it.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/router/packed"
+	"github.com/firebreak-dev/firebreak/router/watch/packed"
 )
 
 // MaxLastKnown limits the memory for the machines of apps that nobody watches, in bytes as

@@ -8,7 +8,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/router/packed"
+	"github.com/firebreak-dev/firebreak/router/watch/packed"
 )
 
 // outbox holds the events that wait for one subscriber. It holds at most one per machine,

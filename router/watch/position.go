@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/router/position"
+	"github.com/firebreak-dev/firebreak/router/watch/position"
 )
 
 // bookmarkEvery is the shortest time between two positions that subscribers get without any

@@ -13,12 +13,12 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
+	"github.com/firebreak-dev/firebreak/internal/testkit/seeded"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
-	"github.com/firebreak-dev/firebreak/router/position"
 	"github.com/firebreak-dev/firebreak/router/watch"
+	"github.com/firebreak-dev/firebreak/router/watch/position"
 )
 
 // This test simulates a small fleet. The gateways of a region apply the same changes, each

@@ -9,8 +9,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/router/position"
 	"github.com/firebreak-dev/firebreak/router/watch"
+	"github.com/firebreak-dev/firebreak/router/watch/position"
 )
 
 func placed(m *regionv1.WatchResponse, p string) *regionv1.WatchResponse {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
+	"github.com/firebreak-dev/firebreak/internal/testkit/seeded"
 )
 
 func TestASortedListIsASet(t *testing.T) {

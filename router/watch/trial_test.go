@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/router/canary"
 	"github.com/firebreak-dev/firebreak/router/watch"
+	"github.com/firebreak-dev/firebreak/router/watch/canary"
 )
 
 // A proxy that is far away gets a new app after one round trip to the canary, not two.

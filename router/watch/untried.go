@@ -3,8 +3,8 @@ package watch
 import (
 	"iter"
 
-	"github.com/firebreak-dev/firebreak/router/canary"
-	"github.com/firebreak-dev/firebreak/router/packed"
+	"github.com/firebreak-dev/firebreak/router/watch/canary"
+	"github.com/firebreak-dev/firebreak/router/watch/packed"
 )
 
 // untried is a machine whose newest version has not passed a canary. A subscriber has the passed

@@ -10,15 +10,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault/link"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/lab"
-	"github.com/firebreak-dev/firebreak/internal/lab/link"
 	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
 // deafen drops the UDP packets that others send to a node. TCP only gets slower.
-func (w *world) deafen(n lab.Node, others ...lab.Node) {
+func (w *world) deafen(n devfleet.Node, others ...devfleet.Node) {
 	rule := link.Rule{To: []link.Node{link.Node(n.String())}, Quality: link.Quality{Loss: 1}}
 	for _, o := range others {
 		rule.Nodes = append(rule.Nodes, link.Node(o.String()))
@@ -27,17 +27,17 @@ func (w *world) deafen(n lab.Node, others ...lab.Node) {
 }
 
 // unplug cuts all links of a node.
-func (w *world) unplug(n lab.Node) {
+func (w *world) unplug(n devfleet.Node) {
 	w.Add(link.Rule{Nodes: []link.Node{link.Node(n.String())}, Quality: link.Quality{Cut: true}})
 }
 
-func (w *world) evict(ctx context.Context, by, n lab.Node) error {
+func (w *world) evict(ctx context.Context, by, n devfleet.Node) error {
 	_, err := adminv1.NewAdminServiceClient(w.Conn(by)).EvictWorker(ctx, &adminv1.EvictWorkerRequest{Worker: string(n.Name), AllowShrink: true})
 	return err
 }
 
 // untilEvictionIsRefused waits for the refusal that names the UDP port of n.
-func (w *world) untilEvictionIsRefused(by, n lab.Node) {
+func (w *world) untilEvictionIsRefused(by, n devfleet.Node) {
 	w.t.Helper()
 	w.until("the eviction is refused", func(ctx context.Context) error {
 		err := w.evict(ctx, by, n)
@@ -55,7 +55,7 @@ func (w *world) untilEvictionIsRefused(by, n lab.Node) {
 func (w *world) untilListed(app fleet.App, want bool) {
 	w.t.Helper()
 	w.until(fmt.Sprintf("%s is listed: %v", app, want), func(ctx context.Context) error {
-		found, err := w.Lookup(ctx, w.Plan().Of(lab.Global)[0], app)
+		found, err := w.Lookup(ctx, w.Plan().Of(devfleet.Global)[0], app)
 		if err == nil && len(found.Regions) > 0 != want {
 			err = fmt.Errorf("it is in %v", found.Regions)
 		}
@@ -64,7 +64,7 @@ func (w *world) untilListed(app fleet.App, want bool) {
 }
 
 // untilRefused waits until a gateway says that global refuses it as evicted, or until it does not.
-func (w *world) untilRefused(n lab.Node, want bool) {
+func (w *world) untilRefused(n devfleet.Node, want bool) {
 	w.t.Helper()
 	w.until(fmt.Sprintf("global refuses %v: %v", n, want), func(ctx context.Context) error {
 		s, err := w.Region(n).Status(ctx, &regionv1.StatusRequest{})
@@ -96,7 +96,7 @@ func TestGatewayWithoutUDPIsEvictedOnlyWhileUnreachableAndThenRefused(t *testing
 	w.HealNetwork()
 	w.deafen(deaf, by, nodes[2])
 	w.untilRefused(deaf, true)
-	if found, err := w.Lookup(t.Context(), w.Plan().Of(lab.Global)[0], "web"); err != nil || len(found.Regions) > 0 {
+	if found, err := w.Lookup(t.Context(), w.Plan().Of(devfleet.Global)[0], "web"); err != nil || len(found.Regions) > 0 {
 		t.Errorf("after the evicted gateway got its TCP back, the lookup of its app gives %+v, %v", found, err)
 	}
 
@@ -107,8 +107,8 @@ func TestGatewayWithoutUDPIsEvictedOnlyWhileUnreachableAndThenRefused(t *testing
 
 func TestGlobalNodeWithoutUDPIsEvictedOnlyWhileUnreachable(t *testing.T) {
 	t.Parallel()
-	w := newWorldOf(t, lab.Spec{Regions: []fleet.Region{"iad"}, Workers: 1, Globals: 2, Routers: 1})
-	by, deaf := w.Plan().Of(lab.Global)[0], w.Plan().Of(lab.Global)[1]
+	w := newWorldOf(t, devfleet.Spec{Regions: []fleet.Region{"iad"}, Workers: 1, Globals: 2, Routers: 1})
+	by, deaf := w.Plan().Of(devfleet.Global)[0], w.Plan().Of(devfleet.Global)[1]
 	w.deafen(deaf, by)
 	w.untilEvictionIsRefused(by, deaf)
 

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/verify/judge"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/lab/harness"
-	"github.com/firebreak-dev/firebreak/internal/lab/judge"
+	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 

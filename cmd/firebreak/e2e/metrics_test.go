@@ -15,9 +15,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firebreak-dev/firebreak/global"
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/lab"
-	"github.com/firebreak-dev/firebreak/internal/serve/join/member"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/renewal"
 	"github.com/firebreak-dev/firebreak/region/worker"
 	"github.com/firebreak-dev/firebreak/router/edge"
 )
@@ -112,9 +112,9 @@ func (w *world) edge() *prometheus.Registry {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	member.Open(member.Config{Identity: id, Metrics: registry}) // as if it had joined
+	renewal.Open(renewal.Config{Identity: id, Metrics: registry}) // as if it had joined
 	e, err := edge.New(edge.Config{
-		Identity: id, Routers: w.Plan().Addresses(lab.Router), Registry: registry,
+		Identity: id, Routers: w.Plan().Addresses(devfleet.Router), Registry: registry,
 		DNS: netip.MustParseAddrPort("127.0.0.1:0"), DNSDomain: "test", DNSRate: 1, XDS: "127.0.0.1:0",
 	})
 	if err != nil {
@@ -138,7 +138,7 @@ func (w *world) globalWithCheckpoints() *prometheus.Registry {
 		w.t.Fatal(err)
 	}
 	n, err := global.New(w.t.Context(), global.Config{
-		Fleet: lab.FleetName, Node: "copied", Data: w.t.TempDir(), Identity: id, Gossip: "127.0.0.1:0", GRPC: "127.0.0.1:0", Admin: "127.0.0.1:0",
+		Fleet: devfleet.FleetName, Node: "copied", Data: w.t.TempDir(), Identity: id, Gossip: "127.0.0.1:0", GRPC: "127.0.0.1:0", Admin: "127.0.0.1:0",
 		Registry: registry, CheckpointDir: w.t.TempDir(), CheckpointChild: []string{"cat"},
 	})
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
-	"github.com/firebreak-dev/firebreak/internal/lab/harness"
+	"github.com/firebreak-dev/firebreak/internal/testkit/exectest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
 )
 
 // TestReadmeCommandsWork runs the README's commands against a fleet that starts as in make demo.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -18,8 +18,8 @@ import (
 func TestSchemaOfARegionStaysInIt(t *testing.T) {
 	w := newWorld(t, 2, "iad", "fra")
 	iad, fra := w.Plan().In("iad"), w.Plan().In("fra")
-	before := map[lab.Node]string{}
-	for _, n := range w.Plan().Of(lab.Region) {
+	before := map[devfleet.Node]string{}
+	for _, n := range w.Plan().Of(devfleet.Region) {
 		w.until(n.String()+" answers", func(ctx context.Context) error {
 			st, err := w.Region(n).SchemaStatus(ctx, &regionv1.SchemaStatusRequest{})
 			before[n] = st.GetReceived() + " " + st.GetEffect()
@@ -37,7 +37,7 @@ func TestSchemaOfARegionStaysInIt(t *testing.T) {
 			return err
 		})
 	}
-	count := func(ctx context.Context, node lab.Node) (rows string, err error) {
+	count := func(ctx context.Context, node devfleet.Node) (rows string, err error) {
 		stream, err := w.Region(node).Query(ctx, &regionv1.QueryRequest{Sql: "SELECT count(*) FROM notes"})
 		for err == nil {
 			var res *regionv1.QueryResponse

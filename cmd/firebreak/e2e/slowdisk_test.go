@@ -11,12 +11,12 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/real"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/diskfault"
+	"github.com/firebreak-dev/firebreak/internal/testkit/diskfault"
+	"github.com/firebreak-dev/firebreak/internal/testkit/need"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -37,7 +37,7 @@ func newWorldOnFaultyDisk(t *testing.T) (*world, *diskfault.Disk) {
 		key, value, _ := strings.Cut(pair, "=")
 		t.Setenv(key, value)
 	}
-	spec := lab.Spec{Regions: []fleet.Region{"iad"}, Workers: 2, Globals: 1, Routers: 1}
+	spec := devfleet.Spec{Regions: []fleet.Region{"iad"}, Workers: 2, Globals: 1, Routers: 1}
 	return openWorld(t, real.Config{Spec: spec, Processes: true, Binary: binary}), disk
 }
 
@@ -45,7 +45,7 @@ func newWorldOnFaultyDisk(t *testing.T) (*world, *diskfault.Disk) {
 func TestStatusAnswersWhileAnFsyncIsSlow(t *testing.T) {
 	const slow = 8 * time.Second
 	w, disk := newWorldOnFaultyDisk(t)
-	node, global := w.Plan().In("iad")[0], w.Plan().Of(lab.Global)[0]
+	node, global := w.Plan().In("iad")[0], w.Plan().Of(devfleet.Global)[0]
 	if err := disk.Set(diskfault.Rule{Call: "sync"}.Slow(slow)); err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -17,7 +17,7 @@ import (
 // startCatalog runs an edge's catalog that follows app.
 func (w *world) startCatalog(app string) *catalog.Client {
 	w.t.Helper()
-	c, err := catalog.New(catalog.Config{Routers: w.Plan().Addresses(lab.Router), Client: "edge", Fleet: lab.FleetName, TLS: w.EdgeTLS()})
+	c, err := catalog.New(catalog.Config{Routers: w.Plan().Addresses(devfleet.Router), Client: "edge", Fleet: devfleet.FleetName, TLS: w.EdgeTLS()})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func TestWalkOfOneUpdate(t *testing.T) {
 			return err
 		})
 	}
-	directory := w.Global(w.Plan().Of(lab.Global)[0])
+	directory := w.Global(w.Plan().Of(devfleet.Global)[0])
 	w.until("7 report and 8 directory", func(ctx context.Context) error {
 		answer, err := directory.Lookup(ctx, &globalv1.LookupRequest{App: "web"})
 		if err == nil && (len(answer.GetRegions()) != 1 || answer.GetRegions()[0].GetClass() != 1) {
@@ -79,7 +79,7 @@ func TestWalkOfOneUpdate(t *testing.T) {
 		}
 		return err
 	})
-	routes := w.Router(w.Plan().Of(lab.Router)[0])
+	routes := w.Router(w.Plan().Of(devfleet.Router)[0])
 	w.until("9 router, complete", func(ctx context.Context) error { return lookup(ctx, routes, "web", "iad") })
 	w.until("10 catalog", func(context.Context) error {
 		view, ok := edge.Lookup("web")

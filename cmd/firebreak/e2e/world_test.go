@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/real"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/lab"
-	"github.com/firebreak-dev/firebreak/internal/lab/exectest"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
+	"github.com/firebreak-dev/firebreak/internal/testkit/exectest"
 )
 
 // world is a fleet in this process: one global node, one router, and
@@ -23,11 +23,11 @@ type world struct {
 // newWorld starts a fleet, which ends with the test.
 func newWorld(t *testing.T, workers int, regions ...fleet.Region) *world {
 	t.Helper()
-	return newWorldOf(t, lab.Spec{Regions: regions, Workers: workers, Globals: 1, Routers: 1})
+	return newWorldOf(t, devfleet.Spec{Regions: regions, Workers: workers, Globals: 1, Routers: 1})
 }
 
 // newWorldOf is newWorld for a fleet of another shape.
-func newWorldOf(t *testing.T, spec lab.Spec) *world {
+func newWorldOf(t *testing.T, spec devfleet.Spec) *world {
 	t.Helper()
 	// A child that copies nothing: package checkpoint's tests have real ones.
 	return openWorld(t, real.Config{Spec: spec, Copies: t.TempDir(), Binary: "cat"})

@@ -15,7 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
-	"github.com/firebreak-dev/firebreak/internal/lab/testmain"
+	"github.com/firebreak-dev/firebreak/internal/testkit/testmain"
 )
 
 // The test binary is also the child.

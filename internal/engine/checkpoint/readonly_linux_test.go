@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint"
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
+	"github.com/firebreak-dev/firebreak/internal/testkit/need"
 )
 
 // With the packaged systemd unit, every directory outside of the node's data

@@ -16,8 +16,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/storage"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
-	"github.com/firebreak-dev/firebreak/internal/lab/s3test"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
+	"github.com/firebreak-dev/firebreak/internal/testkit/external/s3test"
 )
 
 // The child copies, is killed, and copies again while writes continue. A

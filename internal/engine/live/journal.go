@@ -19,7 +19,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
-	"github.com/firebreak-dev/firebreak/internal/host/boot"
+	"github.com/firebreak-dev/firebreak/internal/host/system/boot"
 )
 
 // journal is a file that keeps watches over restarts: their rows and recent changes. A

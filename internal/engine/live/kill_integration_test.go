@@ -6,7 +6,7 @@ import (
 	"os/exec"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
+	"github.com/firebreak-dev/firebreak/internal/testkit/need"
 )
 
 // unitProc runs a command with /proc as a service with ProcSubset=pid and

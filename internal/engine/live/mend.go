@@ -3,7 +3,7 @@ package live
 import (
 	"context"
 
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 )
 
 // recoverJournal replaces the journal whenever it is found damaged. All watches then end

@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 )
 
 // queue holds the watches that wait for an evaluator, in order. Each is in it at most once,

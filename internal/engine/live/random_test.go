@@ -11,7 +11,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/live"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
-	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
+	"github.com/firebreak-dev/firebreak/internal/testkit/seeded"
 )
 
 var queries = flag.Int("queries", 150, "how many random queries TestWatchedEqualsFresh watches")

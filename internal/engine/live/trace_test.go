@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/live"
-	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
+	"github.com/firebreak-dev/firebreak/internal/testkit/seeded"
 )
 
 // The test makes sixty scripted writes and checks every watch after each: groups that

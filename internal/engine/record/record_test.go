@@ -12,7 +12,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/hlc"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
+	"github.com/firebreak-dev/firebreak/internal/testkit/seeded"
 )
 
 func anyValue() *rapid.Generator[record.Value] {

@@ -9,7 +9,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/replica"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 )
 
 // Node b misses a changeset of node a. The next one tells it so: it asks a, and gets
@@ -52,14 +52,14 @@ func Example() {
 }
 
 // openStore returns the empty store of a node.
-func openStore(node record.Node) *memory.Store {
+func openStore(node record.Node) *memstore.Store {
 	tables, err := sqlfile.ParseSQL(`
 		-- firebreak: owned by node
 		CREATE TABLE machines (node TEXT NOT NULL, id TEXT NOT NULL, PRIMARY KEY (node, id));`)
 	if err != nil {
 		log.Fatal(err)
 	}
-	s, err := memory.Open(memory.Config{Fleet: "example", Cluster: "region/iad", Node: node, Tables: tables})
+	s, err := memstore.Open(memstore.Config{Fleet: "example", Cluster: "region/iad", Node: node, Tables: tables})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -67,7 +67,7 @@ func openStore(node record.Node) *memory.Store {
 }
 
 // write has a node write a machine of its own.
-func write(ctx context.Context, s *memory.Store, id string) {
+func write(ctx context.Context, s *memstore.Store, id string) {
 	_, err := s.Update(ctx, func(tx store.Tx) error {
 		return tx.Put("machines", store.Row{record.Of(string(s.Incarnation().Node)), record.Of(id)})
 	})
@@ -77,7 +77,7 @@ func write(ctx context.Context, s *memory.Store, id string) {
 }
 
 // fetch brings to a store all that another has beyond it.
-func fetch(ctx context.Context, to, from *memory.Store) {
+func fetch(ctx context.Context, to, from *memstore.Store) {
 	snapshot, err := from.Snapshot(ctx)
 	if err != nil {
 		log.Fatal(err)

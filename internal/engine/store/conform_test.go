@@ -16,8 +16,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
-	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
+	"github.com/firebreak-dev/firebreak/internal/testkit/seeded"
 )
 
 // config says which store to open.
@@ -37,15 +37,15 @@ func openSQLite(t testing.TB, cfg config) (store.Store, error) {
 }
 
 // openMemory opens one of disks.
-func openMemory(disks map[string]*memory.Disk, cfg config) (store.Store, error) {
+func openMemory(disks map[string]*memstore.Disk, cfg config) (store.Store, error) {
 	if disks[cfg.disk] == nil {
-		disks[cfg.disk] = &memory.Disk{}
+		disks[cfg.disk] = &memstore.Disk{}
 	}
-	m := memory.Config{Fleet: "test", Cluster: "region/test", Node: cfg.node, Tables: cfg.tables, Peers: cfg.peers, Now: cfg.now, Disk: disks[cfg.disk]}
+	m := memstore.Config{Fleet: "test", Cluster: "region/test", Node: cfg.node, Tables: cfg.tables, Peers: cfg.peers, Now: cfg.now, Disk: disks[cfg.disk]}
 	if len(cfg.tables[0].Checks) > 0 {
 		m.Check = check
 	}
-	return memory.Open(m)
+	return memstore.Open(m)
 }
 
 // picky returns tables that refuse a value above 99.
@@ -111,7 +111,7 @@ func TestConformance(t *testing.T) {
 		"whole transactions": whole, "an answer over the limit": overTheLimit,
 		"random": func(s *suite) { random(s, seeded.First(t)) },
 	} {
-		disks := map[string]*memory.Disk{}
+		disks := map[string]*memstore.Disk{}
 		for kind, open := range map[string]func(testing.TB, config) (store.Store, error){
 			"sqlite": openSQLite, "memory": func(_ testing.TB, cfg config) (store.Store, error) { return openMemory(disks, cfg) },
 		} {

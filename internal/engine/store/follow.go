@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/host/beat"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/beat"
 )
 
 // Follow calls fn with the entries of a feed, until the feed fails or ctx ends. It also calls fn

@@ -1,6 +1,6 @@
 // Package alarm determines what is wrong with a fleet. [Find] compares the roster, which lists every
 // process that should run, with the facts that the processes and their observer report. Package
-// router/health collects both.
+// router/monitor/health collects both.
 //
 // A [Finding] is a problem that a process reports about itself. Find turns it into an [Alarm], which
 // also has a place and an age. An "alert" is a Prometheus rule.

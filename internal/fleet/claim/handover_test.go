@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
-	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
+	"github.com/firebreak-dev/firebreak/internal/testkit/seeded"
 )
 
 // An outcome is identified by its first letter. Capital letters are faults; small letters

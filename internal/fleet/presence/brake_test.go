@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
-	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
+	"github.com/firebreak-dev/firebreak/internal/testkit/seeded"
 )
 
 const hour = int64(60 * 60 * 1000)

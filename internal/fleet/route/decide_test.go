@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
-	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
+	"github.com/firebreak-dev/firebreak/internal/testkit/seeded"
 )
 
 // edge is an edge in iad, which prefers ord to fra.

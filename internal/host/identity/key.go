@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/firebreak-dev/firebreak/internal/host/textfile"
+	"github.com/firebreak-dev/firebreak/internal/host/file/textfile"
 )
 
 // Key is a new private key that has no certificate yet.

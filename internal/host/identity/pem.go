@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/firebreak-dev/firebreak/internal/host/textfile"
+	"github.com/firebreak-dev/firebreak/internal/host/file/textfile"
 )
 
 // readText returns the text of a PEM file, in any encoding that textfile reads.

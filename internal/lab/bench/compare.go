@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/bench/load"
+	"github.com/firebreak-dev/firebreak/internal/dev/load/openloop"
 )
 
 // Side is one of two ways to do the same work.
@@ -80,7 +80,7 @@ func (r *Run) compare(ctx context.Context, p Pair) error {
 	}
 	if p.CPU != nil {
 		low, high := medianInterval(ratios)
-		median := load.Quantile(ratios, 0.5)
+		median := openloop.Quantile(ratios, 0.5)
 		r.add(Figure{Name: p.Name + ": CPU time", Value: median, Unit: "×", Low: low, High: high, Target: *p.CPU})
 	}
 	if p.Added != nil {
@@ -141,9 +141,9 @@ func readClocks(processes []int) (reading, error) {
 
 // Latency adds the median and the 99th percentile of all samples, which are in milliseconds.
 func (r *Run) Latency(name string, ms []float64, p50, p99 Target) {
-	r.Count(name+": p50", load.Quantile(ms, 0.5), "ms", p50)
-	r.Count(name+": p99", load.Quantile(ms, 0.99), "ms", p99)
-	r.Note("%s: the slowest of %d samples took %s ms", name, len(ms), number(load.Quantile(ms, 1)))
+	r.Count(name+": p50", openloop.Quantile(ms, 0.5), "ms", p50)
+	r.Count(name+": p99", openloop.Quantile(ms, 0.99), "ms", p99)
+	r.Note("%s: the slowest of %d samples took %s ms", name, len(ms), number(openloop.Quantile(ms, 1)))
 }
 
 // medianInterval returns two values of x, which may not be empty, between which the true

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/store/plain"
+	"github.com/firebreak-dev/firebreak/internal/lab/plainsqlite"
 )
 
 // Suite is a run of several benches.
@@ -48,7 +48,7 @@ func (s Suite) Measure(ctx context.Context) (Results, error) {
 	found := Results{Machine: Machine{
 		Date: time.Now().UTC().Format(time.DateOnly), Commit: commit(),
 		CPU: processor, CPUs: runtime.NumCPU(), Load: load,
-		Go: runtime.Version(), SQLite: plain.Version(),
+		Go: runtime.Version(), SQLite: plainsqlite.Version(),
 	}}
 	if s.Program != "" {
 		version, err := exec.CommandContext(ctx, s.Program, "version").Output()

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
-	"github.com/firebreak-dev/firebreak/internal/lab"
 )
 
 // The limits that Canaries checks.
@@ -84,7 +84,7 @@ func Canaries(ctx context.Context, cfg Config) (Table, error) {
 		return nil, fmt.Errorf("no scenario's name contains %q", cfg.Only)
 	}
 	var broken []error
-	spec := lab.Spec{Regions: []fleet.Region{near}, Workers: 4, Globals: 1, Routers: 2}
+	spec := devfleet.Spec{Regions: []fleet.Region{near}, Workers: 4, Globals: 1, Routers: 2}
 	err := withMachines(ctx, cfg, spec, func(s *stage) error {
 		c, err := newChurn(ctx, s)
 		if err != nil {
@@ -98,7 +98,7 @@ func Canaries(ctx context.Context, cfg Config) (Table, error) {
 				continue
 			}
 			broken = append(broken, fmt.Errorf("%s: %w", d.name, err))
-			if err := errors.Join(s.Stop(ctx, s.Plan().Of(lab.Router)...), s.heal(ctx)); err != nil { // so the next day starts clean
+			if err := errors.Join(s.Stop(ctx, s.Plan().Of(devfleet.Router)...), s.heal(ctx)); err != nil { // so the next day starts clean
 				return err
 			}
 		}

@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/lab"
 )
 
 // churn replaces the machines of dayApps, in turn.
@@ -23,7 +23,7 @@ type churn struct {
 // newChurn gives each app two machines on each worker.
 func newChurn(ctx context.Context, s *stage) (*churn, error) {
 	c := &churn{stage: s}
-	for _, n := range s.Plan().Of(lab.Region) {
+	for _, n := range s.Plan().Of(devfleet.Region) {
 		var ids []fleet.MachineID
 		for _, app := range slices.Repeat(dayApps, 2) {
 			m := c.machine(app, "m-")
@@ -38,15 +38,15 @@ func newChurn(ctx context.Context, s *stage) (*churn, error) {
 }
 
 // machine returns the start of a new machine. Its id is the prefix and a number.
-func (c *churn) machine(app, prefix string) lab.Change {
-	return lab.Change{ID: fleet.MachineID(fmt.Sprint(prefix, c.made.Add(1))), App: fleet.App(app)}
+func (c *churn) machine(app, prefix string) devfleet.Change {
+	return devfleet.Change{ID: fleet.MachineID(fmt.Sprint(prefix, c.made.Add(1))), App: fleet.App(app)}
 }
 
 // run makes this many changes a second until stop is closed. Only one call may run at a time.
 func (c *churn) run(ctx context.Context, perSecond float64, stop <-chan struct{}) error {
 	var g errgroup.Group
-	limit := lab.Rate(time.Now(), perSecond/2) // a replacement is two changes
-	for w, n := range c.stage.Plan().Of(lab.Region) {
+	limit := devfleet.Rate(time.Now(), perSecond/2) // a replacement is two changes
+	for w, n := range c.stage.Plan().Of(devfleet.Region) {
 		g.Go(func() error {
 			ids := c.ids[w]
 			for turn := w * len(dayApps) / len(c.ids); limit.Wait(ctx) == nil; turn++ {
@@ -56,7 +56,7 @@ func (c *churn) run(ctx context.Context, perSecond float64, stop <-chan struct{}
 				default:
 				}
 				i, next := turn%len(ids), c.machine(dayApps[turn%len(dayApps)], "m-")
-				if err := c.stage.tell(ctx, n, next, lab.Change{ID: ids[i], Gone: true}); err != nil {
+				if err := c.stage.tell(ctx, n, next, devfleet.Change{ID: ids[i], Gone: true}); err != nil {
 					return err
 				}
 				ids[i] = next.ID

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	"github.com/firebreak-dev/firebreak/router"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
@@ -28,7 +28,7 @@ const addressPrefix = "127.64."
 func Cold(ctx context.Context, cfg Config) (Table, error) {
 	table := Table{{"started after kill -9 of all nodes", "machines at the edge", "after", "apps marked complete"}}
 	err := withMachines(ctx, cfg, twoWorkers, func(s *stage) error {
-		apps, r := appNames(coldApps), s.Plan().Of(lab.Router)[0]
+		apps, r := appNames(coldApps), s.Plan().Of(devfleet.Router)[0]
 		if err := errors.Join(s.warmUp(ctx, apps), s.Kill(ctx, s.Plan().Nodes...)); err != nil {
 			return err
 		}
@@ -62,7 +62,7 @@ func Cold(ctx context.Context, cfg Config) (Table, error) {
 			}
 			machines, complete := census(edge, apps)
 			stop()
-			table = append(table, []string{c.name, lab.OutOf(machines, coldApps*coldMachines), after, strconv.Itoa(complete)})
+			table = append(table, []string{c.name, devfleet.OutOf(machines, coldApps*coldMachines), after, strconv.Itoa(complete)})
 			if machines != c.want || complete > 0 {
 				return fmt.Errorf("%s: got %d machines and %d apps marked complete, want %d and none", c.name, machines, complete, c.want)
 			}
@@ -74,7 +74,7 @@ func Cold(ctx context.Context, cfg Config) (Table, error) {
 
 // warmUp publishes the machines, and waits until an edge and the router have saved them.
 func (s *stage) warmUp(ctx context.Context, apps []string) error {
-	nodes := s.Plan().Of(lab.Region)
+	nodes := s.Plan().Of(devfleet.Region)
 	for i := range coldMachines {
 		if err := s.publish(ctx, nodes[i%len(nodes)], i, apps...); err != nil {
 			return err
@@ -88,7 +88,7 @@ func (s *stage) warmUp(ctx context.Context, apps []string) error {
 	if err := awaitAll(ctx, edge, patience, apps); err != nil {
 		return err
 	}
-	ofRouter := filepath.Join(s.DB(s.Plan().Of(lab.Router)[0]), router.LastMachines)
+	ofRouter := filepath.Join(s.DB(s.Plan().Of(devfleet.Router)[0]), router.LastMachines)
 	for _, file := range []string{filepath.Join(s.dir, catalog.LastGood), ofRouter} {
 		err := await(ctx, patience, func(context.Context) error {
 			data, err := os.ReadFile(file)

@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
-	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 )
 
 // These apps run only in the region that the faults hit. While that is cut off, farApp gets a
@@ -24,7 +24,7 @@ const (
 func Complete(ctx context.Context, cfg Config) (Table, error) {
 	table := Table{{"fault", "answers", "marked complete", "wrongly"}}
 	err := withMachines(ctx, cfg, twoRegions, func(s *stage) error {
-		nodes, router := s.Plan().In(far), s.Plan().Of(lab.Router)[0]
+		nodes, router := s.Plan().In(far), s.Plan().Of(devfleet.Router)[0]
 		edge, stop, err := s.edge(ctx, "", farApp)
 		if err != nil {
 			return err
@@ -47,7 +47,7 @@ func Complete(ctx context.Context, cfg Config) (Table, error) {
 				return errors.Join(s.Kill(ctx, nodes...), s.Wipe(nodes[0]), s.Start(ctx, nodes[0]))
 			}},
 			{"the global nodes are killed, and the router loses its files", func() error {
-				return errors.Join(s.Kill(ctx, s.Plan().Of(lab.Global)...), s.Kill(ctx, router), s.Wipe(router), s.Start(ctx, router))
+				return errors.Join(s.Kill(ctx, s.Plan().Of(devfleet.Global)...), s.Kill(ctx, router), s.Wipe(router), s.Start(ctx, router))
 			}},
 		} {
 			cfg.Say(f.name)

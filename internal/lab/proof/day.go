@@ -12,11 +12,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault/link"
+	"github.com/firebreak-dev/firebreak/internal/dev/real"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
-	"github.com/firebreak-dev/firebreak/internal/lab"
-	"github.com/firebreak-dev/firebreak/internal/lab/link"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
@@ -92,7 +92,7 @@ func (r *dayRun) prepare(ctx context.Context) error {
 // suffer carries out the fault, and looks at the proxies meanwhile.
 func (r *dayRun) suffer(ctx context.Context) (err error) {
 	if r.day.starved {
-		pid := r.PID(r.Plan().Of(lab.Router)[0])
+		pid := r.PID(r.Plan().Of(devfleet.Router)[0])
 		defer background(ctx, func(ctx context.Context) { real.Starve(ctx, pid) })()
 	}
 	begun, writer, bad := time.Now(), r.Plan().In(near)[0], r.churn.machine(dayApps[0], r.day.rowPrefix())
@@ -124,7 +124,7 @@ func (r *dayRun) suffer(ctx context.Context) (err error) {
 			o.shownAge = min(o.shownAge, view.Age)
 		}
 	}
-	return r.tell(ctx, writer, lab.Change{ID: bad.ID, Gone: true})
+	return r.tell(ctx, writer, devfleet.Change{ID: bad.ID, Gone: true})
 }
 
 // recover waits until the fleet is well again. A supervisor restarts the proxies that are lost.
@@ -272,7 +272,7 @@ func (r *dayRun) resetQuickest(ctx context.Context, count int) error {
 
 // quickest returns the proxies that the router with the most proxies chooses first.
 func (r *dayRun) quickest(ctx context.Context, count int) (most []*proxy, err error) {
-	for _, n := range r.Plan().Of(lab.Router) {
+	for _, n := range r.Plan().Of(devfleet.Router) {
 		list, err := r.Router(n).ListCanaries(ctx, &routerv1.ListCanariesRequest{})
 		if err != nil {
 			return nil, fmt.Errorf("canaries of %v: %w", n, err)

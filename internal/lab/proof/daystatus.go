@@ -8,15 +8,15 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
-	"github.com/firebreak-dev/firebreak/internal/lab"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
 // alarms adds what firebreak status would name to a map of texts by kind. It leaves out the
 // silence of proxies that do not run.
 func (r *dayRun) alarms(ctx context.Context, into map[string]string, runs func(proxy string) bool) error {
-	for _, n := range r.Plan().Of(lab.Router) {
+	for _, n := range r.Plan().Of(devfleet.Router) {
 		answer, err := r.Router(n).Fleet(ctx, &routerv1.FleetRequest{})
 		if err != nil {
 			return fmt.Errorf("status at %v: %w", n, err)
@@ -34,7 +34,7 @@ func (r *dayRun) alarms(ctx context.Context, into map[string]string, runs func(p
 // if there were any.
 func (r *dayRun) emptyRosters(ctx context.Context) error {
 	var g errgroup.Group
-	for _, n := range r.Plan().Of(lab.Router) {
+	for _, n := range r.Plan().Of(devfleet.Router) {
 		answer, err := r.Router(n).Fleet(ctx, &routerv1.FleetRequest{Edges: true})
 		if err != nil {
 			return errors.Join(err, g.Wait())

@@ -4,17 +4,17 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/lab"
 )
 
 // Deploy counts the requests that a bad deploy in one of three regions fails, at proxies with and
 // without a home.
 func Deploy(ctx context.Context, cfg Config) (Table, error) {
 	table := Table{{"the proxy's home", "failed requests"}}
-	spec := lab.Spec{Regions: []fleet.Region{near, far, "nrt"}, Workers: 1, Globals: 1, Routers: 1}
+	spec := devfleet.Spec{Regions: []fleet.Region{near, far, "nrt"}, Workers: 1, Globals: 1, Routers: 1}
 	err := withMachines(ctx, cfg, spec, func(s *stage) error {
-		if err := s.faults.Do(ctx, lab.Command{Kind: lab.BadDeploy, Target: lab.Target{Region: far}}, cfg.Say); err != nil {
+		if err := s.faults.Do(ctx, devfleet.Command{Kind: devfleet.BadDeploy, Target: devfleet.Target{Region: far}}, cfg.Say); err != nil {
 			return err
 		}
 		for _, c := range []struct {
@@ -25,7 +25,7 @@ func Deploy(ctx context.Context, cfg Config) (Table, error) {
 			if err != nil {
 				return err
 			}
-			table = append(table, []string{c.name, lab.OutOf(counts.Failed, counts.Requests)})
+			table = append(table, []string{c.name, devfleet.OutOf(counts.Failed, counts.Requests)})
 			if c.home == near && counts.Failed+counts.LeftRegion > 0 {
 				return fmt.Errorf("at a proxy in another region: %v", counts)
 			}

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
@@ -25,23 +25,23 @@ func Down(ctx context.Context, cfg Config) (Table, error) {
 			return err
 		}
 		defer stop()
-		for _, n := range p.Of(lab.Region) {
+		for _, n := range p.Of(devfleet.Region) {
 			err = errors.Join(err, s.publish(ctx, n, 0, downApp))
 		}
 		own := p.In(near)[2]
 		for i, c := range []struct {
 			name  string
-			nodes []lab.Node
+			nodes []devfleet.Node
 			want  string
 		}{
 			{"one gateway of this region", p.In(near)[:1], "yes yes yes yes yes"},
 			{"all of another region", p.In(far), "yes yes partly yes yes"},
-			{"all global nodes", p.Of(lab.Global), "yes yes yes yes yes"},
-			{"all routers", p.Of(lab.Router), "yes yes no yes no"},
-			{"everything else", slices.DeleteFunc(slices.Clone(p.Nodes), func(n lab.Node) bool { return n == own }), "yes no no yes no"},
+			{"all global nodes", p.Of(devfleet.Global), "yes yes yes yes yes"},
+			{"all routers", p.Of(devfleet.Router), "yes yes no yes no"},
+			{"everything else", slices.DeleteFunc(slices.Clone(p.Nodes), func(n devfleet.Node) bool { return n == own }), "yes no no yes no"},
 		} {
 			cfg.Say(c.name)
-			known := len(p.Of(lab.Region)) + i
+			known := len(p.Of(devfleet.Region)) + i
 			if err = errors.Join(err, s.heal(ctx), s.awaitMachines(ctx, edge, patience), s.Kill(ctx, c.nodes...)); err != nil {
 				return fmt.Errorf("%s: %w", c.name, err)
 			}
@@ -65,7 +65,7 @@ const briefly = time.Second
 
 // probe tries what the head of Down's table names. Want decides only how long each try may
 // take. The edge has known machines before. The error has the reasons of the tries that failed.
-func (s *stage) probe(ctx context.Context, own lab.Node, edge *catalog.Client, known int, want []string) (got []string, reasons error) {
+func (s *stage) probe(ctx context.Context, own devfleet.Node, edge *catalog.Client, known int, want []string) (got []string, reasons error) {
 	limit := func(column int) time.Duration {
 		if want[column] == "no" {
 			return briefly
@@ -79,7 +79,7 @@ func (s *stage) probe(ctx context.Context, own lab.Node, edge *catalog.Client, k
 		}
 		return "yes"
 	}
-	shows := func(n lab.Node) func(context.Context) error {
+	shows := func(n devfleet.Node) func(context.Context) error {
 		return func(ctx context.Context) error {
 			v, err := s.audit.AtNode(ctx, n)
 			if err == nil && !v.Current() {
@@ -92,7 +92,7 @@ func (s *stage) probe(ctx context.Context, own lab.Node, edge *catalog.Client, k
 	peer := word(await(ctx, limit(1), shows(s.Plan().In(near)[1])))
 	router := "no"
 	err := await(ctx, limit(2), func(ctx context.Context) error {
-		a, err := s.audit.AtRouter(ctx, s.Plan().Of(lab.Router)[0], s.Plan().Spec.Regions)
+		a, err := s.audit.AtRouter(ctx, s.Plan().Of(devfleet.Router)[0], s.Plan().Spec.Regions)
 		if part := a.Regions[near]; err == nil && part.Current() && a.Complete {
 			router = "yes"
 		} else if err == nil && part.Current() {
@@ -117,9 +117,9 @@ func (s *stage) probe(ctx context.Context, own lab.Node, edge *catalog.Client, k
 func (s *stage) awaitMachines(ctx context.Context, edge *catalog.Client, limit time.Duration) error {
 	return await(ctx, limit, func(context.Context) error {
 		view, _ := edge.Lookup(downApp)
-		var machines []lab.Machine
+		var machines []devfleet.Machine
 		for _, e := range view.Endpoints {
-			machines = append(machines, lab.MachineOf(e))
+			machines = append(machines, devfleet.MachineOf(e))
 		}
 		if diff := s.Truth().Snapshot().Diff(machines); diff != "" {
 			return fmt.Errorf("at the edge: %s", diff)

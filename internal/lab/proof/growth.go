@@ -9,10 +9,10 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
-	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -25,7 +25,7 @@ const growthWait = 4 * time.Second
 func Growth(ctx context.Context, cfg Config) (Table, error) {
 	table := Table{{"step, in each of 2 regions", "machines", "machine writes", "global rows", "global writes"}}
 	err := withStage(ctx, cfg, twoWorkers, func(s *stage) error {
-		var before map[fleet.Region]lab.View
+		var before map[fleet.Region]devfleet.View
 		for _, step := range []struct {
 			name                    string
 			apps, machines, version int
@@ -59,8 +59,8 @@ func Growth(ctx context.Context, cfg Config) (Table, error) {
 
 // grow publishes machines in every region. It returns how many of them were new or changed, and
 // the shards of the global node once that has their counts.
-func (s *stage) grow(ctx context.Context, apps, machines, version int) (written int, shards map[fleet.Region]lab.View, err error) {
-	for _, n := range s.Plan().Of(lab.Region) {
+func (s *stage) grow(ctx context.Context, apps, machines, version int) (written int, shards map[fleet.Region]devfleet.View, err error) {
+	for _, n := range s.Plan().Of(devfleet.Region) {
 		for i := range machines {
 			changed, err := s.place(ctx, n, i, version, appNames(apps))
 			if err != nil {
@@ -72,10 +72,10 @@ func (s *stage) grow(ctx context.Context, apps, machines, version int) (written 
 	if err := backoff.Wait(ctx, growthWait); err != nil {
 		return 0, nil, err
 	}
-	global := s.Plan().Of(lab.Global)[0]
+	global := s.Plan().Of(devfleet.Global)[0]
 	err = await(ctx, patience, func(ctx context.Context) error {
 		d, err := s.Directory(ctx, global)
-		maps.DeleteFunc(d.Classes, func(_ lab.Listing, c presence.Class) bool { return c != presence.ClassOf(machines) })
+		maps.DeleteFunc(d.Classes, func(_ devfleet.Listing, c presence.Class) bool { return c != presence.ClassOf(machines) })
 		if err == nil && len(d.Classes) != 2*apps {
 			err = fmt.Errorf("global has the counts of %d of %d apps", len(d.Classes), 2*apps)
 		}
@@ -91,7 +91,7 @@ func (s *stage) grow(ctx context.Context, apps, machines, version int) (written 
 // place publishes the machine with this number of each app, at an address that depends on version.
 // It returns how many rows the node has changed. It uses no daemon, because the machines of a
 // daemon keep their addresses.
-func (s *stage) place(ctx context.Context, n lab.Node, number, version int, apps []string) (changed int, err error) {
+func (s *stage) place(ctx context.Context, n devfleet.Node, number, version int, apps []string) (changed int, err error) {
 	address := fmt.Sprintf("fd77:%x::%x:%x", 1+version, 1+slices.Index(s.Plan().Nodes, n), 1+number)
 	req := &regionv1.PublishRequest{}
 	for _, app := range apps {
@@ -107,7 +107,7 @@ func (s *stage) place(ctx context.Context, n lab.Node, number, version int, apps
 	return int(answer.GetWritten().GetChanged()), nil
 }
 
-func rowsOf(shards map[fleet.Region]lab.View) (rows int) {
+func rowsOf(shards map[fleet.Region]devfleet.View) (rows int) {
 	for _, shard := range shards {
 		rows += int(shard.Rows)
 	}

@@ -8,7 +8,7 @@ import (
 	"io"
 	"math/rand/v2"
 
-	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -36,7 +36,7 @@ var (
 // loop is a client that rewrites its rows as fast as its node answers. Not safe for concurrent use.
 type loop struct {
 	method
-	node     lab.Node
+	node     devfleet.Node
 	client   regionv1.RegionServiceClient
 	size     int
 	attempts [loopRows]int // the last acknowledged one of each row

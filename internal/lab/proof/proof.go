@@ -10,11 +10,11 @@ import (
 	"os"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/real"
+	"github.com/firebreak-dev/firebreak/internal/dev/verify/audit"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
-	"github.com/firebreak-dev/firebreak/internal/lab"
-	"github.com/firebreak-dev/firebreak/internal/lab/audit"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
@@ -29,7 +29,7 @@ type Config struct {
 	Busy      bool          // Storm checks only what holds on an overloaded machine
 	Say       func(line string)
 
-	edit func(lab.Node, config.File) // an experiment may set it: see real.Config.Edit
+	edit func(devfleet.Node, config.File) // an experiment may set it: see real.Config.Edit
 }
 
 // Table is a head and rows.
@@ -44,8 +44,8 @@ const (
 // The fleets that several experiments use. In twoRegions, each region has two gateways and one
 // other node.
 var (
-	twoRegions = lab.Spec{Regions: []fleet.Region{near, far}, Workers: 3, Globals: 2, Routers: 1}
-	twoWorkers = lab.Spec{Regions: []fleet.Region{near, far}, Workers: 1, Globals: 1, Routers: 1}
+	twoRegions = devfleet.Spec{Regions: []fleet.Region{near, far}, Workers: 3, Globals: 2, Routers: 1}
+	twoWorkers = devfleet.Spec{Regions: []fleet.Region{near, far}, Workers: 1, Globals: 1, Routers: 1}
 )
 
 // stage is the world of one experiment.
@@ -53,13 +53,13 @@ type stage struct {
 	*real.World
 	cfg    Config
 	audit  *audit.Auditor
-	faults *lab.Faults
+	faults *devfleet.Faults
 	dir    string // for files that are not the fleet's
 }
 
 // withStage calls fn while a fleet runs that has the tables of package audit. Its daemons do not
 // run, so nodes get no writes but those of fn.
-func withStage(ctx context.Context, cfg Config, spec lab.Spec, fn func(*stage) error) (err error) {
+func withStage(ctx context.Context, cfg Config, spec devfleet.Spec, fn func(*stage) error) (err error) {
 	dir, err := os.MkdirTemp("", "firebreak-proof-")
 	if err != nil {
 		return err
@@ -79,15 +79,15 @@ func withStage(ctx context.Context, cfg Config, spec lab.Spec, fn func(*stage) e
 		return err
 	}
 	defer w.Hosts.Close()
-	s := &stage{World: w, cfg: cfg, audit: audit.New(w.Truth()), faults: lab.NewFaults(lab.FaultsConfig{World: w}), dir: dir}
-	if _, err := s.audit.Settle(ctx, s.Plan().Of(lab.Region)...); err != nil { // waits for the tables
+	s := &stage{World: w, cfg: cfg, audit: audit.New(w.Truth()), faults: devfleet.NewFaults(devfleet.FaultsConfig{World: w}), dir: dir}
+	if _, err := s.audit.Settle(ctx, s.Plan().Of(devfleet.Region)...); err != nil { // waits for the tables
 		return err
 	}
 	return fn(s)
 }
 
 // withMachines is withStage with daemons that run.
-func withMachines(ctx context.Context, cfg Config, spec lab.Spec, fn func(*stage) error) error {
+func withMachines(ctx context.Context, cfg Config, spec devfleet.Spec, fn func(*stage) error) error {
 	return withStage(ctx, cfg, spec, func(s *stage) error {
 		var failed error
 		stop := background(ctx, func(ctx context.Context) { failed = s.Run(ctx) })
@@ -99,32 +99,34 @@ func withMachines(ctx context.Context, cfg Config, spec lab.Spec, fn func(*stage
 
 // heal makes the network whole, starts all nodes, and waits until they are ready.
 func (s *stage) heal(ctx context.Context) error {
-	return s.faults.Do(ctx, lab.Command{Kind: lab.Heal}, func(string) {})
+	return s.faults.Do(ctx, devfleet.Command{Kind: devfleet.Heal}, func(string) {})
 }
 
 // cutOff cuts the network between these nodes and all others.
-func (s *stage) cutOff(nodes ...lab.Node) { s.Add(lab.Command{Kind: lab.Partition}.Rule(nodes)) }
+func (s *stage) cutOff(nodes ...devfleet.Node) {
+	s.Add(devfleet.Command{Kind: devfleet.Partition}.Rule(nodes))
+}
 
 // tell changes machines on a node's worker, and waits until the node has acknowledged that. It
 // fails if the node refuses a change, although the daemon repeats it.
-func (s *stage) tell(ctx context.Context, n lab.Node, changes ...lab.Change) error {
+func (s *stage) tell(ctx context.Context, n devfleet.Node, changes ...devfleet.Change) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	return s.Daemons[n.Place()].Apply(ctx, changes...)
 }
 
 // publish starts the machine with this number of each app, on a node's worker.
-func (s *stage) publish(ctx context.Context, n lab.Node, number int, apps ...string) error {
-	var starts []lab.Change
+func (s *stage) publish(ctx context.Context, n devfleet.Node, number int, apps ...string) error {
+	var starts []devfleet.Change
 	for _, app := range apps {
 		id := fleet.MachineID(fmt.Sprintf("%s-%s-%d", app, n.Name, number))
-		starts = append(starts, lab.Change{ID: id, App: fleet.App(app)})
+		starts = append(starts, devfleet.Change{ID: id, App: fleet.App(app)})
 	}
 	return s.tell(ctx, n, starts...)
 }
 
 // lookup returns a catalog's view of an app, and how far that is behind the app's nodes.
-func (s *stage) lookup(from *catalog.Client, app string) (catalog.View, lab.Lag) {
+func (s *stage) lookup(from *catalog.Client, app string) (catalog.View, devfleet.Lag) {
 	asked := time.Now()
 	view, _ := from.Lookup(app)
 	return view, s.Hosts.Judge(fleet.App(app), view.Endpoints, asked)
@@ -141,8 +143,8 @@ func appNames(count int) (names []string) {
 // edge runs a catalog, as a proxy embeds it, until stop is called. Dir is for its last-good
 // file; empty keeps none.
 func (s *stage) edge(ctx context.Context, dir string, apps ...string) (c *catalog.Client, stop func(), err error) {
-	routers := s.Plan().Addresses(lab.Router)
-	c, err = catalog.New(catalog.Config{Routers: routers, TLS: s.EdgeTLS(), Fleet: lab.FleetName, Dir: dir})
+	routers := s.Plan().Addresses(devfleet.Router)
+	c, err = catalog.New(catalog.Config{Routers: routers, TLS: s.EdgeTLS(), Fleet: devfleet.FleetName, Dir: dir})
 	if err != nil {
 		return nil, nil, err
 	}

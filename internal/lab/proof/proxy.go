@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/lab"
-	"github.com/firebreak-dev/firebreak/internal/lab/link"
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault/link"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
@@ -58,7 +58,7 @@ func (r *dayRun) startProxy(ctx context.Context, name string) (*proxy, error) {
 		}
 		return nil
 	}}
-	for _, router := range s.Plan().Addresses(lab.Router)[:cmp.Or(d.routers, 1)] {
+	for _, router := range s.Plan().Addresses(devfleet.Router)[:cmp.Or(d.routers, 1)] {
 		relay, err := link.OpenRelay(ctx, router, d.distance)
 		if err != nil {
 			p.each((*link.Relay).Close)

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
@@ -32,7 +32,7 @@ func (a answer) String() string {
 
 // questions returns a query at the router, a lookup there, and a lookup in a catalog.
 func (s *stage) questions(edge *catalog.Client) []question {
-	router := s.Plan().Of(lab.Router)[0]
+	router := s.Plan().Of(devfleet.Router)[0]
 	return []question{
 		func(ctx context.Context, maxAge time.Duration) answer {
 			a, err := s.audit.AtRouter(ctx, router, s.Plan().Spec.Regions)

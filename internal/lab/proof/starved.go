@@ -17,10 +17,10 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/real"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
-	"github.com/firebreak-dev/firebreak/internal/host/devfile"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
+	"github.com/firebreak-dev/firebreak/internal/host/file/devfile"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 )
 
 // afterStarving is how long Starved keeps asking once the process runs freely again.

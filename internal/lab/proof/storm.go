@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/lab"
-	"github.com/firebreak-dev/firebreak/internal/lab/judge"
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/verify/judge"
 	"github.com/firebreak-dev/firebreak/internal/lab/uplink"
 )
 
@@ -124,7 +124,7 @@ func (s storm) row(r stormResult) []string {
 	}
 	return []string{
 		s.String(), sent, fmt.Sprintf("%.1f (%.1f)", r.steady.Watched, r.onset.Watched),
-		lab.OutOf(r.requests.Count().Failed, len(r.requests)), delay,
+		devfleet.OutOf(r.requests.Count().Failed, len(r.requests)), delay,
 	}
 }
 

@@ -11,12 +11,12 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/verify/judge"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/throttle"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
-	"github.com/firebreak-dev/firebreak/internal/lab"
-	"github.com/firebreak-dev/firebreak/internal/lab/judge"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/lab/uplink"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -33,7 +33,7 @@ type stormRun struct {
 	*stage
 	storm   storm
 	network *uplink.Network
-	nodes   []lab.Node      // the looping ones first; the gateways last
+	nodes   []devfleet.Node // the looping ones first; the gateways last
 	proxy   *catalog.Client // has no home, so it learns everything through the router
 	loops   []*loop
 	result  stormResult
@@ -44,13 +44,13 @@ func (s storm) play(ctx context.Context, cfg Config, network *uplink.Network) (s
 		return s.simulate(ctx, cfg.Hold)
 	}
 	r := &stormRun{storm: s, network: network}
-	spec := lab.Spec{Regions: []fleet.Region{far}, Workers: s.nodes, Globals: 1, Routers: 1}
+	spec := devfleet.Spec{Regions: []fleet.Region{far}, Workers: s.nodes, Globals: 1, Routers: 1}
 	cfg.edit = s.configure
 	err := withMachines(ctx, cfg, spec, func(st *stage) (err error) {
 		r.stage = st
 		r.nodes = slices.Clone(st.Plan().In(far))
 		slices.Reverse(r.nodes)
-		r.proxy, err = catalog.New(catalog.Config{Routers: st.Plan().Addresses(lab.Router), TLS: st.EdgeTLS(), Metadata: true})
+		r.proxy, err = catalog.New(catalog.Config{Routers: st.Plan().Addresses(devfleet.Router), TLS: st.EdgeTLS(), Metadata: true})
 		if err != nil {
 			return err
 		}
@@ -67,7 +67,7 @@ func (s storm) play(ctx context.Context, cfg Config, network *uplink.Network) (s
 	return r.result, err
 }
 
-func (s storm) configure(_ lab.Node, file config.File) {
+func (s storm) configure(_ devfleet.Node, file config.File) {
 	region, ok := file.(*config.Region)
 	if !ok {
 		return
@@ -90,7 +90,7 @@ func (r *stormRun) prepare(ctx context.Context) error {
 	}
 	hosts := slices.Concat(slices.Repeat(r.nodes[:1], 1+failures), r.nodes)
 	for number, n := range hosts {
-		if err := r.tell(ctx, n, lab.Change{ID: servedMachine(number), App: servedApp}); err != nil {
+		if err := r.tell(ctx, n, devfleet.Change{ID: servedMachine(number), App: servedApp}); err != nil {
 			return err
 		}
 	}
@@ -122,7 +122,7 @@ func (r *stormRun) limitUplinks(ctx context.Context) error {
 		}
 		hosts = append(hosts, h)
 	}
-	return r.network.Limit(ctx, r.storm.scale(uplinkMbit), hosts, r.DialsFrom(r.Plan().Of(lab.Router)[0]))
+	return r.network.Limit(ctx, r.storm.scale(uplinkMbit), hosts, r.DialsFrom(r.Plan().Of(devfleet.Router)[0]))
 }
 
 // runLoops runs the loops under the judge, and fills in the result.
@@ -203,7 +203,7 @@ func (r *stormRun) failMachines(ctx context.Context) error {
 func (r *stormRun) failMachine(ctx context.Context, number int) (time.Duration, error) {
 	begun := time.Now()
 	id := servedMachine(number)
-	if err := r.tell(ctx, r.nodes[0], lab.Change{ID: id, Health: regionv1.HealthStatus_HEALTH_STATUS_FAILING}); err != nil {
+	if err := r.tell(ctx, r.nodes[0], devfleet.Change{ID: id, Health: regionv1.HealthStatus_HEALTH_STATUS_FAILING}); err != nil {
 		return 0, err
 	}
 	err := await(ctx, patience, func(context.Context) error {

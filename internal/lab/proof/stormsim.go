@@ -12,8 +12,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/throttle"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
 	"github.com/firebreak-dev/firebreak/internal/lab/uplink"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
@@ -92,7 +92,7 @@ func (w *stormSim) start() (err error) {
 	for i := range w.storm.nodes {
 		n := &kernel.Shard{}
 		p := w.Add("r", record.Node(fmt.Sprint("w", i)), n)
-		db, err := memory.Open(memory.Config{
+		db, err := memstore.Open(memstore.Config{
 			Node: p.Name, Tables: []schema.Table{jobs}, Peers: true, Keep: 16, Now: p.Wall, Rand: w.Stream("bits").Uint64,
 		})
 		if err != nil {

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
-	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -24,7 +24,7 @@ func (r *stormRun) watchMembers(ctx, stop context.Context) error {
 	}
 	after, err := r.failedProbes()
 	if after > before {
-		return fmt.Errorf("nodes suspected each other after %s", lab.Plural(after-before, "failed probe"))
+		return fmt.Errorf("nodes suspected each other after %s", devfleet.Plural(after-before, "failed probe"))
 	}
 	return err
 }

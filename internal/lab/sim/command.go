@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/lab"
-	"github.com/firebreak-dev/firebreak/internal/lab/link"
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault/link"
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
 )
 
@@ -17,11 +17,11 @@ import (
 // not for scripts.
 func ParseScript(text string) (kernel.Script, error) {
 	s := kernel.Script{}
-	err := lab.ReadScript(strings.NewReader(text), func(_ int, at time.Duration, words []string) error {
+	err := devfleet.ReadScript(strings.NewReader(text), func(_ int, at time.Duration, words []string) error {
 		a, err := kernel.ParseAction(at, words)
-		if c, bad := lab.Parse(words); bad == nil {
-			if !slices.Contains([]lab.Kind{lab.Partition, lab.Delay, lab.Loss, lab.Kill, lab.Stop, lab.Heal}, c.Kind) {
-				return fmt.Errorf("%s: %w in a script", c.Kind, lab.ErrNotSimulated)
+		if c, bad := devfleet.Parse(words); bad == nil {
+			if !slices.Contains([]devfleet.Kind{devfleet.Partition, devfleet.Delay, devfleet.Loss, devfleet.Kill, devfleet.Stop, devfleet.Heal}, c.Kind) {
+				return fmt.Errorf("%s: %w in a script", c.Kind, devfleet.ErrNotSimulated)
 			}
 			a, err = kernel.Action{At: at, Kind: c.String()}, nil
 		}
@@ -31,21 +31,21 @@ func ParseScript(text string) (kernel.Script, error) {
 	return s, err
 }
 
-// obey carries out a command of package lab. A heal does not wait until the nodes are ready.
-func (f *simulation) obey(c lab.Command) error {
+// obey carries out a command of package devfleet. A heal does not wait until the nodes are ready.
+func (f *simulation) obey(c devfleet.Command) error {
 	nodes, do := f.plan.Nodes, server.start
-	if c.Kind != lab.Heal {
+	if c.Kind != devfleet.Heal {
 		var err error
 		if nodes, err = c.Target.Resolve(f.plan); err != nil {
 			return fmt.Errorf("%v: %w", c, err)
 		}
 	}
 	switch c.Kind {
-	case lab.Heal:
+	case devfleet.Heal:
 		f.world.Net.Heal()
-	case lab.Kill:
+	case devfleet.Kill:
 		do = server.crash
-	case lab.Stop:
+	case devfleet.Stop:
 		do = server.stop
 	default:
 		f.addRule(c.Rule(nodes))
@@ -65,7 +65,7 @@ type server interface {
 	crash()
 }
 
-func (f *simulation) server(n lab.Node) server {
+func (f *simulation) server(n devfleet.Node) server {
 	if p := f.named[string(n.Name)]; p != nil {
 		return p
 	}

@@ -11,14 +11,14 @@ import (
 	"strconv"
 	"time"
 
+	poisonapp "github.com/firebreak-dev/firebreak/internal/dev/fault/poison"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	poisonapp "github.com/firebreak-dev/firebreak/internal/lab/poison"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
 )
 
 // disk is the part of a store that survives the end of its process. One store at a time uses a
@@ -34,7 +34,7 @@ type disk interface {
 // newDisk returns an empty disk of the kind that the options ask for.
 func (f *simulation) newDisk() disk {
 	if f.files == "" {
-		return memoryDisk{&memory.Disk{}}
+		return memoryDisk{&memstore.Disk{}}
 	}
 	f.disks++
 	d := &folder{f, filepath.Join(f.files, strconv.Itoa(f.disks))}
@@ -42,14 +42,14 @@ func (f *simulation) newDisk() disk {
 	return d
 }
 
-type memoryDisk struct{ *memory.Disk }
+type memoryDisk struct{ *memstore.Disk }
 
 func (d memoryDisk) copy() disk { return memoryDisk{d.Copy()} }
 
 func (d memoryDisk) strip(*replica) disk { return d.copy() }
 
 func (d memoryDisk) open(r *replica) (kernel.Store, error) {
-	return memory.Open(memory.Config{
+	return memstore.Open(memstore.Config{
 		Fleet: fleetName, Cluster: r.history.cluster, Node: r.proc.Name, Tables: r.of(r.history.tables), Peers: true, Keep: logKeep, Now: r.proc.Wall,
 		Rand: r.proc.World.Stream("bits " + r.ID()).Uint64, Disk: d.Disk, Mutant: r.fleet.opts.Mutant, Full: r.proc.refuses,
 		Check: func(_ string, row store.Row) error {

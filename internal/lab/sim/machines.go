@@ -14,8 +14,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
 	"github.com/firebreak-dev/firebreak/region/handover"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
@@ -30,7 +30,7 @@ const (
 
 // stopsUnasked breaks a rule of the hand-over, to show that the simulation notices. The tests
 // of package claim break all of them.
-const stopsUnasked memory.Mutant = "a copy stops before the other says that it runs"
+const stopsUnasked memstore.Mutant = "a copy stops before the other says that it runs"
 
 // The commands of a platform.
 const (

@@ -8,11 +8,11 @@ import (
 
 	"github.com/firebreak-dev/firebreak/global/directory"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 )
 
 // backToAnything breaks a rule of the reseed, to show that the simulation notices.
-const backToAnything memory.Mutant = "a region goes back to whatever its nodes have put aside"
+const backToAnything memstore.Mutant = "a region goes back to whatever its nodes have put aside"
 
 // The commands of an operator.
 const (

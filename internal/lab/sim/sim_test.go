@@ -8,8 +8,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
 )
 
 // make sim runs the first thousand seeds. Here are enough to notice a broken core.
@@ -39,10 +39,10 @@ var mutantSeeds = flag.Int("mutant-seeds", 0, "look for each mutant from the fir
 
 // caughtBy names a seed that catches a mutant, if the first few do not. After a change
 // of the protocol it may be another one: some more are tried.
-var caughtBy = map[memory.Mutant]uint64{
-	memory.Again: 2273, memory.NoFloor: 245, kernel.RepairsNot: 65, memory.DropAll: 100, memory.ForgetEarly: 7486,
-	memory.ByWall: 132, memory.ForgetAlone: 313, kernel.RepairsBelow: 1528, stopsUnasked: 81,
-	memory.TakesOwn: 12, memory.TakesEvicted: 26, memory.AwayToo: 10, memory.NoTrace: 10, memory.OldStart: 8, backToAnything: 5,
+var caughtBy = map[memstore.Mutant]uint64{
+	memstore.Again: 2273, memstore.NoFloor: 245, kernel.RepairsNot: 65, memstore.DropAll: 100, memstore.ForgetEarly: 7486,
+	memstore.ByWall: 132, memstore.ForgetAlone: 313, kernel.RepairsBelow: 1528, stopsUnasked: 81,
+	memstore.TakesOwn: 12, memstore.TakesEvicted: 26, memstore.AwayToo: 10, memstore.NoTrace: 10, memstore.OldStart: 8, backToAnything: 5,
 }
 
 // Every rule that is left out breaks a property.

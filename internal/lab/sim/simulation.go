@@ -8,29 +8,29 @@ import (
 	"strings"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	replication "github.com/firebreak-dev/firebreak/internal/engine/replica"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
-	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
 // Options of a run. Equal options give equal runs.
 type Options struct {
 	Seed     uint64
-	Regions  int           // zero means 1 or 2, by the seed
-	Nodes    int           // of a region; zero means 2 to 5, by the seed
-	Globals  int           // zero means 2 if there are two regions; negative means none
-	Machines int           // of each region, which move between its nodes; zero means 4 in every fourth seed; negative means none
-	Reseeds  int           // number of times that a region is restored from a copy, or back; zero means 1 to 3 in every fifth seed; negative means none
-	Actions  int           // of the script; zero means 40 to 160, by the seed
-	Spread   time.Duration // virtual time over which the actions are spread; zero means 100 ms for each
-	SQLite   bool          // stores are real databases, on disk; then no clock jumps and no row is damaged
-	Mutant   memory.Mutant // one of Mutants, a rule that is broken; empty means none
-	Script   kernel.Script // nil means that of the seed
+	Regions  int             // zero means 1 or 2, by the seed
+	Nodes    int             // of a region; zero means 2 to 5, by the seed
+	Globals  int             // zero means 2 if there are two regions; negative means none
+	Machines int             // of each region, which move between its nodes; zero means 4 in every fourth seed; negative means none
+	Reseeds  int             // number of times that a region is restored from a copy, or back; zero means 1 to 3 in every fifth seed; negative means none
+	Actions  int             // of the script; zero means 40 to 160, by the seed
+	Spread   time.Duration   // virtual time over which the actions are spread; zero means 100 ms for each
+	SQLite   bool            // stores are real databases, on disk; then no clock jumps and no row is damaged
+	Mutant   memstore.Mutant // one of Mutants, a rule that is broken; empty means none
+	Script   kernel.Script   // nil means that of the seed
 
 	unchecked bool           // no property is checked after events
 	hosts     bool           // workers run machines; always true if Machines is set
@@ -67,8 +67,8 @@ func (o Options) String() string {
 }
 
 // Mutants lists the rules that a run can break, to show that a property notices.
-func Mutants() []memory.Mutant {
-	return append(memory.Mutants[:], kernel.AsksNobody, kernel.WaitsNot, kernel.RepairsNot, kernel.RepairsBelow, kernel.MixesGenerations, stopsUnasked, backToAnything, pageByPage)
+func Mutants() []memstore.Mutant {
+	return append(memstore.Mutants[:], kernel.AsksNobody, kernel.WaitsNot, kernel.RepairsNot, kernel.RepairsBelow, kernel.MixesGenerations, stopsUnasked, backToAnything, pageByPage)
 }
 
 // fleetName is the name of every simulated fleet.
@@ -77,7 +77,7 @@ const fleetName = "sim"
 // simulation is the state of one run.
 type simulation struct {
 	opts        Options
-	plan        lab.Plan
+	plan        devfleet.Plan
 	world       *kernel.World
 	named       map[string]*process
 	all         []*process // in the order they were added
@@ -157,7 +157,7 @@ func newSimulation(o Options) (*simulation, error) {
 	for i := len(o.names); i < o.Regions; i++ {
 		o.names = append(o.names, fleet.Region(fmt.Sprint("r", i)))
 	}
-	if f.plan, err = lab.NewPlan(lab.Spec{Regions: o.names, Workers: o.Nodes, Globals: o.Globals, Routers: min(o.Globals, 1)}); err != nil {
+	if f.plan, err = devfleet.NewPlan(devfleet.Spec{Regions: o.names, Workers: o.Nodes, Globals: o.Globals, Routers: min(o.Globals, 1)}); err != nil {
 		return nil, err
 	}
 	var shards []*history // of the global nodes
@@ -173,7 +173,7 @@ func newSimulation(o Options) (*simulation, error) {
 		shards = append(shards, newHistory("global", string(r), append(tables(), reportTable)))
 	}
 	regions := len(f.all)
-	for _, n := range f.plan.Of(lab.Global) {
+	for _, n := range f.plan.Of(devfleet.Global) {
 		f.add("global", n, shards...)
 	}
 	f.globals = f.all[regions:]
@@ -190,7 +190,7 @@ func (f *simulation) close() {
 	_ = os.RemoveAll(f.files)
 }
 
-func (f *simulation) add(cluster string, n lab.Node, shards ...*history) {
+func (f *simulation) add(cluster string, n devfleet.Node, shards ...*history) {
 	p := &process{fleet: f}
 	var all []*kernel.Shard
 	for _, h := range shards {

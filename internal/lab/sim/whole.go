@@ -4,10 +4,10 @@ import (
 	"fmt"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 )
 
-const pageByPage memory.Mutant = "a small answer is applied page by page"
+const pageByPage memstore.Mutant = "a small answer is applied page by page"
 
 // inParts reports whether all answers of a run count as too large for one transaction. The rules
 // about the order of pages matter only then, so runs with a mutant are among them.

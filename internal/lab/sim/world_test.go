@@ -8,35 +8,35 @@ import (
 	"sync"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault/link"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
-	"github.com/firebreak-dev/firebreak/internal/lab"
-	"github.com/firebreak-dev/firebreak/internal/lab/link"
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
-// World is a fleet in virtual time: a [lab.World], so that the faults, the truth and the
+// World is a fleet in virtual time: a [devfleet.World], so that the faults, the truth and the
 // checks of real fleets hold here too. Time passes only in Wait, WaitReady and Idle, and
 // the properties of this package are checked meanwhile. One goroutine may change a World;
 // several may look at it.
 type World struct {
 	fleet *simulation
-	truth *lab.Truth
+	truth *devfleet.Truth
 
 	looks sync.Mutex // one at a time
 }
 
-var _ lab.World = (*World)(nil)
+var _ devfleet.World = (*World)(nil)
 
 // NewWorld starts a fleet with one router at most. Equal seeds and calls give equal
 // courses.
-func NewWorld(seed uint64, spec lab.Spec) (*World, error) {
+func NewWorld(seed uint64, spec devfleet.Spec) (*World, error) {
 	o := Options{Seed: 60 * seed, Regions: len(spec.Regions), Nodes: spec.Workers, Globals: spec.Globals, Machines: -1, Reseeds: -1, Actions: 1, Spread: time.Second}
 	o = o.withDefaults()
 	o.hosts, o.names = true, spec.Regions
@@ -49,7 +49,7 @@ func NewWorld(seed uint64, spec lab.Spec) (*World, error) {
 	}
 	f.world.Net.SetWeather(calm)
 	f.world.Full, f.damage = 0, false
-	w := &World{fleet: f, truth: lab.NewTruth()}
+	w := &World{fleet: f, truth: devfleet.NewTruth()}
 	return w, w.WaitReady(context.Background(), f.plan.Nodes...)
 }
 
@@ -57,22 +57,24 @@ func NewWorld(seed uint64, spec lab.Spec) (*World, error) {
 func (w *World) Trace() kernel.Trace { return w.fleet.world.Trace() }
 
 // Plan returns the nodes. They have no addresses.
-func (w *World) Plan() lab.Plan { return w.fleet.plan }
+func (w *World) Plan() devfleet.Plan { return w.fleet.plan }
 
 // Start starts those of the nodes that do not run.
-func (w *World) Start(_ context.Context, nodes ...lab.Node) error {
+func (w *World) Start(_ context.Context, nodes ...devfleet.Node) error {
 	return w.each(nodes, server.start)
 }
 
 // Stop ends nodes in order.
-func (w *World) Stop(_ context.Context, nodes ...lab.Node) error { return w.each(nodes, server.stop) }
+func (w *World) Stop(_ context.Context, nodes ...devfleet.Node) error {
+	return w.each(nodes, server.stop)
+}
 
 // Kill ends nodes: what was not synced to disk is lost.
-func (w *World) Kill(_ context.Context, nodes ...lab.Node) error {
+func (w *World) Kill(_ context.Context, nodes ...devfleet.Node) error {
 	return w.each(nodes, server.crash)
 }
 
-func (w *World) each(nodes []lab.Node, do func(server)) error {
+func (w *World) each(nodes []devfleet.Node, do func(server)) error {
 	for _, n := range nodes {
 		do(w.fleet.server(n))
 	}
@@ -80,8 +82,8 @@ func (w *World) each(nodes []lab.Node, do func(server)) error {
 }
 
 // Down returns the nodes that do not run.
-func (w *World) Down() []lab.Node {
-	return slices.DeleteFunc(slices.Clone(w.fleet.plan.Nodes), func(n lab.Node) bool { return w.fleet.server(n).Up() })
+func (w *World) Down() []devfleet.Node {
+	return slices.DeleteFunc(slices.Clone(w.fleet.plan.Nodes), func(n devfleet.Node) bool { return w.fleet.server(n).Up() })
 }
 
 // Add makes the network worse.
@@ -94,12 +96,12 @@ func (w *World) HealNetwork() { w.fleet.world.Net.Heal() }
 func (w *World) Now() time.Time { return w.fleet.world.Epoch.Add(w.fleet.world.Now()) }
 
 // process returns the process of a node; nil for a router.
-func (w *World) process(n lab.Node) *process { return w.fleet.named[string(n.Name)] }
+func (w *World) process(n devfleet.Node) *process { return w.fleet.named[string(n.Name)] }
 
-func (w *World) isDown(n lab.Node) bool { return !w.fleet.server(n).Up() }
+func (w *World) isDown(n devfleet.Node) bool { return !w.fleet.server(n).Up() }
 
 // Ready reports why a node is not ready, or nil.
-func (w *World) Ready(_ context.Context, n lab.Node) error {
+func (w *World) Ready(_ context.Context, n devfleet.Node) error {
 	w.looks.Lock()
 	defer w.looks.Unlock()
 	switch p := w.process(n); {
@@ -134,7 +136,7 @@ func (p *process) ready() error {
 const readyWithin = 2 * time.Minute
 
 // WaitReady lets time pass until these nodes are ready.
-func (w *World) WaitReady(ctx context.Context, nodes ...lab.Node) error {
+func (w *World) WaitReady(ctx context.Context, nodes ...devfleet.Node) error {
 	return w.fleet.settle("READY", "nodes become ready", readyWithin, func() error {
 		for _, n := range nodes {
 			if err := w.Ready(ctx, n); err != nil {
@@ -146,10 +148,10 @@ func (w *World) WaitReady(ctx context.Context, nodes ...lab.Node) error {
 }
 
 // Truth returns what the daemons run.
-func (w *World) Truth() *lab.Truth { return w.truth }
+func (w *World) Truth() *devfleet.Truth { return w.truth }
 
 // Offer makes changes happen on a worker. Its node hears of them when it runs.
-func (w *World) Offer(_ context.Context, worker int, changes ...lab.Change) error {
+func (w *World) Offer(_ context.Context, worker int, changes ...devfleet.Change) error {
 	place := w.fleet.plan.Places()[worker]
 	h := w.fleet.named[string(place.Worker)].host
 	for _, c := range changes {
@@ -158,7 +160,7 @@ func (w *World) Offer(_ context.Context, worker int, changes ...lab.Change) erro
 			w.truth.End(place, c.ID)
 			delete(h.runs, c.ID)
 		case c.App != "":
-			w.truth.Put(lab.Machine{Place: place, ID: c.ID, App: c.App})
+			w.truth.Put(devfleet.Machine{Place: place, ID: c.ID, App: c.App})
 			h.runs[c.ID], h.apps[c.ID] = &machineCopy{}, c.App
 		default:
 			w.truth.SetFailing(place, c.ID, c.Health == regionv1.HealthStatus_HEALTH_STATUS_FAILING)
@@ -170,11 +172,11 @@ func (w *World) Offer(_ context.Context, worker int, changes ...lab.Change) erro
 // Idle lets time pass until every node has written down what its worker runs.
 func (w *World) Idle(context.Context) error {
 	return w.fleet.settle("IDLE", "nodes learn what their workers run", readyWithin, func() error {
-		for _, n := range w.fleet.plan.Of(lab.Region) {
+		for _, n := range w.fleet.plan.Of(devfleet.Region) {
 			if !w.process(n).host.ready() {
 				return fmt.Errorf("worker %v: %w", n, errDown)
 			}
-			others := func(m lab.Machine) bool { return m.Place != n.Place() }
+			others := func(m devfleet.Machine) bool { return m.Place != n.Place() }
 			if d := w.truth.Snapshot().Of(n.Place()).Diff(slices.DeleteFunc(w.machines(n), others)); d != "" {
 				return fmt.Errorf("worker %v: %s", n, d)
 			}
@@ -197,7 +199,7 @@ func (w *World) Repair() error {
 }
 
 // Withheld returns the records that a region node does not show.
-func (w *World) Withheld(_ context.Context, n lab.Node) (out []lab.Withheld, err error) {
+func (w *World) Withheld(_ context.Context, n devfleet.Node) (out []devfleet.Withheld, err error) {
 	if w.isDown(n) {
 		return nil, errDown
 	}
@@ -206,29 +208,29 @@ func (w *World) Withheld(_ context.Context, n lab.Node) (out []lab.Withheld, err
 		if h.Table == table.Machines { // a real program panics
 			reason = store.ReasonPanic
 		}
-		out = append(out, lab.Withheld{Table: h.Table, Key: fmt.Sprint(h.Key.Columns()), Hash: fmt.Sprintf("%x", h.Hash), Reason: string(reason)})
+		out = append(out, devfleet.Withheld{Table: h.Table, Key: fmt.Sprint(h.Key.Columns()), Hash: fmt.Sprintf("%x", h.Hash), Reason: string(reason)})
 	}
 	return out, nil
 }
 
 // Release has a region node judge again what it withholds.
-func (w *World) Release(_ context.Context, n lab.Node, _ string) error {
+func (w *World) Release(_ context.Context, n devfleet.Node, _ string) error {
 	r := w.process(n).shards[0]
 	r.defineTables()
 	return nil
 }
 
 // machines lists the machines that a node shows.
-func (w *World) machines(n lab.Node) (out []lab.Machine) {
+func (w *World) machines(n devfleet.Node) (out []devfleet.Machine) {
 	for _, m := range w.process(n).shards[0].machines() {
-		out = append(out, lab.Machine{Place: lab.Place{Region: n.Region, Worker: m.Worker}, ID: m.ID, App: m.App})
+		out = append(out, devfleet.Machine{Place: devfleet.Place{Region: n.Region, Worker: m.Worker}, ID: m.ID, App: m.App})
 	}
 	return out
 }
 
 // view returns how far a replica is.
-func (r *replica) view() lab.View {
-	v := lab.View{Root: fmt.Sprintf("%x", r.Store.Received().Digest()), Withheld: uint64(len(r.withheld()))}
+func (r *replica) view() devfleet.View {
+	v := devfleet.View{Root: fmt.Sprintf("%x", r.Store.Received().Digest()), Withheld: uint64(len(r.withheld()))}
 	for _, n := range r.Behind() {
 		v.Gaps += n
 	}
@@ -236,7 +238,7 @@ func (r *replica) view() lab.View {
 }
 
 // Look returns what a region node shows.
-func (w *World) Look(_ context.Context, n lab.Node) (v lab.View, err error) {
+func (w *World) Look(_ context.Context, n devfleet.Node) (v devfleet.View, err error) {
 	w.looks.Lock()
 	defer w.looks.Unlock()
 	if w.isDown(n) {
@@ -249,10 +251,10 @@ func (w *World) Look(_ context.Context, n lab.Node) (v lab.View, err error) {
 }
 
 // Directory returns what a global node lists.
-func (w *World) Directory(_ context.Context, n lab.Node) (lab.Directory, error) {
+func (w *World) Directory(_ context.Context, n devfleet.Node) (devfleet.Directory, error) {
 	w.looks.Lock()
 	defer w.looks.Unlock()
-	d := lab.Directory{Classes: map[lab.Listing]presence.Class{}, Braked: map[lab.Listing]bool{}, Confirmed: map[fleet.Region]time.Duration{}, Shards: map[fleet.Region]lab.View{}}
+	d := devfleet.Directory{Classes: map[devfleet.Listing]presence.Class{}, Braked: map[devfleet.Listing]bool{}, Confirmed: map[fleet.Region]time.Duration{}, Shards: map[fleet.Region]devfleet.View{}}
 	if w.isDown(n) {
 		return d, errDown
 	}
@@ -260,11 +262,11 @@ func (w *World) Directory(_ context.Context, n lab.Node) (lab.Directory, error) 
 		core, r := shard.directory.core, fleet.Region(shard.Name)
 		for _, e := range core.ChangesSince(0, 10_000) {
 			if e.Presence != nil && e.Presence.Class > 0 {
-				d.Classes[lab.Listing{Region: r, App: e.Presence.App}] = e.Presence.Class
+				d.Classes[devfleet.Listing{Region: r, App: e.Presence.App}] = e.Presence.Class
 			}
 		}
 		for _, app := range core.BrakedApps() {
-			d.Braked[lab.Listing{Region: r, App: app}] = true
+			d.Braked[devfleet.Listing{Region: r, App: app}] = true
 		}
 		if age, ok := core.Age(shard.directory.now()); ok {
 			d.Confirmed[r] = age
@@ -275,9 +277,9 @@ func (w *World) Directory(_ context.Context, n lab.Node) (lab.Directory, error) 
 }
 
 // Lookup asks a global node or the router for an app's regions.
-func (w *World) Lookup(ctx context.Context, n lab.Node, app fleet.App) (found lab.Found, err error) {
+func (w *World) Lookup(ctx context.Context, n devfleet.Node, app fleet.App) (found devfleet.Found, err error) {
 	found.Complete = true
-	if n.Role == lab.Global {
+	if n.Role == devfleet.Global {
 		d, err := w.Directory(ctx, n)
 		for at := range d.Classes {
 			if at.App == app {
@@ -305,8 +307,8 @@ func (w *World) Lookup(ctx context.Context, n lab.Node, app fleet.App) (found la
 }
 
 // Query is not simulated.
-func (w *World) Query(context.Context, lab.Node) ([]lab.Machine, error) {
-	return nil, lab.ErrNotSimulated
+func (w *World) Query(context.Context, devfleet.Node) ([]devfleet.Machine, error) {
+	return nil, devfleet.ErrNotSimulated
 }
 
 // Wait lets time pass. Its error says which property broke meanwhile.

@@ -10,16 +10,16 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/firebreak-dev/firebreak/internal/lab"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/real"
 )
 
 // A fault is written once: it has the same outcome in virtual time and on real sockets,
 // where the same checks hold each tier against the same truth.
 func TestEveryFaultHealsInBothWorlds(t *testing.T) {
-	for _, kind := range lab.Kinds() {
+	for _, kind := range devfleet.Kinds() {
 		tried := slices.ContainsFunc(both, func(line string) bool { return strings.HasPrefix(line, kind+" ") })
-		if !tried && kind != string(lab.Heal) && kind != string(lab.PoisonEdge) { // these worlds have no edges
+		if !tried && kind != string(devfleet.Heal) && kind != string(devfleet.PoisonEdge) { // these worlds have no edges
 			t.Errorf("the list both has no example of %s", kind)
 		}
 	}

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/lab"
 )
 
 // both is every kind of fault, on the nodes of [small].
@@ -25,28 +25,28 @@ var both = []string{
 	"mass-delete node ams/ams-2",
 }
 
-func small() lab.Spec {
-	return lab.Spec{Regions: []fleet.Region{"iad", "ams"}, Workers: 2, Globals: 2, Routers: 1}
+func small() devfleet.Spec {
+	return devfleet.Spec{Regions: []fleet.Region{"iad", "ams"}, Workers: 2, Globals: 2, Routers: 1}
 }
 
 // course injects each fault in turn while machines come and go, heals it, and checks
 // every tier. It returns what was true after each.
-func course(t *testing.T, w lab.World) (truths []string) {
+func course(t *testing.T, w devfleet.World) (truths []string) {
 	t.Helper()
-	f := lab.NewFaults(lab.FaultsConfig{World: w})
+	f := devfleet.NewFaults(devfleet.FaultsConfig{World: w})
 	defer f.Close()
-	offer := func(worker int, changes ...lab.Change) {
+	offer := func(worker int, changes ...devfleet.Change) {
 		t.Helper()
 		if err := w.Offer(t.Context(), worker, changes...); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for i := range w.Plan().Places() {
-		offer(i, lab.Change{ID: fleet.MachineID(fmt.Sprint("first-", i)), App: "web"}, lab.Change{ID: fleet.MachineID(fmt.Sprint("last-", i)), App: "api"})
+		offer(i, devfleet.Change{ID: fleet.MachineID(fmt.Sprint("first-", i)), App: "web"}, devfleet.Change{ID: fleet.MachineID(fmt.Sprint("last-", i)), App: "api"})
 	}
 	for i, line := range both {
 		for _, command := range []string{line, "heal"} {
-			c, err := lab.Parse(strings.Fields(command))
+			c, err := devfleet.Parse(strings.Fields(command))
 			if err == nil {
 				err = f.Do(t.Context(), c, func(string) {})
 			}
@@ -54,10 +54,10 @@ func course(t *testing.T, w lab.World) (truths []string) {
 				t.Fatalf("%s: %s: %v", line, command, err)
 			}
 			worker := i % len(w.Plan().Places())
-			offer(worker, lab.Change{ID: fleet.MachineID(fmt.Sprintf("%s-%d", c.Kind, i)), App: fleet.App(c.Kind)})
-			offer(worker, lab.Change{ID: "first-0", Gone: true})
+			offer(worker, devfleet.Change{ID: fleet.MachineID(fmt.Sprintf("%s-%d", c.Kind, i)), App: fleet.App(c.Kind)})
+			offer(worker, devfleet.Change{ID: "first-0", Gone: true})
 		}
-		result := lab.CheckAll(t.Context(), lab.CheckConfig{World: w, Apps: []fleet.App{"nowhere"}, Within: time.Minute})
+		result := devfleet.CheckAll(t.Context(), devfleet.CheckConfig{World: w, Apps: []fleet.App{"nowhere"}, Within: time.Minute})
 		if err := result.Err(); err != nil {
 			t.Errorf("after %s: %v", line, err)
 		}

@@ -14,8 +14,8 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
-	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
+	"github.com/firebreak-dev/firebreak/internal/dev/loopback"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 )
 
 // fleet has the processes of a soak. Only one goroutine starts and ends them.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"github.com/firebreak-dev/firebreak/internal/lab"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/real"
 )
 
 const mb = 1 << 20
@@ -52,7 +52,7 @@ func (m *meter) measure(ctx context.Context, p *process) {
 func (m *meter) measureRunning(ctx context.Context, p *process) error {
 	ctx, cancel := context.WithTimeout(ctx, measureEvery)
 	defer cancel()
-	metrics, err := new(real.Client).Metrics(ctx, lab.Node{Admin: p.config.Admin})
+	metrics, err := new(real.Client).Metrics(ctx, devfleet.Node{Admin: p.config.Admin})
 	if err != nil {
 		return err
 	}

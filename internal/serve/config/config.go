@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store/throttle"
-	"github.com/firebreak-dev/firebreak/internal/host/configfile"
+	"github.com/firebreak-dev/firebreak/internal/host/file/configfile"
 )
 
 // Role is a value of `firebreak run --role`.

@@ -12,7 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/address"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/host/mount"
+	"github.com/firebreak-dev/firebreak/internal/host/system/mount"
 	"github.com/firebreak-dev/firebreak/internal/serve/control"
 )
 

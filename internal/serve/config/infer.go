@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/firebreak-dev/firebreak/internal/host/configfile"
+	"github.com/firebreak-dev/firebreak/internal/host/file/configfile"
 )
 
 // InferRole returns the role of a configuration file. A file named ROLE.toml has that role, as in

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/firebreak-dev/firebreak/internal/host/configfile"
+	"github.com/firebreak-dev/firebreak/internal/host/file/configfile"
 )
 
 // Settings is TOML whose keys replace those of a configuration file. The zero value changes nothing.

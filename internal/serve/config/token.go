@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/firebreak-dev/firebreak/internal/host/textfile"
+	"github.com/firebreak-dev/firebreak/internal/host/file/textfile"
 )
 
 // Tokens holds the tokens of a role's listeners. A listener without one has "".

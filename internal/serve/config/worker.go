@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 
-	"github.com/firebreak-dev/firebreak/internal/host/configfile"
+	"github.com/firebreak-dev/firebreak/internal/host/file/configfile"
 )
 
 // Worker is the configuration of the worker daemon. A source is on if its first key is set.

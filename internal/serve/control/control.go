@@ -21,8 +21,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
-	"github.com/firebreak-dev/firebreak/internal/host/beat"
-	"github.com/firebreak-dev/firebreak/internal/host/configfile"
+	"github.com/firebreak-dev/firebreak/internal/host/file/configfile"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/beat"
 )
 
 // period is the interval between checks of the file.

@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/diskfault"
+	"github.com/firebreak-dev/firebreak/internal/testkit/diskfault"
 )
 
 func TestAFullDiskIsAnAlarmUntilThereIsRoom(t *testing.T) {

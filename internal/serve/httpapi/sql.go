@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/firebreak-dev/firebreak/internal/serve/jsonvalue"
-	"github.com/firebreak-dev/firebreak/internal/serve/sqlvalue"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/jsonvalue"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlvalue"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 )
 

@@ -15,8 +15,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
-	"github.com/firebreak-dev/firebreak/internal/lab/certtest"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
+	"github.com/firebreak-dev/firebreak/internal/testkit/certtest"
 )
 
 // firewall drops connections to one address.

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/serve/access"
+	"github.com/firebreak-dev/firebreak/internal/serve/accesstable"
 )
 
 // LocalName is the name of the identity of callers on the unix socket. A
@@ -65,12 +65,12 @@ func (g *gate) admit(ctx context.Context, method string) (context.Context, error
 	}
 	role := c.id.Role
 	if c.local {
-		role = access.Local
+		role = accesstable.Local
 	}
-	if !access.Allowed(role, method) {
+	if !accesstable.Allowed(role, method) {
 		g.metrics.denied.Inc()
-		g.log.Warn("refused a gRPC call that the caller's role may not make", "peer", c.id.String(), "role", access.RoleName(role), "method", method)
-		return nil, status.Errorf(codes.PermissionDenied, "role %s may not call %s", access.RoleName(role), method)
+		g.log.Warn("refused a gRPC call that the caller's role may not make", "peer", c.id.String(), "role", accesstable.RoleName(role), "method", method)
+		return nil, status.Errorf(codes.PermissionDenied, "role %s may not call %s", accesstable.RoleName(role), method)
 	}
 	return context.WithValue(ctx, callerKey{}, c), nil
 }

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/serve/access"
+	"github.com/firebreak-dev/firebreak/internal/serve/accesstable"
 )
 
 // identityTLS is the TLS transport of a server. It reads the peer's identity from the
@@ -28,7 +28,7 @@ func newIdentityTLS(cfg ServerConfig, web *web) identityTLS {
 	if web != nil {
 		protocols = append(protocols, http1)
 	}
-	config := cfg.Identity.Server(access.Accept(cfg.Identity.ID()), protocols...)
+	config := cfg.Identity.Server(accesstable.Accept(cfg.Identity.ID()), protocols...)
 	if cfg.JoinEndpoint != nil {
 		config = withJoinEndpoint(config, cfg.Identity, cfg.JoinEndpoint)
 	}

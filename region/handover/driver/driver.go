@@ -20,10 +20,10 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/replica/runner"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
-	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/handover"
-	"github.com/firebreak-dev/firebreak/region/peer"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/peer"
 	"github.com/firebreak-dev/firebreak/region/watch"
 )
 

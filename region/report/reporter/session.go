@@ -15,7 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	"github.com/firebreak-dev/firebreak/region/report"
 )

@@ -18,7 +18,7 @@ import (
 	"google.golang.org/grpc/health"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/testmain"
+	"github.com/firebreak-dev/firebreak/internal/testkit/testmain"
 )
 
 const serverVariable = "FIREBREAK_TEST_CHECKED_SERVER"

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
+	"github.com/firebreak-dev/firebreak/internal/testkit/need"
 )
 
 // The test runs itself as a daemon with an ambient capability, and as root.

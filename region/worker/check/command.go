@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/host/printable"
+	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
 )
 
 // maxCommands is the number of commands that this process runs at once. The others wait, and

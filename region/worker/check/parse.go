@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/region/internal/redact"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/redact"
 )
 
 // The limits of a check.

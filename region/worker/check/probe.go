@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/host/printable"
+	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
 )
 
 const (

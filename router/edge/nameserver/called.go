@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/host/statefile"
+	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )

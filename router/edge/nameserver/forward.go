@@ -14,7 +14,7 @@ import (
 	"github.com/miekg/dns"
 	"golang.org/x/sync/singleflight"
 
-	"github.com/firebreak-dev/firebreak/internal/host/statefile"
+	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
 )
 
 const (

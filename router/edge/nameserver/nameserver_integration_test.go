@@ -8,8 +8,8 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
-	"github.com/firebreak-dev/firebreak/internal/lab/routertest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/need"
 )
 
 func TestItAnswersOnIPv6(t *testing.T) {

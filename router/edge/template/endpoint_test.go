@@ -3,7 +3,7 @@ package template
 import (
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/routertest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
 )
 
 func TestTemplatesHaveWeightsAndTags(t *testing.T) {

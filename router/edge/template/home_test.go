@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/routertest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/internal/scope"
 )

@@ -20,8 +20,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
-	"github.com/firebreak-dev/firebreak/internal/lab/routertest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/need"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/example"

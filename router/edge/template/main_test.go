@@ -3,7 +3,7 @@ package template
 import (
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/testmain"
+	"github.com/firebreak-dev/firebreak/internal/testkit/testmain"
 )
 
 func TestMain(m *testing.M) {

@@ -20,7 +20,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/routertest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/routertest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
 )
 
 // withChange returns a client that has got a change, and has not replied.

@@ -14,8 +14,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/lab/sqltest"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/plain"
+	"github.com/firebreak-dev/firebreak/internal/lab/plainsqlite"
+	"github.com/firebreak-dev/firebreak/internal/testkit/sqltest"
 	"github.com/firebreak-dev/firebreak/router/internal/merged"
 	"github.com/firebreak-dev/firebreak/router/plan"
 )
@@ -31,16 +31,16 @@ type testFleet struct {
 	hung    fleet.Region               // never answers
 
 	mu       sync.Mutex
-	regions  map[fleet.Region]*plain.DB
+	regions  map[fleet.Region]*plainsqlite.DB
 	asked    []string // the region of each request of the last statement
 	requests string   // their SQL
 	fetched  int      // their rows, without definitions
 }
 
 func newFleet(t testing.TB) *testFleet {
-	f := &testFleet{t: t, fetcher: merged.Fetcher{Engine: reduce.New(t.TempDir())}, regions: map[fleet.Region]*plain.DB{}}
+	f := &testFleet{t: t, fetcher: merged.Fetcher{Engine: reduce.New(t.TempDir())}, regions: map[fleet.Region]*plainsqlite.DB{}}
 	for _, name := range sqltest.Regions {
-		db, err := plain.Open(filepath.Join(t.TempDir(), "node.db"), plain.Config{})
+		db, err := plainsqlite.Open(filepath.Join(t.TempDir(), "node.db"), plainsqlite.Config{})
 		if err != nil {
 			t.Fatal(err)
 		}

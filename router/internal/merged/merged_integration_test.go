@@ -6,7 +6,7 @@ import (
 	"flag"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/sqltest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/sqltest"
 )
 
 var statements = flag.Uint64("statements", 4000, "how many statements to draw")

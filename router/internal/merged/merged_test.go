@@ -9,8 +9,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/lab/sqltest"
-	"github.com/firebreak-dev/firebreak/internal/serve/apphint"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/apphint"
+	"github.com/firebreak-dev/firebreak/internal/testkit/sqltest"
 	"github.com/firebreak-dev/firebreak/router/plan"
 )
 

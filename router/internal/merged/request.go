@@ -10,7 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/serve/apphint"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/apphint"
 )
 
 // A request does without the conditions and hints that are past these limits.

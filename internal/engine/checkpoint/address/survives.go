@@ -1,6 +1,6 @@
 package address
 
-import "github.com/firebreak-dev/firebreak/internal/host/mount"
+import "github.com/firebreak-dev/firebreak/internal/host/system/mount"
 
 // The largest loss after which checkpoints at an address still exist.
 const (

@@ -9,7 +9,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/chain"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/storage"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/lab/s3test"
+	"github.com/firebreak-dev/firebreak/internal/testkit/external/s3test"
 )
 
 func TestStartsThatFollowFastKeepAFewChains(t *testing.T) {

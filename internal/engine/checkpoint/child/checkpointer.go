@@ -19,8 +19,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/address"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/chain"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/storage"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
-	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint"
-	"github.com/firebreak-dev/firebreak/internal/lab/s3test"
+	"github.com/firebreak-dev/firebreak/internal/testkit/external/s3test"
 )
 
 // The first copy of a large database takes long.

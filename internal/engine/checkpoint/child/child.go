@@ -22,7 +22,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/chain"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/storage"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/custody"
-	"github.com/firebreak-dev/firebreak/internal/host/timescale"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/timescale"
 )
 
 // Retention: every checkpoint for an hour, one per half minute for a day.

@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
-	"github.com/firebreak-dev/firebreak/internal/lab/s3test"
+	"github.com/firebreak-dev/firebreak/internal/testkit/external/s3test"
+	"github.com/firebreak-dev/firebreak/internal/testkit/need"
 )
 
 func TestAFullStorageIsNamedWithTheRemedy(t *testing.T) {

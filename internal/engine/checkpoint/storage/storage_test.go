@@ -20,9 +20,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/loopback"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/storage"
-	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
-	"github.com/firebreak-dev/firebreak/internal/lab/s3test"
+	"github.com/firebreak-dev/firebreak/internal/testkit/external/s3test"
 )
 
 func open(t *testing.T, address string) storage.Storage {

@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	links "github.com/firebreak-dev/firebreak/internal/dev/fault/link"
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	links "github.com/firebreak-dev/firebreak/internal/lab/link"
 )
 
 // crashFound is the longest time until every node of a small cluster has detected a crash:

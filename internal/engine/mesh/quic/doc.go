@@ -127,7 +127,7 @@
 // Over gRPC, a release only adds fields and calls, and an older server ignores a new field. If
 // that would do harm, the client first reads the field protocol in the server's status.
 // Otherwise package release lists the features that wait for the upgrade. The tests in
-// cmd/firebreak/e2e/upgrade run each interface against the program that .ci/previous builds.
+// cmd/firebreak/e2e/install/upgrade run each interface against the program that .ci/previous builds.
 // After a release, put its commit into that script.
 //
 // # Membership
@@ -172,7 +172,7 @@
 //     frames take the stream, which has congestion control.
 //   - Backlogs. If over 128 KiB are queued for a peer, its frames wait up to 1 s while frames
 //     go to a gateway. So a full uplink delays routers least.
-//   - Catching up (package region/fitness). In a region of more than 17 nodes, a node queries
+//   - Catching up (package region/internal/nodes/readiness). In a region of more than 17 nodes, a node queries
 //     16 peers at a time, keeps their answers, and stops once it is caught up. It queries
 //     none until it is connected to a majority.
 //   - Staying caught up (the same package). A node queries one random peer every 10 s. It

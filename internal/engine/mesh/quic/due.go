@@ -7,8 +7,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
-	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 )
 
 // dialState is the state of dialing a live peer. Guarded by peerTable.mu.

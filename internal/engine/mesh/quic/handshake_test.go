@@ -5,8 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	links "github.com/firebreak-dev/firebreak/internal/dev/fault/link"
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
-	links "github.com/firebreak-dev/firebreak/internal/lab/link"
 )
 
 // whileJoining starts a node, and calls end at each step of its join, in a new cluster each time.

@@ -16,10 +16,10 @@ import (
 	"github.com/hashicorp/memberlist"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
+	links "github.com/firebreak-dev/firebreak/internal/dev/fault/link"
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	links "github.com/firebreak-dev/firebreak/internal/lab/link"
 )
 
 func TestRunLeavesNoGoroutines(t *testing.T) {

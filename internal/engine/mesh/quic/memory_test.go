@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	links "github.com/firebreak-dev/firebreak/internal/lab/link"
+	links "github.com/firebreak-dev/firebreak/internal/dev/fault/link"
 )
 
 // inbox is how many packets wait at a socket. More are lost, as in the buffer of a

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 )
 
 // Between two dials a node pauses for the time that recent handshakes waited for other work, once for

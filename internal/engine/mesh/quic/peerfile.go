@@ -14,7 +14,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/host/statefile"
+	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
 )
 
 // peerFile is the content of the file that keeps peers over restarts. They are only hints: whoever answers

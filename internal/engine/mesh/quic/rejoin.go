@@ -19,9 +19,9 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 )
 
 // rejoinAtOnce limits the lost peers that one round tries. One node that answers is

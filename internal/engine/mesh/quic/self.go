@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
-	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 )
 
 // localNode is this node as its peers see it. Safe for concurrent use.

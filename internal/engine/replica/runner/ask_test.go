@@ -10,7 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/replica"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 )
 
 // talker is a mesh with a peer whose answers never end.
@@ -23,7 +23,7 @@ func (talker) Ask(ctx context.Context, _ record.Node, _ []byte) ([]byte, error) 
 
 func TestAnAnswerWithoutAnEndIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		db, err := memory.Open(memory.Config{Fleet: "f", Cluster: "region/x", Node: "a"})
+		db, err := memstore.Open(memstore.Config{Fleet: "f", Cluster: "region/x", Node: "a"})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/replica"
 	"github.com/firebreak-dev/firebreak/internal/engine/replica/runner"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 )
 
 // peers is a mesh that hands node a's questions to other runners. They are busy,
@@ -63,14 +63,14 @@ func TestAStartAsksAgainIfItsConnectionIsReplaced(t *testing.T) {
 // startOnAnEmptyDisk checks that node a gets its row back from the named peers, and asks one.
 func startOnAnEmptyDisk(t *testing.T, behaviour peers, names ...record.Node) {
 	synctest.Test(t, func(t *testing.T) {
-		open := func(n record.Node, waits bool) *memory.Store {
-			s, err := memory.Open(memory.Config{Fleet: "f", Cluster: "region/x", Node: n, Tables: tables(), Peers: waits})
+		open := func(n record.Node, waits bool) *memstore.Store {
+			s, err := memstore.Open(memstore.Config{Fleet: "f", Cluster: "region/x", Node: n, Tables: tables(), Peers: waits})
 			if err != nil {
 				t.Fatal(err)
 			}
 			return s
 		}
-		put := func(s *memory.Store, id string) {
+		put := func(s *memstore.Store, id string) {
 			if _, err := s.Update(t.Context(), func(tx store.Tx) error {
 				return tx.Put("things", store.Row{record.Of("a"), record.Of(id), record.Of(1)})
 			}); err != nil {

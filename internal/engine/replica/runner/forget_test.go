@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 )
 
 // tombstones is a store with so many old tombstones.
@@ -25,7 +25,7 @@ func (s *tombstones) Forget(_ context.Context, _ time.Time, limit int) (int, err
 // Else tombstones pile up in a region that deletes more than one batch of rows a minute.
 func TestAllOldTombstonesAreDroppedInOneRound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		db, err := memory.Open(memory.Config{Fleet: "f", Cluster: "region/x", Node: "a"})
+		db, err := memstore.Open(memstore.Config{Fleet: "f", Cluster: "region/x", Node: "a"})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/replica"
 	"github.com/firebreak-dev/firebreak/internal/engine/replica/runner"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 )
 
 // deaf is a mesh that sends nothing, and remembers whom it was told to drop.
@@ -34,7 +34,7 @@ func TestPeersThatGoOnBreakingTheProtocolAreDropped(t *testing.T) {
 		"unknown kinds":    {[]byte{0xee}, false},
 		"evictions":        {replica.NewPush(record.Changeset{Incarnation: record.Incarnation{Node: "z", Boot: uint64(time.Now().Unix())}}), false},
 	} {
-		db, err := memory.Open(memory.Config{Fleet: "f", Cluster: "region/x", Node: "a", Tables: tables()})
+		db, err := memstore.Open(memstore.Config{Fleet: "f", Cluster: "region/x", Node: "a", Tables: tables()})
 		if err != nil {
 			t.Fatal(err)
 		}

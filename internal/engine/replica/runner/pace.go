@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 )
 
 // A frame costs its receiver a wake-up and a commit, which take several times as long as its rows.

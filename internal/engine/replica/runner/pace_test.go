@@ -11,7 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/replica"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 )
 
 // batches counts the batches in which changesets are handled. Wall is when a changeset was due.
@@ -42,7 +42,7 @@ func TestOnlyInABusyRegionChangesetsShareFramesAndCommits(t *testing.T) {
 		{4 * time.Millisecond, 1, 250 * seconds, 125 * seconds, maxPushPause}, // one of two busy writers
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			db, err := memory.Open(memory.Config{Fleet: "f", Cluster: "region/x", Node: "a"})
+			db, err := memstore.Open(memstore.Config{Fleet: "f", Cluster: "region/x", Node: "a"})
 			if err != nil {
 				t.Fatal(err)
 			}

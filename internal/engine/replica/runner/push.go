@@ -8,8 +8,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/replica"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
-	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 )
 
 // committed queues a changeset of this node. The store calls it after each commit, in order.

@@ -10,7 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/replica"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 )
 
 // sending is a mesh that tells what is sent.
@@ -23,7 +23,7 @@ func (sending) Ask(context.Context, record.Node, []byte) ([]byte, error) {
 
 // A node may be stopped right after its last write, while it sends the one before.
 func TestWhatWasCommittedBeforeTheEndIsSent(t *testing.T) {
-	db, err := memory.Open(memory.Config{Fleet: "f", Cluster: "region/x", Node: "a", Tables: []schema.Table{}})
+	db, err := memstore.Open(memstore.Config{Fleet: "f", Cluster: "region/x", Node: "a", Tables: []schema.Table{}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +65,7 @@ func TestOnlyAFastWriterSendsChangesetsTogether(t *testing.T) {
 		frames      int // at most
 	}{{5 * time.Millisecond, 0, writes}, {100 * time.Microsecond, time.Second / pushRate, pushBurst + pushRate/10 + 1}} {
 		synctest.Test(t, func(t *testing.T) {
-			db, err := memory.Open(memory.Config{Fleet: "f", Cluster: "region/x", Node: "a"})
+			db, err := memstore.Open(memstore.Config{Fleet: "f", Cluster: "region/x", Node: "a"})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -94,7 +94,7 @@ func TestOnlyAFastWriterSendsChangesetsTogether(t *testing.T) {
 }
 
 func TestPeersGetADigestAfterChangesetsThatDidNotFitTheQueue(t *testing.T) {
-	db, err := memory.Open(memory.Config{Fleet: "f", Cluster: "region/x", Node: "a"})
+	db, err := memstore.Open(memstore.Config{Fleet: "f", Cluster: "region/x", Node: "a"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 )
 
 // queue holds changesets for one goroutine, which drains all of them at once, so that

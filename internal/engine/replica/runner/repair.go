@@ -11,7 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/replica"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
-	"github.com/firebreak-dev/firebreak/internal/host/timescale"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/timescale"
 )
 
 // To hash all rows takes long, and damage is rare. So a node rests between comparisons.

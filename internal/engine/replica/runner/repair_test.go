@@ -11,7 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/replica"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 )
 
 // hashing is a store whose hashes take some time, and the mesh with its only peer.
@@ -57,7 +57,7 @@ func TestRowsAreComparedSeldomUnlessTheyDiffer(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var err error
-			if c.peer.Store, err = memory.Open(memory.Config{Fleet: "f", Cluster: "region/x", Node: "a"}); err != nil {
+			if c.peer.Store, err = memstore.Open(memstore.Config{Fleet: "f", Cluster: "region/x", Node: "a"}); err != nil {
 				t.Fatal(err)
 			}
 			c.peer.sending = func([]byte) {}

@@ -31,9 +31,9 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/replica"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
-	"github.com/firebreak-dev/firebreak/internal/host/timescale"
-	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/timescale"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 )
 
 // ErrStopped says that Run has ended.

@@ -10,7 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/replica"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 )
 
 // threePages is a peer whose answer has three pages, each with a position.
@@ -41,7 +41,7 @@ func (s *refusing) Take(_ context.Context, p ...store.Page) error {
 // A position says that all shared rows before it were received. So a sync must not go
 // on to the positions after a page that was not taken.
 func TestAPageThatCannotBeTakenEndsTheSync(t *testing.T) {
-	db, err := memory.Open(memory.Config{Fleet: "f", Cluster: "region/x", Node: "a"})
+	db, err := memstore.Open(memstore.Config{Fleet: "f", Cluster: "region/x", Node: "a"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +87,7 @@ func (s *counting) Take(_ context.Context, p ...store.Page) error {
 }
 
 func TestANodeMakesProgressThoughEveryAnswerBreaksOff(t *testing.T) {
-	db, err := memory.Open(memory.Config{Fleet: "f", Cluster: "region/x", Node: "a"})
+	db, err := memstore.Open(memstore.Config{Fleet: "f", Cluster: "region/x", Node: "a"})
 	if err != nil {
 		t.Fatal(err)
 	}

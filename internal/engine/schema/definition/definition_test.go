@@ -12,7 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
-	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
+	"github.com/firebreak-dev/firebreak/internal/testkit/seeded"
 )
 
 // items is a table that uses every feature of a definition.

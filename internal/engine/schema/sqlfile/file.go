@@ -23,8 +23,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
+	"github.com/firebreak-dev/firebreak/internal/host/file/textfile"
 	"github.com/firebreak-dev/firebreak/internal/host/spelling"
-	"github.com/firebreak-dev/firebreak/internal/host/textfile"
 )
 
 const (

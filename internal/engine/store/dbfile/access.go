@@ -12,7 +12,7 @@ import (
 	"github.com/mattn/go-sqlite3"
 	"golang.org/x/sys/unix"
 
-	"github.com/firebreak-dev/firebreak/internal/host/account"
+	"github.com/firebreak-dev/firebreak/internal/host/system/account"
 )
 
 // ExplainAccess adds to an error of opening the database at path which file this

@@ -7,7 +7,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/host/beat"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/beat"
 )
 
 // ErrGone says that somebody removed or replaced the files of an open database. SQLite would go on

@@ -10,7 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/plan"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemaplan"
 )
 
 const (
@@ -143,7 +143,7 @@ func (k *Schema) tryStep(o Step) bool {
 	}
 	if o.Act == ActHide && len(o.Table.Indexes) > 0 {
 		// Its indexes are dropped first, each in a transaction of its own.
-		o.Act, o.Part = plan.DropIndex, definition.Part{What: definition.Index, Name: o.Table.Indexes[0].Name}
+		o.Act, o.Part = schemaplan.DropIndex, definition.Part{What: definition.Index, Name: o.Table.Indexes[0].Name}
 	}
 	start := time.Now()
 	err := k.db.Alter(o)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/plan"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemaplan"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 )
 
@@ -18,16 +18,16 @@ type Cost struct {
 }
 
 // costsOf returns the cost of each step of a plan.
-func costsOf(c *dbfile.Conn, p plan.Plan) ([]Cost, error) {
+func costsOf(c *dbfile.Conn, p schemaplan.Plan) ([]Cost, error) {
 	out := make([]Cost, len(p.Steps))
 	for i, s := range p.Steps {
 		a := s.Act
-		if s.Act == plan.AddColumn && !slices.ContainsFunc(p.Define, func(d definition.Definition) bool {
+		if s.Act == schemaplan.AddColumn && !slices.ContainsFunc(p.Define, func(d definition.Definition) bool {
 			return slices.ContainsFunc(d.Table.Columns, func(c schema.Column) bool { return d.Table.Name == s.Table && c.Name == s.Name && addable(c) })
 		}) {
 			a = ActRebuild
 		}
-		if !heavy(a) && s.Act != plan.DropTable && s.Act != plan.DropLocal {
+		if !heavy(a) && s.Act != schemaplan.DropTable && s.Act != schemaplan.DropLocal {
 			continue
 		}
 		var err error
@@ -43,7 +43,7 @@ const sampled = 1000
 
 // pauseOf counts the rows of a table, and estimates how long a step on it blocks writes. Both are
 // zero if there is no such table.
-func pauseOf(c *dbfile.Conn, a plan.Act, table string) (rows int64, pause time.Duration, err error) {
+func pauseOf(c *dbfile.Conn, a schemaplan.Act, table string) (rows int64, pause time.Duration, err error) {
 	r, err := c.Row(`SELECT 1 FROM sqlite_schema WHERE type = 'table' AND lower(name) = ?`, table)
 	if err != nil || r == nil {
 		return 0, 0, err
@@ -53,13 +53,13 @@ func pauseOf(c *dbfile.Conn, a plan.Act, table string) (rows int64, pause time.D
 	}
 	perRow := time.Duration(0)
 	switch a {
-	case plan.DropIndex:
+	case schemaplan.DropIndex:
 		perRow = 30 * time.Nanosecond
-	case plan.CreateIndex:
+	case schemaplan.CreateIndex:
 		perRow = 1500 * time.Nanosecond
 	case ActRebuild:
 		perRow = 20 * time.Microsecond
-	case plan.DropColumn:
+	case schemaplan.DropColumn:
 		bytes, err := rowBytes(c, table)
 		if err != nil {
 			return 0, 0, err

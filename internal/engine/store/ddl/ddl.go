@@ -19,7 +19,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/plan"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemaplan"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
@@ -56,7 +56,7 @@ type Database interface {
 
 // Files are the tables of a load's files, and the plan that it carries out.
 type Files struct {
-	Plan   plan.Plan
+	Plan   schemaplan.Plan
 	Tables []schema.Table
 }
 
@@ -176,7 +176,7 @@ func idle(want definition.Schema, loaded []schema.Table, now *definition.Set) (o
 	for _, x := range want.Idle {
 		add(Idle{string(x.What), x.Table, x.Name, x.Why})
 	}
-	p, err := plan.Make(plan.Load{Files: loaded, Loaded: loaded, Now: now})
+	p, err := schemaplan.Make(schemaplan.Load{Files: loaded, Loaded: loaded, Now: now})
 	if err != nil { // the rules for files may have changed since
 		add(Idle{What: "files", Why: err.Error()})
 	}

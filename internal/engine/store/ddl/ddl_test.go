@@ -8,7 +8,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/plan"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemaplan"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
 )
@@ -88,7 +88,7 @@ func TestTablesAreHiddenAndShownButNeverDropped(t *testing.T) {
 }
 
 func TestOnlyStepsOnLargeTablesWaitForTheirNodesTurn(t *testing.T) {
-	step, since := Step{Act: plan.CreateIndex, Table: &layout.Table{}}, time.Unix(1, 0)
+	step, since := Step{Act: schemaplan.CreateIndex, Table: &layout.Table{}}, time.Unix(1, 0)
 	wait := func(node record.Node, rows int64, requested bool) time.Duration {
 		s := New(Config{Node: node, Stagger: time.Hour}, nil)
 		s.pending[step.id()], s.requested[step.id()] = &pendingStep{since: since, rows: rows}, requested

@@ -10,7 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/plan"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemaplan"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
@@ -37,7 +37,7 @@ type Load struct {
 
 // Plan lists the changes of a load, and their cost on this node.
 type Plan struct {
-	plan.Plan
+	schemaplan.Plan
 	Costs []Cost // one for each step
 }
 
@@ -55,7 +55,7 @@ func (k *Schema) planSchema(ctx context.Context, l Load) (out Plan, err error) {
 		return out, ErrNoDefinitions
 	}
 	// The inputs of a plan never change, so it is made without the write lock.
-	load := plan.Load{Files: l.Tables, Drop: l.Drop, Whole: l.Whole}
+	load := schemaplan.Load{Files: l.Tables, Drop: l.Drop, Whole: l.Whole}
 	err = k.db.Locked(func() error {
 		if err := k.Refresh(); err != nil {
 			return err
@@ -69,7 +69,7 @@ func (k *Schema) planSchema(ctx context.Context, l Load) (out Plan, err error) {
 		return err
 	})
 	if err == nil {
-		out.Plan, err = plan.Make(load)
+		out.Plan, err = schemaplan.Make(load)
 	}
 	if err == nil {
 		err = errors.Join(checkDefinitions(out.Define), k.db.Locked(func() error { return k.checkNames(out.Plan) }))
@@ -85,18 +85,18 @@ func (k *Schema) planSchema(ctx context.Context, l Load) (out Plan, err error) {
 }
 
 // warnings returns notes about new columns whose type does not mean what one might expect.
-func warnings(p plan.Plan, files []schema.Table) (out []plan.Note) {
+func warnings(p schemaplan.Plan, files []schema.Table) (out []schemaplan.Note) {
 	for _, s := range p.Steps {
 		i := slices.IndexFunc(files, func(t schema.Table) bool { return t.Name == s.Table })
-		if i < 0 || s.Act != plan.CreateTable && s.Act != plan.AddColumn {
+		if i < 0 || s.Act != schemaplan.CreateTable && s.Act != schemaplan.AddColumn {
 			continue
 		}
 		t := files[i]
-		if s.Act == plan.AddColumn {
+		if s.Act == schemaplan.AddColumn {
 			t.Key, t.Columns = nil, slices.DeleteFunc(slices.Clone(t.Columns), func(c schema.Column) bool { return c.Name != s.Name })
 		}
 		for _, text := range sqlfile.Warnings([]schema.Table{t}) {
-			out = append(out, plan.Note{Table: t.Name, Text: strings.TrimPrefix(text, "table "+t.Name+": ")})
+			out = append(out, schemaplan.Note{Table: t.Name, Text: strings.TrimPrefix(text, "table "+t.Name+": ")})
 		}
 	}
 	return out
@@ -118,7 +118,7 @@ func checkDefinitions(all []definition.Definition) error {
 }
 
 // checkNames refuses names that local tables and indexes already have.
-func (k *Schema) checkNames(p plan.Plan) error {
+func (k *Schema) checkNames(p schemaplan.Plan) error {
 	var errs []error
 	for _, d := range p.Define {
 		if d.Dropped {
@@ -292,7 +292,7 @@ func LintFiles(files []sqlfile.File) (warnings []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := plan.Make(plan.Load{Files: tables, Now: &definition.Set{}})
+	p, err := schemaplan.Make(schemaplan.Load{Files: tables, Now: &definition.Set{}})
 	if err == nil {
 		err = checkDefinitions(p.Define)
 	}

@@ -13,9 +13,9 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/plan"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemaplan"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 )
 
 // ErrNoDefinitions says that this store has no definitions of users, only the tables of its
@@ -70,8 +70,8 @@ func (k *Schema) SchemaStatus(ctx context.Context) (Status, error) {
 	s.Withheld = k.db.Withheld()
 	err := k.db.Read(ctx, func(c *dbfile.Conn) (err error) {
 		for i := range s.Pending {
-			if p := &s.Pending[i]; heavy(plan.Act(p.Act)) && err == nil {
-				p.Rows, p.Pause, err = pauseOf(c, plan.Act(p.Act), p.Table)
+			if p := &s.Pending[i]; heavy(schemaplan.Act(p.Act)) && err == nil {
+				p.Rows, p.Pause, err = pauseOf(c, schemaplan.Act(p.Act), p.Table)
 			}
 		}
 		return err

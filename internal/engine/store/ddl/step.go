@@ -8,21 +8,21 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/plan"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemaplan"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
 )
 
 // Steps that a plan of a load does not have.
 const (
-	ActHide    plan.Act = "hide table"
-	ActShow    plan.Act = "show table"
-	ActRebuild plan.Act = "make table anew"
+	ActHide    schemaplan.Act = "hide table"
+	ActShow    schemaplan.Act = "show table"
+	ActRebuild schemaplan.Act = "make table anew"
 )
 
 // Step is one step from the tables in the file to the tables that are wanted.
 type Step struct {
-	Act   plan.Act
+	Act   schemaplan.Act
 	Table *layout.Table   // current table; nil to create one
 	Want  schema.Table    // wanted table
 	Part  definition.Part // column or index to add or drop
@@ -32,8 +32,8 @@ type Step struct {
 func (o Step) id() string { return fmt.Sprintf("%s %016x %s", o.Act, uint64(o.Want.ID), o.Part.Name) }
 
 // heavy reports whether a step blocks writes for a time that grows with the number of rows.
-func heavy(a plan.Act) bool {
-	return a == ActRebuild || a == plan.DropColumn || a == plan.CreateIndex || a == plan.DropIndex
+func heavy(a schemaplan.Act) bool {
+	return a == ActRebuild || a == schemaplan.DropColumn || a == schemaplan.CreateIndex || a == schemaplan.DropIndex
 }
 
 // steps returns the steps from the tables in the file to those that are wanted, in an order in
@@ -61,14 +61,14 @@ func steps(now *layout.TableSet, want definition.Schema, unknown map[record.Tabl
 			out = append(out, stepsOf(t, w)...)
 		case taken[w.Name]: // the table with this name has to be hidden first
 		case t == nil:
-			out = append(out, Step{Act: plan.CreateTable, Want: w})
+			out = append(out, Step{Act: schemaplan.CreateTable, Want: w})
 		default:
 			out = append(out, Step{Act: ActShow, Table: t, Want: w})
 		}
 	}
 	for _, h := range want.Hidden {
 		if now.ByID[h.ID] == nil && unknown[h.ID] {
-			out = append(out, Step{Act: plan.CreateTable, Want: h})
+			out = append(out, Step{Act: schemaplan.CreateTable, Want: h})
 		}
 	}
 	return out
@@ -100,7 +100,7 @@ func stepsOf(t *layout.Table, w schema.Table) (out []Step) {
 		}
 		for _, p := range have {
 			if p.What == what && !stays(p) {
-				out = append(out, Step{plan.DropOf[what], t, w, p})
+				out = append(out, Step{schemaplan.DropOf[what], t, w, p})
 			}
 		}
 	}
@@ -112,7 +112,7 @@ func stepsOf(t *layout.Table, w schema.Table) (out []Step) {
 			}
 			waits = true
 			if !slices.ContainsFunc(have, func(h definition.Part) bool { return h.Name == p.Name }) && !mentions(p, going) {
-				out = append(out, Step{plan.AddOf[what], t, w, p})
+				out = append(out, Step{schemaplan.AddOf[what], t, w, p})
 			}
 		}
 		if waits {

@@ -11,7 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/plan"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemaplan"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/ddl"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
@@ -19,7 +19,7 @@ import (
 
 // goingIn returns the column that a step drops; zero for other steps.
 func goingIn(o ddl.Step) record.ColumnID {
-	if o.Act != plan.DropColumn {
+	if o.Act != schemaplan.DropColumn {
 		return 0
 	}
 	return o.Table.Columns[o.Table.Index(o.Part.Name)-len(o.Table.Key)].ID
@@ -59,7 +59,7 @@ func (k *catalogue) Alter(o ddl.Step) error {
 	delete(k.saved, going)
 	delete(k.saving, going)
 	delete(k.dropping, going)
-	if o.Act == plan.CreateTable || o.Act == ddl.ActShow {
+	if o.Act == schemaplan.CreateTable || o.Act == ddl.ActShow {
 		k.release[o.Want.ID] = ""
 	}
 	k.db.metrics.schemaSteps.WithLabelValues(string(o.Act)).Observe(time.Since(start).Seconds())
@@ -158,7 +158,7 @@ func (a *alteration) alter(o ddl.Step) (*layout.Table, error) {
 	var next schema.Table
 	var err error
 	switch o.Act {
-	case plan.CreateTable:
+	case schemaplan.CreateTable:
 		return a.createUser(o.Want)
 	case ddl.ActHide:
 		return a.hide(o.Table)
@@ -255,7 +255,7 @@ func (a *alteration) renameTable(t *layout.Table, next schema.Table) (*layout.Ta
 // alterPart adds or drops a column or an index, and returns the table as it is afterwards.
 func (a *alteration) alterPart(o ddl.Step) (schema.Table, error) {
 	t, p := o.Table, o.Part
-	if plan.AddOf[p.What] == o.Act {
+	if schemaplan.AddOf[p.What] == o.Act {
 		if p.What == definition.Column {
 			a.db.catalogue.filling[t.ID] = nil
 		}

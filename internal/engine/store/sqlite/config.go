@@ -14,7 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
-	"github.com/firebreak-dev/firebreak/internal/host/timescale"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/timescale"
 )
 
 // Durability says when a local write is acknowledged. Records of peers are never waited for,

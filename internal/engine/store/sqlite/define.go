@@ -8,7 +8,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/plan"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemaplan"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/ddl"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
@@ -72,11 +72,11 @@ func (x *tx) signed(d definition.Definition, who string) (definition.Definition,
 func (x *tx) loaded(f *ddl.Files) error {
 	for _, s := range f.Plan.Steps {
 		switch s.Act {
-		case plan.DropLocal:
+		case schemaplan.DropLocal:
 			if err := x.c.Script("DROP TABLE IF EXISTS " + schema.Quote(s.Table)); err != nil {
 				return err
 			}
-		case plan.CreateLocal:
+		case schemaplan.CreateLocal:
 			have, err := dbfile.Columns(x.c, s.Table)
 			if err == nil {
 				err = createLocal(x.c, layout.NewTable(s.Local), have)

@@ -15,8 +15,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
-	"github.com/firebreak-dev/firebreak/internal/lab/seeded"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/plain"
+	"github.com/firebreak-dev/firebreak/internal/lab/plainsqlite"
+	"github.com/firebreak-dev/firebreak/internal/testkit/seeded"
 )
 
 // differential runs the same transactions on plain SQLite and on a node that
@@ -24,7 +24,7 @@ import (
 type differential struct {
 	*pair
 	g    *generator
-	base *plain.DB
+	base *plainsqlite.DB
 	log  []string
 }
 
@@ -78,7 +78,7 @@ func newDifferential(t *testing.T, seed uint64) *differential {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 7))}
 	sql := g.schema()
 	d := &differential{g: g, log: []string{sql}, pair: newPair(t, sql)}
-	base, err := plain.Open(filepath.Join(t.TempDir(), "plain.db"), plain.Config{})
+	base, err := plainsqlite.Open(filepath.Join(t.TempDir(), "plain.db"), plainsqlite.Config{})
 	if err == nil {
 		t.Cleanup(func() { _ = base.Close() })
 		err = base.Script(sql)

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/diskfault"
+	"github.com/firebreak-dev/firebreak/internal/testkit/diskfault"
+	"github.com/firebreak-dev/firebreak/internal/testkit/need"
 )
 
 func faultyDisk(t *testing.T) *diskfault.Disk {

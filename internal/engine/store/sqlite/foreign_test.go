@@ -12,13 +12,13 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/plain"
+	"github.com/firebreak-dev/firebreak/internal/lab/plainsqlite"
 )
 
 func foreignFile(t *testing.T, sql string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "other.db")
-	db, err := plain.Open(path, plain.Config{})
+	db, err := plainsqlite.Open(path, plainsqlite.Config{})
 	if err == nil {
 		err = errors.Join(db.Script(sql), db.Close())
 	}

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
+	"github.com/firebreak-dev/firebreak/internal/testkit/need"
 )
 
 func TestUpgradeWithoutRoomSaysSo(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/plain"
+	"github.com/firebreak-dev/firebreak/internal/lab/plainsqlite"
 )
 
 func TestSecondOpenIsRefusedByPid(t *testing.T) {
@@ -102,7 +102,7 @@ func TestDamagedFileIsRefused(t *testing.T) {
 		}
 	}
 	other := filepath.Join(dir, "other.db")
-	p, err := plain.Open(other, plain.Config{})
+	p, err := plainsqlite.Open(other, plainsqlite.Config{})
 	if err == nil {
 		err = errors.Join(p.Script("CREATE TABLE things (id)"), p.Close())
 	}

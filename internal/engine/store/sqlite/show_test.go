@@ -11,7 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/plain"
+	"github.com/firebreak-dev/firebreak/internal/lab/plainsqlite"
 )
 
 func TestNullIsNotReplacedByADefault(t *testing.T) {
@@ -60,7 +60,7 @@ func TestIndexOfAnotherProgramDropsNoRows(t *testing.T) {
 	if err := db.Close(); err != nil {
 		t.Fatal(err)
 	}
-	p, err := plain.Open(path, plain.Config{})
+	p, err := plainsqlite.Open(path, plainsqlite.Config{})
 	if err == nil {
 		err = errors.Join(p.Script("CREATE UNIQUE INDEX one_app ON machines (app)"), p.Close())
 	}

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
+	"github.com/firebreak-dev/firebreak/internal/testkit/need"
 )
 
 // The file is any tool's to read, and only this process's to write. A write through the

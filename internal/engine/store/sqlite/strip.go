@@ -15,7 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 )
 
 // Owner says which node, of which cluster and shard, a database belongs to.

@@ -14,7 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/plain"
+	"github.com/firebreak-dev/firebreak/internal/lab/plainsqlite"
 )
 
 // strange are values that are lost or changed on some way through some driver.
@@ -69,7 +69,7 @@ func TestEveryNodeReadsTheValueThatPlainSQLiteStores(t *testing.T) {
 			sql += " STRICT"
 		}
 		p := newPair(t, sql)
-		base, err := plain.Open(filepath.Join(t.TempDir(), "plain.db"), plain.Config{})
+		base, err := plainsqlite.Open(filepath.Join(t.TempDir(), "plain.db"), plainsqlite.Config{})
 		if err == nil {
 			err = base.Script(sql)
 		}
@@ -113,7 +113,7 @@ func TestEveryNodeReadsTheValueThatPlainSQLiteStores(t *testing.T) {
 	}
 }
 
-func plainRows(tb testing.TB, db *plain.DB, sql string) []store.Row {
+func plainRows(tb testing.TB, db *plainsqlite.DB, sql string) []store.Row {
 	tb.Helper()
 	var out []store.Row
 	_, err := db.Stored(sql, func(r []record.Value) error {
@@ -267,7 +267,7 @@ func TestIndexesThatNoSchemaHasAreDropped(t *testing.T) {
 	}
 	names, first := open("CREATE INDEX T_a ON t (a); CREATE INDEX t_b ON t (b) WHERE a > 0")
 	same(t, "indexes", []string{"T_a", "t_b"}, names)
-	p, err := plain.Open(path, plain.Config{})
+	p, err := plainsqlite.Open(path, plainsqlite.Config{})
 	if err == nil {
 		err = errors.Join(p.Script("CREATE INDEX theirs ON t (b, a)"), p.Close())
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/plain"
+	"github.com/firebreak-dev/firebreak/internal/lab/plainsqlite"
 )
 
 // damaged returns a closed database that a statement was run on behind the
@@ -27,7 +27,7 @@ func damaged(t *testing.T, sql string) (path string) {
 	if err := db.Close(); err != nil {
 		t.Fatal(err)
 	}
-	raw, err := plain.Open(path, plain.Config{})
+	raw, err := plainsqlite.Open(path, plainsqlite.Config{})
 	if err == nil {
 		drop := "DROP TRIGGER _fb_on_update_machines; DROP TRIGGER _fb_on_update_notes; DROP TRIGGER _fb_on_delete_notes; DROP TRIGGER _fb_on_insert_notes;"
 		err = errors.Join(raw.Script(drop+sql), raw.Close())

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/plain"
+	"github.com/firebreak-dev/firebreak/internal/lab/plainsqlite"
 )
 
 // holderPath is the database that another process holds the write lock of, until
@@ -20,7 +20,7 @@ import (
 const holderPath = "FIREBREAK_TEST_HOLDER"
 
 func holdWriteLock(path string) {
-	p, err := plain.Open(path, plain.Config{})
+	p, err := plainsqlite.Open(path, plainsqlite.Config{})
 	dieOf(err)
 	dieOf(p.Script("BEGIN IMMEDIATE"))
 	fmt.Println("held")

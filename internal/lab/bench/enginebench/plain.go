@@ -8,12 +8,12 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/plain"
+	"github.com/firebreak-dev/firebreak/internal/lab/plainsqlite"
 )
 
 // plainDB has the same rows in a table of plain SQLite.
 type plainDB struct {
-	db             *plain.DB
+	db             *plainsqlite.DB
 	make           *rowMaker
 	insert, update string
 	batches        [][][]driver.Value // arguments of one statement each; a batch is one transaction
@@ -22,7 +22,7 @@ type plainDB struct {
 
 // openPlain opens a new database in dir. It is closed after the bench.
 func openPlain(r *bench.Run, dir string, fsync bool) (*plainDB, error) {
-	db, err := plain.Open(filepath.Join(dir, "plain.db"), plain.Config{Fsync: fsync})
+	db, err := plainsqlite.Open(filepath.Join(dir, "plain.db"), plainsqlite.Config{Fsync: fsync})
 	if err != nil {
 		return nil, err
 	}

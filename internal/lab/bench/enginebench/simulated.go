@@ -11,8 +11,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/replica"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
@@ -23,7 +23,7 @@ const frameDelay = 4 * time.Millisecond
 type simulated struct {
 	*kernel.World
 	nodes []*kernel.Shard
-	disks []*memory.Disk // of the nodes
+	disks []*memstore.Disk // of the nodes
 	make  *rowMaker
 }
 
@@ -38,7 +38,7 @@ func newSimulated(ctx context.Context, seed uint64, nodes int, loss float64) (*s
 	for i := range nodes {
 		l := &kernel.Shard{Peers: true, Alone: i == 0}
 		l.Open = func(l *kernel.Shard) kernel.Store {
-			db, err := memory.Open(memory.Config{
+			db, err := memstore.Open(memstore.Config{
 				Fleet: "f", Cluster: "region/r", Node: l.Process.Name, Tables: []schema.Table{machinesTable()},
 				Peers: true, Now: l.Process.Wall, Rand: s.Stream("bits").Uint64, Disk: s.disks[i],
 			})
@@ -48,7 +48,7 @@ func newSimulated(ctx context.Context, seed uint64, nodes int, loss float64) (*s
 			return db
 		}
 		s.Add("r", record.Node(workerName(i)), l)
-		s.nodes, s.disks = append(s.nodes, l), append(s.disks, &memory.Disk{})
+		s.nodes, s.disks = append(s.nodes, l), append(s.disks, &memstore.Disk{})
 	}
 	for _, l := range s.nodes {
 		l.Process.Start()
@@ -79,7 +79,7 @@ func (s *simulated) settle(ctx context.Context) error {
 // replace gives a node an empty disk, and starts it again.
 func (s *simulated) replace(node int) {
 	s.nodes[node].Process.End(func(db kernel.Store) { db.Crash() })
-	s.disks[node] = &memory.Disk{}
+	s.disks[node] = &memstore.Disk{}
 	s.nodes[node].Process.Start()
 }
 

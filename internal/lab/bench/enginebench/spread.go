@@ -10,7 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/plain"
+	"github.com/firebreak-dev/firebreak/internal/lab/plainsqlite"
 )
 
 func spread(ctx context.Context, r *bench.Run) error {
@@ -135,14 +135,14 @@ func diskBytes(ctx context.Context, r *bench.Run) error {
 		return err
 	}
 	path := filepath.Join(e.dir, "ours.db")
-	db, err := plain.Open(path, plain.Config{})
+	db, err := plainsqlite.Open(path, plainsqlite.Config{})
 	if err != nil {
 		return err
 	}
 	if err := errors.Join(db.Script("DELETE FROM _fb_log"), db.Close()); err != nil {
 		return err
 	}
-	used, err := plain.UsedBytes(path)
+	used, err := plainsqlite.UsedBytes(path)
 	r.Count("on disk", used/tableRows, "B", bench.AtMost(290))
 	return err
 }

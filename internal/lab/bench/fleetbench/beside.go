@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/load/openloop"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
-	"github.com/firebreak-dev/firebreak/internal/lab/bench/load"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/plain"
+	"github.com/firebreak-dev/firebreak/internal/lab/plainsqlite"
 )
 
 // Speed is what a client of the HTTP interface /v1 gets from a cluster of three nodes.
@@ -81,7 +81,7 @@ func (c *cluster) lag(ctx context.Context, writes int, arrived func(context.Cont
 		}
 		times = append(times, float64(time.Since(acknowledged))/float64(time.Millisecond))
 	}
-	return load.Quantile(times, 0.5), nil
+	return openloop.Quantile(times, 0.5), nil
 }
 
 // queried asks the second agent again and again until it shows an update.
@@ -126,13 +126,13 @@ func (c *cluster) subscriptionLag(ctx context.Context, writes int) (float64, err
 // rowBytes inserts rows at the first agent, and returns by how much each one grew its database.
 func (c *cluster) rowBytes(ctx context.Context) (float64, error) {
 	const rows, atOnce = 10_000, 500
-	before, err := plain.UsedBytes(c.database)
+	before, err := plainsqlite.UsedBytes(c.database)
 	for first := rowsEach; first < rowsEach+rows && err == nil; first += atOnce {
 		err = c.insert(ctx, 0, first, atOnce)
 	}
 	if err != nil {
 		return 0, err
 	}
-	after, err := plain.UsedBytes(c.database)
+	after, err := plainsqlite.UsedBytes(c.database)
 	return (after - before) / rows, err
 }

@@ -11,11 +11,11 @@ import (
 	"github.com/miekg/dns"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/real"
+	"github.com/firebreak-dev/firebreak/internal/dev/realproxy"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
-	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -45,13 +45,13 @@ type ceilingFleet struct {
 	processes
 	run     *bench.Run
 	size    ceilingSize
-	edge    *proxy.Host
+	edge    *realproxy.Host
 	changes int64 // how many nextChange has made
 }
 
 // ceiling fills a fleet, starts an edge, lets all rest, and then kills the router and each gateway.
 func ceiling(ctx context.Context, r *bench.Run, size ceilingSize) (err error) {
-	spec := lab.Spec{Workers: size.nodes, Globals: 1, Routers: 1}
+	spec := devfleet.Spec{Workers: size.nodes, Globals: 1, Routers: 1}
 	for i := range size.regions {
 		spec.Regions = append(spec.Regions, fleet.Region(fmt.Sprintf("r%02d", i)))
 	}
@@ -71,7 +71,7 @@ func ceiling(ctx context.Context, r *bench.Run, size ceilingSize) (err error) {
 func (f *ceilingFleet) fill(ctx context.Context) error {
 	g, publishing := errgroup.WithContext(ctx)
 	g.SetLimit(4)
-	nodes := f.Plan().Of(lab.Region)
+	nodes := f.Plan().Of(devfleet.Region)
 	for i, n := range nodes {
 		g.Go(func() error {
 			var machines []*regionv1.Machine
@@ -118,12 +118,12 @@ func served(app string, n int64) *regionv1.Machine {
 	return m
 }
 
-func (f *ceilingFleet) router() lab.Node { return f.Plan().Of(lab.Router)[0] }
+func (f *ceilingFleet) router() devfleet.Node { return f.Plan().Of(devfleet.Router)[0] }
 
 // startEdge measures the time until a new edge has every machine of 50 apps from all over the list.
 func (f *ceilingFleet) startEdge(ctx context.Context) (err error) {
 	began := time.Now()
-	f.edge, err = proxy.Start(ctx, proxy.Config{
+	f.edge, err = realproxy.Start(ctx, realproxy.Config{
 		Fleet: f.Fleet, Binary: f.binary, Dir: filepath.Join(f.Dir(), "edge"),
 		Change: func(e *config.Edge) { e.XDS = config.XDS{} },
 	})
@@ -166,7 +166,7 @@ func (f *ceilingFleet) resolve(ctx context.Context, app string) (addresses []str
 
 // rest measures each role while nothing changes. Of the nodes of the first region, the largest counts.
 func (f *ceilingFleet) rest(ctx context.Context) error {
-	pids := []int{f.PID(f.Plan().Of(lab.Global)[0]), f.PID(f.router()), f.edge.EdgePID()}
+	pids := []int{f.PID(f.Plan().Of(devfleet.Global)[0]), f.PID(f.router()), f.edge.EdgePID()}
 	for _, n := range f.Plan().In("r00") {
 		pids = append(pids, f.PID(n))
 	}
@@ -199,7 +199,7 @@ func (f *ceilingFleet) rest(ctx context.Context) error {
 }
 
 // nextChange gives a machine a new address at a node, and returns the seconds until the edge has it.
-func (f *ceilingFleet) nextChange(ctx context.Context, at lab.Node) (float64, error) {
+func (f *ceilingFleet) nextChange(ctx context.Context, at devfleet.Node) (float64, error) {
 	f.changes++
 	began, m := time.Now(), served("probe", 250<<16+f.changes)
 	m.Id = "probe-" + string(at.Name)

@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/lab"
-	"github.com/firebreak-dev/firebreak/internal/lab/bench/load"
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/load/openloop"
 )
 
 // agent is one node that serves Corrosion's HTTP API: Firebreak's, or the incumbent's.
@@ -28,7 +28,7 @@ type cluster struct {
 	updates  atomic.Int64 // so far; also the newest value of n
 }
 
-func newCluster(nodes ...lab.Node) *cluster {
+func newCluster(nodes ...devfleet.Node) *cluster {
 	c := &cluster{client: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 4}, Timeout: timeout}}
 	for _, n := range nodes {
 		c.agents = append(c.agents, agent{string(n.Name), n.HTTP})
@@ -73,7 +73,7 @@ func (c *cluster) rowOf(n int64) int64 { return n / int64(len(c.agents)) % rowsE
 // load has the agents make updates at a rate, or as many as they can, and returns how
 // many were made once all agents have them.
 func (c *cluster) load(ctx context.Context, rate float64, d time.Duration) (made float64, err error) {
-	cfg := load.Config{Rate: rate, Duration: d, Workers: len(c.agents)}
+	cfg := openloop.Config{Rate: rate, Duration: d, Workers: len(c.agents)}
 	sent, err := offer(ctx, cfg, func(ctx context.Context, i uint64, _ time.Time) error {
 		return c.update(ctx, int(i)%len(c.agents))
 	})

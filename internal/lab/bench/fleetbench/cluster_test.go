@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/real"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
 )
 
 // A write that changes no row would look cheap, so it has to fail.
@@ -20,7 +20,7 @@ func TestUpdatesReachAllAgentsAndMissNoRow(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		f, err := real.Open(real.Config{Spec: lab.Spec{Regions: []fleet.Region{"iad"}, Workers: 2}, Schema: schema})
+		f, err := real.Open(real.Config{Spec: devfleet.Spec{Regions: []fleet.Region{"iad"}, Workers: 2}, Schema: schema})
 		if err != nil {
 			return err
 		}

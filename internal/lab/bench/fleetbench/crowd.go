@@ -10,10 +10,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/load/openloop"
+	"github.com/firebreak-dev/firebreak/internal/dev/real"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
-	"github.com/firebreak-dev/firebreak/internal/lab/bench/load"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
@@ -42,13 +42,13 @@ func thousandProxies(ctx context.Context, r *bench.Run) error {
 type crowd struct {
 	processes
 	run      *bench.Run
-	router   lab.Node
+	router   devfleet.Node
 	catalogs []*catalog.Client
 
 	mu        sync.Mutex // guards the fields below
 	due       map[int]time.Time
-	next      int         // number of the next change
-	delivered load.Sample // from the time when a change was due until a catalog showed it
+	next      int             // number of the next change
+	delivered openloop.Sample // from the time when a change was due until a catalog showed it
 }
 
 // manyProxies measures how changes reach many proxies, and how these return to a router.
@@ -57,7 +57,7 @@ func manyProxies(ctx context.Context, r *bench.Run, size crowdSize) (err error) 
 	if c.processes, err = start(ctx, r, real.Config{Spec: oneRegion(1), Portable: true}); err != nil {
 		return err
 	}
-	c.router = c.Plan().Of(lab.Router)[0]
+	c.router = c.Plan().Of(devfleet.Router)[0]
 	var machines []*regionv1.Machine
 	for i := range crowdApps * crowdMachines {
 		machines = append(machines, crowdMachine(i%crowdApps, i/crowdApps))
@@ -154,12 +154,12 @@ func (c *crowd) awaitCurrent(ctx context.Context) error {
 }
 
 // change makes changes for some time. It returns their latencies once all proxies show them.
-func (c *crowd) change(ctx context.Context, d time.Duration) (*load.Sample, error) {
+func (c *crowd) change(ctx context.Context, d time.Duration) (*openloop.Sample, error) {
 	c.mu.Lock()
 	first := c.next
-	c.delivered = load.Sample{}
+	c.delivered = openloop.Sample{}
 	c.mu.Unlock()
-	sent, err := offer(ctx, load.Config{Rate: crowdRate, Duration: d, All: true}, func(ctx context.Context, _ uint64, due time.Time) error {
+	sent, err := offer(ctx, openloop.Config{Rate: crowdRate, Duration: d, All: true}, func(ctx context.Context, _ uint64, due time.Time) error {
 		c.mu.Lock()
 		n := c.next
 		c.next, c.due[n] = n+1, due
@@ -169,7 +169,7 @@ func (c *crowd) change(ctx context.Context, d time.Duration) (*load.Sample, erro
 	if err != nil {
 		return nil, err
 	}
-	var all load.Sample
+	var all openloop.Sample
 	err = await(ctx, fmt.Sprintf("changes %d and later", first), func() error {
 		c.mu.Lock()
 		defer c.mu.Unlock()

@@ -8,11 +8,11 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/load/openloop"
+	"github.com/firebreak-dev/firebreak/internal/dev/real"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
-	"github.com/firebreak-dev/firebreak/internal/lab/bench/load"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -35,7 +35,7 @@ func millionPairs(ctx context.Context, r *bench.Run) error {
 type directoryFleet struct {
 	processes
 	run            *bench.Run
-	global, router lab.Node
+	global, router devfleet.Node
 	gateways       []*playedGateway
 	pairs          int
 	globalMB       float64 // the most memory that was read
@@ -44,7 +44,7 @@ type directoryFleet struct {
 
 // startDirectoryFleet returns a fleet whose router has the whole directory.
 func startDirectoryFleet(ctx context.Context, r *bench.Run, size directorySize) (f *directoryFleet, err error) {
-	spec := lab.Spec{Workers: 1, Globals: 1, Routers: 1}
+	spec := devfleet.Spec{Workers: 1, Globals: 1, Routers: 1}
 	for i := range size.regions {
 		spec.Regions = append(spec.Regions, fleet.Region(fmt.Sprintf("r%02d", i)))
 	}
@@ -52,7 +52,7 @@ func startDirectoryFleet(ctx context.Context, r *bench.Run, size directorySize) 
 	if f.processes, err = open(ctx, r, real.Config{Spec: spec, Portable: true}); err != nil {
 		return nil, err
 	}
-	f.global, f.router = f.Plan().Of(lab.Global)[0], f.Plan().Of(lab.Router)[0]
+	f.global, f.router = f.Plan().Of(devfleet.Global)[0], f.Plan().Of(devfleet.Router)[0]
 	return f, f.fill(ctx, size.apps, size.regionsOfApp)
 }
 
@@ -68,7 +68,7 @@ func directory(ctx context.Context, r *bench.Run, size directorySize) error {
 	if err := f.askQuestions(ctx); err != nil {
 		return err
 	}
-	for _, n := range []lab.Node{f.router, f.global} {
+	for _, n := range []devfleet.Node{f.router, f.global} {
 		if err := f.restart(ctx, n); err != nil {
 			return err
 		}
@@ -95,7 +95,7 @@ func (f *directoryFleet) fill(ctx context.Context, apps, regionsOfApp int) error
 		return err
 	}
 	begun := time.Now()
-	for i, node := range f.Plan().Of(lab.Region) {
+	for i, node := range f.Plan().Of(devfleet.Region) {
 		counts := make(map[fleet.App]int, apps)
 		for n := range apps {
 			counts[fleet.App(fmt.Sprintf("customer-%02d-%07d", i/regionsOfApp, n))] = 1 + n%5
@@ -146,7 +146,7 @@ func (f *directoryFleet) addApps(ctx context.Context, d time.Duration) error {
 	if err != nil {
 		return err
 	}
-	report, err := load.Run(ctx, load.Config{Rate: newAppRate, Duration: d, All: true}, func(ctx context.Context, i uint64, _ time.Time) error {
+	report, err := openloop.Run(ctx, openloop.Config{Rate: newAppRate, Duration: d, All: true}, func(ctx context.Context, i uint64, _ time.Time) error {
 		app := fmt.Sprint("new-", i)
 		f.gateways[int(i)%len(f.gateways)].add(fleet.App(app))
 		return await(ctx, "a new app", func() error {
@@ -200,7 +200,7 @@ func fetch(ctx context.Context, url string) error {
 }
 
 // restart kills a node and starts it again.
-func (f *directoryFleet) restart(ctx context.Context, n lab.Node) error {
+func (f *directoryFleet) restart(ctx context.Context, n devfleet.Node) error {
 	if err := f.Kill(ctx, n); err != nil {
 		return err
 	}

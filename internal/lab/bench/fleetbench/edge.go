@@ -13,13 +13,13 @@ import (
 
 	"github.com/miekg/dns"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/load/openloop"
+	"github.com/firebreak-dev/firebreak/internal/dev/real"
+	"github.com/firebreak-dev/firebreak/internal/dev/realproxy"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
-	"github.com/firebreak-dev/firebreak/internal/lab/bench/load"
 	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
-	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/edge/example"
@@ -51,9 +51,9 @@ func edgeCost(ctx context.Context, r *bench.Run) error {
 		return err
 	}
 	subjects := []subject{{name: "bare catalog", pid: bare.Process.Pid}}
-	var first *proxy.Host
+	var first *realproxy.Host
 	for _, name := range []string{"DNS", "xDS", "template"} {
-		if _, err := proxy.Envoy.Program(); name == "xDS" && err != nil {
+		if _, err := realproxy.Envoy.Program(); name == "xDS" && err != nil {
 			r.Note("xDS is not measured: %v", err)
 			continue
 		}
@@ -85,7 +85,7 @@ func startBareCatalog(ctx context.Context, r *bench.Run, f processes) (*exec.Cmd
 	if err != nil {
 		return nil, err
 	}
-	cmd := exec.Command(program, "--listen", "127.0.0.1:0", "--routers", f.Plan().Addresses(lab.Router)[0],
+	cmd := exec.Command(program, "--listen", "127.0.0.1:0", "--routers", f.Plan().Addresses(devfleet.Router)[0],
 		"--apps", strings.Join(appNames(), ","),
 		"--cert", id.Files().Cert, "--key", id.Files().Key, "--ca", id.Files().CA, "--dir", f.Dir())
 	return cmd, startProcess(r, cmd)
@@ -100,8 +100,8 @@ func appNames() (apps []string) {
 
 // startEdge starts an edge that is used in one way. Like the bare catalog, it has a list of the
 // apps, so that their empty entries count for neither.
-func startEdge(ctx context.Context, f processes, way string) (*proxy.Host, error) {
-	cfg := proxy.Config{Fleet: f.Fleet, Binary: f.binary, Dir: filepath.Join(f.Dir(), "host_"+way)}
+func startEdge(ctx context.Context, f processes, way string) (*realproxy.Host, error) {
+	cfg := realproxy.Config{Fleet: f.Fleet, Binary: f.binary, Dir: filepath.Join(f.Dir(), "host_"+way)}
 	from := filepath.Join(f.Dir(), "nginx.conf.tmpl")
 	cfg.Change = func(e *config.Edge) {
 		e.Apps, e.DNS.Rate = appNames(), 1<<30
@@ -110,13 +110,13 @@ func startEdge(ctx context.Context, f processes, way string) (*proxy.Host, error
 		}
 	}
 	if way == "xDS" {
-		cfg.Proxies = map[proxy.Kind]string{proxy.Envoy: ""}
+		cfg.Proxies = map[realproxy.Kind]string{realproxy.Envoy: ""}
 	}
 	text, _ := example.Text("nginx")
 	if err := os.WriteFile(from, []byte(text), 0o600); err != nil {
 		return nil, err
 	}
-	return proxy.Start(ctx, cfg)
+	return realproxy.Start(ctx, cfg)
 }
 
 // edgeMachine returns the n-th machine. Each number has its own address, and replaces the
@@ -143,7 +143,7 @@ func measureUpdates(ctx context.Context, r *bench.Run, f processes, subjects []s
 	next := edgeMachines
 	update := func(d time.Duration) error {
 		first := next
-		cfg := load.Config{Rate: edgeRate, Duration: d}
+		cfg := openloop.Config{Rate: edgeRate, Duration: d}
 		_, err := offer(ctx, cfg, func(ctx context.Context, i uint64, _ time.Time) error {
 			return publish(ctx, daemon, edgeMachine(first+int(i)))
 		})
@@ -176,7 +176,7 @@ func measureUpdates(ctx context.Context, r *bench.Run, f processes, subjects []s
 }
 
 // measureDNS asks for the addresses of all apps in turn, with some questions always on their way.
-func measureDNS(ctx context.Context, r *bench.Run, host *proxy.Host) error {
+func measureDNS(ctx context.Context, r *bench.Run, host *realproxy.Host) error {
 	const questions, atOnce = 200_000, 64
 	conn, err := new(net.Dialer).DialContext(ctx, "udp", host.DNS)
 	if err != nil {

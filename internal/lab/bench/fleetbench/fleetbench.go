@@ -9,14 +9,14 @@ import (
 	"os/exec"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/load/openloop"
+	"github.com/firebreak-dev/firebreak/internal/dev/real"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
-	"github.com/firebreak-dev/firebreak/internal/host/devfile"
-	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/host/file/devfile"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
-	"github.com/firebreak-dev/firebreak/internal/lab/bench/load"
 	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
 )
 
 // Benches returns the benches of this package.
@@ -67,8 +67,8 @@ type processes struct {
 }
 
 // oneRegion returns a fleet with the region iad, a global node and a router.
-func oneRegion(workers int) lab.Spec {
-	return lab.Spec{Regions: []fleet.Region{"iad"}, Workers: workers, Globals: 1, Routers: 1}
+func oneRegion(workers int) devfleet.Spec {
+	return devfleet.Spec{Regions: []fleet.Region{"iad"}, Workers: workers, Globals: 1, Routers: 1}
 }
 
 // open prepares a fleet, and chooses its directory and program. The caller starts its nodes, and
@@ -119,8 +119,8 @@ func startProcess(r *bench.Run, cmd *exec.Cmd) error {
 
 // offer runs a load. It returns how many operations were begun, and the error of the first that
 // failed.
-func offer(ctx context.Context, cfg load.Config, do load.Operation) (sent uint64, err error) {
-	report, err := load.Run(ctx, cfg, do)
+func offer(ctx context.Context, cfg openloop.Config, do openloop.Operation) (sent uint64, err error) {
+	report, err := openloop.Run(ctx, cfg, do)
 	if err != nil {
 		return 0, err
 	}

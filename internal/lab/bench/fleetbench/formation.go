@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/real"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
@@ -42,9 +42,9 @@ func formation(ctx context.Context, r *bench.Run, size formationSize) error {
 	if err != nil {
 		return err
 	}
-	global, nodes := f.Plan().Of(lab.Global), f.Plan().In("iad")
+	global, nodes := f.Plan().Of(devfleet.Global), f.Plan().In("iad")
 	r.Cleanup(func() error { return f.Kill(context.WithoutCancel(ctx), nodes...) }) // quicker than their farewells
-	if err := errors.Join(f.Start(ctx, global...), f.AddRegions(ctx, global[0]), f.Start(ctx, f.Plan().Of(lab.Router)...)); err != nil {
+	if err := errors.Join(f.Start(ctx, global...), f.AddRegions(ctx, global[0]), f.Start(ctx, f.Plan().Of(devfleet.Router)...)); err != nil {
 		return err
 	}
 	first, err := f.timeUntilWhole(ctx, r, func() error { return f.Start(ctx, nodes...) })
@@ -56,7 +56,7 @@ func formation(ctx context.Context, r *bench.Run, size formationSize) error {
 		return err
 	}
 
-	var half []lab.Node // with one of the two gateways
+	var half []devfleet.Node // with one of the two gateways
 	for i := 0; i < len(nodes); i += 2 {
 		half = append(half, nodes[i])
 	}
@@ -76,7 +76,7 @@ func formation(ctx context.Context, r *bench.Run, size formationSize) error {
 	return nil
 }
 
-func (f processes) pauseAll(nodes []lab.Node, on bool) (err error) {
+func (f processes) pauseAll(nodes []devfleet.Node, on bool) (err error) {
 	for _, n := range nodes {
 		err = errors.Join(err, f.Pause(n, on))
 	}
@@ -93,7 +93,7 @@ func (f processes) timeUntilWhole(ctx context.Context, r *bench.Run, event func(
 	ctx, cancel := context.WithTimeout(ctx, formationLimit)
 	defer cancel()
 	const every = 250 * time.Millisecond
-	for _, n := range f.Plan().Of(lab.Region) {
+	for _, n := range f.Plan().Of(devfleet.Region) {
 		if err := awaitFor(ctx, formationLimit, every, n.String(), func() error { return f.Ready(ctx, n) }); err != nil {
 			return 0, err
 		}
@@ -110,7 +110,7 @@ func (f processes) timeUntilWhole(ctx context.Context, r *bench.Run, event func(
 
 // warnings returns the causes of the alarms that the router reports, or an error if one is critical.
 func (f processes) warnings(ctx context.Context) (causes []string, err error) {
-	answer, err := f.Router(f.Plan().Of(lab.Router)[0]).Fleet(ctx, &routerv1.FleetRequest{})
+	answer, err := f.Router(f.Plan().Of(devfleet.Router)[0]).Fleet(ctx, &routerv1.FleetRequest{})
 	for _, t := range answer.GetTroubles() {
 		if t.GetSeverity() == "critical" {
 			return nil, fmt.Errorf("alarm %s", t.GetCause())
@@ -121,7 +121,7 @@ func (f processes) warnings(ctx context.Context) (causes []string, err error) {
 }
 
 // noteRest notes what the nodes have used so far, and what one uses on average while nothing happens.
-func (f processes) noteRest(ctx context.Context, r *bench.Run, d time.Duration, nodes []lab.Node) error {
+func (f processes) noteRest(ctx context.Context, r *bench.Run, d time.Duration, nodes []devfleet.Node) error {
 	var pids []int
 	for _, n := range nodes {
 		pids = append(pids, f.PID(n))

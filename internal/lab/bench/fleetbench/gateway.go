@@ -13,13 +13,13 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
@@ -33,7 +33,7 @@ import (
 // implements reporter.View. Safe for concurrent use.
 type playedGateway struct {
 	regionv1.UnimplementedRegionServiceServer
-	node    lab.Node
+	node    devfleet.Node
 	address string
 
 	mu      sync.Mutex        // guards the fields below
@@ -42,7 +42,7 @@ type playedGateway struct {
 }
 
 // playGateway reports counts in the name of a node that does not run, until r.Release.
-func playGateway(ctx context.Context, r *bench.Run, f processes, node lab.Node, counts map[fleet.App]int) (*playedGateway, error) {
+func playGateway(ctx context.Context, r *bench.Run, f processes, node devfleet.Node, counts map[fleet.App]int) (*playedGateway, error) {
 	id, err := f.Issue(node.ID())
 	if err != nil {
 		return nil, err
@@ -53,16 +53,16 @@ func playGateway(ctx context.Context, r *bench.Run, f processes, node lab.Node, 
 	}
 	g := &playedGateway{node: node, address: listener.Addr().String(), counts: counts, changed: make(chan struct{})}
 	rep, err := reporter.New(reporter.Config{
-		Fleet: lab.FleetName, Region: node.Region, Node: node.Name, Generation: f.Plan().Generations[node.Region],
-		Globals: f.Plan().Addresses(lab.Global), View: g,
+		Fleet: devfleet.FleetName, Region: node.Region, Node: node.Name, Generation: f.Plan().Generations[node.Region],
+		Globals: f.Plan().Addresses(devfleet.Global), View: g,
 		Dial: func(addr string) (*grpc.ClientConn, error) {
-			return rpc.Dial(addr, id, identity.HasRole(lab.FleetName, identity.Global))
+			return rpc.Dial(addr, id, identity.HasRole(devfleet.FleetName, identity.Global))
 		},
 	})
 	if err != nil {
 		return nil, errors.Join(err, listener.Close())
 	}
-	server := rpc.NewServer(rpc.ServerConfig{Identity: id, Fleet: lab.FleetName})
+	server := rpc.NewServer(rpc.ServerConfig{Identity: id, Fleet: devfleet.FleetName})
 	regionv1.RegisterRegionServiceServer(server, g)
 	runUntilRelease(ctx, r, rep.Run, func(ctx context.Context) error { return rpc.Serve(ctx, server, listener) })
 	return g, nil
@@ -92,7 +92,7 @@ func (g *playedGateway) add(app fleet.App) {
 }
 
 func (g *playedGateway) Status(context.Context, *regionv1.StatusRequest) (*regionv1.StatusResponse, error) {
-	return &regionv1.StatusResponse{Fleet: lab.FleetName, Region: string(g.node.Region), Node: string(g.node.Name), Fit: true}, nil
+	return &regionv1.StatusResponse{Fleet: devfleet.FleetName, Region: string(g.node.Region), Node: string(g.node.Name), Fit: true}, nil
 }
 
 // Watch lists one machine for each app that the router asks for, and never a change.

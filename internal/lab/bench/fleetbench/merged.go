@@ -9,11 +9,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/load/openloop"
+	"github.com/firebreak-dev/firebreak/internal/dev/real"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
-	"github.com/firebreak-dev/firebreak/internal/lab/bench/load"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
@@ -43,7 +43,7 @@ type mergedFleet struct {
 }
 
 func startMergedFleet(ctx context.Context, r *bench.Run, apps int, rest time.Duration) (_ *mergedFleet, err error) {
-	spec := lab.Spec{Regions: []fleet.Region{"ams", "iad", "nrt"}, Workers: 1, Globals: 1, Routers: 1}
+	spec := devfleet.Spec{Regions: []fleet.Region{"ams", "iad", "nrt"}, Workers: 1, Globals: 1, Routers: 1}
 	size := ceilingSize{regions: len(spec.Regions), nodes: 1, machines: apps * mergedPerApp, apps: apps, rest: rest, newEdge: 10}
 	f := &mergedFleet{ceilingFleet: ceilingFleet{run: r, size: size}}
 	if f.processes, err = start(ctx, r, real.Config{Spec: spec}); err != nil {
@@ -58,7 +58,7 @@ func startMergedFleet(ctx context.Context, r *bench.Run, apps int, rest time.Dur
 }
 
 func (f *mergedFleet) fillHealth(ctx context.Context) error {
-	for i, n := range f.Plan().Of(lab.Region) {
+	for i, n := range f.Plan().Of(devfleet.Region) {
 		all := make([]*regionv1.Health, f.size.machines)
 		for m := range all {
 			all[m] = &regionv1.Health{Id: served("", int64(i*len(all)+m)).Id, Status: regionv1.HealthStatus_HEALTH_STATUS_PASSING}
@@ -103,7 +103,7 @@ func (f *mergedFleet) query(ctx context.Context, req *routerv1.QueryRequest) (ro
 
 // measureQueries measures the median time of a dashboard's queries, one at a time.
 func (f *mergedFleet) measureQueries(ctx context.Context) error {
-	pids := []int{f.PID(f.router()), f.PID(f.Plan().Of(lab.Region)[0])}
+	pids := []int{f.PID(f.router()), f.PID(f.Plan().Of(devfleet.Region)[0])}
 	for _, q := range []struct {
 		name, sql  string
 		rows, runs int
@@ -133,7 +133,7 @@ func (f *mergedFleet) measureQueries(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", q.name, err)
 		}
-		f.run.Count(q.name+": p50", load.Quantile(ms, 0.5), "ms", bench.AtMost(q.targetMs))
+		f.run.Count(q.name+": p50", openloop.Quantile(ms, 0.5), "ms", bench.AtMost(q.targetMs))
 		f.run.Note("%s: slowest %.0f ms; CPU for each: %.1f ms at the router, %.1f ms at a node",
 			q.name, slices.Max(ms), 1000*cpu[0]/float64(q.runs), 1000*cpu[1]/float64(q.runs))
 	}

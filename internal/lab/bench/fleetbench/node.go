@@ -11,10 +11,10 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/load/openloop"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
-	"github.com/firebreak-dev/firebreak/internal/lab/bench/load"
 	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/plain"
+	"github.com/firebreak-dev/firebreak/internal/lab/plainsqlite"
 )
 
 // nodeCost measures a node whose only peer writes. Beside it a bare node gets a packet for each
@@ -39,7 +39,7 @@ func nodeCost(ctx context.Context, r *bench.Run) error {
 	}
 	for _, rate := range []float64{10, 100, 1000} {
 		used, wall, err := cpuDuring([]int{c.pids[1], c.pids[0], bare}, func() error {
-			_, err := offer(ctx, load.Config{Rate: rate, Duration: 3 * time.Second, Workers: 4}, update)
+			_, err := offer(ctx, openloop.Config{Rate: rate, Duration: 3 * time.Second, Workers: 4}, update)
 			return err
 		})
 		if err := errors.Join(err, c.equal(ctx)); err != nil {
@@ -84,7 +84,7 @@ func startBareNode(ctx context.Context, r *bench.Run) (pid int, socket net.Conn,
 // and stores it in SQLite as one row. It prints the address of its socket, and runs until its
 // process is killed.
 func RunBareNode(path string, out io.Writer) error {
-	db, err := plain.Open(path, plain.Config{})
+	db, err := plainsqlite.Open(path, plainsqlite.Config{})
 	if err != nil {
 		return err
 	}

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/load/openloop"
+	"github.com/firebreak-dev/firebreak/internal/dev/real"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
-	"github.com/firebreak-dev/firebreak/internal/lab/bench/load"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
@@ -23,9 +23,9 @@ func path(ctx context.Context, r *bench.Run) error {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	nodes, router := f.Plan().In("iad"), f.Plan().Of(lab.Router)[0]
+	nodes, router := f.Plan().In("iad"), f.Plan().Of(devfleet.Router)[0]
 	u := &updater{worker: f.Daemon(nodes[2]), apps: 1, places: make([]arrivals, len(tiers))}
-	for i, n := range []lab.Node{nodes[2], nodes[0]} { // the worker's own node, and a gateway
+	for i, n := range []devfleet.Node{nodes[2], nodes[0]} { // the worker's own node, and a gateway
 		stream, err := watchApps(ctx, f.Region(n), 1)
 		if err != nil {
 			return err
@@ -67,7 +67,7 @@ func path(ctx context.Context, r *bench.Run) error {
 		r.Latency(c.name, all[len(tiers)-1], bench.AtMost(2), bench.AtMost(15))
 		before, detail := 0.0, ""
 		for i, name := range tiers {
-			at := max(before, load.Quantile(all[i], 0.5))
+			at := max(before, openloop.Quantile(all[i], 0.5))
 			detail += fmt.Sprintf(", %s %.2f ms", name, at-before)
 			before = at
 		}

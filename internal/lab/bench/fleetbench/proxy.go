@@ -14,12 +14,12 @@ import (
 	"github.com/miekg/dns"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/real"
+	"github.com/firebreak-dev/firebreak/internal/dev/realproxy"
+	"github.com/firebreak-dev/firebreak/internal/dev/verify/judge"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
-	"github.com/firebreak-dev/firebreak/internal/lab/judge"
-	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
@@ -61,9 +61,9 @@ func proxies(ctx context.Context, r *bench.Run) (err error) {
 	var background errgroup.Group
 	defer func() { stop(); err = errors.Join(err, background.Wait()) }()
 	background.Go(func() error { return c.world.Run(ctx) })
-	withHost := func(kinds []proxy.Kind, measure func(*proxy.Host, []probe) error) error {
+	withHost := func(kinds []realproxy.Kind, measure func(*realproxy.Host, []probe) error) error {
 		dir := filepath.Join(f.Dir(), "host_"+string(kinds[0]))
-		cfg := proxy.Config{Fleet: f.Fleet, Binary: f.binary, Dir: dir, Proxies: map[proxy.Kind]string{}}
+		cfg := realproxy.Config{Fleet: f.Fleet, Binary: f.binary, Dir: dir, Proxies: map[realproxy.Kind]string{}}
 		for _, kind := range kinds {
 			if _, err := kind.Program(); err != nil {
 				r.Note("%s is not measured: %v", kind, err)
@@ -71,20 +71,20 @@ func proxies(ctx context.Context, r *bench.Run) (err error) {
 				cfg.Proxies[kind] = ""
 			}
 		}
-		host, err := proxy.Start(ctx, cfg)
+		host, err := realproxy.Start(ctx, cfg)
 		if err != nil {
 			return err
 		}
 		defer host.Close()
 		return measure(host, probesOf(host, kinds))
 	}
-	err = withHost([]proxy.Kind{proxy.Envoy}, func(host *proxy.Host, probes []probe) error {
-		own, err := catalog.New(catalog.Config{Routers: f.Plan().Addresses(lab.Router), TLS: f.EdgeTLS()})
+	err = withHost([]realproxy.Kind{realproxy.Envoy}, func(host *realproxy.Host, probes []probe) error {
+		own, err := catalog.New(catalog.Config{Routers: f.Plan().Addresses(devfleet.Router), TLS: f.EdgeTLS()})
 		if err != nil {
 			return err
 		}
 		background.Go(func() error { return own.Run(ctx) })
-		calls := proxy.NewCalls(own)
+		calls := realproxy.NewCalls(own)
 		defer calls.Close()
 		call := func(ctx context.Context) (judge.Machine, error) { return calls.Call(ctx, "web") }
 		return c.measureQuick(ctx, r, append(probes, c.dnsProbe(host), probe{"grpc-go, by the resolver", 10, 30, call}))
@@ -92,9 +92,9 @@ func proxies(ctx context.Context, r *bench.Run) (err error) {
 	if err != nil {
 		return err
 	}
-	slow := []proxy.Kind{proxy.HAProxy, proxy.Nginx, proxy.EnvoyFile, proxy.Traefik, proxy.HAProxyDNS, proxy.Caddy}
-	return withHost(slow, func(host *proxy.Host, probes []probe) error {
-		if err := c.measureSlow(ctx, r, probes); err != nil || host.Addr(proxy.Nginx) == "" {
+	slow := []realproxy.Kind{realproxy.HAProxy, realproxy.Nginx, realproxy.EnvoyFile, realproxy.Traefik, realproxy.HAProxyDNS, realproxy.Caddy}
+	return withHost(slow, func(host *realproxy.Host, probes []probe) error {
+		if err := c.measureSlow(ctx, r, probes); err != nil || host.Addr(realproxy.Nginx) == "" {
 			return err
 		}
 		return c.measureDrain(ctx, r, host)
@@ -102,16 +102,16 @@ func proxies(ctx context.Context, r *bench.Run) (err error) {
 }
 
 // probesOf returns a probe for each of the proxies that runs.
-func probesOf(host *proxy.Host, kinds []proxy.Kind) (out []probe) {
+func probesOf(host *realproxy.Host, kinds []realproxy.Kind) (out []probe) {
 	for _, kind := range kinds {
-		p := map[proxy.Kind]probe{
-			proxy.Envoy:      {"Envoy, by xDS", 10, 30, nil},
-			proxy.EnvoyFile:  {"Envoy, by file", 400, 600, nil},
-			proxy.HAProxy:    {"HAProxy, by file", 400, 600, nil},
-			proxy.HAProxyDNS: {"HAProxy, by DNS", 600, 1100, nil},
-			proxy.Nginx:      {"nginx, by file", 400, 600, nil},
-			proxy.Traefik:    {"Traefik, by file", 400, 600, nil},
-			proxy.Caddy:      {"Caddy, by DNS", 600, 1100, nil},
+		p := map[realproxy.Kind]probe{
+			realproxy.Envoy:      {"Envoy, by xDS", 10, 30, nil},
+			realproxy.EnvoyFile:  {"Envoy, by file", 400, 600, nil},
+			realproxy.HAProxy:    {"HAProxy, by file", 400, 600, nil},
+			realproxy.HAProxyDNS: {"HAProxy, by DNS", 600, 1100, nil},
+			realproxy.Nginx:      {"nginx, by file", 400, 600, nil},
+			realproxy.Traefik:    {"Traefik, by file", 400, 600, nil},
+			realproxy.Caddy:      {"Caddy, by DNS", 600, 1100, nil},
 		}[kind]
 		p.request = func(ctx context.Context) (judge.Machine, error) { return judge.Get(ctx, host.Addr(kind), "web") }
 		if host.Addr(kind) != "" {
@@ -122,7 +122,7 @@ func probesOf(host *proxy.Host, kinds []proxy.Kind) (out []probe) {
 }
 
 // dnsProbe asks the edge before each request, as libc does.
-func (c *changer) dnsProbe(host *proxy.Host) probe {
+func (c *changer) dnsProbe(host *realproxy.Host) probe {
 	return probe{"a client that queries DNS each time", 10, 30, func(ctx context.Context) (judge.Machine, error) {
 		question := new(dns.Msg).SetQuestion("web.firebreak.internal.", dns.TypeA)
 		reply, err := dns.ExchangeContext(ctx, question, host.DNS)
@@ -173,14 +173,14 @@ func (c *changer) measureSlow(ctx context.Context, r *bench.Run, probes []probe)
 }
 
 // measureDrain drains a worker, and counts how often nginx is told to reload.
-func (c *changer) measureDrain(ctx context.Context, r *bench.Run, host *proxy.Host) error {
+func (c *changer) measureDrain(ctx context.Context, r *bench.Run, host *realproxy.Host) error {
 	const machines = 48
-	changes := make([]lab.Change, machines)
+	changes := make([]devfleet.Change, machines)
 	for i := range changes {
-		changes[i] = lab.Change{ID: fleet.MachineID(fmt.Sprint("drained-", i)), App: "web"}
+		changes[i] = devfleet.Change{ID: fleet.MachineID(fmt.Sprint("drained-", i)), App: "web"}
 	}
 	count := func(file, word string) int {
-		text, _ := os.ReadFile(filepath.Join(host.Dir, string(proxy.Nginx), file))
+		text, _ := os.ReadFile(filepath.Join(host.Dir, string(realproxy.Nginx), file))
 		return strings.Count(string(text), word)
 	}
 	settled := func(word string, want int) (reloads int, err error) {
@@ -221,7 +221,7 @@ func (c *changer) replace(ctx context.Context, every time.Duration, probes ...pr
 	id := func(n int) fleet.MachineID { return fleet.MachineID(fmt.Sprint("m", n)) }
 	const worker = 2 // no gateway
 	ms, begun := make([]float64, len(probes)), time.Now()
-	started, ended := lab.Change{ID: id(c.machines), App: "web"}, lab.Change{ID: id(c.machines - 1), Gone: true}
+	started, ended := devfleet.Change{ID: id(c.machines), App: "web"}, devfleet.Change{ID: id(c.machines - 1), Gone: true}
 	if err := c.world.Offer(ctx, worker, started, ended); err != nil {
 		return nil, err
 	}

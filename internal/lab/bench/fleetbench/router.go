@@ -9,10 +9,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/real"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
@@ -26,7 +26,7 @@ const (
 type routerClient = routerv1.RouterServiceClient
 
 func router(ctx context.Context, r *bench.Run) error {
-	spec := lab.Spec{Workers: 1, Globals: 1, Routers: 1}
+	spec := devfleet.Spec{Workers: 1, Globals: 1, Routers: 1}
 	for i := range manyRegions {
 		spec.Regions = append(spec.Regions, fleet.Region(fmt.Sprintf("r%02d", i)))
 	}
@@ -34,8 +34,8 @@ func router(ctx context.Context, r *bench.Run) error {
 	if err != nil {
 		return err
 	}
-	nodes := f.Plan().Of(lab.Region)
-	client := f.Router(f.Plan().Of(lab.Router)[0])
+	nodes := f.Plan().Of(devfleet.Region)
+	client := f.Router(f.Plan().Of(devfleet.Router)[0])
 	first := &routerv1.QueryRequest{Sql: question, Where: &routerv1.QueryRequest_Region{Region: "r00"}}
 	all := &routerv1.QueryRequest{Sql: question, TimeoutMs: hangFor}
 
@@ -61,7 +61,7 @@ func router(ctx context.Context, r *bench.Run) error {
 
 // hanging stops the process of one region, and asks for the answers of the others.
 func hanging(ctx context.Context, r *bench.Run, f processes, client routerClient, all *routerv1.QueryRequest) error {
-	hung := f.Plan().Of(lab.Region)[0]
+	hung := f.Plan().Of(devfleet.Region)[0]
 	others := oneByOne(func(ctx context.Context) error { return ask(ctx, client, all, manyRegions-1) })
 	disturbed, running := others, others
 	disturbed.Prepare = func(int) error {
@@ -147,7 +147,7 @@ func ask(ctx context.Context, client routerClient, q *routerv1.QueryRequest, wan
 }
 
 // askDirectly asks region nodes at once, without a router.
-func askDirectly(ctx context.Context, f processes, nodes []lab.Node) error {
+func askDirectly(ctx context.Context, f processes, nodes []devfleet.Node) error {
 	g, ctx := errgroup.WithContext(ctx)
 	for _, n := range nodes {
 		g.Go(func() error {

@@ -11,9 +11,9 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/load/openloop"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
-	"github.com/firebreak-dev/firebreak/internal/lab/bench/load"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
@@ -74,7 +74,7 @@ func (f *mergedFleet) measureRunaways(ctx context.Context, duration time.Duratio
 	if err != nil {
 		return err
 	}
-	f.run.Note("without queries, the median change took %.3f s", load.Quantile(idle, 0.5))
+	f.run.Note("without queries, the median change took %.3f s", openloop.Quantile(idle, 0.5))
 	running, stop := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	outcomes := make([]map[string]int, len(runaways))
@@ -90,7 +90,7 @@ func (f *mergedFleet) measureRunaways(ctx context.Context, duration time.Duratio
 	}
 	f.run.Count("runaway queries: growth of the router's peak memory", peak-f.idleMB, "MB", bench.AtMost(150))
 	f.run.Count("runaway queries: slowest change to the edge", slices.Max(seconds), "s", bench.AtMost(1))
-	f.run.Note("the router had %.0f MB before any query; the median of %d changes took %.3f s", f.idleMB, len(seconds), load.Quantile(seconds, 0.5))
+	f.run.Note("the router had %.0f MB before any query; the median of %d changes took %.3f s", f.idleMB, len(seconds), openloop.Quantile(seconds, 0.5))
 	for i, q := range runaways {
 		for outcome, n := range outcomes[i] {
 			f.run.Note("%s: %d × %s", q.name, n, outcome)
@@ -103,7 +103,7 @@ func (f *mergedFleet) measureRunaways(ctx context.Context, duration time.Duratio
 // that each change took to the edge.
 func (f *mergedFleet) changeFor(ctx context.Context, duration time.Duration) (seconds []float64, _ error) {
 	for begun := time.Now(); len(seconds) == 0 || time.Since(begun) < duration; {
-		for _, n := range f.Plan().Of(lab.Region) {
+		for _, n := range f.Plan().Of(devfleet.Region) {
 			took, err := f.nextChange(ctx, n)
 			if err := errors.Join(err, pause(ctx, duration/100)); err != nil {
 				return nil, err

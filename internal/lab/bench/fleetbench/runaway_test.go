@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/firebreak-dev/firebreak/internal/lab"
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
 )
 
@@ -67,7 +67,7 @@ func (f *mergedFleet) refuseBesideWork(ctx context.Context) error {
 		if _, err := f.changeFor(ctx, 0); err != nil {
 			return err
 		}
-		if err := askDirectly(ctx, f.processes, f.Plan().Of(lab.Region)); err != nil {
+		if err := askDirectly(ctx, f.processes, f.Plan().Of(devfleet.Region)); err != nil {
 			return fmt.Errorf("local read: %w", err)
 		}
 	}

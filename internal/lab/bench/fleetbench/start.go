@@ -9,11 +9,11 @@ import (
 	"os/exec"
 	"path/filepath"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/loopback"
+	"github.com/firebreak-dev/firebreak/internal/dev/real"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
-	"github.com/firebreak-dev/firebreak/internal/lab/loopback"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
 )
 
 // starter starts a cluster whose agents have their rows of the table items. r.Release stops it.
@@ -36,7 +36,7 @@ func openRegion(ctx context.Context, r *bench.Run, nodes int) (processes, error)
 	if err != nil {
 		return processes{}, err
 	}
-	return open(ctx, r, real.Config{Spec: lab.Spec{Regions: []fleet.Region{"iad"}, Workers: nodes}, Schema: schema})
+	return open(ctx, r, real.Config{Spec: devfleet.Spec{Regions: []fleet.Region{"iad"}, Workers: nodes}, Schema: schema})
 }
 
 // startRegion is the starter for Firebreak.

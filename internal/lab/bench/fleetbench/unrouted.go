@@ -10,12 +10,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/load/openloop"
+	"github.com/firebreak-dev/firebreak/internal/dev/real"
+	"github.com/firebreak-dev/firebreak/internal/dev/realproxy"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
-	"github.com/firebreak-dev/firebreak/internal/lab/bench/load"
-	"github.com/firebreak-dev/firebreak/internal/lab/proxy"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -42,7 +42,7 @@ func manyUnrouted(ctx context.Context, r *bench.Run) error {
 // routedFleet has the regions iad and fra, and an edge in iad that serves routes.
 type routedFleet struct {
 	processes
-	edge *proxy.Host
+	edge *realproxy.Host
 }
 
 // unrouted compares the edges of two fleets that run side by side. Only one fleet has unrouted apps.
@@ -93,7 +93,7 @@ func unrouted(ctx context.Context, r *bench.Run, size unroutedSize) error {
 // churn changes the ports of unrouted machines. It continues after done earlier changes, and returns how many it sent.
 func (f *routedFleet) churn(ctx context.Context, machines int, done uint64, duration time.Duration) (uint64, error) {
 	daemon := f.Daemon(f.Plan().In("fra")[0])
-	return offer(ctx, load.Config{Rate: unroutedRate, Duration: duration}, func(ctx context.Context, i uint64, _ time.Time) error {
+	return offer(ctx, openloop.Config{Rate: unroutedRate, Duration: duration}, func(ctx context.Context, i uint64, _ time.Time) error {
 		m := unroutedMachine(int(done+i) * (machinesOfApp + 1) % machines)
 		m.Services[0].Port = 10_000 + uint32(done+i)
 		return publish(ctx, daemon, m)
@@ -106,7 +106,7 @@ func unroutedMachine(n int) *regionv1.Machine {
 
 func startRoutedFleet(ctx context.Context, r *bench.Run, machines int) (f *routedFleet, err error) {
 	f = &routedFleet{}
-	spec := lab.Spec{Regions: []fleet.Region{"iad", "fra"}, Workers: 1, Globals: 1, Routers: 1}
+	spec := devfleet.Spec{Regions: []fleet.Region{"iad", "fra"}, Workers: 1, Globals: 1, Routers: 1}
 	if f.processes, err = start(ctx, r, real.Config{Spec: spec}); err != nil {
 		return nil, err
 	}
@@ -138,7 +138,7 @@ func (f *routedFleet) file() string { return filepath.Join(f.Dir(), "pools.txt")
 // startEdge waits until the router knows all apps. It returns once the edge's file has exactly the routed machines.
 func (f *routedFleet) startEdge(ctx context.Context, r *bench.Run, routed, unrouted int) error {
 	err := await(ctx, "the reports of both regions", func() error {
-		s, err := f.Router(f.Plan().Of(lab.Router)[0]).Status(ctx, &routerv1.StatusRequest{})
+		s, err := f.Router(f.Plan().Of(devfleet.Router)[0]).Status(ctx, &routerv1.StatusRequest{})
 		if want := (2*routed + unrouted) / machinesOfApp; err == nil && s.GetEdges() < uint64(want) {
 			err = fmt.Errorf("the router has %d of %d apps", s.GetEdges(), want)
 		}
@@ -148,14 +148,14 @@ func (f *routedFleet) startEdge(ctx context.Context, r *bench.Run, routed, unrou
 	if err = errors.Join(err, os.WriteFile(from, []byte(poolsTemplate), 0o600)); err != nil {
 		return err
 	}
-	cfg := proxy.Config{Fleet: f.Fleet, Binary: f.binary, Dir: filepath.Join(f.Dir(), "host"), Home: "iad"}
+	cfg := realproxy.Config{Fleet: f.Fleet, Binary: f.binary, Dir: filepath.Join(f.Dir(), "host"), Home: "iad"}
 	cfg.Change = func(e *config.Edge) {
 		e.Apps = nil
 		e.XDS = config.XDS{}
 		e.Proxy = config.Proxy{Kind: "nginx", HTTP: "127.0.0.1:8080", Private: "127.0.0.1:8081"} // no proxy runs
 		e.Templates = []config.Template{{From: from, To: f.file(), Reload: "true"}}
 	}
-	if f.edge, err = proxy.Start(ctx, cfg); err != nil {
+	if f.edge, err = realproxy.Start(ctx, cfg); err != nil {
 		return err
 	}
 	r.Cleanup(func() error {

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/bench/load"
+	"github.com/firebreak-dev/firebreak/internal/dev/load/openloop"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -58,7 +58,7 @@ func (u *updater) latencies(ctx context.Context, rate float64) ([][]float64, err
 	all := make([][]float64, len(u.places))
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	cfg := load.Config{Rate: rate, Duration: 10 * time.Second, All: true}
+	cfg := openloop.Config{Rate: rate, Duration: 10 * time.Second, All: true}
 	_, err := offer(ctx, cfg, func(ctx context.Context, _ uint64, due time.Time) error {
 		times, err := u.update(ctx)
 		if err != nil {

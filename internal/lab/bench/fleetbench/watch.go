@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/real"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/lab"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
-	"github.com/firebreak-dev/firebreak/internal/lab/real"
 )
 
 const (
@@ -16,7 +16,7 @@ const (
 )
 
 func watch(ctx context.Context, r *bench.Run) error {
-	spec := lab.Spec{Regions: []fleet.Region{"few", "many"}, Workers: 1, Globals: 1, Routers: 1}
+	spec := devfleet.Spec{Regions: []fleet.Region{"few", "many"}, Workers: 1, Globals: 1, Routers: 1}
 	f, err := start(ctx, r, real.Config{Spec: spec})
 	if err != nil {
 		return err
@@ -26,7 +26,7 @@ func watch(ctx context.Context, r *bench.Run) error {
 	var nodes [2]*updater
 	var sides [2]bench.Side
 	for i, watches := range []int{fewWatches, manyWatches} {
-		n := f.Plan().Of(lab.Region)[i]
+		n := f.Plan().Of(devfleet.Region)[i]
 		u := &updater{worker: f.Daemon(n), apps: fewWatches, places: make([]arrivals, 1)}
 		stream, err := watchApps(ctx, f.Region(n), watches)
 		if err != nil {
@@ -36,7 +36,7 @@ func watch(ctx context.Context, r *bench.Run) error {
 		nodes[i], sides[i] = u, oneByOne(func(ctx context.Context) error { _, err := u.update(ctx); return err })
 	}
 	// Nobody reads this watch.
-	if _, err := watchApps(ctx, f.Region(f.Plan().Of(lab.Region)[1]), fewWatches); err != nil {
+	if _, err := watchApps(ctx, f.Region(f.Plan().Of(devfleet.Region)[1]), fewWatches); err != nil {
 		return err
 	}
 	if _, err := nodes[1].update(ctx); err != nil { // opens the connection

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )

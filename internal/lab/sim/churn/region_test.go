@@ -14,8 +14,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
 	"github.com/firebreak-dev/firebreak/region/evict"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
@@ -123,7 +123,7 @@ func (r *region) addHost() (written []record.Changeset) {
 	r.joined++
 	name := nameOf(r.joined)
 	r.live = append(r.live, name)
-	db, err := memory.Open(memory.Config{Node: name, Tables: table.All(), Peers: true, Now: r.now, Rand: r.world.Stream("hosts").Uint64})
+	db, err := memstore.Open(memstore.Config{Node: name, Tables: table.All(), Peers: true, Now: r.now, Rand: r.world.Stream("hosts").Uint64})
 	r.check(err)
 	db.OnCommit(func(c record.Changeset) { written = append(written, c) })
 	r.check(db.Begin(r.t.Context(), record.Position{}))

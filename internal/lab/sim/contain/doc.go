@@ -80,7 +80,7 @@
 // # Production code and stand-ins
 //
 // The runs use the production code of internal/engine/replica, region/report, region/handover,
-// region/machine, global/directory, router/directory, router/hub, router/watch, router/canary,
+// region/machine, global/directory, router/directory, router/watch/hub, router/watch, router/watch/canary,
 // router/plan and router/catalog/core, and the rules in internal/fleet.
 //
 // Stand-ins replace the store (in memory), the network, the test whether a node has caught up,

@@ -6,10 +6,10 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/fault/poison"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
-	"github.com/firebreak-dev/firebreak/internal/lab/poison"
 	"github.com/firebreak-dev/firebreak/internal/lab/sim"
 	"github.com/firebreak-dev/firebreak/region/report"
 	"github.com/firebreak-dev/firebreak/region/table"

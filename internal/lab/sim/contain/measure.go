@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	global "github.com/firebreak-dev/firebreak/global/directory"
+	"github.com/firebreak-dev/firebreak/global/directory"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
@@ -141,7 +141,7 @@ func (w *world) receiveReport(r sim.Report) {
 	})
 }
 
-func (w *world) measureVerdict(m report.Message, v global.Verdict) {
+func (w *world) measureVerdict(m report.Message, v directory.Verdict) {
 	for _, p := range slices.Concat(v.Write, v.MarkBraked) {
 		w.touch(atGlobal, p.App, p.Class, p.BrakedSince > 0, p.Rank.Generation)
 		switch {

@@ -9,12 +9,12 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/fault/poison"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/lab/poison"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
-	"github.com/firebreak-dev/firebreak/router/position"
+	"github.com/firebreak-dev/firebreak/router/watch/position"
 )
 
 // proxy has a catalog, and a bug: it hangs at a machine of poison.HangApp. It watches that app if

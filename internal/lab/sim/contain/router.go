@@ -8,8 +8,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/directory"
-	"github.com/firebreak-dev/firebreak/router/hub"
-	"github.com/firebreak-dev/firebreak/router/position"
+	"github.com/firebreak-dev/firebreak/router/watch/hub"
+	"github.com/firebreak-dev/firebreak/router/watch/position"
 )
 
 // router gives a hub virtual streams and timers.

@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/link"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault/link"
 )
 
 // The fates of frames. Every frame that was sent has one of them, and so has each copy of a

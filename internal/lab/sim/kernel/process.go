@@ -8,7 +8,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/replica"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 )
 
 // World is clusters of nodes that replicate in virtual time: the cores that ship, over any
@@ -22,7 +22,7 @@ type World struct {
 	Whole   int              // bytes of an answer that are applied in one transaction
 	Epoch   time.Time        // the wall time at which the world begins
 	Full    float64          // share of pushes that find a full queue, and are dropped
-	Mutant  memory.Mutant    // a rule that is left out, to show that tests notice; empty means none
+	Mutant  memstore.Mutant  // a rule that is left out, to show that tests notice; empty means none
 	Traffic map[string]Traffic
 
 	procs []*Process

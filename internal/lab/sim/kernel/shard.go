@@ -10,7 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/replica"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 )
 
 // Store is a store that can crash: data that was not synced is lost.
@@ -46,11 +46,11 @@ type Shard struct {
 
 // Rules that World.Mutant can break, of the code around a core and a store.
 const (
-	AsksNobody       memory.Mutant = "a start asks nobody"
-	WaitsNot         memory.Mutant = "an empty disk waits for nobody"
-	RepairsNot       memory.Mutant = "no repair"
-	RepairsBelow     memory.Mutant = "repair from below the floor"
-	MixesGenerations memory.Mutant = "nodes of two generations talk to each other"
+	AsksNobody       memstore.Mutant = "a start asks nobody"
+	WaitsNot         memstore.Mutant = "an empty disk waits for nobody"
+	RepairsNot       memstore.Mutant = "no repair"
+	RepairsBelow     memstore.Mutant = "repair from below the floor"
+	MixesGenerations memstore.Mutant = "nodes of two generations talk to each other"
 )
 
 // Counts are of all starts of a shard.
@@ -193,7 +193,7 @@ func (s *Shard) begin() {
 		}
 		s.list(n, func(have record.Received, ok bool) {
 			at := have.At(self)
-			if w.Mutant == memory.TakesEvicted && at.Evicted() {
+			if w.Mutant == memstore.TakesEvicted && at.Evicted() {
 				at.Sequence = 1
 			}
 			switch {
@@ -262,7 +262,7 @@ func (s *Shard) Push(from *Process, cs []record.Changeset) {
 	})
 	delete(s.early, from.Name)
 	out, err := s.Store.Push(context.Background(), cs)
-	if errors.Is(err, memory.ErrFull) {
+	if errors.Is(err, memstore.ErrFull) {
 		return // a later sync brings them
 	}
 	must(err)

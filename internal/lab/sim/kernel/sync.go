@@ -10,7 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/replica"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
-	"github.com/firebreak-dev/firebreak/internal/lab/store/memory"
+	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 )
 
 // question is a question that has no answer yet.
@@ -112,7 +112,7 @@ func (s *Shard) Sync(from record.Node, q store.Question, why store.Purpose, done
 		}
 		page, last, err := replica.ReadAnswer(b, s.Process.World.Packing)
 		must(err)
-		if err = into.Add(context.Background(), page, last); errors.Is(err, memory.ErrFull) {
+		if err = into.Add(context.Background(), page, last); errors.Is(err, memstore.ErrFull) {
 			take(nil)
 			return
 		}

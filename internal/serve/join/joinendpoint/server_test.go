@@ -16,11 +16,11 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/lab/certtest"
-	"github.com/firebreak-dev/firebreak/internal/lab/issuertest"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/joinendpoint"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/token"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
+	"github.com/firebreak-dev/firebreak/internal/testkit/certtest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/issuertest"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
 

@@ -14,9 +14,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/lab/issuertest"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/revocation"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/signed"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/issuertest"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
 

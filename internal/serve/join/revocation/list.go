@@ -6,8 +6,8 @@ import (
 	"io/fs"
 	"slices"
 
+	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/host/statefile"
 )
 
 // File is the name of the saved revocations in Config.Dir.

@@ -19,7 +19,7 @@ import (
 	"github.com/firebreak-dev/firebreak/region/worker/source/internal/agent"
 )
 
-// The tests with the real Consul are in cmd/firebreak/e2e/sources. These here need an exact order.
+// The tests with the real Consul are in cmd/firebreak/e2e/traffic/sources. These here need an exact order.
 
 // state is what an agent has at one moment: the ids of its services. Each has a failing check.
 type state []string

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/region/worker"
 	"github.com/firebreak-dev/firebreak/region/worker/source/internal/agent"
 	"github.com/firebreak-dev/firebreak/region/worker/source/internal/registration"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 )
 
 // Podman spends about 1 ms on each container of a list, so these pauses keep it below 5 % of a core.

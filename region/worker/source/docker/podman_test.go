@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/podmantest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/external/podmantest"
 )
 
 func startPodman(t *testing.T, cfg Config) (*podmantest.Podman, *follower) {

@@ -6,7 +6,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/lab/need"
+	"github.com/firebreak-dev/firebreak/internal/testkit/need"
 )
 
 func TestCommandNeedsAFileThatOnlyItsOwnerCanWrite(t *testing.T) {

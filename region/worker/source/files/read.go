@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/firebreak-dev/firebreak/internal/host/textfile"
+	"github.com/firebreak-dev/firebreak/internal/host/file/textfile"
 	"github.com/firebreak-dev/firebreak/region/worker"
 )
 

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
-	"github.com/firebreak-dev/firebreak/internal/fleet/routecheck"
-	"github.com/firebreak-dev/firebreak/internal/host/configfile"
+	"github.com/firebreak-dev/firebreak/internal/fleet/route/routecheck"
+	"github.com/firebreak-dev/firebreak/internal/host/file/configfile"
 )
 
 // routes returns the well-formed routes of a file. Any other only warns.

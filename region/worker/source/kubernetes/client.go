@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/host/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/region/worker/source/internal/agent"
 )
 

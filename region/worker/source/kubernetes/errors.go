@@ -11,7 +11,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/firebreak-dev/firebreak/internal/host/printable"
+	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
 )
 
 const checkServer = "check the API server with 'kubectl get --raw /readyz'"

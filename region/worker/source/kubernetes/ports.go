@@ -12,7 +12,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
-	"github.com/firebreak-dev/firebreak/internal/fleet/routecheck"
+	"github.com/firebreak-dev/firebreak/internal/fleet/route/routecheck"
 	"github.com/firebreak-dev/firebreak/region/worker"
 )
 

@@ -17,8 +17,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
-	"github.com/firebreak-dev/firebreak/internal/lab/kubetest"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
+	"github.com/firebreak-dev/firebreak/internal/testkit/external/kubetest"
 	"github.com/firebreak-dev/firebreak/region/worker"
 )
 

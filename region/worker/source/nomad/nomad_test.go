@@ -17,7 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/region/worker/source/internal/agent"
 )
 
-// The tests with the real Nomad are in cmd/firebreak/e2e/sources.
+// The tests with the real Nomad are in cmd/firebreak/e2e/traffic/sources.
 
 // The answers about one allocation, as Nomad gives them, without the fields that are not used.
 const (

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
-	"github.com/firebreak-dev/firebreak/internal/host/statefile"
-	"github.com/firebreak-dev/firebreak/internal/host/wakeup"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 )
 
 // File is the name of the file with the addresses of the home's nodes.

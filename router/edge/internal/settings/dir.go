@@ -21,7 +21,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
-	"github.com/firebreak-dev/firebreak/internal/host/textfile"
+	"github.com/firebreak-dev/firebreak/internal/host/file/textfile"
 	"github.com/firebreak-dev/firebreak/router/edge/internal/listing"
 )
 

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/host/file/textfile"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/host/textfile"
 )
 
 // fileError is a problem with the file that a key of the configuration names.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/host/printable"
+	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
 )
 
 // ErrTimeout says that the agent did not answer in time.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/host/spelling"
-	"github.com/firebreak-dev/firebreak/region/internal/redact"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/redact"
 )
 
 // maxProblems is how many keys an error or a warning names.

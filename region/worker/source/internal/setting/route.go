@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
-	"github.com/firebreak-dev/firebreak/internal/fleet/routecheck"
+	"github.com/firebreak-dev/firebreak/internal/fleet/route/routecheck"
 	"github.com/firebreak-dev/firebreak/region/worker"
 )
 

@@ -1,0 +1,228 @@
+//go:build integration
+
+package incidents
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+)
+
+// remedy is an alarm that a test causes, and a command that the alarm prints.
+type remedy struct {
+	cause   alarm.Cause
+	command string // its first words
+	fault   func(*process) (end func())
+	victim  string
+	place   string // of the alarm; empty means the victim
+	via     string // the process at which status is asked; empty means the router
+	socket  bool   // it is asked at its unix socket
+	guard   string // the flag that the command's refusal has to name; empty if nothing refuses it
+	ends    bool   // the command ends the alarm
+	prints  string // a part of its output
+}
+
+// remedies has the cases for each of some fleets, in order.
+var remedies = map[string][]remedy{
+	"g1 iad/w1 iad/w2 iad/w3 r1": {
+		{cause: alarm.NodeStopped, command: "worker evict", fault: stop, victim: "iad/w3", guard: "--allow-shrink", ends: true},
+		{cause: alarm.NodeStopped, command: "worker evict", fault: stop, victim: "iad/w2", via: "iad/w1", socket: true, guard: "--allow-shrink", ends: true},
+		{cause: alarm.NodeDown, command: "worker evict", fault: kill, victim: "iad/w1", via: "iad/w2", guard: "--allow-shrink", ends: true},
+	},
+	"g1 g2 iad/w1 r1 r2": {
+		{cause: alarm.NodeDown, command: "worker evict", fault: kill, victim: "g2", ends: true},
+		{cause: alarm.NodeStopped, command: "worker evict", fault: stop, victim: "g2", via: "g1", ends: true},
+		{cause: alarm.NodeQuiet, command: "router forget", fault: suspend, victim: "r2", ends: true},
+	},
+	"g1 iad/w1 r1 r2 e1 e2": {
+		{cause: alarm.EdgeGone, command: "edge forget", fault: stop, victim: "e1", ends: true},
+		{cause: alarm.ProxyGone, command: "edge forget", fault: kill, victim: "e2", ends: true},
+		{cause: alarm.CertificateHost, command: "tls issue", fault: certifyOtherHost, victim: "e1", prints: "--host"},
+		{cause: alarm.CertificateExpires, command: "tls renew", fault: certifyFor(soonTTL), victim: "g1", prints: "Usage:"},
+		{cause: alarm.CallerExpires, command: "tls renew", fault: callWithOldCertificate, victim: "r1", place: "operator prometheus", prints: "Usage:"},
+		{cause: alarm.CertificateExpired, command: "tls renew", fault: expire, victim: "r2", prints: "Usage:"},
+	},
+	"g1 iad/w1 ams/w1 r1": {
+		{cause: alarm.RegionNotHeard, command: "status", fault: kill, victim: "ams/w1", place: "region ams", via: "g1", prints: "Start the region's nodes"},
+		{cause: alarm.RegionDown, command: "region drain", fault: kill, victim: "ams/w1", place: "region ams", prints: "left to take traffic: iad"},
+		{cause: alarm.RegionDown, command: "region remove", fault: kill, victim: "ams/w1", place: "region ams", guard: "--force", ends: true},
+	},
+	"g1 iad/w1 fra/w1 r1": {
+		{cause: alarm.NodeDown, command: "global forget", fault: killStrayGlobal, victim: "g1", place: "g9", ends: true},
+		{cause: alarm.RegionQuiet, command: "region remove", fault: suspend, victim: "fra/w1", place: "region fra", guard: "--force", ends: true},
+	},
+}
+
+// killStrayGlobal lets the router meet a global node that never joins the known one, and kills it.
+func killStrayGlobal(known *process) func() {
+	f, before := known.f, known.f.processes
+	f.add("g9")
+	stray := f.get("g9")
+	f.router.config = f.configOf(f.router)
+	f.processes = before                                                                      // nobody waits for its return
+	stray.startWith(strings.Replace(f.configOf(stray), strconv.Quote(known.gossip()), "", 1)) // without seeds
+	f.restartRouter()
+	f.await("the router has met it", f.router, func(s status) error { return s.hasAnswersOf([]*process{stray}) })
+	stray.Kill()
+	return func() {}
+}
+
+func (r remedy) isFor(s alarm.Step) bool {
+	return strings.HasPrefix(strings.Join(s.Command, " "), "firebreak "+r.command)
+}
+
+// The rows of alarms have their own tests, beside the code that raises them. Packages issuing, spot
+// and cli have the cases of processes that have joined.
+// Package laptop runs the access commands.
+func TestEveryCommandOfTheTableHasACase(t *testing.T) {
+	ofJoined := []alarm.Cause{alarm.NodeRevoked, alarm.RegionHostsGone, alarm.RegionLostTables}
+	var all []remedy
+	for _, some := range remedies {
+		all = append(all, some...)
+	}
+	for _, row := range alarm.Table() {
+		isAlarm := slices.ContainsFunc(alarm.FindingRows(), func(a alarm.Row) bool { return a.Cause == row.Cause })
+		hasCase := slices.ContainsFunc(all, func(r remedy) bool { return r.cause == row.Cause })
+		for _, step := range row.Steps {
+			if slices.Contains(ofJoined, row.Cause) || len(step.Command) > 1 && slices.Contains([]string{"leave", "token", "authority", "access"}, step.Command[1]) {
+				continue
+			}
+			if len(step.Command) > 0 && !isAlarm && !(hasCase && slices.ContainsFunc(all, func(r remedy) bool { return r.isFor(step) })) {
+				t.Errorf("no case runs %q for the cause %s", step.Command, row.Cause)
+			}
+		}
+	}
+}
+
+func TestCommandsWorkAsPrinted(t *testing.T) {
+	t.Parallel()
+	for names, cases := range remedies {
+		t.Run(strings.ReplaceAll(names, "/", "-"), func(t *testing.T) {
+			t.Parallel()
+			f := newFleet(t, strings.Fields(names)...).start()
+			for _, r := range cases {
+				t.Logf("%s at %s: %s", r.cause, r.victim, r.command)
+				f.try(r)
+			}
+		})
+	}
+}
+
+func (f *fleet) try(r remedy) {
+	victim := f.get(r.victim)
+	end := r.fault(victim)
+	s := f.awaitWith("the alarm prints the command", r.flags(f), func(s status) error {
+		err := only(cmp.Or(r.place, r.victim), r.cause)(s)
+		if err == nil && !slices.ContainsFunc(s.Attention[0].Steps, r.isFor) {
+			return fmt.Errorf("want %q among %+v", r.command, s.Attention[0].Steps)
+		}
+		return err
+	})
+	steps := s.Attention[0].Steps
+	if r.command == "region remove" {
+		f.awaitDisconnected(victim.id.Region)
+	} else if r.ends && r.place == "" {
+		f.awaitMissed(victim)
+	}
+	f.obey(r, steps[slices.IndexFunc(steps, r.isFor)].Command[1:])
+	if r.ends {
+		for _, router := range f.where(func(p *process) bool { return p.role == alarm.RoleRouter && p != victim }) {
+			f.await("the alarm has ended at "+router.String(), router, status.isQuiet)
+		}
+	}
+	if r.command != "region remove" { // a region does not come back by itself
+		end()
+		if r.command == "worker evict" && isNode(victim) { // its daemon would do this
+			f.await("its machine is back", f.router, has(r.victim, alarm.UnconfirmedAfterEviction))
+			victim.awaitReady()
+			f.must("machine", "confirm", "--socket", victim.path("socket"))
+		}
+		f.awaitAllWell()
+	}
+}
+
+// awaitMissed waits until the peers of a process and all routers have noticed its end. One alarm
+// does not prove that, and each of them can refuse to remove a process that it takes for alive.
+func (f *fleet) awaitMissed(p *process) {
+	for _, router := range f.where(func(o *process) bool { return o.role == alarm.RoleRouter && o != p }) {
+		f.await(fmt.Sprintf("%v misses %v", router, p), router, func(s status) error {
+			if s.answers(p.String()) {
+				return fmt.Errorf("want no answer of %v", p)
+			}
+			return nil
+		})
+	}
+	if p.role == alarm.RoleRouter { // it counts as running while a global node sends it the directory
+		f.awaitGlobalSum("firebreak_global_watches", len(f.peersOf(p)))
+	}
+	if gossips(p) {
+		for _, peer := range f.peersOf(p) {
+			f.awaitWith(fmt.Sprintf("%v misses %v", peer, p), []string{"--node", peer.grpc()}, func(s status) error { return s.hasLost(p) })
+		}
+	}
+}
+
+// awaitDisconnected waits until only the gateways of other regions are connected to a global node.
+// Before that, it refuses to remove a region even with --force.
+func (f *fleet) awaitDisconnected(region string) {
+	others := f.where(func(p *process) bool { return p.id.Role == identity.Gateway && p.id.Region != region })
+	f.awaitGlobalSum("firebreak_global_report_sessions", len(others))
+}
+
+// awaitGlobalSum waits until the values of a gauge at all global nodes add up to a number.
+func (f *fleet) awaitGlobalSum(gauge string, want int) {
+	line := regexp.MustCompile(`(?m)^` + gauge + ` (\d+)$`)
+	f.eventually(fmt.Sprint(gauge, " is ", want), func() error {
+		sum := 0
+		for _, global := range f.in(alarm.RoleGlobal) {
+			metrics, err := f.fetchFrom(global, f.operator(), "/metrics")
+			match := line.FindSubmatch(metrics)
+			if match == nil {
+				return errors.Join(err, fmt.Errorf("%v has no such metric", global))
+			}
+			n, _ := strconv.Atoi(string(match[1])) // it has only digits
+			sum += n
+		}
+		if sum != want {
+			return fmt.Errorf("it is %d", sum)
+		}
+		return nil
+	})
+}
+
+func (r remedy) flags(f *fleet) []string {
+	switch {
+	case r.socket:
+		return []string{"--socket", f.get(r.via).path("socket")}
+	case r.via != "":
+		return []string{"--node", f.get(r.via).grpc()}
+	}
+	return nil
+}
+
+// obey runs a printed command. If its guard refuses, it adds the flag that the refusal names.
+func (f *fleet) obey(r remedy, args []string) {
+	f.t.Logf("firebreak %s", strings.Join(args, " "))
+	if r.guard != "" {
+		if got := f.run(args...); got.Code == 0 || !strings.Contains(got.Err, r.guard) {
+			f.t.Fatalf("want a refusal that names %s: %v", r.guard, got)
+		}
+		args = append(slices.Clone(args), r.guard)
+	}
+	code := 0
+	if r.command == "status" {
+		code = exit.Partial
+	}
+	if got := f.run(args...); got.Code != code || !strings.Contains(got.Out, r.prints) {
+		f.t.Fatalf("want exit %d, and %q in its output: %v", code, r.prints, got)
+	}
+}

@@ -1,9 +1,0 @@
-// Package health breaks fleets of real processes, and compares what firebreak status says with
-// what the test did. Each process has a host of its own: a network namespace and a small disk.
-//
-// The seeded test runs a few seeds by default. To run others:
-//
-//	go test -tags integration ./cmd/firebreak/e2e/health -run Combinations -timeout 1h -v -seeds 1-30
-//
-// The flag -long adds what takes a minute of waiting. The tests need root and ip(8).
-package health

@@ -1,0 +1,239 @@
+//go:build integration
+
+package guide
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/dev/loopback"
+	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/corrosiontest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/need"
+)
+
+const guides = "../../../../../docs/guides"
+
+// page is a page of a chain: it finds the fleet as the page before has left it.
+type page struct {
+	name  string
+	host  string   // runs on this host, if it is for the shell of one
+	means []string // old, new: what stands for the reader's own names
+
+	before, after string // what the test runs around the page
+}
+
+// A reader of these has one host, and a directory to try things in.
+var directoryPages = []page{{name: "first-region.md"}, {name: "your-tables.md"}}
+
+var shellBlock = regexp.MustCompile("(?s)\n *```sh\n(.*?)```")
+
+// script joins the shell blocks of pages, as a reader pastes them.
+func script(t *testing.T, pages []page) string {
+	t.Helper()
+	var out strings.Builder
+	for _, p := range pages {
+		text, err := os.ReadFile(filepath.Join(guides, p.name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		blocks := shellBlock.FindAllStringSubmatch(string(text), -1)
+		if len(blocks) == 0 {
+			t.Fatalf("%s has no shell block", p.name)
+		}
+		fmt.Fprintln(&out, p.before)
+		if p.host != "" {
+			fmt.Fprintf(&out, "ssh root@%s 'bash -euxo pipefail -s' <<'END OF PAGE'\n", p.host)
+		}
+		for _, b := range blocks {
+			out.WriteString(strings.NewReplacer(p.means...).Replace(b[1]))
+		}
+		if p.host != "" {
+			out.WriteString("END OF PAGE\n")
+		}
+		fmt.Fprintln(&out, p.after)
+	}
+	return out.String()
+}
+
+// built is where programs has put them; empty while no test needed them.
+var built string
+
+// programs builds what the pages run, once.
+var programs = sync.OnceValue(func() (err error) {
+	if built, err = os.MkdirTemp("", "guide"); err != nil {
+		return err
+	}
+	if err := os.Chmod(built, 0o755); err != nil { // other users run nodes
+		return err
+	}
+	for _, program := range []string{"cmd/firebreak", "deploy/examples/proxy", "deploy/examples/workerd"} {
+		binary, err := gobuild.Program(context.Background(), program)
+		if err != nil {
+			return err
+		}
+		if out, err := exec.Command("install", binary, built).CombinedOutput(); err != nil {
+			return fmt.Errorf("install %s: %w: %s", program, err, out)
+		}
+	}
+	return nil
+})
+
+func TestMain(m *testing.M) {
+	code := m.Run()
+	if built != "" {
+		_ = os.RemoveAll(built)
+	}
+	os.Exit(code)
+}
+
+// workplace makes a directory with the programs in bin.
+func workplace(t *testing.T) string {
+	t.Helper()
+	t.Parallel() // the pages wait more than they compute
+	if err := programs(); err != nil {
+		t.Fatal(err)
+	}
+	dir, err := os.MkdirTemp("", "guide") // the paths of sockets are short
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	if err := errors.Join(os.Chmod(dir, 0o755), os.Symlink(built, filepath.Join(dir, "bin"))); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+// patient is the environment of a reader who repeats a command that only reads, if the fleet was slow.
+func patient(t *testing.T, dir string) []string {
+	t.Helper()
+	again, err := filepath.Abs("testdata/patient")
+	if err != nil {
+		t.Fatal(err)
+	}
+	bin := filepath.Join(dir, "bin")
+	return append(os.Environ(), "GUIDE_PROGRAM="+filepath.Join(bin, "firebreak"), "PATH="+again+":"+bin+":"+os.Getenv("PATH"))
+}
+
+// needPrograms ends the test if a program that the pages use is missing.
+func needPrograms(t *testing.T, tools ...string) {
+	t.Helper()
+	for _, tool := range tools {
+		need.Program(t, tool)
+	}
+}
+
+// run runs a command until it ends, or the test does, and wants each of the
+// words in what it prints.
+func run(t *testing.T, cmd *exec.Cmd, want ...string) {
+	t.Helper()
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
+	var out strings.Builder
+	cmd.Stdout = io.MultiWriter(&out, t.Output()) // go test -v shows it at once
+	cmd.Stderr = cmd.Stdout
+	if err := cmd.Run(); err != nil {
+		t.Error(err)
+		return
+	}
+	for _, w := range want {
+		if !strings.Contains(out.String(), w) {
+			t.Errorf("no %q in the output", w)
+		}
+	}
+}
+
+func TestGuidesForOneHostWorkAsPasted(t *testing.T) {
+	needPrograms(t, "bash", "curl", "sqlite3")
+	dir := workplace(t)
+	text := "trap 'kill $(jobs -p); wait' EXIT\n" + script(t, directoryPages)
+	text = strings.NewReplacer("127.0.0.1", loopback.Host(), "--for 1s", "--for 5s").Replace(text)
+	cmd := exec.CommandContext(t.Context(), "bash", "-euxo", "pipefail", "-c", text)
+	cmd.Dir, cmd.Env = dir, patient(t, dir)
+	run(t, cmd, "+ a | try it\n", "\na|try it|\n", "+ vol-1 | web\n")
+}
+
+// A reader of this page has a region on one host, and a Corrosion agent: here its mock.
+func TestCorrosionGuideWorksAsPasted(t *testing.T) {
+	needPrograms(t, "bash", "curl", "sqlite3", "sed")
+	dir := workplace(t)
+	agent := corrosiontest.Start(t, corrosiontest.Config{Schema: `CREATE TABLE machines (
+		id TEXT NOT NULL PRIMARY KEY, app TEXT NOT NULL DEFAULT '', region TEXT NOT NULL DEFAULT '')`})
+	agent.Exec("INSERT INTO machines VALUES ('m1', 'web', 'iad'), ('m2', 'web', 'ams')")
+	text := "trap 'kill $(jobs -p); wait' EXIT\n" + script(t, []page{{name: "first-region.md"}, {name: "from-corrosion.md"}})
+	text = strings.NewReplacer("127.0.0.1", loopback.Host(), "--for 1s", "--for 5s", "--grace 5s", "--grace 1m",
+		"http://corrosion.internal:8080", agent.URL(), "http://corrosion-2.internal:8080", agent.URL(), "http://corrosion-3.internal:8080", agent.URL(),
+		"# Let Firebreak's m1 win.", `curl -s $corrosion/v1/transactions -H 'content-type: application/json' -d "[\"UPDATE machines SET app = 'api' WHERE id = 'm1'\"]" #`,
+	).Replace(text)
+	cmd := exec.CommandContext(t.Context(), "bash", "-euxo", "pipefail", "-c", text)
+	cmd.Dir, cmd.Env = dir, patient(t, dir)
+	const unselected = "rows in Corrosion that do not match --where"
+	run(t, cmd, "machines: 1 rows in Corrosion; wrote 1", "\nm1|web|iad\n", "restored 1 rows in Corrosion", `{"row":[1,["m4","web","iad"]]}`,
+		"1 "+unselected)
+	if page, err := os.ReadFile(filepath.Join(guides, "from-corrosion.md")); !strings.Contains(string(page), "`"+unselected+"`") {
+		t.Errorf("day 5 does not quote %q (%v)", unselected, err)
+	}
+	if got := agent.Rows("SELECT group_concat(id || app, ' ' ORDER BY id) FROM machines")[0][0].Data; got != "m1api m2web m3web" {
+		t.Errorf("Corrosion has the machines %s", got)
+	}
+}
+
+// A reader's shell goes on after a command has failed, so the blocks must stop by themselves.
+func TestCorrosionGuideStopsAtAFailedComparison(t *testing.T) {
+	needPrograms(t, "bash")
+	text, err := os.ReadFile(filepath.Join(guides, "from-corrosion.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	const failing = `firebreak() { echo "ran $*"; return 1; }; curl() { echo ran; }; kill() { echo ran; }; `
+	for _, day := range []string{"## Day 4", "## Day 5"} {
+		_, section, _ := strings.Cut(string(text), day)
+		out, _ := exec.CommandContext(t.Context(), "bash", "-c", failing+shellBlock.FindStringSubmatch(section)[1]+"wait").CombinedOutput()
+		if strings.Count(string(out), "ran") != 1 || !strings.Contains(string(out), "--compare --agents") {
+			t.Errorf("%s:\n%s", day, out)
+		}
+	}
+}
+
+// A reader of these pages has two terminals: one for dev, one for the rest.
+var demoPages = []page{
+	{name: "migrate.md"},
+	{name: "dev.md"},
+	{name: "worker-daemon.md", means: []string{"/tmp/workerd.db", "$PWD/workerd.db", "go run ./deploy/examples/workerd", "workerd"}},
+}
+
+// A page with commands belongs to one of the lists above, or to the test of
+// another package.
+func TestEveryGuideWithCommandsIsRun(t *testing.T) {
+	elsewhere := append([]string{"from-corrosion.md", "https.md", "kubernetes.md", "kubernetes-fleet.md", "schema.md", "sql.md"}, sourceGuides...)
+	files, err := filepath.Glob(filepath.Join(guides, "*.md"))
+	runbooks, err2 := filepath.Glob(filepath.Join(guides, "../runbooks/*.md"))
+	if err := errors.Join(err, err2); err != nil || len(files) == 0 || len(runbooks) == 0 {
+		t.Fatalf("%d guides and %d runbooks, %v", len(files), len(runbooks), err)
+	}
+	run := map[string]bool{}
+	for _, p := range slices.Concat(tokenPages, byHandPages, directoryPages, demoPages) {
+		run[filepath.Base(p.name)] = true
+	}
+	for _, file := range append(files, runbooks...) {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		name := filepath.Base(file)
+		if shellBlock.Match(text) && !run[name] && !slices.Contains(elsewhere, name) {
+			t.Errorf("no test runs the commands of %s", name)
+		}
+	}
+}

@@ -1,0 +1,189 @@
+//go:build integration
+
+package hosts
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/dev/verify/judge"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
+	"github.com/firebreak-dev/firebreak/internal/testkit/external/hosttest"
+)
+
+const (
+	weekRequestEvery = 500 * time.Millisecond // on each route
+	printedPerRound  = 20                     // bad requests; the others are only counted
+)
+
+// week is a fleet under traffic, with three regions and two routers. Each worker runs shop and its
+// region's local app. Each edge has the example for nginx on port 8080, and routes on port 80.
+type week struct {
+	*world
+	traffic []judge.Route
+	outages *outages
+	spared  *region // in this round
+
+	all, unexcused judge.Log
+	bad            atomic.Int64 // requests of this round that have broken a promise
+}
+
+// in returns a copy of the world that reports to a subtest.
+func (w *world) in(t *testing.T) *world {
+	sub := *w
+	sub.t = t
+	return &sub
+}
+
+// play plays a round, and waits until the next is due. It reports whether all containers serve again.
+func (k *week) play(t *testing.T, r round, next time.Time) (serves bool) {
+	begun := time.Now()
+	before := len(k.unexcused.Results())
+	t.Logf("at %s: %v", begun.Format(time.TimeOnly), r)
+	k.spared = k.region(r.spared)
+	var effects, steps sync.WaitGroup
+	effects.Add(len(r.steps))
+	for _, s := range r.steps {
+		steps.Go(func() { k.playStep(t, s, &effects) })
+	}
+	steps.Wait()
+	serves = t.Run("all containers serve", k.awaitServing)
+	k.outages.endAll(time.Now())
+	t.Run("the fleet is whole", k.awaitWhole)
+	must(t, backoff.Wait(t.Context(), time.Until(next)))
+
+	spared := k.unexcused.Results()[before:].Where(through(k.spared)).Where(forApps(shopApps...))
+	t.Logf("shop in %s: %v", r.spared, spared.Count())
+	const proxiesPerEdge = 2
+	if due := proxiesPerEdge * len(shopApps) * int(time.Since(begun)/weekRequestEvery); len(spared) < due*9/10 {
+		t.Errorf("only %d of %d requests were judged", len(spared), due)
+	}
+	if bad := k.bad.Swap(0); bad > 0 {
+		t.Errorf("%d bad requests", bad)
+	}
+	if t.Failed() {
+		k.in(t).logJournals(begun)
+	}
+	return serves
+}
+
+func (k *week) region(name fleet.Region) *region { return k.regions[slices.Index(weekRegions, name)] }
+
+func (k *week) playStep(t *testing.T, planned step, effects *sync.WaitGroup) {
+	hadEffect := sync.OnceFunc(effects.Done)
+	defer hadEffect() // the others go on if this step fails
+	t.Run(planned.name, func(t *testing.T) {
+		s := &scene{world: k.in(t), week: k}
+		s.hold = func() {
+			t.Logf("at %s: has had its effect", time.Now().Format(time.TimeOnly))
+			hadEffect()
+			effects.Wait()
+			must(t, backoff.Wait(t.Context(), planned.lasts))
+			t.Logf("at %s: ends", time.Now().Format(time.TimeOnly))
+		}
+		if planned.place != "" {
+			s.region = k.region(planned.place)
+			s.regions = []*region{s.region} // other steps change the others
+			s.victim = s.region.workers[planned.victim]
+		}
+		must(t, backoff.Wait(t.Context(), planned.after))
+		if planned.outage {
+			k.outages.begin(planned.place)
+		}
+		planned.play(s)
+	})
+}
+
+// awaitServing waits until each container gets requests, and each route works ten times in a row.
+func (k *week) awaitServing(t *testing.T) {
+	for _, r := range k.regions {
+		for _, h := range r.workers {
+			k.in(t).awaitContainers(h)
+		}
+	}
+	poll.Until(t, "all routes work", func() error {
+		for _, route := range slices.Repeat(k.traffic, 10) {
+			if err := verdict(route.Try(t.Context()), false); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// awaitWhole waits until there is no alarm, no machine is missing or left over, and the nodes of each
+// region have equal data.
+func (k *week) awaitWhole(t *testing.T) {
+	w := k.in(t)
+	w.awaitHealthy()
+	workers := len(k.regions) * workersPerRegion
+	w.await(w.first, `firebreak query --merged "SELECT '<' || count(*) || '>' FROM fleet_current WHERE state = 'started'"`,
+		fmt.Sprintf("<%d>", workers*(len(shopApps)+1)))
+	poll.Until(t, "the nodes of each region are equal", func() error {
+		type node struct{ Region, Root string }
+		var status struct{ Nodes []node }
+		out, err := w.first.Run(t.Context(), "firebreak status --json")
+		if err != nil {
+			return err
+		}
+		must(t, json.Unmarshal([]byte(out), &status))
+		equal := map[node]int{}
+		for _, n := range status.Nodes {
+			if n.Root != "" {
+				equal[n]++
+			}
+		}
+		if len(equal) != len(k.regions) {
+			return fmt.Errorf("their hashes are %v", equal)
+		}
+		return nil
+	})
+}
+
+func newWeek(t *testing.T) *week {
+	w := bootWorld(t, weekRegions...)
+	w.public = true
+	w.second = hosttest.New(t, "global-2")
+	w.boot(w.second)
+	w.install(w.hosts()...)
+	w.setUp()
+	k := &week{world: w, outages: newOutages()}
+	for i, kind := range []string{"caddy", "haproxy", "nginx"} {
+		r := w.regions[i]
+		run(t, r.edge, "rm /etc/nginx/sites-enabled/default; systemctl restart nginx; systemctl enable --now "+kind)
+		w.paste(r.edge, "firebreak join --acme off --proxy "+kind)
+		for _, h := range r.workers {
+			w.composeUp(h, v1)
+			w.dockerRunForGood(h, localApp(r.name))
+		}
+		foreign := localApp(weekRegions[(i+1)%len(weekRegions)])
+		for name, address := range map[string]string{"example": r.proxy(), kind: r.edge.IP + ":80"} {
+			for _, app := range append([]fleet.App{foreign}, shopApps...) {
+				k.traffic = append(k.traffic, judge.Route{
+					Proxy: r.edge.Name + "/" + name, Region: r.name, App: app, Send: judge.HTTP(address, judge.Mixed...), Every: weekRequestEvery,
+				})
+			}
+		}
+	}
+	k.awaitServing(t)
+	k.awaitWhole(t)
+	return k
+}
+
+// record judges a request as soon as it has ended.
+func (k *week) record(r judge.Result) {
+	k.all.Record(r)
+	excused := k.outages.excuse(r)
+	if !excused {
+		k.unexcused.Record(r)
+	}
+	if err := verdict(r, excused); err != nil && k.bad.Add(1) <= printedPerRound {
+		k.t.Errorf("BAD REQUEST, after %v: %v", r.Took.Round(time.Millisecond), err)
+	}
+}

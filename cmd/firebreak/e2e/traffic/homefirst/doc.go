@@ -1,0 +1,15 @@
+// Package homefirst tests that an accident outside a region does not hurt that region's proxies, and
+// that failover still works. It needs root.
+//
+// The fleet comes from init and join. Regions a and b have three hosts, and c has one. The only
+// global node and router share a host at a fourth site. A round trip between sites takes 80 ms.
+//
+// In b, nginx, HAProxy, Envoy, Caddy and Traefik follow an edge whose home is b, and the example
+// proxy uses Transport. All six carry requests and a WebSocket during each accident, while b
+// deploys. A second edge in b has no home. It is the control: it shows that the accident has
+// happened, and what harm it can do.
+//
+// The short form runs in make test-integration, and judges no time. The long form, make
+// test-accidents, has larger accidents, judges times, and prints a table. It plays the accident with
+// 2,000 apps once for each proxy alone. Keep the machine otherwise idle for it.
+package homefirst

@@ -1,0 +1,198 @@
+//go:build integration
+
+package wrongapp
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/dev/fault/link"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
+	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/fleettest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/seeded"
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
+	"github.com/firebreak-dev/firebreak/region/worker"
+	"github.com/firebreak-dev/firebreak/router"
+	"github.com/firebreak-dev/firebreak/router/catalog"
+)
+
+const (
+	lives         = 6 // they mostly wait, so all run at once
+	eventsPerLife = 25
+	socketsOfHost = 4 // few, so that they are reused
+)
+
+var lifeApps = []string{"web", "api", "shop"}
+
+// A life is a seeded series of events in a region of three hosts. The seed fixes the events, but
+// not the timing. A model knows which program listens on each socket. A route is stale once its
+// program has ended, and another app may then have its socket.
+//
+// No wrong answer: a stale route leaves a proxy's catalog once a running process of ours could
+// know, and never comes back. That is so if the node of the route's host runs, and
+//
+//   - the host is shutting down, or the node runs in a later boot;
+//   - or the port is closed, and stays closed until the route has left;
+//   - or the daemon works, and the source answers without the machine. An empty list of a source
+//     that may forget does not count, and neither do its later lists;
+//   - or the daemon works, and a source confirms another app on the socket.
+//
+// For a host that is dead for ever, it is so if the host that has its IP address confirms another
+// app on the socket.
+//
+// That does not hold in three known windows, which window_test.go describes and -strict shows: a node
+// that starts does not know a displacement by a machine that has ended; it shows its old rows until
+// it has caught up; and while no node is ready, a router does not learn of an end that it missed.
+//
+// Nothing is promised about other stale routes, such as one whose port an unpublished program took
+// between two tries, while the source was dead. The life also waits for the catalog after each
+// event, so it does not judge the time that a change needs to get there.
+//
+// Static stability: a route stays in the catalog while its program runs, whatever happens to our
+// processes and to its source. The exception is a source that forgets the machine and lists others.
+func TestNoRouteLeadsToAnotherAppOnceWeCouldKnow(t *testing.T) {
+	var running sync.WaitGroup
+	for seed := range seeded.Range(t, lives) {
+		running.Go(func() {
+			t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { newLife(t, seed).run() })
+		})
+	}
+	running.Wait()
+}
+
+// life is a fleet in this process, and the truth about its programs.
+type life struct {
+	t      *testing.T
+	random *rand.Rand
+	dir    string
+	log    *slog.Logger
+
+	fleet      *fleettest.Fleet
+	links      *link.Links
+	global     string
+	router     string
+	stopRouter func()
+	hosts      []*host // without the dead ones
+	witness    *witness
+
+	programs map[netip.AddrPort]*program
+	claims   []*claim
+	lostHost bool
+	names    int              // of hosts and machines so far
+	proofs   map[evidence]int // stale routes that had to leave
+}
+
+func newLife(t *testing.T, seed uint64) *life {
+	dir, err := os.MkdirTemp("", "life") // t.TempDir is too long for a unix socket
+	harness.Check(t, err)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log("the logs are in", dir)
+		} else {
+			harness.Check(t, os.RemoveAll(dir))
+		}
+	})
+	l := &life{
+		t: t, random: rand.New(rand.NewPCG(seed, 0)), dir: dir, fleet: fleettest.New(t), links: link.New(link.Config{}),
+		router: fleettest.Nowhere(t), programs: map[netip.AddrPort]*program{}, proofs: map[evidence]int{},
+	}
+	l.log = l.logger("life")
+	l.startGlobal()
+	l.startRouter()
+	for range 3 {
+		l.hosts = append(l.hosts, l.newHost(freeSockets(t, 2+socketsOfHost)))
+	}
+	for _, h := range l.hosts {
+		h.startNode()
+		h.startDaemon()
+		l.deploy(h)
+		l.deploy(h)
+	}
+	files := l.fleet.Files(identity.ID{Role: identity.Client, Name: "proxy"})
+	l.witness = newWitness(t, catalog.Config{
+		Routers: []string{l.router}, Cert: files.Cert, Key: files.Key, CA: files.CA, Logger: l.logger("catalog"),
+	}, lifeApps...)
+	l.settle()
+	return l
+}
+
+func (l *life) run() {
+	for done := 0; done < eventsPerLife && !l.t.Failed(); {
+		e, h := pick(l, events), pick(l, l.hosts)
+		if e.possible != nil && !e.possible(l, h) {
+			continue
+		}
+		done++
+		l.logf("%d: %s: %s", done, h.name, e.name)
+		e.happen(l, h)
+		l.settle()
+	}
+	if !l.t.Failed() {
+		l.logf("everything recovers")
+		l.recover()
+		l.logf("stale routes that left, by evidence: %v", l.proofs)
+	}
+}
+
+func (l *life) logf(format string, args ...any) {
+	l.t.Helper()
+	l.t.Logf(time.Now().Format("15:04:05.000 ")+format, args...)
+	l.log.Info(fmt.Sprintf(format, args...))
+}
+
+func pick[T any](l *life, from []T) T { return from[l.random.IntN(len(from))] }
+
+func (l *life) newName(prefix string) string {
+	l.names++
+	return fmt.Sprint(prefix, l.names)
+}
+
+// newHost returns a host on which nothing runs. One source is like Docker, and one may forget.
+func (l *life) newHost(sockets []netip.AddrPort) *host {
+	h := &host{life: l, name: l.newName("w"), gossip: sockets[0], grpc: sockets[1], sockets: slices.Clone(sockets[2:])}
+	forgets := pick(l, []worker.Forgetting{worker.ForgetsSome, worker.ForgetsAll})
+	h.sources = []*source{newSource("docker", worker.ForgetsNothing), newSource("agent", forgets)}
+	return h
+}
+
+func (l *life) startGlobal() {
+	at, _ := l.fleet.Global("g1")
+	l.global = at.GRPC
+	operator := l.fleet.Source(identity.ID{Role: identity.Operator, Name: "me"})
+	conn, err := rpc.Dial(l.global, operator, func(identity.ID) error { return nil })
+	harness.Check(l.t, err)
+	defer conn.Close()
+	until(l.t, "the global node serves", func() error {
+		status, err := globalv1.NewDirectoryServiceClient(conn).Status(l.t.Context(), &globalv1.StatusRequest{})
+		if err == nil && !status.Serving {
+			return errors.New(status.NotServingBecause)
+		}
+		return err
+	})
+	_, err = globalv1.NewOperatorServiceClient(conn).AddRegion(l.t.Context(), &globalv1.AddRegionRequest{
+		Region: home, Generation: &clusterv1.Generation{Number: generation.Number, Bits: generation.Bits},
+	})
+	harness.Check(l.t, err)
+}
+
+func (l *life) startRouter() {
+	r, err := router.New(context.WithoutCancel(l.t.Context()), router.Config{
+		Fleet: fleettest.Name, Node: "r1", Identity: l.fleet.Source(identity.ID{Role: identity.Router, Name: "r1"}),
+		Data: filepath.Join(l.dir, "router"), GRPC: l.router, Globals: []string{l.global}, Logger: l.logger("router"), Version: "test",
+	})
+	harness.Check(l.t, err)
+	l.stopRouter = l.fleet.Go(r.Run)
+}

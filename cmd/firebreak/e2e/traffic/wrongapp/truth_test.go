@@ -1,0 +1,196 @@
+//go:build integration
+
+package wrongapp
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/region/worker"
+	"github.com/firebreak-dev/firebreak/region/worker/check"
+)
+
+// claim is what a source says or has said: a machine runs on a socket.
+type claim struct {
+	route
+	host    *host
+	source  *source
+	boot    int
+	checked bool
+
+	ended     bool // its program has ended, so the route is stale
+	forgotten bool // it runs, and its source does not list it
+	held      bool // its source has sent an empty list, which the daemon may distrust
+	kept      bool // the witness keeps its route
+	dropped   bool // the witness has dropped its route
+
+	missedBy *host // its node was down at the last change of kept or dropped; nil if none was
+}
+
+// evidence says how a process of ours can know that a route is stale. Empty means that none can.
+type evidence string
+
+const (
+	byShutdown evidence = "shutdown"
+	byBoot     evidence = "later boot"
+	byPort     evidence = "closed port"
+	byList     evidence = "list"
+	byOther    evidence = "other app"
+	byNewHost  evidence = "other app on a new host"
+)
+
+func (l *life) evidenceAgainst(c *claim) evidence {
+	switch h := c.host; {
+	case !c.ended:
+	case h.dead && l.isTaken(c):
+		return byNewHost
+	case h.node == nil:
+	case c.boot != h.boot:
+		return byBoot
+	case h.publishes() && !c.source.isDead() && !c.held:
+		return byList
+	case l.programs[c.socket] == nil:
+		return byPort
+	case h.publishes() && l.isTaken(c):
+		return byOther
+	}
+	return ""
+}
+
+// isTaken reports whether a published machine of another app runs on the socket of c.
+func (l *life) isTaken(c *claim) bool {
+	return slices.ContainsFunc(l.claims, func(o *claim) bool {
+		return o.kept && o.socket == c.socket && o.app != c.app && (c.host.dead || o.isConfirmed())
+	})
+}
+
+func (c *claim) isConfirmed() bool {
+	return !c.ended && !c.forgotten && c.host.publishes() && !c.source.isDead()
+}
+
+// settle waits until the catalog has all that our processes can know, and has the witness hold it to that.
+func (l *life) settle() {
+	l.t.Helper()
+	for _, h := range l.hosts {
+		if h.publishes() {
+			h.awaitDaemon()
+		}
+	}
+	l.renewPromises()
+	for _, c := range l.claims {
+		if c.host.publishes() && c.source.forgets != worker.ForgetsNothing && !c.source.isDead() {
+			c.held = !c.isConfirmed() && (c.held || len(l.listOf(c.source)) == 0)
+		}
+		if c.isConfirmed() && !c.kept {
+			l.awaitNodes(c.route, true)
+			l.witness.keeps(c.route)
+			c.kept = true
+			c.missedBy = l.hostWithoutNode()
+		}
+	}
+	for _, c := range slices.Clone(l.claims) {
+		l.disprove(c, l.evidenceAgainst(c))
+	}
+}
+
+func (l *life) disprove(c *claim, by evidence) {
+	l.t.Helper()
+	if by != "" && !c.dropped {
+		l.logf("    %v must leave: %s", c.route, by)
+		l.awaitNodes(c.route, false)
+		l.witness.drops(c.route)
+		c.dropped = true
+		c.missedBy = l.hostWithoutNode()
+		l.proofs[by]++
+	} else if by == byNewHost {
+		l.awaitNodes(c.route, false) // a node that has just started must find it out for itself
+	}
+}
+
+// awaitNodes waits until all nodes that run have a route, or until none has. Before that, a router
+// that changes gateways may go back in time.
+func (l *life) awaitNodes(r route, has bool) {
+	l.t.Helper()
+	until(l.t, fmt.Sprint("the nodes agree on ", r), func() error {
+		for _, h := range l.hosts {
+			if h.node == nil {
+				continue
+			}
+			if routes, err := h.node.routes(l.t.Context()); err != nil || routes[r] != has {
+				return cmp.Or(err, fmt.Errorf("%s has %v", h.name, routes))
+			}
+		}
+		return nil
+	})
+}
+
+// start starts a machine of a source. It gets no traffic until the source lists it: see relist.
+func (l *life) start(h *host, s *source, r route) {
+	l.logf("    %v starts, in %s", r, s.name)
+	l.claims = slices.DeleteFunc(l.claims, func(c *claim) bool { return c.route == r }) // of an earlier boot
+	if l.witness != nil {
+		l.witness.release(r)
+	}
+	l.programs[r.socket] = listen(l.t, r.app, r.machine, r.socket)
+	l.claims = append(l.claims, &claim{route: r, host: h, source: s, boot: h.boot, checked: l.random.IntN(2) == 0})
+}
+
+// end ends the program on a socket, if there is one.
+func (l *life) end(socket netip.AddrPort) {
+	for _, c := range l.claims {
+		if c.socket == socket && !c.ended {
+			l.logf("    %v ends", c.route)
+			l.release(c)
+			c.ended = true
+		}
+	}
+	if p := l.programs[socket]; p != nil {
+		p.stop()
+		delete(l.programs, socket)
+	}
+}
+
+func (l *life) release(c *claim) {
+	if c.kept {
+		l.witness.release(c.route)
+		c.kept = false
+	}
+}
+
+// running returns the claims of a host's programs.
+func (l *life) running(h *host) []*claim {
+	return slices.DeleteFunc(slices.Clone(l.claims), func(c *claim) bool { return c.host != h || c.ended })
+}
+
+func (l *life) listOf(s *source) (list []worker.Machine) {
+	for _, c := range l.claims {
+		if c.source != s || c.ended || c.forgotten {
+			continue
+		}
+		m := worker.Machine{
+			ID: c.machine, App: c.app, EndsWithBoot: true,
+			Addresses: []string{c.socket.Addr().String()}, Services: []worker.Service{{Port: int(c.socket.Port())}},
+		}
+		if c.checked {
+			m.Check = check.Check{Kind: check.HTTP, Path: "/", Interval: time.Second}
+		}
+		list = append(list, m)
+	}
+	return list
+}
+
+// relist brings the lists of a host's sources up to date.
+func (l *life) relist(h *host) {
+	for _, s := range h.sources {
+		list := l.listOf(s)
+		for _, c := range l.running(h) {
+			if c.source == s && c.forgotten && len(list) > 0 {
+				l.release(c)
+			}
+		}
+		s.set(list)
+	}
+}

@@ -1,0 +1,132 @@
+//go:build integration
+
+package wrongapp
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"sync"
+	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
+	"github.com/firebreak-dev/firebreak/router/catalog"
+)
+
+// home is the only region.
+const home = "iad"
+
+// route is an endpoint of an app, as a proxy sees it.
+type route struct {
+	app, machine string
+	socket       netip.AddrPort
+}
+
+func routeOf(e catalog.Endpoint) route {
+	return route{e.App, e.Machine, netip.AddrPortFrom(netip.MustParseAddr(e.Addresses[0]), uint16(e.Services[0].Port))}
+}
+
+func (r route) String() string { return fmt.Sprintf("%s (%s at %v)", r.app, r.machine, r.socket) }
+
+// witness is a proxy's catalog with promises about it. It checks them after each change of the
+// catalog, so it also sees a route that is wrong for a moment. Backups and last resorts count.
+type witness struct {
+	t       *testing.T
+	catalog *catalog.Client
+	apps    []string
+
+	mu       sync.Mutex
+	promises map[route]bool // true: the route must stay; false: it must not come back
+}
+
+func newWitness(t *testing.T, cfg catalog.Config, apps ...string) *witness {
+	t.Helper()
+	cfg.Home = home
+	c, err := catalog.New(cfg)
+	harness.Check(t, err)
+	w := &witness{t: t, catalog: c, apps: apps, promises: map[route]bool{}}
+	for _, app := range apps {
+		c.Watch(app)
+	}
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() { _ = c.Run(t.Context()) }) // it returns nil when the context ends
+	running.Go(func() { w.watch(t.Context()) })
+	return w
+}
+
+func (w *witness) watch(ctx context.Context) {
+	for ctx.Err() == nil {
+		changed := w.catalog.Changed()
+		w.checkPromises()
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (w *witness) checkPromises() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	routes := w.routes()
+	for r, stays := range w.promises {
+		switch {
+		case routes[r] == stays:
+			continue
+		case stays:
+			w.t.Errorf("the catalog lost %v, which runs", r)
+		default:
+			w.t.Errorf("the catalog has %v again, which does not run there", r)
+		}
+		delete(w.promises, r)
+	}
+}
+
+func (w *witness) routes() map[route]bool {
+	out := map[route]bool{}
+	for _, app := range w.apps {
+		view, _ := w.catalog.Lookup(app)
+		for _, e := range view.Candidates {
+			out[routeOf(e)] = true
+		}
+	}
+	return out
+}
+
+// keeps waits until the catalog has the routes. From then on they must stay.
+func (w *witness) keeps(routes ...route) {
+	w.t.Helper()
+	w.promise(true, "the catalog has ", routes)
+}
+
+// drops waits until the catalog lacks the routes. From then on they must not come back.
+func (w *witness) drops(routes ...route) {
+	w.t.Helper()
+	w.promise(false, "the catalog has dropped ", routes)
+}
+
+func (w *witness) promise(stays bool, what string, routes []route) {
+	w.t.Helper()
+	w.release(routes...)
+	for _, r := range routes {
+		until(w.t, what+r.String(), func() error {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			if all := w.routes(); all[r] != stays {
+				return fmt.Errorf("it has %v", all)
+			}
+			w.promises[r] = stays
+			return nil
+		})
+	}
+}
+
+// release ends the promises about routes.
+func (w *witness) release(routes ...route) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, r := range routes {
+		delete(w.promises, r)
+	}
+}

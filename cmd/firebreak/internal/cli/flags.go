@@ -1,0 +1,82 @@
+package cli
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/cmdflag"
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/ops/setup/installation"
+)
+
+// processKinds is a set of kinds of processes that a command can ask.
+type processKinds uint8
+
+const (
+	aNode processKinds = 1 << iota // region or global
+	aRouter
+)
+
+// withNodeFlags adds the flags of commands that ask one node.
+func (e *env) withNodeFlags(c *cobra.Command) *cobra.Command { return e.withTargetFlags(c, aNode) }
+
+// withTargetFlags adds the flags of commands that ask processes of the given kinds and print an
+// answer.
+func (e *env) withTargetFlags(c *cobra.Command, kinds processKinds) *cobra.Command {
+	e.withOutputFlag(c)
+	e.addTargetFlags(c, kinds)
+	e.addTimeoutFlag(c)
+	return c
+}
+
+// withRouterFlags adds the flags of commands that ask a router and have one output format.
+func (e *env) withRouterFlags(c *cobra.Command) *cobra.Command {
+	e.addTargetFlags(c, aRouter)
+	e.addTimeoutFlag(c)
+	return c
+}
+
+// addTargetFlags adds the flags that say which process to ask, and with which certificate.
+func (e *env) addTargetFlags(c *cobra.Command, kinds processKinds) {
+	f, t := c.Flags(), &e.target
+	if kinds&aRouter != 0 {
+		f.StringSliceVar(&t.Router, "router", nil, "host:port of a router; if several are given, the first that answers is used")
+	} else {
+		// Scripts pass the same flags to every command: see checkUnusedRouter.
+		f.StringSliceVar(&t.Relays, "router", nil, "")
+		f.Lookup("router").Hidden = true
+	}
+	if kinds&aNode != 0 {
+		f.StringVar(&t.Node, "node", "", "host:port of one region or global node, or region/name in a dev fleet")
+		f.StringVar(&t.Socket, "socket", "", "unix socket of the region node on this host")
+	}
+	f.StringVar(&t.Cert, "cert", "", "client certificate file")
+	f.StringVar(&t.Key, "key", "", "key file of the client certificate")
+	f.StringVar(&t.CA, "ca", "", "CA certificate file of the fleet")
+	f.StringVar(&t.Context, "context", "", "name of a saved context to use: see 'firebreak context'")
+	f.StringVar(&t.Dev, "dev", "",
+		"directory of a dev fleet (default $FIREBREAK_DEV, else firebreak/dev in $XDG_STATE_HOME)")
+}
+
+// addTimeoutFlag adds the flag that limits the wait for an answer.
+func (e *env) addTimeoutFlag(c *cobra.Command) {
+	cmdflag.Positive(c.Flags(), &e.target.Timeout, "timeout", client.DefaultTimeout, "how long to wait for an answer")
+}
+
+// withOutputFlag adds the flags that choose the output format.
+func (e *env) withOutputFlag(c *cobra.Command) *cobra.Command {
+	c.Flags().VarP(&e.format, "output", "o", "output format: table, json or ndjson")
+	cmdflag.Offer(c, "output", formats()...)
+	c.Flags().Var(jsonFlag{&e.format}, "json", "the same as -o json")
+	c.Flags().Lookup("json").NoOptDefVal = "true"
+	return c
+}
+
+// findFleet sets e.client, if the command has the flags to ask a process.
+func (e *env) findFleet(c *cobra.Command) (err error) {
+	if c.Flags().Lookup("dev") != nil {
+		isStatus := c.Name() == "status" && c.Parent() == c.Root() // other commands need an operator's certificate
+		e.target.Fallback = func() client.Settings { return ownProcess(installation.StateDir, isStatus) }
+		e.client, err = client.New(e.target)
+	}
+	return err
+}

@@ -1,0 +1,62 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/firebreak-dev/firebreak/internal/host/system/journal"
+	"github.com/firebreak-dev/firebreak/internal/ops/setup/reboot"
+)
+
+// hookCommand has the commands of the units firebreak-boot, firebreak-shutdown and firebreak-edge-boot.
+func hookCommand(e *env) *cobra.Command {
+	c := &cobra.Command{Use: "hook", Short: "Commands that systemd runs at boot and at shutdown", Hidden: true}
+	shutdown := func(ctx context.Context, node reboot.Node) (string, error) {
+		return reboot.BeforeShutdown(ctx, node, reboot.SystemState)
+	}
+	c.AddCommand(
+		oneHook(e, "boot", "Wait until the machines of this host's last boot get no traffic", withNode(reboot.AfterBoot)),
+		oneHook(e, "shutdown", "Take the traffic from this host's machines, if the system shuts down", withNode(shutdown)),
+		oneHook(e, "edge-boot", "Wait until the edge has rendered fresh state in this boot", reboot.BeforeProxy),
+	)
+	return c
+}
+
+// hookFunc takes the path of a configuration file, and returns a line for the log.
+type hookFunc func(ctx context.Context, file string) (string, error)
+
+// withNode passes run the node that a worker.toml names.
+func withNode(run func(context.Context, reboot.Node) (string, error)) hookFunc {
+	return func(ctx context.Context, file string) (string, error) {
+		node, err := reboot.NodeOf(file)
+		if err != nil {
+			return "", err
+		}
+		return run(ctx, node)
+	}
+}
+
+// oneHook returns a command that prints one line, and succeeds whatever has happened. A failed unit
+// would only mark the system as degraded: the node's own alarms report a node that is down.
+func oneHook(e *env, name, short string, run hookFunc) *cobra.Command {
+	var file string
+	c := &cobra.Command{
+		Use: name, Short: short, Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			line, err := run(c.Context(), file)
+			out := e.err
+			if err != nil {
+				out = journal.At(journal.Warning, out)
+				line = "warning: " + strings.ReplaceAll(err.Error(), "\n", "; ")
+			}
+			fmt.Fprintln(out, line)
+			return nil
+		},
+	}
+	c.Flags().StringVarP(&file, "config", "c", "", "the configuration file of the worker daemon, or of the edge")
+	_ = c.MarkFlagRequired("config") // fails only for an unknown flag
+	return c
+}

@@ -1,0 +1,314 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/jsonhelp"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/release"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
+	"github.com/firebreak-dev/firebreak/internal/ops/inspect/risk"
+	"github.com/firebreak-dev/firebreak/internal/ops/inspect/survey"
+	"github.com/firebreak-dev/firebreak/router/monitor/overview"
+)
+
+func statusCommand(e *env) *cobra.Command {
+	var risks bool
+	c := e.withTargetFlags(&cobra.Command{
+		Use:   "status",
+		Short: "Show what needs attention, and the state of every process",
+		Long: `Show the alarms and the state of every process. With --router or the dev fleet,
+the command shows the whole fleet as a router knows it. With --node or --socket,
+it shows what that node knows. Each alarm says what is wrong and how to fix it.
+During an upgrade, the output also shows which processes run which version, and
+which features stay off until the older processes are upgraded.
+
+In a container that runs 'firebreak run --join', the command needs no flags. It
+asks that process, or an edge's routers.
+
+Every process that was ever part of the fleet is expected to run until you
+remove it: see 'leave', 'worker evict', 'edge forget' and 'router forget'.
+
+If processes renew their certificates automatically, one line says how long the
+fleet would keep running with all global nodes down.
+
+The REGION of an edge is its home. A warning names the edges that have no home,
+or whose settings name an unknown region. Another names the nodes whose locality
+differs from their region's. A notice lists the apps that an edge exposes
+without a route. These lines do not change the exit code.
+
+--risks shows instead what one loss would cost today, and each remedy: a single
+global node or router, the CA's key still on this host, a region without
+checkpoints off its hosts, an edge without a home, and a CA in its last year.
+Risks are not alarms, and do not change the exit code.
+
+Exits with 0 if nothing needs attention, with 4 if something does, and with 5 if
+no process answered.`,
+		Annotations: jsonhelp.Section(statusJSON, processJSON, alarmJSON, risksJSON),
+		Example:     "  firebreak status\n  firebreak status --risks",
+		Args:        cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			s, err := survey.Take(c.Context(), e.client)
+			if err != nil {
+				return err
+			}
+			report := risk.Assess(risk.Observe(e.client, s))
+			if risks {
+				return cmp.Or(printRisks(&e.printer, report), s.Err())
+			}
+			if !e.forPeople() {
+				survey.AddSwitches(c.Context(), e.client, s.Processes)
+			}
+			if err := printStatus(&e.printer, s); err != nil {
+				return err
+			}
+			if e.forPeople() && e.client.Dev() == nil {
+				pointToRisks(&e.printer, report.Risks)
+			}
+			return s.Err()
+		},
+	}, aRouter|aNode)
+	c.Flags().BoolVar(&risks, "risks", false, "show what one loss would cost today, and how to prevent that")
+	return c
+}
+
+func printStatus(p *printer, s survey.Survey) error {
+	programs := s.Programs()
+	versions, waits := release.Versions(programs), release.Waits(programs)
+	asked := slices.DeleteFunc(slices.Clone(s.Processes), func(one survey.Process) bool { return one.Unasked })
+	document := struct {
+		Nodes     []survey.Process  `json:"nodes"`
+		Attention []alarm.Alarm     `json:"attention"`
+		Versions  []release.Version `json:"versions"`
+		Waiting   []release.Wait    `json:"waiting"`
+		Runway    *overview.Runway  `json:"runway,omitempty"`
+		Warnings  []survey.Warning  `json:"warnings"`
+		Notices   []survey.Notice   `json:"notices"`
+	}{asked, append([]alarm.Alarm{}, s.Alarms...), versions, waits, s.Runway, s.Warnings(), s.Notices()}
+	return p.printList(document, linesOf(asked), func() error {
+		urgent := s.Runway != nil && s.Runway.GlobalDown
+		if urgent {
+			fmt.Fprintf(p.out, "%s\n\n", printable.Line(s.Runway.Text(time.Now())))
+		}
+		if len(s.Alarms) > 0 {
+			if err := printAlarms(p, s.Alarms); err != nil {
+				return err
+			}
+			fmt.Fprintln(p.out)
+		}
+		err := errors.Join(printProcesses(p, s.Processes), printCheckpoints(p, s.Processes), printVersions(p, versions, waits))
+		printWarnings(p, document.Warnings)
+		for _, n := range document.Notices {
+			fmt.Fprintf(p.out, "\nnotice: %s.\n", printable.Line("at "+alarm.Abbreviate(n.Edges)+", "+n.Text))
+		}
+		if s.Runway != nil && !urgent {
+			fmt.Fprintf(p.out, "\n%s\n", printable.Line(s.Runway.Text(time.Now())))
+		}
+		return err
+	})
+}
+
+func printWarnings(p *printer, all []survey.Warning) {
+	for _, w := range all {
+		who := "edge"
+		if len(w.Nodes) > 0 {
+			who = "node"
+		}
+		names := slices.Concat(w.Edges, w.Nodes)
+		if len(names) > 1 {
+			who += "s"
+		}
+		fmt.Fprintf(p.out, "\nwarning: %s: %s.\n", printable.Line(who+" "+alarm.Abbreviate(names)), printable.Line(w.Text))
+	}
+}
+
+func printProcesses(p *printer, all []survey.Process) error {
+	var rows [][]string
+	for _, s := range all {
+		if !s.Unasked || !s.Answers {
+			rows = append(rows, processRow(s))
+		}
+	}
+	heading := []string{"ROLE", "REGION", "NAME", "ADDRESS", "STATE", "MACHINES", "ROWS", "BEHIND", "WITHHELD", "STATE HASH"}
+	return p.table(heading, markDraining(rows, all))
+}
+
+// markDraining marks the rows of workers that are being drained. It adds rows
+// for workers that were not asked.
+func markDraining(rows [][]string, all []survey.Process) [][]string {
+	marked := map[string]bool{}
+	for _, s := range all {
+		for _, worker := range s.Draining {
+			if marked[alarm.NodePath(s.Region, worker)] {
+				continue
+			}
+			marked[alarm.NodePath(s.Region, worker)] = true
+			i := slices.IndexFunc(rows, func(row []string) bool {
+				return row[0] == "region" && row[1] == s.Region && row[2] == worker
+			})
+			if i >= 0 {
+				rows[i][4] += ", draining"
+			} else {
+				rows = append(rows, []string{"region", s.Region, worker, "", "draining", "", "", "", "", ""})
+			}
+		}
+	}
+	return rows
+}
+
+// printCheckpoints prints the state of the checkpoints, if any node makes some.
+func printCheckpoints(p *printer, all []survey.Process) error {
+	ago := func(ms int64, before string) string {
+		if ms == 0 {
+			return before
+		}
+		return time.Since(time.UnixMilli(ms)).Round(time.Second).String() + " ago"
+	}
+	var rows [][]string
+	for _, s := range all {
+		if c := s.Checkpoints; c != nil {
+			rows = append(rows, []string{
+				alarm.NodePath(s.Region, s.Name), c.To, cmp.Or(c.Survives, "?"),
+				ago(c.Complete, "none yet"), ago(c.Restored, "not tested yet; the first test runs within a day"),
+			})
+		}
+	}
+	if len(rows) == 0 {
+		return nil
+	}
+	fmt.Fprintln(p.out)
+	return p.table([]string{"CHECKPOINTS OF", "TO", "SAFE IF YOU LOSE", "UP TO", "LAST RESTORED"}, rows)
+}
+
+func processRow(s survey.Process) []string {
+	state := "ready"
+	switch {
+	case !s.Answers:
+		state = cmp.Or(strings.Replace(s.State, "unreachable", "no answer", 1), "no answer")
+	case !s.Ready:
+		state = "not ready"
+	}
+	if ends := time.UnixMilli(s.CertificateEnds); s.CertificateEnds > 0 && !s.Joined && time.Until(ends) < identity.ExpiryNotice {
+		state += ", certificate expires " + ends.UTC().Format(time.DateOnly)
+	}
+	n := func(v uint64) string { return strconv.FormatUint(v, 10) }
+	if !s.Answers || s.Role == "edge" {
+		return []string{s.Role, cmp.Or(s.Region, s.Home), s.Name, s.Address, state, "", "", "", "", ""}
+	}
+	machines := "" // machines that would be lost with this host; older nodes do not report them
+	if s.Own != nil {
+		machines = n(*s.Own)
+	}
+	return []string{
+		s.Role, s.Region, s.Name, s.Address, state,
+		machines, n(s.Rows), n(s.Behind()), n(s.Withheld), s.Root[:min(8, len(s.Root))],
+	}
+}
+
+// printVersions prints which processes run which version, and what waits for the older ones.
+// It prints nothing if all known versions are equal and nothing waits.
+func printVersions(p *printer, versions []release.Version, waits []release.Wait) error {
+	known := 0
+	var rows [][]string
+	for _, v := range versions {
+		if v.Version != "" {
+			known++
+		}
+		rows = append(rows, []string{cmp.Or(v.Version, "?"), strconv.Itoa(len(v.Processes)), alarm.Abbreviate(v.Processes)})
+	}
+	if known < 2 && len(waits) == 0 {
+		return nil
+	}
+	fmt.Fprintln(p.out)
+	if err := p.table([]string{"VERSION", "PROCESSES", "RUNS ON"}, rows); err != nil || len(waits) == 0 {
+		return err
+	}
+	rows = nil
+	for _, w := range waits {
+		rows = append(rows, []string{alarm.Abbreviate(w.For), w.What})
+	}
+	fmt.Fprintln(p.out)
+	return p.table([]string{"UPGRADE", "TO GET"}, rows)
+}
+
+const statusJSON = `
+nodes | processes, as described below
+attention | alarms, as described below
+warnings | risks in the settings of edges or region nodes:
+  edges, nodes, text |
+notices | apps that edges expose without a route:
+  edges, text |
+  apps, count | the first 20 by name, and the number of all
+versions | one object for each version that runs:
+  version, processes |
+waiting | features that wait for an upgrade:
+  what | the feature
+  for | the processes to upgrade
+runway | the first certificate expiry among the processes that answer and renew automatically; absent if there are none:
+  ends_unix_ms, process |
+  global_down | true if no global node answers
+`
+
+const processJSON = `
+A process:
+role, region, name, address, state, version, alarms |
+protocol | the newest protocol version that the process speaks
+answers, error | whether the process answers; if not, the error
+ready, because | whether the process is ready; if not, the reason
+certificate_ends_unix_ms | when its certificate expires
+joined | true if the process joined with a token
+switches | the kill switches that its control file sets:
+  freeze_egress, deny_node |
+  source | path of the control file
+  error | why the last change of that file was not applied
+
+Region nodes and global nodes add:
+boot, bits | a counter that rises with each start of the node, and a random number; together they identify this start
+members | the nodes of its cluster:
+  node, state, connected, address, state_age_ms, version, protocol |
+  behind | number of changesets that the member has and this node is missing
+  gateway | the member's gRPC address, if it is a gateway
+rows |
+withheld | number of records that the node has received but cannot apply
+gaps | number of changesets that the node is missing
+checkpoints | present if the node makes checkpoints:
+  to | where they are stored
+  complete_unix_ms | time up to which all writes are saved; 0 before the first checkpoint
+  restored_unix_ms | when a restore test last passed; 0 if never
+  survives | the largest loss that the checkpoints survive: "nothing", "disk" or "host"
+
+Region nodes add:
+machines, gateway, propagation_p50_ms, propagation_p99_ms |
+generation | changes when the region is restored from a backup
+draining | the region's workers that are being drained
+locality | the value in the node's configuration
+own_machines | number of machines on the node's own worker
+reporter | true if the node reports the region's apps to the global nodes
+root | a hash that is equal on nodes that have received the same data
+
+Global nodes add:
+lanes | the node's directory data, one object for each region:
+  region, root, rows, gaps, withheld |
+regions | the same list as routers have (below)
+
+Routers add:
+global_node | the global node that the router gets the directory from
+directory_age_ms, watches |
+from_last_good | true if the router started from its saved directory, and no global node has confirmed it since
+edges | number of (app, region) pairs in the directory, not of edge processes
+regions | one object for each region:
+  region, locality, apps, gateways, coverage |
+
+Edges add:
+home | the edge's home region; absent if it reports none
+map_age_ms | how long the edge's proxy has been using outdated routes
+`

@@ -1,0 +1,123 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/jsonhelp"
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/region/worker"
+)
+
+// foundRegion is one region in the answer of where.
+type foundRegion struct {
+	Region   string `json:"region"`
+	Locality string `json:"locality"`
+	Class    uint32 `json:"class"`
+	AtLeast  int    `json:"at_least"` // minimum number of machines in this class
+}
+
+type whereAnswer struct {
+	App            string           `json:"app"`
+	Regions        []foundRegion    `json:"regions"` // nearest first
+	Coverage       coverage.Entries `json:"coverage"`
+	Complete       bool             `json:"complete"`
+	DirectoryAgeMS int64            `json:"directory_age_ms"` // negative if the router has had none since its start
+}
+
+func whereCommand(e *env) *cobra.Command {
+	return e.withTargetFlags(&cobra.Command{
+		Use:   "where APP",
+		Short: "Show the regions in which an app has machines",
+		Long: `Show the regions in which an app has machines. A region is "covered" if it
+answered, or is known not to run the app.
+
+Exit codes:
+
+    0  the app was found, and every region is covered
+    3  no region has the app, and every region is covered
+    4  some region is not covered, whether or not the app was found`,
+		Annotations: jsonhelp.Section(whereJSON, coverageJSON),
+		Example:     `  firebreak where web`,
+		Args:        cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(c *cobra.Command, args []string) error {
+			app, tag := endpoint.SplitTag(args[0])
+			if err := checkAppArgument(app); err != nil {
+				return err
+			}
+			if tag != "" {
+				return exit.Usagef("'where' does not accept a tag: omit it, or run: %s", fleet.Command("explain", args[0]))
+			}
+			return e.client.AskRouter(c.Context(), func(ctx context.Context, conn *client.Conn) error {
+				return where(ctx, &e.printer, conn, app)
+			})
+		},
+	}, aRouter)
+}
+
+// checkAppArgument refuses an invalid name of an app, and suggests the name that a source would publish.
+func checkAppArgument(app string) error {
+	err := fleet.App(app).Check()
+	if err == nil {
+		return nil
+	}
+	if mapped := worker.AppName(app); mapped != "" {
+		err = fmt.Errorf("%w; did you mean %s?", err, mapped)
+	}
+	return exit.With(exit.Usage, err)
+}
+
+func where(ctx context.Context, p *printer, conn *client.Conn, app string) error {
+	r, err := conn.Router().Lookup(ctx, &routerpb.LookupRequest{App: app})
+	if err != nil {
+		return err
+	}
+	a := whereAnswer{
+		App: app, Regions: []foundRegion{}, Coverage: coverage.EntriesOf(r.GetCoverage()),
+		Complete: r.GetComplete(), DirectoryAgeMS: r.GetDirectoryAgeMs(),
+	}
+	for _, f := range r.GetRegions() {
+		low, _ := presence.Class(f.GetClass()).Bounds()
+		a.Regions = append(a.Regions, foundRegion{f.GetRegion(), f.GetLocality(), f.GetClass(), low})
+	}
+	if len(a.Regions) == 0 && len(a.Coverage) == 0 {
+		return client.ErrNoRegions
+	}
+	if err := p.print(a, func() error { return printWhere(p, a) }); err != nil {
+		return err
+	}
+	p.warnUncovered(a.Coverage)
+	return client.AnswerError(len(a.Regions) > 0, a.Complete)
+}
+
+func printWhere(p *printer, a whereAnswer) error {
+	var rows [][]string
+	for _, f := range a.Regions {
+		c := a.Coverage[f.Region]
+		state := c.State
+		if !c.Covered() && c.AgeMS > 0 {
+			state += ": no answer" + coverage.SinceText(time.Now(), c.AgeMS)
+		}
+		rows = append(rows, []string{f.Region, f.Locality, strconv.Itoa(f.AtLeast), state})
+	}
+	return p.table([]string{"REGION", "LOCALITY", "MIN MACHINES", "COVERAGE"}, rows)
+}
+
+const whereJSON = `
+app |
+regions | the regions that run it, the nearest first:
+  region, locality |
+  class | a rough measure of the app's number of machines in the region; see 'at_least'
+  at_least | the region has at least this many machines
+directory_age_ms | time since a global node confirmed the router's list of apps and regions
+`

@@ -1,0 +1,137 @@
+package session
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/load/visitor"
+	"github.com/firebreak-dev/firebreak/internal/dev/verify/judge"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
+)
+
+const (
+	deployRequests = 900             // through each proxy
+	requestFor     = 5 * time.Second // at each proxy; a slow machine sends fewer requests
+	deployWithin   = time.Minute     // until a proxy has the machines of a deploy
+)
+
+// injectAndCount carries out a person's command. After a bad deploy or its rollback, it shows what
+// the app's users get.
+func (s *session) injectAndCount(ctx context.Context, c devfleet.Command, say func(string)) error {
+	rollback := c.Kind == devfleet.Heal && slices.ContainsFunc(s.world.Truth().Snapshot(), devfleet.Machine.Broken)
+	if err := s.inject(ctx, c, say); err != nil {
+		return err
+	}
+	if c.Kind != devfleet.BadDeploy && !rollback {
+		return nil
+	}
+	say = s.echo(say)
+	heal := os.Args[0] + " dev ctl heal"
+	if s.Given["data"] {
+		heal += " --data " + s.Data
+	}
+	if slices.ContainsFunc(s.faults.Active(), func(c devfleet.Command) bool { return c.Kind != devfleet.BadDeploy }) {
+		say("requests are not counted, because another fault is active; first run: " + heal)
+		return nil
+	}
+	if err := s.countRequests(ctx, say); err != nil {
+		return fmt.Errorf("count requests: %w", err)
+	}
+	if !rollback {
+		say(fmt.Sprintf("send one yourself: curl -i -H 'Host: %s' http://%s/", devfleet.DeployApp, s.edges[0].Addr()))
+		say("roll back: " + heal)
+	}
+	return nil
+}
+
+// deployProxy is a proxy through which users request devfleet.DeployApp.
+type deployProxy struct {
+	home, address string // as the table shows them
+	catalog       visitor.Catalog
+	send          judge.Sender
+}
+
+// countRequests sends requests through the first edge of each region, and through the session's
+// catalog, which has no home. It prints a table.
+func (s *session) countRequests(ctx context.Context, say func(string)) error {
+	const app = string(devfleet.DeployApp)
+	plain := &http.Client{Transport: &http.Transport{}}
+	defer plain.CloseIdleConnections()
+	homeless := &http.Client{Transport: s.catalog.Transport()}
+	defer homeless.CloseIdleConnections()
+	var proxies []deployProxy
+	for _, e := range s.edges[:min(len(s.edges), len(s.fleet.Plan().Spec.Regions))] {
+		send := judge.HTTP(e.Addr(), judge.Request{Host: app, Client: plain})
+		proxies = append(proxies, deployProxy{string(e.Region()), e.Addr(), e, send})
+	}
+	proxies = append(proxies, deployProxy{"none", "Go catalog", s.catalog, judge.HTTP(app, judge.Request{Client: homeless})})
+
+	rows := [][]string{{"proxy", "home", "failed requests", "answered in"}}
+	slow := false
+	for _, p := range proxies {
+		if err := s.awaitDeploy(ctx, p); err != nil {
+			return err
+		}
+		sent, failed, regions := p.request(ctx)
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		slow = slow || sent < deployRequests
+		rows = append(rows, []string{p.address, p.home, devfleet.OutOf(failed, sent), strings.Join(regions, ", ")})
+	}
+	var table strings.Builder
+	if err := devfleet.WriteTable(&table, rows); err != nil {
+		return err
+	}
+	for line := range strings.Lines(table.String()) {
+		say(strings.TrimSpace(line))
+	}
+	if slow {
+		say(fmt.Sprintf("this machine is too busy to send %d requests to each proxy in %v", deployRequests, requestFor))
+	}
+	return nil
+}
+
+// awaitDeploy waits until a proxy knows the app's machines in all regions. A proxy that had not
+// heard of the broken ones would prove nothing.
+func (s *session) awaitDeploy(ctx context.Context, p deployProxy) error {
+	ctx, cancel := context.WithTimeout(ctx, deployWithin)
+	defer cancel()
+	for {
+		view, _ := p.catalog.Lookup(string(devfleet.DeployApp))
+		var known []devfleet.Machine
+		for _, e := range view.Candidates {
+			known = append(known, devfleet.MachineOf(e))
+		}
+		diff := s.world.Truth().Snapshot().Deployed().Diff(known)
+		if diff == "" {
+			return nil
+		}
+		if err := backoff.Wait(ctx, 50*time.Millisecond); err != nil {
+			return fmt.Errorf("proxy %s has not received the deploy (%s): %w: 'firebreak status' shows what is wrong", p.address, diff, err)
+		}
+	}
+}
+
+// request sends requests one after the other. It also returns the regions whose machines answered.
+func (p deployProxy) request(ctx context.Context) (sent, failed int, regions []string) {
+	route := judge.Route{Proxy: p.address, App: devfleet.DeployApp, Send: p.send}
+	answered := map[string]bool{}
+	for begun := time.Now(); sent < deployRequests && time.Since(begun) < requestFor; sent++ {
+		result := route.Try(ctx)
+		if result.Check() != nil {
+			failed++
+		}
+		if result.Machine.Region != "" {
+			answered[string(result.Machine.Region)] = true
+		}
+	}
+	return sent, failed, slices.Sorted(maps.Keys(answered))
+}

@@ -1,0 +1,205 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault/poison"
+	"github.com/firebreak-dev/firebreak/internal/dev/load/trace"
+	"github.com/firebreak-dev/firebreak/internal/dev/load/workload"
+	"github.com/firebreak-dev/firebreak/internal/dev/real"
+	"github.com/firebreak-dev/firebreak/internal/dev/verify/propagation"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/router/catalog"
+)
+
+// syncWithin bounds the wait for the first load and for the watches.
+const syncWithin = 2 * time.Minute
+
+// prepare makes everything that connects to the fleet, which is ready. It starts nothing.
+func (s *session) prepare(ctx context.Context) (err error) {
+	plan := s.fleet.Plan()
+	routers := plan.Addresses(devfleet.Router)
+	s.catalog, err = catalog.New(catalog.Config{
+		Routers: routers, TLS: s.fleet.EdgeTLS(), Client: "dev", NoCanary: true,
+	})
+	if err != nil {
+		return fmt.Errorf("catalog: %w", err)
+	}
+	s.meter = &devfleet.Meter{
+		Plan: plan, Ends: s.fleet.Ends, Metrics: s.fleet.Metrics,
+		Told:   func(p devfleet.Place) int64 { return s.world.Daemons[p].Told() },
+		Errors: func(r fleet.Region) int64 { return int64(s.tally.Report().Regions[r].Errors) },
+	}
+	s.watches, s.tracker = propagation.Watch(propagation.WatchConfig{
+		Nodes: s.fleet, Catalog: s.catalog, Apps: s.apps(), Row: s.meter.Row,
+	})
+	s.world, err = real.NewWorld(ctx, real.WorldConfig{
+		Fleet: s.fleet, Tracker: s.tracker, Shown: s.shown, Seed: s.Seed,
+	})
+	if err != nil {
+		return err
+	}
+	if err := s.openEdges(ctx, plan, routers); err != nil {
+		return err
+	}
+	s.faults = devfleet.NewFaults(devfleet.FaultsConfig{
+		World: s.world, Edges: s.edges, Routers: s.fleet, Rate: s.Rate, Sample: s.meter.Sample,
+	})
+	return nil
+}
+
+// work runs traffic through the fleet, which is ready, and checks it.
+func (s *session) work(ctx context.Context) error {
+	defer s.close()
+	if err := s.prepare(ctx); err != nil {
+		return err
+	}
+	if err := s.load(ctx); err != nil {
+		return err
+	}
+	background, stop := context.WithCancel(context.WithoutCancel(ctx))
+	var g errgroup.Group
+	for _, run := range []func(context.Context) error{
+		s.world.Run, s.catalog.Run, s.pulse.Run, s.runEdges, s.watches.Run, s.ctl.Run,
+	} {
+		g.Go(func() error { return run(background) })
+	}
+	err := s.live(ctx)
+	stop()
+	s.faults.Close()
+	return errors.Join(err, g.Wait())
+}
+
+// apps lists the apps that are known beforehand.
+func (s *session) apps() []fleet.App {
+	out := []fleet.App{devfleet.StormApp, devfleet.BesideApp, devfleet.DeployApp, poison.App, poison.HangApp, poison.CrashApp}
+	if s.Rate > 0 {
+		out = append(out, workload.Apps()...)
+	}
+	seen := map[fleet.App]bool{}
+	for _, e := range s.events {
+		if !seen[e.App] {
+			seen[e.App] = true
+			out = append(out, e.App)
+		}
+	}
+	return out
+}
+
+// load starts the first machines: those from before a trace, or those that the nodes have from a
+// former run.
+func (s *session) load(ctx context.Context) error {
+	if s.Replay != nil {
+		return s.player().Initial(ctx, s.world)
+	}
+	if !s.Resume {
+		return nil
+	}
+	for _, d := range s.world.Daemons {
+		if err := d.Adopt(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// live is the run from the first load to the report.
+func (s *session) live(ctx context.Context) error {
+	if err := s.settle(ctx); err != nil {
+		if ctx.Err() != nil {
+			return nil
+		}
+		return err
+	}
+	if s.Proxy != "" {
+		if err := s.startProxy(ctx); err != nil {
+			return err
+		}
+		defer s.proxyHost.Close()
+	}
+	if !s.throwAway {
+		s.sayReady()
+	}
+	if err := s.feed(ctx); err != nil {
+		return err
+	}
+	if ctx.Err() != nil && s.Report == "" {
+		return nil // after Ctrl-C there is a check only for a report
+	}
+	// From here on the next press Ctrl-C to stop.
+	ctx, cancel := signal.NotifyContext(context.WithoutCancel(ctx), syscall.SIGINT, syscall.SIGTERM)
+	defer cancel()
+	return s.judge(ctx)
+}
+
+// settle waits until all nodes know the first machines, and all watches are complete.
+func (s *session) settle(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, syncWithin)
+	defer cancel()
+	if n := len(s.world.Truth().Snapshot()); n > 0 {
+		s.say.sayf("loading %d machines", n)
+	}
+	if err := s.world.Idle(ctx); err != nil {
+		return err
+	}
+	if err := s.watches.Synced(ctx); err != nil {
+		return err
+	}
+	if err := devfleet.Listed(ctx, s.world); err != nil {
+		return err
+	}
+	s.tracker.Resume()
+	return nil
+}
+
+// exampleApp returns the app that the printed commands ask for.
+func (s *session) exampleApp() fleet.App {
+	if s.Rate == 0 && len(s.events) > 0 {
+		return s.events[0].App
+	}
+	return "web"
+}
+
+// sayReady prints commands to try.
+func (s *session) sayReady() {
+	plan, bin, hint := s.fleet.Plan(), os.Args[0], ""
+	if s.Given["data"] {
+		hint = " (with FIREBREAK_DEV=" + s.Data + ")"
+	}
+	app := s.exampleApp()
+	s.say.say("open the live page in a browser: http://" + plan.Of(devfleet.Router)[0].HTTP)
+	s.say.sayf("ready: %s with %s each, %s, %s",
+		devfleet.Plural(len(plan.Spec.Regions), "region"), devfleet.Plural(plan.Spec.Workers, "worker"),
+		devfleet.Plural(plan.Spec.Globals, "global node"), devfleet.Plural(plan.Spec.Routers, "router"))
+	s.say.say("try these in another terminal" + hint + ":")
+	lines := []string{
+		bin + " status",
+		bin + " where " + string(app),
+		bin + " watch " + string(app),
+		bin + ` query --merged "SELECT app, count(*) FROM fleet_current GROUP BY app"`,
+		"curl -H 'Host: " + string(app) + "' " + "http://" + s.edges[0].Addr() + "/",
+		"sqlite3 -readonly " + s.fleet.DB(plan.In(plan.Spec.Regions[0])[0]) + ` "SELECT * FROM fleet_machines LIMIT 3"`,
+	}
+	if address := plan.Of(devfleet.Router)[0].Postgres; address != "" {
+		lines = append(lines, "psql postgres://"+address+`/merged -c "SELECT app, count(*) FROM fleet_current GROUP BY app"`)
+	}
+	for _, line := range lines {
+		s.say.say("  " + line)
+	}
+	if len(plan.Spec.Regions) > 1 {
+		s.say.say("ship a bad deploy to one region, and count each region's failed requests:")
+		s.say.sayf("  %s dev ctl %s region %s", bin, devfleet.BadDeploy, plan.Spec.Regions[0])
+	}
+	if s.ExitAfter == 0 && (s.Replay == nil || s.Replay.Until == trace.Never) {
+		s.say.say("press Ctrl-C to stop")
+	}
+}

@@ -1,0 +1,78 @@
+package routeview_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/fleet/route"
+	"github.com/firebreak-dev/firebreak/internal/fleet/route/routeview"
+)
+
+// edgeOf returns an edge in iad that sees claims of the form "REGION APP LABEL".
+func edgeOf(name string, lines ...string) routeview.Edge {
+	var claims []route.Claim
+	for _, line := range lines {
+		w := strings.Fields(line)
+		claims = append(claims, route.ClaimsOf(w[0], w[1], w[2:], []endpoint.Service{{Port: 80}, {Name: "admin", Port: 81}})...)
+	}
+	return routeview.Edge{Name: name, Home: "iad", Table: route.Decide(&route.Table{}, claims, route.Edge{
+		Home: "iad", RunsAtHome: func(string) bool { return false },
+		Distance: func(region string) int { return int(endpoint.Place{Home: "iad"}.Distance(region, "")) },
+	})}
+}
+
+func match(t *testing.T, text string, edges ...routeview.Edge) routeview.Match {
+	u, err := routeview.ParseURL(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return routeview.Tables{Sources: routeview.Sources{Edges: edges}}.Match(u)
+}
+
+func TestAURLHasARouteOrAReason(t *testing.T) {
+	e := edgeOf("e1", "iad api a.x/api", "fra rival a.x/admin")
+	e.Domains = []string{"x"}
+	for text, want := range map[string]string{
+		"http://A.X.:80//x/../api?y": "app api", "a.x/api?to=http://b": "app api", "a.x/%2561pi": "404",
+		"a.x/apix": "nearest routes are a.x/api", "a.x/admin/1": "app rival is refused", "a.y": "proxy.domains allows only x",
+	} {
+		if got := match(t, text, e).Because; !strings.Contains(got, want) {
+			t.Errorf("%s: %q, want %q", text, got, want)
+		}
+	}
+	if got := match(t, "a.x", routeview.Edge{Error: "silent"}).Because; strings.Contains(got, "404") {
+		t.Errorf("without an answer: %q", got)
+	}
+}
+
+func TestEdgesThatDisagreeAreNamed(t *testing.T) {
+	limited := edgeOf("limited")
+	limited.Domains = []string{"y"}
+	m := match(t, "a.x", edgeOf("e1", "iad old a.x"), edgeOf("e2", "iad web a.x"), edgeOf("e3", "iad web a.x"), edgeOf("e4"),
+		limited, routeview.Edge{Name: "silent", Error: "silent"})
+	if m.Route.App != "web" || !slices.Equal(m.Route.Differs, []string{"e1", "e4"}) || len(m.Others) != 1 || m.Others[0].App != "old" {
+		t.Errorf("%+v, %+v", m.Route, m.Others)
+	}
+}
+
+func TestManyRefusalsRaiseFewAlarms(t *testing.T) {
+	lines := []string{"iad web *.x"}
+	for i := range 100 {
+		lines = append(lines, fmt.Sprintf("fra preview p%d.x", i))
+	}
+	got := routeview.Findings("iad", edgeOf("e1", lines...).Table.Refusals())
+	if len(got) != routeview.MaxFindings+1 || got[routeview.MaxFindings].Cause != alarm.RoutesRefused {
+		t.Error(got)
+	}
+}
+
+func TestNoStepThatKeepsARouteAcceptsTheClaim(t *testing.T) {
+	got := routeview.Findings("iad", edgeOf("e1", "iad web a.x", "fra web a.x/admin=admin").Table.Refusals())
+	if len(got) != 1 || strings.Contains(got[0].Text, "To keep") {
+		t.Error(got)
+	}
+}

@@ -1,0 +1,181 @@
+package canarysim
+
+import (
+	"slices"
+	"time"
+
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/catalog/core"
+	"github.com/firebreak-dev/firebreak/router/watch/canary"
+)
+
+// settled is a time after which every proxy could know of a machine, unless its app waits.
+const settled = 30 * time.Second
+
+// checkSent holds two properties of a router without liars among its proxies.
+//
+// Tried: a bad row is only ever sent on trial, unless no proxy could try it.
+// Two: it goes to two proxies, and then to one more after each pause. Failed checks shorten the
+// pause only for a proxy that has tried the app before.
+func (c *conn) checkSent(m *routerv1.WatchResponse) {
+	w, v := c.router.world, c.router.world.valueOf(m.GetMachine())
+	if v != nil && v.spell != nil && m.GetOnTrial() && v.spell.excusedAtHome && c.proxy.home == string(v.row.Region) {
+		w.passedAt[v.row.Topic] = w.Now() // the trial may have begun anew, at home
+	}
+	if v == nil || v.spell == nil || v.spell.isExcusedAt(c.proxy) || w.liars || c.proxy.kind == inspects {
+		return
+	}
+	if !m.GetOnTrial() {
+		tried := slices.ContainsFunc(v.spell.tries[c.router], func(t try) bool { return t.proxy == c.proxy.name })
+		if c.proxy.has[v.row] != v && !tried { // a list repeats what a canary has
+			w.failf("tried: %v goes to %s without a trial", v.row, c.proxy.name)
+		}
+		return
+	}
+	before := v.spell.tries[c.router]
+	atHome := c.proxy.home == string(v.row.Region)
+	if atHome && !slices.ContainsFunc(before, func(t try) bool { return t.atHome }) {
+		before = nil // the trial begins anew
+	}
+	v.spell.tries[c.router] = append(before, try{w.Now(), c.proxy.name, atHome})
+	n := len(before)
+	if n < 2 || !slices.ContainsFunc(before, func(t try) bool { return t.proxy != before[0].proxy }) && c.proxy.name != before[0].proxy {
+		return // it is the first or the second
+	}
+	w.reached["a bad row is tried again"]++
+	pause := 2 * time.Second
+	if w.failedAt[v.row.Topic] >= before[0].at && c.router.tried[triedBy{v.row.Topic, c.proxy.name}] {
+		pause = 500 * ms
+	}
+	if w.Now() < before[n-1].at+pause-ms && !w.restartedSince(v.row.Topic, before[0].at) {
+		w.failf("two: %v goes to %s after %v", v.row, c.proxy.name, before)
+	}
+}
+
+// restartedSince reports whether an app's trial may have begun anew: an operator has decided, or
+// a proxy has answered for earlier rows.
+func (w *world) restartedSince(t canary.Topic, since time.Duration) bool {
+	return w.passedAt[t] >= since
+}
+
+// checkProtection excuses the bad rows of apps that are watched while no proxy can try them.
+func (l *routerLife) checkProtection() {
+	w := l.world
+	for _, s := range w.spells {
+		if s.excused || s.endedAt != 0 && w.Now() > s.endedAt+settled {
+			continue
+		}
+		watches := func(c *conn) bool { return slices.Contains(c.apps, string(s.row.App)) }
+		able := func(c *conn) bool {
+			late := c.askedAt != 0 && w.Now() > c.askedAt+max(c.proxy.patience, time.Second)-ms
+			loads := c.proxy.home == "" || c.proxy.home == string(s.row.Region) || s.row.App != webA.App // web runs in every home
+			return watches(c) && loads && c.proxy.isHonest() && !c.failed && !late
+		}
+		atHome := slices.DeleteFunc(slices.Clone(l.conns), func(c *conn) bool { return c.proxy.home != string(s.row.Region) || !watches(c) })
+		s.excusedAtHome = s.excusedAtHome || len(atHome) > 0 && !slices.ContainsFunc(atHome, able)
+		if l.off || slices.ContainsFunc(l.conns, watches) && !slices.ContainsFunc(l.conns, able) {
+			s.excused = true
+			w.reached["a bad row has no canary"]++
+		}
+	}
+}
+
+// checkKept is called when a proxy has lost a machine. It holds the property Kept: no proxy loses
+// a machine that runs, unless it has tried that machine itself, or an operator has denied its
+// version.
+func (p *proxy) checkKept(lost *value) {
+	w, now := p.world, p.world.newest[lost.row]
+	if p.home != "" && p.home != string(lost.row.Region) || !now.orNil().GetRoutable() || now.machine.GetMetadata() == noWeight {
+		return // it need not be in the pool
+	}
+	if !p.tried[lost.row] && !lost.denied && now != nil && now.born == lost.born && w.Now() > now.born+settled {
+		w.failf("kept: %s has lost %v, which runs", p.name, lost.row)
+	}
+}
+
+// checkSaved holds the property Saved: no proxy starts with a bad row from its own file.
+func (p *proxy) checkSaved() {
+	for _, row := range sortedRows(p.has) {
+		if s := p.has[row].spell; s != nil && p.isHonest() && !s.isExcusedAt(p) && !p.world.liars {
+			p.world.failf("saved: %s starts with %v from its own file", p.name, row)
+		}
+	}
+}
+
+// checkComplete holds the property Complete: no proxy is sure that an app has no machine,
+// while one has run for long.
+func (p *proxy) checkComplete(name string, app *core.App) {
+	w := p.world
+	if !app.Complete || len(app.Endpoints) > 0 {
+		return
+	}
+	for _, row := range sortedRows(w.newest) {
+		if string(row.App) == name && w.Now() > w.newest[row].born+settled && !p.tried[row] {
+			w.failf("complete: %s is sure that %s has no machine, but %v runs", p.name, name, row)
+		}
+	}
+}
+
+// checkEvent holds the property Quiet: a wait is an alarm only after 15 s.
+func (l *routerLife) checkEvent(e canary.Event) {
+	w := l.world
+	w.tracef("router %v: missed %q %s, began %+v, ended %+v", l.started, e.Missed, e.Why, e.Began, e.Ended)
+	if e.Ended != nil {
+		w.reached["an alarm ends"]++
+	}
+	if h := e.Began; h != nil {
+		if w.reached["an alarm"]++; w.instant().Mono < h.Since+15*time.Second {
+			w.failf("quiet: %v is an alarm after %v", h.Row, w.instant().Mono-h.Since)
+		}
+	}
+}
+
+// checkNews holds the property News: when all is calm, a proxy that works has the newest rows of
+// every app, or it knows that the app is stale and the router lists why.
+func (w *world) checkNews() {
+	for _, p := range w.proxies {
+		c := p.conn
+		if c == nil || p.hung || p.isHurt() || w.Now() < c.began+5*time.Second {
+			continue
+		}
+		holds := c.router.holds()
+		for _, all := range []map[canary.Row]*value{w.newest, p.has} {
+			for _, row := range sortedRows(all) {
+				want := w.newest[row]
+				waits := slices.ContainsFunc(holds, func(h canary.Hold) bool { return h.Topic == row.Topic && !h.Denied })
+				switch {
+				case !slices.Contains(p.apps, string(row.App)) || p.has[row] == want:
+				case p.kind == inspects:
+					w.failf("news: %s asks for the newest rows, and has %v of %v", p.name, p.has[row], row)
+				case w.Now() < w.passedAt[row.Topic]+time.Second: // a pause has just ended, and the rows are on their way
+				case waits && p.age(string(row.App)) > 0:
+					w.reached["a proxy knows that an app waits"]++
+				case slices.ContainsFunc(holds, func(h canary.Hold) bool { return h.Row == row && h.Denied }):
+				case want == nil && p.kind == observes && p.age(string(row.App)) > 0: // a denied machine is missing from its list
+				default:
+					w.failf("news: %s (%s) has %v of %v, want %v; holds: %+v", p.name, p.kind, p.has[row].String(), row, want.String(), holds)
+				}
+			}
+		}
+	}
+}
+
+// checkEnd holds the property Ends: without bad rows nothing waits, and all are equal. No
+// operator is needed for that.
+func (w *world) checkEnd() {
+	if w.Failed() {
+		return
+	}
+	for _, r := range w.routers {
+		if holds := slices.DeleteFunc(r.now.holds(), func(h canary.Hold) bool { return h.Denied }); len(holds) > 0 {
+			w.failf("ends: holds remain: %+v", holds)
+		}
+	}
+	for _, p := range w.proxies {
+		if p.conn == nil || p.hung || p.isHurt() {
+			w.failf("ends: %s does not work", p.name)
+			return
+		}
+	}
+	w.checkNews()
+}

@@ -1,0 +1,357 @@
+package canarysim
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/catalog/core"
+	"github.com/firebreak-dev/firebreak/router/watch/canary"
+)
+
+// kind says what a proxy does with a bad row.
+type kind string
+
+const (
+	hangs     kind = "hangs"
+	crashes   kind = "crashes"
+	fails     kind = "fails"         // its check fails while it has one
+	unchecked kind = "has no check"  // it answers, and nothing hurts it
+	observes  kind = "observes"      // it does not answer, and nothing hurts it
+	inspects  kind = "inspects"      // it asks for the newest rows, and nothing hurts it
+	saysYes   kind = "says yes"      // a liar: it survives everything
+	stalls    kind = "stalls"        // a liar: it answers only empty batches, and never for a bad row
+	reloads   kind = "never reloads" // its check always fails
+)
+
+// proxy does what package catalog does around its core.
+type proxy struct {
+	world *world
+	name  string
+	kind  kind
+	apps  []string
+
+	allApps     bool          // it gets its apps by a watch of all apps
+	flaky       int           // every so many checks fail without a cause; 0 for none
+	cert        string        // empty means name
+	delay       time.Duration // to and from the routers
+	checkTime   time.Duration
+	reloadTime  time.Duration // more, for a batch with changes
+	patience    time.Duration
+	home        string
+	failover    []string
+	detached    bool          // it is an edge whose xDS client is not connected
+	firstRouter int           // the router that it tries first
+	restarts    time.Duration // a supervisor starts it so long after a crash; 0 for never
+
+	file   []byte
+	life   *kernel.Life // nil while it is down
+	core   *core.Core
+	conn   *conn
+	router int // the next one that it tries
+	hung   bool
+	has    map[canary.Row]*value
+	byApp  map[string][]*value // the values of has
+	bad    int                 // how many of them are bad
+	views  map[string]*core.App
+	checks int
+	// Of the present connection.
+	tried map[canary.Row]bool // rows that it got on trial
+}
+
+func (w *world) add(p *proxy) *proxy {
+	p.world, p.views = w, map[string]*core.App{}
+	w.proxies = append(w.proxies, p)
+	w.liars = w.liars || p.kind == saysYes
+	p.start()
+	return p
+}
+
+func (p *proxy) certificate() string {
+	if p.kind == observes || p.kind == inspects {
+		return ""
+	}
+	return cmp.Or(p.cert, p.name)
+}
+
+// age returns how old the proxy says that an app is.
+func (p *proxy) age(app string) time.Duration {
+	if v := p.views[app]; v != nil && !v.StaleSince.IsZero() {
+		return p.clock().Sub(v.StaleSince)
+	}
+	return 0
+}
+
+func (p *proxy) clock() time.Time { return p.world.instant().Time() }
+
+func (p *proxy) start() {
+	if p.life != nil {
+		return
+	}
+	p.life, p.core, p.hung, p.has = &kernel.Life{}, core.New(""), false, map[canary.Row]*value{}
+	p.core.Place = endpoint.Place{Home: p.home, Failover: p.failover, OneHost: true}
+	p.byApp, p.bad = map[string][]*value{}, 0
+	if p.router = p.firstRouter; p.file != nil {
+		_, err := p.core.Load(p.file, "sim", p.clock())
+		p.world.Fail(err)
+		for _, app := range p.core.Apps() {
+			if !slices.Contains(p.apps, app) {
+				p.core.Forget(app)
+			}
+		}
+		p.install(nil)
+	}
+	if p.life != nil && !p.hung {
+		p.connect()
+		p.world.After(7*time.Second, p.life, p.save)
+	}
+}
+
+func (p *proxy) save() {
+	if p.hung {
+		return
+	}
+	if !p.core.OnTrial() && !p.isHurt() || p.world.mutant == savesTrials {
+		p.file = p.core.Append(nil, "sim", p.clock())
+	}
+	p.world.After(7*time.Second, p.life, p.save)
+}
+
+// stop ends the process.
+func (p *proxy) stop() {
+	if p.life == nil {
+		return
+	}
+	p.life.End()
+	if c := p.conn; c != nil {
+		c.life.End()
+		c.toRouter(c.end)
+	}
+	p.life, p.conn = nil, nil
+}
+
+// shutDown ends the process in good order.
+func (p *proxy) shutDown() {
+	if c := p.conn; c != nil {
+		c.toRouter(func() {
+			c.request(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Goodbye{Goodbye: &routerv1.Goodbye{}}})
+		})
+	}
+	p.stop()
+}
+
+// detach takes the xDS client from an edge, or gives it back.
+func (p *proxy) detach(detached bool) {
+	c := p.conn
+	p.detached = detached
+	c.toRouter(func() { c.answer(0, "") })
+}
+
+// losePower ends the process without a word. The router notices after 15 s.
+func (p *proxy) losePower() {
+	if c := p.conn; c != nil {
+		c.life.End()
+		p.conn = nil
+		p.world.After(15*time.Second, nil, func() { c.toRouter(c.end) })
+	}
+	p.stop()
+}
+
+// replace kills the proxy. After some time one with a new name and no file takes its place.
+func (p *proxy) replace(after time.Duration) {
+	p.stop()
+	p.world.After(after, nil, func() {
+		if p.life == nil {
+			p.name, p.file = p.name+"'", nil
+			p.start()
+		}
+	})
+}
+
+func (p *proxy) restart(after time.Duration) {
+	p.stop()
+	p.world.After(after, nil, p.start)
+}
+
+func (p *proxy) connect() {
+	w := p.world
+	l := w.routers[p.router%len(w.routers)].now
+	if l == nil {
+		p.router++
+		w.After(300*ms, p.life, p.connect)
+		return
+	}
+	c := &conn{proxy: p, router: l, life: &kernel.Life{}, open: &kernel.Life{}, began: w.Now()}
+	p.conn, p.tried = c, map[canary.Row]bool{}
+	p.core.Connected()
+	positions := p.core.Position(p.apps, 1<<20)
+	c.toRouter(func() { l.accept(c, positions) })
+	for _, app := range p.apps {
+		if !p.allApps {
+			c.toRouter(func() { c.addApp(app) })
+		}
+	}
+	w.After(p.delay+ms, c.life, func() {
+		if w.routers[p.router%len(w.routers)].now != l {
+			p.lost(c)
+		}
+	})
+}
+
+// lost must be called when a connection has ended.
+func (p *proxy) lost(c *conn) {
+	if c.life.End(); p.conn != c {
+		return
+	}
+	c.toRouter(c.end)
+	if p.conn = nil; !p.hung {
+		p.core.Lost(p.clock())
+		p.router++
+		p.world.After(time.Duration(50+p.world.Stream("backoff").IntN(900))*ms, p.life, p.connect)
+	}
+}
+
+// toggle begins or ends the watch of an app.
+func (p *proxy) toggle(app string) {
+	if p.hung || p.life == nil || p.isHurt() || p.allApps {
+		return
+	}
+	c, i := p.conn, slices.Index(p.apps, app)
+	if i < 0 {
+		if p.apps = append(p.apps, app); c != nil {
+			c.toRouter(func() { c.addApp(app) })
+		}
+		return
+	}
+	if p.apps = slices.Delete(p.apps, i, i+1); c != nil {
+		c.toRouter(func() { c.removeApp(app) })
+	}
+	p.core.Forget(app)
+	p.install(nil)
+}
+
+func (p *proxy) receive(msgs []*routerv1.WatchResponse) {
+	c, w := p.conn, p.world
+	if p.hung {
+		return
+	}
+	for _, m := range msgs {
+		if m.GetHeld() != nil {
+			w.reached["a list has a held machine"]++
+		}
+		if v := w.valueOf(m.GetMachine()); v != nil && m.GetOnTrial() {
+			p.tried[v.row] = true
+		}
+		if (m.GetApp() == "" || slices.Contains(p.apps, m.GetApp())) && (m.GetHeld() == nil || w.mutant != dropsHeld) {
+			p.core.Step(m, p.clock())
+		}
+		if w.served.App != "" { // a catalog may install after any message
+			p.install(c)
+		}
+		if end := m.GetBatchEnd(); end != nil && w.mutant == answersEarly {
+			c.toRouter(func() { c.answer(end.GetBatch(), "") })
+		}
+	}
+	if w.mutant == savesTrials {
+		p.file = p.core.Append(nil, "sim", p.clock())
+	}
+	if p.install(c); p.life != nil && !p.hung {
+		p.check(c)
+	}
+}
+
+// check answers the batch that is asked for, if there is one.
+func (p *proxy) check(c *conn) {
+	if p.kind == stalls && (len(c.tries) > 0 || p.bad > 0) {
+		return
+	}
+	batch, asked := p.core.BeginCheck()
+	if !asked {
+		return
+	}
+	p.world.After(p.checkTime+p.reloadTime*time.Duration(min(len(c.tries), 1)), c.life, func() {
+		if p.hung {
+			return
+		}
+		failure := ""
+		if p.checks++; p.isHurt() || p.kind == reloads || p.flaky > 0 && p.checks%p.flaky == 0 {
+			failure = "it does not work"
+		}
+		p.core.EndCheck(failure == "")
+		c.toRouter(func() { c.answer(batch, failure) })
+	})
+}
+
+func (p *proxy) isHonest() bool {
+	return p.kind == hangs || p.kind == crashes || p.kind == fails
+}
+
+func (p *proxy) isHurt() bool { return p.isHonest() && p.bad > 0 }
+
+// install takes the core's changes, which came from a connection or from the file.
+func (p *proxy) install(from *conn) {
+	ready := p.core.Ready()
+	if ready == nil {
+		return
+	}
+	for _, name := range slices.Sorted(maps.Keys(ready)) {
+		p.installApp(name, ready[name], from)
+	}
+	if from == nil {
+		p.checkSaved()
+	}
+	if !p.isHurt() {
+		return
+	}
+	switch p.kind {
+	case hangs:
+		p.hung = true
+	case crashes:
+		if p.stop(); p.restarts > 0 {
+			p.world.After(p.restarts, nil, p.start)
+		}
+	}
+}
+
+// installApp replaces the rows of one app; nil removes them.
+func (p *proxy) installApp(name string, app *core.App, from *conn) {
+	var now []*value
+	if app != nil {
+		for _, e := range app.Endpoints {
+			if !e.Failing {
+				now = append(now, p.world.values[e.Services[0].Port-1])
+			}
+		}
+		p.views[name] = app
+		p.checkComplete(name, app)
+		p.checkServed(name, app)
+	}
+	before := p.byApp[name]
+	p.byApp[name] = now
+	for _, v := range before {
+		if slices.Contains(now, v) {
+			continue
+		}
+		delete(p.has, v.row)
+		if v.spell != nil {
+			p.bad--
+		}
+		if from != nil && !slices.ContainsFunc(now, func(o *value) bool { return o.row == v.row }) {
+			p.checkKept(v)
+		}
+	}
+	for _, v := range now {
+		if slices.Contains(before, v) {
+			continue
+		}
+		p.world.tracef("%s installs %v: %v", p.name, v.row, v)
+		p.has[v.row] = v
+		if v.spell != nil {
+			p.bad++
+		}
+	}
+}

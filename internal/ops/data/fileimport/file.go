@@ -1,0 +1,99 @@
+package fileimport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/file/textfile"
+)
+
+// File is a text file with rows for one table.
+type File struct {
+	Path  string // "-" means Stdin
+	Stdin io.Reader
+	Table string
+}
+
+// CSV imports a file of comma-separated values.
+func (im *Importer) CSV(ctx context.Context, f File, format Format) error {
+	return im.file(ctx, f, func(text *io.SectionReader, t Table) (Source, error) {
+		src, err := NewCSV(text, t, format)
+		if err != nil {
+			return nil, err
+		}
+		for _, note := range src.Notes {
+			im.Note("%s: %s", f.Path, note)
+		}
+		return src, nil
+	})
+}
+
+// NDJSON imports a file with one JSON object a line.
+func (im *Importer) NDJSON(ctx context.Context, f File) error {
+	return im.file(ctx, f, func(text *io.SectionReader, t Table) (Source, error) { return NewNDJSON(text, t), nil })
+}
+
+// file imports a text file into one table.
+func (im *Importer) file(ctx context.Context, f File, open func(*io.SectionReader, Table) (Source, error)) error {
+	if f.Table == "" {
+		return exit.With(exit.Usage, errors.New("no table given: use --table"))
+	}
+	in := f.Stdin
+	if f.Path != "-" {
+		file, err := os.Open(f.Path)
+		if err != nil {
+			return exit.With(exit.Usage, err)
+		}
+		defer file.Close()
+		in = file
+	}
+	text, done, err := textfile.Seekable(in)
+	if err != nil {
+		return exit.With(exit.Usage, fmt.Errorf("%s: %w", f.Path, err))
+	}
+	defer func() { _ = done() }()
+	if _, err := textfile.Reader(text).Read(make([]byte, 1)); err != nil && !errors.Is(err, io.EOF) {
+		return exit.With(exit.Usage, fmt.Errorf("nothing was written: %s: %w", f.Path, err))
+	}
+	return im.connect(ctx, func(ctx context.Context) error {
+		t, err := im.target(ctx, f.Table)
+		if err != nil {
+			return err
+		}
+		src, err := open(text, t)
+		if err != nil {
+			return exit.With(exit.Usage, fmt.Errorf("nothing was written: %s: %w", f.Path, err))
+		}
+		return im.load(ctx, t, src)
+	})
+}
+
+// countingReader counts the bytes that were read from a file.
+type countingReader struct {
+	r    *io.SectionReader
+	read int64
+}
+
+func (c *countingReader) Read(p []byte) (int, error) {
+	n, err := c.r.Read(p)
+	c.read += int64(n)
+	return n, err
+}
+
+func (c *countingReader) Seek(offset int64, whence int) (int64, error) {
+	at, err := c.r.Seek(offset, whence)
+	c.read = at
+	return at, err
+}
+
+// Part implements [Source].
+func (c *countingReader) Part() float64 {
+	if c.r.Size() == 0 {
+		return 1
+	}
+	return min(float64(c.read)/float64(c.r.Size()), 1)
+}

@@ -1,0 +1,252 @@
+// Package explain says which machines of an app get traffic, and why the others get none. It asks one
+// router for the app, the fleet and the holds. Package endpoint chooses the machines, as it does for
+// proxies; this package adds the reasons, and the next command for each problem.
+package explain
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint/poolview"
+	"github.com/firebreak-dev/firebreak/internal/ops/steer/canaryadmin"
+	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/monitor/history"
+	"github.com/firebreak-dev/firebreak/router/monitor/overview"
+)
+
+// Answer says which machines of an app get traffic, and why.
+type Answer struct {
+	App     string `json:"app"`
+	Tag     string `json:"tag,omitempty"` // only the machines with this tag count; empty for all
+	Service string `json:"service"`       // whose traffic is explained; empty if no machine has a port
+	Router  string `json:"router"`        // name of the router that was asked
+
+	// Age of the router's list of apps and regions; negative if it never had one.
+	DirectoryAgeMS int64 `json:"directory_age_ms"`
+
+	Regions   []Region         `json:"regions"`
+	Machines  []Machine        `json:"machines"`  // machines that get traffic come first, the best first
+	Attention []alarm.Alarm    `json:"attention"` // problems that keep traffic away, each with the next command
+	Coverage  coverage.Entries `json:"coverage"`
+	Complete  bool             `json:"complete"`
+
+	Pool         *poolview.Pool `json:"pool,omitempty"` // of the edge in the query
+	EdgeWithHome string         `json:"-"`              // if the query names no edge: one whose pool may differ from this answer
+
+	// Set only if no machine of the app is known.
+	Changes []history.Change `json:"changes,omitempty"` // recent changes of the app, the newest first
+	Near    []string         `json:"near,omitempty"`    // apps with similar names
+}
+
+// Summary says in one phrase how many machines get traffic, or what is known about an app without any.
+func (a *Answer) Summary(now time.Time) string {
+	var silent []string
+	for _, r := range a.silentRegions() {
+		since := coverage.SinceText(now, r.AgeMS)
+		silent = append(silent, fmt.Sprintf("%d or more in %s, which is unreachable%s", r.AtLeast, r.Region, since))
+	}
+	switch {
+	case len(a.Machines) > 0:
+		return strings.Join(append([]string{a.trafficSummary()}, silent...), ", ")
+	case len(silent) > 0:
+		return "machines of " + a.App + " are known: " + strings.Join(silent, ", ")
+	case len(a.Changes) > 0:
+		c := a.Changes[0]
+		age := coverage.AgeText(now.UnixMilli() - c.AtMS)
+		return fmt.Sprintf("no machine of %s is known: it %s %s %s ago", a.App, c.Text, c.Region, age)
+	}
+	return "no machine of " + a.App + " is known"
+}
+
+// isUnknown reports whether no machine of the app is known, also not in a silent region.
+func (a *Answer) isUnknown() bool { return len(a.Machines) == 0 && len(a.silentRegions()) == 0 }
+
+func (a *Answer) trafficSummary() string {
+	routable := 0
+	var failing, terminating, expired bool // such machines get traffic
+	for _, m := range a.Machines {
+		if m.Traffic && m.Routable && !m.Expired && !m.backup {
+			routable++
+		}
+		failing = failing || m.Traffic && !m.Routable && !m.Terminating
+		terminating = terminating || m.Traffic && m.Terminating
+		expired = expired || m.Traffic && m.Expired
+	}
+	verb := "get"
+	if routable == 0 && (failing || terminating || expired) {
+		verb = "are ready for"
+	}
+	text := fmt.Sprintf("%d of %d machines of %s %s traffic", routable, len(a.Machines), a.App, verb)
+	if a.Tag != "" {
+		text += fmt.Sprintf(" for the tag %q", a.Tag)
+	}
+	if a.Pool != nil {
+		text += " from edge " + a.Pool.Edge
+	}
+	switch {
+	case routable > 0:
+	case terminating:
+		text += "; no healthy machine is available, so edges try those that have been told to stop"
+	case failing:
+		text += "; no healthy machine is available, so edges try those whose checks fail"
+	case expired:
+		text += "; no healthy machine is available, so edges try those on expired hosts"
+	}
+	return text
+}
+
+// Query names the traffic to explain.
+type Query struct {
+	App     string
+	Tag     string // empty means all machines
+	Service string // empty means http
+	Edge    string // empty means an edge without a home, near the router
+
+	ofRoute url.Values // more parameters, which limit the pool of Edge to that of a route
+}
+
+// path returns the part of the router's API that answers the query.
+func (q Query) path() string {
+	if q.Edge == "" {
+		return "apps/" + url.PathEscape(q.App)
+	}
+	name := q.App
+	if q.Tag != "" {
+		name += "+" + q.Tag
+	}
+	values := url.Values{"edge": {q.Edge}, "service": {q.Service}}
+	maps.Copy(values, q.ofRoute)
+	return "apps/" + url.PathEscape(name) + "?" + values.Encode()
+}
+
+// App explains the traffic of one service of an app, as the first router to answer sees it.
+func App(ctx context.Context, c *client.Client, q Query) (a Answer, err error) {
+	app := q.App
+	err = c.AskRouter(ctx, func(ctx context.Context, conn *client.Conn) error {
+		v, err := fetch(ctx, conn, q)
+		if err != nil {
+			return err
+		}
+		a = Answer{App: app, Tag: q.Tag, Router: conn.At.Name}
+		if err := a.explain(v, q.Service); err != nil {
+			return fmt.Errorf("%v: %w", conn.At, err)
+		}
+		if !a.isUnknown() {
+			return nil
+		}
+		a.Near = slices.DeleteFunc(v.app.Near, func(name string) bool { return name == app })
+		var recent struct{ Changes []history.Change }
+		err = conn.Get(ctx, fmt.Sprintf("changes?limit=%d&app=%s", maxChanges, url.QueryEscape(app)), &recent)
+		a.Changes = changesOf(app, recent.Changes)
+		return err
+	})
+	return a, err
+}
+
+// view is what one router knows.
+type view struct {
+	app struct {
+		Locality       string // of the router; older ones do not say
+		DirectoryAgeMS int64  `json:"directory_age_ms"`
+		Machines       []json.RawMessage
+		Regions        []appRegion
+		Coverage       coverage.Entries
+		Complete       bool
+		Near           []string
+		Pool           *poolview.Pool
+	}
+	fleet overview.Fleet
+	holds []canaryadmin.Hold
+}
+
+// appRegion is a region that has reported machines of the app.
+type appRegion struct {
+	Region, Locality string
+	AtLeast          int `json:"at_least"`
+	Draining         bool
+}
+
+// fetch makes three requests to a router at once. The first error ends the others.
+func fetch(ctx context.Context, conn *client.Conn, q Query) (*view, error) {
+	var v view
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { return conn.Get(ctx, q.path(), &v.app) })
+	group.Go(func() error { return conn.Get(ctx, "fleet", &v.fleet) })
+	group.Go(func() error {
+		reply, err := conn.Router().ListCanaries(ctx, &routerpb.ListCanariesRequest{})
+		if status.Code(err) == codes.Unimplemented { // an older router has no holds
+			return nil
+		}
+		v.holds = canaryadmin.HoldsOf(reply.GetHolds())
+		return err
+	})
+	err := group.Wait()
+	if q.Edge != "" && status.Code(err) == codes.InvalidArgument { // it does not know the parameter
+		return nil, fmt.Errorf("%v cannot explain the pool of an edge: upgrade it to release 0.5", conn.At)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if len(v.app.Coverage) == 0 {
+		return nil, client.ErrNoRegions
+	}
+	return &v, nil
+}
+
+// explain fills in the answer from a router's view.
+func (a *Answer) explain(v *view, service string) error {
+	a.DirectoryAgeMS, a.Coverage, a.Complete = v.app.DirectoryAgeMS, v.app.Coverage, v.app.Complete
+	a.Machines, a.Attention = []Machine{}, []alarm.Alarm{}
+	reports := map[string]appRegion{}
+	for _, r := range v.app.Regions {
+		reports[r.Region] = r
+	}
+	for _, raw := range v.app.Machines {
+		m, err := parseMachine(raw)
+		if err != nil {
+			return fmt.Errorf("parse a machine: %w", err)
+		}
+		report, entry := reports[m.Region], a.Coverage[m.Region]
+		m.listed.Locality, m.listed.Drained, m.listed.Silent = report.Locality, report.Draining, !entry.Covered()
+		m.Because, m.AgeMS = m.reason(v.fleet.Nodes, entry)
+		a.Machines = append(a.Machines, m)
+	}
+	a.chooseMachines(v.app.Locality, service)
+	a.explainRegions(reports, v.fleet)
+	a.findAttention(v.fleet, v.holds)
+	if v.app.Pool != nil {
+		a.applyPool(v.app.Pool)
+	} else if i := slices.IndexFunc(v.fleet.Edges, func(e overview.Edge) bool { return e.Home != "" }); i >= 0 {
+		a.EdgeWithHome = v.fleet.Edges[i].Name
+	}
+	return nil
+}
+
+// maxChanges limits Answer.Changes.
+const maxChanges = 5
+
+// changesOf returns the last changes of an app, the newest first. A change may
+// cover several apps.
+func changesOf(app string, all []history.Change) (out []history.Change) {
+	for _, some := range slices.Backward(all) {
+		for _, c := range some.Each() {
+			if c.What == "app" && c.Name == app && len(out) < maxChanges {
+				out = append(out, c)
+			}
+		}
+	}
+	return out
+}

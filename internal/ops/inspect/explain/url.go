@@ -1,0 +1,73 @@
+package explain
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"strconv"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/route/routeview"
+	"github.com/firebreak-dev/firebreak/router/monitor/overview"
+)
+
+// URLAnswer says where a URL leads, and which machines get its requests.
+type URLAnswer struct {
+	routeview.Match
+	Explanation *Answer       `json:"explanation,omitempty"` // nil without an active route
+	Attention   []alarm.Alarm `json:"attention"`             // about the edges and the labels, unless Explanation has them
+	Notes       []string      `json:"notes"`                 // what else may make a request fail or go astray
+}
+
+// URL explains a URL at one edge. With an empty name it asks all edges, and explains the pool of one.
+func URL(ctx context.Context, c *client.Client, text, edgeName string) (a URLAnswer, err error) {
+	err = getRoutes(ctx, c, "routes/match?"+url.Values{"url": {text}, "edge": {edgeName}}.Encode(), &a.Match)
+	if err != nil {
+		return a, err
+	}
+	if a.Route != nil && a.Route.State != routeview.Vacant {
+		if err := a.explainApp(ctx, c, edgeName); err != nil {
+			return a, err
+		}
+	}
+	var around overview.Fleet
+	err = c.AskRouter(ctx, func(ctx context.Context, conn *client.Conn) error { return conn.Get(ctx, "fleet", &around) })
+	a.findAttention(around.Alarms)
+	a.findNotes()
+	return a, err
+}
+
+func (a *URLAnswer) explainApp(ctx context.Context, c *client.Client, edgeName string) error {
+	q := Query{App: a.Route.App, Service: a.Route.Service, Edge: a.Edge}
+	q.ofRoute = url.Values{"protocol": {a.Route.Protocol}, "skips_home": {strconv.FormatBool(a.SkipsHome)}}
+	app, err := App(ctx, c, q)
+	if err != nil && q.Edge != edgeName { // the router does not know the place of every edge
+		q.Edge = ""
+		app, err = App(ctx, c, q)
+	}
+	a.Explanation = &app
+	return err
+}
+
+// RouteQuery selects routes. An empty field selects all.
+type RouteQuery struct{ Edge, App, Host string }
+
+// Routes lists the routes of the edges.
+func Routes(ctx context.Context, c *client.Client, q RouteQuery) (list routeview.List, err error) {
+	err = getRoutes(ctx, c, "routes?"+url.Values{"edge": {q.Edge}, "app": {q.App}, "host": {q.Host}}.Encode(), &list)
+	return list, err
+}
+
+func getRoutes(ctx context.Context, c *client.Client, path string, into any) error {
+	return c.AskRouter(ctx, func(ctx context.Context, conn *client.Conn) error {
+		err := conn.Get(ctx, path, into)
+		if status.Code(err) == codes.NotFound { // it does not know the path
+			return fmt.Errorf("%v runs a release without routes: upgrade it to release 0.5", conn.At)
+		}
+		return err
+	})
+}

@@ -1,0 +1,91 @@
+package explain
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/route"
+	"github.com/firebreak-dev/firebreak/internal/fleet/route/routeview"
+)
+
+// findAttention picks the fleet's alarms that may concern the URL.
+func (a *URLAnswer) findAttention(lines []alarm.Alarm) {
+	a.Attention = []alarm.Alarm{}
+	for _, line := range lines {
+		if a.Explanation != nil && slices.ContainsFunc(a.Explanation.Attention, func(t alarm.Alarm) bool { return t.ID == line.ID }) {
+			continue
+		}
+		for _, t := range append([]alarm.Alarm{line}, line.Effects...) {
+			t.Effects = nil
+			if a.isAboutEdges(t) || a.isAboutLabels(t) {
+				a.Attention = append(a.Attention, t)
+			}
+		}
+	}
+}
+
+// isAboutEdges leaves out refused claims, because Match.Refused has those of the URL.
+func (a *URLAnswer) isAboutEdges(t alarm.Alarm) bool {
+	isRefusal := t.Kind == alarm.Route && t.Cause != alarm.SettingsUnmatched
+	return !isRefusal && slices.ContainsFunc(a.Edges, func(e routeview.Edge) bool { return slices.Contains(t.Where, e.Name) })
+}
+
+// isAboutLabels goes by the text, because a worker's alarm has no argument for an app or a route.
+func (a *URLAnswer) isAboutLabels(t alarm.Alarm) bool {
+	switch {
+	case t.Kind != alarm.LeftOut && t.Kind != alarm.Ignored && t.Kind != alarm.Source:
+		return false
+	case a.Explanation == nil: // any of them may be why no machine claims the route
+		return true
+	}
+	words := strings.FieldsFunc(t.Text, func(r rune) bool { return strings.ContainsRune(` ,:;"/=`, r) })
+	return slices.ContainsFunc(words, func(word string) bool {
+		return strings.EqualFold(word, a.Host) || word == a.Route.Host || word == a.Route.App ||
+			slices.ContainsFunc(a.Explanation.Machines, func(m Machine) bool { return m.ID == word })
+	})
+}
+
+// findNotes names the doubtful machines in the route's pool, and the limits of the answer.
+func (a *URLAnswer) findNotes() {
+	a.Notes = []string{}
+	if a.Explanation == nil {
+		return
+	}
+	var unlabelled, labelledOtherwise, unchecked []string
+	for _, m := range a.Explanation.Machines {
+		switch {
+		case !m.Traffic:
+			continue
+		case len(m.Routes) == 0:
+			unlabelled = append(unlabelled, m.ID)
+		case !slices.ContainsFunc(m.Routes, a.isClaimedBy):
+			labelledOtherwise = append(labelledOtherwise, m.ID)
+		}
+		if m.Health == "" {
+			unchecked = append(unchecked, m.ID)
+		}
+	}
+	note := func(ids []string, format string) {
+		if len(ids) > 0 {
+			a.Notes = append(a.Notes, fmt.Sprintf(format, alarm.Abbreviate(ids)))
+		}
+	}
+	const remedy = " All machines of an app serve its routes. To keep these out, give them their own app name."
+	note(labelledOtherwise, "The pool has machines that claim only other routes: %s."+remedy)
+	note(unlabelled, "The pool has machines that claim no route: %s."+remedy)
+	note(unchecked, "The pool has machines without a health check: %s. They count as healthy even if their port is wrong.")
+	a.Notes = append(a.Notes, "This answer does not cover certificates, settings files, your own sites, or whether the proxy runs. "+
+		"If HTTPS fails, look at the directory proxy.certificates and the proxy's log.")
+}
+
+// isClaimedBy reports whether a label includes the URL.
+func (a *URLAnswer) isClaimedBy(text string) bool {
+	label, err := route.ParseLabel(text)
+	if err != nil {
+		return false
+	}
+	_, found := route.NewTable("", []route.Route{{Pattern: label.Pattern}}, nil).Match(a.Host, a.Route.Path+"/")
+	return found
+}

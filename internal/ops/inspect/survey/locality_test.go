@@ -1,0 +1,22 @@
+package survey_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/ops/inspect/survey"
+)
+
+func TestNodesWithAnotherLocalityThanTheirRegionAreNamed(t *testing.T) {
+	node := func(name, locality string) survey.Process {
+		return survey.Process{Region: "iad", Name: name, Answers: true, Generation: "1-00", Locality: locality}
+	}
+	got := survey.Survey{Processes: []survey.Process{
+		{Regions: []survey.Region{{Region: "iad", Locality: "us"}}},
+		node("w1", "us"), node("w2", "eu"), node("w3", ""),
+		{Region: "iad", Name: "known-by-peers", Answers: true},
+	}}.Warnings()
+	if len(got) != 1 || !slices.Equal(got[0].Nodes, []string{"iad/w2", "iad/w3"}) {
+		t.Errorf("got %+v", got)
+	}
+}

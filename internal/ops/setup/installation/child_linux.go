@@ -1,0 +1,6 @@
+package installation
+
+import "syscall"
+
+// endWithParent makes a child end if this process is killed.
+func endWithParent() *syscall.SysProcAttr { return &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM} }

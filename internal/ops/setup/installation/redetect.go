@@ -1,0 +1,105 @@
+package installation
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"path/filepath"
+	"slices"
+
+	"github.com/firebreak-dev/firebreak/internal/host/file/configfile"
+	"github.com/firebreak-dev/firebreak/internal/host/network"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+)
+
+// Load is LoadWithoutSettings, followed by ApplySettings.
+func Load(role config.Role, path string) (f config.File, detected string, _ error) {
+	f, detected, err := LoadWithoutSettings(role, path)
+	if err != nil {
+		return nil, detected, err
+	}
+	return f, detected, ApplySettings(path, f)
+}
+
+// LoadWithoutSettings reads a configuration file. detected is the address that 'firebreak join' has detected and
+// written there, or "". If the host has lost it, the values have a newly detected one. The file does
+// not change: a unit cannot write it, and the address may only be late.
+func LoadWithoutSettings(role config.Role, path string) (f config.File, detected string, _ error) {
+	text, err := configfile.ReadText(path)
+	if err != nil {
+		return nil, "", err
+	}
+	f, err = config.Parse(role, path, text)
+	detected = detectedIn(text)
+	if err != nil || detected == "" || HasIP(detected) {
+		return f, detected, err
+	}
+	if to, ok := redetect(detected, f); ok {
+		f, err = config.Parse(role, path, readdress(text, f, to))
+	}
+	return f, detected, err
+}
+
+// redetect returns this host's end of the route to the processes that f names, or else to the lost
+// address. It resolves no name, so it does not wait.
+func redetect(lost string, f config.File) (Address, bool) {
+	old, _ := netip.ParseAddr(lost) // detectedIn has parsed it
+	for _, target := range slices.Concat(globalsOf(f), GossipOf(f).Seeds, []string{hostPort(lost, 9)}) {
+		if _, err := netip.ParseAddrPort(target); err != nil {
+			continue
+		}
+		if ip, ok := sourceFor(context.Background(), []string{target}); ok && mayReplace(old, ip) {
+			return Address{Host: ip.String(), Detected: true}, true
+		}
+	}
+	return Address{}, false
+}
+
+// mayReplace reports whether a process may move to an address by itself. While a private network is
+// still down, the default route leads to a public address, where no machine should be published. While
+// Tailscale is down, it leads to a network that the other hosts may not reach.
+func mayReplace(old, ip netip.Addr) bool {
+	if sharedSpace.Contains(old) {
+		return sharedSpace.Contains(ip)
+	}
+	return ip.IsGlobalUnicast() && ip.Is4() == old.Is4() && (isPrivate(ip) || !isPrivate(old))
+}
+
+// sharedSpace is the address space of RFC 6598, which Tailscale and some clouds use.
+var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
+
+func isPrivate(ip netip.Addr) bool { return ip.IsPrivate() || sharedSpace.Contains(ip) }
+
+func globalsOf(f config.File) []string {
+	switch f := f.(type) {
+	case *config.Region:
+		return f.Globals
+	case *config.Router:
+		return f.Globals
+	}
+	return nil
+}
+
+// GossipOf returns the gossip keys of a role. Routers and edges have none.
+func GossipOf(f config.File) config.Gossip {
+	switch f := f.(type) {
+	case *config.Region:
+		return f.Gossip
+	case *config.Global:
+		return f.Gossip
+	}
+	return config.Gossip{}
+}
+
+// Hosts returns the hosts that a process advertises for gRPC and gossip, each once.
+func Hosts(f config.File) []string {
+	gossip := GossipOf(f)
+	return network.Distinct([]string{Advertised(f), hostOf(cmp.Or(gossip.Advertise, gossip.Listen))})
+}
+
+// GlobalBeside returns the gRPC address of the global node whose configuration file is in the
+// directory of path, or "".
+func GlobalBeside(path string) string {
+	f, _ := Layout{Config: filepath.Dir(path)}.Load(config.RoleGlobal) // the global node reports an invalid file
+	return OwnGRPC(f)
+}

@@ -1,0 +1,102 @@
+package proxywiring
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/ops/setup/installation"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+)
+
+const (
+	caddyfile = "/etc/caddy/Caddyfile"
+
+	// caddyImport has a pattern, so that Caddy also starts without the file.
+	caddyImport  = "import /etc/caddy/firebreak*.caddy"
+	caddyComment = "\n# Firebreak's routes. 'firebreak leave' removes these lines.\n"
+)
+
+var (
+	caddyImports    = regexp.MustCompile(`(?m)^[ \t]*import\s+(/etc/caddy/|\./)?(firebreak)?\*?\.caddy\b`)
+	caddyCutsSocket = regexp.MustCompile(`^v?2\.[0-6]\.\d+`)
+)
+
+func (p *Plan) prepareCaddy(ctx context.Context) error {
+	if err := p.checkUnit(ctx, caddyfile); err != nil {
+		return err
+	}
+	if p.Edge.DNS.Listen == "" {
+		return fmt.Errorf("caddy finds machines by DNS: set dns.listen = \"127.0.0.1:7753\" in %s", p.layout.ConfigFile(config.RoleEdge))
+	}
+	main := p.layout.SystemPath(caddyfile)
+	for _, t := range p.Edge.Templates {
+		if t.To == main && !caddyImports.MatchString(read(main)) {
+			return fmt.Errorf("the edge writes %s: add the line '%s' at the end of %s", main, caddyImport, t.From)
+		}
+	}
+	if site := siteWithoutBraces(read(main)); site != "" {
+		return fmt.Errorf("%s can have only one site: put { and } around the lines below %q", main, site)
+	}
+	version, _ := run(ctx, p.program, "version") // checkProxy reports a program that does not run
+	if old := caddyCutsSocket.FindString(version); old != "" {
+		p.Warnings = append(p.Warnings, "Caddy "+old+" cuts all WebSockets whenever a route is added or removed: "+
+			"if your apps use them, install Caddy 2.7 or later from https://caddyserver.com/docs/install")
+	}
+	p.account = p.unitUser(ctx)
+	// As root, the check would create log files that Caddy cannot write.
+	p.template.Check = "runuser -u " + p.account + " -- caddy validate --config " + main
+	p.precheck = p.template.Check
+	p.template.Reload = "systemctl reload caddy"
+	return nil
+}
+
+// siteWithoutBraces returns the address of a Caddyfile's first site if that has no braces, or "". Such a
+// site takes all further lines as its own.
+func siteWithoutBraces(text string) string {
+	depth := 0
+	site := ""
+	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
+		line, _, _ = strings.Cut(line, "#")
+		line = strings.TrimSpace(line)
+		switch {
+		case line == "":
+		case site != "" && line != "{":
+			return site
+		case site == "" && (depth > 0 || line[0] == '(' || line == "{"): // a snippet, or the global options
+			depth += strings.Count(line, "{") - strings.Count(line, "}")
+		case strings.HasSuffix(line, "{"):
+			return ""
+		case !strings.HasPrefix(line, "import ") && !strings.HasSuffix(line, ","):
+			site = line
+		}
+	}
+	return site
+}
+
+// setCaddyImport adds the routes to the Caddyfile, or takes them out. It reports whether that was a change.
+func setCaddyImport(l installation.Layout, wanted bool) (bool, error) {
+	path := l.SystemPath(caddyfile)
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		path = target
+	}
+	old, err := identity.ReadRegular(path)
+	if err != nil {
+		return false, err
+	}
+	const lines = caddyComment + caddyImport + "\n"
+	text := string(old)
+	if !wanted {
+		text = strings.TrimSuffix(text, lines)
+		text = strings.Replace(text, lines, "\n", 1) // the user has added a site below them
+	} else if !caddyImports.MatchString(text) {
+		text += lines
+	}
+	if text == string(old) {
+		return false, nil
+	}
+	return true, identity.ReplaceFile(path, []byte(text), 0o644)
+}

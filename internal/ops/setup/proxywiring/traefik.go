@@ -1,0 +1,121 @@
+package proxywiring
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/pelletier/go-toml/v2"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/firebreak-dev/firebreak/internal/ops/setup/installation"
+	"github.com/firebreak-dev/firebreak/router/edge/example"
+)
+
+var traefikTooOld = regexp.MustCompile(`(?m)^Version:\s+v?[12]\.`)
+
+// traefikStatic returns the path of the static configuration that Traefik would read, or "".
+func traefikStatic(l installation.Layout) string {
+	for _, name := range []string{"traefik.toml", "traefik.yaml", "traefik.yml"} {
+		if path := l.SystemPath("/etc/traefik", name); exists(path) {
+			return path
+		}
+	}
+	return ""
+}
+
+// prepareTraefik writes the static configuration and the unit, unless the user has them.
+func (p *Plan) prepareTraefik(ctx context.Context) error {
+	if version, _ := run(ctx, p.program, "version"); traefikTooOld.MatchString(version) {
+		return fmt.Errorf("%s is too old: %s", p.program, p.kind.install)
+	}
+	proxy := p.Edge.Proxy
+	wanted := example.TraefikStatic(example.Traefik{
+		HTTP: proxy.HTTP, HTTPS: proxy.HTTPS, Private: proxy.Private, ACME: proxy.ACME,
+		Directory: filepath.Dir(p.template.To), Storage: "/var/lib/traefik/acme.json",
+	})
+	static := traefikStatic(p.layout)
+	if _, err := run(ctx, "systemctl", "cat", p.kind.unit); err != nil || isOurs(p.layout.SystemPath(p.kind.unitFile())) {
+		p.addUnit("notify", "", example.TraefikEnvironment)
+	} else if static == "" { // a new file would replace the unit's flags
+		return fmt.Errorf("the unit traefik has no %s: move its static configuration there, with these settings:\n%s", p.kind.static, wanted)
+	} else {
+		p.account = p.unitUser(ctx)
+	}
+	if static == "" || isOurs(static) {
+		p.files[p.kind.static] = wanted
+	} else if err := p.adoptTraefik(static, wanted); err != nil {
+		return err
+	}
+	p.template.Check = fmt.Sprintf("sh %s %s {} %s", p.layout.SystemPath(shareDir, "traefik-check.sh"), p.program, p.template.To)
+	return nil
+}
+
+// adoptTraefik checks that the user's static configuration has what the routes name.
+func (p *Plan) adoptTraefik(path, wanted string) error {
+	decode := yaml.Unmarshal
+	if filepath.Ext(path) == ".toml" {
+		decode = toml.Unmarshal
+	}
+	var static map[string]any
+	if err := decode([]byte(read(path)), &static); err != nil {
+		return fmt.Errorf("read %s: %w", path, err)
+	}
+	const directory = "providers.file.directory"
+	const private = "entryPoints.firebreak-private.address"
+	proxy := p.Edge.Proxy
+	var missing []string
+	for key, needed := range map[string]bool{
+		directory:                         true,
+		"entryPoints.web":                 proxy.HTTP != "",
+		"entryPoints.websecure":           proxy.HTTPS != "",
+		"certificatesResolvers.firebreak": proxy.ACME != "",
+	} {
+		if needed && lookUp(static, key) == nil {
+			missing = append(missing, key)
+		}
+	}
+	if proxy.Private != "" && lookUp(static, private) != proxy.Private { // another address might be public
+		missing = append(missing, private)
+	}
+	for _, key := range []string{"entryPoints.web.reusePort", "entryPoints.firebreak-private.reusePort"} {
+		if reuses, _ := lookUp(static, key).(bool); !reuses && overlap(proxy.HTTP, proxy.Private) {
+			missing = append(missing, key)
+		}
+	}
+	if len(missing) > 0 {
+		slices.Sort(missing)
+		return fmt.Errorf("%s is your own file, so this command does not change it: copy %s from this text, "+
+			"and run this command again\n%s", path, strings.Join(missing, ", "), wanted)
+	}
+	dir, _ := lookUp(static, directory).(string)
+	if !filepath.IsAbs(dir) {
+		return fmt.Errorf("make %s in %s an absolute path", directory, path)
+	}
+	p.template.To = filepath.Join(dir, filepath.Base(p.template.To))
+	server, ok := lookUp(static, "certificatesResolvers.firebreak.acme.caServer").(string)
+	if !ok {
+		server = LetsEncrypt // Traefik's default
+	}
+	if proxy.ACME != "" && proxy.ACME != server {
+		return fmt.Errorf("%s names another CA: set certificatesResolvers.firebreak.acme.caServer to %s, or use --acme %s", path, proxy.ACME, server)
+	}
+	return nil
+}
+
+// lookUp returns the value of a dotted key, or nil. Like Traefik, it ignores case.
+func lookUp(value any, key string) any {
+	for part := range strings.SplitSeq(key, ".") {
+		table, _ := value.(map[string]any)
+		value = nil
+		for name, inner := range table {
+			if strings.EqualFold(name, part) {
+				value = inner
+			}
+		}
+	}
+	return value
+}

@@ -1,0 +1,163 @@
+package machineadmin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+)
+
+// Fetch returns the machines that a node lists. The result is never nil without an error.
+func Fetch(ctx context.Context, n regionpb.RegionServiceClient, req *regionpb.ListMachinesRequest) ([]Machine, error) {
+	s, err := n.ListMachines(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	out := []Machine{}
+	for {
+		m, err := s.Recv()
+		if errors.Is(err, io.EOF) {
+			return out, nil
+		} else if err != nil {
+			return nil, err
+		}
+		for _, one := range m.GetMachines() {
+			out = append(out, FromProto(one))
+		}
+	}
+}
+
+// Found is the answer of machine get.
+type Found struct {
+	Machines []Machine `json:"machines"` // every worker's claim
+	Story    []string  `json:"story"`    // one sentence for each claim, the highest first
+
+	gaps   []error
+	absent error
+}
+
+// Gaps returns an error for each region whose claims may be missing.
+func (f Found) Gaps() []error { return f.gaps }
+
+// Err returns nil if there are claims. Otherwise its exit code says whether that is certain.
+func (f Found) Err() error {
+	if len(f.Machines) > 0 {
+		return nil
+	}
+	return f.absent
+}
+
+// Find returns the claims of a machine. It asks the client's node, or else a gateway of every region.
+func Find(ctx context.Context, c *client.Client, id string) (Found, error) {
+	if c.HasNode() {
+		return findAtNode(ctx, c, id)
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout())
+	defer cancel()
+	regions, err := c.Gateways(ctx)
+	if err != nil {
+		return Found{}, err
+	}
+	claims, errs := claimsIn(ctx, c, regions, id)
+	found := describe(claims)
+	for i, at := range claims {
+		found.Machines[i].Region = at.region
+	}
+	for i, err := range errs {
+		if err != nil {
+			found.gaps = append(found.gaps, fmt.Errorf("region %s: %w", regions[i].Region, err))
+		}
+	}
+	found.absent = client.AnswerError(false, len(found.gaps) == 0)
+	return found, nil
+}
+
+func findAtNode(ctx context.Context, c *client.Client, id string) (found Found, err error) {
+	err = c.AskNode(ctx, client.Region, func(ctx context.Context, conn *client.Conn) error {
+		machines, s, err := askClaims(ctx, conn.Region(), id)
+		if err != nil {
+			return err
+		}
+		found = describe(claimsOf(s.GetRegion(), machines))
+		found.absent = exit.With(exit.NotFound, fmt.Errorf("no machine %q in region %s", id, s.GetRegion()))
+		if !s.GetFit() {
+			found.absent = exit.With(exit.Partial,
+				fmt.Errorf("no machine %q on this node, but the node may not have caught up: %s", id, s.GetUnfitBecause()))
+		}
+		return nil
+	})
+	return found, err
+}
+
+// regionClaim is one worker's claim to a machine, as its region has sent it.
+type regionClaim struct {
+	*regionpb.Machine
+	region string
+}
+
+func claimsOf(region string, machines []*regionpb.Machine) (out []regionClaim) {
+	for _, m := range machines {
+		out = append(out, regionClaim{m, region})
+	}
+	return out
+}
+
+// claimsIn asks a gateway of each region for the claims of a machine. errs[i] is set if claims of
+// regions[i] may be missing.
+func claimsIn(
+	ctx context.Context, c *client.Client, regions []client.Gateways, id string,
+) (claims []regionClaim, errs []error) {
+	found, errs := client.All(regions, func(r client.Gateways) (claims []regionClaim, err error) {
+		err = c.AskFirst(ctx, client.Region, r.Endpoints, func(ctx context.Context, conn *client.Conn) error {
+			machines, s, err := askClaims(ctx, conn.Region(), id)
+			claims = claimsOf(r.Region, machines)
+			if err == nil && !s.GetFit() {
+				return fmt.Errorf("the node that answered may not know all machines yet: %s", s.GetUnfitBecause())
+			}
+			return err
+		})
+		return claims, err
+	})
+	return slices.Concat(found...), errs
+}
+
+// askClaims returns a node's claims of a machine, and the node's status. It fetches the status
+// first: if the node was ready before it answered, the answer is complete.
+func askClaims(ctx context.Context, n node, id string) ([]*regionpb.Machine, *regionpb.StatusResponse, error) {
+	s, err := n.Status(ctx, &regionpb.StatusRequest{})
+	if err != nil {
+		return nil, nil, err
+	}
+	reply, err := n.GetMachine(ctx, &regionpb.GetMachineRequest{Id: id})
+	return reply.GetClaims(), s, err
+}
+
+// CheckLocation refuses a worker that the dev fleet does not have. In other
+// fleets, a node knows only its own region, so there is no check; a move to an
+// unknown worker has no effect.
+func CheckLocation(c *client.Client, p claim.Location) error {
+	dev := c.Dev()
+	if dev == nil {
+		return nil
+	}
+	var regions []string
+	for _, n := range dev.Of("region") {
+		if n.Region == string(p.Region) && n.Name == string(p.Worker) {
+			return nil
+		}
+		if !slices.Contains(regions, n.Region) {
+			regions = append(regions, n.Region)
+		}
+	}
+	if slices.Contains(regions, string(p.Region)) {
+		return fmt.Errorf("region %s has no worker %q: 'firebreak status' lists them", p.Region, p.Worker)
+	}
+	return fmt.Errorf("unknown region %q: the regions are %s", p.Region, strings.Join(regions, ", "))
+}

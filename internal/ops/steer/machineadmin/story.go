@@ -1,0 +1,87 @@
+package machineadmin
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
+)
+
+// judge compares the claims of one machine. The verdicts are in the order of the claims.
+func judge(claims []regionClaim) []claim.Verdict {
+	rows := make([]claim.Row, len(claims))
+	for i, c := range claims {
+		rows[i] = claim.RowOf(fleet.Region(c.region), c.Machine)
+		rows[i].EndReason = claim.ParseEndReason(enumWord(c.GetWhy().String(), "END_WHY_"))
+	}
+	return claim.Across(rows)
+}
+
+// describe returns the claims with the marks that follow from all regions together, and says where
+// the machine runs, what happens to it, and which command to run next.
+func describe(claims []regionClaim) Found {
+	found := Found{Machines: []Machine{}, Story: []string{}}
+	all := judge(claims)
+	machines := map[claim.Location]Machine{}
+	for i, v := range all {
+		whyHidden := fmt.Sprintf("%v took it over at epoch %d", v.HiddenBy.Location, v.HiddenBy.Epoch)
+		m := FromProto(v.Mark(claims[i].Machine, whyHidden))
+		found.Machines = append(found.Machines, m)
+		machines[v.Row.Location] = m
+	}
+	slices.SortFunc(all, func(a, b claim.Verdict) int { return a.Row.Compare(b.Row) })
+	for _, v := range all {
+		found.Story = append(found.Story, sentence(v, all, machines[v.Row.Location]))
+	}
+	return found
+}
+
+// sentence describes one claim among all. m is its machine.
+func sentence(v claim.Verdict, all []claim.Verdict, m Machine) string {
+	r := v.Row
+	idle := m.Idle()
+	takeover := fleet.Command("machine", "takeover", string(r.ID))
+	withdraw := fleet.Command("machine", "withdraw", string(r.ID))
+	say := func(format string, args ...any) string { return r.Location.String() + fmt.Sprintf(format, args...) }
+	contestedAbroad := slices.ContainsFunc(all, func(o claim.Verdict) bool {
+		return o.Contested && o.Row.Location.Region != r.Location.Region
+	})
+	switch {
+	case r.IsDestroy():
+		return say(" destroyed it: its id cannot be reused for 24 hours, or longer while a worker still publishes the machine")
+	case !r.IsClaim() && m.Drained:
+		return say(": its copy of the machine was removed (%v), and is still drained if it returns within a day", r.EndReason)
+	case !r.IsClaim():
+		return say(": its copy of the machine was removed (%v)", r.EndReason)
+	case !v.Current && trait.Shared(string(m.Metadata)):
+		return say(": %s", idle)
+	case m.DisplacedBy != "":
+		return say(" lists the machine, epoch %d, but it gets no traffic: %s", r.Epoch, idle)
+	case v.Contested && contestedAbroad:
+		return say(" runs a copy, epoch %d; to keep another copy instead, stop this one, and run on this copy's worker: %s", r.Epoch, withdraw)
+	case v.Contested:
+		return say(" runs a copy, epoch %d; to keep it and stop the others, run on that worker: %s", r.Epoch, takeover)
+	case !v.Current && v.HiddenBy.Location.Region != r.Location.Region && v.HiddenBy.Location.Region != "":
+		return say(" has an old copy: stop it, and run on that worker: %s", withdraw)
+	case !v.Current:
+		return say(" has an old copy, which its daemon should stop; if the copy keeps running, stop it yourself, and run on that worker: %s", withdraw)
+	case v.Runs() && m.isLastResort():
+		return say(" runs the machine, epoch %d, but is only a last resort: %s", r.Epoch, idle)
+	case v.Runs() && idle != "":
+		return say(" runs the machine, epoch %d, but gets no traffic: %s", r.Epoch, idle)
+	case v.Runs() && r.MovedTo != "":
+		return say(" serves it, epoch %d, until %s takes over: boot a copy on the new worker. Then run this command there, "+
+			"with the new copy's --address and --port: %s --app %s --above %d%s", r.Epoch, r.MovedTo, takeover, r.App, r.Epoch, m.RouteFlag())
+	case v.Runs() && m.SourceIsSilent():
+		return say(" serves it, epoch %d, but it is tried after the others: %s", r.Epoch, WhyUnconfirmed)
+	case v.Runs():
+		return say(" serves it, epoch %d", r.Epoch)
+	case m.Drained, m.StoppedWithHost(), m.Terminating:
+		return say(" has a copy, epoch %d, which is %v: %s", r.Epoch, r.State, idle)
+	case r.State == claim.Starting:
+		return say(" is starting a copy, epoch %d, which gets traffic once it is published as started", r.Epoch)
+	}
+	return say(" has a copy, epoch %d, which is %v", r.Epoch, r.State)
+}

@@ -1,0 +1,105 @@
+package machineadmin_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/ops/steer/machineadmin"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/fleettest"
+	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+)
+
+func TestABadLineIsNamedAndNoMachineIsReturned(t *testing.T) {
+	t.Parallel()
+	good := `{"id":"a","app":"web"}` + "\n" + `{"id":"b","app":"web"}` + "\n"
+	for _, bad := range []string{
+		`{"id":"c","app":"web"`,
+		`{"id":"c","app":"web","colour":1}`,
+		`{"id":"c","app":"Web"}`,
+		`{"id":"","app":"web"}`, `[]`, `"x"`, `1`,
+		`{"id":"c","app":"web","addresses":["host"]}`,
+		`{"id":"c","app":"web","services":[{"port":0}]}`,
+		`{"id":"c","app":"web","services":[{"port":70000}]}`,
+		`{"id":"c","app":"web","services":[{"port":-1}]}`,
+		`{"id":"c","app":"web","state":"ended-ish"}`,
+		`{"id":"c","app":"web","epoch":3}`,
+		`{"id":"c","app":"web"}{"id":"d","app":"web"}`,
+		`{"id":"a","app":"web"}`,
+		`{"id":"c","app":"web","why":"destroyed"}`,
+		`{"id":"c\xff","app":"web"}`,
+		`{"id":"c","app":"web","state":"ended"}`,
+		`{"id":"c","app":"web","state":"moved"}`,
+		`{"id":"c","app":"web","metadata":[1]}`,
+		`{"id":"c","app":"web","resources":"x"}`,
+		`{"id":"c","app":"web","weight":-1}`, `{"id":"c","app":"web","weight":"5"}`,
+		`{"id":"c","app":"web","tags":[""]}`, `{"id":"c","app":"web","source":"docker"}`,
+		`{"id":"c","app":"web","weight":1,"metadata":[1]}`,
+		`{"id":"c","app":"web","metadata":"` + strings.Repeat("x", 17<<10) + `"}`,
+		strings.Repeat("x", 2<<20),
+	} {
+		list, err := machineadmin.ReadFile("-", strings.NewReader(good+bad+"\n"+good))
+		const want = "nothing was sent: standard input: line 3:"
+		if exit.Code(err) != exit.Usage || !strings.Contains(err.Error(), want) || list.Machines != nil {
+			t.Errorf("%.60s: %d machines, %.300v", bad, len(list.Machines), err)
+		}
+	}
+}
+
+func TestWeightAndTagsOfALineGoIntoItsMetadata(t *testing.T) {
+	const has = `{"team": "a", "firebreak": {"tags": ["x"], "weight": 5, "source": "s"}}`
+	for keys, want := range map[string]string{
+		`"tags":[]`:      ``,
+		`"weight":0`:     `{"firebreak":{"weight":0}}`,
+		`"tags":["a,b"]`: `{"firebreak":{"tags":["a,b"]}}`,
+		`"weight":5,"tags":["x"],"metadata":` + has: has, // as machine list prints it
+		`"weight":6,"metadata":` + has:              `{"firebreak":{"weight":6,"tags":["x"],"source":"s"},"team":"a"}`,
+
+		`"tags":[],"metadata":{"firebreak":{"tags":["x"]}}`: `{"firebreak":{"weight":1}}`,
+	} {
+		list, err := machineadmin.ReadFile("-", strings.NewReader(`{"id":"a","app":"web",`+keys+`}`))
+		if err != nil || list.Machines[0].GetMetadata() != want {
+			t.Errorf("%s: %v, %v; want %s", keys, list.Machines, err, want)
+		}
+	}
+}
+
+// brokenOff is a node that has some machines, and fails while it gets a long list.
+type brokenOff struct {
+	regionpb.UnimplementedRegionServiceServer
+	has []*regionpb.Machine
+}
+
+func (*brokenOff) Status(context.Context, *regionpb.StatusRequest) (*regionpb.StatusResponse, error) {
+	return &regionpb.StatusResponse{Node: "w1"}, nil
+}
+
+func (*brokenOff) PublishStream(regionpb.RegionService_PublishStreamServer) error {
+	return status.Error(codes.Unavailable, "it stops")
+}
+
+func (b *brokenOff) ListMachines(_ *regionpb.ListMachinesRequest, s regionpb.RegionService_ListMachinesServer) error {
+	return s.Send(&regionpb.ListMachinesResponse{Machines: b.has})
+}
+
+func TestAListThatBreaksOffSaysHowMuchIsWritten(t *testing.T) {
+	t.Parallel()
+	var list machineadmin.List
+	for i := range 1001 {
+		list.Machines = append(list.Machines, &regionpb.Machine{Id: fmt.Sprint("m", i), App: "web"})
+	}
+	f := fleettest.New(t)
+	c := f.Client(identity.Operator, client.Settings{Node: f.ServeRegion(&brokenOff{has: list.Machines[:400]})})
+	_, err := machineadmin.Writer{Client: c}.Publish(t.Context(), list)
+	const want = "the node has 400 of the 1001 machines so far: it is safe to run this command again"
+	if exit.Code(err) != exit.Partial || !strings.Contains(err.Error(), want) {
+		t.Error(err)
+	}
+}

@@ -1,0 +1,77 @@
+package workeradmin
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
+	"github.com/firebreak-dev/firebreak/internal/ops/steer/machineadmin"
+	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+)
+
+// Remaining is the answer of worker drain and undrain.
+type Remaining struct {
+	Worker   string         `json:"worker"`
+	Draining bool           `json:"draining"`
+	Machines int            `json:"machines"` // remaining machines of the worker
+	Apps     map[string]int `json:"apps"`     // remaining machines by app
+}
+
+// drainEvery is the interval at which Drain counts the remaining machines.
+const drainEvery = time.Second
+
+// DrainConfig configures Drain.
+type DrainConfig struct {
+	Undo   bool                  // end the draining instead
+	Wait   time.Duration         // how long to wait until no machine is left; zero counts them once
+	Report func(Remaining) error // called whenever the number of machines changes; required
+}
+
+// Drain marks the worker of the client's region node as draining, and counts its machines.
+func Drain(ctx context.Context, c *client.Client, cfg DrainConfig) error {
+	c = c.WithTimeout(c.Timeout() + cfg.Wait)
+	return c.AskNode(ctx, client.Region, func(ctx context.Context, conn *client.Conn) error {
+		_, err := conn.Region().SetWorker(ctx, &regionpb.SetWorkerRequest{Draining: !cfg.Undo, OnlyDraining: true})
+		if err != nil {
+			return err
+		}
+		return countUntilEmpty(ctx, conn.Region(), cfg)
+	})
+}
+
+func countUntilEmpty(ctx context.Context, n regionpb.RegionServiceClient, cfg DrainConfig) error {
+	until := time.Now().Add(cfg.Wait)
+	s, err := n.Status(ctx, &regionpb.StatusRequest{})
+	if err != nil {
+		return err
+	}
+	last := -1
+	for {
+		left, err := machineadmin.DependingOn(ctx, n, s.GetNode())
+		if err != nil {
+			return err
+		}
+		now := Remaining{s.GetNode(), !cfg.Undo, len(left), map[string]int{}}
+		for _, m := range left {
+			now.Apps[m.App]++
+		}
+		if now.Machines != last {
+			if err := cfg.Report(now); err != nil {
+				return err
+			}
+		}
+		last = now.Machines
+		switch {
+		case last == 0 || cfg.Wait == 0:
+			return nil
+		case time.Now().After(until):
+			return exit.With(exit.Failed, errors.New("the worker is draining, but still has machines: move or stop them, or raise --wait"))
+		}
+		if err := backoff.Wait(ctx, drainEvery); err != nil {
+			return err
+		}
+	}
+}

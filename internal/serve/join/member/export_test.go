@@ -1,3 +1,0 @@
-package member
-
-var Replace = replace

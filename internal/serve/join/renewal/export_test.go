@@ -1,0 +1,3 @@
+package renewal
+
+var Replace = replace

@@ -1,0 +1,97 @@
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"slices"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/spool"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/dialect"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgvalue"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
+)
+
+// compute runs a SELECT in this process. It may read the regions' answers as the table "rows",
+// unless they are nil.
+func (s *session) compute(ctx context.Context, q Query, answers, out *Result) error {
+	ctx, cancel := context.WithTimeout(ctx, s.settings.timeout())
+	defer cancel()
+	sp := s.server.cfg.Statements.Spool()
+	defer sp.Close()
+	st := reduce.Statement{SQL: q.SQL, Args: q.Args}
+	if answers != nil {
+		parts, err := answers.spool(sp)
+		if err != nil {
+			return err
+		}
+		rows := reduce.Answers(answers.names()[1:], parts)
+		rows.Columns[0].Hidden = false // as in the port's answers
+		st.Tables = []reduce.Table{rows}
+	}
+	result, err := s.server.cfg.Statements.Run(ctx, st, sp)
+	if err != nil {
+		return err
+	}
+	out.SetColumns(result.Columns)
+	return result.Rows.Each(func(row []record.Value) error { return out.Add("", row) })
+}
+
+// spool reads the rows of a result whose first column is the region.
+func (r *Result) spool(sp *spool.Spool) (parts []reduce.Part, err error) {
+	var row []record.Value
+	for err = r.finish(); err == nil; {
+		if row, err = r.next(row[:0]); err != nil {
+			break
+		}
+		if len(parts) == 0 || parts[len(parts)-1].Label != row[0].Data {
+			parts = append(parts, reduce.Part{Label: row[0].Data, Rows: sp.NewRows()})
+		}
+		err = parts[len(parts)-1].Rows.Add(row[1:])
+	}
+	if err != io.EOF {
+		return nil, err
+	}
+	for _, p := range parts {
+		if err := p.Rows.Finish(); err != nil {
+			return nil, err
+		}
+	}
+	return parts, nil
+}
+
+// reduce replaces a result by that of a SELECT over its rows.
+func (s *session) reduce(ctx context.Context, sql string, out *Result) error {
+	all := *out
+	defer all.close()
+	*out = *s.newResult()
+	out.warnings = all.warnings
+	st, err := translateReduce(sql, all.columns)
+	if err == nil {
+		err = s.compute(ctx, Query{SQL: st.SQL}, &all, out)
+	}
+	if err != nil {
+		e := errorOf(err).In(settingReduce)
+		return e.WithHint("%s", cmp.Or(e.Hint, "This setting applies to every SELECT until RESET "+settingReduce+"."))
+	}
+	expect(st, out, false)
+	return nil
+}
+
+func translateReduce(sql string, columns []pgvalue.Column) (*dialect.Statement, error) {
+	statements, err := split(sql)
+	if err != nil {
+		return nil, err
+	}
+	if len(statements) != 1 {
+		return nil, sqlstate.SyntaxError.Errorf("want a single SELECT from the table named 'rows'")
+	}
+	columns = slices.Clone(columns)
+	for i := range columns {
+		columns[i].Name = schema.Lower(columns[i].Name)
+	}
+	return dialect.Translate(statements[0], dialect.Schema{"rows": columns})
+}

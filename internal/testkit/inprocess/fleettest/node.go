@@ -1,0 +1,81 @@
+package fleettest
+
+import (
+	"os"
+	"path/filepath"
+
+	"github.com/firebreak-dev/firebreak/global"
+	"github.com/firebreak-dev/firebreak/internal/dev/loopback"
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/region"
+	"github.com/firebreak-dev/firebreak/router"
+)
+
+// Global starts a real global node. A node of the same name gets the same disk.
+func (f *Fleet) Global(name string, seeds ...string) (_ global.Addresses, stop func()) {
+	f.t.Helper()
+	return f.GlobalAt(loopback.Host()+":0", name, seeds...)
+}
+
+// GlobalAt is Global with an address for gRPC.
+func (f *Fleet) GlobalAt(address, name string, seeds ...string) (_ global.Addresses, stop func()) {
+	f.t.Helper()
+	n, err := global.New(f.t.Context(), global.Config{
+		Fleet: Name, Node: fleet.Worker(name), Identity: f.Source(identity.ID{Role: identity.Global, Name: name}),
+		Data: filepath.Join(f.Dir, name), Durability: sqlite.OS, Gossip: "127.0.0.1:0", GRPC: address, Seeds: seeds,
+	})
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	return n.Addresses(), f.Go(n.Run)
+}
+
+// Router starts a real router that follows a global node.
+func (f *Fleet) Router(name, global string) (address string, stop func()) {
+	f.t.Helper()
+	n, err := router.New(f.t.Context(), router.Config{
+		Fleet: Name, Node: fleet.Worker(name), Identity: f.Source(identity.ID{Role: identity.Router, Name: name}),
+		Data: f.t.TempDir(), GRPC: "127.0.0.1:0", Globals: []string{global}, Version: "test",
+	})
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	return n.Addresses().GRPC, f.Go(n.Run)
+}
+
+// Node is a real region node.
+type Node struct {
+	GRPC, HTTP, Gossip string // HTTP is empty unless the test has set it
+	Socket             string
+	Stop               func()
+}
+
+// Node starts a real gateway of generation 1-0000000000000007. change may be nil. The node is ready
+// only once a test has given it the machines of its worker.
+func (f *Fleet) Node(regionName, name string, change func(*region.Config)) Node {
+	f.t.Helper()
+	dir, err := os.MkdirTemp("", "fb") // a unix socket's path must be short
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	f.t.Cleanup(func() { os.RemoveAll(dir) })
+	cfg := region.Config{
+		Fleet: Name, Region: fleet.Region(regionName), Node: fleet.Worker(name), Gateway: true, Version: "test",
+		Identity:   f.Source(identity.ID{Role: identity.Gateway, Region: regionName, Name: name}),
+		Generation: quic.Generation{Number: 1, Bits: 7},
+		Data:       filepath.Join(dir, "d"), Durability: sqlite.OS,
+		Gossip: "127.0.0.1:0", GRPC: "127.0.0.1:0", Socket: filepath.Join(dir, "s"),
+	}
+	if change != nil {
+		change(&cfg)
+	}
+	n, err := region.New(f.t.Context(), cfg)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	at := n.Addresses()
+	return Node{GRPC: at.GRPC, HTTP: at.HTTP, Gossip: at.Gossip, Socket: cfg.Socket, Stop: f.Go(n.Run)}
+}

@@ -1,0 +1,109 @@
+package corrosionapi
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/jsonvalue"
+)
+
+// queries runs one SELECT and streams its rows.
+func (h *Handler) queries(w http.ResponseWriter, r *http.Request) {
+	stmt, ok := h.statement(w, r)
+	if !ok {
+		return
+	}
+	limit, err := secondsParameter(r, "timeout", 0)
+	if err != nil {
+		writeError(w, http.StatusBadRequest, err)
+		return
+	}
+	if !h.waitAfter(w, r) {
+		return
+	}
+	start := time.Now()
+	var out *stream // nil until the statement has compiled
+	n := uint64(0)
+	begin := func(columns []string) error {
+		out = newStream(w, h.Stall)
+		out.begin()
+		_ = out.columns(columns)
+		out.flush()
+		return out.err
+	}
+	_, err = h.DB.Query(r.Context(), sqlite.Query{SQL: stmt.sql, Args: stmt.args, Timeout: limit, Begin: begin}, func(_ []string, row store.Row) error {
+		if row == nil {
+			return nil
+		}
+		n++
+		return out.row(n, row)
+	})
+	var count *sqlite.ParametersError
+	switch {
+	case errors.As(err, &count):
+		writeError(w, http.StatusInternalServerError, fmt.Errorf("wrong number of parameters passed to query: got %d, needed %d", count.Given, count.Want))
+	case out == nil:
+		writeError(w, queryStatus(err), corrosionError(err))
+	case out.err != nil:
+		h.abort(r, out)
+	case err != nil:
+		out.line(errorLine(corrosionError(err)))
+		out.flush()
+	default:
+		out.line(append(jsonvalue.AppendReal([]byte(`{"eoq":{"time":`), time.Since(start).Seconds()), "}}\n"...))
+		out.flush()
+	}
+}
+
+// statement reads a body with one statement. If it is invalid, statement writes the
+// error response and returns false.
+func (h *Handler) statement(w http.ResponseWriter, r *http.Request) (statement, bool) {
+	raw, ok := h.body(w, r)
+	if !ok {
+		return statement{}, false
+	}
+	s, err := parseStatement(raw)
+	var name *parameterError
+	switch {
+	case errors.As(err, &name):
+		writeError(w, http.StatusInternalServerError, err)
+	case err != nil:
+		writeText(w, http.StatusUnprocessableEntity, "Failed to deserialize the JSON body into the target type: "+err.Error())
+	}
+	return s, err == nil
+}
+
+// queryStatus returns the HTTP status for a failed query: 400 for errors of the
+// statement, and 500 if the database was busy or closed.
+func queryStatus(err error) int {
+	var limit *sqlite.LimitError
+	if errors.Is(err, store.ErrClosed) || errors.As(err, &limit) {
+		return http.StatusInternalServerError
+	}
+	return http.StatusBadRequest
+}
+
+// privateName matches Corrosion's internal tables and functions. Clients use them to
+// find out whether a write has arrived.
+var privateName = regexp.MustCompile(`no such (table|function): (main\.)?(crsql_|__corro_|\S+__crsql_)`)
+
+// corrosionError rewords an error so that Corrosion's clients recognize it.
+func corrosionError(err error) error {
+	text := strings.TrimPrefix(err.Error(), "query: ")
+	var limit *sqlite.LimitError
+	switch {
+	case errors.As(err, &limit) && limit.What == "time":
+		return fmt.Errorf("interrupted: %s", text)
+	case privateName.MatchString(text):
+		return fmt.Errorf("%s: Firebreak does not have Corrosion's internal tables and functions; to read your own write, add ?after=ACTOR_ID:VERSION from the write's response to /v1/queries", text)
+	case strings.Contains(text, "statement writes"), strings.Contains(text, "is not allowed here"):
+		return fmt.Errorf("statement is not readonly: %s", text)
+	}
+	return errors.New(text)
+}

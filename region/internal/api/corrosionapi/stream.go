@@ -1,0 +1,80 @@
+package corrosionapi
+
+import (
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/jsonvalue"
+)
+
+// stream writes JSON lines. If the client does not read for too long, writing fails.
+// The caller must then abort the response, because the client would take an orderly end
+// for the end of the data.
+type stream struct {
+	w     http.ResponseWriter
+	c     *http.ResponseController
+	stall time.Duration
+	buf   []byte
+	err   error
+}
+
+// flushAt is the number of buffered bytes after which they are sent.
+const flushAt = 32 << 10
+
+func newStream(w http.ResponseWriter, stall time.Duration) *stream {
+	return &stream{w: w, c: http.NewResponseController(w), stall: stall}
+}
+
+// begin writes the headers. Clients wait for them, so the caller must flush soon.
+func (s *stream) begin() {
+	s.w.Header()["Content-Type"] = nil
+	httpd.Unbuffered(s.w)
+	s.w.WriteHeader(http.StatusOK)
+}
+
+func (s *stream) line(b []byte) {
+	s.buf = append(s.buf, b...)
+	if len(s.buf) >= flushAt {
+		s.flush()
+	}
+}
+
+func (s *stream) flush() {
+	if s.err != nil {
+		return
+	}
+	if s.err = s.c.SetWriteDeadline(time.Now().Add(s.stall)); s.err != nil {
+		return
+	}
+	if len(s.buf) > 0 {
+		_, s.err = s.w.Write(s.buf)
+		s.buf = s.buf[:0]
+	}
+	if s.err == nil {
+		s.err = s.c.Flush()
+	}
+	if s.err == nil {
+		s.err = s.c.SetWriteDeadline(time.Time{}) // otherwise HTTP/2 would close a stream that has nothing to send
+	}
+}
+
+func (s *stream) columns(names []string) error {
+	b := []byte(`{"columns":[`)
+	for i, n := range names {
+		if i > 0 {
+			b = append(b, ',')
+		}
+		b = jsonvalue.AppendText(b, n)
+	}
+	s.line(append(b, "]}\n"...))
+	return s.err
+}
+
+func (s *stream) row(id uint64, cells []record.Value) error {
+	b := strconv.AppendUint([]byte(`{"row":[`), id, 10)
+	s.line(append(jsonvalue.AppendRow(append(b, ','), cells), "]}\n"...))
+	return s.err
+}

@@ -1,0 +1,98 @@
+package grpcapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/hlc"
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/ddl"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/throttle"
+	"github.com/firebreak-dev/firebreak/region/actor"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/daemon"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/ledger"
+	"github.com/firebreak-dev/firebreak/region/machine"
+)
+
+// invalidError marks a request that is invalid in itself, regardless of the state of
+// the node.
+type invalidError struct{ err error }
+
+func (e *invalidError) Error() string { return e.err.Error() }
+func (e *invalidError) Unwrap() error { return e.err }
+
+func invalid(format string, args ...any) error {
+	return &invalidError{fmt.Errorf(format, args...)}
+}
+
+// behindError tells that this node did not receive a point before the timeout.
+type behindError struct {
+	point record.Position
+	err   error
+}
+
+func (e *behindError) Error() string {
+	return fmt.Sprintf("this node has not received %v yet", e.point)
+}
+func (e *behindError) Unwrap() error { return e.err }
+
+// grpcError converts an error to a gRPC status. All handlers use it, so that an error
+// has the same code everywhere.
+func grpcError(err error) error {
+	if err == nil || errors.Is(err, io.EOF) {
+		return nil
+	}
+	if _, ok := status.FromError(err); ok {
+		return err
+	}
+	return status.Error(grpcCode(err), err.Error())
+}
+
+func grpcCode(err error) codes.Code {
+	var (
+		behind    *behindError
+		bad       *invalidError
+		owner     *machine.NotOwnerError
+		foreign   *store.NotOwnerError
+		limit     *ledger.LimitError
+		destroyed *ledger.DestroyedError
+		handover  *ledger.HandoverError
+		metadata  *ledger.MetadataError
+		shrink    *ledger.ShrinkError
+		silenced  *ledger.LostAddressError
+		unknown   *ledger.UnknownError
+		nobody    *actor.UnknownError
+		costly    *sqlite.LimitError
+		taken     *daemon.TakenError
+	)
+	switch {
+	case errors.As(err, &owner), errors.As(err, &foreign):
+		return codes.PermissionDenied
+	case errors.As(err, &bad), errors.As(err, &limit), errors.Is(err, store.ErrTooLarge):
+		return codes.InvalidArgument
+	case errors.As(err, &destroyed), errors.As(err, &handover), errors.As(err, &metadata), errors.As(err, &shrink), errors.As(err, &silenced), errors.Is(err, ddl.ErrSchemaMoved), errors.Is(err, ddl.ErrSchemaRests):
+		return codes.FailedPrecondition
+	case errors.As(err, &unknown), errors.As(err, &nobody):
+		return codes.NotFound
+	case errors.As(err, &taken):
+		return codes.AlreadyExists
+	case errors.As(err, &costly):
+		return codes.ResourceExhausted
+	case errors.Is(err, context.Canceled):
+		return codes.Canceled
+	case errors.As(err, new(*store.NotBegunError)):
+		return codes.Unavailable
+	case errors.As(err, &behind), errors.Is(err, context.DeadlineExceeded):
+		return codes.DeadlineExceeded
+	case errors.Is(err, store.ErrClosed), errors.Is(err, hlc.ErrExhausted), errors.Is(err, throttle.ErrFull):
+		return codes.Unavailable
+	}
+	return codes.Internal
+}

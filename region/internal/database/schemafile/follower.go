@@ -1,0 +1,263 @@
+// Package schemafile loads the schema files of a directory into a node's database, at the
+// start and whenever they change. It loads all files or none. Refused files leave the
+// schema as it is and raise an alarm.
+//
+// This package is not a supported API: any release may change it.
+package schemafile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/beat"
+)
+
+const (
+	schemaInterval      = time.Second      // between two checks of the schema files
+	schemaRetryInterval = 10 * time.Second // between two attempts to load files that were refused for a temporary reason
+
+	// A table that is no longer in the files is dropped only after the files have been
+	// unchanged for dropAfter. Files that are being copied or fetched are missing or
+	// incomplete for a while, and dropping a table deletes its rows.
+	dropAfter = 5 * time.Second
+)
+
+// loadFunc loads all schema files into the database, or none. With `keep`, tables that
+// were loaded before and are in no file stay, and loadFunc returns their names.
+type loadFunc func(ctx context.Context, files []sqlfile.File, keep bool) (kept []string, err error)
+
+// Config configures a Follower. All fields except Dir are required.
+type Config struct {
+	Dir      string // directory of the files; empty means that there is none
+	Self     fleet.Worker
+	Seedless bool // no seeds are configured, so the node has no region to wait for
+	DB       *sqlite.DB
+	// OtherVersions returns the peers that run another protocol version. Open may call it.
+	OtherVersions func() []record.Node
+	// WaitJoined waits until this node has caught up with its region. Only Run calls it.
+	WaitJoined  func(context.Context) error
+	OnFirstLoad func() // called by Run when Pending has become nil
+	Logger      *slog.Logger
+}
+
+// Follower loads the schema files of a directory whenever they change. Safe for concurrent
+// use.
+type Follower struct {
+	// Set by Open, then constant.
+	cfg            Config
+	load           loadFunc
+	reloadRequests chan chan<- reloadResult // requests for an immediate check; the result is sent to the channel
+	// waitFirst returns once the files may be loaded for the first time. It is nil if Open
+	// has loaded them, or if there is no directory.
+	waitFirst func(context.Context) error
+
+	last atomic.Pointer[schemaFiles] // nil before the first check; written by Open and then by Run
+}
+
+// schemaFiles is the result of the last check of the directory.
+type schemaFiles struct {
+	files      []sqlfile.File
+	refusal    string    // why the files are not loaded; empty if they are
+	remedy     string    // the end of the first line of refusal that says what to do; alarms leave it out
+	mayPass    bool      // the refusal may end without a change of the files
+	since      time.Time // when these files were first seen
+	tried      time.Time // when they were last loaded or refused
+	keptTables []string  // tables that are in no file and not dropped yet
+}
+
+// errPending is the reason why a node that is new in its region is not ready.
+var errPending = errors.New("the node is waiting for the region's schema from its peers, and will then load its schema files")
+
+// reloadResult is the result of a requested check of the files.
+type reloadResult struct {
+	loaded bool
+	err    error
+}
+
+// Open loads the schema files at the start. A node with seeds delays that until Run. If it
+// has loaded files before, it waits until it may write. If it is new in its region, or
+// has lost its disk, it waits until it knows the schema of the region, so that it
+// refuses the same changes as every running node. Files with invalid SQL fail at once.
+func Open(ctx context.Context, cfg Config) (*Follower, error) {
+	f := newFollower(cfg)
+	if cfg.Dir == "" {
+		return f, nil
+	}
+	before, err := cfg.DB.HasLoadedSchema(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if cfg.Seedless {
+		return f, f.loadAtStart(ctx, before)
+	}
+	files, err := sqlfile.ReadDir(cfg.Dir)
+	if err == nil {
+		_, err = sqlfile.Parse(files)
+	}
+	if err != nil && !before {
+		return nil, fmt.Errorf("schema %s: %w", cfg.Dir, err)
+	}
+	f.waitFirst = cfg.WaitJoined
+	if before {
+		f.waitFirst = cfg.DB.Begun
+	}
+	return f, nil
+}
+
+func newFollower(cfg Config) *Follower {
+	f := &Follower{cfg: cfg, reloadRequests: make(chan chan<- reloadResult)}
+	f.load = f.loadIntoDB
+	return f
+}
+
+// loadAtStart loads the files at the start. If they are refused, a node that has loaded files
+// before starts with its current schema. Any other node fails to start, because every
+// query would fail with "no such table".
+func (f *Follower) loadAtStart(ctx context.Context, before bool) error {
+	_, err := f.reload(ctx, false)
+	if err != nil && before {
+		f.cfg.Logger.Error("cannot load the schema files: the schema is unchanged", "err", err)
+		return nil
+	}
+	return err
+}
+
+// reload reads the files and loads them if they have changed. It retries refused files
+// if `asked` is set, or after schemaRetryInterval if the reason may pass. It drops
+// tables that are in no file after dropAfter, or at once if `asked` is set.
+func (f *Follower) reload(ctx context.Context, asked bool) (loaded bool, err error) {
+	files, err := sqlfile.ReadDir(f.cfg.Dir)
+	if err != nil {
+		f.last.Store(&schemaFiles{refusal: err.Error(), mayPass: true})
+		return false, fmt.Errorf("schema %s: %w", f.cfg.Dir, err)
+	}
+	now, last := time.Now(), f.last.Load()
+	next := &schemaFiles{files: files, since: now, tried: now}
+	if last != nil && slices.Equal(last.files, files) {
+		next.since = last.since
+		drop := len(last.keptTables) > 0 && (asked || now.Sub(last.since) >= dropAfter)
+		retry := last.refusal != "" && (asked || last.mayPass && now.Sub(last.tried) >= schemaRetryInterval)
+		if !drop && !retry {
+			return false, nil
+		}
+	}
+	next.keptTables, err = f.load(ctx, files, !asked && now.Sub(next.since) < dropAfter)
+	if len(next.keptTables) > 0 {
+		f.cfg.Logger.Warn("tables were removed from the schema files, and will be dropped", "tables", next.keptTables, "in", dropAfter)
+	}
+	if err != nil {
+		next.refusal, next.mayPass = err.Error(), !isPermanent(err)
+		if rule, ok := errors.AsType[*schema.Refusal](err); ok {
+			next.remedy = rule.Remedy
+		}
+		err = fmt.Errorf("schema %s: %w", f.cfg.Dir, err)
+	}
+	f.last.Store(next)
+	return err == nil, err
+}
+
+// isPermanent reports whether files that were refused with err stay refused until they
+// change.
+func isPermanent(err error) bool {
+	var rule *schema.Refusal
+	return errors.As(err, &rule) || errors.As(err, new(parseError))
+}
+
+// parseError wraps errors of files that cannot be parsed as a schema.
+type parseError struct{ error }
+
+func (e parseError) Unwrap() error { return e.error }
+
+// Run checks the files every schemaInterval and on request. Refused files leave the
+// schema unchanged; status shows the reason.
+func (f *Follower) Run(ctx context.Context) error {
+	if f.waitFirst != nil && f.waitFirst(ctx) == nil {
+		if _, err := f.reload(ctx, false); err != nil && ctx.Err() == nil {
+			f.cfg.Logger.Error("cannot load the schema files: using the region's schema", "err", err)
+		}
+		f.cfg.OnFirstLoad()
+	}
+	for {
+		var looks <-chan time.Time // never fires without a directory
+		if f.cfg.Dir != "" {
+			looks = beat.Next(schemaInterval)
+		}
+		var answer chan<- reloadResult
+		select {
+		case <-ctx.Done():
+			return nil
+		case answer = <-f.reloadRequests:
+		case <-looks:
+		}
+		if f.cfg.Dir == "" {
+			answer <- reloadResult{}
+			continue
+		}
+		before := f.Refused()
+		loaded, err := f.reload(ctx, answer != nil)
+		switch {
+		case answer != nil:
+			answer <- reloadResult{loaded, err}
+		case loaded:
+			f.cfg.Logger.Info("loaded the schema files", "dir", f.cfg.Dir)
+		case err != nil && ctx.Err() == nil && f.Refused() != before: // otherwise it was logged before
+			f.cfg.Logger.Error("cannot load the schema files: the schema is unchanged", "err", err)
+		}
+	}
+}
+
+// ReloadNow requests an immediate check of the files and returns its result.
+func (f *Follower) ReloadNow(ctx context.Context) (loaded bool, err error) {
+	if err := f.Pending(); err != nil {
+		return false, err
+	}
+	answer := make(chan reloadResult, 1) // capacity 1, so that Run never blocks
+	select {
+	case f.reloadRequests <- answer:
+	case <-ctx.Done():
+		return false, ctx.Err()
+	}
+	select {
+	case l := <-answer:
+		return l.loaded, l.err
+	case <-ctx.Done():
+		return false, ctx.Err()
+	}
+}
+
+// Pending returns an error while there is a directory whose files were not checked yet.
+func (f *Follower) Pending() error {
+	if f.cfg.Dir != "" && f.last.Load() == nil {
+		return errPending
+	}
+	return nil
+}
+
+// Refused returns why the files are not loaded; empty if they are.
+func (f *Follower) Refused() string {
+	if last := f.last.Load(); last != nil {
+		return last.refusal
+	}
+	return ""
+}
+
+// Alarms returns an alarm with the first reason why the files are not loaded.
+func (f *Follower) Alarms() (out alarm.Findings) {
+	if first, _, _ := strings.Cut(f.Refused(), "\n"); first != "" {
+		detail := strings.TrimSuffix(first, ": "+f.last.Load().remedy)
+		out.Raise(alarm.SchemaNotLoaded, alarm.Args{"dir": f.cfg.Dir, "detail": detail})
+	}
+	return out
+}

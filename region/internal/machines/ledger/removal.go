@@ -1,0 +1,272 @@
+package ledger
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/google/renameio/v2"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/throttle"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/timescale"
+	"github.com/firebreak-dev/firebreak/region/table"
+)
+
+// The row of a destroyed machine is kept for at least keepDestroyedFor, so that its id
+// cannot start again.
+const keepDestroyedFor = 24 * time.Hour
+
+// The row of a drained machine is kept for at least keepDrainedFor after its end, so that the machine
+// is still drained when it restarts. The time counts from the node's start if that is later.
+const keepDrainedFor = 24 * time.Hour
+
+// All ended rows are read once per fullRoundInterval to find destroyed and drained machines
+// that may be deleted. A host that runs jobs has many of them.
+const fullRoundInterval = time.Minute
+
+// The times of destroys are saved once per saveInterval. If the process crashes, the
+// unsaved ones count from the next start.
+const saveInterval = 10 * time.Minute
+
+// A row is deleted after unreachableTimeout even if live nodes have not confirmed that
+// they received the end.
+const unreachableTimeout = 10 * time.Minute
+
+// removalsPerRound limits the rows that one round deletes, so that a bulk removal is spread
+// over several rounds.
+const removalsPerRound = record.MaxRecords
+
+// Remover deletes the rows of ended machines. Create it with NewRemover. Not safe for
+// concurrent use.
+type Remover struct {
+	// Set by NewRemover, then constant.
+	ledger *Ledger
+	cfg    Config // of the ledger
+	file   string // keeps the times of destroys over restarts; empty for none
+
+	nextFullRound time.Time // before this time only machines from Index.RemovableEnds are checked
+	ends          map[fleet.MachineID]endedRow
+	savedAt       time.Time // when the file was last written
+	unsaved       bool      // the file is out of date
+}
+
+// NewRemover returns a remover for the rows of l. file keeps the times of destroys over
+// restarts; if it is empty, they count from each start.
+func NewRemover(l *Ledger, file string) (*Remover, error) {
+	r := &Remover{ledger: l, cfg: l.cfg, file: file, ends: map[fleet.MachineID]endedRow{}}
+	return r, r.load()
+}
+
+// RemoveEnded deletes the rows of ended machines that every live node has received.
+// Rows of destroyed machines are deleted a day later, if no worker claims the machine
+// by then, and so are those of drained machines. RemoveEnded returns how many rows it deleted, and whether others (waiting >
+// 0) wait for a node.
+func (r *Remover) RemoveEnded(ctx context.Context) (removed, waiting int, err error) {
+	now := r.cfg.Now()
+	if now.Before(r.nextFullRound) {
+		ids := r.cfg.Index.RemovableEnds(r.cfg.Worker)
+		ids = slices.DeleteFunc(ids, func(id fleet.MachineID) bool { return r.ends[id].drained }) // left to the full rounds
+		if len(ids) == 0 {
+			return 0, 0, nil
+		}
+		return r.removeRound(ctx, ids[:min(len(ids), removalsPerRound)])
+	}
+	removed, waiting, err = r.removeRound(ctx, nil)
+	if err == nil && waiting == 0 && removed < removalsPerRound {
+		r.nextFullRound = now.Add(timescale.Of(fullRoundInterval))
+	}
+	if now.Sub(r.savedAt) >= timescale.Of(saveInterval) {
+		err = errors.Join(err, r.SaveDestroyTimes())
+	}
+	return removed, waiting, err
+}
+
+// removeRound deletes ended rows among ids, or among all machines if ids is nil.
+func (r *Remover) removeRound(ctx context.Context, ids []fleet.MachineID) (removed, waiting int, err error) {
+	old, at, err := r.removableEnds(ctx, ids)
+	if err != nil || len(old) == 0 {
+		return 0, 0, err
+	}
+	everywhere, err := r.cfg.Peers.Everywhere(ctx, at)
+	if !everywhere || !r.cfg.Ready() { // until a node is ready, routers learn of an end only from its row
+		old = slices.DeleteFunc(old, func(id fleet.MachineID) bool { return r.endedFor(id) < unreachableTimeout })
+		if waiting++; len(old) == 0 {
+			return 0, waiting, err
+		}
+	}
+	removed, err = r.remove(ctx, old)
+	return removed, waiting, err
+}
+
+// endedRow identifies the end of a machine and has the time when this node first saw
+// it.
+type endedRow struct {
+	why     claim.EndReason
+	epoch   uint64
+	drained bool
+	at      time.Time
+}
+
+func (e endedRow) matches(m table.Machine) bool {
+	return !e.at.IsZero() && e.why == m.Why && e.epoch == m.Epoch && e.drained == holdsDrain(m)
+}
+
+// endedFor returns how long this node has known that a machine ended.
+func (r *Remover) endedFor(id fleet.MachineID) time.Duration { return r.cfg.Now().Sub(r.ends[id].at) }
+
+// removableEnds returns the machines among ids (all if nil) whose rows may be deleted
+// once every node has received them, and the position up to which nodes must have
+// received this worker's rows. It omits machines with a withheld row, which might be a
+// claim.
+func (r *Remover) removableEnds(ctx context.Context, ids []fleet.MachineID) (out []fleet.MachineID, at record.Position, err error) {
+	snap, err := r.cfg.Store.Snapshot(ctx)
+	if err != nil {
+		return nil, at, fmt.Errorf("look for withdrawn or destroyed machines: %w", err)
+	}
+	defer snap.Close()
+	hidden, err := withheldIDs(snap)
+	if err != nil {
+		return nil, at, fmt.Errorf("look for withheld machines: %w", err)
+	}
+	all := ids == nil
+	if all {
+		if err := r.cfg.Index.WaitPosition(ctx, snap.Position()); err != nil {
+			return nil, at, fmt.Errorf("look for withdrawn or destroyed machines: %w", err)
+		}
+		ids = r.cfg.Index.Ends(r.cfg.Worker)
+	}
+	there := map[fleet.MachineID]bool{}
+	err = r.ledger.scan(snap, ids, func(row store.Row) error {
+		m, err := table.MachineOf(row)
+		if err != nil || m.State != claim.Ended {
+			return err
+		}
+		if there[m.ID] = true; !r.ends[m.ID].matches(m) {
+			r.ends[m.ID] = endedRow{why: m.Why, epoch: m.Epoch, drained: holdsDrain(m), at: r.cfg.Now()}
+			r.unsaved = r.unsaved || m.Why == claim.Destroyed
+		}
+		if !hidden[m.ID] && len(out) < removalsPerRound && r.oldEnough(m) {
+			out = append(out, m.ID)
+		}
+		return nil
+	})
+	if all {
+		maps.DeleteFunc(r.ends, func(id fleet.MachineID, _ endedRow) bool { return !there[id] })
+	}
+	if err != nil || len(out) == 0 {
+		return nil, at, err
+	}
+	have, err := snap.Received()
+	return out, have.At(record.Node(r.cfg.Worker)), err
+}
+
+// oldEnough reports whether the age of an end permits to delete its row. The rows of
+// other workers are checked in remove.
+func (r *Remover) oldEnough(m table.Machine) bool {
+	if r.ends[m.ID].drained {
+		return r.endedFor(m.ID) >= timescale.Of(keepDrainedFor)
+	}
+	return m.Why != claim.Destroyed || r.endedFor(m.ID) >= timescale.Of(keepDestroyedFor)
+}
+
+// remove deletes the rows of ended machines after checking each again under the write
+// lock.
+func (r *Remover) remove(ctx context.Context, ids []fleet.MachineID) (int, error) {
+	unlock, err := r.ledger.lockWritesIndexed(ctx) // no row of this worker changes until unlock
+	if err != nil {
+		return 0, err
+	}
+	defer unlock()
+	commit, err := r.cfg.Store.Update(throttle.WithMode(ctx, throttle.Never), func(tx store.Tx) error {
+		for _, id := range slices.Sorted(slices.Values(ids)) {
+			f, err := r.ledger.readMachine(tx, id)
+			if err != nil {
+				return err
+			}
+			claimed := slices.ContainsFunc(f.rows, claim.Row.IsClaim)
+			if f.claimed() || !f.ownExists || !r.ends[id].matches(f.own) || f.own.Why == claim.Destroyed && claimed {
+				continue
+			}
+			if err := tx.Delete(table.Machines, record.Of(string(r.cfg.Worker)), record.Of(string(id))); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return commit.Records, err
+}
+
+// withheldIDs returns the machines that have a withheld row.
+func withheldIDs(snap store.Snapshot) (map[fleet.MachineID]bool, error) {
+	list, err := snap.Withheld()
+	if err != nil {
+		return nil, err
+	}
+	out := map[fleet.MachineID]bool{}
+	for _, w := range list {
+		if cols, err := w.Key.Columns(); err == nil && w.Table == table.Machines && len(cols) == 2 {
+			out[fleet.MachineID(cols[1].Data)] = true
+		}
+	}
+	return out, nil
+}
+
+// destroyTime is the entry of one machine in Remover.file.
+type destroyTime struct {
+	Epoch uint64 `json:"epoch"`
+	At    int64  `json:"unix_ms"`
+}
+
+// load reads the file.
+func (r *Remover) load() error {
+	if r.file == "" {
+		return nil
+	}
+	b, err := os.ReadFile(r.file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	var all map[fleet.MachineID]destroyTime
+	if err == nil {
+		err = json.Unmarshal(b, &all)
+	}
+	if err != nil {
+		return fmt.Errorf("read the times at which machines were destroyed: %s: %w (if you remove the file, their ids stay blocked for 24 hours from now)", r.file, err)
+	}
+	for id, d := range all {
+		r.ends[id] = endedRow{why: claim.Destroyed, epoch: d.Epoch, at: time.UnixMilli(d.At)}
+	}
+	return nil
+}
+
+// SaveDestroyTimes writes the file if it is out of date.
+func (r *Remover) SaveDestroyTimes() error {
+	if r.file == "" || !r.unsaved {
+		return nil
+	}
+	all := map[fleet.MachineID]destroyTime{}
+	for id, e := range r.ends {
+		if e.why == claim.Destroyed {
+			all[id] = destroyTime{e.epoch, e.at.UnixMilli()}
+		}
+	}
+	b, err := json.Marshal(all)
+	if err == nil {
+		err = renameio.WriteFile(r.file, b, 0o600)
+	}
+	if err != nil {
+		return fmt.Errorf("save the times at which machines were destroyed: %w", err)
+	}
+	r.savedAt, r.unsaved = r.cfg.Now(), false
+	return nil
+}

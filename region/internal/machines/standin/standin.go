@@ -1,0 +1,193 @@
+// Package standin looks after the machines of this worker that their source cannot confirm. It
+// touches only machines with the trait Verify.
+//
+// While the daemon is silent, a StandIn does what the daemon does for a source that fails: it runs
+// each machine's check, withdraws a machine whose port has closed, and marks the others as
+// unconfirmed after a minute. Whether the daemon is silent or its source, it withdraws a machine
+// that another has displaced, because only the node sees the machines of other workers.
+package standin
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
+	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/beat"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/daemon"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/ledger"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/machineindex"
+	"github.com/firebreak-dev/firebreak/region/machine"
+)
+
+// maxResult limits the result of a check, in bytes.
+const maxResult = 200
+
+// machinesPerSecond limits the rows that regular rounds read. A cluster has thousands.
+const machinesPerSecond = 1000
+
+// Ledger is the part of the node's ledger that a StandIn uses.
+type Ledger interface {
+	Verified(context.Context) ([]fleet.MachineID, error)
+	Amend(context.Context, func(*machine.Input) bool) (ledger.Written, error)
+}
+
+// Index is the part of the node's index that a StandIn uses.
+type Index interface {
+	SetDoubtedMachines(map[fleet.MachineID]machineindex.Doubt)
+	DisplacedBy(machineindex.Key) fleet.MachineID
+	DisplacedHere() <-chan struct{}
+}
+
+// Config configures a StandIn. All fields are required.
+type Config struct {
+	Self     fleet.Worker
+	Ledger   Ledger
+	Index    Index
+	Machines func(context.Context, []machineindex.Key) ([]*regionv1.Machine, error)
+	Doubts   func() daemon.Doubts
+	OnWrite  func() // called after a write, so that the daemon reads the rows again
+	Logger   *slog.Logger
+}
+
+// StandIn looks after unconfirmed machines. Safe for concurrent use.
+type StandIn struct {
+	// Set by New, then constant.
+	cfg   Config
+	wake  chan struct{} // capacity 1; the doubts or the rows may have changed
+	found chan struct{} // capacity 1; a watch has new evidence
+
+	// Owned by Run.
+	doubted map[fleet.MachineID]machineindex.Doubt
+	watches map[fleet.MachineID]*watch // empty unless the daemon is silent
+	tasks   sync.WaitGroup
+}
+
+// New returns a StandIn. Run starts it.
+func New(cfg Config) *StandIn {
+	return &StandIn{cfg: cfg, wake: make(chan struct{}, 1), found: make(chan struct{}, 1), watches: map[fleet.MachineID]*watch{}}
+}
+
+// Changed says that the daemon has come or gone, or that peers have returned rows. It never blocks.
+func (s *StandIn) Changed() { wakeup.Send(s.wake) }
+
+// Run looks after the machines until ctx ends.
+func (s *StandIn) Run(ctx context.Context) error {
+	defer s.tasks.Wait()
+	var last daemon.Doubts
+	for due := true; ; {
+		displaced := s.cfg.Index.DisplacedHere()
+		pause := time.Second
+		if doubts := s.cfg.Doubts(); due || len(s.doubted) > 0 || !doubts.Equal(last) {
+			err := s.round(ctx, doubts)
+			if err != nil && ctx.Err() == nil {
+				s.cfg.Logger.Debug("cannot look after the machines that their source does not confirm", "err", err)
+			}
+			due, last = err != nil, doubts
+			pause *= time.Duration(1 + len(s.doubted)/machinesPerSecond)
+		}
+		select {
+		case <-s.wake:
+			due = true
+		case <-s.found:
+		case <-displaced:
+		case <-beat.Next(pause):
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// round finds the unconfirmed machines, and writes what is known of them.
+func (s *StandIn) round(ctx context.Context, doubts daemon.Doubts) error {
+	rows, err := s.unconfirmedRows(ctx, doubts)
+	if err != nil {
+		return err
+	}
+	s.doubted = map[fleet.MachineID]machineindex.Doubt{}
+	for id, row := range rows {
+		if s.doubted[id] = machineindex.Brief; trait.Of(row.Metadata).Unconfirmed || doubts.Missing[id] {
+			s.doubted[id] = machineindex.Lasting
+		}
+	}
+	s.cfg.Index.SetDoubtedMachines(s.doubted)
+	s.followWatches(ctx, rows, doubts.Silent)
+	due := false
+	for id, row := range rows {
+		due = due || s.displacedBy(id) != "" || s.watches[id].differsFrom(row)
+	}
+	if !due {
+		return nil
+	}
+	written, err := s.cfg.Ledger.Amend(ctx, s.amend)
+	if written.Changed > 0 {
+		s.cfg.OnWrite()
+	}
+	return err
+}
+
+func (s *StandIn) unconfirmedRows(ctx context.Context, doubts daemon.Doubts) (map[fleet.MachineID]*regionv1.Machine, error) {
+	if doubts.Equal(daemon.Doubts{}) {
+		return nil, nil
+	}
+	ids, err := s.cfg.Ledger.Verified(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var keys []machineindex.Key
+	for _, id := range ids {
+		keys = append(keys, machineindex.Key{Worker: s.cfg.Self, ID: id})
+	}
+	rows, err := s.cfg.Machines(ctx, keys)
+	out := map[fleet.MachineID]*regionv1.Machine{}
+	for i, row := range rows {
+		traits := trait.Of(row.GetMetadata())
+		serves := claim.StateOf(row) == claim.Started || claim.StateOf(row) == claim.Stopping && traits.Terminating
+		if serves && (doubts.Silent || doubts.Missing[ids[i]] || slices.Contains(doubts.Sources, traits.Source)) {
+			out[ids[i]] = row
+		}
+	}
+	return out, err
+}
+
+func (s *StandIn) displacedBy(id fleet.MachineID) fleet.MachineID {
+	return s.cfg.Index.DisplacedBy(machineindex.Key{Worker: s.cfg.Self, ID: id})
+}
+
+// amend changes a row to what is known of its machine. A daemon that has come back knows better.
+func (s *StandIn) amend(in *machine.Input) bool {
+	m := &in.Machine
+	if by := s.displacedBy(m.ID); by != "" {
+		s.cfg.Logger.Warn("withdrawing an unconfirmed machine, because another has its address and port", "machine", m.ID, "other", by)
+		m.State = claim.Ended
+		return true
+	}
+	w := s.watches[m.ID]
+	if w == nil || m.State != claim.StateOf(w.row) || !s.cfg.Doubts().Silent {
+		return false
+	}
+	found := w.evidence()
+	if found.closed {
+		s.cfg.Logger.Warn("withdrawing a machine whose daemon is silent, because its port has closed", "machine", m.ID)
+		m.State = claim.Ended
+		return true
+	}
+	metadata, err := trait.Edit(m.Metadata, func(t *trait.Traits) {
+		t.Unconfirmed = t.Unconfirmed || w.isOverdue()
+		if found.result.Status != 0 {
+			t.Result, t.Output = printable.Clip(found.result.Summary, maxResult), ""
+		}
+	})
+	if err == nil && len(metadata) <= fleet.MaxMetadata {
+		m.Metadata = metadata
+	}
+	in.Health = claim.Health(found.result.Status) // they have the same numbers
+	return true
+}

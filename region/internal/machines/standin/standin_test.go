@@ -1,0 +1,179 @@
+package standin_test
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/daemon"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/ledger"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/machineindex"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/standin"
+	"github.com/firebreak-dev/firebreak/region/machine"
+	"github.com/firebreak-dev/firebreak/region/table"
+)
+
+// node is the rest of a node, in memory. A machine is displaced if it is doubted and taken.
+type node struct {
+	wrote chan struct{}
+
+	mu      sync.Mutex
+	rows    map[fleet.MachineID]machine.Input
+	doubts  daemon.Doubts
+	doubted map[fleet.MachineID]machineindex.Doubt
+	taken   fleet.MachineID
+	reads   int
+}
+
+func (n *node) with(f func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	f()
+}
+
+func (n *node) Verified(context.Context) (ids []fleet.MachineID, _ error) {
+	n.with(func() { ids, n.reads = slices.Collect(maps.Keys(n.rows)), n.reads+1 })
+	return ids, nil
+}
+
+func (n *node) Amend(_ context.Context, change func(*machine.Input) bool) (out ledger.Written, _ error) {
+	for id, in := range n.snapshot() {
+		if change(&in) {
+			out.Changed++
+			n.with(func() { n.rows[id] = in })
+		}
+	}
+	return out, nil
+}
+
+func (n *node) snapshot() (rows map[fleet.MachineID]machine.Input) {
+	n.with(func() { rows = maps.Clone(n.rows) })
+	return rows
+}
+
+func (n *node) machines(_ context.Context, keys []machineindex.Key) (out []*regionv1.Machine, _ error) {
+	for _, k := range keys {
+		in := n.snapshot()[k.ID]
+		out = append(out, machine.ToProto(in.Machine, claim.Verdict{}, machine.Facts{Health: table.HealthRow{Status: in.Health}}))
+	}
+	return out, nil
+}
+
+func (n *node) SetDoubtedMachines(d map[fleet.MachineID]machineindex.Doubt) {
+	n.with(func() { n.doubted = d })
+}
+
+func (n *node) DisplacedHere() <-chan struct{} { return nil }
+
+func (n *node) DisplacedBy(k machineindex.Key) (by fleet.MachineID) {
+	n.with(func() {
+		if k.ID == n.taken && n.doubted[k.ID] != machineindex.Confirmed {
+			by = "newcomer"
+		}
+	})
+	return by
+}
+
+func start(t *testing.T, doubts daemon.Doubts, rows ...machine.Input) *node {
+	n := &node{wrote: make(chan struct{}, 100), rows: map[fleet.MachineID]machine.Input{}, doubts: doubts}
+	for _, in := range rows {
+		n.rows[in.Machine.ID] = in
+	}
+	s := standin.New(standin.Config{
+		Self: "w1", Ledger: n, Index: n, Machines: n.machines, Logger: slog.New(slog.DiscardHandler),
+		Doubts: func() (d daemon.Doubts) {
+			n.with(func() { d = n.doubts })
+			return d
+		},
+		OnWrite: func() { n.wrote <- struct{}{} },
+	})
+	var running sync.WaitGroup
+	running.Go(func() { _ = s.Run(t.Context()) })
+	t.Cleanup(running.Wait)
+	return n
+}
+
+func started(id fleet.MachineID, traits trait.Traits, services ...table.Service) machine.Input {
+	metadata, _ := trait.Set("", traits)
+	return machine.Input{Health: claim.Passing, Machine: table.Machine{
+		ID: id, App: "web", State: claim.Started, Addresses: []string{"127.0.0.1"}, Services: services, Metadata: metadata,
+	}}
+}
+
+func TestMachinesOfASilentDaemonAreMarkedOnceAfterAMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := start(t, daemon.Doubts{Silent: true}, started("a", trait.Traits{Source: "docker"}))
+		time.Sleep(50 * time.Second)
+		n.with(func() { n.doubts = daemon.Doubts{} })
+		time.Sleep(2 * time.Second)
+		n.with(func() { n.doubts = daemon.Doubts{Silent: true} })
+		if time.Sleep(55 * time.Second); len(n.wrote) > 0 {
+			t.Errorf("two short absences have changed the row: %v", n.snapshot())
+		}
+		time.Sleep(time.Hour)
+		if row := n.snapshot()["a"].Machine; !trait.Of(row.Metadata).Unconfirmed || row.State != claim.Started || len(n.wrote) != 1 {
+			t.Errorf("after %d writes: %v", len(n.wrote), row)
+		}
+	})
+}
+
+func TestOnlyAnUnconfirmedMachineIsWithdrawnForAnother(t *testing.T) {
+	for name, c := range map[string]struct {
+		doubts daemon.Doubts
+		want   claim.State
+	}{
+		"confirmed":            {daemon.Doubts{}, claim.Started},
+		"another source fails": {daemon.Doubts{Sources: []string{"docker"}}, claim.Started},
+		"its source fails":     {daemon.Doubts{Sources: []string{"consul"}}, claim.Ended},
+		"it is missing":        {daemon.Doubts{Missing: map[fleet.MachineID]bool{"a": true}}, claim.Ended},
+		"its daemon is silent": {daemon.Doubts{Silent: true}, claim.Ended},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			n := start(t, c.doubts, started("a", trait.Traits{Source: "consul"}))
+			n.with(func() { n.taken = "a" })
+			time.Sleep(2 * time.Second)
+			if got := n.snapshot()["a"].Machine.State; got != c.want {
+				t.Errorf("%s: it is %v, want %v", name, got, c.want)
+			}
+		})
+	}
+}
+
+func TestAWorkerWithoutADaemonReadsItsRowsOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := start(t, daemon.Doubts{Silent: true})
+		time.Sleep(time.Hour)
+		n.with(func() {
+			if n.reads != 1 {
+				t.Errorf("%d reads", n.reads)
+			}
+		})
+	})
+}
+
+func TestMachineOfASilentDaemonKeepsItsCheckAndEndsWithItsPort(t *testing.T) {
+	server := httptest.NewServer(http.NotFoundHandler())
+	defer server.Close()
+	port := table.Service{Port: uint32(server.Listener.Addr().(*net.TCPAddr).Port)}
+	n := start(t, daemon.Doubts{Silent: true}, started("a", trait.Traits{Check: "http:/healthz interval=100ms timeout=1m"}, port))
+	<-n.wrote
+	if in := n.snapshot()["a"]; in.Health != claim.Failing || trait.Of(in.Machine.Metadata).Result != "HTTP 404" {
+		t.Errorf("its port is open, its check fails, and it is %v", in)
+	}
+	server.Close()
+	for n.snapshot()["a"].Machine.State != claim.Ended {
+		<-n.wrote
+	}
+}

@@ -1,0 +1,88 @@
+package standin
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/recheck"
+	"github.com/firebreak-dev/firebreak/region/worker/check"
+)
+
+// watch gathers evidence about one machine while its daemon is silent.
+type watch struct {
+	// Constant.
+	row   *regionv1.Machine // at the start
+	since time.Time
+	stop  context.CancelFunc
+
+	mu    sync.Mutex
+	found evidence
+}
+
+type evidence struct {
+	closed bool
+	result check.Result // zero until the check has a new one
+}
+
+// followWatches starts and stops watches, so that each row has one if the daemon is silent.
+func (s *StandIn) followWatches(ctx context.Context, rows map[fleet.MachineID]*regionv1.Machine, silent bool) {
+	for id, w := range s.watches {
+		if !silent || rows[id] == nil {
+			w.stop()
+			delete(s.watches, id)
+		}
+	}
+	for id, row := range rows {
+		if silent && s.watches[id] == nil {
+			s.watches[id] = s.startWatch(ctx, row, len(rows))
+		}
+	}
+}
+
+func (s *StandIn) startWatch(ctx context.Context, row *regionv1.Machine, machines int) *watch {
+	ctx, stop := context.WithCancel(ctx)
+	w := &watch{row: row, since: time.Now(), stop: stop}
+	note := func(change func(*evidence)) {
+		w.mu.Lock()
+		change(&w.found)
+		w.mu.Unlock()
+		wakeup.Send(s.found)
+	}
+	traits := trait.Of(row.Metadata)
+	was := check.Result{Status: check.Status(row.Health), Summary: traits.Result}
+	s.tasks.Go(func() {
+		if recheck.WaitClosed(ctx, row, machines) {
+			note(func(e *evidence) { e.closed = true })
+		}
+	})
+	c := recheck.Decode(traits.Check)
+	if target, ok := recheck.SocketOf(row, c.Service, false); ok && c != (check.Check{}) {
+		s.tasks.Go(func() {
+			check.Follow(ctx, c, target, was, func(r check.Result) { note(func(e *evidence) { e.result = r }) })
+		})
+	}
+	return w
+}
+
+func (w *watch) evidence() evidence {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.found
+}
+
+// differsFrom reports whether a row lacks something that the watch knows. w may be nil.
+func (w *watch) differsFrom(row *regionv1.Machine) bool {
+	if w == nil {
+		return false
+	}
+	found := w.evidence()
+	return found.closed || w.isOverdue() && !trait.Of(row.Metadata).Unconfirmed ||
+		found.result.Status != 0 && found.result.Status != check.Status(row.Health)
+}
+
+func (w *watch) isOverdue() bool { return time.Since(w.since) >= recheck.TrustFor }

@@ -1,0 +1,164 @@
+package expiry
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/release"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/beat"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/timescale"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/peer"
+)
+
+const (
+	stepInterval     = time.Second
+	idleStepInterval = 5 * time.Second // while no short-lived host is absent
+	protocolLasts    = 5 * time.Minute // after the last report; a router that was rolled back sends none
+	evictAfter       = 24 * time.Hour
+)
+
+// Config configures a Tracker. All fields except Limits are required.
+type Config struct {
+	Self     record.Node
+	File     string // keeps the counts over a restart
+	Limits   Limits // zero means ten minutes, and a day
+	Mesh     peer.Mesh
+	Received func() record.Received
+	MayEvict func() bool // reports whether this node is one of those that evict
+	Evict    func(context.Context, record.Node) error
+	OnLast   func() // called when a router reports that all other hosts are gone
+	Logger   *slog.Logger
+}
+
+// Tracker applies the rule on a running node. Safe for concurrent use.
+type Tracker struct {
+	// Set by Open, then constant.
+	cfg     Config
+	started time.Time
+	changed chan struct{} // of size 1: a short-lived peer has changed its state
+
+	mu         sync.Mutex
+	core       *Core
+	routers    release.Protocol // from the last report; zero before the first
+	reportedAt time.Time        // of that report
+	last       bool             // see IsLast
+}
+
+// Open returns a tracker with the counts of the previous run. Call Run to start it.
+func Open(cfg Config) *Tracker {
+	cfg.Limits = cmp.Or(cfg.Limits, Limits{Expire: timescale.Of(alarm.ExpireAfter), Evict: timescale.Of(evictAfter)})
+	saved, err := readFile(cfg.File)
+	if err != nil {
+		cfg.Logger.Warn("cannot read which hosts have expired: asking peers", "path", cfg.File, "err", err)
+	}
+	return &Tracker{cfg: cfg, started: time.Now(), changed: make(chan struct{}, 1), core: NewCore(cfg.Limits, saved)}
+}
+
+// Run counts, asks peers, evicts and saves until ctx ends.
+func (t *Tracker) Run(ctx context.Context) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { return t.count(ctx) })
+	group.Go(func() error { return repeat(ctx, stepInterval, t.askPeer) })
+	group.Go(func() error { return repeat(ctx, idleStepInterval, t.evictOverdue) })
+	group.Go(func() error { return t.save(ctx) })
+	return group.Wait()
+}
+
+func repeat(ctx context.Context, interval time.Duration, do func(context.Context)) error {
+	for {
+		select {
+		case <-beat.Next(interval):
+			do(ctx)
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// PeerChanged is called by the mesh when a peer connects, disconnects or changes its state.
+func (t *Tracker) PeerChanged(p mesh.Peer, _ bool) {
+	if fleet.IsShortLived(p.Node) {
+		wakeup.Send(t.changed)
+	}
+}
+
+func (t *Tracker) count(ctx context.Context) error {
+	for {
+		absent := absentHosts(t.cfg.Self, t.cfg.Mesh.Peers(), t.cfg.Received())
+		upgraded := len(absent) > 0 && t.Upgraded()
+		t.mu.Lock()
+		t.core.Step(time.Since(t.started), absent, upgraded)
+		t.mu.Unlock()
+		interval := stepInterval
+		if len(absent) == 0 && time.Since(t.started) > time.Minute { // a new node learns of hosts by their rows
+			interval = idleStepInterval
+		}
+		select {
+		case <-beat.Next(interval):
+		case <-t.changed:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// absentHosts combines the hosts that membership knows with those that are known only by their rows.
+func absentHosts(self record.Node, peers []mesh.Peer, received record.Received) (out []Absent) {
+	met := map[record.Node]bool{self: true}
+	for _, p := range peers {
+		if !fleet.IsShortLived(p.Node) {
+			continue
+		}
+		met[p.Node] = true
+		at := received.At(p.Node)
+		evicted := at.Evicted() && p.Boot <= at.Incarnation.Boot
+		if !p.IsAlive() && !evicted {
+			out = append(out, Absent{Name: p.Node, LastWrite: at.String(), Stopped: p.State == mesh.Restarting})
+		}
+	}
+	for name, at := range received.Nodes {
+		if !at.Evicted() && !met[name] && fleet.IsShortLived(name) {
+			out = append(out, Absent{Name: name, LastWrite: at.String()})
+		}
+	}
+	return out
+}
+
+// Upgraded reports whether the live nodes of the region and the running routers all have release 0.5 or
+// a later one. It is false unless a router has reported lately.
+func (t *Tracker) Upgraded() bool {
+	t.mu.Lock()
+	routers := t.routers >= release.Expiry && time.Since(t.reportedAt) < protocolLasts
+	t.mu.Unlock()
+	return routers && !slices.ContainsFunc(t.cfg.Mesh.Peers(), func(p mesh.Peer) bool {
+		return p.IsAlive() && p.Protocol != 0 && !knowsExpiry(p)
+	})
+}
+
+func knowsExpiry(p mesh.Peer) bool { return release.Of(p.Protocol) >= release.Expiry }
+
+// Expired reports whether a host has expired.
+func (t *Tracker) Expired(name record.Node) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.core.Expired(name)
+}
+
+// IsLast reports whether a node that knows no other live host may take itself for the whole region. That
+// holds if hosts have expired here, or a router has reported that all others are gone.
+func (t *Tracker) IsLast() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.last || slices.ContainsFunc(t.core.Absent(), t.core.Expired)
+}

@@ -1,0 +1,255 @@
+// Package member tracks the other nodes of a region. It tells the index which workers'
+// nodes are dead or restarting, and lists all members for status. It writes no row: a
+// worker's machines may run on while its node is down.
+//
+// This package is not a supported API: any release may change it.
+package member
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/beat"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/machineindex"
+	"github.com/firebreak-dev/firebreak/region/machine"
+	"github.com/firebreak-dev/firebreak/region/table"
+)
+
+// During meetingGrace after its start, a node does not mark workers as suspect whose
+// nodes it has not met yet.
+const meetingGrace = 5 * time.Second
+
+// A node that has come back needs up to returnTime to correct the rows that it left.
+const returnTime = 5 * time.Second
+
+// An update of the suspects looks at all peers. So the pause between two grows with their number.
+const pausePerPeer = 8 * time.Millisecond
+
+// Index is the part of the node's index that a Tracker uses.
+type Index interface {
+	Owners() []fleet.Worker
+	Workers() []table.Worker
+	SetSuspects(map[fleet.Worker]machine.NodeState)
+	SetSilentWorkers(map[fleet.Worker]machineindex.Doubt)
+}
+
+// Config configures a Tracker. All fields except Metrics are required.
+type Config struct {
+	Self    fleet.Worker
+	Started time.Time // when this node started
+	Store   store.Store
+	Index   Index
+	Peers   func() []mesh.Peer                           // returns the peers that membership knows
+	Known   func(context.Context) ([]record.Node, error) // returns those and the nodes known by their rows
+	Behind  func() map[record.Node]uint64                // returns how many changesets of each peer this node lacks
+	Expired func(record.Node) bool                       // reports whether a short-lived host has expired
+	Tick    func()                                       // called by Run at least once a second
+	Logger  *slog.Logger
+	Metrics prometheus.Registerer // nil leaves metrics unregistered
+}
+
+// Tracker tracks the state of peers. Safe for concurrent use.
+type Tracker struct {
+	// Set by New, then constant.
+	cfg           Config
+	suspectsGauge prometheus.Gauge
+	wake          chan struct{} // capacity 1; receives after a peer has changed
+
+	lastSuspect map[fleet.Worker]time.Time // owned by Run; of the workers that were suspect within returnTime
+
+	mu            sync.Mutex           // taken before the index's lock
+	everConnected map[record.Node]bool // connected at least once since this node started
+	connected     map[record.Node]bool // a subset of everConnected; has no false values
+	states        map[record.Node]observedState
+}
+
+// observedState is the state of a peer and the time when this node first saw it in that
+// state.
+type observedState struct {
+	state mesh.State
+	since time.Time
+}
+
+// nodeState returns what the peer's state means for the machines of its worker.
+func (o observedState) nodeState() machine.NodeState {
+	switch o.state {
+	case mesh.Alive, mesh.Suspected, mesh.Draining:
+		return machine.NodeUp
+	case mesh.Restarting:
+		if time.Since(o.since) <= restartLimit {
+			return machine.NodeRestarting
+		}
+	}
+	return machine.NodeDown // dead, stopped, or unknown to membership
+}
+
+// New returns a tracker. Call Run to start it. It tells the index at once that no other node has been
+// met, so that the index hides displaced machines from its first answer on.
+func New(cfg Config) *Tracker {
+	cfg.Index.SetSilentWorkers(map[fleet.Worker]machineindex.Doubt{machineindex.Unlisted: machineindex.Lasting})
+	return &Tracker{
+		cfg: cfg,
+		suspectsGauge: promauto.With(cfg.Metrics).NewGauge(prometheus.GaugeOpts{
+			Name: "firebreak_region_suspect_workers",
+			Help: "Workers whose node is dead or restarting. " +
+				"Start the node, or run 'firebreak worker evict' if it will not come back.",
+		}),
+		wake:          make(chan struct{}, 1),
+		lastSuspect:   map[fleet.Worker]time.Time{},
+		everConnected: map[record.Node]bool{},
+		connected:     map[record.Node]bool{},
+		states:        map[record.Node]observedState{},
+	}
+}
+
+// PeerChanged is called by the mesh when a peer connects, disconnects or changes its
+// state.
+func (t *Tracker) PeerChanged(p mesh.Peer, connected bool) {
+	t.mu.Lock()
+	if connected {
+		t.everConnected[p.Node], t.connected[p.Node] = true, true
+	} else {
+		delete(t.connected, p.Node)
+	}
+	t.mu.Unlock()
+	wakeup.Send(t.wake)
+}
+
+// Run updates the suspects after each change, and every second to cover new workers and restarts
+// that take too long.
+func (t *Tracker) Run(ctx context.Context) error {
+	for changed := true; ; {
+		next := time.Now().Add(min(time.Second, time.Duration(len(t.states))*pausePerPeer))
+		t.cfg.Tick()
+		if changed {
+			t.recordStates(t.cfg.Peers())
+		}
+		suspects, met := t.suspects()
+		t.cfg.Index.SetSilentWorkers(t.doubts(suspects, met))
+		expired := t.markExpired(suspects)
+		t.cfg.Index.SetSuspects(suspects)
+		t.suspectsGauge.Set(float64(len(suspects) - expired))
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-t.wake:
+			changed = true
+			_ = backoff.Wait(ctx, time.Until(next)) // the next round notices the end of ctx
+		case <-beat.Next(time.Second):
+			changed = false
+		}
+	}
+}
+
+// recordStates stores when each peer entered its current state, and forgets the peers that the mesh has forgotten.
+func (t *Tracker) recordStates(peers []mesh.Peer) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	states := make(map[record.Node]observedState, len(peers))
+	for _, p := range peers {
+		observed, ok := t.states[p.Node]
+		if !ok || observed.state != p.State {
+			observed = observedState{p.State, time.Now()}
+		}
+		states[p.Node] = observed
+	}
+	for node := range t.states {
+		if _, stays := states[node]; !stays && !t.connected[node] {
+			delete(t.everConnected, node)
+		}
+	}
+	t.states = states
+}
+
+// stateAge returns how long this node has seen a peer in its current state.
+func (t *Tracker) stateAge(p mesh.Peer) time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if s, ok := t.states[p.Node]; ok && s.state == p.State {
+		return time.Since(s.since)
+	}
+	return 0
+}
+
+// suspects returns the workers whose nodes are not up. During meetingGrace, it also returns those that
+// this node has met, and only they can be suspect. Afterwards met is nil.
+func (t *Tracker) suspects() (out map[fleet.Worker]machine.NodeState, met map[record.Node]bool) {
+	settled := time.Since(t.cfg.Started) > meetingGrace
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	out = map[fleet.Worker]machine.NodeState{}
+	if !settled {
+		met = maps.Clone(t.everConnected)
+	}
+	for _, w := range t.cfg.Index.Owners() {
+		switch state := t.states[record.Node(w)].nodeState(); {
+		case w == t.cfg.Self:
+		case !settled && !t.everConnected[record.Node(w)]:
+		case state != machine.NodeUp:
+			out[w] = state
+		}
+	}
+	return out, met
+}
+
+// markExpired marks the workers whose hosts have expired, and counts them. A restarting one keeps its state,
+// so that an upgrade moves no traffic.
+func (t *Tracker) markExpired(suspects map[fleet.Worker]machine.NodeState) (count int) {
+	for _, w := range t.cfg.Index.Owners() {
+		if suspects[w] != machine.NodeRestarting && t.cfg.Expired(record.Node(w)) && !t.Connected(record.Node(w)) {
+			suspects[w] = machine.NodeExpired
+			count++
+		}
+	}
+	return count
+}
+
+// doubts returns the workers whose nodes do not confirm their machines. One that this node has not met
+// counts, so that a restart of this node does not bring back a displaced machine.
+func (t *Tracker) doubts(suspects map[fleet.Worker]machine.NodeState, met map[record.Node]bool) map[fleet.Worker]machineindex.Doubt {
+	out := map[fleet.Worker]machineindex.Doubt{}
+	if met != nil {
+		out[machineindex.Unlisted] = machineindex.Lasting
+	}
+	for node := range met {
+		out[fleet.Worker(node)] = machineindex.Confirmed
+	}
+	maps.DeleteFunc(t.lastSuspect, func(_ fleet.Worker, at time.Time) bool { return time.Since(at) > returnTime })
+	for w := range t.lastSuspect {
+		out[w] = machineindex.Returning
+	}
+	for w, state := range suspects {
+		t.lastSuspect[w] = time.Now()
+		out[w] = machineindex.Lasting
+		if state == machine.NodeRestarting {
+			out[w] = machineindex.Brief
+		}
+	}
+	return out
+}
+
+// ConnectedCount returns the number of connected peers.
+func (t *Tracker) ConnectedCount() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.connected)
+}
+
+// Connected reports whether frames can be sent to a peer.
+func (t *Tracker) Connected(node record.Node) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.connected[node]
+}

@@ -1,0 +1,93 @@
+package member
+
+import (
+	"maps"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/machineindex"
+	"github.com/firebreak-dev/firebreak/region/machine"
+	"github.com/firebreak-dev/firebreak/region/table"
+)
+
+// owners is an index in which these workers have rows.
+type owners []fleet.Worker
+
+func (o owners) Owners() []fleet.Worker                       { return o }
+func (owners) Workers() []table.Worker                        { return nil }
+func (owners) SetSuspects(map[fleet.Worker]machine.NodeState) {}
+
+func (owners) SetSilentWorkers(map[fleet.Worker]machineindex.Doubt) {}
+
+func TestWorkersAreSuspectWhileTheirNodeIsDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var peers []mesh.Peer // each is named after its state
+		index := owners{"self", "unknown"}
+		for s := mesh.Alive; s <= mesh.Draining; s++ {
+			peers, index = append(peers, mesh.Peer{Node: record.Node(s.Name()), State: s}), append(index, fleet.Worker(s.Name()))
+		}
+		tracker := New(Config{Self: "self", Started: time.Now(), Index: index, Peers: func() []mesh.Peer { return peers }})
+		suspects := func() map[fleet.Worker]machine.NodeState {
+			out, _ := tracker.suspects()
+			return out
+		}
+		expect := func(when string, want ...fleet.Worker) {
+			t.Helper()
+			tracker.recordStates(tracker.cfg.Peers())
+			if got := slices.Sorted(maps.Keys(suspects())); !slices.Equal(got, want) {
+				t.Errorf("%s: the suspects are %q, want %q", when, got, want)
+			}
+		}
+		expect("at the start")
+		tracker.PeerChanged(mesh.Peer{Node: "dead"}, true)
+		tracker.PeerChanged(mesh.Peer{Node: "dead"}, false)
+		expect("once a node was met", "dead")
+		time.Sleep(meetingGrace + time.Second)
+		expect("later", "dead", "restarting", "unknown")
+		if got := suspects(); got["restarting"] != machine.NodeRestarting || got["dead"] != machine.NodeDown {
+			t.Errorf("during the restart: %v", got)
+		}
+		time.Sleep(restartLimit)
+		if got := suspects(); got["restarting"] != machine.NodeDown {
+			t.Errorf("after the limit of a restart: %v", got)
+		}
+	})
+}
+
+func TestMachinesAreDoubtedUntilTheirNodeHasBeenBackForAWhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tracker := New(Config{Self: "self", Started: time.Now(), Index: owners{"self", "peer"}})
+		expect := func(state mesh.State, want machineindex.Doubt) {
+			t.Helper()
+			tracker.recordStates([]mesh.Peer{{Node: "peer", State: state}})
+			got := tracker.doubts(tracker.suspects())
+			doubt, listed := got["peer"]
+			if !listed {
+				doubt = got[machineindex.Unlisted]
+			}
+			if doubt != want {
+				t.Errorf("%s: the doubts are %v, want %v for the peer", state.Name(), got, want)
+			}
+		}
+		expect(mesh.Alive, machineindex.Lasting) // it has not been met
+		tracker.PeerChanged(mesh.Peer{Node: "peer"}, true)
+		expect(mesh.Alive, machineindex.Confirmed)
+		expect(mesh.Restarting, machineindex.Brief)
+		expect(mesh.Dead, machineindex.Lasting)
+		expect(mesh.Alive, machineindex.Returning)
+		time.Sleep(returnTime + time.Second)
+		expect(mesh.Alive, machineindex.Confirmed)
+	})
+}
+
+func TestARestartThatLastsCountsAsAStop(t *testing.T) {
+	soon, late := memberState(mesh.Restarting, restartLimit), memberState(mesh.Restarting, restartLimit+1)
+	if dead := memberState(mesh.Dead, time.Hour); soon != "restarting" || late != "stopped" || dead != "dead" {
+		t.Errorf("got %s, %s and %s", soon, late, dead)
+	}
+}

@@ -1,0 +1,114 @@
+// Package readiness decides whether a node knows enough of its region to speak for it;
+// then it is "ready". A node that restarts with an empty or old disk would otherwise
+// report that the region has no machines. Until it is ready, its answers are marked as
+// stale.
+//
+// A node is ready if it has caught up since its start with more than half of the known
+// nodes, including itself. Only peers count that were ready since their own start. It is
+// also ready if it has caught up with all known nodes. The last node of a region, whose
+// other nodes were evicted, is ready alone. Expired hosts count like evicted ones.
+// No node is ready while a record is withheld that could be a machine.
+//
+// Consequence: if all nodes of a region restart, its answers are stale until the last
+// known node is back or evicted. They are still served. After a reseed, more than half suffice.
+//
+// Judge has these rules. A Monitor applies them in rounds on a running node.
+//
+// This package is not a supported API: any release may change it.
+package readiness
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+)
+
+// Answer tells how a known node took part in a round.
+type Answer struct {
+	CaughtUp bool // this node has received everything that the other one had
+	Fit      bool // the other node has been ready since its own start
+}
+
+// Round is an attempt to catch up with every known node.
+type Round struct {
+	Known    []record.Node          // all known nodes except this one
+	Answers  map[record.Node]Answer // of the nodes that answered
+	Seedless bool                   // no seeds are configured, so the node may be the only one
+	Reseeded bool                   // all nodes have just started from one checkpoint, so an absent node has nothing newer
+	LastNode bool                   // all other nodes were evicted, and no seed introduced another one
+	Withheld int                    // machine records that are withheld
+}
+
+// Verdict is the result of a round.
+type Verdict struct {
+	Fit     bool
+	Reason  string // why the node is not ready; empty if it is
+	Missing string // the first node with which this one has not caught up
+}
+
+// Judge decides whether a round makes the node ready.
+func Judge(r Round) Verdict {
+	if r.Withheld > 0 {
+		return Verdict{Reason: fmt.Sprintf("%d machine records are withheld (received but not applied)", r.Withheld)}
+	}
+	caught, vouched := 0, 1
+	var missing []string
+	for _, n := range r.Known {
+		a := r.Answers[n]
+		if !a.CaughtUp {
+			missing = append(missing, string(n))
+			continue
+		}
+		caught++
+		if a.Fit || r.Reseeded {
+			vouched++
+		}
+	}
+	switch {
+	case 2*vouched > len(r.Known)+1 && len(r.Known) > 0:
+		return Verdict{Fit: true}
+	case len(missing) == 0 && (caught > 0 || r.Seedless || r.LastNode):
+		return Verdict{Fit: true}
+	case len(r.Known) == 0:
+		return Verdict{Reason: "this node has not found any other node of the region through its configured seeds yet"}
+	}
+	slices.Sort(missing)
+	return Verdict{Missing: missing[0], Reason: fmt.Sprintf("caught up with only %d of %d other known nodes (%d of those are caught up themselves); not caught up with: %s",
+		caught, len(r.Known), vouched-1, firstNames(missing, 5))}
+}
+
+// firstNames lists up to n names and counts the rest.
+func firstNames(names []string, n int) string {
+	if len(names) <= n {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:n], ", "), len(names)-n)
+}
+
+// Peer is a start of a node that membership knows.
+type Peer struct {
+	Node record.Node
+	Boot uint64
+}
+
+// Known returns all known nodes except self. `starts` are the starts whose rows this
+// node has; `peers` come from membership. A node that was evicted counts again after a
+// later start.
+func Known(self record.Node, starts []record.Incarnation, peers []Peer, evicted map[record.Node]uint64) []record.Node {
+	known := map[record.Node]struct{}{}
+	see := func(n record.Node, boot uint64) {
+		if at, gone := evicted[n]; n != self && (!gone || boot > at) {
+			known[n] = struct{}{}
+		}
+	}
+	for _, w := range starts {
+		see(w.Node, w.Boot)
+	}
+	for _, p := range peers {
+		see(p.Node, p.Boot)
+	}
+	return slices.Sorted(maps.Keys(known))
+}

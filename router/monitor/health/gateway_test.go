@@ -1,0 +1,24 @@
+package health_test
+
+import (
+	"slices"
+	"testing"
+
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/monitor/health"
+)
+
+func TestPeersTellThatAGatewayHasSteppedDown(t *testing.T) {
+	r := newRouter(t, "r1")
+	for _, address := range []string{"w2:1", ""} {
+		r.regions["iad"] = func() *regionv1.StatusResponse {
+			s := gateway(true, "w2 dead")()
+			s.Members[0].Gateway = address
+			return s
+		}
+		isGateway := slices.ContainsFunc(r.round().Processes, func(p health.Process) bool { return p.Name == "w2" && p.Gateway })
+		if isGateway != (address != "") {
+			t.Errorf("with the address %q, w2 is a gateway: %v", address, isGateway)
+		}
+	}
+}

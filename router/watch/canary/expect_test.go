@@ -1,0 +1,69 @@
+package canary_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/router/watch/canary"
+)
+
+func known(c *canary.Core) []canary.Known {
+	all := c.Known()
+	for _, k := range all {
+		slices.Sort(k.Apps)
+	}
+	return all
+}
+
+func TestARouterRemembersThreeCanariesOfEachAppUntilTheyStayAway(t *testing.T) {
+	c := canary.New()
+	join := func(h canary.Hello, apps ...fleet.App) canary.Watcher {
+		id := c.Join(h)
+		for _, app := range apps {
+			c.AddApp(id, app)
+		}
+		return id
+	}
+	join(canary.Hello{Name: "a"}, "web") // it has no check
+	join(canary.Hello{Name: "b", Checks: true, AllApps: true})
+	join(canary.Hello{Name: "c", Checks: true}, "web", "api")
+	c.Leave(join(canary.Hello{Name: "d", Checks: true}, "web"))
+	join(canary.Hello{Name: "e", Checks: true}, "web", "api")
+	join(canary.Hello{Name: "f", Checks: true}, "web")
+	want := []canary.Known{
+		{Name: "b", AllApps: true}, {Name: "c", Apps: []fleet.App{"api", "web"}},
+		{Name: "d", Apps: []fleet.App{"web"}}, {Name: "e", Apps: []fleet.App{"api"}},
+	}
+	if diff := cmp.Diff(want, known(c)); diff != "" {
+		t.Errorf("known (-want +got):\n%s", diff)
+	}
+
+	restarted := &bench{Core: canary.New()}
+	restarted.Expect(want)
+	restarted.do("9s")
+	if !cmp.Equal(want, known(restarted.Core)) {
+		t.Errorf("a second restart would expect only %v", restarted.Known())
+	}
+	restarted.do("2s")
+	if restarted.Known() != nil {
+		t.Errorf("after 11 s it still expects %v", restarted.Known())
+	}
+}
+
+func TestTheFirstTryAfterAWaitForCanariesIsNoHold(t *testing.T) {
+	b := newBench()
+	for _, step := range strings.Fields("mute 12s change 5s answer:c") {
+		b.do(step)
+	}
+	if holds := b.Holds(); len(holds) > 0 {
+		t.Errorf("while c is in time: %+v", holds)
+	}
+	b.do("2s")
+	if holds := b.Holds(); len(holds) != 1 {
+		t.Errorf("once c is late: %+v", holds)
+	}
+}

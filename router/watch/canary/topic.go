@@ -1,0 +1,192 @@
+package canary
+
+import (
+	"slices"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/router/watch/packed"
+)
+
+// topic holds the watchers of an app in a region, and its changes that have not passed.
+type topic struct {
+	Topic
+	watchers  []*watcher
+	rows      map[rowName]*Change // the newest version of each untried row
+	denied    map[Row]*Hold
+	since     time.Duration // of the oldest change in rows
+	watchedAt time.Duration // since when it has watchers
+	isActive  bool          // it is in Core.active
+	empty     bool          // see Emptied
+
+	hasReverts bool // a row may have Reverts; this only saves work
+
+	first     *watcher            // without a trial: the busy proxy that gets rows next; nil means any of group
+	group     func(*watcher) bool // the proxies that may get rows next, as of the last review
+	trial     *trial              // nil until a proxy gets rows, and again once one has answered for them
+	restarted bool                // see restartTrials
+	forgot    bool                // its region may have forgotten a version in trial.rows, so no further proxy can get those
+	waits     bool                // its region has the order Wait
+
+	triesRoute bool // a proxy counts as loading its rows if it loads their routes: see firstGroup
+}
+
+// rowName identifies a row within its topic. A map has room for eight entries at least, and most
+// topics have one, so its keys and values are small.
+type rowName struct {
+	worker fleet.Worker
+	id     fleet.MachineID
+}
+
+func (r Row) name() rowName { return rowName{r.Worker, r.ID} }
+
+// With homes, the review of a trial reads all untried rows. So a burst of changes shares one review.
+const (
+	largeTopic       = 100 // rows
+	largeReviewAfter = 20 * time.Millisecond
+)
+
+// Note processes reports of a region.
+func (c *Core) Note(notes ...Note) {
+	var changed []*topic
+	for _, n := range notes {
+		t := c.topics[n.Topic]
+		if t == nil {
+			t = &topic{Topic: n.Topic}
+			c.topics[n.Topic] = t
+		}
+		c.note(t, n)
+		if c.hasHomes && n.Kind == Changed && t.trial != nil && len(t.rows) > largeTopic {
+			c.isDue(c.now + largeReviewAfter)
+			continue
+		}
+		if len(changed) == 0 || changed[len(changed)-1] != t {
+			changed = append(changed, t)
+		}
+	}
+	c.review(changed)
+}
+
+func (c *Core) note(t *topic, n Note) {
+	switch w := c.watchers[n.Watcher]; {
+	case n.Kind == Changed:
+		c.change(t, n.Change)
+	case n.Kind == Reverted:
+		delete(t.rows, n.name())
+		delete(t.denied, n.Row)
+		t.forgot = true
+	case n.Kind == Watched && w != nil:
+		if len(t.watchers) == 0 {
+			t.watchedAt = c.now
+		}
+		if _, ok := w.topics[t]; !ok {
+			t.watchers, w.topics[t] = append(t.watchers, w), struct{}{}
+		}
+	case n.Kind == Unwatched && w != nil:
+		t.remove(w)
+		delete(w.topics, t)
+		// A client ignores the machines of an app that it has removed, so its answer says nothing
+		// of them. After the end of an app's last machine, the router itself ends the watch.
+		w.has = slices.DeleteFunc(w.has, func(one try) bool {
+			return one.topic == t && slices.ContainsFunc(one.rows, func(ch Change) bool { return ch.Machine != packed.None })
+		})
+	case n.Kind == Emptied || n.Kind == Filled:
+		t.empty = n.Kind == Emptied
+	case n.Kind == Dropped:
+		t.empty = false
+		t.rows, t.forgot, t.waits, t.since = nil, true, false, c.now
+		for _, h := range t.denied { // in any order
+			h.Version = 0
+		}
+	}
+}
+
+func (c *Core) change(t *topic, ch Change) {
+	if h := t.denied[ch.Row]; h != nil && h.Machine == ch.Machine { // its region has only numbered it anew
+		h.Change = ch
+		c.order(Order{Kind: Deny, Change: ch})
+		return
+	}
+	delete(t.denied, ch.Row)
+	if len(t.rows) == 0 {
+		t.rows, t.since = map[rowName]*Change{}, c.now
+	}
+	t.rows[ch.name()] = new(ch)
+	t.hasReverts = t.hasReverts || ch.Reverts
+}
+
+func (t *topic) remove(w *watcher) {
+	t.watchers = slices.DeleteFunc(t.watchers, func(o *watcher) bool { return o == w })
+	if t.first == w {
+		t.first = nil
+	}
+}
+
+// newest returns the untried rows, in the order in which a proxy must get them.
+func (t *topic) newest() []Change { return t.selectRows(anyChange) }
+
+// selectRows is like newest, for some rows.
+func (t *topic) selectRows(which func(*Change) bool) (out []Change) {
+	for _, ch := range t.rows { // in any order
+		if which(ch) {
+			if out == nil {
+				out = make([]Change, 0, min(len(t.rows), largeTopic))
+			}
+			out = append(out, *ch)
+		}
+	}
+	slices.SortFunc(out, servingFirst)
+	return out
+}
+
+func (t *topic) hasRow(which func(*Change) bool) bool {
+	for _, ch := range t.rows { // in any order
+		if which(ch) {
+			return true
+		}
+	}
+	return false
+}
+
+// isNewest reports whether a change is the untried version of its row.
+func (t *topic) isNewest(ch Change) bool {
+	newest := t.rows[ch.name()]
+	return newest != nil && newest.Version == ch.Version
+}
+
+// pass sends changes to all, and ends the trial. The other rows begin a new one.
+func (c *Core) pass(t *topic, rows []Change) {
+	for _, ch := range rows {
+		c.order(Order{Kind: Pass, Change: ch})
+		if t.isNewest(ch) {
+			delete(t.rows, ch.name())
+		}
+	}
+	c.endWait(t)
+	t.restarted = false
+	if t.trial != nil {
+		t.trial, t.since = nil, max(t.since, t.trial.triedAt)
+	}
+}
+
+// retire forgets what a topic without untried rows does not need. It keeps a trial and denials
+// for a while: the lost proxies may have been the only watchers, or a bad machine may come and go.
+func (c *Core) retire(t *topic) {
+	c.endWait(t)
+	t.rows = nil
+	t.group = nil
+	if t.trial != nil {
+		t.trial.due, t.trial.aloneAt = never, never
+		if c.isDue(t.trial.triedAt + keepTrial) {
+			t.trial = nil
+		}
+	}
+	if len(t.watchers) == 0 && len(t.denied) > 0 && c.isDue(t.since+keepDenial) {
+		t.denied = nil
+	}
+	if len(t.watchers) == 0 && t.isQuiet() && c.topics[t.Topic] == t {
+		delete(c.topics, t.Topic)
+	}
+}
+
+func (t *topic) isQuiet() bool { return len(t.rows)+len(t.denied) == 0 && t.trial == nil }

@@ -1,0 +1,149 @@
+package hub
+
+import (
+	"golang.org/x/time/rate"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/router/watch"
+	"github.com/firebreak-dev/firebreak/router/watch/canary"
+)
+
+// Limits of the apps that are watched in a region although the directory does not have them there.
+const (
+	unprovenRate  = 100 // a second
+	unprovenBurst = 200
+)
+
+// Feed is the watch of one region, for all clients. The caller keeps a stream to a gateway, and
+// passes what happens there to Update.
+type Feed struct {
+	// Set by NewFeed, then constant.
+	hub     *Hub
+	name    fleet.Region
+	updated func()
+
+	mu       Locker // guards the fields below
+	core     *watch.Region
+	inboxes  map[watch.Subscriber]*inbox
+	unproven *rate.Limiter
+}
+
+// NewFeed returns the feed of a region, with the last known machines of an earlier run. It calls
+// updated after each Update and after new subscriptions, which may leave requests for the gateway.
+func (h *Hub) NewFeed(name fleet.Region, known []watch.LastKnown, updated func()) *Feed {
+	f := &Feed{
+		hub: h, name: name, updated: updated, mu: h.cfg.NewLock(), core: watch.NewRegion(name),
+		inboxes: map[watch.Subscriber]*inbox{}, unproven: rate.NewLimiter(unprovenRate, unprovenBurst),
+	}
+	if !h.cfg.NoCanary {
+		f.core.UseCanaries()
+	}
+	f.core.LoadLastKnown(known)
+	return f
+}
+
+// Read calls fn with the region's state. If fn queues events, the next Update wakes their clients.
+func (f *Feed) Read(fn func(*watch.Region)) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	fn(f.core)
+}
+
+// Update calls fn with the region's state, and carries out what follows.
+func (f *Feed) Update(fn func(*watch.Region)) {
+	f.exchange(fn)
+	f.updated()
+}
+
+// exchange calls fn, passes the region's notes to the canaries and their orders to the region,
+// and then wakes the clients that have work. It releases the lock also if fn panics, as the
+// clients watch other regions too.
+func (f *Feed) exchange(fn func(*watch.Region)) {
+	var e effects
+	var toWake, toTell []*inbox
+	var rerouted []fleet.App
+	f.Read(func(core *watch.Region) {
+		fn(core)
+		if notes := core.TakeNotes(); len(notes) > 0 {
+			var orders []canary.Order
+			e = f.hub.locked(func(canaries *canary.Core) {
+				canaries.Note(notes...)
+				orders = canaries.Orders(f.name)
+			})
+			core.Obey(orders)
+		}
+		for _, sub := range core.TakeToWake() {
+			if in := f.inboxes[sub]; in != nil {
+				toWake = append(toWake, in)
+			}
+		}
+		var subscribers []watch.Subscriber
+		rerouted, subscribers = core.TakeRouted()
+		for _, sub := range subscribers {
+			toTell = append(toTell, f.inboxes[sub])
+		}
+	})
+	f.hub.carryOut(e)
+	for _, in := range toTell {
+		for _, app := range rerouted {
+			in.addChange(directoryChange{f.name, app})
+		}
+	}
+	for _, in := range toWake {
+		in.addRegion(f.name)
+		in.wake()
+	}
+}
+
+// obey carries out the orders that wait for the region.
+func (f *Feed) obey() { f.exchange(func(core *watch.Region) { core.Obey(f.takeOrders()) }) }
+
+func (f *Feed) takeOrders() []canary.Order {
+	f.hub.mu.Lock()
+	defer f.hub.mu.Unlock()
+	return f.hub.canaries.Orders(f.name)
+}
+
+// try returns the events that give changes of one app to a canary, and those that must precede them.
+func (f *Feed) try(sub watch.Subscriber, changes []canary.Change) (earlier, events []watch.Event) {
+	f.exchange(func(core *watch.Region) {
+		core.Obey(f.takeOrders()) // one may take back an earlier version
+		earlier = core.DrainApp(sub, changes[0].App, eventsPerRegion)
+		events = core.Try(sub, changes)
+	})
+	return earlier, events
+}
+
+func (f *Feed) join(c *Client) {
+	f.Read(func(core *watch.Region) {
+		f.inboxes[c.id] = c.inbox
+		core.SetRole(c.id, c.role)
+		if c.home == f.name {
+			core.SetAtHome(c.id)
+		}
+	})
+}
+
+func (f *Feed) leave(sub watch.Subscriber) {
+	f.Update(func(core *watch.Region) {
+		delete(f.inboxes, sub)
+		core.Leave(sub)
+	})
+}
+
+// interests returns the number of watched apps, and watch.Region.MaxInterests.
+func (f *Feed) interests() (watched, limit int) {
+	f.Read(func(core *watch.Region) { watched, limit = core.AppCount(), core.MaxInterests() })
+	return watched, limit
+}
+
+// mayWatchUnproven reports whether the region may be asked to watch an app that the directory
+// does not have there but cannot rule out. If the app is watched there already, that costs nothing.
+func (f *Feed) mayWatchUnproven(app fleet.App) (may bool) {
+	now := f.hub.cfg.Now()
+	f.Read(func(core *watch.Region) {
+		room := max(core.MaxInterests()/2, appsOfAnyGateway) // the rest is for apps that the directory has there
+		may = core.Watches(app) || core.AppCount() < room && f.unproven.AllowN(now.MonoTime(), 1)
+	})
+	return may
+}

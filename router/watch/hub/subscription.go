@@ -1,0 +1,168 @@
+package hub
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/router/directory"
+	"github.com/firebreak-dev/firebreak/router/watch"
+	"github.com/firebreak-dev/firebreak/router/watch/canary"
+	"github.com/firebreak-dev/firebreak/router/watch/position"
+)
+
+// add starts to watch an app, unless it is denied.
+func (c *Client) add(app fleet.App) {
+	if slices.Contains(c.hub.cfg.DeniedApps(), string(app)) {
+		c.denied[app] = true
+		return
+	}
+	c.session.AddApp(app, c.hub.cfg.Now())
+	c.inbox.addApp(app)
+	c.hub.Canaries(func(core *canary.Core) { core.AddApp(c.id, app) })
+	for _, st := range c.appStatuses(app) {
+		c.updateSubscription(app, st)
+	}
+}
+
+func (c *Client) remove(app fleet.App) {
+	delete(c.implicit, app)
+	c.inbox.removeApp(app)
+	c.hub.Canaries(func(core *canary.Core) { core.RemoveApp(c.id, app) })
+	delete(c.resumeFrom, app)
+	for _, region := range c.session.RemoveApp(app) {
+		c.unsubscribe(region, app)
+	}
+}
+
+// recheck updates the subscriptions that a change of the directory concerns.
+func (c *Client) recheck(p directoryChange) {
+	c.addNewApps(p)
+	if p.app != "" {
+		c.updateSubscription(p.app, c.appStatus(p.region, p.app))
+		return
+	}
+	for _, app := range c.session.Apps() {
+		c.updateSubscription(app, c.appStatus(p.region, app))
+	}
+}
+
+func (c *Client) updateSubscription(app fleet.App, st directory.AppStatus) {
+	switch c.session.UpdateStatus(app, st, func() bool { return c.hub.cfg.Feed(st.Region).mayWatchUnproven(app) }) {
+	case watch.Subscribe:
+		c.subscribe(app, st)
+	case watch.Unsubscribe:
+		c.unsubscribe(st.Region, app)
+	}
+	if st.Class == 0 || c.scope != nil {
+		c.dropIfLeft(app)
+	}
+}
+
+// feed returns the feed of a region, and joins it the first time.
+func (c *Client) feed(region fleet.Region) *Feed {
+	f := c.feeds[region]
+	if f == nil {
+		f = c.hub.cfg.Feed(region)
+		c.feeds[region] = f
+		f.join(c)
+	}
+	return f
+}
+
+func (c *Client) subscribe(app fleet.App, st directory.AppStatus) {
+	f := c.feed(st.Region)
+	if c.subscribed != nil {
+		c.subscribed()
+	}
+	// The requests leave with the next Step. A gateway then learns of all apps at once, and can
+	// begin with those that changed.
+	if !slices.Contains(c.untold, f) {
+		c.untold = append(c.untold, f)
+	}
+	now := c.hub.cfg.Now()
+	f.exchange(func(core *watch.Region) {
+		if st.Class == 0 {
+			core.ForgetLastKnown(app) // the app left the region, so these machines are outdated
+		}
+		i := slices.IndexFunc(c.resumeFrom[app], func(p position.Position) bool { return p.Region == st.Region })
+		if i < 0 {
+			core.Add(c.id, app, now)
+			return
+		}
+		core.Resume(c.id, c.resumeFrom[app][i], now)
+		c.resumeFrom[app] = slices.Delete(c.resumeFrom[app], i, i+1)
+	})
+}
+
+func (c *Client) unsubscribe(region fleet.Region, app fleet.App) {
+	c.feeds[region].Update(func(core *watch.Region) { core.Remove(c.id, app) })
+}
+
+// recheckGone updates the subscription of apps that lost a machine. A region that withdrew
+// an app stays subscribed until its last machine has ended.
+func (c *Client) recheckGone(region fleet.Region, events []watch.Event) {
+	for _, e := range events {
+		if e.Kind == watch.Gone || e.Kind == watch.Status {
+			c.updateSubscription(e.App, c.appStatus(region, e.App))
+		}
+	}
+}
+
+// sendRegionStates sends the age of the list of regions, and each region's state for apps
+// that it is not known to run, if they changed.
+func (c *Client) sendRegionStates() {
+	c.session.UpdateListAge(c.hub.cfg.Directory.ListAge())
+	told := slices.Sorted(maps.Keys(c.toldStates)) // some of these regions may have been removed since
+	for _, region := range append(c.hub.cfg.Directory.Regions(), told...) {
+		if st := c.appStatus(region, ""); c.toldStates[region] != st.Part.State {
+			c.toldStates[region] = st.Part.State
+			c.session.SendRegionStatus(st.Part)
+			c.recheck(directoryChange{region: region})
+		}
+	}
+	for _, region := range c.session.Unproven().Regions() {
+		c.retryUnproven(region)
+	}
+}
+
+// retryUnproven updates the subscriptions of apps that the directory does not have in the
+// region but could not rule out so far. If it can rule apps out in this region now, it
+// updates all of them, otherwise as many as may be watched there.
+func (c *Client) retryUnproven(region fleet.Region) {
+	if c.appStatus(region, "").MayPrune() {
+		for _, app := range c.session.Unproven().Apps(region) {
+			c.updateSubscription(app, c.appStatus(region, app))
+		}
+		return
+	}
+	for tried := 0; tried < unprovenBurst; tried++ {
+		app, ok := c.session.Unproven().Next(region)
+		if !ok {
+			return
+		}
+		c.updateSubscription(app, c.appStatus(region, app))
+	}
+}
+
+// appStatus returns a region's status for an app. A region that is not in the directory was
+// removed by an operator, so it provably runs nothing: a global node that lost its disk
+// does not remove regions.
+func (c *Client) appStatus(region fleet.Region, app fleet.App) directory.AppStatus {
+	st, ok := c.hub.cfg.Directory.AppStatus(region, app)
+	if !ok {
+		st = directory.AppStatus{Region: region, Part: coverage.Part{Region: region, State: coverage.Pruned, AsOf: c.hub.cfg.Now().Time()}}
+	}
+	return st
+}
+
+// appStatuses returns every region's status for an app.
+func (c *Client) appStatuses(app fleet.App) (out []directory.AppStatus) {
+	for _, region := range c.hub.cfg.Directory.Regions() {
+		if st, ok := c.hub.cfg.Directory.AppStatus(region, app); ok {
+			out = append(out, st)
+		}
+	}
+	return out
+}
