@@ -12,6 +12,11 @@
 // Confirmations are kept in memory only. They arrive again within seconds after a
 // restart.
 //
+// This package has the shards, the I/O and the gRPC services. Two parts are packages of their own:
+//
+//	directory  judges the reports of one region: which wins, which is refused, which the brake holds
+//	issuer     lets hosts join with a token, renews their certificates, and distributes revocations
+//
 // This package is not a supported API: any release may change it.
 package global
 

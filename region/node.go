@@ -9,21 +9,26 @@
 // suspect and remove none of them.
 //
 // This package only builds the parts of a node, connects them with each other and with
-// internal/engine, runs them and closes them. The parts are in subpackages, and each
-// declares what it needs of the others:
+// internal/engine, runs them and closes them. Each part declares what it needs of the others. The
+// folder internal groups most parts by subject, and new ones belong there:
 //
-//   - Rows: table defines the built-in tables; machine validates input; ledger writes the
-//     worker's own rows; machineindex indexes machines in memory; schemafile loads the users' tables.
-//   - Clients: read and watch answer readers; barrier waits for writes; api serves gRPC, and
-//     jsonapi and compat serve HTTP.
-//   - The worker's daemon: unconfirmed asks it for its list; handover tells it what to stop;
-//     massend records when it ends too much; standin looks after its machines while it is silent.
-//   - Other nodes: peer carries questions; member tracks who is alive; fitness decides whether
-//     this node may speak for its region; report decides what the global nodes are told;
-//     standby decides when this node is a gateway.
-//   - Short-lived hosts: expiry decides when they stop counting, and when they are evicted.
-//   - Operators: status describes the node; clock, probe and outage find problems; evict,
-//     recovery and reseed repair a region.
+//	api       serves clients: gRPC, JSON, Corrosion's API, status
+//	machines  writes this worker's machines, and indexes those of the region
+//	nodes     tracks the other nodes: membership, readiness, gateways, expiry
+//	apps      watches each app as a whole: outages, history
+//	database  loads schema files, and recovers a lost database
+//
+// The other parts are directly below this package, and so is the worker daemon:
+//
+//	table     defines the built-in tables
+//	machine   validates machines, and converts them to and from rows
+//	watch     streams changes to clients
+//	report    decides what the global nodes are told
+//	handover  stops a copy of a machine after another copy has taken over
+//	evict     removes the rows of workers that will not come back
+//	reseed    replaces the database when the region restarts from a checkpoint
+//	actor     converts a node's incarnation to the actor id that Corrosion's clients use
+//	worker    the worker daemon, a process of its own that publishes a host's machines to its node
 //
 // A new part is built in assemble.go and started in run.go. If it has alarms or fields of
 // status, it is listed in status.go.

@@ -1,5 +1,19 @@
 // Command firebreak runs every role of a fleet, runs a whole fleet for
 // development, and has the commands for operators.
+//
+// The folder internal has the flags, help and output of the commands. Their procedures are in the
+// module's internal/ops and internal/dev. A new command for operators belongs in cli.
+//
+//	run            `firebreak run`: runs one role from its configuration file
+//	cli            the operator's commands, such as init, join, status, where and sql
+//	checkpointcmd  `firebreak checkpoint`: lists, verifies and restores checkpoints
+//	configcmd      `firebreak config`: checks configuration files and prints examples
+//	tlscmd         `firebreak tls`: a small certificate authority
+//	devcmd         `firebreak dev`: a whole fleet on one machine
+//	benchcmd       `firebreak bench`: sends load to a running fleet
+//	cmdflag        flags that commands share: positive durations, required flags, completions
+//	jsonhelp       the section "JSON output" of a command's help
+//	e2e            end-to-end tests of the program; this folder is beside internal
 package main
 
 import (

@@ -20,6 +20,23 @@
 // an alarm. Beyond either limit the list is incomplete, so a new edge needs the key partial. The
 // limits for apps that clients name are at catalog.Client.Get and catalog.Client.Hold.
 //
+// The subpackages pass the catalog to a proxy:
+//
+//	template    writes a proxy's configuration files, checks them, and reloads the proxy
+//	nameserver  answers DNS queries about apps
+//	xds         serves Envoy and proxyless gRPC
+//	backend     what those three share: which apps are offered, and safe names for machines
+//	progress    tracks how far a proxy has taken the catalog's changes
+//	example     the configurations that ship for each proxy
+//
+// The folder internal has their helpers:
+//
+//	certdir   reads a directory of TLS certificates
+//	settings  reads the users' own settings for routes
+//	listing   lists a directory, so that a caller can poll it for changes
+//	mention   finds the apps that a user's own nginx or HAProxy configuration names
+//	envoy     translates routes into Envoy's route configurations
+//
 // This package is not a supported API: any release may change it.
 package edge
 

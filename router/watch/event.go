@@ -22,6 +22,14 @@
 //   - Claims of one machine in several regions are compared by the same rules as
 //     within a region.
 //
+// The subpackages have the rest of the path from a region to a proxy, without its I/O:
+//
+//	hub       connects the regions' feeds, the canaries and the clients
+//	canary    decides which proxy gets an app's changes first, and when the others get them
+//	position  encodes the positions from which a client can resume
+//	packed    holds a machine as its protobuf encoding, to save memory
+//	transit   measures how long a change takes from its commit to a proxy
+//
 // This package is not a supported API: any release may change it.
 package watch
 

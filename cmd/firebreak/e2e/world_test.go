@@ -1,5 +1,3 @@
-// Package e2e holds the tests that need every tier: a fleet of real nodes
-// on loopback sockets with real certificates.
 package e2e
 
 import (

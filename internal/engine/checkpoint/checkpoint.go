@@ -11,4 +11,11 @@
 // Every incarnation of a node copies to its own folder, named by node, boot and
 // random bits. So two processes with the same node name never write to the same
 // chain of checkpoints, and no lease is needed.
+//
+// The subpackages write, store and read the checkpoints:
+//
+//	child    the child process that copies a database with Litestream
+//	address  parses the place of checkpoints: a directory, or s3://BUCKET/PREFIX
+//	storage  stores the files in a directory or an S3 bucket
+//	chain    reads the checkpoints of one incarnation, finds damage, and restores a database
 package checkpoint

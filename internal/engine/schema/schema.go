@@ -1,6 +1,12 @@
 // Package schema describes tables: their columns, the ids that records use for
 // tables and columns, and the rules for what is refused. It contains only data.
-// Package sqlfile parses it from SQL.
+//
+// The subpackages turn schema files into replicated definitions. Package internal/engine/store/ddl
+// applies those to a node's database.
+//
+//	sqlfile     parses schema files into tables
+//	definition  represents the definition of a table as one replicated record
+//	schemaplan  computes which definitions a load of schema files changes, and refuses unsafe changes
 package schema
 
 import (

@@ -16,4 +16,11 @@
 //
 // An exact host name wins over a wildcard, and then the longest path wins. A wildcard stands for one
 // label, as in a certificate.
+//
+// The subpackages check, store, send and describe routes:
+//
+//	routecheck  checks a machine's routes and protocols before it is published
+//	decision    keeps and merges the operators' decisions about routes
+//	routewire   converts an edge's routes to and from protobuf
+//	routeview   describes the routes of several edges, for commands, the page and alarms
 package route

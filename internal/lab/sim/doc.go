@@ -4,6 +4,14 @@
 // faults are healed and the nodes must converge. The properties are checked after every event,
 // and again after convergence.
 //
+// The subpackages are the base of the simulator, and further simulations with one subject each:
+//
+//	kernel     the scheduler, links and nodes that run the replication cores in virtual time
+//	contain    checks that a failure stays in its region
+//	canarysim  simulates routers and their proxies, to test canaries
+//	diagnosis  checks that a router's alarms name every fault and nothing else
+//	churn      checks that a region stays bounded while thousands of hosts pass through it
+//
 // # Commands
 //
 //	make sim           1,000 seeds, then 5 seeds of each event of package contain

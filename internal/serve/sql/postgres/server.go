@@ -11,6 +11,13 @@
 //     the session.
 //   - Connections, messages, what a session holds, and every wait are bounded.
 //
+// The subpackages translate between PostgreSQL and SQLite:
+//
+//	dialect    prepares a client's statement for SQLite, and infers its types
+//	pgvalue    converts values to and from PostgreSQL's text and binary forms
+//	pgcatalog  answers what clients ask about the server and its tables
+//	sqlstate   gives errors PostgreSQL's codes
+//
 // # Login
 //
 // User names are ignored. A port without TLS listens only on loopback. A client with a

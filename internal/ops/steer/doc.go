@@ -1,0 +1,6 @@
+// Package steer groups the procedures with which an operator changes which machines get traffic.
+//
+//	machineadmin  publishes lists of machines, and finds, drains or destroys a machine
+//	workeradmin   drains or evicts a worker
+//	canaryadmin   lists the routers' holds, and denies or releases one
+package steer
