@@ -82,7 +82,7 @@ func New(cfg Config, start *Start) *Reseeder {
 	}
 }
 
-// Prepare implements api.Reseeder. It restores a checkpoint next to the database and compares
+// Prepare implements grpcapi.Reseeder. It restores a checkpoint next to the database and compares
 // both.
 func (r *Reseeder) Prepare(
 	ctx context.Context, from, of string, at time.Time,
@@ -145,7 +145,7 @@ func userTables(all []schema.Table) []schema.Table {
 	})
 }
 
-// Begin implements api.Reseeder. It schedules the reseed and makes Run return
+// Begin implements grpcapi.Reseeder. It schedules the reseed and makes Run return
 // ErrRestart.
 func (r *Reseeder) Begin(g, back quic.Generation) error {
 	r.mu.Lock()

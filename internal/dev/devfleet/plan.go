@@ -12,7 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 )
 
-// FleetName is the name of every fleet of the laboratory. Two of them cannot mix, because
+// FleetName is the name of every development fleet. Two of them cannot mix, because
 // each has its own certificate authority.
 const FleetName = "dev"
 

@@ -1,11 +1,11 @@
-// Package devfleet is a laboratory for fleets: it starts one, writes to it, breaks it, heals it,
-// and compares what it shows with the truth.
+// Package devfleet describes a fleet for development and tests. It plans the fleet's nodes, writes
+// to them, injects and heals faults, and compares what the fleet shows with the truth.
 //
 // A [World] is such a fleet. There are two kinds. Package real has worlds of real sockets,
 // certificates and databases. The tests of package sim have worlds in virtual time, which
 // take the same course each time they have the same seed.
 //
-// What is written here is written once and runs in both: the faults ([Command], [Faults])
+// Both kinds share the code of this package: the faults ([Command], [Faults])
 // with their scripts, the [Truth], and the checks ([CheckAll]). The file kinds.go has the table of
 // all faults, and says how to add one.
 //

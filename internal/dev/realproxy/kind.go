@@ -161,7 +161,7 @@ http {
 	}}
 }
 
-// NamedRoute is the path of a route that names the cluster web. The lab adds it to Envoy's
+// NamedRoute is the path of a route that names the cluster web. This package adds it to Envoy's
 // example, as a user would.
 const NamedRoute = "/named"
 

@@ -59,7 +59,7 @@ type Host struct {
 	Dir             string
 	DNS, XDS, Admin string       // host:port of the edge's listeners
 	Routes          config.Proxy // Config.Routes, completed
-	OwnListener     string       // host:port of a listener that the lab adds to an Envoy with routes, as a user would
+	OwnListener     string       // host:port of a listener that this package adds to an Envoy with routes, as a user would
 
 	cfg       Config
 	prefix    []string // of each proxy's command

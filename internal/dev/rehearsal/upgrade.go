@@ -1,5 +1,5 @@
-// Package rehearsal restarts a fleet of processes with another program, node by node, while it
-// writes rows and checks answers.
+// Package rehearsal rehearses an upgrade. It restarts a fleet of processes with another program, node
+// by node, while it writes rows and checks answers.
 //
 // It takes the tiers in one order: regions, global nodes, routers. A roll to a new program and
 // a roll back therefore meet each pair of tiers in both mixtures of versions.

@@ -1,5 +1,5 @@
 // Package store defines the interface between replication and the database of a node. Package
-// sqlite implements it for real nodes, and package memory for simulation. The tests of this
+// sqlite implements it for real nodes, and package memstore for simulation. The tests of this
 // package run on both.
 //
 // A store guarantees:

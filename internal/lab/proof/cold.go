@@ -21,7 +21,7 @@ const (
 	coldMachines = 10 // of each app
 )
 
-// addressPrefix begins the first 65,535 addresses of worker.Net, so each machine of Cold has it.
+// addressPrefix begins the first 65,535 addresses of fakeworker.Net, so each machine of Cold has it.
 const addressPrefix = "127.64."
 
 // Cold shows that an edge and a router start from their own files while all else is down.

@@ -13,7 +13,7 @@ import (
 )
 
 // ParseScript reads a script: the actions that a failure prints, and commands of package
-// lab on regions r0, r1 and so on, as in "5s kill region r0". Commands that write or wait are
+// devfleet on regions r0, r1 and so on, as in "5s kill region r0". Commands that write or wait are
 // not for scripts.
 func ParseScript(text string) (kernel.Script, error) {
 	s := kernel.Script{}
@@ -72,7 +72,7 @@ func (f *simulation) server(n devfleet.Node) server {
 	return f.router
 }
 
-// addRule makes the network worse. The rule names nodes as lab does, with their region.
+// addRule makes the network worse. The rule names nodes as devfleet does, with their region.
 func (f *simulation) addRule(r link.Rule) {
 	for _, nodes := range []*[]link.Node{&r.Nodes, &r.To} {
 		*nodes = slices.Clone(*nodes)

@@ -22,7 +22,7 @@
 //
 // Make sim runs each seed twice, and the two traces must be equal. Only the first run checks the
 // properties after each event. A failure prints a minimized script; add SIM='-script FILE' to
-// replay it. A script may also contain the commands of `firebreak dev ctl` that package lab
+// replay it. A script may also contain the commands of `firebreak dev ctl` that package devfleet
 // defines, for the regions r0 and r1.
 //
 // # What a seed checks
@@ -50,6 +50,6 @@
 //
 // The simulator omits transactions of several changesets, byte budgets, rows written in another
 // node's name, and membership. Package internal/fleet/claim tests moves to another region. Full
-// disks and forged claims occur only in package contain. Package proxies simulates canaries, and
-// package health simulates alarms.
+// disks and forged claims occur only in package contain. Package canarysim simulates canaries, and
+// package diagnosis simulates alarms.
 package sim

@@ -1,6 +1,6 @@
 // Package rpc connects the processes of a fleet over gRPC: with mutual TLS on
 // TCP, or without TLS on the host's own unix socket. Every call is checked
-// against the table in package access. Message sizes, times and the number of
+// against the table in package accesstable. Message sizes, times and the number of
 // streams are limited. A panic in a handler fails only its call. Servers
 // include health checks and reflection.
 package rpc

@@ -3,7 +3,7 @@
 // packets, be slow, and crash on a request. None of this needs root.
 //
 // [Build] builds a machine that runs as a process of its own, for sources and real hosts.
-// Package worker has the machines of a whole fleet, which share one listener.
+// Package fakeworker has the machines of a whole fleet, which share one listener.
 package testapp
 
 import (

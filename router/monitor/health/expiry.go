@@ -23,8 +23,9 @@ func (c *Collector) Stopped(region, name string) {
 // hasExpired reports whether a node has expired since its last answer.
 func (p *Process) hasExpired() bool { return p.expiredAt.After(p.answeredAt) }
 
-// applyExpiry marks the expired hosts of a region. Their peers decide that: see package region/internal/nodes/expiry.
-// If no peer lists a host, the router applies the same rule, and counts only the time since its own start.
+// applyExpiry marks the expired hosts of a region. Their peers decide that: see package
+// region/internal/nodes/expiry. If no peer lists a host, the router applies the same rule, and counts only
+// the time since its own start.
 func (c *Collector) applyExpiry(r *Region, now time.Time) {
 	listed := statesOf(r.this.view)
 	for name, p := range r.nodes {

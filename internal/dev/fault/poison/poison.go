@@ -1,6 +1,6 @@
 // Package poison gives the program of a node a bug on purpose: while a file exists, the program
 // fails on peers' rows of one app. It shows what happens when every node but the writer fails
-// on a row. The program of the lab's edges has a bug too, about two other apps.
+// on a row. The proxies of package visitor have a bug too, about two other apps.
 package poison
 
 import (
@@ -14,7 +14,7 @@ import (
 // App is the app whose rows the bug is about.
 const App = fleet.App("poison")
 
-// The apps at whose machines an edge.Program hangs, and crashes.
+// The apps at whose machines a visitor.Program hangs, and crashes.
 const (
 	HangApp  = fleet.App("poison-hang")
 	CrashApp = fleet.App("poison-crash")

@@ -1,6 +1,6 @@
-// Package fakeworker is the workers of a fleet of real nodes. A [Daemon] is the source of one worker's
-// machines for package region/worker, which tells the node. [Hosts] answer requests to the
-// machines. A [Platform] decides on which worker a machine runs.
+// Package fakeworker stands in for the workers of a fleet of real nodes. A [Daemon] is the source of
+// one worker's machines for package region/worker, which tells the node. [Hosts] answer requests to
+// the machines. A [Platform] decides on which worker a machine runs.
 //
 // A machine runs before its node hears of it, and is stopped once the node has heard, or
 // could not be told, that it has ended.

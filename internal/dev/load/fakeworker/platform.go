@@ -64,7 +64,7 @@ func NewPlatform(cfg PlatformConfig) *Platform {
 	return p
 }
 
-// Offer makes p a traffic.Sink: changes reach the worker that has the machine.
+// Offer makes p a workload.Sink: changes reach the worker that has the machine.
 func (p *Platform) Offer(ctx context.Context, worker int, changes ...devfleet.Change) error {
 	p.offers.RLock()
 	defer p.offers.RUnlock()

@@ -172,9 +172,9 @@
 //     frames take the stream, which has congestion control.
 //   - Backlogs. If over 128 KiB are queued for a peer, its frames wait up to 1 s while frames
 //     go to a gateway. So a full uplink delays routers least.
-//   - Catching up (package region/internal/nodes/readiness). In a region of more than 17 nodes, a node queries
-//     16 peers at a time, keeps their answers, and stops once it is caught up. It queries
-//     none until it is connected to a majority.
+//   - Catching up (package region/internal/nodes/readiness). In a region of more than 17 nodes,
+//     a node queries 16 peers at a time, keeps their answers, and stops once it is caught up. It
+//     queries none until it is connected to a majority.
 //   - Staying caught up (the same package). A node queries one random peer every 10 s. It
 //     queries a majority once a minute, or once in as many seconds as it has peers if that is
 //     longer. A gateway queries the other gateways and one random peer every second, or all

@@ -80,8 +80,8 @@
 // # Production code and stand-ins
 //
 // The runs use the production code of internal/engine/replica, region/report, region/handover,
-// region/machine, global/directory, router/directory, router/watch/hub, router/watch, router/watch/canary,
-// router/plan and router/catalog/core, and the rules in internal/fleet.
+// region/machine, global/directory, router/directory, router/watch/hub, router/watch,
+// router/watch/canary, router/plan and router/catalog/core, and the rules in internal/fleet.
 //
 // Stand-ins replace the store (in memory), the network, the test whether a node has caught up,
 // the gateway's side of watches and queries (no SQL), and the goroutines, locks and queues around

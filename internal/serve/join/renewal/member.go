@@ -1,6 +1,7 @@
-// Package renewal is a process's side of the issuer. Join gets the first certificate with a token.
-// An Agent then runs beside the role: it renews the certificate, and learns addresses, authorities
-// and revocations, which it saves for a start with all global nodes down.
+// Package renewal keeps a process's certificate current, as the client of the issuer. Join gets the
+// first certificate with a token. An Agent then runs beside the role: it renews the certificate, and
+// learns addresses, authorities and revocations, which it saves for a start with all global nodes
+// down.
 //
 // The agent does not rely on the issuer to be right:
 //   - It checks the signature of each revocation and list of authorities, and forgets no revocation

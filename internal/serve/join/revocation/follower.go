@@ -1,5 +1,5 @@
 // Package revocation keeps the revocations of a process. Its Follower fetches them for a process that has
-// not joined, and for a Go proxy. Unlike member.Agent, it changes neither the certificate nor the list of
+// not joined, and for a Go proxy. Unlike renewal.Agent, it changes neither the certificate nor the list of
 // CAs, and writes nothing beside them: another program may own those files.
 //
 // Nothing waits for a Follower. It raises no alarm if no global node answers, or the fleet has no issuer.

@@ -2,7 +2,7 @@
 
 // Package podmantest runs a real Podman for a test, and drives it with Docker's client. Podman has
 // its own storage, configuration and namespaces, and knows no registry. It ends with the test, and
-// so do its containers. A test that lacks a program or the privilege is skipped, and says why.
+// so do its containers. A test that lacks a program or the privilege fails, and says why.
 package podmantest
 
 import (

@@ -42,7 +42,7 @@ type Index interface {
 	Summarize(app fleet.App) machineindex.Summary
 }
 
-// Readiness says whether the node has caught up with its region: see package fitness.
+// Readiness says whether the node has caught up with its region: see package readiness.
 type Readiness interface {
 	IsFit() bool
 	IsAlone() bool

@@ -94,7 +94,7 @@ func Open(cfg Config) *Recorder {
 	return r
 }
 
-// ListAccepted implements [api.ListEvents].
+// ListAccepted implements [grpcapi.ListEvents].
 func (r *Recorder) ListAccepted(confirmed bool) {
 	r.mu.Lock()
 	r.refusedList = nil
@@ -107,14 +107,14 @@ func (r *Recorder) ListAccepted(confirmed bool) {
 	}
 }
 
-// ListRefused implements [api.ListEvents].
+// ListRefused implements [grpcapi.ListEvents].
 func (r *Recorder) ListRefused(why error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.refusedList = why
 }
 
-// MassEnded implements [api.ListEvents]. It ignores a worker that drains, which is
+// MassEnded implements [grpcapi.ListEvents]. It ignores a worker that drains, which is
 // meant to end its machines.
 func (r *Recorder) MassEnded(by string, loss ledger.MassEnd) {
 	drains := func(w table.Worker) bool { return w.Worker == r.cfg.Self.Worker && w.Draining() }

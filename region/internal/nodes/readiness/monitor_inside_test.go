@@ -15,7 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/region/internal/nodes/peer"
 )
 
-// others simulates the region that the fitness monitor of one node sees.
+// others simulates the region that the Monitor of one node sees.
 type others struct {
 	*Monitor
 	nodes int

@@ -28,7 +28,7 @@ var tokenPages = []page{
 	}},
 	{name: "access.md"},
 	{name: "route.md"},
-	{name: "edge.md", means: []string{ // deploy/package/test and e2e/proxies run the real proxies
+	{name: "edge.md", means: []string{ // deploy/package/test and ../../traffic/proxies run the real proxies
 		"firebreak dev --edge", ":",
 		"ssh root@edge-1 dig", "! command -v dig || ssh root@edge-1 dig",
 	}},

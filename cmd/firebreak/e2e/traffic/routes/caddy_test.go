@@ -162,7 +162,7 @@ func TestCaddyAndTraefikNeedNeitherRoutesNorAllListeners(t *testing.T) {
 		start := func(t *testing.T, change func(*config.Proxy)) *front {
 			return w.startFront(t, kind, func(cfg *realproxy.Config) {
 				cfg.Name += "-" + filepath.Base(t.Name())
-				cfg.Routes.Private = "127.0.0.1" + cfg.Routes.HTTP // the lab waits for this address
+				cfg.Routes.Private = "127.0.0.1" + cfg.Routes.HTTP // realproxy waits for this address
 				if filepath.Base(t.Name()) == "plain" {
 					cfg.Routes.Private = loopback.Host() + cfg.Routes.HTTP
 				}

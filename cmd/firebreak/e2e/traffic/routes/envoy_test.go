@@ -21,7 +21,7 @@ func (f *front) testEnvoy(t *testing.T) {
 	t.Run("OnlyAGetIsRepeatedAndOnlyOnce", f.testRepeats)
 }
 
-// The lab's Envoy has no drain time, so a changed listener would close the connection at once.
+// Package realproxy gives Envoy no drain time, so a changed listener would close the connection at once.
 func (f *front) testNoDrain(t *testing.T) {
 	conn, err := f.https.dial("shop." + secure)
 	harness.Check(t, err)

@@ -26,7 +26,7 @@ import (
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
-// kinds are listed here, so that the tests fail if the lab lacks one.
+// kinds are listed here, so that the tests fail if package realproxy lacks one.
 var kinds = []realproxy.Kind{realproxy.Caddy, realproxy.Envoy, realproxy.HAProxy, realproxy.Nginx, realproxy.Traefik}
 
 func TestProxiesServeRoutesAlike(t *testing.T) {

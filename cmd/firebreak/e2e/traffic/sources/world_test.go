@@ -33,7 +33,7 @@ type world struct {
 	dir     string // for files; each file NAME.log in it is printed if the test fails
 	ip      string // of the host: on the loopback device, but no loopback address
 	binary  string // the program firebreak
-	machine string // the program from machine.Build
+	machine string // the program from testapp.Build
 
 	fleet   *real.Fleet
 	node    devfleet.Node
