@@ -20,6 +20,7 @@ const module = "github.com/firebreak-dev/firebreak"
 // pkg is what the rules need to know of one package of the module.
 type pkg struct {
 	ImportPath string
+	Name       string
 	Dir        string
 	GoFiles    []string
 	Imports    []string
@@ -62,7 +63,7 @@ func (p pkg) files(t *testing.T) (*token.FileSet, []*ast.File) {
 }
 
 var list = sync.OnceValues(func() ([]pkg, error) {
-	cmd := exec.Command("go", "list", "-tags=integration", "-json=ImportPath,Dir,GoFiles,Imports,Deps,Module", module+"/...")
+	cmd := exec.Command("go", "list", "-tags=integration", "-json=ImportPath,Name,Dir,GoFiles,Imports,Deps,Module", module+"/...")
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()

@@ -15,10 +15,10 @@ const (
 	unsupportedLine = "This package is not a supported API: any release may change it."
 )
 
-// importable returns the packages of the tiers that other modules can import.
+// importable returns the packages of the tiers whose code other modules can import.
 func importable(t *testing.T) (paths []string) {
 	for _, p := range packages(t) {
-		if anyWithin(p.path(), "region", "global", "router") && !strings.Contains(p.path()+"/", "/internal/") {
+		if anyWithin(p.path(), "region", "global", "router") && !strings.Contains(p.path()+"/", "/internal/") && p.hasCode(t) {
 			paths = append(paths, p.path())
 		}
 	}
@@ -38,7 +38,8 @@ func TestImportablePackagesSayWhetherTheyAreSupported(t *testing.T) {
 	}
 }
 
-// testdata/unsupported.txt lists the importable packages that are not libraries. It only shrinks.
+// testdata/unsupported.txt lists the importable packages that are not libraries. A package belongs
+// there only if code outside its tier needs it.
 func TestNewPackagesAreInternal(t *testing.T) {
 	text, err := os.ReadFile("testdata/unsupported.txt")
 	if err != nil {
@@ -48,7 +49,8 @@ func TestNewPackagesAreInternal(t *testing.T) {
 	current := importable(t)
 	for _, path := range current {
 		if !slices.Contains(listed, path) && !slices.Contains(libraries, path) {
-			t.Errorf("users can import the new package %s: move it below a folder named internal", path)
+			t.Errorf("users can import the new package %s: move it below a folder named internal, "+
+				"or list it in testdata/unsupported.txt if code outside its tier needs it", path)
 		}
 	}
 	for _, path := range listed {

@@ -17,7 +17,7 @@ var untested = map[string]string{
 func TestPackagesAreTestedWhereTheyAre(t *testing.T) {
 	left := maps.Clone(untested)
 	for _, p := range packages(t) {
-		if anyWithin(p.path(), "cmd", "deploy", "internal/dev", "internal/lab", "internal/testkit", "proto") {
+		if anyWithin(p.path(), "cmd", "deploy", "internal/dev", "internal/lab", "internal/testkit", "proto") || !p.hasCode(t) {
 			continue
 		}
 		tests, _ := filepath.Glob(filepath.Join(p.Dir, "*_test.go"))
