@@ -1,7 +1,5 @@
 // Package barrier waits until writes have arrived, at this node or at all live nodes of
 // its region. Clients use it to read what they have written elsewhere.
-//
-// This package is not a supported API: any release may change it.
 package barrier
 
 import (

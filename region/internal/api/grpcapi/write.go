@@ -95,14 +95,14 @@ func (s *Server) Reconcile(stream regionv1.RegionService_ReconcileServer) error 
 	if err != nil {
 		return grpcError(err)
 	}
-	s.reportBulkRemoval(stream.Context(), "a reconcile with allow_shrink", r.Written.MassEnd)
+	s.reportBulkRemoval(stream.Context(), "a reconcile with allow_shrink", r.Written.BulkRemoval)
 	return stream.SendAndClose(&regionv1.ReconcileResponse{
 		Written: writtenProto(r.Written), Ended: idStrings(r.Ended), Destroyed: idStrings(r.Destroyed),
 	})
 }
 
 // reportBulkRemoval notifies ListEvents if a call ended most of the worker's machines.
-func (s *Server) reportBulkRemoval(ctx context.Context, what string, loss ledger.MassEnd) {
+func (s *Server) reportBulkRemoval(ctx context.Context, what string, loss ledger.BulkRemoval) {
 	if len(loss.Ended) == 0 {
 		return
 	}
@@ -112,7 +112,7 @@ func (s *Server) reportBulkRemoval(ctx context.Context, what string, loss ledger
 	} else if by := caller(ctx); by != "" {
 		from = "from " + by
 	}
-	s.ListEvents.MassEnded(what+" "+from, loss)
+	s.ListEvents.BulkRemoved(what+" "+from, loss)
 }
 
 // reconcile handles a full list, and reports whether a person confirmed the rows in place of one.
@@ -181,7 +181,7 @@ func (s *Server) Withdraw(ctx context.Context, req *regionv1.WithdrawRequest) (*
 		return nil, grpcError(err)
 	}
 	if !req.GetMissing() { // then an operator has answered an alarm about these machines
-		s.reportBulkRemoval(ctx, "one withdrawal", w.MassEnd)
+		s.reportBulkRemoval(ctx, "one withdrawal", w.BulkRemoval)
 	}
 	return &regionv1.WithdrawResponse{Written: writtenProto(w), Unknown: idStrings(unknown)}, nil
 }

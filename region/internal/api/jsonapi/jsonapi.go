@@ -1,7 +1,5 @@
 // Package jsonapi serves the API of a region node as JSON under /api/v1, for clients
 // without gRPC such as curl and browsers. It calls the service of package grpcapi.
-//
-// This package is not a supported API: any release may change it.
 package jsonapi
 
 import (

@@ -1,8 +1,6 @@
 // Package read answers queries about machines. It reads rows from one snapshot of the
 // store and adds derived fields (current, contested, routable) and state that only this
 // node knows (suspect, unconfirmed, displaced).
-//
-// This package is not a supported API: any release may change it.
 package read
 
 import (

@@ -50,6 +50,6 @@ func (s *Service) Collect(ch chan<- prometheus.Metric) {
 	gauge(contestedDesc, float64(s.cfg.Index.Contested()))
 	gauge(sizeDesc, float64(s.cfg.DB.FileBytes()))
 	gauge(freeDesc, float64(s.cfg.Facts.Disk().GetFreeBytes()))
-	gauge(endedDesc, float64(s.cfg.MassEnded()))
+	gauge(endedDesc, float64(s.cfg.BulkRemoved()))
 	ch <- prometheus.MustNewConstMetric(changesDesc, prometheus.CounterValue, float64(s.changes.Load()))
 }

@@ -1,7 +1,5 @@
 // Package status describes a region node to operators: as an answer to a request for
 // status, from a client or from a peer, and as gauges that are computed at each scrape.
-//
-// This package is not a supported API: any release may change it.
 package status
 
 import (
@@ -42,8 +40,8 @@ type Config struct {
 	CatchUp func(context.Context, []record.Node) (readiness.Progress, error)
 	// Alarms lists the problems that need an operator.
 	Alarms func(sqlite.Stats) alarm.Findings
-	// MassEnded returns the number of machines of the current bulk removal; 0 if there is none.
-	MassEnded func() int
+	// BulkRemoved returns the number of machines of the current bulk removal; 0 if there is none.
+	BulkRemoved func() int
 }
 
 // Service answers requests for status, and is a [prometheus.Collector]. Safe for concurrent
@@ -117,7 +115,7 @@ func (s *Service) own(ctx context.Context, withMembers bool) (*regionv1.StatusRe
 	out.Alarms, out.AlarmKinds = alarms.Texts(), alarms.Kinds()
 	out.DiskFreeBytes = out.Facts.GetDisk().GetFreeBytes()
 
-	// Fitness is read before the index, so that the counts of a node that says that it is
+	// Readiness is read before the index, so that the counts of a node that says that it is
 	// ready include what made it ready.
 	s.cfg.Describe(out)
 	if withMembers {

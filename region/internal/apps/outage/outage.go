@@ -1,7 +1,5 @@
 // Package outage finds the apps of a region that have machines, none of which gets
 // traffic. It raises an alarm with the most frequent reason once that has lasted.
-//
-// This package is not a supported API: any release may change it.
 package outage
 
 import (

@@ -1,8 +1,6 @@
 // Package schemafile loads the schema files of a directory into a node's database, at the
 // start and whenever they change. It loads all files or none. Refused files leave the
 // schema as it is and raise an alarm.
-//
-// This package is not a supported API: any release may change it.
 package schemafile
 
 import (

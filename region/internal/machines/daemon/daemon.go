@@ -1,8 +1,6 @@
 // Package daemon is what a node knows of its worker's daemon: who is connected, and which problems
 // it has reported. It keeps a second daemon away from a worker whose daemon asked to be the only
 // one, and raises the alarms about sources. It holds all of this in memory, and writes no row.
-//
-// This package is not a supported API: any release may change it.
 package daemon
 
 import (

@@ -36,7 +36,7 @@ func (l *Ledger) Withdraw(ctx context.Context, ids []fleet.MachineID, why claim.
 	if unknown, err = l.endMachines(ctx, c, ids, why, &out); err != nil {
 		return out, unknown, err
 	}
-	out.MassEnd = bulkRemovalOf(had, ids)
+	out.BulkRemoval = bulkRemovalOf(had, ids)
 	l.cfg.OnConfirmed(ids)
 	l.mu.Lock()
 	l.stopRequired = slices.DeleteFunc(l.stopRequired, func(id fleet.MachineID) bool { return slices.Contains(ids, id) })
@@ -137,14 +137,14 @@ func (e *LostAddressError) Error() string {
 		"If every machine that this node lists for the worker is still running, confirm them: %s", e.IDs[0], len(e.IDs), fleet.Command("machine", "confirm"))
 }
 
-// MassEnd describes a call that ended most machines of a worker. Machines that were
+// BulkRemoval describes a call that ended most machines of a worker. Machines that were
 // stopping do not count.
-type MassEnd struct {
+type BulkRemoval struct {
 	Ended []table.Machine // as they were before, sorted by id; empty if the call was no bulk removal
 	Total int             // machines that the worker had before
 }
 
-func bulkRemovalOf(had map[fleet.MachineID]table.Machine, ids []fleet.MachineID) MassEnd {
+func bulkRemovalOf(had map[fleet.MachineID]table.Machine, ids []fleet.MachineID) BulkRemoval {
 	var ended []table.Machine
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 		if m, ok := had[id]; ok && m.State != claim.Stopping {
@@ -152,9 +152,9 @@ func bulkRemovalOf(had map[fleet.MachineID]table.Machine, ids []fleet.MachineID)
 		}
 	}
 	if !fleet.IsBulkRemoval(len(ended), len(had)) {
-		return MassEnd{}
+		return BulkRemoval{}
 	}
-	return MassEnd{ended, len(had)}
+	return BulkRemoval{ended, len(had)}
 }
 
 // Reconciled is the result of a full list.
@@ -206,7 +206,7 @@ func (l *Ledger) Reconcile(ctx context.Context, list []machine.Input, allowShrin
 	if _, err = l.endMachines(ctx, c, out.Ended, claim.Withdrawn, &out.Written); err != nil {
 		return out, err
 	}
-	out.Written.MassEnd = bulkRemovalOf(had, out.Ended)
+	out.Written.BulkRemoval = bulkRemovalOf(had, out.Ended)
 	l.mu.Lock()
 	meanwhile := slices.DeleteFunc(l.stopRequired, func(id fleet.MachineID) bool { return slices.Contains(stopBefore, id) })
 	l.stopRequired = slices.Concat(out.Destroyed, meanwhile)

@@ -10,8 +10,6 @@
 // A write that fits into one changeset is atomic. A larger one is validated completely
 // and then written in parts, sorted by id; if the node crashes in between, the caller
 // repeats it.
-//
-// This package is not a supported API: any release may change it.
 package ledger
 
 import (
@@ -133,14 +131,14 @@ func New(cfg Config) (*Ledger, error) {
 
 // Written is the result of a write.
 type Written struct {
-	Points    []record.Position // one per changeset that was written
-	Changed   uint64            // rows
-	Unchanged uint64
-	Standing  []record.Position // changesets that wrote the rows that were unchanged
-	Delayed   time.Duration     // how long the write waited because this node exceeds its write budget
-	Destroyed []fleet.MachineID // published machines that were destroyed: they must stop
-	Hidden    []fleet.MachineID // published machines that another copy has taken over
-	MassEnd   MassEnd
+	Points      []record.Position // one per changeset that was written
+	Changed     uint64            // rows
+	Unchanged   uint64
+	Standing    []record.Position // changesets that wrote the rows that were unchanged
+	Delayed     time.Duration     // how long the write waited because this node exceeds its write budget
+	Destroyed   []fleet.MachineID // published machines that were destroyed: they must stop
+	Hidden      []fleet.MachineID // published machines that another copy has taken over
+	BulkRemoval BulkRemoval
 }
 
 // add adds a commit of a transaction that was to write this many rows. Rows that were

@@ -3,8 +3,6 @@
 // disk because it was replaced or restored, or the worker was evicted while it was
 // away. The rows are served but marked as unconfirmed until the daemon publishes,
 // withdraws or reconciles them. The state survives restarts in a file.
-//
-// This package is not a supported API: any release may change it.
 package unconfirmed
 
 import (

@@ -4,8 +4,6 @@
 //
 // A quick answer of a peer gives a more precise comparison than a slow one. A minority
 // of wrong clocks does not cause an alarm; see [hlc.Judge].
-//
-// This package is not a supported API: any release may change it.
 package clock
 
 import (

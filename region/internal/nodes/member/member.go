@@ -1,8 +1,6 @@
 // Package member tracks the other nodes of a region. It tells the index which workers'
 // nodes are dead or restarting, and lists all members for status. It writes no row: a
 // worker's machines may run on while its node is down.
-//
-// This package is not a supported API: any release may change it.
 package member
 
 import (

@@ -2,8 +2,6 @@
 // mesh. It has the tags of all questions, and the Handler that passes each question to
 // the part of the node that answers it. A question and its answer are encoded in the
 // package that asks it.
-//
-// This package is not a supported API: any release may change it.
 package peer
 
 import (

@@ -2,8 +2,6 @@
 // node writes its row of fleet_probe now and then, and notes when the rows of others
 // arrive. The delay compares the clocks of two hosts, so it is only as accurate as they
 // are. A probe also shows whether the node can write at all.
-//
-// This package is not a supported API: any release may change it.
 package probe
 
 import (

@@ -22,8 +22,6 @@
 //
 // The node's row in fleet_workers records its role, so it has the same role after a restart, also with
 // release 0.4. That release expects gateways to stay, so none steps down while it runs in the region.
-//
-// This package is not a supported API: any release may change it.
 package standby
 
 import (

@@ -13,8 +13,6 @@
 // known node is back or evicted. They are still served. After a reseed, more than half suffice.
 //
 // Judge has these rules. A Monitor applies them in rounds on a running node.
-//
-// This package is not a supported API: any release may change it.
 package readiness
 
 import (

@@ -4,8 +4,6 @@
 //
 // A write is validated completely before any of it is stored. An error names the limit,
 // or the position in the list, and nothing was written.
-//
-// This package is not a supported API: any release may change it.
 package grpcapi
 
 import (
@@ -55,9 +53,9 @@ type ListEvents interface {
 	ListAccepted(confirmed bool)
 	// ListRefused is called with the error of a full list that was refused.
 	ListRefused(why error)
-	// MassEnded is called after one call ended most of the worker's machines. `by`
+	// BulkRemoved is called after one call ended most of the worker's machines. `by`
 	// describes the caller.
-	MassEnded(by string, loss ledger.MassEnd)
+	BulkRemoved(by string, loss ledger.BulkRemoval)
 }
 
 // Server implements regionv1.RegionServiceServer. Set all fields before the first call.

@@ -4,8 +4,6 @@
 // have no additional fields, because clients reject what they do not know. Additions
 // are optional for clients: the read barrier is a query parameter and a header.
 // docs/guides/from-corrosion.md lists the differences.
-//
-// This package is not a supported API: any release may change it.
 package corrosionapi
 
 import (

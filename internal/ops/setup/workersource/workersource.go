@@ -1,8 +1,8 @@
 // Package workersource opens the sources that a configuration of the worker daemon turns on, and finds out
 // whether they answer.
 //
-// To add a source, write a worker.Source below this package: one function lists machines, and one
-// signals changes. Package region/worker/source/files is a short example. Add its configuration to
+// To add a source, write a worker.Source in region/worker/source: one function lists machines, and
+// one signals changes. Package files there is a short example. Add its configuration to
 // Worker and Worker.Sources in internal/serve/config/worker.go, and create the source here. Then add
 // it to the end-to-end test in cmd/firebreak/e2e/traffic/sources.
 package workersource

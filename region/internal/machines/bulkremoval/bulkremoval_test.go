@@ -33,8 +33,8 @@ func (w *worker) open(dir string) *bulkremoval.Recorder {
 	})
 }
 
-func loss(id fleet.MachineID) ledger.MassEnd {
-	return ledger.MassEnd{Total: 100, Ended: []table.Machine{{ID: id, App: "web", State: claim.Started}}}
+func loss(id fleet.MachineID) ledger.BulkRemoval {
+	return ledger.BulkRemoval{Total: 100, Ended: []table.Machine{{ID: id, App: "web", State: claim.Started}}}
 }
 
 var noon = time.Date(2030, 1, 1, 12, 0, 0, 0, time.UTC)
@@ -46,14 +46,14 @@ func TestABulkRemovalOutlastsARestartUntilItIsOver(t *testing.T) {
 	}{
 		"nothing":               {func(*worker, *bulkremoval.Recorder) {}, 1},
 		"a list of the daemon":  {func(_ *worker, r *bulkremoval.Recorder) { r.ListAccepted(false) }, 1},
-		"another bulk removal":  {func(_ *worker, r *bulkremoval.Recorder) { r.MassEnded("a call", loss("m2")) }, 2},
+		"another bulk removal":  {func(_ *worker, r *bulkremoval.Recorder) { r.BulkRemoved("a call", loss("m2")) }, 2},
 		"a person confirms":     {func(_ *worker, r *bulkremoval.Recorder) { r.ListAccepted(true) }, 0},
 		"over an hour":          {func(w *worker, _ *bulkremoval.Recorder) { w.now = noon.Add(61 * time.Minute) }, 0},
 		"the machines are back": {func(w *worker, _ *bulkremoval.Recorder) { w.claims = 100 }, 0},
 	} {
 		w, dir := &worker{now: noon}, t.TempDir()
 		r := w.open(dir)
-		r.MassEnded("a call", loss("m1"))
+		r.BulkRemoved("a call", loss("m1"))
 		c.then(w, r)
 		if got := w.open(dir).Ended(); got != c.ended {
 			t.Errorf("after %s: %d machines count as ended, want %d", name, got, c.ended)
@@ -63,7 +63,7 @@ func TestABulkRemovalOutlastsARestartUntilItIsOver(t *testing.T) {
 
 func TestAWorkerThatDrainsMayEndItsMachines(t *testing.T) {
 	r := (&worker{state: table.WorkerDraining, now: noon}).open(t.TempDir())
-	r.MassEnded("a call", loss("m1"))
+	r.BulkRemoved("a call", loss("m1"))
 	if alarms := r.Alarms(); len(alarms) > 0 {
 		t.Errorf("got %v", alarms)
 	}
@@ -73,7 +73,7 @@ func TestMachinesOfASourceAreNotOfferedForPublishingByHand(t *testing.T) {
 	for metadata, offered := range map[string]bool{"": true, `{"firebreak":{"source":"files"}}`: false} {
 		r, ended := (&worker{now: noon}).open(t.TempDir()), loss("m1")
 		ended.Ended[0].Metadata = metadata
-		if r.MassEnded("a call", ended); strings.Contains(r.Alarms()[0].Text, "machine publish") != offered {
+		if r.BulkRemoved("a call", ended); strings.Contains(r.Alarms()[0].Text, "machine publish") != offered {
 			t.Errorf("with metadata %q: %v", metadata, r.Alarms())
 		}
 	}
@@ -82,7 +82,7 @@ func TestMachinesOfASourceAreNotOfferedForPublishingByHand(t *testing.T) {
 // Other releases read the first file, and `firebreak machine publish` the second.
 func TestTheFilesKeepTheirBytes(t *testing.T) {
 	dir := t.TempDir()
-	(&worker{now: noon}).open(dir).MassEnded("a call", loss("m1"))
+	(&worker{now: noon}).open(dir).BulkRemoved("a call", loss("m1"))
 	for name, want := range map[string]string{
 		"ended.json":   `{"at":"2030-01-01T12:00:00Z","ended":1,"of":100,"by":"a call","again":true}`,
 		"ended.ndjson": `{"id":"m1","app":"web","state":"started"}` + "\n",

@@ -2,8 +2,6 @@
 // daemon was refused, or one call ended most of the worker's machines. The second survives
 // restarts. The ended machines are kept in a file, from which an operator can publish them
 // again.
-//
-// This package is not a supported API: any release may change it.
 package bulkremoval
 
 import (
@@ -114,9 +112,9 @@ func (r *Recorder) ListRefused(why error) {
 	r.refusedList = why
 }
 
-// MassEnded implements [grpcapi.ListEvents]. It ignores a worker that drains, which is
+// BulkRemoved implements [grpcapi.ListEvents]. It ignores a worker that drains, which is
 // meant to end its machines.
-func (r *Recorder) MassEnded(by string, loss ledger.MassEnd) {
+func (r *Recorder) BulkRemoved(by string, loss ledger.BulkRemoval) {
 	drains := func(w table.Worker) bool { return w.Worker == r.cfg.Self.Worker && w.Draining() }
 	if slices.ContainsFunc(r.cfg.Index.Workers(), drains) {
 		return
