@@ -1,0 +1,182 @@
+// Package applookup answers three questions about apps: in which regions an app runs, how many
+// machines of each app are healthy, and what has happened to an app.
+//
+// A lookup uses the copy of the directory, and asks only the regions that the copy can neither
+// confirm nor rule out. The other two questions go to every region. Each answer says how each region
+// was covered.
+package applookup
+
+import (
+	"cmp"
+	"context"
+	"math/bits"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/store/spool"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
+	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/ownquery"
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/directory"
+	"github.com/firebreak-dev/firebreak/router/internal/directorycopy"
+	"github.com/firebreak-dev/firebreak/router/internal/regionclient"
+	"github.com/firebreak-dev/firebreak/router/monitor/history"
+	"github.com/firebreak-dev/firebreak/router/plan"
+)
+
+// lookupTime is the longest time that a lookup waits for regions.
+const lookupTime = time.Second
+
+const countSQL = "SELECT count(*) FROM fleet_current WHERE app = ?"
+
+// Config configures a Finder. All fields but Locality are required.
+type Config struct {
+	Locality    string // regions of this locality are listed first
+	Directory   *directorycopy.Copy
+	Regions     *regionclient.Pool
+	Changes     *history.Log          // has what the router itself has seen of an app
+	CheckDenied func(fleet.App) error // returns an error if the control file denies the app
+	Now         func() instant.Instant
+	Lookups     *prometheus.CounterVec // by whether the answer was complete
+}
+
+// Finder answers questions about apps. Safe for concurrent use.
+type Finder struct {
+	cfg     Config
+	appList sharedAppList
+}
+
+// NewFinder returns a Finder.
+func NewFinder(cfg Config) *Finder { return &Finder{cfg: cfg} }
+
+// Lookup returns the regions that run an app.
+func (f *Finder) Lookup(ctx context.Context, req *routerv1.LookupRequest) (*routerv1.LookupResponse, error) {
+	app := fleet.App(req.GetApp())
+	if err := app.Check(); err != nil {
+		return nil, status.Error(codes.InvalidArgument, err.Error())
+	}
+	if err := f.cfg.CheckDenied(app); err != nil {
+		return nil, err
+	}
+	statuses := f.cfg.Directory.AppStatuses(app)
+	if len(statuses) == 0 {
+		return nil, directorycopy.ErrNoRegion
+	}
+	resp := &routerv1.LookupResponse{}
+	for _, st := range statuses {
+		if st.Class > 0 {
+			resp.Regions = append(resp.Regions, foundIn(st))
+		}
+	}
+	p := plan.ForLookup(statuses)
+	parts := p.NotAsked
+	var newestEnd time.Time
+	for _, a := range f.askUnproven(ctx, app, p.Ask) {
+		parts = append(parts, a.Part)
+		if a.NewestEnd.After(newestEnd) {
+			newestEnd = a.NewestEnd
+		}
+		if a.Machines > 0 {
+			st, _ := f.cfg.Directory.AppStatus(a.Part.Region, "")
+			st.Region = a.Part.Region // it may have been removed meanwhile
+			st.Class = presence.Class(bits.Len64(uint64(a.Machines)))
+			resp.Regions = append(resp.Regions, foundIn(st))
+		}
+	}
+	parts = plan.RecheckPruned(parts, newestEnd, f.cfg.Now().Time())
+	here, ever := f.cfg.Directory.Age()
+	resp.Coverage = coverage.Protos(parts)
+	resp.Complete = coverage.Complete(parts, ever)
+	resp.DirectoryAgeMs = directorycopy.AgeMS(here)
+	for _, found := range resp.GetRegions() {
+		low, _ := presence.Class(found.GetClass()).Bounds()
+		found.AtLeast = uint32(low)
+	}
+	f.sortByLocality(resp.Regions)
+	f.cfg.Lookups.WithLabelValues(strconv.FormatBool(resp.Complete)).Inc()
+	return resp, nil
+}
+
+func foundIn(st directory.AppStatus) *routerv1.Found {
+	return &routerv1.Found{
+		Region: string(st.Region), Class: uint32(st.Class), Locality: st.Locality,
+		Held: st.Braked, Draining: st.Draining, HomeOnly: st.HomeOnly,
+	}
+}
+
+// askUnproven asks regions, in parallel, whether they run an app. They are the regions that
+// the directory can neither confirm nor rule out.
+func (f *Finder) askUnproven(ctx context.Context, app fleet.App, regions []fleet.Region) []plan.LookupAnswer {
+	if len(regions) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookupTime)
+	defer cancel()
+	out := make([]plan.LookupAnswer, len(regions))
+	var wg sync.WaitGroup
+	for i, region := range regions {
+		wg.Go(func() { out[i] = f.askOneUnproven(ctx, app, region) })
+	}
+	wg.Wait()
+	return out
+}
+
+func (f *Finder) askOneUnproven(ctx context.Context, app fleet.App, region fleet.Region) plan.LookupAnswer {
+	c := f.cfg.Regions.Client(region)
+	if a, ok := c.CachedAnswer(app); ok {
+		return a
+	}
+	if !c.AllowUnprovenLookup() {
+		st, _ := f.cfg.Directory.AppStatus(region, app)
+		st.Part.Region, st.Part.State = region, coverage.PrunedStale
+		st.Part.Detail = "not queried: the router's rate limit for lookups in this region was reached"
+		return plan.LookupAnswer{Part: st.Part}
+	}
+	got := c.Query(ownquery.Mark(ctx), &regionv1.QueryRequest{
+		App: string(app), Sql: countSQL,
+		Args: []*clusterv1.Value{{Kind: &clusterv1.Value_Text{Text: []byte(app)}}}, TimeoutMs: lookupTime.Milliseconds(),
+	}, regionclient.SpoolIn(spool.InMemory()))
+	a := plan.LookupAnswer{Part: got.Part, NewestEnd: got.NewestEnd}
+	if count, ok := got.Single(); ok {
+		a.Machines = int(count.Int)
+	} else if got.Part.State.Covered() || got.Part.State == coverage.Stale {
+		a.Part.State, a.Part.Detail = coverage.Refused, "it did not return a valid number of machines"
+	}
+	if got.Code != codes.Canceled {
+		c.CacheAnswer(app, a)
+	}
+	return a
+}
+
+// sortByLocality sorts the regions of the router's own locality first and draining regions
+// last.
+func (f *Finder) sortByLocality(found []*routerv1.Found) {
+	slices.SortFunc(found, func(a, b *routerv1.Found) int {
+		return cmp.Or(cmp.Compare(drainingLast(a), drainingLast(b)), cmp.Compare(f.distance(a.GetLocality()), f.distance(b.GetLocality())), cmp.Compare(a.GetRegion(), b.GetRegion()))
+	})
+}
+
+func drainingLast(f *routerv1.Found) int {
+	if f.GetDraining() {
+		return 1
+	}
+	return 0
+}
+
+func (f *Finder) distance(locality string) int {
+	if f.cfg.Locality != "" && locality == f.cfg.Locality {
+		return 0
+	}
+	return 1
+}

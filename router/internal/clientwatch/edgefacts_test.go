@@ -1,0 +1,30 @@
+package clientwatch
+
+import (
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+)
+
+func TestRouterKeepsEveryFactOfAnEdgesCertificate(t *testing.T) {
+	want := &clusterv1.Certificate{}
+	m := want.ProtoReflect()
+	for i, fields := 0, m.Descriptor().Fields(); i < fields.Len(); i++ {
+		switch f := fields.Get(i); {
+		case f.IsList():
+			m.Mutable(f).List().Append(protoreflect.ValueOfString("x"))
+		case f.Kind() == protoreflect.StringKind:
+			m.Set(f, protoreflect.ValueOfString("x"))
+		case f.Kind() == protoreflect.BoolKind:
+			m.Set(f, protoreflect.ValueOfBool(true))
+		default:
+			m.Set(f, protoreflect.ValueOfInt64(1))
+		}
+	}
+	if got := boundedFacts(&clusterv1.Facts{Certificate: want}).GetCertificate(); !proto.Equal(got, want) {
+		t.Errorf("got %v\nwant %v", got, want)
+	}
+}

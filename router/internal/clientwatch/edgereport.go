@@ -1,0 +1,187 @@
+package clientwatch
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/peer"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
+	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/monitor/health"
+)
+
+const (
+	maxEdgeAlarms   = 16
+	maxAlarmArgs    = 8
+	maxAlarmBytes   = 1 << 10
+	maxNameBytes    = 256
+	maxVersionBytes = 64
+	maxWordBytes    = 64 // of the name of an app, region or host
+	maxPlaceNames   = 128
+	maxExposedApps  = 20
+)
+
+// edgeKinds are the kinds of alarms that a client may report. With other kinds it could
+// raise the alerts of regions.
+var edgeKinds = []alarm.Kind{alarm.Template, alarm.XDS, alarm.Route, alarm.Certificate, alarm.BadCertificate}
+
+// edgeReports has what each connected client last said of itself. Safe for concurrent use.
+type edgeReports struct {
+	mu      sync.Mutex
+	reports map[*clientWatch]*routerv1.EdgeReport
+	names   map[string]int // connections by the name in their certificate
+}
+
+// set stores the report of a connection.
+func (e *edgeReports) set(w *clientWatch, r *routerv1.EdgeReport) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.reports == nil {
+		e.reports, e.names = map[*clientWatch]*routerv1.EdgeReport{}, map[string]int{}
+	}
+	if e.reports[w] == nil {
+		e.names[r.GetName()]++
+	}
+	e.reports[w] = r
+}
+
+// remove ends a connection. It returns its report if no other connection has its name.
+func (e *edgeReports) remove(w *clientWatch) *routerv1.EdgeReport {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	r := e.reports[w]
+	if r == nil {
+		return nil
+	}
+	delete(e.reports, w)
+	if e.names[r.GetName()]--; e.names[r.GetName()] > 0 {
+		return nil
+	}
+	delete(e.names, r.GetName())
+	return r
+}
+
+// list returns the reports, first those that have an alarm.
+func (e *edgeReports) list() []*routerv1.EdgeReport {
+	e.mu.Lock()
+	out := slices.Collect(maps.Values(e.reports))
+	e.mu.Unlock()
+	quiet := func(r *routerv1.EdgeReport) int {
+		if r.GetNotReady() || len(r.GetAlarms()) > 0 {
+			return 0
+		}
+		return 1
+	}
+	slices.SortFunc(out, func(a, b *routerv1.EdgeReport) int {
+		return cmp.Or(quiet(a)-quiet(b), cmp.Compare(a.GetName(), b.GetName()))
+	})
+	return out
+}
+
+// boundedReport returns a client's report within the limits, under the name in the client's
+// certificate.
+func boundedReport(ctx context.Context, r *routerv1.EdgeReport) *routerv1.EdgeReport {
+	id, _ := rpc.PeerID(ctx)
+	out := &routerv1.EdgeReport{
+		Name: id.Name, Version: printable.Clip(r.GetVersion(), maxVersionBytes), CertificateEndsUnixMs: r.GetCertificateEndsUnixMs(),
+		NotReady: r.GetNotReady(), Permanent: r.GetPermanent(), MapAgeMs: max(0, r.GetMapAgeMs()), Metrics: printable.Clip(r.GetMetrics(), maxNameBytes),
+	}
+	out.Place = boundedPlace(r.GetPlace())
+	out.ExposedCount = r.GetExposedCount()
+	for _, app := range r.GetExposedApps()[:min(len(r.GetExposedApps()), maxExposedApps)] {
+		out.ExposedApps = append(out.ExposedApps, printable.Clip(app, maxWordBytes))
+	}
+	for _, s := range r.GetSpills()[:min(len(r.GetSpills()), endpoint.MaxSpills)] {
+		out.Spills = append(out.Spills, &routerv1.Spill{App: printable.Clip(s.GetApp(), maxWordBytes), Percent: min(s.GetPercent(), 100)})
+	}
+	if from, ok := peer.FromContext(ctx); ok {
+		out.Metrics = health.WithHost(out.Metrics, from.Addr.String())
+	}
+	alarms := boundedAlarms(alarm.ParseFindings(r.GetAlarms(), r.GetAlarmKinds()))
+	if facts := r.GetFacts(); facts != nil {
+		out.Facts, out.ClockAheadMs = boundedFacts(facts), facts.GetClockUnixMs()-time.Now().UnixMilli()
+		alarms = alarm.FindingsOf(out.Facts)
+		if facts.GetCertificate().GetIssuingKey() != "" { // other edges may share a certificate
+			out.Instance = &clusterv1.Instance{Address: rpc.PeerIP(ctx), StartedUnixMs: facts.GetStartedUnixMs()}
+		}
+	}
+	out.Alarms, out.AlarmKinds = alarms.Texts(), alarms.Kinds()
+	return out
+}
+
+// boundedPlace returns a client's place within the limits.
+func boundedPlace(reported *routerv1.Place) *routerv1.Place {
+	if reported == nil {
+		return nil
+	}
+	clip := func(names []string) []string {
+		names = slices.Clone(names[:min(len(names), maxPlaceNames)])
+		for i, name := range names {
+			names[i] = printable.Clip(name, maxWordBytes)
+		}
+		return names
+	}
+	p := endpoint.PlaceOf(reported)
+	p.Home = printable.Clip(p.Home, maxWordBytes)
+	p.Locality = printable.Clip(p.Locality, maxNameBytes)
+	p.Failover = clip(p.Failover)
+	p.Hosts = clip(p.Hosts)
+	return p.Proto()
+}
+
+// boundedFacts returns those facts that an edge has, within the limits.
+func boundedFacts(f *clusterv1.Facts) *clusterv1.Facts {
+	out := &clusterv1.Facts{
+		ClockUnixMs: f.GetClockUnixMs(), StartedUnixMs: f.GetStartedUnixMs(), Crashes: f.GetCrashes(),
+		Alarms: boundedAlarms(alarm.FindingsFromProto(f.GetAlarms()[:min(len(f.GetAlarms()), maxEdgeAlarms)])).Proto(),
+	}
+	if d := f.GetDisk(); d != nil {
+		out.Disk = &clusterv1.Disk{
+			Path: printable.Clip(d.GetPath(), maxNameBytes), FreeBytes: d.FreeBytes, NeededBytes: d.GetNeededBytes(),
+			WriteError: printable.Clip(d.GetWriteError(), maxAlarmBytes), FsyncMs: d.GetFsyncMs(),
+		}
+	}
+	if c := f.GetCertificate(); c != nil {
+		out.Certificate = &clusterv1.Certificate{
+			File: printable.Clip(c.GetFile(), maxNameBytes), NotBeforeUnixMs: c.GetNotBeforeUnixMs(), NotAfterUnixMs: c.GetNotAfterUnixMs(), NoticeUnixMs: c.GetNoticeUnixMs(),
+			Issuer: printable.Clip(c.GetIssuer(), maxNameBytes), IssuerFile: printable.Clip(c.GetIssuerFile(), maxNameBytes),
+			Unusable: printable.Clip(c.GetUnusable(), maxAlarmBytes), LacksHost: printable.Clip(c.GetLacksHost(), maxNameBytes),
+			FollowsRevocations: c.GetFollowsRevocations(), RenewsUnixMs: c.GetRenewsUnixMs(), RenewError: printable.Clip(c.GetRenewError(), maxAlarmBytes),
+			Authority: printable.Clip(c.GetAuthority(), maxNameBytes), IssuingKey: printable.Clip(c.GetIssuingKey(), maxNameBytes),
+		}
+		for _, a := range c.GetAuthorities()[:min(len(c.GetAuthorities()), identity.MaxAuthorities)] {
+			out.Certificate.Authorities = append(out.Certificate.Authorities, printable.Clip(a, 2*identity.FingerprintBytes))
+		}
+	}
+	return out
+}
+
+// boundedAlarms returns a client's alarms within the limits. One of a kind that no edge has keeps
+// only its text.
+func boundedAlarms(all alarm.Findings) (out alarm.Findings) {
+	for _, a := range all[:min(len(all), maxEdgeAlarms)] {
+		switch {
+		case !slices.Contains(edgeKinds, a.Kind):
+			out.Add(alarm.Other, printable.Clip(a.Text, maxAlarmBytes))
+		case a.Cause == "" || len(a.Args) > maxAlarmArgs:
+			out.Add(a.Kind, printable.Clip(a.Text, maxAlarmBytes))
+		default:
+			args := alarm.Args{}
+			for name, value := range a.Args {
+				args[printable.Clip(name, maxVersionBytes)] = printable.Clip(value, maxAlarmBytes)
+			}
+			out.Raise(a.Cause, args)
+		}
+	}
+	return out
+}

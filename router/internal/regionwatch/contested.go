@@ -1,0 +1,163 @@
+package regionwatch
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/watch"
+	"github.com/firebreak-dev/firebreak/router/watch/packed"
+)
+
+const (
+	contestCacheTime = 2 * time.Second // for how long a result is reused
+	maxNamedContests = 10              // machines with an alarm of their own
+)
+
+// contestedMachine is a machine that runs in several regions.
+type contestedMachine struct {
+	id        string
+	locations []string // REGION/WORKER of each copy
+}
+
+// contestFinder finds machines that run in several regions at once. Regions cannot see
+// that, as each knows only its own machines. It covers the apps that this router's clients
+// watch. Safe for concurrent use.
+type contestFinder struct {
+	mu      sync.Mutex // held during the search, so that concurrent callers share its result
+	foundAt time.Time
+	found   []contestedMachine
+}
+
+func (c *contestFinder) list(watches *Set) []contestedMachine {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if time.Since(c.foundAt) > contestCacheTime {
+		c.found, c.foundAt = findContests(watches.runningTwice()), time.Now()
+	}
+	return c.found
+}
+
+// findContests returns the machines that are started in several regions, by the rules of
+// package claim.
+func findContests(running map[fleet.Region][]*regionv1.Machine) (out []contestedMachine) {
+	first, several := map[string]fleet.Region{}, map[string]*machineClaims{}
+	for region, list := range running {
+		for _, m := range list {
+			if at, ok := first[m.GetId()]; !ok {
+				first[m.GetId()] = region
+			} else if at != region {
+				several[m.GetId()] = &machineClaims{}
+			}
+		}
+	}
+	if len(several) == 0 {
+		return nil
+	}
+	for region, list := range running {
+		for _, m := range list {
+			if all := several[m.GetId()]; all != nil {
+				all.regions, all.machines = append(all.regions, region), append(all.machines, m)
+			}
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(several)) {
+		if places := several[id].locations(); places != nil {
+			out = append(out, contestedMachine{id, places})
+		}
+	}
+	return out
+}
+
+// machineClaims are the claims of one machine, each with its region.
+type machineClaims struct {
+	regions  []fleet.Region
+	machines []*regionv1.Machine
+}
+
+// locations returns where the machine runs, or nil if that is in fewer than two regions.
+// Two copies within one region raise an alarm there.
+func (c *machineClaims) locations() (out []string) {
+	shown := map[fleet.Region]bool{}
+	for i, m := range watch.ResolveClaims(c.regions, c.machines) {
+		if m.GetCurrent() {
+			out, shown[c.regions[i]] = append(out, string(c.regions[i])+"/"+m.GetWorker()), true
+		}
+	}
+	if len(shown) < 2 {
+		return nil
+	}
+	slices.Sort(out)
+	return out
+}
+
+// Contested returns the number of machines that run in several regions.
+func (s *Set) Contested() int { return len(s.contests.list(s)) }
+
+// Alarms returns an alarm for each contested machine.
+func (s *Set) Alarms() (out alarm.Findings) {
+	all := s.contests.list(s)
+	for _, one := range all[:min(len(all), maxNamedContests)] {
+		out.Raise(alarm.MachineInRegions, alarm.Args{"machine": one.id, "workers": alarm.JoinNames(one.locations), "worker": one.locations[0], "other": one.locations[1]})
+	}
+	if more := len(all) - len(out); more > 0 {
+		out.Raise(alarm.MoreInRegions, alarm.Args{"count": strconv.Itoa(more)})
+	}
+	return out
+}
+
+// runningTwice returns the current and started machines of the watched apps, by region, whose id
+// may occur more than once. Regions whose watch is not live have none. It decodes no other machine.
+func (s *Set) runningTwice() map[fleet.Region][]*regionv1.Machine {
+	s.mu.Lock()
+	watches := slices.Collect(maps.Values(s.watches))
+	s.mu.Unlock()
+	if len(watches) < 2 {
+		return nil
+	}
+	twice := repeatedIDs(watches)
+	if len(twice) == 0 {
+		return nil
+	}
+	out := map[fleet.Region][]*regionv1.Machine{}
+	for _, h := range watches {
+		h.eachLiveMachine(func(p packed.Machine) {
+			if !twice[hashID(p)] {
+				return
+			}
+			if m := p.Unpack(); m.GetCurrent() && claim.StateOf(m) == claim.Started {
+				out[h.name] = append(out[h.name], m)
+			}
+		})
+	}
+	return out
+}
+
+// repeatedIDs returns the hashes of the ids that several machines have.
+func repeatedIDs(watches []*regionWatch) map[uint64]bool {
+	var all []uint64
+	for _, h := range watches {
+		h.eachLiveMachine(func(m packed.Machine) { all = append(all, hashID(m)) })
+	}
+	slices.Sort(all)
+	twice := map[uint64]bool{}
+	for i := 1; i < len(all); i++ {
+		if all[i] == all[i-1] {
+			twice[all[i]] = true
+		}
+	}
+	return twice
+}
+
+func hashID(m packed.Machine) uint64 {
+	_, id := m.Name()
+	return xxh3.HashString(string(id))
+}

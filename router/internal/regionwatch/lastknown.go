@@ -1,0 +1,143 @@
+package regionwatch
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
+	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
+	"github.com/firebreak-dev/firebreak/internal/host/varint"
+	"github.com/firebreak-dev/firebreak/router/directory"
+	"github.com/firebreak-dev/firebreak/router/watch"
+	"github.com/firebreak-dev/firebreak/router/watch/packed"
+)
+
+// Format of the file: a line that names the format; the fleet; for each region its apps,
+// each with its time and its machines; bytes that readers skip; and a checksum of everything
+// before. Every list is preceded by its length.
+const machinesMagic = "firebreak machines 1\n"
+
+const (
+	saveMachines  = 10 * time.Second // between two writes; longer if writing takes long
+	maxSaved      = 200 << 20        // bytes per region; the most recent apps are kept
+	maxFileBytes  = 1 << 30
+	savedTimeStep = int64(time.Minute) // times are rounded down to this, so that the file changes at most once a minute if nothing else does
+)
+
+var errLastMachines = errors.New("the file of last known machines was rejected")
+
+// readLastMachines reads the file of the previous run. Without it, no machines are known of
+// a region until it answers.
+func readLastMachines(path, fleetName string, now instant.Instant, log *slog.Logger) map[fleet.Region][]watch.LastKnown {
+	data, err := statefile.Read(path, maxFileBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err == nil {
+		var out map[fleet.Region][]watch.LastKnown
+		if out, err = decodeMachines(data, fleetName, now); err == nil {
+			return out
+		}
+	}
+	log.Error("cannot read the last known machines: starting without them", "path", path, "err", err)
+	return nil
+}
+
+func encodeMachines(fleetName string, regions map[fleet.Region][]watch.LastKnown) []byte {
+	room := min(maxSaved, maxFileBytes/max(1, len(regions))) // keeps the whole file below the limit for reading
+	size := 0
+	for _, lasts := range regions {
+		size += min(room, encodedSize(lasts))
+	}
+	b := varint.AppendString(append(make([]byte, 0, 1024+size), machinesMagic...), fleetName)
+	b = binary.AppendUvarint(b, uint64(len(regions)))
+	for _, name := range slices.Sorted(maps.Keys(regions)) {
+		lasts := newestApps(regions[name], room)
+		b = binary.AppendUvarint(varint.AppendString(b, string(name)), uint64(len(lasts)))
+		for _, l := range lasts {
+			at := l.At.UnixNano - l.At.UnixNano%savedTimeStep
+			b = binary.AppendVarint(varint.AppendString(b, string(l.App)), at)
+			b = binary.AppendUvarint(b, uint64(len(l.Machines)))
+			for _, m := range l.Machines {
+				b = varint.AppendString(b, string(m))
+			}
+		}
+	}
+	return binary.BigEndian.AppendUint64(b, xxh3.Hash(b))
+}
+
+// encodedSize estimates the bytes of a region in the file, so that its buffer need not grow.
+func encodedSize(lasts []watch.LastKnown) int {
+	size := 64
+	for _, l := range lasts {
+		size += len(l.App) + 16
+		for _, m := range l.Machines {
+			size += len(m) + 2
+		}
+	}
+	return size
+}
+
+// newestApps returns the last elements of lasts, as many as fit into room bytes.
+func newestApps(lasts []watch.LastKnown, room int) []watch.LastKnown {
+	from := len(lasts)
+	for ; from > 0; from-- {
+		room -= lasts[from-1].Size()
+		if room < 0 {
+			break
+		}
+	}
+	return lasts[from:]
+}
+
+func decodeMachines(data []byte, fleetName string, now instant.Instant) (map[fleet.Region][]watch.LastKnown, error) {
+	if len(data) < len(machinesMagic)+8 || string(data[:len(machinesMagic)]) != machinesMagic {
+		return nil, fmt.Errorf("%w: it does not begin with %q", errLastMachines, machinesMagic[:len(machinesMagic)-1])
+	}
+	body := data[:len(data)-8]
+	if binary.BigEndian.Uint64(data[len(data)-8:]) != xxh3.Hash(body) {
+		return nil, fmt.Errorf("%w: it does not match its checksum", errLastMachines)
+	}
+	d := &varint.Reader{Rest: body[len(machinesMagic):]}
+	if of := d.String(); d.Err == nil && of != fleetName {
+		return nil, fmt.Errorf("%w: it belongs to fleet %q, not %q", errLastMachines, of, fleetName)
+	}
+	out := map[fleet.Region][]watch.LastKnown{}
+	for n := d.Uvarint(); n > 0 && d.Err == nil; n-- {
+		name := fleet.Region(d.String())
+		for apps := d.Uvarint(); apps > 0 && d.Err == nil; apps-- {
+			l := watch.LastKnown{App: fleet.App(d.String()), At: directory.FromFile(d.Varint(), now)}
+			for machines := d.Uvarint(); machines > 0 && d.Err == nil; machines-- {
+				l.Machines = append(l.Machines, packed.Machine(d.String())) // the checksum vouches for its content
+			}
+			out[name] = append(out[name], l)
+		}
+	}
+	if d.Err != nil {
+		return nil, fmt.Errorf("%w: %w", errLastMachines, d.Err)
+	}
+	return out, nil
+}
+
+// OpenFile reads the last known machines of the previous run, and returns their saver. The saver
+// leaves out the regions that names no longer returns. Call OpenFile before any other method.
+func (s *Set) OpenFile(file statefile.File, fleetName string, names func() []fleet.Region) *statefile.Saver {
+	maps.Copy(s.lastKnown, readLastMachines(file.Path, fleetName, s.cfg.Now(), s.cfg.Logger))
+	content := func(bool) []byte {
+		lasts := s.allLastKnown()
+		if known := names(); len(known) > 0 {
+			maps.DeleteFunc(lasts, func(name fleet.Region, _ []watch.LastKnown) bool { return !slices.Contains(known, name) })
+		}
+		return encodeMachines(fleetName, lasts)
+	}
+	return &statefile.Saver{File: file, Content: content, Every: saveMachines, Costly: true}
+}

@@ -1,0 +1,223 @@
+package regionwatch
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
+	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/internal/directorycopy"
+	"github.com/firebreak-dev/firebreak/router/internal/regionclient"
+	"github.com/firebreak-dev/firebreak/router/watch"
+	"github.com/firebreak-dev/firebreak/router/watch/hub"
+	"github.com/firebreak-dev/firebreak/router/watch/transit"
+)
+
+// watchOf returns the watch of the region iad, at a hub without canaries.
+func watchOf(t *testing.T, cfg regionclient.Config) *regionWatch {
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	cfg.Denied = func(record.Node) bool { return false }
+	regions := regionclient.NewPool(cfg)
+	t.Cleanup(regions.Close)
+	counters := func(labels ...string) *prometheus.CounterVec {
+		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: "counter"}, labels)
+	}
+	return newRegionWatch(&Config{
+		Regions: regions, Transit: new(transit.Meter), Now: cfg.Now, Logger: cfg.Logger,
+		Hub: hub.New(hub.Config{
+			Directory: directorycopy.New(directorycopy.Config{Fleet: "test", Now: cfg.Now}).ForHub(),
+			Now:       cfg.Now, NoCanary: true, NewLock: func() hub.Locker { return new(sync.Mutex) },
+		}),
+		Metrics: Metrics{
+			Interests: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "gauge"}, []string{"region"}),
+			BadRows:   counters("region"), Streams: counters("region"), Resumes: counters("region", "result"),
+		},
+	}, "iad", nil)
+}
+
+// A client's watch reads the cores of all its regions in turn. If a panic left one core
+// locked, the other regions would be stopped too.
+func TestPanicOverOneRegionKeepsNoLock(t *testing.T) {
+	h := watchOf(t, regionclient.Config{
+		Now: func() instant.Instant { return instant.Instant{UnixNano: 1, Mono: 1} },
+	})
+	const sub = 1
+	h.feed.Update(func(core *watch.Region) { core.Add(sub, "web", h.now()) })
+	take := func() (err error) {
+		defer h.client.RecoverPanic(&err)
+		h.feed.Update(func(*watch.Region) { panic("a row that nobody thought of") })
+		return nil
+	}
+	if err := take(); err == nil {
+		t.Error("the panic is no error of its region")
+	}
+	h.feed.Read(func(core *watch.Region) {
+		if events, _ := core.Drain(nil, sub, 10, h.now()); len(events) == 0 {
+			t.Error("what was owed before is lost")
+		}
+	})
+}
+
+func TestAStreamOpensOnceAClientHasSubscribed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var attempts atomic.Int64
+		h := watchOf(t, regionclient.Config{
+			Now:    func() instant.Instant { return instant.Instant{UnixNano: 1, Mono: 1} },
+			Record: func(fleet.Region) presence.Region { attempts.Add(1); return presence.Region{} },
+		})
+		expect := func(when string, want bool) {
+			t.Helper()
+			time.Sleep(time.Minute)
+			if got := attempts.Swap(0) > 0; got != want {
+				t.Errorf("%s: it tries a stream: %v", when, got)
+			}
+		}
+		h.feed.Read(func(core *watch.Region) { core.Add(1, "web", h.now()) }) // as a client subscribes; it calls Update after its last app
+		go func() { _ = h.run(t.Context()) }()
+		expect("while the client subscribes", false)
+		h.feed.Update(func(*watch.Region) {})
+		expect("afterwards", true)
+	})
+}
+
+// The watch sees no app when it is woken, and the same number of apps as before at the next update.
+func TestAStreamOpensIfTheLastAppWasRemovedAndAddedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var attempts atomic.Int64
+		h := watchOf(t, regionclient.Config{
+			Now:    func() instant.Instant { return instant.Instant{UnixNano: 1, Mono: 1} },
+			Record: func(fleet.Region) presence.Region { attempts.Add(1); return presence.Region{} },
+		})
+		add := func(core *watch.Region) { core.Add(1, "web", h.now()) }
+		h.feed.Update(add)
+		h.feed.Read(func(core *watch.Region) { core.Remove(1, "web") })
+		go func() { _ = h.run(t.Context()) }()
+		synctest.Wait()
+		if attempts.Load() > 0 {
+			t.Fatal("it tries a stream without an app")
+		}
+		h.feed.Update(add)
+		synctest.Wait()
+		if attempts.Load() == 0 {
+			t.Error("it tries no stream")
+		}
+	})
+}
+
+// A region may list its second gateway only after the watch has begun.
+func TestAWatchLeavesAnUnreadyGatewayOnceThereIsAnother(t *testing.T) {
+	rec := presence.Region{Gateways: make([]presence.Gateway, 1)}
+	now := instant.Instant{UnixNano: int64(time.Hour), Mono: time.Hour}
+	h := watchOf(t, regionclient.Config{
+		Now: func() instant.Instant { return now }, Record: func(fleet.Region) presence.Region { return rec },
+	})
+	begun := now
+	now = now.Add(unreadyPatience + time.Second)
+	h.feed.Update(func(core *watch.Region) {
+		core.Connected(1, begun)
+		stale := &clusterv1.Coverage{State: clusterv1.CoverageState_COVERAGE_STATE_STALE}
+		if err := core.Handle(&regionv1.WatchResponse{Event: &regionv1.WatchResponse_Status{Status: &regionv1.WatchStatus{Coverage: stale}}}, now); err != nil {
+			t.Fatal(err)
+		}
+	})
+	if err := h.checkStream(begun, now); err != nil {
+		t.Errorf("with one gateway: %v", err)
+	}
+	rec.Gateways = make([]presence.Gateway, 2)
+	if err := h.checkStream(begun, now); !errors.Is(err, errUnready) {
+		t.Errorf("with another one: %v, want %v", err, errUnready)
+	}
+}
+
+func TestAStreamWhoseStatusIsLateIsKeptWhileItDelivers(t *testing.T) {
+	begun := instant.Instant{UnixNano: int64(time.Hour), Mono: time.Hour}
+	for _, c := range []struct {
+		status, message time.Duration // how long ago the last one came
+		want            error
+	}{
+		{time.Minute, time.Second, nil},
+		{time.Minute, coverage.MaxAge + time.Second, errSilent},
+		{backlogPatience + time.Second, time.Second, errSilent},
+	} {
+		now := begun.Add(c.status)
+		h := watchOf(t, regionclient.Config{
+			Now: func() instant.Instant { return now },
+		})
+		h.heardAt.Store(int64(now.Mono - c.message))
+		if err := h.checkStream(begun, now); !errors.Is(err, c.want) {
+			t.Errorf("no status for %v, no message for %v: %v, want %v", c.status, c.message, err, c.want)
+		}
+	}
+}
+
+// ackCounter is a stream that counts the acks sent on it.
+type ackCounter struct {
+	watchStream
+	acks int
+}
+
+func (c *ackCounter) Send(req *regionv1.WatchRequest) error {
+	if req.GetAck() != nil {
+		c.acks++
+	}
+	return nil
+}
+
+// TCP notices a dead gateway only while it has data to send.
+func TestAQuietStreamSendsAnAckEverySecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		now := instant.Instant{UnixNano: 1, Mono: 1}
+		h := watchOf(t, regionclient.Config{
+			Now: func() instant.Instant { return now },
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), 3500*time.Millisecond)
+		defer cancel()
+		var stream ackCounter
+		if err := h.send(ctx, &stream, func(error) {}, now, func() {}); stream.acks != 3 {
+			t.Errorf("%d acks in 3.5 s, until: %v", stream.acks, err)
+		}
+	})
+}
+
+func TestAnOutageIsTwoLinesOfTheLog(t *testing.T) {
+	var log strings.Builder
+	now := instant.Instant{UnixNano: int64(time.Hour), Mono: time.Hour}
+	h := watchOf(t, regionclient.Config{
+		Logger: slog.New(slog.NewTextHandler(&log, nil)), Now: func() instant.Instant { return now },
+	})
+	h.feed.Update(func(core *watch.Region) {
+		core.Connected(1, now)
+		if err := core.Handle(&regionv1.WatchResponse{Event: &regionv1.WatchResponse_Status{Status: &regionv1.WatchStatus{Coverage: &clusterv1.Coverage{State: clusterv1.CoverageState_COVERAGE_STATE_LIVE}}}}, now); err != nil {
+			t.Fatal(err)
+		}
+	})
+	for range 280 {
+		h.logLost(errSilent)
+		if err := h.checkStream(now, now); err != nil { // reconnected for a short time
+			t.Fatal(err)
+		}
+	}
+	begun := instant.Instant{UnixNano: now.UnixNano - int64(recoveredAfter), Mono: now.Mono - recoveredAfter}
+	if err := h.checkStream(begun, now); err != nil {
+		t.Fatal(err)
+	}
+	h.logRecovered(time.Hour) // nothing failed since the last recovery
+	if got := log.String(); strings.Count(got, "\n") != 2 || !strings.Contains(got, "level=WARN") || !strings.Contains(got, "lost=280") {
+		t.Errorf("%s", got)
+	}
+}

@@ -1,0 +1,89 @@
+package sqlquery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlvalue"
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/internal/merged"
+	"github.com/firebreak-dev/firebreak/router/internal/regionclient"
+	"github.com/firebreak-dev/firebreak/router/plan"
+)
+
+// queryMerged fetches the rows that the statement needs, and runs it once.
+func (e *Executor) queryMerged(caller context.Context, req *routerv1.QueryRequest, p plan.Plan, policy plan.Policy, u *queryResult) (merged.Input, error) {
+	ctx, cancel := withQueryTime(caller, req.GetTimeoutMs())
+	defer cancel()
+	args := sqlvalue.FromRow(&clusterv1.Row{Values: req.GetArgs()})
+	in, err := e.fetcher.Fetch(ctx, merged.Query{
+		SQL: req.GetSql(), Args: args, Scope: p, Policy: policy,
+		Prune: func(region fleet.Region, app fleet.App) (coverage.Part, bool) {
+			st, known := e.cfg.Directory.AppStatus(region, app)
+			return st.Part, known && st.Part.State == coverage.Pruned
+		},
+		Ask: func(ctx context.Context, region fleet.Region, r *merged.Request) merged.Answer {
+			ask := &regionv1.QueryRequest{
+				Sql: r.SQL, Args: sqlvalue.ToRow(r.Args).GetValues(), App: cmp.Or(req.GetApp(), string(r.App)), TimeoutMs: millisecondsLeft(ctx),
+			}
+			a := e.cfg.Regions.Client(region).Query(ctx, ask, func() regionclient.Receiver { return r.NewRows(u.spool) })
+			rows, _ := a.Rows.(*merged.Rows)
+			return merged.Answer{Part: a.Part, Rows: rows, Invalid: a.Invalid(), Limit: a.Limit, NewestEnd: a.NewestEnd}
+		},
+	})
+	if err != nil {
+		return in, statementStatus(req, err)
+	}
+	u.parts = in.Coverage
+	u.newestEnd = in.NewestEnd
+	u.message().Merged = true
+	if !in.Answered {
+		return in, nil
+	}
+	maxRows := int(min(req.GetMaxRows(), math.MaxInt32))
+	return in, e.runStatement(caller, req, reduce.Statement{SQL: req.GetSql(), Args: args, Tables: in.Tables, MaxRows: maxRows}, u)
+}
+
+// runStatement runs a statement at the router, and sends its result. The request's timeout begins
+// again, because a silent region may have used it up.
+func (e *Executor) runStatement(caller context.Context, req *routerv1.QueryRequest, st reduce.Statement, u *queryResult) error {
+	ctx, cancel := withQueryTime(caller, req.GetTimeoutMs())
+	defer cancel()
+	result, err := e.cfg.Statements.Run(ctx, st, u.spool)
+	if err != nil {
+		return statementStatus(req, err)
+	}
+	u.message().Columns = result.Columns
+	return u.send("", result.Rows)
+}
+
+// errTooSlow has the same code as at a node. DeadlineExceeded would suggest that the router is silent.
+var errTooSlow = status.Error(codes.ResourceExhausted, "the statement took too long: add a WHERE, join only by equalities, or raise the timeout")
+
+// statementStatus converts the error of a statement that the router runs itself.
+func statementStatus(req *routerv1.QueryRequest, err error) error {
+	prefix := "reduce: "
+	if req.GetMerged() {
+		prefix = refusedStatement
+	}
+	code := codes.InvalidArgument
+	switch {
+	case regionclient.OverLimit(err):
+		code = codes.ResourceExhausted
+	case errors.Is(err, context.Canceled):
+		code = codes.Canceled
+	case errors.Is(err, context.DeadlineExceeded):
+		return errTooSlow
+	}
+	return status.Error(code, prefix+err.Error())
+}
