@@ -83,10 +83,11 @@ func (s *Set) Run(ctx context.Context) error {
 
 // Feed returns the feed of a region. If the watch is new, it waits until Run has started it.
 func (s *Set) Feed(name fleet.Region) *hub.Feed {
+	client := s.cfg.Regions.Client(name)
 	s.mu.Lock()
 	h, ok := s.watches[name]
 	if !ok {
-		h = newRegionWatch(&s.cfg, name, s.lastKnown[name])
+		h = newRegionWatch(&s.cfg, name, client, s.lastKnown[name])
 		delete(s.lastKnown, name)
 		s.watches[name] = h
 	}

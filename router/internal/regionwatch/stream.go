@@ -57,9 +57,9 @@ type regionWatch struct {
 	failures   int // streams that failed since the last one that lasted for recoveredAfter
 }
 
-func newRegionWatch(cfg *Config, name fleet.Region, known []watch.LastKnown) *regionWatch {
+func newRegionWatch(cfg *Config, name fleet.Region, client *regionclient.Client, known []watch.LastKnown) *regionWatch {
 	h := &regionWatch{
-		name: name, self: string(cfg.Self), client: cfg.Regions.Client(name), transit: cfg.Transit,
+		name: name, self: string(cfg.Self), client: client, transit: cfg.Transit,
 		now: cfg.Now, log: cfg.Logger, metrics: &cfg.Metrics, requestsReady: make(chan struct{}, 1),
 	}
 	var counted watch.ResumeCounts // guarded by the feed's lock, like apps

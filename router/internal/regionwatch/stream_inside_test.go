@@ -47,7 +47,7 @@ func watchOf(t *testing.T, cfg regionclient.Config) *regionWatch {
 			Interests: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "gauge"}, []string{"region"}),
 			BadRows:   counters("region"), Streams: counters("region"), Resumes: counters("region", "result"),
 		},
-	}, "iad", nil)
+	}, "iad", regions.Client("iad"), nil)
 }
 
 // A client's watch reads the cores of all its regions in turn. If a panic left one core

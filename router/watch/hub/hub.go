@@ -1,6 +1,6 @@
 // Package hub connects the watches of a router: one Feed for each region, one Client for each
-// watcher, and the canaries between them. Package router adds the streams and goroutines, and the
-// simulators add virtual ones, so all of them run the same code.
+// watcher, and the canaries between them. Packages regionwatch and clientwatch add the streams and
+// goroutines, and the simulators add virtual ones, so all of them run the same code.
 //
 // An update of a machine takes this path:
 //
