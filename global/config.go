@@ -13,7 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
-	"github.com/firebreak-dev/firebreak/internal/serve/admin"
+	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
 )
 
 // Config configures a Node.
@@ -46,7 +46,7 @@ type Config struct {
 	Logger       *slog.Logger         // nil discards
 	Registry     *prometheus.Registry // nil means a new registry
 	Version      string
-	SupportFiles func() []admin.DebugFile // configuration and log files for a support bundle; nil for none
+	SupportFiles func() []adminport.DebugFile // configuration and log files for a support bundle; nil for none
 }
 
 func (c Config) validate() error {

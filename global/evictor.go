@@ -8,7 +8,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
-	"github.com/firebreak-dev/firebreak/internal/serve/admin"
+	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
 )
 
 // evictor records that global nodes will not come back, so that status no longer lists them.
@@ -30,17 +30,17 @@ func (e evictor) evict(ctx context.Context, node, who string, _ bool) (boot uint
 		known, boot, peer = true, p.Boot, p
 		if p.IsAlive() {
 			return 0, 0, fmt.Errorf("global node %q: %w: it is still running; stop it first, and try again a few seconds later",
-				node, admin.ErrInUse)
+				node, adminport.ErrInUse)
 		}
 	}
 	if name == e.self {
-		return 0, 0, fmt.Errorf("global node %q: %w: it is running and cannot evict itself; send the request to another global node", node, admin.ErrInUse)
+		return 0, 0, fmt.Errorf("global node %q: %w: it is running and cannot evict itself; send the request to another global node", node, adminport.ErrInUse)
 	}
 	if !known || e.shards.isEvicted(name, boot) {
-		return 0, 0, fmt.Errorf("%w among the global nodes: %q", admin.ErrNoWorker, node)
+		return 0, 0, fmt.Errorf("%w among the global nodes: %q", adminport.ErrNoWorker, node)
 	}
 	if err := e.checkSilent(ctx, peer); err != nil {
-		return 0, 0, fmt.Errorf("global node %q: %w: %w", node, admin.ErrInUse, err)
+		return 0, 0, fmt.Errorf("global node %q: %w: %w", node, adminport.ErrInUse, err)
 	}
 	row := store.Row{record.Of(node), record.Of(int64(boot)), record.Of(who)}
 	_, err = e.shards.list.store.Update(ctx, func(tx store.Tx) error { return tx.Put(tableEvicted, row) })
@@ -59,7 +59,7 @@ func (e evictor) checkSilent(ctx context.Context, p mesh.Peer) error {
 	probe, cancel := context.WithTimeout(ctx, silenceTimeout)
 	defer cancel()
 	if e.responds(probe, p) {
-		return &admin.IsolatedError{GRPC: p.Gateway, Gossip: p.Address}
+		return &adminport.IsolatedError{GRPC: p.Gateway, Gossip: p.Address}
 	}
 	return ctx.Err()
 }

@@ -48,12 +48,12 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/serve/action"
-	"github.com/firebreak-dev/firebreak/internal/serve/admin"
-	"github.com/firebreak-dev/firebreak/internal/serve/control"
+	"github.com/firebreak-dev/firebreak/internal/serve/actionlog"
+	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
 	"github.com/firebreak-dev/firebreak/internal/serve/facts"
 	"github.com/firebreak-dev/firebreak/internal/serve/finding"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/joinendpoint"
+	"github.com/firebreak-dev/firebreak/internal/serve/killswitch"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	"github.com/firebreak-dev/firebreak/internal/serve/watchdog"
 	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
@@ -76,7 +76,7 @@ type Node struct {
 	cfg          Config
 	start        time.Time
 	metrics      *metrics
-	control      *control.Control
+	control      *killswitch.Control
 	watchdog     *watchdog.Watchdog
 	list         *shardStore // the list of regions
 	shards       *shards
@@ -84,11 +84,11 @@ type Node struct {
 	serving      *servingGate
 	issuer       *issuer.Issuer
 	facts        *facts.Monitor
-	actions      *action.Journal
+	actions      *actionlog.Journal
 	mesh         *quic.Mesh
 	packing      *replica.Packing // shared by all shards
 	grpcListener net.Listener
-	admin        *admin.Server          // nil if no address is configured
+	admin        *adminport.Server      // nil if no address is configured
 	checkpoints  *checkpoint.Supervisor // checkpoints of the list of regions; nil if none are configured
 
 	followers followers
@@ -125,7 +125,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	}
 	n.metrics = newMetrics(cfg.Registry)
 	n.watchdog = watchdog.New(watchdog.Config{Logger: cfg.Logger})
-	if n.control, err = control.Open(cfg.Control, cfg.Logger); err != nil {
+	if n.control, err = killswitch.Open(cfg.Control, cfg.Logger); err != nil {
 		return err
 	}
 	if n.packing, err = replica.NewPacking(dictionaries()...); err != nil {
@@ -162,7 +162,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 		return err
 	}
 	n.shards = newShards(n.list, func(r fleet.Region) (*shard, error) { return n.openShard(ctx, r) })
-	n.actions = action.Open(action.Config{Dir: cfg.Data, Node: string(cfg.Node), Logger: cfg.Logger})
+	n.actions = actionlog.Open(actionlog.Config{Dir: cfg.Data, Node: string(cfg.Node), Logger: cfg.Logger})
 	n.facts, err = facts.New(facts.Config{
 		Identity: cfg.Identity, Data: cfg.Data, Address: cmp.Or(cfg.GRPCAdvertise, cfg.GRPC), Gossip: n.mesh.Addr,
 		Duplicates: finding.Duplicates(n.mesh),
@@ -184,7 +184,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	if cfg.Admin == "" {
 		return nil
 	}
-	n.admin, err = admin.New(n.AdminConfig())
+	n.admin, err = adminport.New(n.AdminConfig())
 	return err
 }
 
@@ -352,7 +352,7 @@ func (n *Node) server() *rpc.Server {
 	srv := rpc.NewServer(rpc.ServerConfig{
 		Identity: n.cfg.Identity, Fleet: n.cfg.Fleet, Callers: &n.facts.Callers, Succeeded: n.actions.Record,
 		JoinEndpoint: joinendpoint.NewServer(n.issuer.Join, n.cfg.Registry), Logger: n.cfg.Logger, Metrics: n.cfg.Registry,
-		HTTP: admin.Public(n.AdminConfig()),
+		HTTP: adminport.Public(n.AdminConfig()),
 	})
 	globalv1.RegisterReportServiceServer(srv, &reportService{
 		shards: n.shards, now: n.now, frozen: n.control.FreezeEgress, metrics: n.metrics,
@@ -371,7 +371,7 @@ func (n *Node) server() *rpc.Server {
 			return rpc.Answers(ctx, n.cfg.Network, p.Gateway, n.cfg.Identity, expect)
 		},
 	}
-	adminv1.RegisterAdminServiceServer(srv, admin.NewService(admin.Info{
+	adminv1.RegisterAdminServiceServer(srv, adminport.NewService(adminport.Info{
 		Version: n.cfg.Version, Role: "global", Fleet: n.cfg.Fleet, Cluster: "global", Node: string(n.cfg.Node), Started: n.start,
 		Registry: n.cfg.Registry, Files: n.cfg.SupportFiles,
 	}, n.control).WithStores(n.adminShards).WithWorkers(evictions.evict))
@@ -383,13 +383,13 @@ func (n *Node) operator() *operatorService {
 }
 
 // adminShards returns the databases of the regions and of their list for the admin service.
-func (n *Node) adminShards() []admin.Shard {
+func (n *Node) adminShards() []adminport.Shard {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	var out []admin.Shard
+	var out []adminport.Shard
 	for _, db := range n.stores {
 		if db.Shard() != issuerShard {
-			out = append(out, admin.Shard{Name: db.Shard(), Records: db})
+			out = append(out, adminport.Shard{Name: db.Shard(), Records: db})
 		}
 	}
 	return out
@@ -444,8 +444,8 @@ func (m listMesh) SetIncarnation(boot, bits uint64) { m.announce.SetIncarnation(
 var _ mesh.Mesh = shardMesh{}
 
 // AdminConfig returns what the admin port serves.
-func (n *Node) AdminConfig() admin.Config {
-	return admin.Config{
+func (n *Node) AdminConfig() adminport.Config {
+	return adminport.Config{
 		Listen: n.cfg.Admin, Ready: n.serving.check, Alarms: n.facts.Alarms, Registry: n.cfg.Registry, Logger: n.cfg.Logger,
 	}
 }

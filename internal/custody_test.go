@@ -34,7 +34,7 @@ func TestDatabasesAreOpenedInCustodyOnly(t *testing.T) {
 				}
 				engine := takes(fn)
 				if engine == "" {
-					t.Errorf("%s.%s opens a database without custody.Take", p.path(), fn.Name.Name)
+					t.Errorf("%s.%s opens a database without onesqlite.Take", p.path(), fn.Name.Name)
 				}
 				found = append(found, fmt.Sprintf("%s.%s %s", p.path(), fn.Name.Name, engine))
 			}
@@ -71,7 +71,7 @@ func takes(fn *ast.FuncDecl) (engine string) {
 		}
 		f, ok1 := call.Fun.(*ast.SelectorExpr)
 		arg, ok2 := call.Args[0].(*ast.SelectorExpr)
-		if ok1 && ok2 && isPkg(f, "custody") && f.Sel.Name == "Take" && isPkg(arg, "custody") {
+		if ok1 && ok2 && isPkg(f, "onesqlite") && f.Sel.Name == "Take" && isPkg(arg, "onesqlite") {
 			engine = arg.Sel.Name
 		}
 		return true

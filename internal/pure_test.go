@@ -33,7 +33,7 @@ var pure = []string{
 	"internal/fleet/coverage",
 	"internal/fleet/route",
 	"internal/fleet/trait",
-	"internal/fleet/validity",
+	"internal/fleet/certexpiry",
 	"internal/fleet/alarm",
 	"internal/engine/replica",
 	"region/handover",

@@ -14,14 +14,14 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/serve/action"
+	"github.com/firebreak-dev/firebreak/internal/serve/actionlog"
 	"github.com/firebreak-dev/firebreak/internal/serve/facts"
 	"github.com/firebreak-dev/firebreak/internal/serve/finding"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	"github.com/firebreak-dev/firebreak/region/evict"
 	"github.com/firebreak-dev/firebreak/region/handover/driver"
 	"github.com/firebreak-dev/firebreak/region/internal/api/barrier"
-	"github.com/firebreak-dev/firebreak/region/internal/api/read"
+	"github.com/firebreak-dev/firebreak/region/internal/api/machinequery"
 	"github.com/firebreak-dev/firebreak/region/internal/api/status"
 	"github.com/firebreak-dev/firebreak/region/internal/apps/outage"
 	"github.com/firebreak-dev/firebreak/region/internal/apps/recorder"
@@ -32,9 +32,9 @@ import (
 	"github.com/firebreak-dev/firebreak/region/internal/machines/standin"
 	"github.com/firebreak-dev/firebreak/region/internal/machines/unconfirmed"
 	"github.com/firebreak-dev/firebreak/region/internal/nodes/clock"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/lagprobe"
 	"github.com/firebreak-dev/firebreak/region/internal/nodes/member"
 	"github.com/firebreak-dev/firebreak/region/internal/nodes/peer"
-	"github.com/firebreak-dev/firebreak/region/internal/nodes/probe"
 	"github.com/firebreak-dev/firebreak/region/internal/nodes/readiness"
 	"github.com/firebreak-dev/firebreak/region/reseed"
 	"github.com/firebreak-dev/firebreak/region/table"
@@ -43,11 +43,11 @@ import (
 // assemble creates the parts between the engine and the listeners, and then the servers.
 func (n *Node) assemble(start *reseed.Start) error {
 	cfg := n.cfg
-	n.probes = probe.New(probe.Config{
+	n.probes = lagprobe.New(lagprobe.Config{
 		Self: cfg.Node, Started: n.started, Store: n.db, Logger: n.log, Metrics: cfg.Registry,
 		Expired: func(host record.Node) bool { return n.expiry.Expired(host) },
 	})
-	actions := action.Open(action.Config{
+	actions := actionlog.Open(actionlog.Config{
 		Dir: cfg.Data, Region: string(cfg.Region), Node: string(cfg.Node), Logger: n.log,
 	})
 	if err := n.openFacts(actions); err != nil {
@@ -74,7 +74,7 @@ func (n *Node) assemble(start *reseed.Start) error {
 	if err != nil {
 		return err
 	}
-	reader := &read.Reader{Region: cfg.Region, Store: n.db, Index: n.hub}
+	reader := &machinequery.Reader{Region: cfg.Region, Store: n.db, Index: n.hub}
 	n.standIn = standin.New(standin.Config{
 		Self: cfg.Node, Ledger: rows, Index: n.hub, Machines: reader.Machines,
 		Doubts: n.daemons.Doubts, OnWrite: n.handovers.AskForList, Logger: n.log,
@@ -121,7 +121,7 @@ func (n *Node) assemble(start *reseed.Start) error {
 }
 
 // assembleAppMonitors creates the parts that follow the health of each app.
-func (n *Node) assembleAppMonitors(reader *read.Reader) {
+func (n *Node) assembleAppMonitors(reader *machinequery.Reader) {
 	cfg := n.cfg
 	n.outages = outage.New(outage.Config{
 		Region: cfg.Region, Index: n.hub, Machines: reader.Machines, Now: cfg.Now, AlarmsEarlier: cfg.AlarmsEarlier,
@@ -132,7 +132,7 @@ func (n *Node) assembleAppMonitors(reader *read.Reader) {
 	})
 }
 
-func (n *Node) openFacts(actions *action.Journal) (err error) {
+func (n *Node) openFacts(actions *actionlog.Journal) (err error) {
 	databases := []facts.Database{probedDatabase{n.db, n.probes}}
 	n.facts, err = facts.New(facts.Config{
 		Identity: n.cfg.Identity, Data: n.cfg.Data,
@@ -148,7 +148,7 @@ func (n *Node) openFacts(actions *action.Journal) (err error) {
 // such as a lock that another program holds.
 type probedDatabase struct {
 	*sqlite.DB
-	probes *probe.Prober
+	probes *lagprobe.Prober
 }
 
 // WriteError implements [facts.Database].

@@ -22,7 +22,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
-	"github.com/firebreak-dev/firebreak/internal/serve/admin"
+	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 	"github.com/firebreak-dev/firebreak/region/internal/nodes/expiry"
@@ -83,14 +83,14 @@ type Config struct {
 	// new file `to`, owned by node `as`. If nil, the node refuses every reseed.
 	Restore func(ctx context.Context, from Copy, as record.Node, to string) (Copy, error)
 
-	Schema       string                   // directory of schema files, loaded at the start and after each change; empty means none
-	Network      network.Network          // nil means the host's network
-	Durability   sqlite.Durability        // when a local write counts as durable; zero means after fsync
-	Control      string                   // path of control.toml, which has the operator's switches; empty means none
-	Logger       *slog.Logger             // nil discards
-	Registry     *prometheus.Registry     // nil means a new registry
-	Version      string                   // version of the program, for status
-	SupportFiles func() []admin.DebugFile // configuration and log files for a support bundle; nil means none
+	Schema       string                       // directory of schema files, loaded at the start and after each change; empty means none
+	Network      network.Network              // nil means the host's network
+	Durability   sqlite.Durability            // when a local write counts as durable; zero means after fsync
+	Control      string                       // path of control.toml, which has the operator's switches; empty means none
+	Logger       *slog.Logger                 // nil discards
+	Registry     *prometheus.Registry         // nil means a new registry
+	Version      string                       // version of the program, for status
+	SupportFiles func() []adminport.DebugFile // configuration and log files for a support bundle; nil means none
 
 	// Now returns the wall clock for boot numbers and for timestamps of shared tables.
 	// Nil means time.Now. Tests pass wrong clocks.

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/live"
+	"github.com/firebreak-dev/firebreak/internal/engine/livequery"
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/replica"
@@ -89,7 +89,7 @@ func (n *Node) openMesh() (err error) {
 
 // openLive opens the engine for live queries.
 func (n *Node) openLive() (err error) {
-	n.liveQueries, err = live.New(live.Config{
+	n.liveQueries, err = livequery.New(livequery.Config{
 		DB: n.db, Path: filepath.Join(n.cfg.Data, "watches"),
 		Progress: n.watchdog.Loop("live", loopTimeout).Mark, Logger: n.log, Metrics: n.cfg.Registry,
 	})

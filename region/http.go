@@ -7,7 +7,7 @@ import (
 	"net/http"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/serve/action"
+	"github.com/firebreak-dev/firebreak/internal/serve/actionlog"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/internal/api/corrosionapi"
@@ -16,7 +16,7 @@ import (
 )
 
 // openHTTP opens the HTTP listener if an address is configured.
-func (n *Node) openHTTP(service *grpcapi.Server, actions *action.Journal) (err error) {
+func (n *Node) openHTTP(service *grpcapi.Server, actions *actionlog.Journal) (err error) {
 	if n.cfg.HTTP == "" {
 		return nil
 	}
@@ -46,7 +46,7 @@ func (n *Node) openHTTP(service *grpcapi.Server, actions *action.Journal) (err e
 // recordedAPI is the API as HTTP serves it. Of an operator's actions, HTTP offers only the drain.
 type recordedAPI struct {
 	regionv1.RegionServiceServer
-	actions *action.Journal
+	actions *actionlog.Journal
 }
 
 // SetWorker implements the service. Callers over HTTP have no certificate, and so no name.

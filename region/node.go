@@ -48,12 +48,12 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint"
-	"github.com/firebreak-dev/firebreak/internal/engine/live"
+	"github.com/firebreak-dev/firebreak/internal/engine/livequery"
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
 	"github.com/firebreak-dev/firebreak/internal/engine/replica/runner"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
-	"github.com/firebreak-dev/firebreak/internal/serve/control"
 	"github.com/firebreak-dev/firebreak/internal/serve/facts"
+	"github.com/firebreak-dev/firebreak/internal/serve/killswitch"
 	"github.com/firebreak-dev/firebreak/internal/serve/watchdog"
 	"github.com/firebreak-dev/firebreak/region/evict"
 	"github.com/firebreak-dev/firebreak/region/handover/driver"
@@ -70,9 +70,9 @@ import (
 	"github.com/firebreak-dev/firebreak/region/internal/machines/unconfirmed"
 	"github.com/firebreak-dev/firebreak/region/internal/nodes/clock"
 	"github.com/firebreak-dev/firebreak/region/internal/nodes/expiry"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/lagprobe"
 	"github.com/firebreak-dev/firebreak/region/internal/nodes/member"
 	"github.com/firebreak-dev/firebreak/region/internal/nodes/peer"
-	"github.com/firebreak-dev/firebreak/region/internal/nodes/probe"
 	"github.com/firebreak-dev/firebreak/region/internal/nodes/readiness"
 	"github.com/firebreak-dev/firebreak/region/internal/nodes/standby"
 	"github.com/firebreak-dev/firebreak/region/report/reporter"
@@ -111,19 +111,19 @@ type Node struct {
 	beganAlone bool // it has begun to write in New, without asking peers
 
 	// Storage and replication. They stop last, so that acknowledged writes are still sent.
-	control     *control.Control
+	control     *killswitch.Control
 	watchdog    *watchdog.Watchdog
 	db          *sqlite.DB
 	mesh        *quic.Mesh
 	handler     *peer.Handler
 	runner      *runner.Runner
 	hub         *watch.Hub
-	liveQueries *live.Engine
+	liveQueries *livequery.Engine
 
 	// Services. They stop first.
 	servers      servers
 	schemaFiles  *schemafile.Follower
-	probes       *probe.Prober
+	probes       *lagprobe.Prober
 	facts        *facts.Monitor
 	unconfirmed  *unconfirmed.Tracker
 	standIn      *standin.StandIn
@@ -180,7 +180,7 @@ func New(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 	marker := cfg.readMarker()
 	start.Recall(marker.Reseeded())
-	if n.control, err = control.Open(cfg.Control, n.log); err != nil {
+	if n.control, err = killswitch.Open(cfg.Control, n.log); err != nil {
 		return nil, err
 	}
 	n.watchdog = watchdog.New(watchdog.Config{Logger: n.log})

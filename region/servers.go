@@ -6,8 +6,8 @@ import (
 	"net"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/serve/action"
-	"github.com/firebreak-dev/firebreak/internal/serve/admin"
+	"github.com/firebreak-dev/firebreak/internal/serve/actionlog"
+	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres"
@@ -17,7 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/region/evict"
 	"github.com/firebreak-dev/firebreak/region/internal/api/barrier"
 	"github.com/firebreak-dev/firebreak/region/internal/api/grpcapi"
-	"github.com/firebreak-dev/firebreak/region/internal/api/read"
+	"github.com/firebreak-dev/firebreak/region/internal/api/machinequery"
 	"github.com/firebreak-dev/firebreak/region/internal/machines/ledger"
 	"github.com/firebreak-dev/firebreak/region/watch"
 )
@@ -46,7 +46,7 @@ func (s *servers) listen(cfg Config) (err error) {
 }
 
 // newAPI returns the gRPC service, which also serves the JSON API.
-func (n *Node) newAPI(rows *ledger.Ledger, reader *read.Reader, waits *barrier.Barrier) *grpcapi.Server {
+func (n *Node) newAPI(rows *ledger.Ledger, reader *machinequery.Reader, waits *barrier.Barrier) *grpcapi.Server {
 	service := &grpcapi.Server{
 		Worker: n.cfg.Node, Ledger: rows, Reader: reader, Hub: n.hub, ListEvents: n.bulkRemovals,
 		SQL: n.db, Write: n.db, Live: n.liveQueries, Schemas: n.schemaFiles.Database(),
@@ -63,12 +63,12 @@ func (n *Node) newAPI(rows *ledger.Ledger, reader *read.Reader, waits *barrier.B
 }
 
 // assembleGRPC creates the servers for the gRPC listener and the unix socket.
-func (n *Node) assembleGRPC(service *grpcapi.Server, evictor *evict.Evictor, actions *action.Journal) {
+func (n *Node) assembleGRPC(service *grpcapi.Server, evictor *evict.Evictor, actions *actionlog.Journal) {
 	cfg := n.cfg
-	info := admin.NewService(admin.Info{
+	info := adminport.NewService(adminport.Info{
 		Version: cfg.Version, Role: "region", Fleet: cfg.Fleet, Cluster: cfg.cluster(), Node: string(cfg.Node),
 		Started: time.Now(), Registry: cfg.Registry, Files: cfg.SupportFiles,
-	}, n.control).WithStores(func() []admin.Shard { return []admin.Shard{{Records: n.db}} }).
+	}, n.control).WithStores(func() []adminport.Shard { return []adminport.Shard{{Records: n.db}} }).
 		WithClock(n.db.Incarnation).WithWorkers(evictor.Evict)
 	newServer := func(c rpc.ServerConfig) *rpc.Server {
 		c.Succeeded, c.Logger, c.Metrics = actions.Record, n.log, cfg.Registry
@@ -79,7 +79,7 @@ func (n *Node) assembleGRPC(service *grpcapi.Server, evictor *evict.Evictor, act
 	}
 	n.servers.grpc = newServer(rpc.ServerConfig{
 		Identity: cfg.Identity, Callers: &n.facts.Callers,
-		HTTP: admin.Public(n.AdminConfig()),
+		HTTP: adminport.Public(n.AdminConfig()),
 	})
 	if cfg.Finder != nil {
 		issuerv1.RegisterFinderServiceServer(n.servers.grpc, cfg.Finder)
@@ -94,7 +94,7 @@ func (n *Node) openAdmin() (err error) {
 	if n.cfg.Admin == "" {
 		return nil
 	}
-	n.servers.admin, err = admin.New(n.AdminConfig())
+	n.servers.admin, err = adminport.New(n.AdminConfig())
 	return err
 }
 
@@ -151,8 +151,8 @@ func checkDialable(address string) error {
 }
 
 // AdminConfig returns what the admin port serves.
-func (n *Node) AdminConfig() admin.Config {
-	return admin.Config{
+func (n *Node) AdminConfig() adminport.Config {
+	return adminport.Config{
 		Listen: n.cfg.Admin, Ready: n.ready, Alarms: n.facts.Alarms, Registry: n.cfg.Registry, Logger: n.log,
 	}
 }

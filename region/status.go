@@ -14,7 +14,7 @@ import (
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/internal/api/status"
-	"github.com/firebreak-dev/firebreak/region/internal/nodes/probe"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/lagprobe"
 )
 
 // assembleStatus creates the service that describes the node. Build it after all parts that
@@ -45,7 +45,7 @@ func (n *Node) describe(out *regionv1.StatusResponse) {
 	out.CertificateEndsUnixMs = n.cfg.Identity.NotAfter().UnixMilli()
 	out.ClockApartMs = n.clock.Offset().Milliseconds()
 	out.Gaps = n.runner.Stats().MostBehind()
-	out.PropagationP50Ms, out.PropagationP99Ms = n.probes.Percentiles(probe.MinSamples)
+	out.PropagationP50Ms, out.PropagationP99Ms = n.probes.Percentiles(lagprobe.MinSamples)
 	out.Listed = n.unconfirmed.DaemonHasListed()
 	out.StartedOver = n.recovery.StartedOver()
 	out.PutAside = n.reseeder.KeptGeneration()

@@ -25,10 +25,10 @@ import (
 	"github.com/firebreak-dev/firebreak/router/internal/clientwatch"
 	"github.com/firebreak-dev/firebreak/router/internal/directorycopy"
 	"github.com/firebreak-dev/firebreak/router/internal/fleetstatus"
+	"github.com/firebreak-dev/firebreak/router/internal/grpcservice"
 	"github.com/firebreak-dev/firebreak/router/internal/ownstatus"
 	"github.com/firebreak-dev/firebreak/router/internal/regionclient"
 	"github.com/firebreak-dev/firebreak/router/internal/regionwatch"
-	"github.com/firebreak-dev/firebreak/router/internal/routerapi"
 	"github.com/firebreak-dev/firebreak/router/internal/routetable"
 	"github.com/firebreak-dev/firebreak/router/internal/sqlquery"
 	"github.com/firebreak-dev/firebreak/router/monitor/health"
@@ -149,7 +149,7 @@ func (r *Router) newStatus() *ownstatus.Describer {
 }
 
 // newService creates the API, and the parts that only the API uses.
-func (r *Router) newService() *routerapi.Service {
+func (r *Router) newService() *grpcservice.Service {
 	cfg := r.cfg
 	apps := applookup.NewFinder(applookup.Config{
 		Locality: cfg.Locality, Directory: r.directory, Regions: r.regions, Changes: r.changes,
@@ -160,7 +160,7 @@ func (r *Router) newService() *routerapi.Service {
 		Directory: r.directory, Decisions: &r.decisions, Snapshots: r.monitor,
 		EdgeReports: r.clients.Reports, GetRoutes: r.clients.GetRoutes, Query: r.queries.Query,
 	})
-	return routerapi.NewService(routerapi.Config{
+	return grpcservice.NewService(grpcservice.Config{
 		Directory: r.directory, Regions: r.regions, Apps: apps, Queries: r.queries, Clients: r.clients,
 		Canaries: r.canaries, Routes: routes, Monitor: r.monitor, Status: r.status, Changes: r.changes,
 	})

@@ -10,7 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
-	"github.com/firebreak-dev/firebreak/internal/serve/admin"
+	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
@@ -35,9 +35,9 @@ type Config struct {
 	Control       string           // control file; empty means none
 	NoCanary      bool             // send each change to all proxies at once
 	Version       string
-	Logger        *slog.Logger             // nil discards
-	Registry      *prometheus.Registry     // nil leaves metrics unregistered
-	Report        func() []admin.DebugFile // configuration and log, for fault reports; nil means none
+	Logger        *slog.Logger                 // nil discards
+	Registry      *prometheus.Registry         // nil leaves metrics unregistered
+	Report        func() []adminport.DebugFile // configuration and log, for fault reports; nil means none
 
 	// LearnedGlobals may change while the router runs. It replaces Globals, unless it is nil.
 	LearnedGlobals network.Addresses

@@ -21,7 +21,8 @@
 //	directory  what the copy of the directory proves about a region
 //	plan       which regions to ask, and whether the answer is complete
 //	watch      one watch over many regions; below it the hub and the canary's rules
-//	monitor    the fleet's health and history, the HTTP API and the page
+//	monitor    the fleet's health, history and summary
+//	web        the JSON API and the page, over HTTP
 //
 // The parts do the I/O. They are below internal:
 //
@@ -35,7 +36,7 @@
 //	routetable        the edges' routes, and the operators' decisions about them
 //	fleetstatus       the loop that asks every process for its status, and the roster's file
 //	ownstatus         this router's status and gauges
-//	routerapi         the gRPC service and the page's adapter, over the other parts
+//	grpcservice       the gRPC service and the page's adapter, over the other parts
 //
 // The other folders are for the router's clients:
 //

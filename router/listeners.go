@@ -9,7 +9,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres"
-	"github.com/firebreak-dev/firebreak/router/monitor/web"
+	"github.com/firebreak-dev/firebreak/router/web"
 )
 
 // openHTTP opens the listener for the HTTP API and the page, unless Config.HTTP is empty.

@@ -15,11 +15,11 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
-	"github.com/firebreak-dev/firebreak/internal/serve/action"
-	"github.com/firebreak-dev/firebreak/internal/serve/admin"
-	"github.com/firebreak-dev/firebreak/internal/serve/control"
+	"github.com/firebreak-dev/firebreak/internal/serve/actionlog"
+	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
 	"github.com/firebreak-dev/firebreak/internal/serve/facts"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
+	"github.com/firebreak-dev/firebreak/internal/serve/killswitch"
 	"github.com/firebreak-dev/firebreak/internal/serve/relay"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres"
@@ -37,9 +37,9 @@ import (
 	"github.com/firebreak-dev/firebreak/router/internal/routetable"
 	"github.com/firebreak-dev/firebreak/router/internal/sqlquery"
 	"github.com/firebreak-dev/firebreak/router/monitor/history"
-	"github.com/firebreak-dev/firebreak/router/monitor/web"
 	"github.com/firebreak-dev/firebreak/router/watch/hub"
 	"github.com/firebreak-dev/firebreak/router/watch/transit"
+	"github.com/firebreak-dev/firebreak/router/web"
 )
 
 // NoRegion is the message of the codes.Unavailable error that a router returns while it
@@ -57,7 +57,7 @@ type Router struct {
 	address string // host:port that clients dial
 	now     func() instant.Instant
 	metrics *metrics
-	control *control.Control
+	control *killswitch.Control
 	dog     *watchdog.Watchdog
 	facts   *facts.Monitor
 
@@ -88,9 +88,9 @@ type Router struct {
 	server   *rpc.Server
 	relay    *relay.Server
 	lis      net.Listener
-	admin    *admin.Server    // nil if Config.Admin is empty
-	http     *httpd.Server    // nil if Config.HTTP is empty
-	postgres *postgres.Server // nil if Config.Postgres has no address
+	admin    *adminport.Server // nil if Config.Admin is empty
+	http     *httpd.Server     // nil if Config.HTTP is empty
+	postgres *postgres.Server  // nil if Config.Postgres has no address
 }
 
 // New opens the listeners and reads the last-good files. Run starts the work and closes the
@@ -104,12 +104,12 @@ func New(ctx context.Context, cfg Config) (r *Router, err error) {
 		return nil, fmt.Errorf("router data: %w", err)
 	}
 	r = &Router{cfg: cfg, dog: watchdog.New(watchdog.Config{Logger: cfg.Logger})}
-	if r.control, err = control.Open(cfg.Control, cfg.Logger, control.RouterSwitches...); err != nil {
+	if r.control, err = killswitch.Open(cfg.Control, cfg.Logger, killswitch.RouterSwitches...); err != nil {
 		return nil, err
 	}
 	r.metrics = newMetrics(registerer(cfg.Registry))
 	r.assemble()
-	actions := action.Open(action.Config{Dir: cfg.Data, Node: string(cfg.Node), Logger: cfg.Logger})
+	actions := actionlog.Open(actionlog.Config{Dir: cfg.Data, Node: string(cfg.Node), Logger: cfg.Logger})
 	r.facts, err = facts.New(facts.Config{
 		Identity: cfg.Identity, Data: cfg.Data, Address: cmp.Or(cfg.GRPCAdvertise, cfg.GRPC), Actions: actions.Latest,
 		Logger: cfg.Logger, Metrics: registerer(cfg.Registry),
@@ -133,7 +133,7 @@ func New(ctx context.Context, cfg Config) (r *Router, err error) {
 	}(r)
 	r.address = cmp.Or(cfg.GRPCAdvertise, r.lis.Addr().String())
 	if cfg.Admin != "" {
-		r.admin, err = admin.New(r.AdminConfig())
+		r.admin, err = adminport.New(r.AdminConfig())
 		if err != nil {
 			return nil, err
 		}
@@ -148,7 +148,7 @@ func New(ctx context.Context, cfg Config) (r *Router, err error) {
 	}
 	known := http.NewServeMux() // for callers with a client certificate
 	known.Handle("/api/v1/", refuseGlobalNodes(api))
-	known.Handle("/", admin.Public(r.AdminConfig()))
+	known.Handle("/", adminport.Public(r.AdminConfig()))
 	r.relay = relay.NewServer(relay.Config{Identity: cfg.Identity, Network: cfg.Network, Globals: cfg.globals, Find: r.monitor.FindProcess})
 	r.server = rpc.NewServer(rpc.ServerConfig{
 		Identity: cfg.Identity, Callers: &r.facts.Callers, Succeeded: actions.Record, Logger: cfg.Logger, Metrics: registerer(cfg.Registry),
@@ -158,7 +158,7 @@ func New(ctx context.Context, cfg Config) (r *Router, err error) {
 	if cfg.Finder != nil {
 		issuerv1.RegisterFinderServiceServer(r.server, cfg.Finder)
 	}
-	adminv1.RegisterAdminServiceServer(r.server, admin.NewService(admin.Info{
+	adminv1.RegisterAdminServiceServer(r.server, adminport.NewService(adminport.Info{
 		Version: cfg.Version, Role: "router", Fleet: cfg.Fleet, Node: string(cfg.Node), Started: time.Now(),
 		Registry: cfg.Registry, Files: cfg.Report,
 	}, r.control))
@@ -225,8 +225,8 @@ func (r *Router) Run(ctx context.Context) error {
 }
 
 // AdminConfig returns what the admin port serves.
-func (r *Router) AdminConfig() admin.Config {
-	return admin.Config{
+func (r *Router) AdminConfig() adminport.Config {
+	return adminport.Config{
 		Listen: r.cfg.Admin, Ready: r.directory.NotReady, Alarms: r.facts.Alarms, Registry: r.cfg.Registry, Logger: r.cfg.Logger,
 	}
 }

@@ -6,7 +6,7 @@
 //	replica     the replication protocol, as a pure core; replica/runner drives it
 //	mesh        how nodes exchange frames and learn who is alive; mesh/quic implements it
 //	schema      the definitions of tables, and the schema files that change them
-//	live        follows the results of SELECT statements
+//	livequery   follows the results of SELECT statements
 //	checkpoint  backs a database up continuously, and restores it as of a point in time
 //	hlc         the hybrid logical clock that orders writes to shared rows
 //	sqltext     splits SQL into tokens

@@ -3,18 +3,18 @@
 // Its subpackages hold the rules that several tiers or commands must agree on. They do no I/O, and do
 // not import the engine.
 //
-//	claim     which of the rows that workers published for one machine count
-//	trait     the part of a machine's metadata that Firebreak uses, such as its weight and tags
-//	endpoint  which machines of an app get traffic, and in which order
-//	home      checks a proxy's home region, failover list and locality
-//	route     which app a URL leads to
-//	app       an app's health and history, and the list of all apps
-//	presence  what a region reports to the global nodes
-//	coverage  how each region contributed to an answer
-//	alarm     what is wrong with a fleet, and what an operator should do
-//	validity  whether a certificate needs attention
-//	release   the release number, and which releases work together
-//	instant   the time as pure cores receive it
+//	claim       which of the rows that workers published for one machine count
+//	trait       the part of a machine's metadata that Firebreak uses, such as its weight and tags
+//	endpoint    which machines of an app get traffic, and in which order
+//	home        checks a proxy's home region, failover list and locality
+//	route       which app a URL leads to
+//	app         an app's health and history, and the list of all apps
+//	presence    what a region reports to the global nodes
+//	coverage    how each region contributed to an answer
+//	alarm       what is wrong with a fleet, and what an operator should do
+//	certexpiry  whether a certificate needs attention
+//	release     the release number, and which releases work together
+//	instant     the time as pure cores receive it
 package fleet
 
 import (

@@ -9,10 +9,10 @@
 //	httpd        the HTTP server and its limits
 //	httpapi      the common part of the JSON APIs, and their OpenAPI documents
 //	sql          the PostgreSQL port, and the formats of SQL requests and values
-//	admin        /metrics, /livez, /readyz and /debug/pprof
+//	adminport    /metrics, /livez, /readyz and /debug/pprof
 //	facts        what a process reports about itself: its disk, crashes, certificate and peers
 //	finding      turns the engine's problems into findings for alarms
-//	action       records what operators do through a process
-//	control      reads the kill switches in a file on the host
+//	actionlog    records what operators do through a process
+//	killswitch   reads the kill switches in a file on the host
 //	watchdog     ends a process whose loops have stopped making progress
 package serve

@@ -20,8 +20,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
-	"github.com/firebreak-dev/firebreak/internal/serve/admin"
-	"github.com/firebreak-dev/firebreak/region/internal/api/read"
+	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
+	"github.com/firebreak-dev/firebreak/region/internal/api/machinequery"
 	"github.com/firebreak-dev/firebreak/region/internal/nodes/peer"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
@@ -70,7 +70,7 @@ func (e *Evictor) Evict(
 	boot, at, err := e.awaitEnd(ctx, name)
 	err = cmp.Or(err, <-silent, ctx.Err())
 	if err != nil {
-		return 0, 0, fmt.Errorf("worker %q: %w: %w", worker, admin.ErrInUse, err)
+		return 0, 0, fmt.Errorf("worker %q: %w: %w", worker, adminport.ErrInUse, err)
 	}
 	if boot == 0 && at == (record.Position{}) || at.Evicted() && boot <= at.Incarnation.Boot {
 		return e.finishEviction(ctx, name, at, who)
@@ -80,7 +80,7 @@ func (e *Evictor) Evict(
 	}
 	if machines > 0 && !allowShrink {
 		return 0, 0, fmt.Errorf("worker %q: %w: it has %d machines, which would stop getting traffic; "+
-			"if its host is gone too, pass --allow-shrink", worker, admin.ErrInUse, machines)
+			"if its host is gone too, pass --allow-shrink", worker, adminport.ErrInUse, machines)
 	}
 	boot = max(boot, at.Incarnation.Boot)
 	at, err = e.Store.Evict(ctx, name, record.Position{Incarnation: record.Incarnation{Node: name, Boot: boot}})
@@ -166,12 +166,12 @@ func writeEvictionRow(ctx context.Context, s store.Store, at record.Position, wh
 func (e *Evictor) finishEviction(
 	ctx context.Context, name record.Node, at record.Position, who string,
 ) (boot uint64, machines int, err error) {
-	noted, err := read.EvictedBoots(ctx, e.Store, name)
+	noted, err := machinequery.EvictedBoots(ctx, e.Store, name)
 	if err != nil {
 		return 0, 0, err
 	}
 	if e.Store.Received().Nodes[name] != at || noted[name] >= at.Incarnation.Boot {
-		return 0, 0, fmt.Errorf("%w in region %s: %q", admin.ErrNoWorker, e.Region, name)
+		return 0, 0, fmt.Errorf("%w in region %s: %q", adminport.ErrNoWorker, e.Region, name)
 	}
 	return at.Incarnation.Boot, 0, writeEvictionRow(ctx, e.Store, at, who)
 }

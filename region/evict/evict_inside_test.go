@@ -9,7 +9,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
-	"github.com/firebreak-dev/firebreak/internal/serve/admin"
+	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
@@ -46,7 +46,7 @@ func TestAnEvictionThatFailedHalfWayIsTriedAgain(t *testing.T) {
 	for _, x := range []struct {
 		node record.Node
 		want error
-	}{{"w9", admin.ErrNoWorker}, {"w3", nil}, {"w3", admin.ErrNoWorker}} {
+	}{{"w9", adminport.ErrNoWorker}, {"w3", nil}, {"w3", adminport.ErrNoWorker}} {
 		at := record.Position{Incarnation: db.At("w3").Incarnation}
 		at.Incarnation.Node = x.node
 		if _, _, err := e.finishEviction(t.Context(), x.node, at, "ann"); !errors.Is(err, x.want) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/serve/admin"
+	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
 	"github.com/firebreak-dev/firebreak/region/internal/nodes/peer"
 )
 
@@ -22,7 +22,7 @@ func (e *Evictor) checkSilent(ctx context.Context, name record.Node) error {
 	ctx, cancel := context.WithTimeout(ctx, peer.AskTimeout)
 	defer cancel()
 	if e.RespondsAt(ctx, name, address) {
-		return &admin.IsolatedError{GRPC: address, Gossip: gossip}
+		return &adminport.IsolatedError{GRPC: address, Gossip: gossip}
 	}
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/region/internal/api/read"
+	"github.com/firebreak-dev/firebreak/region/internal/api/machinequery"
 	"github.com/firebreak-dev/firebreak/region/machine"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
@@ -119,7 +119,7 @@ func TestSmallAppsAreReadTogether(t *testing.T) {
 		n := start(t, &memstore.Disk{})
 		n.putApps(apps, "")
 		st := &counted{Store: n.store}
-		n.srv.Reader = &read.Reader{Region: "iad", Store: st, Index: n.hub}
+		n.srv.Reader = &machinequery.Reader{Region: "iad", Store: st, Index: n.hub}
 		c := n.watch()
 		c.addApps(apps, nil)
 		for range apps {

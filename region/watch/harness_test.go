@@ -15,7 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlvalue"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/region/internal/api/read"
+	"github.com/firebreak-dev/firebreak/region/internal/api/machinequery"
 	"github.com/firebreak-dev/firebreak/region/table"
 	"github.com/firebreak-dev/firebreak/region/watch"
 )
@@ -83,7 +83,7 @@ func startConfigured(t *testing.T, disk *memstore.Disk, change func(*watch.Confi
 	t.Cleanup(n.stop)
 	n.srv = &watch.Server{
 		Hub:            hub,
-		Reader:         &read.Reader{Region: "iad", Store: st, Index: hub},
+		Reader:         &machinequery.Reader{Region: "iad", Store: st, Index: hub},
 		Coverage:       func() *clusterv1.Coverage { return &clusterv1.Coverage{Region: "iad"} },
 		StatusInterval: time.Hour,
 	}

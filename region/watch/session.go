@@ -13,7 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/region/internal/api/read"
+	"github.com/firebreak-dev/firebreak/region/internal/api/machinequery"
 )
 
 // MaxInterests limits the interests of one stream. A client with more apps opens
@@ -30,7 +30,7 @@ type Stream interface {
 // Server serves watch streams. Safe for concurrent use.
 type Server struct {
 	Hub           *Hub
-	Reader        *read.Reader
+	Reader        *machinequery.Reader
 	Coverage      func() *clusterv1.Coverage // returns how current this node's answers are
 	StatusChanged *Broadcast                 // fired when Coverage or MustReconcile may have changed; may be nil
 	// MustReconcile reports whether this worker's daemon must send a full list; nil

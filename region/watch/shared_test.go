@@ -17,7 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 	"github.com/firebreak-dev/firebreak/internal/testkit/seeded"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/region/internal/api/read"
+	"github.com/firebreak-dev/firebreak/region/internal/api/machinequery"
 	"github.com/firebreak-dev/firebreak/region/internal/machines/machineindex"
 	"github.com/firebreak-dev/firebreak/region/machine"
 	"github.com/firebreak-dev/firebreak/region/table"
@@ -37,7 +37,7 @@ func (c *counted) Snapshot(ctx context.Context) (store.Snapshot, error) {
 func TestAChangeIsReadOnceHoweverManyWatchIt(t *testing.T) {
 	n := start(t, &memstore.Disk{})
 	st := &counted{Store: n.store}
-	n.srv.Reader = &read.Reader{Region: "iad", Store: st, Index: n.hub}
+	n.srv.Reader = &machinequery.Reader{Region: "iad", Store: st, Index: n.hub}
 	var clients []*client
 	for range 20 {
 		c := n.watch(app(1, "web"), &regionv1.WatchInterest{Id: 2, What: &regionv1.WatchInterest_Table{Table: table.Machines}})

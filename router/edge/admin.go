@@ -5,7 +5,7 @@ import (
 	"io"
 
 	"github.com/firebreak-dev/firebreak/internal/serve/accesstable"
-	"github.com/firebreak-dev/firebreak/internal/serve/admin"
+	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
 )
 
@@ -14,8 +14,8 @@ import (
 const maxScrapers = 256
 
 // AdminConfig returns what the admin port serves.
-func (e *Edge) AdminConfig() admin.Config {
-	return admin.Config{
+func (e *Edge) AdminConfig() adminport.Config {
+	return adminport.Config{
 		Listen: e.cfg.Admin, Ready: e.Ready, Alarms: e.remarks, Registry: e.cfg.Registry, Logger: e.cfg.Logger,
 	}
 }
@@ -24,7 +24,7 @@ func (e *Edge) openAdmin() (_ io.Closer, err error) {
 	if e.cfg.Admin == "" {
 		return nil, nil
 	}
-	e.admin, err = admin.New(e.AdminConfig())
+	e.admin, err = adminport.New(e.AdminConfig())
 	return e.admin, err
 }
 
@@ -37,7 +37,7 @@ func (e *Edge) openMetrics() (_ io.Closer, err error) {
 	id := e.cfg.Identity
 	e.metrics, err = httpd.New(httpd.Config{
 		Name: "metrics", Listen: e.cfg.Metrics, TLS: id.Server(accesstable.Accept(id.ID()), "http/1.1"), Secured: true,
-		Handler: e.facts.Callers.Count(admin.Public(e.AdminConfig())), Conns: maxScrapers, Logger: e.cfg.Logger,
+		Handler: e.facts.Callers.Count(adminport.Public(e.AdminConfig())), Conns: maxScrapers, Logger: e.cfg.Logger,
 		ConnState: closeRevoked(id),
 	})
 	return e.metrics, err

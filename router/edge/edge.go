@@ -22,12 +22,12 @@
 //
 // The subpackages pass the catalog to a proxy:
 //
-//	template    writes a proxy's configuration files, checks them, and reloads the proxy
-//	nameserver  answers DNS queries about apps
-//	xds         serves Envoy and proxyless gRPC
-//	backend     what those three share: which apps are offered, and safe names for machines
-//	progress    tracks how far a proxy has taken the catalog's changes
-//	example     the configurations that ship for each proxy
+//	template     writes a proxy's configuration files, checks them, and reloads the proxy
+//	nameserver   answers DNS queries about apps
+//	xds          serves Envoy and proxyless gRPC
+//	backend      what those three share: which apps are offered, and safe names for machines
+//	progress     tracks how far a proxy has taken the catalog's changes
+//	proxyconfig  the configurations that ship for each proxy
 //
 // The folder internal has their helpers:
 //
@@ -57,7 +57,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
-	"github.com/firebreak-dev/firebreak/internal/serve/admin"
+	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
 	"github.com/firebreak-dev/firebreak/internal/serve/facts"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
@@ -125,7 +125,7 @@ type Edge struct {
 	dns       *nameserver.Server // nil for none, as are the next four
 	resolver  *nameserver.Server
 	xds       *xds.Server
-	admin     *admin.Server
+	admin     *adminport.Server
 	metrics   *httpd.Server
 	node      io.Closer // the connection to the region node; nil for none
 

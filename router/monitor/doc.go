@@ -4,5 +4,4 @@
 //	health    collects the roster of the fleet, and the facts that each process reports
 //	history   records a week of alarms, operator actions and changes
 //	overview  summarizes the fleet for the page, `firebreak top` and `firebreak status`
-//	web       serves the router's JSON API and its page
 package monitor

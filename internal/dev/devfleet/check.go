@@ -64,7 +64,7 @@ type CheckConfig struct {
 }
 
 const (
-	callTimeout = 10 * time.Second       // of one question to a node
+	CallTimeout = 10 * time.Second       // of one question to a node
 	lookEvery   = 500 * time.Millisecond // the time between two looks
 	tellEvery   = 10 * time.Second       // the time between two calls of Progress
 	maxAtOnce   = 8                      // questions at one time
@@ -132,24 +132,24 @@ type Look struct {
 	braked map[Listing]bool // apps whose withdrawal a brake holds
 }
 
-// seen is the answer to a question about something, mostly a node's, or why there is none.
-type seen[About, View any] struct {
-	of   About
-	view View
-	err  error
+// Answer is the answer to a question about something, mostly a node, or the reason why there is none.
+type Answer[About, View any] struct {
+	Of   About
+	View View
+	Err  error
 }
 
-// ask asks the same question about each of these, some at a time.
-func ask[About, View any](ctx context.Context, all []About, question func(context.Context, About) (View, error)) []seen[About, View] {
-	out := make([]seen[About, View], len(all))
+// Ask asks the same question about each of these, some at a time.
+func Ask[About, View any](ctx context.Context, all []About, question func(context.Context, About) (View, error)) []Answer[About, View] {
+	out := make([]Answer[About, View], len(all))
 	var g errgroup.Group
 	g.SetLimit(maxAtOnce)
 	for i, about := range all {
 		g.Go(func() error {
-			ctx, cancel := context.WithTimeout(ctx, callTimeout)
+			ctx, cancel := context.WithTimeout(ctx, CallTimeout)
 			defer cancel()
 			view, err := question(ctx, about)
-			out[i] = seen[About, View]{about, view, err}
+			out[i] = Answer[About, View]{about, view, err}
 			return nil
 		})
 	}
@@ -160,9 +160,9 @@ func ask[About, View any](ctx context.Context, all []About, question func(contex
 func (l *Look) all(ctx context.Context) Result {
 	plan := l.World.Plan()
 	checks := []Check{l.daemons(ctx), l.nodes(ctx)}
-	views := map[fleet.Region][]seen[Node, View]{}
-	for _, v := range ask(ctx, plan.Of(Region), l.World.Look) {
-		views[v.of.Region] = append(views[v.of.Region], v)
+	views := map[fleet.Region][]Answer[Node, View]{}
+	for _, v := range Ask(ctx, plan.Of(Region), l.World.Look) {
+		views[v.Of.Region] = append(views[v.Of.Region], v)
 	}
 	l.Truth = l.World.Truth().Snapshot()
 	for app := range l.Truth.Apps() {
@@ -191,7 +191,7 @@ func (l *Look) all(ctx context.Context) Result {
 
 // daemons checks that every daemon has told its node of all changes.
 func (l *Look) daemons(ctx context.Context) Check {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
 	defer cancel()
 	var differs []string
 	if err := l.World.Idle(ctx); err != nil {
@@ -203,10 +203,10 @@ func (l *Look) daemons(ctx context.Context) Check {
 // nodes checks that every node says that it is ready.
 func (l *Look) nodes(ctx context.Context) Check {
 	var differs []string
-	all := ask(ctx, l.World.Plan().Nodes, func(ctx context.Context, n Node) (struct{}, error) { return struct{}{}, l.World.Ready(ctx, n) })
+	all := Ask(ctx, l.World.Plan().Nodes, func(ctx context.Context, n Node) (struct{}, error) { return struct{}{}, l.World.Ready(ctx, n) })
 	for _, n := range all {
-		if n.err != nil {
-			differs = append(differs, fmt.Sprintf("%v: %v", n.of, n.err))
+		if n.Err != nil {
+			differs = append(differs, fmt.Sprintf("%v: %v", n.Of, n.Err))
 		}
 	}
 	return NewCheck("nodes", differs, fmt.Sprintf("%d nodes are ready", len(all)))
@@ -227,50 +227,50 @@ func (l *Look) onePlace() Check {
 
 // equal checks that all nodes of a region have received the same changes, and lack none.
 // Root is empty if they differ.
-func equal(r fleet.Region, nodes []seen[Node, View]) (c Check, root string) {
+func equal(r fleet.Region, nodes []Answer[Node, View]) (c Check, root string) {
 	var differs []string
-	var first *seen[Node, View]
+	var first *Answer[Node, View]
 	for i := range nodes {
 		n := &nodes[i]
 		add := func(format string, args ...any) {
-			differs = append(differs, fmt.Sprintf("%v: %s", n.of, fmt.Sprintf(format, args...)))
+			differs = append(differs, fmt.Sprintf("%v: %s", n.Of, fmt.Sprintf(format, args...)))
 		}
-		if n.err != nil {
-			add("%v", n.err)
+		if n.Err != nil {
+			add("%v", n.Err)
 			continue
 		}
 		if first == nil {
 			first = n
 		}
-		if n.view.Withheld > 0 {
-			add("%d records are withheld", n.view.Withheld)
+		if n.View.Withheld > 0 {
+			add("%d records are withheld", n.View.Withheld)
 		}
-		if n.view.Gaps > 0 {
-			add("%d changesets are missing", n.view.Gaps)
+		if n.View.Gaps > 0 {
+			add("%d changesets are missing", n.View.Gaps)
 		}
-		if n.view.Root != first.view.Root {
-			add("root hash is %s, but %v has %s", n.view.Root, first.of, first.view.Root)
+		if n.View.Root != first.View.Root {
+			add("root hash is %s, but %v has %s", n.View.Root, first.Of, first.View.Root)
 		}
-		if n.view.Rows != first.view.Rows {
-			add("has %d rows, but %v has %d", n.view.Rows, first.of, first.view.Rows)
+		if n.View.Rows != first.View.Rows {
+			add("has %d rows, but %v has %d", n.View.Rows, first.Of, first.View.Rows)
 		}
 	}
 	good := ""
 	if len(differs) == 0 && first != nil {
-		root = first.view.Root
-		good = fmt.Sprintf("%d nodes, %d rows, root hash %s, nothing withheld", len(nodes), first.view.Rows, root)
+		root = first.View.Root
+		good = fmt.Sprintf("%d nodes, %d rows, root hash %s, nothing withheld", len(nodes), first.View.Rows, root)
 	}
 	return NewCheck("region "+string(r)+" equal", differs, good), root
 }
 
 // machinesOf checks that every node of a region shows the machines that run there.
-func machinesOf(r fleet.Region, nodes []seen[Node, View], want Snapshot) Check {
+func machinesOf(r fleet.Region, nodes []Answer[Node, View], want Snapshot) Check {
 	var differs []string
 	for _, n := range nodes {
-		if n.err != nil {
-			differs = append(differs, fmt.Sprintf("%v: %v", n.of, n.err))
-		} else if d := want.Diff(n.view.Machines); d != "" {
-			differs = append(differs, fmt.Sprintf("%v: %s", n.of, d))
+		if n.Err != nil {
+			differs = append(differs, fmt.Sprintf("%v: %v", n.Of, n.Err))
+		} else if d := want.Diff(n.View.Machines); d != "" {
+			differs = append(differs, fmt.Sprintf("%v: %s", n.Of, d))
 		}
 	}
 	return NewCheck("region "+string(r)+" machines", differs, fmt.Sprintf("every node shows the expected %d machines", len(want)))

@@ -52,17 +52,17 @@ func worker(region fleet.Region, name fleet.Worker) Node {
 func TestNodesOfARegionMustBeEqual(t *testing.T) {
 	for _, c := range []struct {
 		name   string
-		change func(*seen[Node, View])
+		change func(*Answer[Node, View])
 		words  []string
 	}{
-		{"equal", func(*seen[Node, View]) {}, nil},
-		{"root", func(n *seen[Node, View]) { n.view.Root = "bb" }, []string{"iad/iad-2: root hash is bb", "iad/iad-1 has aa"}},
-		{"rows", func(n *seen[Node, View]) { n.view.Rows = 6 }, []string{"6 rows", "has 5"}},
-		{"withheld", func(n *seen[Node, View]) { n.view.Withheld = 2 }, []string{"2 records are withheld"}},
-		{"gaps", func(n *seen[Node, View]) { n.view.Gaps = 3 }, []string{"3 changesets are missing"}},
-		{"silent", func(n *seen[Node, View]) { n.err = errors.New("no answer") }, []string{"iad/iad-2: no answer"}},
+		{"equal", func(*Answer[Node, View]) {}, nil},
+		{"root", func(n *Answer[Node, View]) { n.View.Root = "bb" }, []string{"iad/iad-2: root hash is bb", "iad/iad-1 has aa"}},
+		{"rows", func(n *Answer[Node, View]) { n.View.Rows = 6 }, []string{"6 rows", "has 5"}},
+		{"withheld", func(n *Answer[Node, View]) { n.View.Withheld = 2 }, []string{"2 records are withheld"}},
+		{"gaps", func(n *Answer[Node, View]) { n.View.Gaps = 3 }, []string{"3 changesets are missing"}},
+		{"silent", func(n *Answer[Node, View]) { n.Err = errors.New("no answer") }, []string{"iad/iad-2: no answer"}},
 	} {
-		nodes := []seen[Node, View]{{of: worker("iad", "iad-1"), view: View{Root: "aa", Rows: 5}}, {of: worker("iad", "iad-2"), view: View{Root: "aa", Rows: 5}}}
+		nodes := []Answer[Node, View]{{Of: worker("iad", "iad-1"), View: View{Root: "aa", Rows: 5}}, {Of: worker("iad", "iad-2"), View: View{Root: "aa", Rows: 5}}}
 		c.change(&nodes[1])
 		got, root := equal("iad", nodes)
 		expect(t, c.name, got, c.words...)
@@ -74,11 +74,11 @@ func TestNodesOfARegionMustBeEqual(t *testing.T) {
 
 func TestRowsOfEveryNodeMustBeTrue(t *testing.T) {
 	want := machines().In("iad")
-	nodes := []seen[Node, View]{{of: worker("iad", "iad-1"), view: View{Machines: want}}}
+	nodes := []Answer[Node, View]{{Of: worker("iad", "iad-1"), View: View{Machines: want}}}
 	expect(t, "all", machinesOf("iad", nodes, want))
-	nodes[0].view.Machines = want[1:]
+	nodes[0].View.Machines = want[1:]
 	expect(t, "a missing machine", machinesOf("iad", nodes, want), "iad/iad-1: missing iad/iad-1/a (web)")
-	nodes[0].err = errors.New("no answer")
+	nodes[0].Err = errors.New("no answer")
 	expect(t, "a silent node", machinesOf("iad", nodes, want), "iad/iad-1: no answer")
 }
 
@@ -116,11 +116,11 @@ func TestADirectoryMustHaveTheClassOfEveryAppAndFreshRegions(t *testing.T) {
 }
 
 func TestShardsOfAllGlobalNodesMustBeEqual(t *testing.T) {
-	node := func(name fleet.Worker, root string) seen[Node, Directory] {
-		return seen[Node, Directory]{of: Node{Role: Global, Name: name}, view: Directory{Shards: map[fleet.Region]View{"iad": {Root: root}}}}
+	node := func(name fleet.Worker, root string) Answer[Node, Directory] {
+		return Answer[Node, Directory]{Of: Node{Role: Global, Name: name}, View: Directory{Shards: map[fleet.Region]View{"iad": {Root: root}}}}
 	}
-	expect(t, "equal", shardsEqual([]seen[Node, Directory]{node("g1", "aa"), node("g2", "aa")}))
-	expect(t, "unequal", shardsEqual([]seen[Node, Directory]{node("g1", "aa"), node("g2", "bb")}), "global/g2: shard iad has root hash bb, but another node has aa")
+	expect(t, "equal", shardsEqual([]Answer[Node, Directory]{node("g1", "aa"), node("g2", "aa")}))
+	expect(t, "unequal", shardsEqual([]Answer[Node, Directory]{node("g1", "aa"), node("g2", "bb")}), "global/g2: shard iad has root hash bb, but another node has aa")
 }
 
 func TestALookupMustFindTheRegionsOfTheTruth(t *testing.T) {
@@ -175,13 +175,13 @@ func TestErrNamesOnlyWhatFailed(t *testing.T) {
 // A node that does not answer differs; it does not stop the others from being asked.
 func TestEveryNodeIsAsked(t *testing.T) {
 	nodes := []Node{worker("iad", "iad-1"), worker("iad", "iad-2")}
-	all := ask(t.Context(), nodes, func(_ context.Context, n Node) (string, error) {
+	all := Ask(t.Context(), nodes, func(_ context.Context, n Node) (string, error) {
 		if n == nodes[0] {
 			return "", errors.New("no answer")
 		}
 		return string(n.Name), nil
 	})
-	if all[0].err == nil || all[1].view != "iad-2" || all[1].of != nodes[1] {
+	if all[0].Err == nil || all[1].View != "iad-2" || all[1].Of != nodes[1] {
 		t.Errorf("%+v", all)
 	}
 }

@@ -19,10 +19,10 @@ const fresh = 15 * time.Second
 // directories compares the directory of every global node with the truth, and the shards of
 // all global nodes with each other.
 func (l *Look) directories(ctx context.Context) []Check {
-	all := ask(ctx, l.World.Plan().Of(Global), l.World.Directory)
+	all := Ask(ctx, l.World.Plan().Of(Global), l.World.Directory)
 	l.braked = map[Listing]bool{}
 	for _, d := range all {
-		maps.Copy(l.braked, d.view.Braked)
+		maps.Copy(l.braked, d.View.Braked)
 	}
 	pairs := 0
 	for _, regions := range l.Truth.Edges() {
@@ -39,13 +39,13 @@ func (l *Look) directories(ctx context.Context) []Check {
 	}
 	var checks []Check
 	for _, d := range all {
-		differs := l.directoryDiffers(d.view)
-		if d.err != nil {
-			differs = []string{d.err.Error()}
+		differs := l.directoryDiffers(d.View)
+		if d.Err != nil {
+			differs = []string{d.Err.Error()}
 		} else {
-			differs = append(differs, l.lookups(ctx, d.of, l.Apps)...)
+			differs = append(differs, l.lookups(ctx, d.Of, l.Apps)...)
 		}
-		checks = append(checks, NewCheck("directory "+string(d.of.Name), differs, good))
+		checks = append(checks, NewCheck("directory "+string(d.Of.Name), differs, good))
 	}
 	return append(checks, shardsEqual(all))
 }
@@ -84,17 +84,17 @@ func (l *Look) directoryDiffers(d Directory) (differs []string) {
 }
 
 // shardsEqual checks that all global nodes have the same records.
-func shardsEqual(all []seen[Node, Directory]) Check {
+func shardsEqual(all []Answer[Node, Directory]) Check {
 	var differs []string
 	roots := map[fleet.Region]string{}
 	for _, d := range all {
-		if d.err != nil {
-			differs = append(differs, fmt.Sprintf("%v: %v", d.of, d.err))
+		if d.Err != nil {
+			differs = append(differs, fmt.Sprintf("%v: %v", d.Of, d.Err))
 		}
-		for r, shard := range d.view.Shards {
+		for r, shard := range d.View.Shards {
 			want, ok := roots[r]
 			if ok && want != shard.Root {
-				differs = append(differs, fmt.Sprintf("%v: shard %s has root hash %s, but another node has %s", d.of, r, shard.Root, want))
+				differs = append(differs, fmt.Sprintf("%v: shard %s has root hash %s, but another node has %s", d.Of, r, shard.Root, want))
 			}
 			roots[r] = shard.Root
 		}
@@ -109,7 +109,7 @@ const unknownApp = "no-such-app"
 func (l *Look) router(ctx context.Context, n Node) []Check {
 	apps := append(slices.Clone(l.Apps), unknownApp)
 	checks := []Check{NewCheck("router "+string(n.Name)+" routes", l.lookups(ctx, n, apps), fmt.Sprintf("%d apps, every answer complete", len(apps)))}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
 	defer cancel()
 	machines, err := l.World.Query(ctx, n)
 	if errors.Is(err, ErrNotSimulated) {
@@ -129,13 +129,13 @@ func (l *Look) router(ctx context.Context, n Node) []Check {
 func (l *Look) lookups(ctx context.Context, n Node, apps []fleet.App) []string {
 	edges := l.Truth.Edges()
 	var differs []string
-	for _, found := range ask(ctx, apps, func(ctx context.Context, app fleet.App) (Found, error) { return l.World.Lookup(ctx, n, app) }) {
-		wrong := l.foundDiffers(found.of, edges[found.of], found.view)
-		if found.err != nil {
-			wrong = []string{found.err.Error()}
+	for _, found := range Ask(ctx, apps, func(ctx context.Context, app fleet.App) (Found, error) { return l.World.Lookup(ctx, n, app) }) {
+		wrong := l.foundDiffers(found.Of, edges[found.Of], found.View)
+		if found.Err != nil {
+			wrong = []string{found.Err.Error()}
 		}
 		for _, what := range wrong {
-			differs = append(differs, fmt.Sprintf("lookup %s: %s", found.of, what))
+			differs = append(differs, fmt.Sprintf("lookup %s: %s", found.Of, what))
 		}
 	}
 	return differs

@@ -11,6 +11,15 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 )
 
+func plan(t *testing.T, s Spec) Plan {
+	t.Helper()
+	p, err := NewPlan(s)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
 func wide() Spec {
 	return Spec{Regions: []fleet.Region{"nrt", "ams"}, Workers: 3, Globals: 2, Routers: 1}
 }

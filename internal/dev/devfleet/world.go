@@ -1,13 +1,12 @@
 // Package devfleet describes a fleet for development and tests. It plans the fleet's nodes, writes
-// to them, injects and heals faults, and compares what the fleet shows with the truth.
+// to them, and compares what the fleet shows with the truth.
 //
 // A [World] is such a fleet. There are two kinds. Package real has worlds of real sockets,
 // certificates and databases. The tests of package sim have worlds in virtual time, which
 // take the same course each time they have the same seed.
 //
-// Both kinds share the code of this package: the faults ([Command], [Faults])
-// with their scripts, the [Truth], and the checks ([CheckAll]). The file kinds.go has the table of
-// all faults, and says how to add one.
+// Both kinds share the code of this package: the [Plan], the [Truth], and the checks ([CheckAll]).
+// Package fault breaks and heals a world of either kind.
 //
 // To start a fleet of real nodes for a test or a bench, use package real alone, as the
 // example does.

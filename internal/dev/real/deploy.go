@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/judge"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/router/catalog"
@@ -20,7 +21,7 @@ const (
 	deployWithin   = 2 * time.Minute
 )
 
-// TryDeploy sends requests for the app of the fault devfleet.BadDeploy, which must be active. They go through
+// TryDeploy sends requests for the app of the fault fault.BadDeploy, which must be active. They go through
 // the Transport of a new catalog, once that knows the machines of all regions. home may be empty.
 func (w *World) TryDeploy(ctx context.Context, home fleet.Region) (_ judge.Counts, err error) {
 	c, err := catalog.New(catalog.Config{
@@ -36,12 +37,12 @@ func (w *World) TryDeploy(ctx context.Context, home fleet.Region) (_ judge.Count
 		cancel()
 		err = errors.Join(err, running.Wait())
 	}()
-	if err := awaitCandidates(ctx, c, devfleet.DeployApp, w.truth.Snapshot().Apps()[devfleet.DeployApp]); err != nil {
+	if err := awaitCandidates(ctx, c, fault.DeployApp, w.truth.Snapshot().Apps()[fault.DeployApp]); err != nil {
 		return judge.Counts{}, err
 	}
 	client := &http.Client{Transport: c.Transport()}
 	defer client.CloseIdleConnections()
-	route := judge.Route{Region: home, App: devfleet.DeployApp, Send: judge.HTTP(string(devfleet.DeployApp), judge.Request{Client: client})}
+	route := judge.Route{Region: home, App: fault.DeployApp, Send: judge.HTTP(string(fault.DeployApp), judge.Request{Client: client})}
 	var results judge.Results
 	for range deployRequests {
 		results = append(results, route.Try(ctx))

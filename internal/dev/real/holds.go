@@ -6,13 +6,14 @@ import (
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
 // Holds returns the holds of all routers that run.
-func (f *Fleet) Holds(ctx context.Context) ([]devfleet.Hold, error) {
-	var out []devfleet.Hold
+func (f *Fleet) Holds(ctx context.Context) ([]fault.Hold, error) {
+	var out []fault.Hold
 	for _, n := range f.plan.Of(devfleet.Router) {
 		if slices.Contains(f.Down(), n) {
 			continue
@@ -27,7 +28,7 @@ func (f *Fleet) Holds(ctx context.Context) ([]devfleet.Hold, error) {
 		}
 		for _, h := range list.GetHolds() {
 			at := devfleet.Listing{Region: fleet.Region(h.GetRegion()), App: fleet.App(h.GetApp())}
-			out = append(out, devfleet.Hold{Router: n, Listing: at, Tried: h.GetProxies(), Proxies: proxies})
+			out = append(out, fault.Hold{Router: n, Listing: at, Tried: h.GetProxies(), Proxies: proxies})
 		}
 	}
 	return out, nil

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 	"github.com/firebreak-dev/firebreak/internal/dev/load/fakeworker"
 
 	"golang.org/x/sync/errgroup"
@@ -64,7 +65,7 @@ func NewWorld(ctx context.Context, cfg WorldConfig) (*World, error) {
 	}
 	w.Platform = fakeworker.NewPlatform(fakeworker.PlatformConfig{
 		Places: places, Daemons: w.Daemons, Truth: w.truth, Shown: cfg.Shown, Seed: cfg.Seed,
-		Fixed: []fleet.App{devfleet.StormApp, devfleet.BesideApp, devfleet.DeployApp, poison.App, poison.HangApp, poison.CrashApp},
+		Fixed: []fleet.App{fault.StormApp, fault.BesideApp, fault.DeployApp, poison.App, poison.HangApp, poison.CrashApp},
 	})
 	return w, nil
 }

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
-	"github.com/firebreak-dev/firebreak/router/edge/example"
+	"github.com/firebreak-dev/firebreak/router/edge/proxyconfig"
 )
 
 // Kind is a proxy, with the way in which it hears from the edge.
@@ -67,7 +67,7 @@ func (k Kind) Program() (string, error) {
 func Tools() string {
 	dir, _ := os.Getwd()
 	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		if _, err := os.Stat(filepath.Join(dir, "router", "edge", "example")); err == nil {
+		if _, err := os.Stat(filepath.Join(dir, "router", "edge", "proxyconfig")); err == nil {
 			break
 		}
 	}
@@ -95,7 +95,7 @@ func (s *setup) write(name, text string) string {
 
 // example returns an example in which each text of some pairs is replaced by the next.
 func (s *setup) example(name string, pairs ...string) string {
-	text, _ := example.Text(name)
+	text, _ := proxyconfig.Text(name)
 	for i := 0; i < len(pairs); i += 2 {
 		if !strings.Contains(text, pairs[i]) {
 			s.err = errors.Join(s.err, fmt.Errorf("example configuration %s does not contain %q", name, pairs[i]))

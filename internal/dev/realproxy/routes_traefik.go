@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
-	"github.com/firebreak-dev/firebreak/router/edge/example"
+	"github.com/firebreak-dev/firebreak/router/edge/proxyconfig"
 )
 
 var traefikSettings = Settings{
@@ -19,11 +19,11 @@ func (s *setup) traefikRoutes() {
 	r := s.Routes
 	dynamic := filepath.Join(s.dir, "dynamic")
 	s.err = errors.Join(s.err, os.MkdirAll(dynamic, 0o700))
-	static := example.TraefikStatic(example.Traefik{
+	static := proxyconfig.TraefikStatic(proxyconfig.Traefik{
 		HTTP: r.HTTP, HTTPS: r.HTTPS, Private: r.Private, ACME: r.ACME, Directory: dynamic, Storage: filepath.Join(s.dir, "acme.json"),
 	})
 	s.args = []string{"--configFile=" + s.write("traefik.yml", static)}
-	s.env = []string{example.TraefikEnvironment}
+	s.env = []string{proxyconfig.TraefikEnvironment}
 	file := s.write("dynamic/firebreak.yml", "")
 	s.templates = []config.Template{{
 		From: s.write("routes.tmpl", s.example("traefik-routes")), To: file,

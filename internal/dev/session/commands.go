@@ -5,12 +5,12 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 )
 
 // Usage lists the commands of `dev ctl`.
-const Usage = devfleet.Usage + `
+const Usage = fault.Usage + `
   migrate APP|MACHINE [--to R]  move machines to other workers while they serve
   lose-host R/N                 kill a host and start its machines elsewhere
   status                        print node, machine and request counts
@@ -19,7 +19,7 @@ R is a region and N is a node. TARGET is "region R", "globals", "routers", or a
 list of nodes: "node R/N,global/N,router/N".`
 
 // Commands lists the first words of the commands of `dev ctl`.
-func Commands() []string { return append(devfleet.Kinds(), "lose-host", "migrate", "status") }
+func Commands() []string { return append(fault.Kinds(), "lose-host", "migrate", "status") }
 
 // CheckCommand reports what is wrong with the form of a command of `dev ctl`.
 func CheckCommand(words []string) error {
@@ -62,6 +62,6 @@ func parseAction(words []string) (action, error) {
 			return s.migrate(ctx, words[1], to, say)
 		}, nil
 	}
-	c, err := devfleet.Parse(words)
+	c, err := fault.Parse(words)
 	return func(ctx context.Context, s *session, say func(string)) error { return s.injectAndCount(ctx, c, say) }, err
 }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 )
 
 // Comparison shows what one fault did to two fleets of the same nodes: one of two levels, and
@@ -60,10 +61,10 @@ const poisonedEdges = 30
 // Compare runs a fault against the regions of cfg, and then against the same nodes as one flat
 // region. Each run lasts for cfg.ExitAfter, in a temporary directory. The fault begins after a
 // quarter of that time.
-func Compare(ctx context.Context, cfg Config, fault devfleet.Command) (Comparison, error) {
+func Compare(ctx context.Context, cfg Config, command fault.Command) (Comparison, error) {
 	c := Comparison{
-		Fault: fault.String(), Regions: len(cfg.Spec.Regions), Workers: cfg.Spec.Workers,
-		Seed: cfg.Seed, Duration: cfg.ExitAfter.Seconds(), Version: cfg.Version, OfEdges: fault.Kind == devfleet.PoisonEdge,
+		Fault: command.String(), Regions: len(cfg.Spec.Regions), Workers: cfg.Spec.Workers,
+		Seed: cfg.Seed, Duration: cfg.ExitAfter.Seconds(), Version: cfg.Version, OfEdges: command.Kind == fault.PoisonEdge,
 	}
 	dir, err := os.MkdirTemp("", "firebreak-compare-")
 	if err != nil {
@@ -83,7 +84,7 @@ func Compare(ctx context.Context, cfg Config, fault devfleet.Command) (Compariso
 			layout.name, cfg.ExitAfter)
 		cfg.Spec, cfg.Data, cfg.Out = layout.spec, filepath.Join(dir, layout.name), io.Discard
 		cfg.NoCanary = c.OfEdges && layout.into == &c.Flat
-		if *layout.into, err = measure(ctx, cfg, fault, say); err != nil {
+		if *layout.into, err = measure(ctx, cfg, command, say); err != nil {
 			return c, fmt.Errorf("%s: %w", layout.name, err)
 		}
 	}
@@ -97,11 +98,11 @@ func Compare(ctx context.Context, cfg Config, fault devfleet.Command) (Compariso
 var errInterrupted = errors.New("interrupted")
 
 // measure runs one fleet, and returns what the fault did to it.
-func measure(ctx context.Context, cfg Config, fault devfleet.Command, say *progress) (Side, error) {
+func measure(ctx context.Context, cfg Config, command fault.Command, say *progress) (Side, error) {
 	s := &session{Config: cfg, say: say, throwAway: true}
-	s.steps = devfleet.Script{{At: cfg.ExitAfter / 4, Command: fault, Line: 1}}
+	s.steps = fault.Script{{At: cfg.ExitAfter / 4, Command: command, Line: 1}}
 	var deploy *Deploy
-	if fault.Kind == devfleet.BadDeploy {
+	if command.Kind == fault.BadDeploy {
 		deploy = &Deploy{}
 		s.beforeHeal = deploy.measure
 	}

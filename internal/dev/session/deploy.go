@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 	"github.com/firebreak-dev/firebreak/internal/dev/load/visitor"
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/judge"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
@@ -24,12 +25,12 @@ const (
 
 // injectAndCount carries out a person's command. After a bad deploy or its rollback, it shows what
 // the app's users get.
-func (s *session) injectAndCount(ctx context.Context, c devfleet.Command, say func(string)) error {
-	rollback := c.Kind == devfleet.Heal && slices.ContainsFunc(s.world.Truth().Snapshot(), devfleet.Machine.Broken)
+func (s *session) injectAndCount(ctx context.Context, c fault.Command, say func(string)) error {
+	rollback := c.Kind == fault.Heal && slices.ContainsFunc(s.world.Truth().Snapshot(), fault.Broken)
 	if err := s.inject(ctx, c, say); err != nil {
 		return err
 	}
-	if c.Kind != devfleet.BadDeploy && !rollback {
+	if c.Kind != fault.BadDeploy && !rollback {
 		return nil
 	}
 	say = s.echo(say)
@@ -37,7 +38,7 @@ func (s *session) injectAndCount(ctx context.Context, c devfleet.Command, say fu
 	if s.Given["data"] {
 		heal += " --data " + s.Data
 	}
-	if slices.ContainsFunc(s.faults.Active(), func(c devfleet.Command) bool { return c.Kind != devfleet.BadDeploy }) {
+	if slices.ContainsFunc(s.faults.Active(), func(c fault.Command) bool { return c.Kind != fault.BadDeploy }) {
 		say("requests are not counted, because another fault is active; first run: " + heal)
 		return nil
 	}
@@ -45,13 +46,13 @@ func (s *session) injectAndCount(ctx context.Context, c devfleet.Command, say fu
 		return fmt.Errorf("count requests: %w", err)
 	}
 	if !rollback {
-		say(fmt.Sprintf("send one yourself: curl -i -H 'Host: %s' http://%s/", devfleet.DeployApp, s.edges[0].Addr()))
+		say(fmt.Sprintf("send one yourself: curl -i -H 'Host: %s' http://%s/", fault.DeployApp, s.edges[0].Addr()))
 		say("roll back: " + heal)
 	}
 	return nil
 }
 
-// deployProxy is a proxy through which users request devfleet.DeployApp.
+// deployProxy is a proxy through which users request fault.DeployApp.
 type deployProxy struct {
 	home, address string // as the table shows them
 	catalog       visitor.Catalog
@@ -61,7 +62,7 @@ type deployProxy struct {
 // countRequests sends requests through the first edge of each region, and through the session's
 // catalog, which has no home. It prints a table.
 func (s *session) countRequests(ctx context.Context, say func(string)) error {
-	const app = string(devfleet.DeployApp)
+	const app = string(fault.DeployApp)
 	plain := &http.Client{Transport: &http.Transport{}}
 	defer plain.CloseIdleConnections()
 	homeless := &http.Client{Transport: s.catalog.Transport()}
@@ -105,12 +106,12 @@ func (s *session) awaitDeploy(ctx context.Context, p deployProxy) error {
 	ctx, cancel := context.WithTimeout(ctx, deployWithin)
 	defer cancel()
 	for {
-		view, _ := p.catalog.Lookup(string(devfleet.DeployApp))
+		view, _ := p.catalog.Lookup(string(fault.DeployApp))
 		var known []devfleet.Machine
 		for _, e := range view.Candidates {
 			known = append(known, devfleet.MachineOf(e))
 		}
-		diff := s.world.Truth().Snapshot().Deployed().Diff(known)
+		diff := fault.Deployed(s.world.Truth().Snapshot()).Diff(known)
 		if diff == "" {
 			return nil
 		}
@@ -122,7 +123,7 @@ func (s *session) awaitDeploy(ctx context.Context, p deployProxy) error {
 
 // request sends requests one after the other. It also returns the regions whose machines answered.
 func (p deployProxy) request(ctx context.Context) (sent, failed int, regions []string) {
-	route := judge.Route{Proxy: p.address, App: devfleet.DeployApp, Send: p.send}
+	route := judge.Route{Proxy: p.address, App: fault.DeployApp, Send: p.send}
 	answered := map[string]bool{}
 	for begun := time.Now(); sent < deployRequests && time.Since(begun) < requestFor; sent++ {
 		result := route.Try(ctx)

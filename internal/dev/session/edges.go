@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 	"github.com/firebreak-dev/firebreak/internal/dev/fault/poison"
 	"github.com/firebreak-dev/firebreak/internal/dev/load/visitor"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -108,7 +109,7 @@ func (s *session) users() visitor.UsersConfig {
 		apps := s.world.Hosts.Serving(func(r fleet.Region) time.Time { return before(s.faults.Heard(r, at)) })
 		delete(apps, poison.HangApp) // no edge that works can know these
 		delete(apps, poison.CrashApp)
-		delete(apps, devfleet.DeployApp) // a failure in its broken region would count against all regions
+		delete(apps, fault.DeployApp) // a failure in its broken region would count against all regions
 		return apps
 	}
 	// Users do not ask for the new apps of a faulted region. If those of other regions counted

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 	"github.com/firebreak-dev/firebreak/internal/dev/fault/link"
 	"github.com/firebreak-dev/firebreak/internal/host/file/textfile"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
@@ -28,7 +29,7 @@ func (s *session) readFaults(former *devfleet.Plan) (*link.Links, error) {
 		if err != nil {
 			return nil, fmt.Errorf("--script: %w", err)
 		}
-		if s.steps, err = devfleet.ParseScript(strings.NewReader(text)); err == nil {
+		if s.steps, err = fault.ParseScript(strings.NewReader(text)); err == nil {
 			err = s.steps.Check(p)
 		}
 		if err != nil {
@@ -83,9 +84,9 @@ func sitesOf(p devfleet.Plan) ([]link.Site, map[link.Node]link.Site) {
 }
 
 // inject carries out a command. Its messages also go to dev's terminal.
-func (s *session) inject(ctx context.Context, c devfleet.Command, say func(string)) error {
+func (s *session) inject(ctx context.Context, c fault.Command, say func(string)) error {
 	s.say.say("fault: " + c.String())
-	if c.Kind == devfleet.Heal {
+	if c.Kind == fault.Heal {
 		for at := range s.world.Daemons {
 			s.world.Hosts.SetLost(at, false)
 		}
@@ -110,7 +111,7 @@ func (s *session) runScript(ctx context.Context) error {
 	if s.warm && !s.awaitRequests(ctx) {
 		return nil
 	}
-	return s.steps.Run(ctx, func(c devfleet.Command) error { return s.inject(ctx, c, func(string) {}) })
+	return s.steps.Run(ctx, func(c fault.Command) error { return s.inject(ctx, c, func(string) {}) })
 }
 
 // awaitRequests waits until users have sent a request, which they do once an app has run for some
@@ -134,7 +135,7 @@ func (s *session) healAll(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, healWithin)
 	defer cancel()
-	if err := s.inject(ctx, devfleet.Command{Kind: devfleet.Heal}, func(string) {}); err != nil {
+	if err := s.inject(ctx, fault.Command{Kind: fault.Heal}, func(string) {}); err != nil {
 		return fmt.Errorf("heal: %w", errors.Join(err, ctx.Err()))
 	}
 	return nil

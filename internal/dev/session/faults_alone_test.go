@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 )
 
 // everyFault is what a region and the tiers above it go through.
@@ -59,9 +59,9 @@ func TestFaultsTouchTheirRegionAloneFailNoRequestAndHeal(t *testing.T) {
 }
 
 // checkVerdicts checks those of everyFault.
-func checkVerdicts(t *testing.T, faults []devfleet.Verdict) {
+func checkVerdicts(t *testing.T, faults []fault.Verdict) {
 	t.Helper()
-	byName := map[string]devfleet.Verdict{}
+	byName := map[string]fault.Verdict{}
 	for _, v := range faults {
 		byName[v.Fault] = v
 		if !v.OK || slices.Contains(v.Touched, "ams") || v.Healed <= v.Began {

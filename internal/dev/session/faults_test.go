@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 )
 
 func TestAnInterruptedCompareSaysSo(t *testing.T) {
@@ -14,7 +14,7 @@ func TestAnInterruptedCompareSaysSo(t *testing.T) {
 	stop()
 	cfg := small(t, "").Config
 	cfg.Rate, cfg.ExitAfter, cfg.Report = 1, 5*time.Second, ""
-	if _, err := Compare(ctx, cfg, devfleet.Command{Kind: devfleet.Storm, Target: devfleet.Target{Region: "iad"}}); err == nil {
+	if _, err := Compare(ctx, cfg, fault.Command{Kind: fault.Storm, Target: fault.Target{Region: "iad"}}); err == nil {
 		t.Error("it made a table of nothing")
 	}
 }

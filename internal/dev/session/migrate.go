@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 	"github.com/firebreak-dev/firebreak/internal/dev/load/fakeworker"
 	"github.com/firebreak-dev/firebreak/internal/dev/load/visitor"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -90,7 +91,7 @@ func (s *session) migrate(ctx context.Context, name string, to fleet.Region, say
 // loseHost takes a host away, with its node and machines, and starts the machines elsewhere. A
 // heal brings the host back.
 func (s *session) loseHost(ctx context.Context, name string, say func(string)) error {
-	kill, err := devfleet.Parse([]string{string(devfleet.Kill), "node", name})
+	kill, err := fault.Parse([]string{string(fault.Kill), "node", name})
 	if err != nil {
 		return err
 	}

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/dev/session/ctl"
+	"github.com/firebreak-dev/firebreak/internal/dev/session/ctlsocket"
 )
 
 var migrations = flag.Int("migrations", 100, "machines that move in TestMachinesMoveWhileTheyServe, up to 10 a second")
@@ -30,7 +30,7 @@ func TestMachinesMoveWhileTheyServe(t *testing.T) {
 	defer stop()
 	done := begin(ctx, t, s, s.ready)
 	call := func(command string) error {
-		return ctl.Call(t.Context(), s.Data, strings.Fields(command), func(line string) { t.Log(line) })
+		return ctlsocket.Call(t.Context(), s.Data, strings.Fields(command), func(line string) { t.Log(line) })
 	}
 	await(t, done, func() bool { return call("migrate web ams") == nil }) // at first the fleet has no machine of it
 	// Only machines that have served for a while, and since before a fault, are asked for.

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 )
 
@@ -49,7 +50,7 @@ func poisonEdges(t *testing.T, cases ...poisonCase) {
 			defer stop()
 			done := launch(ctx, t, s)
 			const inAms = 0
-			if err := s.world.Offer(ctx, inAms, devfleet.Change{ID: "m1", App: devfleet.BesideApp}); err != nil {
+			if err := s.world.Offer(ctx, inAms, devfleet.Change{ID: "m1", App: fault.BesideApp}); err != nil {
 				t.Fatal(err)
 			}
 			await(t, done, func() bool { return s.tally.Report().Requests > s.tally.Report().Errors })

@@ -15,6 +15,7 @@ import (
 	"github.com/google/renameio/v2"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 	"github.com/firebreak-dev/firebreak/internal/dev/load/visitor"
 	"github.com/firebreak-dev/firebreak/internal/dev/real"
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/propagation"
@@ -29,7 +30,7 @@ type Report struct {
 	Regions     map[fleet.Region]devfleet.RegionReport   `json:"regions"`
 	Propagation map[propagation.Tier]propagation.Summary `json:"propagation_ms"`
 	Edges       visitor.Report                           `json:"edges"`
-	Faults      []devfleet.Verdict                       `json:"faults"`
+	Faults      []fault.Verdict                          `json:"faults"`
 	Versions    map[string]int                           `json:"versions"`   // nodes of each version
 	Bytes       map[string]int64                         `json:"bytes"`      // sent inside clusters, by class
 	Goroutines  int64                                    `json:"goroutines"` // of all processes
@@ -95,7 +96,7 @@ func (s *session) judge(ctx context.Context) error {
 	return nil
 }
 
-func (s *session) makeReport(ctx context.Context, result devfleet.Result, verdicts []devfleet.Verdict) Report {
+func (s *session) makeReport(ctx context.Context, result devfleet.Result, verdicts []fault.Verdict) Report {
 	r := Report{
 		Apps: map[fleet.App]AppReport{}, Regions: result.Regions,
 		Propagation: s.tracker.Report(time.Now()), Edges: s.tally.Report(), Checks: result.Checks, Faults: verdicts,

@@ -15,7 +15,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	"github.com/firebreak-dev/firebreak/internal/dev/load/trace"
-	"github.com/firebreak-dev/firebreak/internal/dev/session/ctl"
+	"github.com/firebreak-dev/firebreak/internal/dev/session/ctlsocket"
 	"github.com/firebreak-dev/firebreak/internal/host/file/devfile"
 	"github.com/firebreak-dev/firebreak/internal/lab/plainsqlite"
 )
@@ -161,7 +161,7 @@ func (s *session) ready() bool { return exists(filepath.Join(s.Data, devfile.Nam
 func mustCtl(t *testing.T, s *session, words ...string) string {
 	t.Helper()
 	var out strings.Builder
-	if err := ctl.Call(t.Context(), s.Data, words, func(line string) { fmt.Fprintln(&out, line) }); err != nil {
+	if err := ctlsocket.Call(t.Context(), s.Data, words, func(line string) { fmt.Fprintln(&out, line) }); err != nil {
 		t.Fatalf("ctl %v: %s%v", words, &out, err)
 	}
 	return out.String()

@@ -17,12 +17,13 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 	"github.com/firebreak-dev/firebreak/internal/dev/load/trace"
 	"github.com/firebreak-dev/firebreak/internal/dev/load/visitor"
 	"github.com/firebreak-dev/firebreak/internal/dev/load/workload"
 	"github.com/firebreak-dev/firebreak/internal/dev/real"
 	"github.com/firebreak-dev/firebreak/internal/dev/realproxy"
-	"github.com/firebreak-dev/firebreak/internal/dev/session/ctl"
+	"github.com/firebreak-dev/firebreak/internal/dev/session/ctlsocket"
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/propagation"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/file/devfile"
@@ -50,9 +51,9 @@ type session struct {
 
 	// Made by run, before any node starts.
 	events []trace.Event // of the trace
-	steps  devfleet.Script
+	steps  fault.Script
 	fleet  *real.Fleet
-	ctl    *ctl.Server
+	ctl    *ctlsocket.Server
 
 	// Made by prepare, once all nodes are ready and before the first command of dev ctl runs.
 	world   *real.World
@@ -62,8 +63,8 @@ type session struct {
 	edges   visitor.Programs
 	tally   *visitor.Tally
 	pulse   visitor.Pulse
-	meter   *devfleet.Meter
-	faults  *devfleet.Faults
+	meter   *fault.Meter
+	faults  *fault.Faults
 
 	proxyHost *realproxy.Host // made by live; nil without Config.Proxy
 	reached   trace.Time      // where the replay is at its end
@@ -101,7 +102,7 @@ func (s *session) run(ctx context.Context) (err error) {
 		}
 	}()
 	// The socket opens before dev.json says that all nodes are ready. Commands wait until they are.
-	if s.ctl, err = ctl.Listen(s.Data, s.obey); err != nil {
+	if s.ctl, err = ctlsocket.Listen(s.Data, s.obey); err != nil {
 		return err
 	}
 	defer s.ctl.Close()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 	"github.com/firebreak-dev/firebreak/internal/dev/load/visitor"
 	"github.com/firebreak-dev/firebreak/internal/dev/session/footer"
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/propagation"
@@ -46,7 +47,7 @@ type picture struct {
 	nodes       map[fleet.Region]int
 	down        []devfleet.Node
 	lost        []string // edges
-	faults      []devfleet.Command
+	faults      []fault.Command
 	machines    devfleet.Snapshot
 	requests    visitor.Report
 	propagation map[propagation.Tier]propagation.Summary

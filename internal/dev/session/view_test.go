@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 	"github.com/firebreak-dev/firebreak/internal/dev/load/visitor"
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/propagation"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -17,7 +18,7 @@ func TestAViewShowsEachRegionAndMarksWhatIsWrong(t *testing.T) {
 	p := picture{
 		regions: []fleet.Region{"iad", "ams"}, nodes: map[fleet.Region]int{"iad": 3, "ams": 3},
 		down:     []devfleet.Node{{Role: devfleet.Region, Region: "ams", Name: "ams-2"}},
-		faults:   []devfleet.Command{{Kind: devfleet.Stop, Target: devfleet.Target{Nodes: []string{"ams/ams-2"}}}},
+		faults:   []fault.Command{{Kind: fault.Stop, Target: fault.Target{Nodes: []string{"ams/ams-2"}}}},
 		machines: devfleet.Snapshot{{Place: devfleet.Place{Region: "iad", Worker: "iad-1"}, ID: "a", App: "web"}},
 		requests: visitor.Report{
 			Counts:  visitor.Counts{Requests: 7, StoppedMachine: 1},

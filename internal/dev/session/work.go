@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 	"github.com/firebreak-dev/firebreak/internal/dev/fault/poison"
 	"github.com/firebreak-dev/firebreak/internal/dev/load/trace"
 	"github.com/firebreak-dev/firebreak/internal/dev/load/workload"
@@ -34,7 +35,7 @@ func (s *session) prepare(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("catalog: %w", err)
 	}
-	s.meter = &devfleet.Meter{
+	s.meter = &fault.Meter{
 		Plan: plan, Ends: s.fleet.Ends, Metrics: s.fleet.Metrics,
 		Told:   func(p devfleet.Place) int64 { return s.world.Daemons[p].Told() },
 		Errors: func(r fleet.Region) int64 { return int64(s.tally.Report().Regions[r].Errors) },
@@ -51,7 +52,7 @@ func (s *session) prepare(ctx context.Context) (err error) {
 	if err := s.openEdges(ctx, plan, routers); err != nil {
 		return err
 	}
-	s.faults = devfleet.NewFaults(devfleet.FaultsConfig{
+	s.faults = fault.NewFaults(fault.FaultsConfig{
 		World: s.world, Edges: s.edges, Routers: s.fleet, Rate: s.Rate, Sample: s.meter.Sample,
 	})
 	return nil
@@ -81,7 +82,7 @@ func (s *session) work(ctx context.Context) error {
 
 // apps lists the apps that are known beforehand.
 func (s *session) apps() []fleet.App {
-	out := []fleet.App{devfleet.StormApp, devfleet.BesideApp, devfleet.DeployApp, poison.App, poison.HangApp, poison.CrashApp}
+	out := []fleet.App{fault.StormApp, fault.BesideApp, fault.DeployApp, poison.App, poison.HangApp, poison.CrashApp}
 	if s.Rate > 0 {
 		out = append(out, workload.Apps()...)
 	}
@@ -197,7 +198,7 @@ func (s *session) sayReady() {
 	}
 	if len(plan.Spec.Regions) > 1 {
 		s.say.say("ship a bad deploy to one region, and count each region's failed requests:")
-		s.say.sayf("  %s dev ctl %s region %s", bin, devfleet.BadDeploy, plan.Spec.Regions[0])
+		s.say.sayf("  %s dev ctl %s region %s", bin, fault.BadDeploy, plan.Spec.Regions[0])
 	}
 	if s.ExitAfter == 0 && (s.Replay == nil || s.Replay.Until == trace.Never) {
 		s.say.say("press Ctrl-C to stop")

@@ -13,14 +13,14 @@
 //
 // The subpackages are the real store and its parts:
 //
-//	sqlite    the store of a real node: one SQLite database
-//	merge     decides whether a peer's record is shown, withheld or ignored
-//	ddl       decides how and when the tables of users change on a node
-//	layout    maps replicated tables to SQLite's tables and statements
-//	dbfile    owns a database file: its lock, its connections and its write-ahead log
-//	throttle  delays a client that rewrites the same rows too fast
-//	spool     holds the rows of a statement, in memory and then in a temporary file
-//	custody   makes sure that a process uses only one of the binary's two copies of SQLite
+//	sqlite     the store of a real node: one SQLite database
+//	merge      decides whether a peer's record is shown, withheld or ignored
+//	ddl        decides how and when the tables of users change on a node
+//	layout     maps replicated tables to SQLite's tables and statements
+//	dbfile     owns a database file: its lock, its connections and its write-ahead log
+//	throttle   delays a client that rewrites the same rows too fast
+//	spool      holds the rows of a statement, in memory and then in a temporary file
+//	onesqlite  makes sure that a process uses only one of the binary's two copies of SQLite
 package store
 
 import (

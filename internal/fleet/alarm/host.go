@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/validity"
+	"github.com/firebreak-dev/firebreak/internal/fleet/certexpiry"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 )
 
@@ -50,14 +50,14 @@ func (fs *Findings) raiseDisk(d *clusterv1.Disk) {
 
 func (fs *Findings) raiseCertificate(f *clusterv1.Facts) {
 	c := f.GetCertificate()
-	switch validity.Of(f) {
-	case validity.Expired:
+	switch certexpiry.Of(f) {
+	case certexpiry.Expired:
 		fs.Raise(CertificateExpired, expiryArgs(c, c.GetNotAfterUnixMs()))
-	case validity.Early:
+	case certexpiry.Early:
 		fs.Raise(CertificateEarly, Args{"date": date(c.GetNotBeforeUnixMs()), "file": c.GetFile()})
-	case validity.Overdue:
+	case certexpiry.Overdue:
 		fs.Raise(RenewalOverdue, overdueArgs(c))
-	case validity.Expiring:
+	case certexpiry.Expiring:
 		fs.Raise(CertificateExpires, expiryArgs(c, c.GetNotAfterUnixMs()))
 	}
 	if c.GetUnusable() != "" {
@@ -71,7 +71,7 @@ func (fs *Findings) raiseCertificate(f *clusterv1.Facts) {
 // expiryArgs describes a certificate that expires at a time. c may be nil.
 func expiryArgs(c *clusterv1.Certificate, unixMS int64) Args {
 	switch joined := c.GetIssuingKey() != ""; {
-	case c.GetIssuer() != "" && joined, strings.HasPrefix(c.GetIssuer(), "CN="+validity.AuthorityPrefix):
+	case c.GetIssuer() != "" && joined, strings.HasPrefix(c.GetIssuer(), "CN="+certexpiry.AuthorityPrefix):
 		return Args{"date": date(unixMS), "authority": c.GetIssuer()}
 	case c.GetIssuer() != "":
 		return Args{"date": date(unixMS), "issuer": c.GetIssuer(), "issuer_file": c.GetIssuerFile()}

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/validity"
+	"github.com/firebreak-dev/firebreak/internal/fleet/certexpiry"
 )
 
 const (
@@ -47,7 +47,7 @@ func NewAuthority(fleetName string, now time.Time) (*Authority, error) {
 	}
 	template := &x509.Certificate{
 		SerialNumber:          serial,
-		Subject:               pkix.Name{CommonName: validity.AuthorityPrefix + fleetName, Organization: []string{fleetName}},
+		Subject:               pkix.Name{CommonName: certexpiry.AuthorityPrefix + fleetName, Organization: []string{fleetName}},
 		NotBefore:             now.Add(-backdate),
 		NotAfter:              now.Add(authorityLife),
 		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,

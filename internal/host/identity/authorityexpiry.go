@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/validity"
+	"github.com/firebreak-dev/firebreak/internal/fleet/certexpiry"
 )
 
 // AuthorityRunbook is the page about a CA that has expired, or whose key is lost.
@@ -34,7 +34,7 @@ func CheckAuthority(ca *x509.Certificate, now time.Time) error {
 		return nil
 	}
 	remedy := "renew the CA with the tool that created it"
-	if strings.HasPrefix(ca.Subject.CommonName, validity.AuthorityPrefix) {
+	if strings.HasPrefix(ca.Subject.CommonName, certexpiry.AuthorityPrefix) {
 		remedy = "run 'firebreak init --new-authority' on one global host; all data stays (" + AuthorityRunbook + ")"
 	}
 	return fmt.Errorf("the CA expired at %s, and this host's clock shows %s. If the clock is right and the fleet has no newer CA, %s",

@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/time/rate"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/validity"
+	"github.com/firebreak-dev/firebreak/internal/fleet/certexpiry"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/beat"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 )
@@ -62,7 +62,7 @@ type Source struct {
 	reloads chan chan<- reloadResult // from Reload to Run
 
 	// Owned by Open, then by Run.
-	logged validity.State // the state that was logged last
+	logged certexpiry.State // the state that was logged last
 }
 
 // reloadResult is the result of rereading the files.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/validity"
+	"github.com/firebreak-dev/firebreak/internal/fleet/certexpiry"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 )
 
@@ -94,18 +94,18 @@ func (s *Source) logValidity() {
 	facts := s.Facts("")
 	facts.Unusable = "" // logResult logs that
 	now := time.Now()
-	state := validity.Of(&clusterv1.Facts{ClockUnixMs: now.UnixMilli(), Certificate: facts})
+	state := certexpiry.Of(&clusterv1.Facts{ClockUnixMs: now.UnixMilli(), Certificate: facts})
 	if state == s.logged {
 		return
 	}
 	s.logged = state
 	about := []any{"identity", s.ID().String(), "not_after", s.NotAfter(), "alarm", strings.Join(s.explain(facts, now), " ")}
 	switch state {
-	case validity.Valid:
+	case certexpiry.Valid:
 		s.log.Info("this process's certificate is valid", about[:4]...)
-	case validity.Expiring:
+	case certexpiry.Expiring:
 		s.log.Warn("this process's certificate expires soon", about...)
-	case validity.Overdue:
+	case certexpiry.Overdue:
 		s.log.Warn("renewal of this process's certificate is overdue", about...)
 	default:
 		s.log.Error("this process's certificate is expired or not valid yet: waiting for a certificate that is valid now; still serving local clients meanwhile", about...)

@@ -15,7 +15,7 @@ import (
 	"github.com/mattn/go-sqlite3"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/store/custody"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/onesqlite"
 )
 
 // Config says how to open a database.
@@ -31,7 +31,7 @@ type DB struct {
 
 // Open opens or makes the database at path.
 func Open(path string, cfg Config) (*DB, error) {
-	if err := custody.Take(custody.Cgo); err != nil {
+	if err := onesqlite.Take(onesqlite.Cgo); err != nil {
 		return nil, err
 	}
 	dsn := url.URL{Scheme: "file", Path: path, RawQuery: "_busy_timeout=5000"}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 )
 
@@ -14,7 +15,7 @@ func Deploy(ctx context.Context, cfg Config) (Table, error) {
 	table := Table{{"the proxy's home", "failed requests"}}
 	spec := devfleet.Spec{Regions: []fleet.Region{near, far, "nrt"}, Workers: 1, Globals: 1, Routers: 1}
 	err := withMachines(ctx, cfg, spec, func(s *stage) error {
-		if err := s.faults.Do(ctx, devfleet.Command{Kind: devfleet.BadDeploy, Target: devfleet.Target{Region: far}}, cfg.Say); err != nil {
+		if err := s.faults.Do(ctx, fault.Command{Kind: fault.BadDeploy, Target: fault.Target{Region: far}}, cfg.Say); err != nil {
 			return err
 		}
 		for _, c := range []struct {

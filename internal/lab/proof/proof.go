@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 	"github.com/firebreak-dev/firebreak/internal/dev/real"
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/audit"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -53,7 +54,7 @@ type stage struct {
 	*real.World
 	cfg    Config
 	audit  *audit.Auditor
-	faults *devfleet.Faults
+	faults *fault.Faults
 	dir    string // for files that are not the fleet's
 }
 
@@ -79,7 +80,7 @@ func withStage(ctx context.Context, cfg Config, spec devfleet.Spec, fn func(*sta
 		return err
 	}
 	defer w.Hosts.Close()
-	s := &stage{World: w, cfg: cfg, audit: audit.New(w.Truth()), faults: devfleet.NewFaults(devfleet.FaultsConfig{World: w}), dir: dir}
+	s := &stage{World: w, cfg: cfg, audit: audit.New(w.Truth()), faults: fault.NewFaults(fault.FaultsConfig{World: w}), dir: dir}
 	if _, err := s.audit.Settle(ctx, s.Plan().Of(devfleet.Region)...); err != nil { // waits for the tables
 		return err
 	}
@@ -99,12 +100,12 @@ func withMachines(ctx context.Context, cfg Config, spec devfleet.Spec, fn func(*
 
 // heal makes the network whole, starts all nodes, and waits until they are ready.
 func (s *stage) heal(ctx context.Context) error {
-	return s.faults.Do(ctx, devfleet.Command{Kind: devfleet.Heal}, func(string) {})
+	return s.faults.Do(ctx, fault.Command{Kind: fault.Heal}, func(string) {})
 }
 
 // cutOff cuts the network between these nodes and all others.
 func (s *stage) cutOff(nodes ...devfleet.Node) {
-	s.Add(devfleet.Command{Kind: devfleet.Partition}.Rule(nodes))
+	s.Add(fault.Command{Kind: fault.Partition}.Rule(nodes))
 }
 
 // tell changes machines on a node's worker, and waits until the node has acknowledged that. It

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 	"github.com/firebreak-dev/firebreak/internal/dev/fault/link"
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
 )
@@ -17,10 +18,10 @@ import (
 // not for scripts.
 func ParseScript(text string) (kernel.Script, error) {
 	s := kernel.Script{}
-	err := devfleet.ReadScript(strings.NewReader(text), func(_ int, at time.Duration, words []string) error {
+	err := fault.ReadScript(strings.NewReader(text), func(_ int, at time.Duration, words []string) error {
 		a, err := kernel.ParseAction(at, words)
-		if c, bad := devfleet.Parse(words); bad == nil {
-			if !slices.Contains([]devfleet.Kind{devfleet.Partition, devfleet.Delay, devfleet.Loss, devfleet.Kill, devfleet.Stop, devfleet.Heal}, c.Kind) {
+		if c, bad := fault.Parse(words); bad == nil {
+			if !slices.Contains([]fault.Kind{fault.Partition, fault.Delay, fault.Loss, fault.Kill, fault.Stop, fault.Heal}, c.Kind) {
 				return fmt.Errorf("%s: %w in a script", c.Kind, devfleet.ErrNotSimulated)
 			}
 			a, err = kernel.Action{At: at, Kind: c.String()}, nil
@@ -32,20 +33,20 @@ func ParseScript(text string) (kernel.Script, error) {
 }
 
 // obey carries out a command of package devfleet. A heal does not wait until the nodes are ready.
-func (f *simulation) obey(c devfleet.Command) error {
+func (f *simulation) obey(c fault.Command) error {
 	nodes, do := f.plan.Nodes, server.start
-	if c.Kind != devfleet.Heal {
+	if c.Kind != fault.Heal {
 		var err error
 		if nodes, err = c.Target.Resolve(f.plan); err != nil {
 			return fmt.Errorf("%v: %w", c, err)
 		}
 	}
 	switch c.Kind {
-	case devfleet.Heal:
+	case fault.Heal:
 		f.world.Net.Heal()
-	case devfleet.Kill:
+	case fault.Kill:
 		do = server.crash
-	case devfleet.Stop:
+	case fault.Stop:
 		do = server.stop
 	default:
 		f.addRule(c.Rule(nodes))

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/replica/runner"
@@ -80,7 +80,7 @@ func newScript(f *simulation) (s kernel.Script) {
 // perform does one action of a script, or nothing if it cannot be done now.
 func (f *simulation) perform(a kernel.Action) {
 	if a.Who == "" && !f.healed {
-		if c, err := devfleet.Parse(strings.Fields(a.Kind)); err == nil {
+		if c, err := fault.Parse(strings.Fields(a.Kind)); err == nil {
 			f.world.Note(a.Kind, "script", nil)
 			f.faults[a.Kind]++
 			f.world.Fail(f.obey(c))

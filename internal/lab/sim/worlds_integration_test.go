@@ -10,16 +10,16 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 	"github.com/firebreak-dev/firebreak/internal/dev/real"
 )
 
 // A fault is written once: it has the same outcome in virtual time and on real sockets,
 // where the same checks hold each tier against the same truth.
 func TestEveryFaultHealsInBothWorlds(t *testing.T) {
-	for _, kind := range devfleet.Kinds() {
+	for _, kind := range fault.Kinds() {
 		tried := slices.ContainsFunc(both, func(line string) bool { return strings.HasPrefix(line, kind+" ") })
-		if !tried && kind != string(devfleet.Heal) && kind != string(devfleet.PoisonEdge) { // these worlds have no edges
+		if !tried && kind != string(fault.Heal) && kind != string(fault.PoisonEdge) { // these worlds have no edges
 			t.Errorf("the list both has no example of %s", kind)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 )
 
@@ -33,7 +34,7 @@ func small() devfleet.Spec {
 // every tier. It returns what was true after each.
 func course(t *testing.T, w devfleet.World) (truths []string) {
 	t.Helper()
-	f := devfleet.NewFaults(devfleet.FaultsConfig{World: w})
+	f := fault.NewFaults(fault.FaultsConfig{World: w})
 	defer f.Close()
 	offer := func(worker int, changes ...devfleet.Change) {
 		t.Helper()
@@ -46,7 +47,7 @@ func course(t *testing.T, w devfleet.World) (truths []string) {
 	}
 	for i, line := range both {
 		for _, command := range []string{line, "heal"} {
-			c, err := devfleet.Parse(strings.Fields(command))
+			c, err := fault.Parse(strings.Fields(command))
 			if err == nil {
 				err = f.Do(t.Context(), c, func(string) {})
 			}

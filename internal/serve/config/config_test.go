@@ -14,7 +14,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/file/configfile"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
-	"github.com/firebreak-dev/firebreak/internal/serve/control"
+	"github.com/firebreak-dev/firebreak/internal/serve/killswitch"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write docs/reference/config.md and deploy/config")
@@ -327,12 +327,12 @@ Without the file, every switch is off. An invalid change leaves all switches unc
 | key | applies to | meaning |
 |---|---|---|
 `)
-	for _, f := range configfile.Fields(control.Switches{}) {
+	for _, f := range configfile.Fields(killswitch.Switches{}) {
 		var by []string
-		if slices.Contains(control.NodeSwitches, f.Key) {
+		if slices.Contains(killswitch.NodeSwitches, f.Key) {
 			by = append(by, "region and global nodes")
 		}
-		if slices.Contains(control.RouterSwitches, f.Key) {
+		if slices.Contains(killswitch.RouterSwitches, f.Key) {
 			by = append(by, "routers")
 		}
 		fmt.Fprintf(&b, "| `%s` (%s) | %s | %s |\n", f.Key, strings.TrimSuffix(f.Kind, " of strings"), strings.Join(by, ", "), f.Comment)

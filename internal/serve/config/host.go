@@ -13,7 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/system/mount"
-	"github.com/firebreak-dev/firebreak/internal/serve/control"
+	"github.com/firebreak-dev/firebreak/internal/serve/killswitch"
 )
 
 // Files returns the paths of the process's certificate files.
@@ -62,15 +62,15 @@ func (r *Region) IsGateway(id identity.ID) bool {
 // switchesOf returns the switches that a role's control file may set.
 func switchesOf(f File) []string {
 	if _, ok := f.(*Router); ok {
-		return control.RouterSwitches
+		return killswitch.RouterSwitches
 	}
-	return control.NodeSwitches
+	return killswitch.NodeSwitches
 }
 
 // CheckControl returns an error if the control file of the configuration cannot
 // be used.
 func CheckControl(f File) error {
-	_, err := control.Open(f.Shared().Control, nil, switchesOf(f)...)
+	_, err := killswitch.Open(f.Shared().Control, nil, switchesOf(f)...)
 	return err
 }
 

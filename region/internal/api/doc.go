@@ -4,7 +4,7 @@
 //	grpcapi       the gRPC service
 //	jsonapi       the same service as JSON, under /api/v1
 //	corrosionapi  Corrosion's HTTP API, under /v1
-//	read          answers queries about machines
+//	machinequery  answers queries about machines
 //	barrier       waits until writes have arrived, at this node or at all live nodes
 //	status        describes the node to operators, as a status and as gauges
 package api

@@ -7,5 +7,5 @@
 //	standby    decides when this node becomes a gateway, and when it steps down
 //	expiry     decides when a short-lived host has expired, and evicts it a day later
 //	clock      raises an alarm if this node's clock differs from its peers'
-//	probe      measures how long a write takes to reach the other nodes
+//	lagprobe   measures how long a write takes to reach the other nodes
 package nodes

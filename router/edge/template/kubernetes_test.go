@@ -24,7 +24,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/testkit/need"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
-	"github.com/firebreak-dev/firebreak/router/edge/example"
+	"github.com/firebreak-dev/firebreak/router/edge/proxyconfig"
 )
 
 // sliceAPI plays the API server for the example kubernetes-apply.
@@ -81,9 +81,9 @@ func newImporter(t *testing.T) *importer {
 	write(t, im.path("ca.crt"), string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})))
 	write(t, im.path("namespace"), "shop")
 	write(t, im.path("token"), "valid")
-	script, _ := example.Text("kubernetes-apply")
+	script, _ := proxyconfig.Text("kubernetes-apply")
 	write(t, im.path("apply"), strings.Replace(script, "connect-timeout = 2", "connect-timeout = 20", 1)) // for a busy machine
-	text, _ := example.Text("kubernetes-import")
+	text, _ := proxyconfig.Text("kubernetes-import")
 	write(t, im.path("from"), strings.Replace(text, `every "1m"`, `env "PERIOD"`, 1))
 	return im
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
-	"github.com/firebreak-dev/firebreak/internal/serve/control"
+	"github.com/firebreak-dev/firebreak/internal/serve/killswitch"
 	"github.com/firebreak-dev/firebreak/internal/serve/watchdog"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	"github.com/firebreak-dev/firebreak/router/directory"
@@ -37,7 +37,7 @@ type FollowerConfig struct {
 	Address     func() string     // host:port of this router's gRPC
 	Targets     network.Addresses // of the global nodes
 	Dial        func(addr string) (*grpc.ClientConn, error)
-	Control     *control.Control
+	Control     *killswitch.Control
 	Copy        *Copy
 	OnDecisions func(*globalv1.RouteDecisions)           // called with the decisions about routes that a global node sends
 	OnChange    func(region fleet.Region, app fleet.App) // called when a region's status for an app may have changed; an empty app means any app

@@ -3,6 +3,6 @@
 //
 //	process    nodes that are killed and restarted
 //	incidents  whether firebreak status names the faults that the test caused
-//	losses     recovery from destroyed disks and hosts, by the steps that the program prints
+//	dataloss   recovery from destroyed disks and hosts, by the steps that the program prints
 //	moving     hosts whose addresses change
 package failure

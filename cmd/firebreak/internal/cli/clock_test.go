@@ -9,8 +9,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/serve/admin"
-	"github.com/firebreak-dev/firebreak/internal/serve/control"
+	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
+	"github.com/firebreak-dev/firebreak/internal/serve/killswitch"
 	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 )
 
@@ -18,12 +18,12 @@ import (
 // fail.
 func TestClockResetSaysThatThereIsNothingToDo(t *testing.T) {
 	f := newFleet(t)
-	switches, err := control.Open("", nil)
+	switches, err := killswitch.Open("", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	addr := f.Serve(identity.ID{Fleet: "acme", Role: identity.Node, Region: "iad", Name: "w1"}, func(s grpc.ServiceRegistrar) {
-		adminpb.RegisterAdminServiceServer(s, admin.NewService(admin.Info{}, switches).WithClock(func() record.Incarnation { return record.Incarnation{Node: "w1", Boot: 7, Bits: 1} }))
+		adminpb.RegisterAdminServiceServer(s, adminport.NewService(adminport.Info{}, switches).WithClock(func() record.Incarnation { return record.Incarnation{Node: "w1", Boot: 7, Bits: 1} }))
 	})
 	flags := append([]string{"--node", addr}, f.as(identity.Operator)...)
 	if out := run(t, "", words("clock reset", flags...)...); out.code != 0 || !strings.Contains(out.out, "nothing to reset") {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/file/devfile"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/serve/admin"
-	"github.com/firebreak-dev/firebreak/internal/serve/control"
+	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
+	"github.com/firebreak-dev/firebreak/internal/serve/killswitch"
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/fleettest"
 	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
@@ -251,13 +251,13 @@ func TestStatusOfTheDevFleetCoversEveryNode(t *testing.T) {
 
 func TestStatusShowsTheSwitchesToAnOperatorOnly(t *testing.T) {
 	f := newFleet(t)
-	switches, err := control.Open(f.write("control.toml", []byte("freeze_egress = true\n")), nil)
+	switches, err := killswitch.Open(f.write("control.toml", []byte("freeze_egress = true\n")), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	addr := f.Serve(identity.ID{Fleet: "acme", Role: identity.Global, Name: "g1"}, func(s grpc.ServiceRegistrar) {
 		globalpb.RegisterDirectoryServiceServer(s, &fakeDirectory{})
-		adminpb.RegisterAdminServiceServer(s, admin.NewService(admin.Info{}, switches))
+		adminpb.RegisterAdminServiceServer(s, adminport.NewService(adminport.Info{}, switches))
 	})
 	if got := run(t, "", words("status -o json --node "+addr, f.as(identity.Operator)...)...); got.code != 0 || !strings.Contains(got.out, `"freeze_egress":true`) {
 		t.Errorf("an operator: %v", got)

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/jsonhelp"
-	"github.com/firebreak-dev/firebreak/internal/ops/inspect/bundle"
+	"github.com/firebreak-dev/firebreak/internal/ops/inspect/debugbundle"
 )
 
 func debugCommand(e *env) *cobra.Command {
@@ -28,7 +28,7 @@ answered. about.json in the archive lists what is missing.`,
 		Args:        cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			file := cmp.Or(file, time.Now().UTC().Format("firebreak-debug-20060102-150405.tar.gz"))
-			written, err := bundle.Write(c.Context(), e.client, file, e.version)
+			written, err := debugbundle.Write(c.Context(), e.client, file, e.version)
 			if err != nil {
 				return err
 			}

@@ -22,12 +22,12 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/ops/data/backup"
 	"github.com/firebreak-dev/firebreak/internal/ops/data/fileimport"
 	"github.com/firebreak-dev/firebreak/internal/ops/data/query"
+	"github.com/firebreak-dev/firebreak/internal/ops/data/regionrestore"
 	"github.com/firebreak-dev/firebreak/internal/ops/data/reseed"
-	"github.com/firebreak-dev/firebreak/internal/ops/data/restore"
 	"github.com/firebreak-dev/firebreak/internal/ops/data/rollout"
 	"github.com/firebreak-dev/firebreak/internal/ops/data/shell"
 	"github.com/firebreak-dev/firebreak/internal/ops/inspect/appwatch"
-	"github.com/firebreak-dev/firebreak/internal/ops/inspect/bundle"
+	"github.com/firebreak-dev/firebreak/internal/ops/inspect/debugbundle"
 	"github.com/firebreak-dev/firebreak/internal/ops/inspect/explain"
 	"github.com/firebreak-dev/firebreak/internal/ops/inspect/risk"
 	"github.com/firebreak-dev/firebreak/internal/ops/inspect/survey"
@@ -56,7 +56,7 @@ var results = map[string][]any{
 	"checkpoint restore": {backup.Restored{}},
 	"checkpoint verify":  {backup.Restored{}},
 	"context list":       {listedContext{}},
-	"debug":              {bundle.About{}},
+	"debug":              {debugbundle.About{}},
 	"edge forget":        {forgotten{}},
 	"events":             {history.Change{}},
 	"exec":               {query.Executed{}},
@@ -79,7 +79,7 @@ var results = map[string][]any{
 	"query":              {query.Answer{}},
 	"region add":         {addedRegion{}},
 	"region list":        {listedRegion{}},
-	"region restore":     {restore.Result{}},
+	"region restore":     {regionrestore.Result{}},
 	"region start-over":  {startedOver{}},
 	"region reseed":      {reseed.Plan{}, reseed.Result{}},
 	"revoke":             {admission.Revoked{}},

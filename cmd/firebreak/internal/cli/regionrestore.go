@@ -9,11 +9,11 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/ops/data/backup"
-	"github.com/firebreak-dev/firebreak/internal/ops/data/restore"
+	"github.com/firebreak-dev/firebreak/internal/ops/data/regionrestore"
 )
 
 func regionRestoreCommand(e *env) *cobra.Command {
-	cfg := restore.Config{Note: e.note}
+	cfg := regionrestore.Config{Note: e.note}
 	c := e.withTargetFlags(&cobra.Command{
 		Use:   "restore REGION",
 		Short: "Restore a region that has lost its disks, from its checkpoints",
@@ -39,7 +39,7 @@ stays until you accept the loss or restart the node.`,
 			if err := fleet.Region(cfg.Region).Check(); err != nil {
 				return exit.With(exit.Usage, err)
 			}
-			result, err := restore.Run(c.Context(), e.client, cfg)
+			result, err := regionrestore.Run(c.Context(), e.client, cfg)
 			if err != nil {
 				return err
 			}
@@ -52,7 +52,7 @@ stays until you accept the loss or restart the node.`,
 	return c
 }
 
-func printRestored(p *printer, r restore.Result) error {
+func printRestored(p *printer, r regionrestore.Result) error {
 	var rows [][]string
 	for _, c := range r.Checkpoints {
 		result := "nothing new"

@@ -8,7 +8,7 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	"github.com/firebreak-dev/firebreak/internal/ops/data/restore"
+	"github.com/firebreak-dev/firebreak/internal/ops/data/regionrestore"
 )
 
 func regionStartOverCommand(e *env) *cobra.Command {
@@ -32,7 +32,7 @@ The command exits with 1 and changes nothing unless an alarm names it.`,
 			if err := fleet.Region(args[0]).Check(); err != nil {
 				return exit.With(exit.Usage, err)
 			}
-			all, err := restore.StartOver(c.Context(), e.client, args[0])
+			all, err := regionrestore.StartOver(c.Context(), e.client, args[0])
 			if err != nil && len(all) == 0 {
 				return err
 			}

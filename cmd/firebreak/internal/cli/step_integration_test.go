@@ -85,7 +85,7 @@ func TestEveryCommandOfAnAlarmWorksAsPrinted(t *testing.T) {
 	}
 	for _, r := range alarm.FindingRows() {
 		if r.Kind == alarm.Rebuild || slices.Contains([]alarm.Cause{alarm.GenerationsConflict, alarm.DataMissing, alarm.RestorePartial}, r.Cause) {
-			continue // they need hosts from init and join, so cmd/firebreak/e2e/failure/losses runs them
+			continue // they need hosts from init and join, so cmd/firebreak/e2e/failure/dataloss runs them
 		}
 		for i, s := range r.Steps {
 			if _, ok := shared.ran.Load(stepID{r.Cause, i}); !ok && len(s.Command) > 0 {

@@ -11,14 +11,14 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/cmdflag"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	"github.com/firebreak-dev/firebreak/internal/ops/inspect/render"
+	"github.com/firebreak-dev/firebreak/internal/ops/inspect/templaterender"
 	"github.com/firebreak-dev/firebreak/router/catalog"
-	"github.com/firebreak-dev/firebreak/router/edge/example"
+	"github.com/firebreak-dev/firebreak/router/edge/proxyconfig"
 	"github.com/firebreak-dev/firebreak/router/edge/template"
 )
 
 func templateCommand(e *env) *cobra.Command {
-	var job render.Job
+	var job templaterender.Job
 	var exampleName string
 	c := &cobra.Command{
 		Use:   "template FROM:TO[:RELOAD]...",
@@ -60,8 +60,8 @@ missing, and with 5 if no process answers.`,
 	flags.BoolVar(&job.Partial, "partial", false,
 		"render even if a region does not answer; its machines may be missing from the file")
 	flags.StringVar(&exampleName, "example", "",
-		"print an example template or configuration: "+strings.Join(example.Names(), ", "))
-	cmdflag.Offer(c, "example", example.Names()...)
+		"print an example template or configuration: "+strings.Join(proxyconfig.Names(), ", "))
+	cmdflag.Offer(c, "example", proxyconfig.Names()...)
 	cmdflag.Positive(flags, &job.Wait, "timeout", client.DefaultTimeout, "with --once: how long to wait for answers")
 	cmdflag.Positive(flags, &job.CommandTimeout, "command-timeout", template.DefaultTimeout,
 		"time after which the check or the reload is killed")
@@ -70,9 +70,9 @@ missing, and with 5 if no process answers.`,
 }
 
 func printExample(out io.Writer, name string, args []string) error {
-	text, ok := example.Text(name)
+	text, ok := proxyconfig.Text(name)
 	if !ok || len(args) > 0 {
-		names := strings.Join(example.Names(), ", ")
+		names := strings.Join(proxyconfig.Names(), ", ")
 		return exit.With(exit.Usage, fmt.Errorf("--example must be one of %s, and accepts no other arguments", names))
 	}
 	_, err := fmt.Fprint(out, text)

@@ -14,8 +14,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/plainsqlite"
-	"github.com/firebreak-dev/firebreak/internal/serve/admin"
-	"github.com/firebreak-dev/firebreak/internal/serve/control"
+	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
+	"github.com/firebreak-dev/firebreak/internal/serve/killswitch"
 	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 )
 
@@ -46,12 +46,12 @@ func held(t *testing.T) (path string, flags []string) {
 	if _, err := db.Push(t.Context(), []record.Changeset{{Incarnation: w, Sequence: 1, Records: recs}}); err != nil {
 		t.Fatal(err)
 	}
-	switches, err := control.Open("", nil)
+	switches, err := killswitch.Open("", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	addr := f.Serve(identity.ID{Fleet: "acme", Role: identity.Node, Region: "iad", Name: "w1"}, func(s grpc.ServiceRegistrar) {
-		adminpb.RegisterAdminServiceServer(s, admin.NewService(admin.Info{}, switches).WithStores(func() []admin.Shard { return []admin.Shard{{Records: db}} }))
+		adminpb.RegisterAdminServiceServer(s, adminport.NewService(adminport.Info{}, switches).WithStores(func() []adminport.Shard { return []adminport.Shard{{Records: db}} }))
 	})
 	return path, append([]string{"--node", addr}, f.as(identity.Operator)...)
 }

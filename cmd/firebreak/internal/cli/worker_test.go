@@ -9,25 +9,25 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/serve/admin"
-	"github.com/firebreak-dev/firebreak/internal/serve/control"
+	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
+	"github.com/firebreak-dev/firebreak/internal/serve/killswitch"
 	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 )
 
 func TestWorkerEvict(t *testing.T) {
 	f := newFleet(t)
-	switches, err := control.Open("", nil)
+	switches, err := killswitch.Open("", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	addr := f.Serve(identity.ID{Role: identity.Node, Region: "iad", Name: "w1"}, func(s grpc.ServiceRegistrar) {
-		adminpb.RegisterAdminServiceServer(s, admin.NewService(admin.Info{}, switches).WithWorkers(
+		adminpb.RegisterAdminServiceServer(s, adminport.NewService(adminport.Info{}, switches).WithWorkers(
 			func(_ context.Context, worker, who string, shrink bool) (uint64, int, error) {
 				switch {
 				case worker != "w2":
-					return 0, 0, fmt.Errorf("%w: %q", admin.ErrNoWorker, worker)
+					return 0, 0, fmt.Errorf("%w: %q", adminport.ErrNoWorker, worker)
 				case who == "" || !shrink:
-					return 0, 0, fmt.Errorf("%w: it has 3 machines", admin.ErrInUse)
+					return 0, 0, fmt.Errorf("%w: it has 3 machines", adminport.ErrInUse)
 				}
 				return 7, 3, nil
 			}))

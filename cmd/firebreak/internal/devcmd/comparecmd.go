@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 	"github.com/firebreak-dev/firebreak/internal/dev/session"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 )
@@ -51,7 +51,7 @@ func compareCommand(version string) *cobra.Command {
 }
 
 // config returns the configuration of the fleet with two levels, and the fault.
-func (c *comparison) config() (session.Config, devfleet.Command, error) {
+func (c *comparison) config() (session.Config, fault.Command, error) {
 	cfg, err := c.parse(map[string]bool{"data": true})
 	errs := []error{err}
 	if err == nil {
@@ -64,15 +64,15 @@ func (c *comparison) config() (session.Config, devfleet.Command, error) {
 	if c.output != "table" && c.output != "json" {
 		errs = append(errs, fmt.Errorf("--output %q: want table or json", c.output))
 	}
-	cmd := devfleet.Command{}
+	cmd := fault.Command{}
 	if words := strings.Fields(c.fault); len(words) == 0 {
 		errs = append(errs, errors.New("--fault is required, as in --fault storm"))
 	} else if len(cfg.Spec.Regions) > 0 {
-		if cmd, err = devfleet.Parse(slices.Insert(words, 1, "region", string(cfg.Spec.Regions[0]))); err != nil {
+		if cmd, err = fault.Parse(slices.Insert(words, 1, "region", string(cfg.Spec.Regions[0]))); err != nil {
 			errs = append(errs, fmt.Errorf("--fault: %w", err))
 		}
 	}
-	if cmd.Kind == devfleet.BadDeploy && len(cfg.Spec.Regions) < 2 {
+	if cmd.Kind == fault.BadDeploy && len(cfg.Spec.Regions) < 2 {
 		errs = append(errs, errors.New("--fault bad-deploy counts requests in another region: give at least two --regions"))
 	}
 	return cfg, cmd, errors.Join(errs...)

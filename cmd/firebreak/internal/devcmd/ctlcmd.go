@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 	"github.com/firebreak-dev/firebreak/internal/dev/session"
-	"github.com/firebreak-dev/firebreak/internal/dev/session/ctl"
+	"github.com/firebreak-dev/firebreak/internal/dev/session/ctlsocket"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/file/devfile"
 )
@@ -25,7 +25,7 @@ func ctlCommand() *cobra.Command {
 			"it does and what should stay unaffected.\n\n" + session.Usage,
 		Example: "  firebreak dev ctl status",
 		ValidArgsFunction: func(_ *cobra.Command, words []string, _ string) ([]string, cobra.ShellCompDirective) {
-			if len(words) == 3 && words[0] == string(devfleet.PoisonEdge) {
+			if len(words) == 3 && words[0] == string(fault.PoisonEdge) {
 				return []string{"hang", "crash"}, cobra.ShellCompDirectiveNoFileComp
 			}
 			if len(words) > 0 {
@@ -49,7 +49,7 @@ func ctlCommand() *cobra.Command {
 					return exit.With(exit.Usage, err)
 				}
 			}
-			err = ctl.Call(cmd.Context(), data, words, func(line string) { fmt.Fprintln(cmd.OutOrStdout(), line) })
+			err = ctlsocket.Call(cmd.Context(), data, words, func(line string) { fmt.Fprintln(cmd.OutOrStdout(), line) })
 			switch {
 			case errors.Is(err, context.Canceled):
 				return err

@@ -11,7 +11,7 @@ import (
 
 	"github.com/coreos/go-systemd/v22/daemon"
 
-	"github.com/firebreak-dev/firebreak/internal/serve/admin"
+	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
 )
 
 const retryEvery = time.Second
@@ -57,7 +57,7 @@ func serveReadiness(ctx context.Context, s process, ready func() error) (stop fu
 	if s.Admin == "" {
 		return func() {}
 	}
-	srv, err := admin.New(admin.Config{Listen: s.Admin, Ready: ready, Registry: s.registry, Logger: s.log})
+	srv, err := adminport.New(adminport.Config{Listen: s.Admin, Ready: ready, Registry: s.registry, Logger: s.log})
 	if err != nil {
 		s.log.Warn("cannot serve the admin port while waiting for required files", "err", err)
 		return func() {}

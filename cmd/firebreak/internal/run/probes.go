@@ -6,12 +6,12 @@ import (
 	"log/slog"
 	"sync"
 
-	"github.com/firebreak-dev/firebreak/internal/serve/admin"
+	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
 )
 
 // probePort is the listener of the key probes. Only one goroutine may call open and close.
 type probePort struct {
-	admin.Probes
+	adminport.Probes
 	stop    context.CancelFunc // nil until the port is open
 	serving sync.WaitGroup
 }

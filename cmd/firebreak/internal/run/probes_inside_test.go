@@ -8,13 +8,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/serve/admin"
+	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
 )
 
 func TestWorkerHasStartedOnceItHasPublishedOrGivenUp(t *testing.T) {
 	for needs, want := range map[time.Duration]time.Duration{5 * time.Second: 5 * time.Second, time.Hour: publishWithin} {
 		synctest.Test(t, func(t *testing.T) {
-			var probes admin.Probes
+			var probes adminport.Probes
 			go markStarted(t.Context(), &probes, func(ctx context.Context) error {
 				select {
 				case <-ctx.Done():

@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"github.com/firebreak-dev/firebreak/internal/host/file/configfile"
-	"github.com/firebreak-dev/firebreak/internal/serve/admin"
+	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 )
 
@@ -56,7 +56,7 @@ func (l *recentLog) text() []byte {
 // supportFiles returns the files that the process adds to the archive of
 // 'firebreak debug': its configuration and its latest log. The configuration
 // contains paths of files with secrets, but no secrets.
-func (s process) supportFiles(f config.File) func() []admin.DebugFile {
+func (s process) supportFiles(f config.File) func() []adminport.DebugFile {
 	var text strings.Builder
 	fields := configfile.Fields(f)
 	slices.SortStableFunc(fields, func(a, b configfile.Field) int {
@@ -67,11 +67,11 @@ func (s process) supportFiles(f config.File) func() []admin.DebugFile {
 			fmt.Fprintf(&text, "%s = %s\n", field.Key, value)
 		}
 	}
-	return func() []admin.DebugFile {
+	return func() []adminport.DebugFile {
 		log := s.recent.text()
 		for _, token := range s.tokens.All() {
 			log = bytes.ReplaceAll(log, []byte(token), []byte("REMOVED"))
 		}
-		return []admin.DebugFile{{Name: "config.toml", Data: []byte(text.String())}, {Name: "log.txt", Data: log}}
+		return []adminport.DebugFile{{Name: "config.toml", Data: []byte(text.String())}, {Name: "log.txt", Data: log}}
 	}
 }

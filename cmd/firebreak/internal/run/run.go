@@ -16,7 +16,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/system/mount"
 	"github.com/firebreak-dev/firebreak/internal/ops/setup/clone"
-	"github.com/firebreak-dev/firebreak/internal/serve/admin"
+	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 )
 
@@ -41,7 +41,7 @@ func (o options) reload() (config.File, error) {
 // role is an opened role.
 type role interface {
 	Run(ctx context.Context) error
-	AdminConfig() admin.Config
+	AdminConfig() adminport.Config
 }
 
 // loadAndRun runs the role of the configuration file.

@@ -13,7 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/goruntime/cpus"
 	"github.com/firebreak-dev/firebreak/internal/host/goruntime/memory"
 	"github.com/firebreak-dev/firebreak/internal/ops/setup/workersource"
-	"github.com/firebreak-dev/firebreak/internal/serve/admin"
+	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/region/worker"
 )
@@ -60,7 +60,7 @@ func (s process) serveWorkerAdmin(ctx context.Context, daemon *worker.Daemon) er
 	if s.Admin == "" {
 		return nil
 	}
-	srv, err := admin.New(s.workerAdmin(daemon))
+	srv, err := adminport.New(s.workerAdmin(daemon))
 	if err != nil {
 		s.log.Error("cannot open the admin port; the worker daemon runs without it", "err", err)
 		return nil
@@ -68,8 +68,8 @@ func (s process) serveWorkerAdmin(ctx context.Context, daemon *worker.Daemon) er
 	return srv.Run(ctx)
 }
 
-func (s process) workerAdmin(daemon *worker.Daemon) admin.Config {
-	return admin.Config{
+func (s process) workerAdmin(daemon *worker.Daemon) adminport.Config {
+	return adminport.Config{
 		Listen: s.Admin, Registry: s.registry, Logger: s.log,
 		Ready: func() error {
 			if names := daemon.Awaited(); len(names) > 0 {
@@ -91,7 +91,7 @@ const publishWithin = 30 * time.Second
 
 // markStarted makes /startedz pass once publish has succeeded or timed out. So a rolling restart does not
 // stop the next replica while this one is still out of date.
-func markStarted(ctx context.Context, probes *admin.Probes, publish func(context.Context) error) {
+func markStarted(ctx context.Context, probes *adminport.Probes, publish func(context.Context) error) {
 	ctx, cancel := context.WithTimeout(ctx, publishWithin)
 	defer cancel()
 	_ = publish(ctx) // the daemon logs what is in the way

@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/judge"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 )
@@ -61,7 +62,7 @@ func (h *Hosts) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if !m.told.IsZero() {
 			w.Header().Set(StoppedHeader, strconv.FormatInt(m.told.UnixNano(), 10))
 		}
-	case m.Broken():
+	case fault.Broken(m.Machine):
 		status = http.StatusInternalServerError
 		a.Refused = "the machine runs a broken version"
 	}

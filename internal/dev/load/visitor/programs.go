@@ -6,13 +6,14 @@ import (
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 )
 
 // Programs are the edges of a fleet.
 type Programs []*Program
 
-var _ devfleet.Edges = Programs(nil)
+var _ fault.Edges = Programs(nil)
 
 // Names returns the names of all.
 func (all Programs) Names() (names []string) {

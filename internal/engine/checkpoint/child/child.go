@@ -21,7 +21,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/address"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/chain"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/storage"
-	"github.com/firebreak-dev/firebreak/internal/engine/store/custody"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/onesqlite"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/timescale"
 )
 
@@ -106,7 +106,7 @@ func Copy(ctx context.Context, in io.Reader, out io.Writer, log *slog.Logger) er
 // openDatabase is the only place where Litestream's SQLite opens a database
 // that others write to.
 func (c *checkpointer) openDatabase(log *slog.Logger) (*litestream.Store, error) {
-	if err := custody.Take(custody.Modernc); err != nil {
+	if err := onesqlite.Take(onesqlite.Modernc); err != nil {
 		return nil, err
 	}
 	db := litestream.NewDB(c.order.Database)

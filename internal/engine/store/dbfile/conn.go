@@ -15,8 +15,8 @@ import (
 	"github.com/mattn/go-sqlite3"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/store/custody"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile/native"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/onesqlite"
 )
 
 // Conn is one connection to SQLite, used by one goroutine at a time. It keeps the engine's own
@@ -136,9 +136,9 @@ func OpenWriter(path string) (*Conn, error) {
 }
 
 // OpenDSN opens a connection. All connections of this copy of SQLite are opened here, after
-// package custody has allowed it.
+// package onesqlite has allowed it.
 func OpenDSN(dsn string) (*Conn, error) {
-	if err := custody.Take(custody.Cgo); err != nil {
+	if err := onesqlite.Take(onesqlite.Cgo); err != nil {
 		return nil, err
 	}
 	dc, err := (&sqlite3.SQLiteDriver{}).Open(dsn)

@@ -22,7 +22,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/router/edge/example"
+	"github.com/firebreak-dev/firebreak/router/edge/proxyconfig"
 )
 
 const (
@@ -112,7 +112,7 @@ func startEdge(ctx context.Context, f processes, way string) (*realproxy.Host, e
 	if way == "xDS" {
 		cfg.Proxies = map[realproxy.Kind]string{realproxy.Envoy: ""}
 	}
-	text, _ := example.Text("nginx")
+	text, _ := proxyconfig.Text("nginx")
 	if err := os.WriteFile(from, []byte(text), 0o600); err != nil {
 		return nil, err
 	}

@@ -22,7 +22,7 @@ const (
 )
 
 // gateway answers watches and questions from the store of a node. It stands in for packages
-// region/watch and region/internal/api/read, which have goroutines and SQL.
+// region/watch and region/internal/api/machinequery, which have goroutines and SQL.
 type gateway struct {
 	*sim.Node
 	world  *world

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/fleet/validity"
+	"github.com/firebreak-dev/firebreak/internal/fleet/certexpiry"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
@@ -133,7 +133,7 @@ func Add(ctx context.Context, cl *client.Client, path string, cfg Config) (Resul
 }
 
 func checkAdded(a *x509.Certificate, path, fleetName string) error {
-	of, isOurs := strings.CutPrefix(a.Subject.CommonName, validity.AuthorityPrefix)
+	of, isOurs := strings.CutPrefix(a.Subject.CommonName, certexpiry.AuthorityPrefix)
 	switch {
 	case isOurs && of != fleetName:
 		return exit.With(exit.Usage,

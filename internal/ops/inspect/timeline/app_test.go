@@ -16,7 +16,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/app/apphistory"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/router/monitor/history"
-	"github.com/firebreak-dev/firebreak/router/monitor/web"
+	"github.com/firebreak-dev/firebreak/router/web"
 )
 
 // AppHistory has a dead region, and one with a gap whose gateway's clock is an hour ahead.

@@ -13,7 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/router/monitor/history"
-	"github.com/firebreak-dev/firebreak/router/monitor/web"
+	"github.com/firebreak-dev/firebreak/router/web"
 )
 
 // historyRouter is a router that has only a history. Its other methods panic.

@@ -27,7 +27,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
-	"github.com/firebreak-dev/firebreak/router/monitor/web"
+	"github.com/firebreak-dev/firebreak/router/web"
 )
 
 // Config configures Run.

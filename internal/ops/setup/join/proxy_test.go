@@ -17,7 +17,7 @@ const nginxRoutes = "etc/nginx/conf.d/zz-firebreak.conf"
 
 // installNginx gives a host the real template, and an nginx that accepts everything.
 func (h *testHost) installNginx() {
-	must(h.t, os.CopyFS(h.path("usr/share/firebreak"), os.DirFS("../../../../router/edge/example/files")))
+	must(h.t, os.CopyFS(h.path("usr/share/firebreak"), os.DirFS("../../../../router/edge/proxyconfig/files")))
 	for name, text := range map[string]string{
 		"bin/nginx":                             "#!/bin/sh\n",
 		"bin/ss":                                "#!/bin/sh\n",

@@ -40,7 +40,7 @@ func newHost(t *testing.T, proxy string) testHost {
 	}
 	must(t, os.Symlink("/bin/sh", dir+"/bin/sh"))
 	t.Setenv("PATH", dir+"/bin")
-	must(t, os.CopyFS(dir+shareDir, os.DirFS("../../../../router/edge/example/files")))
+	must(t, os.CopyFS(dir+shareDir, os.DirFS("../../../../router/edge/proxyconfig/files")))
 	h.write(shareDir+"/edge-as-root.conf", "[Service]\nUser=root\n")
 	h.write("/bin/systemctl cat", "nginx -f $CONFIG "+caddyfile)
 	if kinds[proxy].static != "" {

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
-	"github.com/firebreak-dev/firebreak/router/edge/example"
+	"github.com/firebreak-dev/firebreak/router/edge/proxyconfig"
 )
 
 // kind holds what differs between the proxies.
@@ -119,7 +119,7 @@ func (p *Plan) prepareEnvoy(context.Context) error {
 	if ip == "localhost" {
 		ip = "127.0.0.1"
 	}
-	text, _ := example.Text("envoy-bootstrap")
+	text, _ := proxyconfig.Text("envoy-bootstrap")
 	p.files[p.kind.static] = strings.ReplaceAll(text,
 		"address: 127.0.0.1, port_value: 7701", fmt.Sprintf("address: %q, port_value: %s", ip, port))
 	p.addUnit("exec", "-c "+p.kind.static+" --disable-hot-restart --log-level warn")

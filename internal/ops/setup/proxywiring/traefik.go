@@ -12,7 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/firebreak-dev/firebreak/internal/ops/setup/installation"
-	"github.com/firebreak-dev/firebreak/router/edge/example"
+	"github.com/firebreak-dev/firebreak/router/edge/proxyconfig"
 )
 
 var traefikTooOld = regexp.MustCompile(`(?m)^Version:\s+v?[12]\.`)
@@ -33,13 +33,13 @@ func (p *Plan) prepareTraefik(ctx context.Context) error {
 		return fmt.Errorf("%s is too old: %s", p.program, p.kind.install)
 	}
 	proxy := p.Edge.Proxy
-	wanted := example.TraefikStatic(example.Traefik{
+	wanted := proxyconfig.TraefikStatic(proxyconfig.Traefik{
 		HTTP: proxy.HTTP, HTTPS: proxy.HTTPS, Private: proxy.Private, ACME: proxy.ACME,
 		Directory: filepath.Dir(p.template.To), Storage: "/var/lib/traefik/acme.json",
 	})
 	static := traefikStatic(p.layout)
 	if _, err := run(ctx, "systemctl", "cat", p.kind.unit); err != nil || isOurs(p.layout.SystemPath(p.kind.unitFile())) {
-		p.addUnit("notify", "", example.TraefikEnvironment)
+		p.addUnit("notify", "", proxyconfig.TraefikEnvironment)
 	} else if static == "" { // a new file would replace the unit's flags
 		return fmt.Errorf("the unit traefik has no %s: move its static configuration there, with these settings:\n%s", p.kind.static, wanted)
 	} else {

@@ -13,7 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/serve/admin"
+	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -148,7 +148,7 @@ func checkSilent(ctx context.Context, c *client.Client, region, worker, gossip s
 	if address == "" || !rpc.Answers(ctx, c.Network(source), address, source, expect) {
 		return nil
 	}
-	return fmt.Errorf("worker %q: %w: %w", worker, admin.ErrInUse, &admin.IsolatedError{GRPC: address, Gossip: gossip})
+	return fmt.Errorf("worker %q: %w: %w", worker, adminport.ErrInUse, &adminport.IsolatedError{GRPC: address, Gossip: gossip})
 }
 
 // addressOfWorker returns the gRPC address of a region node; empty if no router tells it. It is

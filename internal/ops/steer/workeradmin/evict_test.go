@@ -13,8 +13,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/ops/steer/workeradmin"
-	"github.com/firebreak-dev/firebreak/internal/serve/admin"
-	"github.com/firebreak-dev/firebreak/internal/serve/control"
+	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
+	"github.com/firebreak-dev/firebreak/internal/serve/killswitch"
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/fleettest"
 	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -48,19 +48,19 @@ func (r *router) Fleet(context.Context, *routerpb.FleetRequest) (*routerpb.Fleet
 
 // serveEvicting starts iad/w3, which evicts only its first member.
 func serveEvicting(t *testing.T, f *fleettest.Fleet, members ...*regionpb.Member) (address string) {
-	switches, err := control.Open("", nil)
+	switches, err := killswitch.Open("", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	evict := func(_ context.Context, name, _ string, _ bool) (uint64, int, error) {
 		if name != members[0].GetNode() {
-			return 0, 0, fmt.Errorf("%w: its node runs", admin.ErrInUse)
+			return 0, 0, fmt.Errorf("%w: its node runs", adminport.ErrInUse)
 		}
 		return 7, 3, nil
 	}
 	return f.Serve(identity.ID{Role: identity.Gateway, Region: "iad", Name: "w3"}, func(s grpc.ServiceRegistrar) {
 		regionpb.RegisterRegionServiceServer(s, &gateway{name: "w3", members: members})
-		adminpb.RegisterAdminServiceServer(s, admin.NewService(admin.Info{}, switches).WithWorkers(evict))
+		adminpb.RegisterAdminServiceServer(s, adminport.NewService(adminport.Info{}, switches).WithWorkers(evict))
 	})
 }
 

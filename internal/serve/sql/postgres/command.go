@@ -7,7 +7,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
-	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/dialect"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgrewrite"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
 )
 
@@ -125,7 +125,7 @@ func (s *session) set(w words) error {
 		name = w.name()
 		_ = w.skip("=") || w.skip("TO")
 	}
-	if len(w) == 0 || slices.ContainsFunc(w, func(t dialect.Token) bool { return t.Kind == sqltext.Parameter }) {
+	if len(w) == 0 || slices.ContainsFunc(w, func(t pgrewrite.Token) bool { return t.Kind == sqltext.Parameter }) {
 		return sqlstate.SyntaxError.Errorf("SET needs a name and a literal value, not a parameter")
 	}
 	if _, ok := known[name]; !ok && !isOurs(name) { // tools set much that means nothing here

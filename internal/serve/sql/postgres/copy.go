@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
-	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/dialect"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgrewrite"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgvalue"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
 )
@@ -23,7 +23,7 @@ func (s *session) prepareCopy(ctx context.Context, text string, w words, declare
 		if text, err = w.tableQuery(); err != nil {
 			return nil, err
 		}
-		if query, err = dialect.Lex(text); err != nil {
+		if query, err = pgrewrite.Lex(text); err != nil {
 			return nil, err
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/throttle"
-	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/dialect"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgrewrite"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
 )
 
@@ -78,7 +78,7 @@ func errorOf(err error) *sqlstate.Error {
 	case errors.As(err, &owner):
 		return sqlstate.NotPermitted.Errorf("%s", text)
 	}
-	if e := dialect.Failure(text); e != nil {
+	if e := pgrewrite.Failure(text); e != nil {
 		return e
 	}
 	for _, e := range sqliteErrors {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
-	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/dialect"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgrewrite"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgvalue"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlshape"
@@ -42,7 +42,7 @@ func regionColumn(columns []pgvalue.Column) pgvalue.Column {
 }
 
 // addRegionColumns gives each table the hidden column that it has in mergedDatabase.
-func addRegionColumns(tables dialect.Schema) {
+func addRegionColumns(tables pgrewrite.Schema) {
 	for name, columns := range tables {
 		tables[name] = append(columns, regionColumn(columns))
 	}
@@ -50,7 +50,7 @@ func addRegionColumns(tables dialect.Schema) {
 
 // lacksTable reports whether a name after FROM or JOIN is neither a known table, a function nor
 // defined by WITH.
-func lacksTable(tables dialect.Schema, tokens []dialect.Token) bool {
+func lacksTable(tables pgrewrite.Schema, tokens []pgrewrite.Token) bool {
 	is := func(i int, word string) bool { return i >= 0 && i < len(tokens) && tokens[i].Is(word) }
 	defined := map[string]bool{}
 	for i, t := range tokens {
@@ -66,7 +66,7 @@ func lacksTable(tables dialect.Schema, tokens []dialect.Token) bool {
 		case is(i+1, "("), is(i+1, "AS") && (is(i+2, "(") || is(i+2, "NOT") || is(i+2, "MATERIALIZED")):
 			defined[name] = true
 		case tables[name] != nil, defined[name]:
-		case is(before, "JOIN"), dialect.BeginsFrom(tokens, before):
+		case is(before, "JOIN"), pgrewrite.BeginsFrom(tokens, before):
 			return true
 		}
 	}
@@ -96,7 +96,7 @@ func (s *settings) setForSession(name string) bool {
 
 // explainScope tells the client if a result may be mistaken for that of the whole fleet.
 func (s *session) explainScope(st *statement, out *Result) {
-	if s.settings.merged || !dialect.ReadsTables(st.tokens) {
+	if s.settings.merged || !pgrewrite.ReadsTables(st.tokens) {
 		return
 	}
 	if s.database == mergedDatabase {

@@ -10,7 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/spool"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
-	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/dialect"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgrewrite"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgvalue"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
 )
@@ -81,7 +81,7 @@ func (s *session) reduce(ctx context.Context, sql string, out *Result) error {
 	return nil
 }
 
-func translateReduce(sql string, columns []pgvalue.Column) (*dialect.Statement, error) {
+func translateReduce(sql string, columns []pgvalue.Column) (*pgrewrite.Statement, error) {
 	statements, err := split(sql)
 	if err != nil {
 		return nil, err
@@ -93,5 +93,5 @@ func translateReduce(sql string, columns []pgvalue.Column) (*dialect.Statement, 
 	for i := range columns {
 		columns[i].Name = schema.Lower(columns[i].Name)
 	}
-	return dialect.Translate(statements[0], dialect.Schema{"rows": columns})
+	return pgrewrite.Translate(statements[0], pgrewrite.Schema{"rows": columns})
 }

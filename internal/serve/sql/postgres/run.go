@@ -9,8 +9,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
-	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/dialect"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgcatalog"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgrewrite"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgvalue"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
 )
@@ -79,7 +79,7 @@ func (s *session) read(ctx context.Context, st *statement, args []record.Value, 
 	if args == nil {
 		q = columnsOf(st, q)
 	}
-	regional := s.server.cfg.Router && (dialect.ReadsTables(st.tokens) || st.readsSchema())
+	regional := s.server.cfg.Router && (pgrewrite.ReadsTables(st.tokens) || st.readsSchema())
 	var err error
 	switch {
 	case s.transaction.writes != nil && !st.readsSchema():
@@ -137,7 +137,7 @@ func columnsOf(st *statement, q Query) Query {
 
 // expect gives the columns of a result the types that its statement suggests. Nested says that the
 // statement ran as a subquery, in which SQLite numbers columns of the same name: id, id:1.
-func expect(st *dialect.Statement, out *Result, nested bool) {
+func expect(st *pgrewrite.Statement, out *Result, nested bool) {
 	names := out.names()
 	for i := 0; nested && i < len(names); i++ {
 		if first, _, ok := strings.Cut(names[i], ":"); ok && slices.Contains(names[:i], first) {

@@ -1,5 +1,5 @@
 // Package postgres serves PostgreSQL's wire protocol, so that its tools and drivers can read a
-// fleet and write at a node. Statements are in SQLite's dialect: see package dialect.
+// fleet and write at a node. Statements are in SQLite's dialect: see package pgrewrite.
 //
 // It guarantees:
 //
@@ -13,7 +13,7 @@
 //
 // The subpackages translate between PostgreSQL and SQLite:
 //
-//	dialect    prepares a client's statement for SQLite, and infers its types
+//	pgrewrite  prepares a client's statement for SQLite, and infers its types
 //	pgvalue    converts values to and from PostgreSQL's text and binary forms
 //	pgcatalog  answers what clients ask about the server and its tables
 //	sqlstate   gives errors PostgreSQL's codes

@@ -6,8 +6,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
-	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/dialect"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgcatalog"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgrewrite"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgvalue"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
 )
@@ -29,8 +29,8 @@ type statement struct {
 	kind   kind
 	verb   string
 	text   string
-	tokens []dialect.Token
-	sqlite *dialect.Statement // of a read or write
+	tokens []pgrewrite.Token
+	sqlite *pgrewrite.Statement // of a read or write
 	params []pgvalue.Type
 	size   int64 // reserved of the session's memory
 
@@ -60,7 +60,7 @@ func (st *statement) endsTransaction() bool {
 }
 
 // split returns the tokens of each statement of a text.
-func split(text string) ([][]dialect.Token, error) {
+func split(text string) ([][]pgrewrite.Token, error) {
 	if len(text) > sqltext.MaxStatement {
 		return nil, sqlstate.OverLimit.Errorf("the SQL has %d bytes, over the limit of %d", len(text), sqltext.MaxStatement).
 			WithHint("Send the rows in several statements.")
@@ -68,12 +68,12 @@ func split(text string) ([][]dialect.Token, error) {
 	if !utf8.ValidString(text) {
 		return nil, sqlstate.BadEncoding.Errorf("the SQL is not UTF-8").WithHint("Save the file as UTF-8, or set the terminal to UTF-8. No other client_encoding is supported.")
 	}
-	tokens, err := dialect.Lex(text)
-	return dialect.Split(tokens), err
+	tokens, err := pgrewrite.Lex(text)
+	return pgrewrite.Split(tokens), err
 }
 
 // prepare prepares the statement that has these tokens of a text, and these types of parameters.
-func (s *session) prepare(ctx context.Context, text string, tokens []dialect.Token, declared ...pgvalue.Type) (*statement, error) {
+func (s *session) prepare(ctx context.Context, text string, tokens []pgrewrite.Token, declared ...pgvalue.Type) (*statement, error) {
 	if len(tokens) == 0 {
 		return &statement{}, nil
 	}
@@ -97,21 +97,21 @@ func (s *session) prepare(ctx context.Context, text string, tokens []dialect.Tok
 		st.kind = write
 	case "SELECT", "VALUES", "EXPLAIN", "PRAGMA", "":
 		if pgcatalog.Asks(st.text) {
-			st.kind, st.params = catalog, pgcatalog.Params(st.text, len(dialect.Params(tokens)))
+			st.kind, st.params = catalog, pgcatalog.Params(st.text, len(pgrewrite.Params(tokens)))
 			return st, nil
 		}
 		st.kind = read
 	default:
 		return nil, refusal(st.verb)
 	}
-	var schema dialect.Schema
+	var schema pgrewrite.Schema
 	var err error
-	if st.kind == write || dialect.ReadsTables(tokens) {
+	if st.kind == write || pgrewrite.ReadsTables(tokens) {
 		schema, err = s.schema(ctx, tokens)
 	}
-	translate := dialect.Translate
+	translate := pgrewrite.Translate
 	if s.settings.merged && st.kind == read {
-		translate = dialect.TranslateMerged
+		translate = pgrewrite.TranslateMerged
 	}
 	if err == nil {
 		st.sqlite, err = translate(tokens, schema, declared...)
@@ -143,7 +143,7 @@ func refusal(verb string) error {
 
 // tables is what a session knows of the declared types of the tables.
 type tables struct {
-	schema  dialect.Schema
+	schema  pgrewrite.Schema
 	regions string // the setting under which it was read
 	read    time.Time
 }
@@ -156,7 +156,7 @@ WHERE t.type IN ('table', 'view') AND t.name NOT GLOB '_fb*' ORDER BY t.name, c.
 
 // schema returns the declared types, from which a statement's own types are inferred. A router asks
 // one region, so that a hung region delays nobody. If that lacks a table of a merged statement, it asks all.
-func (s *session) schema(ctx context.Context, tokens []dialect.Token) (dialect.Schema, error) {
+func (s *session) schema(ctx context.Context, tokens []pgrewrite.Token) (pgrewrite.Schema, error) {
 	var err error
 	if s.tables.regions != s.settings.get(settingRegions) || time.Since(s.tables.read) >= tablesAge {
 		err = s.readTables(ctx, Scope{Any: true})
@@ -175,7 +175,7 @@ func (s *session) readTables(ctx context.Context, scope Scope) error {
 	if err != nil {
 		return err
 	}
-	schema := dialect.Schema{}
+	schema := pgrewrite.Schema{}
 	seen := map[[2]string]bool{}
 	for _, row := range rows {
 		if len(row) != 3 {

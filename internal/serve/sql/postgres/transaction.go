@@ -6,7 +6,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/throttle"
-	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/dialect"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgrewrite"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
 )
 
@@ -72,7 +72,7 @@ func (s *session) wantsSnapshot() bool {
 
 // countRead warns at the second read of a transaction that wants one snapshot.
 func (s *session) countRead(st *statement) {
-	if st.kind != read || !s.wantsSnapshot() || !dialect.ReadsTables(st.tokens) {
+	if st.kind != read || !s.wantsSnapshot() || !pgrewrite.ReadsTables(st.tokens) {
 		return
 	}
 	s.transaction.reads++

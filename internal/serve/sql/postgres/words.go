@@ -6,16 +6,16 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
-	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/dialect"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgrewrite"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
 )
 
 // words are the remaining tokens of a command.
-type words []dialect.Token
+type words []pgrewrite.Token
 
 // skip removes a phrase from the front, and reports whether it was there.
 func (w *words) skip(phrase ...string) bool {
-	if len(*w) < len(phrase) || !slices.EqualFunc((*w)[:len(phrase)], phrase, dialect.Token.Is) {
+	if len(*w) < len(phrase) || !slices.EqualFunc((*w)[:len(phrase)], phrase, pgrewrite.Token.Is) {
 		return false
 	}
 	*w = (*w)[len(phrase):]

@@ -36,7 +36,7 @@ type Image struct {
 // Firebreak describes an image like that of deploy/package/Containerfile, whose base needs a registry.
 func Firebreak(name, program string) Image {
 	files := map[string]string{}
-	examples, _ := filepath.Glob(filepath.Join(tools(), "../../router/edge/example/files/*")) // the pattern is valid
+	examples, _ := filepath.Glob(filepath.Join(tools(), "../../router/edge/proxyconfig/files/*")) // the pattern is valid
 	for _, path := range examples {
 		files["/usr/share/firebreak/"+filepath.Base(path)] = path
 	}

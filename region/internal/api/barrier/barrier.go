@@ -17,7 +17,7 @@ import (
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/actor"
 	"github.com/firebreak-dev/firebreak/region/internal/api/grpcapi"
-	"github.com/firebreak-dev/firebreak/region/internal/api/read"
+	"github.com/firebreak-dev/firebreak/region/internal/api/machinequery"
 	"github.com/firebreak-dev/firebreak/region/internal/nodes/peer"
 )
 
@@ -177,7 +177,7 @@ func (b *Barrier) waitHere(
 	if ctx.Err() != nil && len(lacks) == 0 {
 		return nil, ctx.Err()
 	}
-	withheld, err := read.Withheld(context.WithoutCancel(ctx), b.Store)
+	withheld, err := machinequery.Withheld(context.WithoutCancel(ctx), b.Store)
 	if err != nil {
 		return nil, err
 	}

@@ -19,7 +19,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/live"
+	"github.com/firebreak-dev/firebreak/internal/engine/livequery"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
@@ -57,7 +57,7 @@ type Health struct {
 // Config configures a handler.
 type Config struct {
 	DB       *sqlite.DB
-	Live     *live.Engine
+	Live     *livequery.Engine
 	Node     Node
 	Token    string        // bearer token that clients must send; empty requires none
 	Endpoint string        // if a request has the header x-corrosion-requested-endpoint-name, it must have this value; empty accepts any

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/loopback"
-	"github.com/firebreak-dev/firebreak/internal/engine/live"
+	"github.com/firebreak-dev/firebreak/internal/engine/livequery"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
@@ -39,7 +39,7 @@ type server struct {
 	addr  string
 	cfg   corrosionapi.Config
 	db    *sqlite.DB
-	live  *live.Engine
+	live  *livequery.Engine
 	stop  func()
 	waits bool // the store waits for its first peer
 	// returned to the handler by the methods of corrosionapi.Node
@@ -67,7 +67,7 @@ func (s *server) start() {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	engine, err := live.New(live.Config{DB: s.db, Path: filepath.Join(s.dir, "watches")})
+	engine, err := livequery.New(livequery.Config{DB: s.db, Path: filepath.Join(s.dir, "watches")})
 	if err != nil {
 		s.t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/live"
+	"github.com/firebreak-dev/firebreak/internal/engine/livequery"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
@@ -21,7 +21,7 @@ import (
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/actor"
-	"github.com/firebreak-dev/firebreak/region/internal/api/read"
+	"github.com/firebreak-dev/firebreak/region/internal/api/machinequery"
 	"github.com/firebreak-dev/firebreak/region/internal/machines/daemon"
 	"github.com/firebreak-dev/firebreak/region/internal/machines/ledger"
 	"github.com/firebreak-dev/firebreak/region/watch"
@@ -64,14 +64,14 @@ type Server struct {
 
 	Worker     fleet.Worker
 	Ledger     *ledger.Ledger
-	Reader     *read.Reader
+	Reader     *machinequery.Reader
 	Hub        *watch.Hub
 	Watches    *watch.Server
 	ListEvents ListEvents
 	Daemons    *daemon.Registry
 	SQL        Querier
 	Write      Execer
-	Live       *live.Engine
+	Live       *livequery.Engine
 	Schemas    Schemas
 	Barrier    Barrier
 	Reseeds    Reseeder

@@ -29,7 +29,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
-	"github.com/firebreak-dev/firebreak/region/internal/api/read"
+	"github.com/firebreak-dev/firebreak/region/internal/api/machinequery"
 	"github.com/firebreak-dev/firebreak/region/internal/machines/machineindex"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
@@ -167,7 +167,7 @@ func (t *Tracker) WatchEvictions(ctx context.Context) error {
 // readEvictedBoot returns the last evicted boot of this worker, or 0 if it was never evicted.
 func (t *Tracker) readEvictedBoot(ctx context.Context) (uint64, error) {
 	self := record.Node(t.cfg.Self.Worker)
-	boots, err := read.EvictedBoots(ctx, t.cfg.Store, self)
+	boots, err := machinequery.EvictedBoots(ctx, t.cfg.Store, self)
 	return boots[self], err
 }
 

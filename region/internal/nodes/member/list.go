@@ -9,7 +9,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/region/internal/api/read"
+	"github.com/firebreak-dev/firebreak/region/internal/api/machinequery"
 )
 
 // List lists the other nodes of the region, except those that were evicted and
@@ -21,7 +21,7 @@ func (t *Tracker) List(ctx context.Context) []*regionv1.Member {
 	for i, p := range peers {
 		names[i] = p.Node
 	}
-	evicted, err := read.EvictedBoots(ctx, t.cfg.Store, names...)
+	evicted, err := machinequery.EvictedBoots(ctx, t.cfg.Store, names...)
 	if err != nil {
 		t.cfg.Logger.Warn("cannot read evictions: the member list may include evicted nodes", "err", err)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/replica/runner"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
-	"github.com/firebreak-dev/firebreak/region/internal/api/read"
+	"github.com/firebreak-dev/firebreak/region/internal/api/machinequery"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
@@ -52,7 +52,7 @@ func (r *Replica) All(ctx context.Context) ([]record.Node, error) {
 			starts, names = append(starts, at.Incarnation), append(names, at.Incarnation.Node)
 		}
 	}
-	evicted, err := read.EvictedBoots(ctx, r.Store, names...)
+	evicted, err := machinequery.EvictedBoots(ctx, r.Store, names...)
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +83,7 @@ func (r *Replica) IsLastNode(ctx context.Context) (bool, error) {
 	if r.OwnSeed || r.Expiry.IsLast() {
 		return r.Store.Received().At(r.Self) != record.Position{}, nil // it has begun to write
 	}
-	return read.AnyEvicted(ctx, r.Store)
+	return machinequery.AnyEvicted(ctx, r.Store)
 }
 
 // Progress tells what a round of questions to peers has shown.
@@ -137,7 +137,7 @@ func (r *Replica) waitForReports(ctx context.Context, reports []runner.Report) (
 // does not count as a claim: otherwise whoever can write one could keep a whole region
 // stale.
 func (r *Replica) countWithheld(ctx context.Context) (all, claims int, err error) {
-	list, err := read.Withheld(ctx, r.Store)
+	list, err := machinequery.Withheld(ctx, r.Store)
 	for _, w := range list {
 		if w.Table == table.Machines && w.Reason != store.ReasonOwner {
 			claims++

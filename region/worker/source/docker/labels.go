@@ -8,17 +8,17 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
-	"github.com/firebreak-dev/firebreak/region/worker/source/internal/setting"
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/labelparser"
 )
 
 const prefix = "firebreak."
 
 // parser knows the keys of every source, and those that only containers have.
-var parser = setting.Labels("port", "port.NAME", "protocol", "protocol.NAME", "meta.KEY")
+var parser = labelparser.Labels("port", "port.NAME", "protocol", "protocol.NAME", "meta.KEY")
 
 // labels is what the labels of a container say.
 type labels struct {
-	settings  setting.Settings
+	settings  labelparser.Settings
 	ports     map[string]port   // by the name of the service
 	protocols map[string]string // by the name of the service
 	meta      map[string]string

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/region/worker"
-	"github.com/firebreak-dev/firebreak/region/worker/source/internal/setting"
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/labelparser"
 )
 
 // dropGuessedRoutes removes the routes to http, unless a label names its port or there is no choice. A
@@ -31,8 +31,8 @@ func (c *container) dropGuessedRoutes(m *worker.Machine, named map[string]port) 
 	if len(choices) == 0 || len(choices) == 1 && m.Services[0].Name == "http" {
 		return
 	}
-	if dropped := setting.DropDefaultRoutes(m); dropped != "" {
-		setting.Warn(m, fmt.Sprintf("route %.80q: no label says to which port it leads (the container has %s): "+
+	if dropped := labelparser.DropDefaultRoutes(m); dropped != "" {
+		labelparser.Warn(m, fmt.Sprintf("route %.80q: no label says to which port it leads (the container has %s): "+
 			"add the label firebreak.port=PORT", dropped, strings.Join(choices, ", ")))
 	}
 }
@@ -45,9 +45,9 @@ func setProtocols(m *worker.Machine, protocols map[string]string) {
 		switch protocol := protocols[name]; {
 		case protocol == "": // it clears a label of the image
 		case i < 0:
-			setting.Warn(m, fmt.Sprintf("label %.80s: the container has no such service: add the label %.80s=PORT", label, portLabel(name)))
+			labelparser.Warn(m, fmt.Sprintf("label %.80s: the container has no such service: add the label %.80s=PORT", label, portLabel(name)))
 		case (protocol == "udp") != (m.Services[i].Protocol == "udp"):
-			setting.Warn(m, fmt.Sprintf("label %s: the port is %s: remove the label, or name another port in %s",
+			labelparser.Warn(m, fmt.Sprintf("label %s: the port is %s: remove the label, or name another port in %s",
 				label, m.Services[i].Protocol, portLabel(name)))
 		default:
 			m.Services[i].Protocol = protocol

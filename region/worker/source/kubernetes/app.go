@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/region/worker"
-	"github.com/firebreak-dev/firebreak/region/worker/source/internal/setting"
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/labelparser"
 )
 
 // app is the Services of one namespace that name the same app. A pod behind several is one machine.
@@ -108,7 +108,7 @@ func (a *app) machine(targets []target) worker.Machine {
 		}
 		if o := t.offer; !o.reported && len(o.warnings) > 0 { // one alarm for the Service, not one for each pod
 			o.reported = true
-			setting.Warn(&m, fmt.Sprintf("Service %s/%s: %s", a.namespace, o.service.Metadata.Name, strings.Join(o.warnings, "; ")))
+			labelparser.Warn(&m, fmt.Sprintf("Service %s/%s: %s", a.namespace, o.service.Metadata.Name, strings.Join(o.warnings, "; ")))
 		}
 	}
 	return m

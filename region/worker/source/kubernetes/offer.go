@@ -11,7 +11,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/region/worker"
-	"github.com/firebreak-dev/firebreak/region/worker/source/internal/setting"
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/labelparser"
 )
 
 const (
@@ -19,13 +19,13 @@ const (
 	maxText     = 4 << 10 // bytes of a Service's metadata, and of its tags; the daemon refuses a machine with too much
 )
 
-var parser = setting.Annotations("address", "port", "port.NAME", "protocol", "protocol.NAME", "meta.KEY")
+var parser = labelparser.Annotations("address", "port", "port.NAME", "protocol", "protocol.NAME", "meta.KEY")
 
 // offer is a Service with its settings. A wrong setting is only a warning, because an edit of a Service
 // reaches all its pods at once.
 type offer struct {
 	export
-	settings  setting.Settings
+	settings  labelparser.Settings
 	balanced  bool              // it publishes its load balancer instead of its pods
 	aliases   map[string]string // name of a service → name of the Service's port
 	protocols map[string]string // by the name of the service

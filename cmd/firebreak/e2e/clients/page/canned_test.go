@@ -18,7 +18,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/router/monitor/history"
 	"github.com/firebreak-dev/firebreak/router/monitor/overview"
-	"github.com/firebreak-dev/firebreak/router/monitor/web"
+	"github.com/firebreak-dev/firebreak/router/web"
 )
 
 // serve serves a handler until the test ends, and returns its URL.

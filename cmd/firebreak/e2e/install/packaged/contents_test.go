@@ -56,7 +56,7 @@ func TestAModuleWithoutALicenceStopsTheBuild(t *testing.T) {
 // The notices say so. A library for the page would have to be added to them.
 func TestTheWebPageHasNoThirdPartyFiles(t *testing.T) {
 	foreign := regexp.MustCompile(`(?i)copyright|licen[cs]e|\.min\.|\.woff|\.ttf`)
-	for _, path := range filesBelow(t, filepath.Join(repository, "router/monitor/web/page")) {
+	for _, path := range filesBelow(t, filepath.Join(repository, "router/web/page")) {
 		if sign := foreign.FindString(path + read(t, path)); sign != "" {
 			t.Errorf("%s has %q: if it is a third party's, add it to deploy/package/notices", path, sign)
 		}

@@ -5,7 +5,7 @@ package upgrade
 import (
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/router/edge/example"
+	"github.com/firebreak-dev/firebreak/router/edge/proxyconfig"
 )
 
 func (m *mixed) publishRouted(r release) {
@@ -21,7 +21,7 @@ func TestThePreviousReleaseRendersTheNewVersionsOfItsExamples(t *testing.T) {
 	m := start(t, previous)
 	m.publishRouted(this)
 	for _, name := range []string{"nginx", "haproxy", "traefik", "envoy-clusters"} {
-		text, _ := example.Text(name)
+		text, _ := proxyconfig.Text(name)
 		m.renders("127.0.0.2", previous, text, "--apps", "web")
 	}
 }

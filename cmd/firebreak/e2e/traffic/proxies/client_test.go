@@ -20,7 +20,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/judge"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/testkit/need"
-	"github.com/firebreak-dev/firebreak/router/edge/example"
+	"github.com/firebreak-dev/firebreak/router/edge/proxyconfig"
 )
 
 // client is one way to send a request to an app.
@@ -81,7 +81,7 @@ func (w *world) proxyless() judge.Sender {
 	if _, err := os.Stat(filepath.Join(realproxy.Tools(), "python", "grpc")); err != nil {
 		need.Missing(w.t, "grpcio (run make deps)")
 	}
-	bootstrap, _ := example.Text("grpc-xds")
+	bootstrap, _ := proxyconfig.Text("grpc-xds")
 	cmd := exec.Command("python3", "testdata/client.py", "grpc")
 	cmd.Env = append(os.Environ(), "PYTHONPATH="+filepath.Join(realproxy.Tools(), "python"),
 		"GRPC_XDS_BOOTSTRAP="+w.write("bootstrap.json", strings.Replace(bootstrap, "127.0.0.1:7701", w.host.XDS, 1)))

@@ -26,7 +26,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/edge"
-	"github.com/firebreak-dev/firebreak/router/edge/example"
+	"github.com/firebreak-dev/firebreak/router/edge/proxyconfig"
 	"github.com/firebreak-dev/firebreak/router/edge/template"
 )
 
@@ -69,7 +69,7 @@ func (h *oneHost) write(name, text string) string {
 
 // reload returns the example's reload command, on a host without pgrep.
 func (h *oneHost) reload(signal string) string {
-	text, _ := example.Text("reload")
+	text, _ := proxyconfig.Text("reload")
 	h.must(os.Mkdir(h.path("bin"), 0o700))
 	for _, name := range []string{"sh", "grep", "date", "sleep"} {
 		program, err := exec.LookPath(name)
@@ -139,7 +139,7 @@ func (h *oneHost) await(app, want string) {
 func TestHAProxyByDNSDropsTheLastMachineOfAnApp(t *testing.T) {
 	h := newOneHost(t, realproxy.HAProxyDNS)
 	h.Set("web", h.machine("a"))
-	text, _ := example.Text("haproxy-dns")
+	text, _ := proxyconfig.Text("haproxy-dns")
 	text = strings.NewReplacer(":8080", "LISTEN", "127.0.0.1:7753", h.startEdge().Addresses().DNS, "user haproxy", "", "group haproxy", "").Replace(text)
 	h.startProxy("-db", "-n", "256", "-f", h.write("haproxy.cfg", text))
 	h.await("web", "a")

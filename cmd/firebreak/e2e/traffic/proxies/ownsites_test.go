@@ -22,7 +22,7 @@ import (
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/edge"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
-	"github.com/firebreak-dev/firebreak/router/edge/example"
+	"github.com/firebreak-dev/firebreak/router/edge/proxyconfig"
 	"github.com/firebreak-dev/firebreak/router/edge/template"
 )
 
@@ -40,7 +40,7 @@ func newSharedHost(t *testing.T, name, ownSites string) *sharedHost {
 	h := &sharedHost{oneHost: newOneHost(t, kind), kind: kind}
 	h.own = h.freeAddress()
 	h.must(os.Mkdir(h.path("settings"), 0o700))
-	text, _ := example.Text(name)
+	text, _ := proxyconfig.Text(name)
 	h.spec.From = h.write("template", strings.NewReplacer(":8080", "LISTEN", "8080", "LISTEN", "user haproxy", "", "group haproxy", "").Replace(text))
 	if kind == realproxy.Nginx {
 		h.spec.To = h.write("output", "upstream app_blog { server 127.0.0.1:1 down; }")
@@ -148,13 +148,13 @@ func TestTemplatesForAllAppsSpeakTLSToAMachineThatAsksForIt(t *testing.T) {
 // newWatchingHost starts Traefik or Envoy with a shipped template, and the edge once the proxy watches its file.
 func newWatchingHost(t *testing.T, kind realproxy.Kind) *oneHost {
 	h := newOneHost(t, kind)
-	text, _ := example.Text("traefik")
+	text, _ := proxyconfig.Text("traefik")
 	if kind == realproxy.Traefik {
 		h.startProxy("--entrypoints.web.address="+h.listen, "--providers.file.filename="+h.write("output.yaml", ""),
 			"--providers.providersThrottleDuration=200ms", "--global.checkNewVersion=false", "--global.sendAnonymousUsage=false")
 	} else {
-		text, _ = example.Text("envoy-clusters")
-		main, _ := example.Text("envoy")
+		text, _ = proxyconfig.Text("envoy-clusters")
+		main, _ := proxyconfig.Text("envoy")
 		ip, port, _ := net.SplitHostPort(h.listen)
 		main = strings.NewReplacer(
 			"  ads_config:", "  # ads_config:", "0.0.0.0, port_value: 8080", ip+", port_value: "+port,

@@ -13,7 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
 	"github.com/firebreak-dev/firebreak/internal/testkit/testapp"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/router/edge/example"
+	"github.com/firebreak-dev/firebreak/router/edge/proxyconfig"
 	"github.com/firebreak-dev/firebreak/router/edge/template"
 )
 
@@ -34,7 +34,7 @@ func (h *oneHost) renderDeadApps(name string) (path string) {
 	h.Set("suspect", h.deadMachine("iad", "a", routertest.Suspect), h.deadMachine("iad", "b", routertest.Suspect))
 	h.Set("silent", h.deadMachine("ams", "a"), h.deadMachine("ams", "b"))
 	h.Set("half-silent", h.deadMachine("ams", "a"), h.deadMachine("iad", "b"))
-	text, _ := example.Text(name)
+	text, _ := proxyconfig.Text(name)
 	text = strings.ReplaceAll(text, "listen 8080", "listen LISTEN") +
 		`{{range apps}}{{range endpoints .}}{{if .Silent}}# silent machine{{end}}{{end}}{{end}}# end`
 	path = h.path("rendered.yml")

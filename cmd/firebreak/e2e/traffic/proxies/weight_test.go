@@ -17,7 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
 	"github.com/firebreak-dev/firebreak/internal/testkit/testapp"
-	"github.com/firebreak-dev/firebreak/router/edge/example"
+	"github.com/firebreak-dev/firebreak/router/edge/proxyconfig"
 )
 
 func (r role) weighing(weight int, tags ...string) role {
@@ -94,7 +94,7 @@ func TestEveryExampleSharesByWeightAndFollowsATag(t *testing.T) {
 
 func TestHAProxyByDNSTakesWeightsAndATag(t *testing.T) {
 	h := newOneHost(t, realproxy.HAProxyDNS)
-	text, _ := example.Text("haproxy-dns")
+	text, _ := proxyconfig.Text("haproxy-dns")
 	text = strings.NewReplacer(
 		":8080", "LISTEN", "127.0.0.1:7753", h.startEdge().Addresses().DNS, "user haproxy", "", "group haproxy", "",
 		"# balance roundrobin", "balance roundrobin", "_tcp.web", "_tcp.blue._tag.web",

@@ -10,12 +10,12 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/testkit/exectest"
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
-	"github.com/firebreak-dev/firebreak/router/edge/example"
+	"github.com/firebreak-dev/firebreak/router/edge/proxyconfig"
 )
 
 // testTemplateCommand needs the apps of the table.
 func (w *world) testTemplateCommand(t *testing.T) {
-	nginx, _ := example.Text("nginx-routes")
+	nginx, _ := proxyconfig.Text("nginx-routes")
 	const list = `{{range routes}}{{if eq .Host "far.plain.test" "shop.plain.test"}}{{.Path}}={{.App}}:{{len .Endpoints}} {{end}}{{end}}`
 	for text, want := range map[string]string{
 		list:  "=far:1 /api/v2=v2:1 /a.b=api:1 /api=api:1 =web:1 ",

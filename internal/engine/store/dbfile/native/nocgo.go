@@ -2,4 +2,4 @@
 
 package native
 
-import _ "github.com/firebreak-dev/firebreak/internal/engine/store/custody" // says what is missing
+import _ "github.com/firebreak-dev/firebreak/internal/engine/store/onesqlite" // says what is missing

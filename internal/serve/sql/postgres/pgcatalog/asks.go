@@ -6,15 +6,15 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
-	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/dialect"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgcatalog/pgselect"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgrewrite"
 )
 
 // Asks reports whether a statement is a question for the catalog. That is a SELECT that reads one
 // of the catalog's tables, or reads no table and calls one of its functions. The names of columns,
 // aliases and strings do not count. As in PostgreSQL, a user's table pg_class is public.pg_class.
 func Asks(sql string) bool {
-	ts, _ := dialect.Lex(sql)
+	ts, _ := pgrewrite.Lex(sql)
 	for len(ts) > 0 && ts[0].Is("(") {
 		ts = ts[1:]
 	}
@@ -22,11 +22,11 @@ func Asks(sql string) bool {
 		return false
 	}
 	var reads, calls bool
-	hasFrom := slices.ContainsFunc(ts, func(t dialect.Token) bool { return t.Is("FROM") }) // then "user" may be a column
+	hasFrom := slices.ContainsFunc(ts, func(t pgrewrite.Token) bool { return t.Is("FROM") }) // then "user" may be a column
 	with := map[string]bool{}
 	open := []string{""} // the current clause, for each open parenthesis
 	begins := ""         // the clause of which the token begins an item
-	ts = append(ts, dialect.Token{Kind: sqltext.Other})
+	ts = append(ts, pgrewrite.Token{Kind: sqltext.Other})
 	for i, t := range ts[:len(ts)-1] {
 		name, before, after := schema.Lower(t.Ident()), ts[max(i-1, 0)], ts[i+1]
 		item, clause := begins, &open[len(open)-1]

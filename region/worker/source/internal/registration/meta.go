@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/region/worker"
-	"github.com/firebreak-dev/firebreak/region/worker/source/internal/setting"
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/labelparser"
 )
 
-var metaParser = setting.Meta("service", "protocol", "protocol.NAME")
+var metaParser = labelparser.Meta("service", "protocol", "protocol.NAME")
 
 // applyMeta applies the settings in meta and tags to m, and makes the other keys its metadata.
 func applyMeta(m *worker.Machine, meta map[string]string, tags ...string) (enable bool, err error) {
@@ -30,7 +30,7 @@ func applyMeta(m *worker.Machine, meta map[string]string, tags ...string) (enabl
 	settings.Apply(m)
 	for _, key := range []string{"firebreak.enable", "firebreak.route", "firebreak.check"} {
 		if meta[key] != "" { // Nomad allows dots
-			setting.Warn(m, fmt.Sprintf("meta %s: no such key: change it to %s", key, strings.ReplaceAll(key, ".", "-")))
+			labelparser.Warn(m, fmt.Sprintf("meta %s: no such key: change it to %s", key, strings.ReplaceAll(key, ".", "-")))
 		}
 	}
 	return true, validateCheckedService(m)

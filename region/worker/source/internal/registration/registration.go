@@ -11,8 +11,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/region/worker"
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/labelparser"
 	"github.com/firebreak-dev/firebreak/region/worker/source/internal/own"
-	"github.com/firebreak-dev/firebreak/region/worker/source/internal/setting"
 )
 
 // DefaultPort is the name of the port that proxies use unless they are told another.
@@ -105,8 +105,8 @@ func (r Registration) whyDisabled(enable bool) error {
 }
 
 func dropGuessedRoutes(m *worker.Machine) {
-	if dropped := setting.DropDefaultRoutes(m); dropped != "" {
-		setting.Warn(m, fmt.Sprintf("route %.80q: it could lead to several ports: add the tag firebreak.service=http to this service", dropped))
+	if dropped := labelparser.DropDefaultRoutes(m); dropped != "" {
+		labelparser.Warn(m, fmt.Sprintf("route %.80q: it could lead to several ports: add the tag firebreak.service=http to this service", dropped))
 	}
 }
 
@@ -118,7 +118,7 @@ func cleanTags(given []string) (tags []string, warning string) {
 		if tag == "" {               // templates of jobs leave them
 			continue
 		}
-		if setting.IsTag(tag) { // it may hold the secret of a check
+		if labelparser.IsTag(tag) { // it may hold the secret of a check
 			continue
 		}
 		if err := (trait.Traits{Tags: []string{tag}}).Validate(); err != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
-	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/dialect"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgrewrite"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
 )
 
@@ -114,7 +114,7 @@ type parser struct {
 	args       []record.Value
 	parameters []Kind
 
-	rest  []dialect.Token
+	rest  []pgrewrite.Token
 	scope *scope
 
 	depth, written, aliases int
@@ -122,7 +122,7 @@ type parser struct {
 
 // statement translates a text that sees no name of the statement around it.
 func (p *parser) statement(sql string) Relation {
-	tokens, err := dialect.Lex(sql)
+	tokens, err := pgrewrite.Lex(sql)
 	if err != nil {
 		panic(err)
 	}
@@ -197,14 +197,14 @@ func (p *parser) want(words ...string) {
 	}
 }
 
-func (p *parser) peek() dialect.Token {
+func (p *parser) peek() pgrewrite.Token {
 	if len(p.rest) == 0 {
-		return dialect.Token{Kind: sqltext.Other}
+		return pgrewrite.Token{Kind: sqltext.Other}
 	}
 	return p.rest[0]
 }
 
-func (p *parser) next() dialect.Token {
+func (p *parser) next() pgrewrite.Token {
 	if len(p.rest) == 0 {
 		p.unexpected()
 	}

@@ -1,0 +1,85 @@
+package fault
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+)
+
+// DeployApp is the app of the fault BadDeploy.
+const DeployApp fleet.App = "bad-deploy"
+
+// The id of a machine of DeployApp is one of these, followed by the number of its worker.
+const (
+	workingPrefix = "working-"
+	brokenPrefix  = "broken-"
+)
+
+// Broken reports whether a machine answers every request with status 500, although its checks pass.
+func Broken(m devfleet.Machine) bool {
+	return m.App == DeployApp && strings.HasPrefix(string(m.ID), brokenPrefix)
+}
+
+// badDeploy gives every worker one machine of DeployApp. Those of the target are broken.
+func (f *Faults) badDeploy(ctx context.Context, in injection) error {
+	w := f.cfg.World
+	targets := f.workers(in.nodes)
+	running := Deployed(w.Truth().Snapshot())
+	for worker := range w.Plan().Places() {
+		working, broken := deployIDs(worker)
+		var err error
+		switch {
+		case hasID(running, broken): // since an earlier fault
+		case slices.Contains(targets, worker):
+			err = f.deploy(ctx, worker, working, broken)
+		case !hasID(running, working):
+			err = f.deploy(ctx, worker, broken, working)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// rollBack replaces each broken machine with a working one.
+func (f *Faults) rollBack(ctx context.Context, say func(string)) error {
+	running := Deployed(f.cfg.World.Truth().Snapshot())
+	replaced := 0
+	for worker := range f.cfg.World.Plan().Places() {
+		working, broken := deployIDs(worker)
+		if !hasID(running, broken) {
+			continue
+		}
+		if err := f.deploy(ctx, worker, broken, working); err != nil {
+			return err
+		}
+		replaced++
+	}
+	if replaced > 0 {
+		say(fmt.Sprintf("rolled %s of app %s back to the working version", devfleet.Plural(replaced, "machine"), DeployApp))
+	}
+	return nil
+}
+
+func deployIDs(worker int) (working, broken fleet.MachineID) {
+	return fleet.MachineID(fmt.Sprint(workingPrefix, worker)), fleet.MachineID(fmt.Sprint(brokenPrefix, worker))
+}
+
+// deploy starts a machine of DeployApp, and stops the previous one if that runs.
+func (f *Faults) deploy(ctx context.Context, worker int, previous, next fleet.MachineID) error {
+	return f.cfg.World.Offer(ctx, worker, devfleet.Change{ID: next, App: DeployApp}, devfleet.Change{ID: previous, Gone: true})
+}
+
+// Deployed returns the machines of DeployApp.
+func Deployed(s devfleet.Snapshot) devfleet.Snapshot {
+	return slices.DeleteFunc(slices.Clone(s), func(m devfleet.Machine) bool { return m.App != DeployApp })
+}
+
+func hasID(s devfleet.Snapshot, id fleet.MachineID) bool {
+	return slices.ContainsFunc(s, func(m devfleet.Machine) bool { return m.ID == id })
+}

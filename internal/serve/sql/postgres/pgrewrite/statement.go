@@ -1,0 +1,291 @@
+package pgrewrite
+
+import (
+	"strings"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgvalue"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
+)
+
+// Schema has the columns of each table, in their order. Names are in lower case.
+type Schema map[string][]pgvalue.Column
+
+// typeOf returns the type of a column; false if there is no such column.
+func (s Schema) typeOf(table, column string) (pgvalue.Type, bool) {
+	for _, c := range s[table] {
+		if c.Name == column {
+			return c.Type, true
+		}
+	}
+	return pgvalue.Unknown, false
+}
+
+// Statement is a translated statement. Not safe for concurrent use.
+type Statement struct {
+	SQL       string         // in SQLite's dialect, with ?1 for $1
+	Params    []pgvalue.Type // by number, from $1
+	Returning string         // of a write with RETURNING: a SELECT with the same columns
+
+	types *typer
+	names map[string]columnName
+	bound map[int]pgvalue.Cast
+}
+
+// maxParameter is SQLite's highest parameter.
+const maxParameter = 32766
+
+// Translate translates one statement, given the types that the client has declared for its
+// parameters. Errors of SQLite's own syntax are left to SQLite.
+func Translate(ts []Token, schema Schema, declared ...pgvalue.Type) (*Statement, error) {
+	return newStatement(ts, schema, declared, false)
+}
+
+// TranslateMerged is [Translate] for a read in the database merged. There times have PostgreSQL's
+// types and compare as times, and the result's columns have PostgreSQL's names, such as count.
+func TranslateMerged(ts []Token, schema Schema, declared ...pgvalue.Type) (*Statement, error) {
+	return newStatement(ts, schema, declared, true)
+}
+
+func newStatement(ts []Token, schema Schema, declared []pgvalue.Type, merged bool) (*Statement, error) {
+	ts = likeAsGlob(ts)
+	t, err := parse(ts)
+	if err != nil {
+		return nil, err
+	}
+	x := newTranslation(newTyper(t, schema, declared, merged))
+	if err := x.translate(); err != nil {
+		return nil, err
+	}
+	s := &Statement{SQL: x.render(span{0, len(ts)}), Params: x.params, types: x.typer, names: x.columnNames(), bound: x.bound}
+	if at, table := t.find(span{0, len(ts)}, "RETURNING"), t.target(); at >= 0 && table >= 0 {
+		s.Returning = "SELECT " + x.render(span{at + 1, len(ts)}) + " FROM " + x.render(span{table, table + 1})
+	}
+	if x.tooLarge {
+		return nil, errTooManyCasts
+	}
+	x.dropAnalysis()
+	return s, nil
+}
+
+// Bind returns the argument for the parameter $n, given its value and the type with which it came.
+func (s *Statement) Bind(n int, v record.Value, t pgvalue.Type) (record.Value, error) {
+	return s.bound[n].Apply(v, t)
+}
+
+// Params returns the types of the parameters of a statement that is not translated. Only casts tell them.
+func Params(ts []Token) []pgvalue.Type {
+	t, err := parse(ts)
+	if err != nil {
+		return nil
+	}
+	x := newTranslation(newTyper(t, nil, nil, false))
+	for i := range ts {
+		if ts[i].Kind == sqltext.Parameter {
+			_ = x.parameter(i) // who runs the statement reports the error
+		}
+	}
+	return x.params
+}
+
+// BeginsFrom reports whether the token at i begins a FROM clause.
+func BeginsFrom(ts []Token, i int) bool {
+	t := tree{ts: ts}
+	return t.is(i, "FROM") && !t.is(i-1, "DISTINCT") && !(t.is(i-3, "extract") && t.is(i-2, "("))
+}
+
+// ReadsTables reports whether a statement has a FROM clause.
+func ReadsTables(ts []Token) bool {
+	for i, t := range ts {
+		if BeginsFrom(ts, i) || t.Is("IN") && i+1 < len(ts) && isName(ts[i+1]) {
+			return true
+		}
+	}
+	return false
+}
+
+// translation edits the tokens of a statement. They keep their places, so the types are inferred
+// from what the client wrote.
+type translation struct {
+	*typer
+	writes   bool
+	edits    []edit // one for each token
+	params   []pgvalue.Type
+	bound    map[int]pgvalue.Cast // for each parameter, the cast that all its uses have; Bind applies it
+	madeText map[span]bool        // by jsonAsText
+
+	rewritten int // bytes that the wrappers have produced
+	tooLarge  bool
+}
+
+func newTranslation(y *typer) *translation {
+	return &translation{typer: y, writes: y.target() >= 0, edits: make([]edit, len(y.ts)), bound: map[int]pgvalue.Cast{}, madeText: map[span]bool{}}
+}
+
+// translate makes all edits. Parameters come first, because all uses of one decide its type.
+func (x *translation) translate() (err error) {
+	for i := 0; i < len(x.ts) && err == nil; i++ {
+		if x.ts[i].Kind == sqltext.Parameter {
+			err = x.parameter(i)
+		}
+	}
+	for i := 0; i < len(x.ts) && err == nil; i++ {
+		err = x.token(i)
+	}
+	for i := 0; i < len(x.ts) && err == nil; i++ { // after the casts, because it wraps them
+		if x.is(i, arithmetics...) {
+			x.checkArithmetic(i)
+		}
+	}
+	for i, item := range x.insertedItems {
+		if x.inserted[i] == pgvalue.Text {
+			x.jsonAsText(item)
+		}
+	}
+	for i := 0; i < len(x.compared) && err == nil; i++ {
+		err = x.compare(x.compared[i])
+		if err == nil && x.merged {
+			err = x.compareTimes(x.compared[i])
+		}
+	}
+	return err
+}
+
+// token translates the token at i, unless it was replaced with an earlier one.
+func (x *translation) token(i int) error {
+	for _, s := range x.textOperands(i) {
+		x.jsonAsText(s)
+	}
+	if s := (span{i, i + 1}); x.isValue(s) {
+		if err := x.checkPlace(s); err != nil {
+			return err
+		}
+	}
+	switch t := x.ts[i]; {
+	case x.edits[i].replaced:
+	case t.Is("/"), t.Is("%"):
+		x.divide(i)
+	case t.Is("||"):
+		return x.checkConcatenation(i)
+	case t.Is("extract") && x.is(i+1, "(") && x.is(i+3, "FROM"):
+		return x.extract(i)
+	case t.Is("[") && !isName(x.at(i+1)): // SQLite would take it for an alias
+		return sqlstate.NotSupported.Errorf("subscripts are not supported").WithHint("Use ->>, which counts from 0.")
+	case isText(t):
+		return x.literal(i)
+	case t.Is("ALL") && x.is(i-1, "LIMIT"):
+		x.replace(i, "-1")
+	case x.casts(i):
+		return x.cast(i)
+	case x.quantifies(i):
+		x.quantifier(i)
+	case t.Is("ARRAY") && x.at(i+1).Is("["):
+		x.replace(i, "json_array")
+		x.replace(i+1, "(")
+		x.replace(x.match[i+1], ")")
+	case x.name(i) == "public" && x.at(i+1).Is(".") && !x.at(i-1).Is("."):
+		x.remove(span{i, i + 2})
+	case t.Kind == sqltext.Name && t.Text[0] == '"':
+		// SQLite would take an unknown name in double quotes for a string.
+		x.replace(i, "`"+strings.ReplaceAll(t.Ident(), "`", "``")+"`")
+	}
+	return nil
+}
+
+// checkPlace refuses text in a condition or in arithmetic, where SQLite would read it as 0.
+func (x *translation) checkPlace(value span) error {
+	switch {
+	case x.isCondition(value):
+		return x.require(value, pgvalue.Bool)
+	case x.casts(value.to):
+	case (x.is(value.from-1, arithmetics...) || x.is(value.to, arithmetics...)) && x.expected(value, 0) == pgvalue.Numeric:
+		return x.require(value, pgvalue.Numeric)
+	}
+	return nil
+}
+
+func isText(t Token) bool { return t.Kind == sqltext.String && t.Text[0] == '\'' }
+
+func (x *translation) parameter(i int) error {
+	text := x.ts[i].Text
+	n := x.parameterAt(span{i, i + 1})
+	if n == 0 {
+		return sqlstate.SyntaxError.Errorf("%.40s is not a valid parameter", text).WithHint("Write $1, $2 and so on, up to $%d.", maxParameter)
+	}
+	if n > len(x.params) {
+		x.params = append(x.params, make([]pgvalue.Type, n-len(x.params))...)
+	}
+	if t := x.expected(span{i, i + 1}, 0); t == pgvalue.Text || x.params[n-1] == pgvalue.Unknown {
+		x.params[n-1] = t // of several uses text wins, because it loses nothing
+	}
+	cast := x.castOf(span{i, i + 1})
+	if earlier, ok := x.bound[n]; ok && earlier != cast {
+		cast = pgvalue.Cast{}
+	}
+	x.bound[n] = cast
+	x.replace(i, "?"+text[1:])
+	return nil
+}
+
+// literal gives a string the type that its place expects, as PostgreSQL does. Drivers that put
+// values into the statement write numbers, booleans, bytes and arrays as strings.
+func (x *translation) literal(i int) error {
+	if x.ts[i].End-x.ts[i].Pos < 2 || !strings.HasSuffix(x.ts[i].Text, "'") {
+		return errOpenString
+	}
+	if cast := x.castOf(span{i, i + 1}); cast.Type != pgvalue.Unknown {
+		return x.castString(i, cast)
+	}
+	t := x.expected(span{i, i + 1}, 0)
+	text := x.ts[i].Ident()
+	if t == pgvalue.Unknown || t == pgvalue.Text || t == pgvalue.Bytea && !strings.HasPrefix(text, `\x`) {
+		return nil
+	}
+	v, err := pgvalue.FromText(t, text)
+	if err != nil && (v.Type != record.Text || t.Element() != pgvalue.Unknown) { // else it stays text, as a column of SQLite allows
+		return err
+	}
+	x.setValue(i, v)
+	return nil
+}
+
+// castString replaces the string at i by the result of a cast.
+func (x *translation) castString(i int, c pgvalue.Cast) error {
+	v, err := c.Apply(record.Of(x.ts[i].Ident()), pgvalue.Text)
+	if err == nil {
+		x.setValue(i, v)
+	}
+	return err
+}
+
+func (x *translation) setValue(i int, v record.Value) {
+	if literal := pgvalue.Literal(v); literal[0] == '-' {
+		x.replace(i, "("+literal+")") // two minus signs would begin a comment
+	} else {
+		x.replace(i, literal)
+	}
+}
+
+// quantifier translates = ANY (…) and <> ALL (…), whose keyword is at i.
+func (x *translation) quantifier(i int) {
+	x.replace(i-1, "")
+	if x.ts[i].Is("ALL") {
+		x.replace(i, " NOT IN ")
+	} else {
+		x.replace(i, " IN ")
+	}
+	switch first := i + 2; {
+	case x.beginsSelect(first):
+	case x.at(first).Is("ARRAY") && x.at(first+1).Is("["):
+		x.remove(span{first, first + 2})
+		x.replace(x.match[first+1], "")
+	default:
+		x.replace(i+1, "("+sqltext.ElementsBefore)
+		x.replace(x.match[i+1], sqltext.ElementsAfter+")")
+		// An array that is NULL gives NULL. Without elements, <> ALL would hold for every row.
+		if x.is(i, "ALL") || !x.filters(span{x.sideBefore(i - 1).from, x.match[i+1] + 1}) {
+			x.wrap(x.inside(i+1), "coalesce(@, '[null]')")
+		}
+	}
+}

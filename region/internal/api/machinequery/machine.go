@@ -1,0 +1,144 @@
+package machinequery
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/machineindex"
+	"github.com/firebreak-dev/firebreak/region/internal/machines/replicaset"
+	"github.com/firebreak-dev/firebreak/region/machine"
+	"github.com/firebreak-dev/firebreak/region/table"
+)
+
+// Machines returns a machine for each key, or nil if there is no such row. All are read
+// from one new snapshot.
+func (r *Reader) Machines(ctx context.Context, keys []machineindex.Key) ([]*regionv1.Machine, error) {
+	origins := r.originsOf(keys) // first, so that the snapshot has their rows
+	snap, err := r.Store.Snapshot(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("read machines: %w", err)
+	}
+	defer snap.Close()
+	v := snapshotReader{
+		Reader: r, snap: snap, origins: origins,
+		verdicts: map[machineindex.Key]claim.Verdict{}, workers: map[fleet.Worker]bool{},
+	}
+	out, err := v.machines(keys)
+	if err != nil {
+		return nil, fmt.Errorf("read machines: %w", err)
+	}
+	return out, nil
+}
+
+// snapshotReader reads machines from one snapshot and caches what several of them share.
+type snapshotReader struct {
+	*Reader
+	snap     store.Snapshot
+	origins  map[machineindex.Key]origin
+	verdicts map[machineindex.Key]claim.Verdict // only of machines with several rows
+	workers  map[fleet.Worker]bool              // whether each worker is draining
+}
+
+func (v *snapshotReader) machines(keys []machineindex.Key) ([]*regionv1.Machine, error) {
+	columns := v.columnsOf(keys)
+	health := make([]table.HealthRow, len(keys))
+	err := v.snap.Lookup(table.Health, columns, func(i int, row store.Row) (err error) {
+		health[i], err = table.HealthOf(row)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	out := make([]*regionv1.Machine, len(keys))
+	err = v.snap.Lookup(table.Machines, columns, func(i int, row store.Row) (err error) {
+		out[i], err = v.machineProto(keys[i], row, health[i])
+		return err
+	})
+	return out, err
+}
+
+// columnsOf returns the keys under which the store has some machines.
+func (v *snapshotReader) columnsOf(keys []machineindex.Key) []record.Value {
+	out := make([]record.Value, 0, 2*len(keys))
+	for _, k := range keys {
+		if o, ok := v.origins[k]; ok {
+			k = o.key
+		}
+		out = append(out, record.Of(string(k.Worker)), record.Of(string(k.ID)))
+	}
+	return out
+}
+
+func (v *snapshotReader) machineProto(k machineindex.Key, row store.Row, health table.HealthRow) (*regionv1.Machine, error) {
+	m, err := table.MachineOf(row)
+	if err != nil {
+		return nil, err
+	}
+	verdict, err := v.judge(m.Claim(v.Region))
+	if err != nil {
+		return nil, err
+	}
+	if o, ok := v.origins[k]; ok {
+		o.facts.Health = health
+		return sharedProto(k, m, verdict, o.facts), nil
+	}
+	draining, err := v.draining(k.Worker)
+	if err != nil {
+		return nil, err
+	}
+	return machine.ToProto(m, verdict, machine.Facts{
+		Node: v.Index.NodeState(k.Worker), Unconfirmed: v.Index.Unconfirmed(k), DisplacedBy: v.Index.DisplacedBy(k),
+		Draining: draining, Health: health, CopyOf: replicaset.NameOf(v.Region, m),
+	}), nil
+}
+
+// judge returns the verdict on a row, given the other rows of its machine.
+func (v *snapshotReader) judge(own claim.Row) (claim.Verdict, error) {
+	k := machineindex.Key{Worker: own.Location.Worker, ID: own.ID}
+	if verdict, ok := v.verdicts[k]; ok {
+		return verdict, nil
+	}
+	others := slices.DeleteFunc(v.Index.MachineKeys(k.ID), func(other machineindex.Key) bool { return other == k })
+	if len(others) == 0 {
+		return claim.Alone(own), nil
+	}
+	claims := []claim.Row{own}
+	err := v.snap.Lookup(table.Machines, v.columnsOf(others), func(_ int, row store.Row) error {
+		other, err := table.ClaimOf(v.Region, row)
+		claims = append(claims, other)
+		return err
+	})
+	if err != nil {
+		return claim.Verdict{}, err
+	}
+	for _, verdict := range claim.Resolve(claims) {
+		v.verdicts[machineindex.Key{Worker: verdict.Row.Location.Worker, ID: k.ID}] = verdict
+	}
+	return v.verdicts[k], nil
+}
+
+func (v *snapshotReader) draining(w fleet.Worker) (bool, error) {
+	if d, ok := v.workers[w]; ok {
+		return d, nil
+	}
+	row, err := get(v.snap, table.Workers, record.Of(string(w)))
+	if err != nil {
+		return false, err
+	}
+	var d bool
+	if row != nil {
+		worker, err := table.WorkerOf(row)
+		if err != nil {
+			return false, err
+		}
+		d = worker.Draining()
+	}
+	v.workers[w] = d
+	return d, nil
+}

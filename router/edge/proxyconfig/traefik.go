@@ -1,0 +1,62 @@
+package proxyconfig
+
+import (
+	"strings"
+	"text/template"
+)
+
+// Traefik has what the static configuration of Traefik depends on.
+type Traefik struct {
+	HTTP, HTTPS, Private, ACME string // as in the table [proxy]
+	Directory                  string // has the output of the example traefik-routes
+	Storage                    string // the file in which Traefik keeps its certificates from ACME
+}
+
+// TraefikEnvironment makes Traefik collect garbage less often. It builds all routers anew at each change.
+const TraefikEnvironment = "GOGC=300"
+
+// TraefikStatic returns the static configuration that the example traefik-routes needs.
+func TraefikStatic(t Traefik) string {
+	var text strings.Builder
+	_ = template.Must(template.New("").Parse(traefikStatic)).Execute(&text, t) // it uses only fields that exist
+	return text.String()
+}
+
+const traefikStatic = `{{define "entry"}}
+    address: "{{.}}"
+    # The default of a minute would cut uploads and gRPC streams.
+    transport: {respondingTimeouts: {readTimeout: 1h}}
+{{- end -}}
+# Traefik reads this file only at its start. Keep the addresses and the ACME server
+# equal to those in the table [proxy] of Firebreak's edge.
+global:
+  checkNewVersion: false
+  sendAnonymousUsage: false
+providers:
+  providersThrottleDuration: 200ms
+  file:
+    directory: {{printf "%q" .Directory}}
+entryPoints:
+{{- with .HTTP}}
+  web: {{- template "entry" .}}
+    asDefault: true
+    reusePort: {{ne $.Private ""}}
+{{- end}}
+{{- with .HTTPS}}
+  websecure: {{- template "entry" .}}
+    asDefault: true
+{{- end}}
+{{- with .Private}}
+  firebreak-private: {{- template "entry" .}}
+    reusePort: true
+{{- end}}
+{{- if and .ACME .HTTPS}}
+certificatesResolvers:
+  firebreak:
+    acme:
+      caServer: "{{.ACME}}"
+      storage: {{printf "%q" .Storage}}
+      keyType: EC256
+      {{if .HTTP}}httpChallenge: {entryPoint: web}{{else}}tlsChallenge: {}{{end}}
+{{- end}}
+`
