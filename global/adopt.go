@@ -8,7 +8,7 @@ import (
 	"github.com/firebreak-dev/firebreak/global/directory"
 	"github.com/firebreak-dev/firebreak/global/issuer"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 )
 
 // The bits of a first generation are in this range, the lowest when compared as signed integers.
@@ -20,12 +20,12 @@ const (
 // firstGeneration returns the generation of a new region. The region may only seem new, because the
 // global nodes have lost their disks, and the list of regions can never go back to a lower generation.
 // So the result ranks below all earlier results, and almost surely below random bits.
-func firstGeneration(now time.Time) presence.Generation {
-	return presence.Generation{Number: 1, Bits: lowestBits + firstBits - 1 - uint64(now.UnixMilli())%firstBits}
+func firstGeneration(now time.Time) appreport.Generation {
+	return appreport.Generation{Number: 1, Bits: lowestBits + firstBits - 1 - uint64(now.UnixMilli())%firstBits}
 }
 
 // isFirstGeneration reports whether g is a result of firstGeneration, and so no operator's choice.
-func isFirstGeneration(g presence.Generation) bool {
+func isFirstGeneration(g appreport.Generation) bool {
 	return g.Number == 1 && g.Bits-lowestBits < firstBits
 }
 
@@ -43,11 +43,11 @@ type adopter struct {
 // A node learns during a rebuild, and if its list was empty at its start. It then adds an unknown region.
 // It also accepts a higher number, because a node that missed a reseed may have reported first. A first
 // generation that no node has used gives way to a joined gateway at any time.
-func (a *adopter) adopt(ctx context.Context, region fleet.Region, g presence.Generation, joined bool) error {
+func (a *adopter) adopt(ctx context.Context, region fleet.Region, g appreport.Generation, joined bool) error {
 	if a.checkServing() != nil || region.Check() != nil || g.Number == 0 || g.Number > 1<<32 {
 		return nil
 	}
-	var listed presence.Generation
+	var listed appreport.Generation
 	var unused, removed bool
 	if l := a.shards.get(region); l != nil {
 		if l.ready(ctx) != nil {
@@ -70,7 +70,7 @@ func (a *adopter) adopt(ctx context.Context, region fleet.Region, g presence.Gen
 			return err
 		}
 	}
-	err := a.shards.putGeneration(ctx, region, g, func(stored presence.Generation) (bool, error) {
+	err := a.shards.putGeneration(ctx, region, g, func(stored appreport.Generation) (bool, error) {
 		return stored == listed, nil // otherwise another gateway was faster
 	})
 	if err != nil {

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport/wire"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
 
@@ -20,7 +20,7 @@ func TestAnEmptyNodeFollowsAReseedButChoosesNoGeneration(t *testing.T) {
 	})
 	report := func(name string, number, bits uint64) *gateway {
 		return w.report(g1, "iad", name, &globalv1.ReportHello{
-			Region: "iad", Reporter: name, Generation: wire.EncodeGeneration(presence.Generation{Number: number, Bits: bits}),
+			Region: "iad", Reporter: name, Generation: wire.EncodeGeneration(appreport.Generation{Number: number, Bits: bits}),
 		})
 	}
 	alarmSays := func(text string) bool {

@@ -5,16 +5,17 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
+	"github.com/firebreak-dev/firebreak/internal/fleet/brake"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
 
 // fill reports n apps that arrived two days ago, so that the brake counts them.
 func (g *gateway) fill(n int) {
 	g.t.Helper()
-	var records []presence.Record
+	var records []appreport.Record
 	for i := range n {
-		records = append(records, g.record(fmt.Sprintf("app-%d", i), 1, nowMs()-2*presence.MinBrakeAge.Milliseconds()))
+		records = append(records, g.record(fmt.Sprintf("app-%d", i), 1, nowMs()-2*brake.MinAge.Milliseconds()))
 	}
 	g.presence(records...)
 	if got := g.accepted(); got != uint64(n) {
@@ -24,7 +25,7 @@ func (g *gateway) fill(n int) {
 
 func (g *gateway) withdraw(n int) (admitted uint64) {
 	g.t.Helper()
-	var records []presence.Record
+	var records []appreport.Record
 	for i := range n {
 		records = append(records, g.record(fmt.Sprintf("app-%d", i), 0, nowMs()))
 	}

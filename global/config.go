@@ -10,7 +10,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/brake"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/serve/adminport"
@@ -42,7 +42,7 @@ type Config struct {
 	Durability   sqlite.Durability
 	Budget       sqlite.Budget        // write limit of each writer of a shard; zero means 5,000 records a second with bursts of 100,000
 	BrakeObserve bool                 // the brake holds no mass withdrawals back, and only shows what it would hold
-	BrakeAge     time.Duration        // the brake ignores apps that were in their region for a shorter time; zero means presence.MinBrakeAge
+	BrakeAge     time.Duration        // the brake ignores apps that were in their region for a shorter time; zero means brake.MinAge
 	Logger       *slog.Logger         // nil discards
 	Registry     *prometheus.Registry // nil means a new registry
 	Version      string
@@ -80,7 +80,7 @@ func (c Config) withDefaults() Config {
 	if c.Budget.Rate == 0 {
 		c.Budget = sqlite.Budget{Rate: 5_000, Burst: 100_000} // more than the full report of a region
 	}
-	c.BrakeAge = cmp.Or(c.BrakeAge, presence.MinBrakeAge)
+	c.BrakeAge = cmp.Or(c.BrakeAge, brake.MinAge)
 	c.Network = network.OrHost(c.Network)
 	return c
 }

@@ -11,18 +11,18 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
 
 // maxConflicts limits the conflicting gateways that are remembered for one region.
-const maxConflicts = 2 * presence.MaxGateways
+const maxConflicts = 2 * appreport.MaxGateways
 
 // conflict is a gateway that has reported in a generation which is neither the listed one nor fenced.
 // Either generation may have the data that matters, so an operator must choose.
 type conflict struct {
 	node, address string // the address is empty for an older release
-	generation    presence.Generation
+	generation    appreport.Generation
 	at            time.Time
 }
 
@@ -33,7 +33,7 @@ type conflicts struct {
 }
 
 // check returns a gRPC status unless a gateway is in the listed generation, and remembers a conflict.
-func (c *conflicts) check(region fleet.Region, listed presence.Generation, gateway conflict) error {
+func (c *conflicts) check(region fleet.Region, listed appreport.Generation, gateway conflict) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.all = slices.DeleteFunc(c.all, func(old conflict) bool { return old.node == gateway.node })
@@ -51,7 +51,7 @@ func (c *conflicts) check(region fleet.Region, listed presence.Generation, gatew
 }
 
 // current returns the conflicts of the gateways that still try to report, sorted by name.
-func (c *conflicts) current(listed presence.Generation, now time.Time) []conflict {
+func (c *conflicts) current(listed appreport.Generation, now time.Time) []conflict {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	out := slices.DeleteFunc(slices.Clone(c.all), func(one conflict) bool {
@@ -62,7 +62,7 @@ func (c *conflicts) current(listed presence.Generation, now time.Time) []conflic
 }
 
 // gateways returns the current conflicts that have an address.
-func (c *conflicts) gateways(listed presence.Generation, now time.Time) (out []*globalv1.Gateway) {
+func (c *conflicts) gateways(listed appreport.Generation, now time.Time) (out []*globalv1.Gateway) {
 	for _, one := range c.current(listed, now) {
 		if one.address != "" {
 			out = append(out, &globalv1.Gateway{Node: one.node, Address: one.address})
@@ -72,13 +72,13 @@ func (c *conflicts) gateways(listed presence.Generation, now time.Time) (out []*
 }
 
 // alarms returns one alarm for each conflicting generation. reported is the region's own record.
-func (c *conflicts) alarms(region fleet.Region, listed presence.Generation, reported presence.Region, now time.Time) (out alarm.Findings) {
+func (c *conflicts) alarms(region fleet.Region, listed appreport.Generation, reported appreport.Region, now time.Time) (out alarm.Findings) {
 	var accepted []string
 	for _, g := range reported.Gateways {
 		accepted = append(accepted, string(g.Node))
 	}
-	var generations []presence.Generation
-	nodes := map[presence.Generation][]string{}
+	var generations []appreport.Generation
+	nodes := map[appreport.Generation][]string{}
 	outdated := ""
 	for _, one := range c.current(listed, now) {
 		if nodes[one.generation] == nil {

@@ -3,7 +3,7 @@ package global
 import (
 	_ "embed"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/replica"
+	"github.com/firebreak-dev/firebreak/internal/engine/replication"
 )
 
 //go:embed dictionary1.bin
@@ -13,6 +13,6 @@ var dictionary1 []byte
 // contain typical changesets; the tables have the same ids in every shard. To change a
 // dictionary, append one with a new number; keep the earlier ones while a version that
 // uses them may be in the cluster.
-func dictionaries() []replica.Dictionary {
-	return []replica.Dictionary{{Number: 1, Bytes: dictionary1}}
+func dictionaries() []replication.Dictionary {
+	return []replication.Dictionary{{Number: 1, Bytes: dictionary1}}
 }

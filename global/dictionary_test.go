@@ -10,11 +10,11 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/replica"
+	"github.com/firebreak-dev/firebreak/internal/engine/replication"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the newest dictionary anew; only before its number was ever used")
@@ -63,20 +63,20 @@ func TestDictionaryHoldsTheIDsOfThePresence(t *testing.T) {
 
 // A report of an app that the dictionary does not contain.
 func TestReportsArePackedToTwoThirds(t *testing.T) {
-	packing, err := replica.NewPacking(dictionaries()...)
+	packing, err := replication.NewPacking(dictionaries()...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	row := presenceRow(presence.Record{Region: "ams", App: "shop-front", Class: 5, Rank: presence.Rank{
-		Generation: presence.Generation{Number: 3, Bits: 0x77aa}, Timestamp: 1_791_234_567_890, Reporter: "worker-17",
+	row := presenceRow(appreport.Record{Region: "ams", App: "shop-front", Class: 5, Rank: appreport.Rank{
+		Generation: appreport.Generation{Number: 3, Bits: 0x77aa}, Timestamp: 1_791_234_567_890, Reporter: "worker-17",
 	}})
 	w := record.Incarnation{Node: "g2", Boot: 1_791_000_000, Bits: 0x1234567}
-	plain := replica.NewPush(changesetOf(t, shardTables("ams")[0], row, w, 4711))
+	plain := replication.NewPush(changesetOf(t, shardTables("ams")[0], row, w, 4711))
 	packed := packing.Push(plain)
 	if 3*len(packed) > 2*len(plain) {
 		t.Errorf("%d bytes are packed to %d", len(plain), len(packed))
 	}
-	f, err := replica.ReadFrame(packed, packing)
+	f, err := replication.ReadFrame(packed, packing)
 	if err != nil || len(f.Changesets) != 1 || f.Changesets[0].Sequence != 4711 {
 		t.Errorf("a packed report gives %+v, %v", f.Changesets, err)
 	}
@@ -96,14 +96,14 @@ func changesetOf(t *testing.T, table schema.Table, row store.Row, w record.Incar
 func sample(t *testing.T) (out []byte) {
 	const region = fleet.Region("reg")
 	w := record.Incarnation{Node: "g0", Boot: 1_780_000_000}
-	rank := presence.Rank{Generation: presence.Generation{Number: 1, Bits: 0xdeadbeef}, Timestamp: 1_780_000_000_000, Reporter: "host-0000"}
-	r, err := regionRow(presence.Region{Name: region, Rank: rank})
+	rank := appreport.Rank{Generation: appreport.Generation{Number: 1, Bits: 0xdeadbeef}, Timestamp: 1_780_000_000_000, Reporter: "host-0000"}
+	r, err := regionRow(appreport.Region{Name: region, Rank: rank})
 	if err != nil {
 		t.Fatal(err)
 	}
 	tables := shardTables(region)
 	out = record.AppendChangeset(out, changesetOf(t, tables[1], r, w, 1))
-	for _, p := range []presence.Record{
+	for _, p := range []appreport.Record{
 		{App: fleet.App(strings.Repeat("app-", 3)), WithdrawnSince: int64(rank.Timestamp)},
 		{App: "app-00000", Class: 2},
 		{App: "app-00000", Class: 1},

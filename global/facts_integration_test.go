@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/testkit/diskfault"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
@@ -31,7 +31,7 @@ func TestANodeWithAFullDiskServesAgainOnlyWhenItHasCaughtUp(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var records []presence.Record
+	var records []appreport.Record
 	for i := range 300 {
 		records = append(records, g.record(fmt.Sprint("app-", i), 1, nowMs()))
 	}

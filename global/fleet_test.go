@@ -14,8 +14,8 @@ import (
 	"github.com/firebreak-dev/firebreak/global"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport/wire"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	"github.com/firebreak-dev/firebreak/internal/testkit/certtest"
@@ -25,7 +25,7 @@ import (
 const fleetName = "test"
 
 // generation is the generation of every region in these tests.
-var generation = presence.Generation{Number: 1, Bits: 0xfeed}
+var generation = appreport.Generation{Number: 1, Bits: 0xfeed}
 
 // world is a global cluster on loopback addresses, with a certificate authority for its
 // clients.
@@ -190,7 +190,7 @@ func (g *gateway) send(m *globalv1.ReportRequest) {
 	}
 }
 
-func (g *gateway) presence(records ...presence.Record) {
+func (g *gateway) presence(records ...appreport.Record) {
 	g.t.Helper()
 	batch := &globalv1.PresenceBatch{}
 	for _, r := range records {
@@ -199,10 +199,10 @@ func (g *gateway) presence(records ...presence.Record) {
 	g.send(&globalv1.ReportRequest{Part: &globalv1.ReportRequest_Presence{Presence: batch}})
 }
 
-func (g *gateway) record(app string, class presence.Class, timestamp int64) presence.Record {
-	r := presence.Record{
+func (g *gateway) record(app string, class appreport.Class, timestamp int64) appreport.Record {
+	r := appreport.Record{
 		Region: g.region, App: fleet.App(app), Class: class,
-		Rank: presence.Rank{Generation: generation, Timestamp: uint64(timestamp), Reporter: g.name},
+		Rank: appreport.Rank{Generation: generation, Timestamp: uint64(timestamp), Reporter: g.name},
 	}
 	if class == 0 {
 		r.WithdrawnSince = timestamp
@@ -274,4 +274,4 @@ func (g *gateway) ended() error {
 func nowMs() int64 { return time.Now().UnixMilli() }
 
 // presenceClass returns different classes for successive values of i.
-func presenceClass(i int) presence.Class { return presence.Class(i % 7) }
+func presenceClass(i int) appreport.Class { return appreport.Class(i % 7) }

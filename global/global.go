@@ -38,10 +38,10 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/address"
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh/gossip"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/replica"
-	"github.com/firebreak-dev/firebreak/internal/engine/replica/runner"
+	"github.com/firebreak-dev/firebreak/internal/engine/replication"
+	"github.com/firebreak-dev/firebreak/internal/engine/replication/runner"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
@@ -85,8 +85,8 @@ type Node struct {
 	issuer       *issuer.Issuer
 	facts        *facts.Monitor
 	actions      *actionlog.Journal
-	mesh         *quic.Mesh
-	packing      *replica.Packing // shared by all shards
+	mesh         *gossip.Mesh
+	packing      *replication.Packing // shared by all shards
 	grpcListener net.Listener
 	admin        *adminport.Server      // nil if no address is configured
 	checkpoints  *checkpoint.Supervisor // checkpoints of the list of regions; nil if none are configured
@@ -128,7 +128,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	if n.control, err = killswitch.Open(cfg.Control, cfg.Logger); err != nil {
 		return err
 	}
-	if n.packing, err = replica.NewPacking(dictionaries()...); err != nil {
+	if n.packing, err = replication.NewPacking(dictionaries()...); err != nil {
 		return err
 	}
 	db, err := n.openStore(ctx, "", ListTables())
@@ -143,7 +143,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("mesh: %w", err)
 	}
-	n.mesh, err = quic.Listen(quic.Config{
+	n.mesh, err = gossip.Listen(gossip.Config{
 		Identity: cfg.Identity, Fleet: cfg.Fleet, Cluster: "global", Node: record.Node(cfg.Node),
 		Boot: w.Boot, Bits: w.Bits, Locality: cfg.Locality, Bind: cfg.Gossip, Advertise: cfg.GossipAdvertise,
 		ProbeInterval: cfg.ProbeInterval, Conn: conn, Seeds: cfg.Seeds, LearnedSeeds: cfg.LearnedSeeds,

@@ -12,9 +12,9 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport/wire"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
@@ -57,7 +57,7 @@ func (s *operatorService) AddRegion(
 
 // list puts a region into the list, with generation g unless it has one.
 func (s *operatorService) list(
-	ctx context.Context, region fleet.Region, g presence.Generation,
+	ctx context.Context, region fleet.Region, g appreport.Generation,
 ) (*globalv1.AddRegionResponse, error) {
 	g, existed, err := s.shards.addRegion(ctx, region, g)
 	if err != nil {

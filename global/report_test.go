@@ -12,8 +12,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport/wire"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
@@ -23,8 +23,8 @@ func TestOnlyARegionsOwnGatewayReportsForIt(t *testing.T) {
 	g1 := w.start("g1")
 	w.addRegion(g1, "iad")
 	w.addRegion(g1, "ams")
-	other := presence.Generation{Number: 2, Bits: 7}
-	hello := func(region, reporter string, g presence.Generation) *globalv1.ReportHello {
+	other := appreport.Generation{Number: 2, Bits: 7}
+	hello := func(region, reporter string, g appreport.Generation) *globalv1.ReportHello {
 		return &globalv1.ReportHello{Region: region, Reporter: reporter, Generation: wire.EncodeGeneration(g)}
 	}
 	for name, c := range map[string]struct {
@@ -35,7 +35,7 @@ func TestOnlyARegionsOwnGatewayReportsForIt(t *testing.T) {
 		"another region":          {hello("ams", "iad-1", generation), codes.PermissionDenied, "ams"},
 		"another gateway's name":  {hello("iad", "iad-2", generation), codes.PermissionDenied, "iad-2"},
 		"another generation":      {hello("iad", "iad-1", other), codes.FailedPrecondition, "2-0000000000000007"},
-		"a forged generation":     {hello("iad", "iad-1", presence.Generation{Number: math.MaxUint64, Bits: 1}), codes.FailedPrecondition, "generation"},
+		"a forged generation":     {hello("iad", "iad-1", appreport.Generation{Number: math.MaxUint64, Bits: 1}), codes.FailedPrecondition, "generation"},
 		"a region with no name":   {hello("", "iad-1", generation), codes.PermissionDenied, ""},
 		"a megabyte for a region": {hello(strings.Repeat("x", 1<<20), "iad-1", generation), codes.PermissionDenied, ""},
 	} {
@@ -67,26 +67,26 @@ func TestBadReportsAreRefusedWithTheReasonAndTheRestIsTaken(t *testing.T) {
 	w.addRegion(g1, "iad")
 	g := w.report(g1, "iad", "iad-1", nil)
 	now := nowMs()
-	bad := func(change func(*presence.Record)) presence.Record {
+	bad := func(change func(*appreport.Record)) appreport.Record {
 		r := g.record("bad", 1, now)
 		change(&r)
 		return r
 	}
 	for name, c := range map[string]struct {
-		record presence.Record
+		record appreport.Record
 		code   globalv1.RefusalCode
 		says   string
 	}{
-		"a dotted app":                {bad(func(r *presence.Record) { r.App = "we.b" }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "we.b"},
-		"a long app":                  {bad(func(r *presence.Record) { r.App = fleet.App(strings.Repeat("a", 64)) }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "63"},
-		"a record over its size":      {bad(func(r *presence.Record) { r.App = fleet.App(strings.Repeat("a", 300)) }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "256"},
-		"a class beyond all":          {bad(func(r *presence.Record) { r.Class = 99 }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "class"},
-		"another reporter":            {bad(func(r *presence.Record) { r.Rank.Reporter = "iad-2" }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "iad-2"},
-		"the maximum timestamp":       {bad(func(r *presence.Record) { r.Rank.Timestamp = math.MaxInt64 }), globalv1.RefusalCode_REFUSAL_CODE_NODE, "in the future"},
-		"a timestamp beyond integers": {bad(func(r *presence.Record) { r.Rank.Timestamp = math.MaxUint64 }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "timestamp"},
-		"a timestamp a second ahead":  {bad(func(r *presence.Record) { r.Rank.Timestamp += 60_000 }), globalv1.RefusalCode_REFUSAL_CODE_NODE, "in the future"},
-		"the maximum generation":      {bad(func(r *presence.Record) { r.Rank.Generation.Number = math.MaxInt64 }), globalv1.RefusalCode_REFUSAL_CODE_NODE, "generation"},
-		"a withdrawal without age":    {bad(func(r *presence.Record) { r.Class = 0 }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "withdrawal time"},
+		"a dotted app":                {bad(func(r *appreport.Record) { r.App = "we.b" }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "we.b"},
+		"a long app":                  {bad(func(r *appreport.Record) { r.App = fleet.App(strings.Repeat("a", 64)) }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "63"},
+		"a record over its size":      {bad(func(r *appreport.Record) { r.App = fleet.App(strings.Repeat("a", 300)) }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "256"},
+		"a class beyond all":          {bad(func(r *appreport.Record) { r.Class = 99 }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "class"},
+		"another reporter":            {bad(func(r *appreport.Record) { r.Rank.Reporter = "iad-2" }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "iad-2"},
+		"the maximum timestamp":       {bad(func(r *appreport.Record) { r.Rank.Timestamp = math.MaxInt64 }), globalv1.RefusalCode_REFUSAL_CODE_NODE, "in the future"},
+		"a timestamp beyond integers": {bad(func(r *appreport.Record) { r.Rank.Timestamp = math.MaxUint64 }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "timestamp"},
+		"a timestamp a second ahead":  {bad(func(r *appreport.Record) { r.Rank.Timestamp += 60_000 }), globalv1.RefusalCode_REFUSAL_CODE_NODE, "in the future"},
+		"the maximum generation":      {bad(func(r *appreport.Record) { r.Rank.Generation.Number = math.MaxInt64 }), globalv1.RefusalCode_REFUSAL_CODE_NODE, "generation"},
+		"a withdrawal without age":    {bad(func(r *appreport.Record) { r.Class = 0 }), globalv1.RefusalCode_REFUSAL_CODE_RECORD, "withdrawal time"},
 	} {
 		g.presence(c.record, g.record("good", 1, now))
 		got := g.refused()
@@ -193,7 +193,7 @@ func TestRegionOverItsBudgetIsDelayedAndTold(t *testing.T) {
 	w.addRegion(g1, "iad")
 	g := w.report(g1, "iad", "iad-1", nil)
 	for try := 1; ; try++ { // on a busy machine, the delay may pass before the next report; then try again
-		var records []presence.Record
+		var records []appreport.Record
 		for i := range 40 {
 			records = append(records, g.record(fmt.Sprintf("app-%d-%d", try, i), 1, nowMs()))
 		}
@@ -215,7 +215,7 @@ func TestOwnReportIsWholeFirstAndThenChanges(t *testing.T) {
 	g1 := w.start("g1")
 	w.addRegion(g1, "iad")
 	a := w.report(g1, "iad", "iad-1", nil)
-	var records []presence.Record
+	var records []appreport.Record
 	for i := range 700 {
 		records = append(records, a.record(fmt.Sprintf("app-%d", i), 1, nowMs()))
 	}

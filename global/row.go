@@ -8,28 +8,28 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 )
 
 // The values of a row have the order of the table's columns in schema.go.
 
-func presenceRow(r presence.Record) store.Row {
+func presenceRow(r appreport.Record) store.Row {
 	row := append(store.Row{
 		record.Of(string(r.Region)), record.Of(string(r.App)), record.Of(int64(r.Class)), record.Of(r.WithdrawnSince),
 	}, rankValues(r.Rank)...)
 	return append(row, record.Of(r.Arrived), record.Of(r.BrakedSince))
 }
 
-func rankValues(r presence.Rank) []record.Value {
+func rankValues(r appreport.Rank) []record.Value {
 	return []record.Value{
 		record.Of(int64(r.Generation.Number)), record.Of(int64(r.Generation.Bits)), record.Of(int64(r.Timestamp)), record.Of(string(r.Reporter)),
 	}
 }
 
 // rankOf decodes the four columns of a rank.
-func rankOf(v []record.Value) presence.Rank {
-	return presence.Rank{
-		Generation: presence.Generation{Number: uint64(v[0].Int), Bits: uint64(v[1].Int)},
+func rankOf(v []record.Value) appreport.Rank {
+	return appreport.Rank{
+		Generation: appreport.Generation{Number: uint64(v[0].Int), Bits: uint64(v[1].Int)},
 		Timestamp:  uint64(v[2].Int), Reporter: fleet.Worker(v[3].Data),
 	}
 }
@@ -43,13 +43,13 @@ func rowWidth(row store.Row, want int) error {
 
 // presenceOf decodes a row of fleet_presence. It returns an error for an invalid
 // report, which can only come from another global node.
-func presenceOf(row store.Row) (presence.Record, error) {
+func presenceOf(row store.Row) (appreport.Record, error) {
 	if err := rowWidth(row, 10); err != nil {
-		return presence.Record{}, err
+		return appreport.Record{}, err
 	}
-	r := presence.Record{
+	r := appreport.Record{
 		Region: fleet.Region(row[0].Data), App: fleet.App(row[1].Data),
-		Class: presence.Class(min(uint64(row[2].Int), uint64(presence.MaxClass)+1)), WithdrawnSince: row[3].Int, Rank: rankOf(row[4:]),
+		Class: appreport.Class(min(uint64(row[2].Int), uint64(appreport.MaxClass)+1)), WithdrawnSince: row[3].Int, Rank: rankOf(row[4:]),
 		Arrived: row[8].Int, BrakedSince: row[9].Int,
 	}
 	return r, r.Check()
@@ -61,7 +61,7 @@ type gatewayJSON struct {
 	Address string       `json:"address"`
 }
 
-func regionRow(r presence.Region) (store.Row, error) {
+func regionRow(r appreport.Region) (store.Row, error) {
 	list := make([]gatewayJSON, len(r.Gateways))
 	for i, g := range r.Gateways {
 		list[i] = gatewayJSON(g)
@@ -75,19 +75,19 @@ func regionRow(r presence.Region) (store.Row, error) {
 	}, rankValues(r.Rank)...), nil
 }
 
-func regionOf(row store.Row) (presence.Region, error) {
+func regionOf(row store.Row) (appreport.Region, error) {
 	if err := rowWidth(row, 8); err != nil {
-		return presence.Region{}, err
+		return appreport.Region{}, err
 	}
 	var list []gatewayJSON
 	if err := json.Unmarshal([]byte(row[1].Data), &list); err != nil {
-		return presence.Region{}, fmt.Errorf("gateways: %w", err)
+		return appreport.Region{}, fmt.Errorf("gateways: %w", err)
 	}
-	r := presence.Region{
+	r := appreport.Region{
 		Name: fleet.Region(row[0].Data), Locality: row[2].Data, SchemaHash: uint64(row[3].Int), Rank: rankOf(row[4:]),
 	}
 	for _, g := range list {
-		r.Gateways = append(r.Gateways, presence.Gateway(g))
+		r.Gateways = append(r.Gateways, appreport.Gateway(g))
 	}
 	return r, r.Check()
 }
@@ -99,14 +99,14 @@ func overrideOf(row store.Row) (directory.Override, error) {
 	return directory.Override{Number: row[1].Int, Until: row[2].Int, Who: row[3].Data}, nil
 }
 
-func generationRow(region fleet.Region, g presence.Generation) store.Row {
+func generationRow(region fleet.Region, g appreport.Generation) store.Row {
 	return store.Row{record.Of(string(region)), record.Of(int64(g.Number)), record.Of(int64(g.Bits))}
 }
 
-func generationOf(row store.Row) (fleet.Region, presence.Generation, error) {
+func generationOf(row store.Row) (fleet.Region, appreport.Generation, error) {
 	if err := rowWidth(row, 3); err != nil {
-		return "", presence.Generation{}, err
+		return "", appreport.Generation{}, err
 	}
 	region := fleet.Region(row[0].Data)
-	return region, presence.Generation{Number: uint64(row[1].Int), Bits: uint64(row[2].Int)}, region.Check()
+	return region, appreport.Generation{Number: uint64(row[1].Int), Bits: uint64(row[2].Int)}, region.Check()
 }

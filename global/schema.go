@@ -7,7 +7,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 )
 
 // These are the tables of a global node. All are ranked: a row is replaced by one with
@@ -41,7 +41,7 @@ func shardTables(region fleet.Region) []schema.Table {
 			Columns: slices.Concat([]schema.Column{integer("class"), integer("since")}, ranks, []schema.Column{integer("arrived"), integer("held")}), RankBy: rank,
 			Checks: schema.Checks(subject,
 				fmt.Sprintf("length(CAST(app AS BLOB)) BETWEEN 1 AND %d", fleet.MaxAppName),
-				fmt.Sprintf("class BETWEEN 0 AND %d", presence.MaxClass),
+				fmt.Sprintf("class BETWEEN 0 AND %d", appreport.MaxClass),
 				"(class = 0) = (since > 0)", checkReporter),
 		}.WithIDs(),
 		schema.Table{
@@ -59,7 +59,7 @@ func shardTables(region fleet.Region) []schema.Table {
 var checkReporter = fmt.Sprintf("length(CAST(reporter AS BLOB)) BETWEEN 1 AND %d", fleet.MaxNodeName)
 
 // maxGatewaysText limits the JSON in the column gateways, in bytes.
-const maxGatewaysText = presence.MaxGateways * (len(`{"node":"","address":""},`) + fleet.MaxNodeName + presence.MaxAddress)
+const maxGatewaysText = appreport.MaxGateways * (len(`{"node":"","address":""},`) + fleet.MaxNodeName + appreport.MaxAddress)
 
 // overrideTable returns a table with one kind of operator's orders about regions.
 func overrideTable(name, subject string) schema.Table {

@@ -11,14 +11,14 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 )
 
 var (
 	longName   = strings.Repeat("n", fleet.MaxNodeName)
 	longRegion = fleet.Region(strings.Repeat("r", fleet.MaxRegionName))
-	topRank    = presence.Rank{
-		Generation: presence.Generation{Number: 1 << 40, Bits: 1 << 63}, Timestamp: 1 << 60, Reporter: fleet.Worker(longName),
+	topRank    = appreport.Rank{
+		Generation: appreport.Generation{Number: 1 << 40, Bits: 1 << 63}, Timestamp: 1 << 60, Reporter: fleet.Worker(longName),
 	}
 )
 
@@ -32,20 +32,20 @@ func TestTheLargestReportsStayUnderTheirCaps(t *testing.T) {
 		return len(rec.Key) + len(rec.Cells)
 	}
 	app := fleet.App(strings.Repeat("a", fleet.MaxAppName))
-	for _, r := range []presence.Record{
-		{Region: longRegion, App: app, Class: presence.MaxClass, Rank: topRank},
+	for _, r := range []appreport.Record{
+		{Region: longRegion, App: app, Class: appreport.MaxClass, Rank: topRank},
 		{Region: longRegion, App: app, WithdrawnSince: 1 << 60, Rank: topRank},
 	} {
 		if err := r.Check(); err != nil {
 			t.Fatal(err)
 		}
-		if got := size(0, presenceRow(r)); got > presence.MaxPresence {
-			t.Errorf("presence of class %d takes %d bytes, over the cap of %d", r.Class, got, presence.MaxPresence)
+		if got := size(0, presenceRow(r)); got > appreport.MaxPresence {
+			t.Errorf("presence of class %d takes %d bytes, over the cap of %d", r.Class, got, appreport.MaxPresence)
 		}
 	}
-	r := presence.Region{Name: longRegion, Locality: string(longRegion), SchemaHash: 1 << 63, Rank: topRank}
-	for range presence.MaxGateways {
-		r.Gateways = append(r.Gateways, presence.Gateway{Node: fleet.Worker(longName), Address: strings.Repeat("h", presence.MaxAddress-6) + ":65535"})
+	r := appreport.Region{Name: longRegion, Locality: string(longRegion), SchemaHash: 1 << 63, Rank: topRank}
+	for range appreport.MaxGateways {
+		r.Gateways = append(r.Gateways, appreport.Gateway{Node: fleet.Worker(longName), Address: strings.Repeat("h", appreport.MaxAddress-6) + ":65535"})
 	}
 	if err := r.Check(); err != nil {
 		t.Fatal(err)
@@ -54,8 +54,8 @@ func TestTheLargestReportsStayUnderTheirCaps(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := size(1, row); got > presence.MaxRegion {
-		t.Errorf("a region record takes %d bytes, over the cap of %d", got, presence.MaxRegion)
+	if got := size(1, row); got > appreport.MaxRegion {
+		t.Errorf("a region record takes %d bytes, over the cap of %d", got, appreport.MaxRegion)
 	}
 	back, err := regionOf(row)
 	if err != nil || !back.SameContent(r) || back.Rank != r.Rank {
@@ -84,16 +84,16 @@ func TestBadRowsOfAPeerAreWithheldAndTheRestIsShown(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = db.Close() })
-	rank := presence.Rank{Generation: presence.Generation{Number: 1}, Timestamp: 10, Reporter: "n"}
+	rank := appreport.Rank{Generation: appreport.Generation{Number: 1}, Timestamp: 10, Reporter: "n"}
 	top := rank
 	top.Generation.Number, top.Timestamp = 1<<62, 1<<62
 	rows := map[string]store.Row{
-		"good":          presenceRow(presence.Record{Region: "iad", App: "good", Class: 1, Rank: rank}),
-		"foreign":       presenceRow(presence.Record{Region: "ams", App: "foreign", Class: 1, Rank: top}),
-		"oversize":      presenceRow(presence.Record{Region: "iad", App: fleet.App(strings.Repeat("x", 64)), Class: 1, Rank: rank}),
-		"class":         presenceRow(presence.Record{Region: "iad", App: "class", Class: 33, Rank: rank}),
-		"both":          presenceRow(presence.Record{Region: "iad", App: "both", Class: 1, WithdrawnSince: 5, Rank: rank}),
-		"without since": presenceRow(presence.Record{Region: "iad", App: "neither", Rank: rank}),
+		"good":          presenceRow(appreport.Record{Region: "iad", App: "good", Class: 1, Rank: rank}),
+		"foreign":       presenceRow(appreport.Record{Region: "ams", App: "foreign", Class: 1, Rank: top}),
+		"oversize":      presenceRow(appreport.Record{Region: "iad", App: fleet.App(strings.Repeat("x", 64)), Class: 1, Rank: rank}),
+		"class":         presenceRow(appreport.Record{Region: "iad", App: "class", Class: 33, Rank: rank}),
+		"both":          presenceRow(appreport.Record{Region: "iad", App: "both", Class: 1, WithdrawnSince: 5, Rank: rank}),
+		"without since": presenceRow(appreport.Record{Region: "iad", App: "neither", Rank: rank}),
 	}
 	w := record.Incarnation{Node: "g2", Boot: 1, Bits: 2}
 	version := record.Sequence(0)

@@ -15,9 +15,9 @@ import (
 
 	"github.com/firebreak-dev/firebreak/global/directory"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport/wire"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
@@ -118,7 +118,7 @@ func (s *reportService) admit(ctx context.Context, caller identity.ID, hello *gl
 	} else if err != nil {
 		return nil, "", err
 	}
-	var g presence.Generation
+	var g appreport.Generation
 	l.withDirectory(func(c *directory.Core) { g, _ = c.Generation() })
 	gateway := conflict{node: caller.Name, address: dialable(hello.GetAddress(), ""), generation: got, at: time.Now()}
 	if err := l.conflicts.check(l.region, g, gateway); err != nil {
@@ -202,7 +202,7 @@ func (s *session) submitPresence(ctx context.Context, batch []*globalv1.Presence
 	}
 	o := submission{reporter: s.reporter}
 	for _, m := range batch {
-		if size := proto.Size(m); size > presence.MaxPresence {
+		if size := proto.Size(m); size > appreport.MaxPresence {
 			why := directory.Refusal{App: fleet.App(shorten(m.GetApp())), Code: directory.BadRecord, Reason: "app record is over the limit of 256 bytes"}
 			if err := s.queueAnswer(ctx, refusedMessage(why)); err != nil {
 				return err
@@ -218,7 +218,7 @@ func (s *session) submitRegion(ctx context.Context, m *globalv1.RegionRecord) er
 	o := submission{reporter: s.reporter}
 	rec := wire.DecodeRegion(m)
 	o.region = &rec
-	if size := proto.Size(m); size > presence.MaxRegion {
+	if size := proto.Size(m); size > appreport.MaxRegion {
 		why := directory.Refusal{Code: directory.BadRecord, Reason: "region record is over the limit of 1024 bytes"}
 		if err := s.queueAnswer(ctx, refusedMessage(why)); err != nil {
 			return err
@@ -262,8 +262,8 @@ func (s *session) queueAnswer(ctx context.Context, m *globalv1.ReportResponse) e
 func (s *session) confirm(m *globalv1.Confirmation) {
 	now := s.service.now()
 	age, ok := s.ageOf(m.GetToken(), now.Mono)
-	digest, whole := presence.ParseDigest(m.GetDigest())
-	good := ok && whole && m.GetAlgorithm() == presence.DigestAlgorithm &&
+	digest, whole := appreport.ParseDigest(m.GetDigest())
+	good := ok && whole && m.GetAlgorithm() == appreport.DigestAlgorithm &&
 		m.GetRegion() == string(s.shard.region) && m.GetReporter() == string(s.reporter)
 	if good {
 		in := directory.Confirmation{

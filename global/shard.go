@@ -14,8 +14,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/serve/watchdog"
 )
 
@@ -52,8 +52,8 @@ type shard struct {
 // submission is a report that waits to be judged.
 type submission struct {
 	reporter fleet.Worker
-	presence []presence.Record
-	region   *presence.Region
+	presence []appreport.Record
+	region   *appreport.Region
 	outcome  chan<- outcome // capacity 1
 }
 
@@ -246,7 +246,7 @@ func (s *shard) judgeAndStore(ctx context.Context, o submission) outcome {
 // as lost.
 func (s *shard) writeVerdict(tx store.Tx, v *directory.Verdict) (map[string][]store.Row, error) {
 	out := map[string][]store.Row{}
-	for _, list := range []*[]presence.Record{&v.Write, &v.MarkBraked} {
+	for _, list := range []*[]appreport.Record{&v.Write, &v.MarkBraked} {
 		kept := (*list)[:0:0]
 		for _, r := range *list {
 			row := presenceRow(r)
@@ -282,7 +282,7 @@ func (s *shard) writeVerdict(tx store.Tx, v *directory.Verdict) (map[string][]st
 }
 
 // outranked returns the rank of the stored row if it is at least `rank`; nil otherwise.
-func outranked(tx store.Tx, table string, rank presence.Rank, key store.Row) (*presence.Rank, error) {
+func outranked(tx store.Tx, table string, rank appreport.Rank, key store.Row) (*appreport.Rank, error) {
 	row, ok, err := tx.Get(table, key...)
 	if err != nil || !ok || len(row) < 8 {
 		return nil, err

@@ -14,7 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 )
 
 // shards has the shards of all regions in the list. A shard is opened when the list first
@@ -114,7 +114,7 @@ func (s *shards) evictions() map[record.Node]uint64 {
 	return maps.Clone(s.evicted)
 }
 
-func (s *shards) openShard(region fleet.Region, g presence.Generation, rank record.Rank) error {
+func (s *shards) openShard(region fleet.Region, g appreport.Generation, rank record.Rank) error {
 	l, err := s.open(region)
 	l.core.PutGeneration(g, string(rank)) // no other goroutine has the shard yet
 	s.mu.Lock()
@@ -213,7 +213,7 @@ func (s *shards) unwatch(b wakeSignal) {
 
 // addRegion adds a region to the list unless it is there. It returns the region's
 // generation.
-func (s *shards) addRegion(ctx context.Context, region fleet.Region, g presence.Generation) (presence.Generation, bool, error) {
+func (s *shards) addRegion(ctx context.Context, region fleet.Region, g appreport.Generation) (appreport.Generation, bool, error) {
 	existed := false
 	_, err := s.list.store.Update(ctx, func(tx store.Tx) error {
 		row, ok, err := tx.Get(tableGenerations, record.Of(string(region)))
@@ -232,8 +232,8 @@ func (s *shards) addRegion(ctx context.Context, region fleet.Region, g presence.
 
 // raiseGeneration stores a higher generation of a region in the list. Repeating the
 // call changes nothing.
-func (s *shards) raiseGeneration(ctx context.Context, region fleet.Region, g presence.Generation) error {
-	return s.putGeneration(ctx, region, g, func(was presence.Generation) (bool, error) {
+func (s *shards) raiseGeneration(ctx context.Context, region fleet.Region, g appreport.Generation) error {
+	return s.putGeneration(ctx, region, g, func(was appreport.Generation) (bool, error) {
 		if was != g && g.Number <= was.Number {
 			return false, status.Errorf(codes.FailedPrecondition, "region %s is already in generation %v: the new generation %v must be higher (each restore from a backup starts a new generation)", region, was, g)
 		}
@@ -244,11 +244,11 @@ func (s *shards) raiseGeneration(ctx context.Context, region fleet.Region, g pre
 // putGeneration stores a region's generation if replaces accepts the stored one, which is zero for
 // an unknown region. Its error is a gRPC status.
 func (s *shards) putGeneration(
-	ctx context.Context, region fleet.Region, g presence.Generation, replaces func(presence.Generation) (bool, error),
+	ctx context.Context, region fleet.Region, g appreport.Generation, replaces func(appreport.Generation) (bool, error),
 ) error {
 	row := generationRow(region, g)
 	commit, err := s.list.store.Update(ctx, func(tx store.Tx) error {
-		var was presence.Generation
+		var was appreport.Generation
 		had, ok, err := tx.Get(tableGenerations, record.Of(string(region)))
 		if err == nil && ok {
 			_, was, err = generationOf(had)

@@ -8,7 +8,7 @@ import (
 	"github.com/firebreak-dev/firebreak/global/directory"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 )
 
 func liveBytes() int {
@@ -19,15 +19,15 @@ func liveBytes() int {
 }
 
 // Each record has a timestamp and a changeset of its own, as when apps come one by one. The ranks are
-// those of the store, so the test also fails if presence.EntryRank expects another layout.
+// those of the store, so the test also fails if appreport.EntryRank expects another layout.
 func TestAPairTakesLittleMemory(t *testing.T) {
 	const pairs = 15_625
 	table := shardTables("iad")[0]
 	before, c := liveBytes(), directory.New(directory.Config{Fleet: "test", Region: "iad"})
 	for i := range uint64(pairs) {
-		r := presence.Record{
+		r := appreport.Record{
 			Region: "iad", App: fleet.App(fmt.Sprintf("customer-%010d", i)), Class: 1,
-			Rank: presence.Rank{Generation: presence.Generation{Number: 1, Bits: 7}, Timestamp: i*0x0101010101 + 1, Reporter: "worker-1"},
+			Rank: appreport.Rank{Generation: appreport.Generation{Number: 1, Bits: 7}, Timestamp: i*0x0101010101 + 1, Reporter: "worker-1"},
 		}
 		at := record.Position{Incarnation: record.Incarnation{Node: "global-1", Boot: 1}, Sequence: record.Sequence(i + 1)}
 		rank, err := table.Rank(presenceRow(r), at)

@@ -17,7 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/finding"
@@ -126,8 +126,8 @@ func (n *Node) rebuildAlarms() (out alarm.Findings) {
 		if n.shards.listed(l.region) == nil {
 			continue
 		}
-		var listed presence.Generation
-		var reported presence.Region
+		var listed appreport.Generation
+		var reported appreport.Region
 		l.withDirectory(func(c *directory.Core) {
 			listed, _ = c.Generation()
 			reported, _ = c.Region()

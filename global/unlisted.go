@@ -11,7 +11,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 )
 
@@ -30,7 +30,7 @@ type unlistedRegions struct {
 
 type unlistedReport struct {
 	at         time.Time
-	generation presence.Generation
+	generation appreport.Generation
 	removed    bool // the region was removed; otherwise it was never in the list
 }
 
@@ -73,7 +73,7 @@ func (s *unlistedRegions) alarms(now time.Time) (out alarm.Findings) {
 
 // notListedError refuses a gateway whose region is not in the list. The gateway reads the cause
 // in the detail; those of an older release show the message.
-func notListedError(region fleet.Region, g presence.Generation) error {
+func notListedError(region fleet.Region, g appreport.Generation) error {
 	s := status.Newf(codes.FailedPrecondition, "region %s is not in the list of regions; to add it: %s", region, fleet.Command("region", "add", string(region), "--generation", g.String()))
 	if detailed, err := s.WithDetails(&clusterv1.Alarm{Cause: string(alarm.RegionNotListed)}); err == nil {
 		s = detailed

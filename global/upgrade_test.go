@@ -9,7 +9,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 )
 
 // A database from before the columns `arrived` and `held` existed can be opened, and
@@ -28,7 +28,7 @@ func TestADatabaseOfAnEarlierVersionOpensAsItIs(t *testing.T) {
 	}
 	early := shardTables("iad")
 	early[0].Columns = slices.DeleteFunc(slices.Clone(early[0].Columns), func(c schema.Column) bool { return c.Name == "arrived" || c.Name == "held" })
-	r := presence.Record{Region: "iad", App: "web", Class: 3, Rank: presence.Rank{Generation: presence.Generation{Number: 1}, Timestamp: 10, Reporter: "n"}}
+	r := appreport.Record{Region: "iad", App: "web", Class: 3, Rank: appreport.Rank{Generation: appreport.Generation{Number: 1}, Timestamp: 10, Reporter: "n"}}
 	db := open(early)
 	_, err := db.Update(t.Context(), func(tx store.Tx) error { return tx.Put(tablePresence, presenceRow(r)[:8]) })
 	if err != nil {
@@ -44,13 +44,13 @@ func TestADatabaseOfAnEarlierVersionOpensAsItIs(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = snap.Close() }()
-	var got []presence.Record
+	var got []appreport.Record
 	err = snap.Scan(tablePresence, nil, func(row store.Row, _ record.Position, _ int64) error {
 		r, err := presenceOf(row)
 		got = append(got, r)
 		return err
 	})
-	if err != nil || !slices.Equal(got, []presence.Record{r}) {
+	if err != nil || !slices.Equal(got, []appreport.Record{r}) {
 		t.Errorf("it shows %v, %v; want %v", got, err, r)
 	}
 }

@@ -10,8 +10,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/global/directory"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport/wire"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
 
@@ -205,7 +205,7 @@ func (w *watch) sendConfirmations(token uint64) error {
 			for _, a := range c.Confirmations(w.service.now()) {
 				out.Confirmations = append(out.Confirmations, &globalv1.Confirmation{
 					Region: string(l.region), Generation: wire.EncodeGeneration(a.Generation), Reporter: string(a.Reporter), Boot: a.Boot,
-					Algorithm: presence.DigestAlgorithm, Digest: a.Digest.Bytes(),
+					Algorithm: appreport.DigestAlgorithm, Digest: a.Digest.Bytes(),
 					OfferedWithdrawals: a.Offered, Withheld: a.Withheld, Alone: a.Alone, AgeMs: a.Age.Milliseconds(),
 				})
 			}

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/loopback"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport/wire"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
@@ -79,7 +79,7 @@ func TestAWatchBeginsWholeAndFollowsWithinASecond(t *testing.T) {
 	w.addRegion(nodes[0], "iad")
 	w.addRegion(nodes[0], "ams")
 	g := w.report(nodes[0], "iad", "iad-1", nil)
-	var records []presence.Record
+	var records []appreport.Record
 	for i := range 600 { // more than entriesPerRegion
 		records = append(records, g.record(fmt.Sprintf("app-%d", i), 1, nowMs()))
 	}
@@ -146,10 +146,10 @@ func TestAStuckRouterHoldsUpNobody(t *testing.T) {
 	r := w.router(g1)
 	r.until(synced)
 	g := w.report(g1, "iad", "iad-1", nil)
-	classes := []presence.Class{1, 2, 3}
+	classes := []appreport.Class{1, 2, 3}
 	timestamp := nowMs() - 100_000
 	for round := range 15 {
-		var records []presence.Record
+		var records []appreport.Record
 		for i := range 400 {
 			records = append(records, g.record(fmt.Sprintf("%s-%050d", "app", i), classes[round%3], timestamp+int64(round)))
 		}
@@ -228,7 +228,7 @@ func TestARouterThatAsksForItGetsPackedEntries(t *testing.T) {
 	n := w.start("g1")
 	w.addRegion(n, "iad")
 	g := w.report(n, "iad", "iad-1", nil)
-	var records []presence.Record
+	var records []appreport.Record
 	for i := range apps {
 		records = append(records, g.record(fmt.Sprintf("app-%d", i), 1, nowMs()))
 	}

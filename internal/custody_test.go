@@ -13,7 +13,7 @@ import (
 var opens = []string{
 	"internal/engine/store/dbfile.OpenDSN Cgo",
 	"internal/lab/plainsqlite.Open Cgo",
-	"internal/engine/checkpoint/child.openDatabase Modernc",
+	"internal/engine/checkpoint/writer.openDatabase Modernc",
 }
 
 // Two copies of SQLite on one file in one process corrupt it, so whoever opens
@@ -22,8 +22,8 @@ func TestDatabasesAreOpenedInCustodyOnly(t *testing.T) {
 	litestream := "github.com/benbjohnson/litestream"
 	var found []string
 	for _, p := range packages(t) {
-		if slices.Contains(p.Imports, litestream) && p.path() != "internal/engine/checkpoint/child" {
-			t.Errorf("%s imports Litestream, which opens databases with an SQLite of its own: only internal/engine/checkpoint/child may", p.path())
+		if slices.Contains(p.Imports, litestream) && p.path() != "internal/engine/checkpoint/writer" {
+			t.Errorf("%s imports Litestream, which opens databases with an SQLite of its own: only internal/engine/checkpoint/writer may", p.path())
 		}
 		_, files := p.files(t)
 		for _, f := range files {

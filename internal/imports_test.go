@@ -8,7 +8,7 @@ import (
 )
 
 // engine packages replicate rows and know no product noun.
-var engine = []string{"internal/engine/hlc", "internal/engine/record", "internal/engine/schema", "internal/engine/replica", "internal/engine/store", "internal/dev/fault/link", "internal/lab/sim/kernel"}
+var engine = []string{"internal/engine/hlc", "internal/engine/record", "internal/engine/schema", "internal/engine/replication", "internal/engine/store", "internal/dev/fault/link", "internal/lab/sim/kernel"}
 
 func TestTiersNeverImportEachOther(t *testing.T) {
 	tiers := []string{"region", "global", "router"}

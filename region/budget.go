@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/replica"
+	"github.com/firebreak-dev/firebreak/internal/engine/replication"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/throttle"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
@@ -26,12 +26,12 @@ const (
 
 // budget returns the limits for this node's writes.
 func (n *Node) budget() (sqlite.Budget, error) {
-	packing, err := replica.NewPacking(table.Dictionaries()...) // its own, so that no write waits for a push
+	packing, err := replication.NewPacking(table.Dictionaries()...) // its own, so that no write waits for a push
 	return sqlite.Budget{
 		Rate: writerRate, Burst: writerBurst,
 		Rewrites: throttle.Config{
 			Mbit: n.cfg.RewriteMbit,
-			Size: func(c record.Changeset) int { return len(packing.Push(replica.NewPush(c))) },
+			Size: func(c record.Changeset) int { return len(packing.Push(replication.NewPush(c))) },
 			Peers: func() int {
 				if n.runner == nil { // a node without seeds writes its schema while it opens
 					return 0

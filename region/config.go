@@ -13,7 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh/gossip"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
@@ -30,19 +30,19 @@ import (
 
 // Config configures a region node.
 type Config struct {
-	Fleet      string           // name of the fleet, as in the node's certificate
-	Region     fleet.Region     // as in the certificate
-	Node       fleet.Worker     // as in the certificate; this node writes the rows of the worker of the same name
-	Locality   string           // may be empty
-	Boot       string           // identifies this boot of the host; empty means that no machine ends with it
-	Generation quic.Generation  // generation of the region; the mesh refuses nodes of another generation
-	Data       string           // directory of the database and of the list of known peers; created if missing
-	Identity   *identity.Source // required
-	Seeds      []string         // host:port of nodes to join through; without any, the node may be the only one of its region
+	Fleet      string            // name of the fleet, as in the node's certificate
+	Region     fleet.Region      // as in the certificate
+	Node       fleet.Worker      // as in the certificate; this node writes the rows of the worker of the same name
+	Locality   string            // may be empty
+	Boot       string            // identifies this boot of the host; empty means that no machine ends with it
+	Generation gossip.Generation // generation of the region; the mesh refuses nodes of another generation
+	Data       string            // directory of the database and of the list of known peers; created if missing
+	Identity   *identity.Source  // required
+	Seeds      []string          // host:port of nodes to join through; without any, the node may be the only one of its region
 
 	Gossip          string        // host:port of the UDP port
 	GossipAdvertise string        // host:port that peers dial; empty means Gossip
-	ProbeInterval   time.Duration // time between two SWIM probes; see quic.Config
+	ProbeInterval   time.Duration // time between two SWIM probes; see gossip.Config
 	RewriteMbit     int           // limit for rewrites in Mbit/s; zero means throttle.DefaultMbit
 	GRPC            string        // host:port of the gRPC listener
 	GRPCAdvertise   string        // host:port that clients dial; empty means the address that the gRPC listener has

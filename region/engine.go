@@ -7,13 +7,13 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/livequery"
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh/gossip"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/replica"
-	"github.com/firebreak-dev/firebreak/internal/engine/replica/runner"
+	"github.com/firebreak-dev/firebreak/internal/engine/replication"
+	"github.com/firebreak-dev/firebreak/internal/engine/replication/runner"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/engine/subscription"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/region/internal/database/schemafile"
 	"github.com/firebreak-dev/firebreak/region/table"
@@ -25,7 +25,7 @@ import (
 const loopTimeout = 30 * time.Second
 
 func (n *Node) openStore(ctx context.Context) (err error) {
-	n.ownSeed = quic.SeedsAreSelf(ctx, n.cfg.Seeds, n.cfg.Gossip, n.cfg.GossipAdvertise)
+	n.ownSeed = gossip.SeedsAreSelf(ctx, n.cfg.Seeds, n.cfg.Gossip, n.cfg.GossipAdvertise)
 	budget, err := n.budget()
 	if err != nil {
 		return err
@@ -66,7 +66,7 @@ func (n *Node) openSchema(ctx context.Context) (err error) {
 
 func (n *Node) openMesh() (err error) {
 	w := n.db.Incarnation()
-	cfg := quic.Config{
+	cfg := gossip.Config{
 		Identity: n.cfg.Identity, Fleet: n.cfg.Fleet, Cluster: n.cfg.cluster(), Generation: n.generation,
 		Node: w.Node, Boot: w.Boot, Bits: w.Bits, Locality: n.cfg.Locality,
 		Bind: n.cfg.Gossip, Advertise: n.cfg.GossipAdvertise, ProbeInterval: n.cfg.ProbeInterval,
@@ -81,7 +81,7 @@ func (n *Node) openMesh() (err error) {
 	if cfg.Conn, err = n.cfg.Network.ListenPacket(n.cfg.Gossip); err != nil {
 		return fmt.Errorf("mesh: %w", err)
 	}
-	if n.mesh, err = quic.Listen(cfg); err != nil {
+	if n.mesh, err = gossip.Listen(cfg); err != nil {
 		_ = cfg.Conn.Close() // closes it a second time, unless the mesh refused its configuration
 	}
 	return err
@@ -89,7 +89,7 @@ func (n *Node) openMesh() (err error) {
 
 // openLive opens the engine for live queries.
 func (n *Node) openLive() (err error) {
-	n.liveQueries, err = livequery.New(livequery.Config{
+	n.liveQueries, err = subscription.New(subscription.Config{
 		DB: n.db, Path: filepath.Join(n.cfg.Data, "watches"),
 		Progress: n.watchdog.Loop("live", loopTimeout).Mark, Logger: n.log, Metrics: n.cfg.Registry,
 	})
@@ -117,7 +117,7 @@ const ownSeedWait = 7 * time.Second
 
 // openRunner creates the replication.
 func (n *Node) openRunner() error {
-	packing, err := replica.NewPacking(table.Dictionaries()...)
+	packing, err := replication.NewPacking(table.Dictionaries()...)
 	if err != nil {
 		return err
 	}

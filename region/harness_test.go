@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/loopback"
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh/gossip"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
@@ -80,7 +80,7 @@ func (c *cluster) identity(id identity.ID) *identity.Source {
 func (c *cluster) config(name string) region.Config {
 	return region.Config{
 		Fleet: "acme", Region: "iad", Node: fleet.Worker(name), Locality: "us-east",
-		Generation: quic.Generation{Number: 1, Bits: 7},
+		Generation: gossip.Generation{Number: 1, Bits: 7},
 		Data:       filepath.Join(c.dir, name), Identity: c.identity(identity.ID{Fleet: "acme", Role: identity.Node, Region: "iad", Name: name}),
 		Gossip: c.host + ":0", Seeds: c.seeds, GRPC: c.host + ":0", Socket: filepath.Join(c.dir, name+".sock"), Admin: c.host + ":0", HTTP: c.host + ":0",
 		Schema: c.schema, Durability: sqlite.OS, Version: "test", Logger: c.logger(name), Now: c.now[name],

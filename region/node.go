@@ -48,10 +48,10 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint"
-	"github.com/firebreak-dev/firebreak/internal/engine/livequery"
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
-	"github.com/firebreak-dev/firebreak/internal/engine/replica/runner"
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh/gossip"
+	"github.com/firebreak-dev/firebreak/internal/engine/replication/runner"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/engine/subscription"
 	"github.com/firebreak-dev/firebreak/internal/serve/facts"
 	"github.com/firebreak-dev/firebreak/internal/serve/killswitch"
 	"github.com/firebreak-dev/firebreak/internal/serve/watchdog"
@@ -106,7 +106,7 @@ type Node struct {
 	cfg        Config // cfg.Generation is as configured; the node runs in `generation`
 	log        *slog.Logger
 	started    time.Time
-	generation quic.Generation
+	generation gossip.Generation
 	ownSeed    bool // all seeds lead to this node itself
 	beganAlone bool // it has begun to write in New, without asking peers
 
@@ -114,11 +114,11 @@ type Node struct {
 	control     *killswitch.Control
 	watchdog    *watchdog.Watchdog
 	db          *sqlite.DB
-	mesh        *quic.Mesh
+	mesh        *gossip.Mesh
 	handler     *peer.Handler
 	runner      *runner.Runner
 	hub         *watch.Hub
-	liveQueries *livequery.Engine
+	liveQueries *subscription.Engine
 
 	// Services. They stop first.
 	servers      servers
@@ -258,7 +258,7 @@ func (n *Node) SchemaRefused() string { return n.schemaFiles.Refused() }
 
 // ConfiguredGeneration tells the node which generation its configuration file has now. It
 // reports whether that is the generation in which the node runs, so that no restart is needed.
-func (n *Node) ConfiguredGeneration(g quic.Generation) (current bool) {
+func (n *Node) ConfiguredGeneration(g gossip.Generation) (current bool) {
 	return n.reseeder.Configured(g)
 }
 

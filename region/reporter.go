@@ -12,7 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	"github.com/firebreak-dev/firebreak/region/internal/nodes/readiness"
@@ -30,7 +30,7 @@ func (n *Node) assembleReporter() error {
 	}
 	r, err := reporter.New(reporter.Config{
 		Fleet: cfg.Fleet, Region: cfg.Region, Node: cfg.Node, Address: n.grpcAddress(), Locality: cfg.Locality,
-		Generation: presence.Generation{Number: n.generation.Number, Bits: n.generation.Bits},
+		Generation: appreport.Generation{Number: n.generation.Number, Bits: n.generation.Bits},
 		Boot:       func() uint64 { return n.db.Incarnation().Boot },
 		Evicted: func(node fleet.Worker, boot uint64) bool {
 			at := n.db.At(record.Node(node))
@@ -79,7 +79,7 @@ func (v reporterView) Candidates() []fleet.Worker {
 	return out
 }
 
-func (v reporterView) Gateways() []presence.Gateway { return standby.Reported(v.roster.Nodes()) }
+func (v reporterView) Gateways() []appreport.Gateway { return standby.Reported(v.roster.Nodes()) }
 
 func (v reporterView) PeerLocalities() []string {
 	var out []string

@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh/gossip"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -30,7 +30,7 @@ func TestOldDiskImageStaysOutOfAReseededRegion(t *testing.T) {
 	}
 	again := func(name string) *node {
 		old, cfg := c.nodes[name], c.config(name)
-		cfg.Generation = quic.Generation{Number: 2, Bits: 8}
+		cfg.Generation = gossip.Generation{Number: 2, Bits: 8}
 		cfg.Gossip, cfg.GRPC, cfg.Seeds = old.addr.Gossip, old.addr.GRPC, nil
 		if name != "w1" {
 			cfg.Seeds = []string{c.nodes["w1"].addr.Gossip}

@@ -11,17 +11,17 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/mergedsql"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/internal/applookup"
-	"github.com/firebreak-dev/firebreak/router/internal/canaries"
+	"github.com/firebreak-dev/firebreak/router/internal/canarykeeper"
 	"github.com/firebreak-dev/firebreak/router/internal/clientwatch"
 	"github.com/firebreak-dev/firebreak/router/internal/directorycopy"
 	"github.com/firebreak-dev/firebreak/router/internal/fleetstatus"
@@ -48,7 +48,7 @@ func (r *Router) assemble() {
 	}
 	cfg := r.cfg
 	r.assembleDirectory()
-	r.statements = reduce.New(cfg.Data)
+	r.statements = mergedsql.New(cfg.Data)
 	r.assembleHub(start)
 	r.assembleRegions()
 	r.queries = sqlquery.NewExecutor(sqlquery.Config{
@@ -79,14 +79,14 @@ func (r *Router) assembleHub(start time.Time) {
 	cfg := r.cfg
 	reschedule := make(chan struct{}, 1)
 	r.hub = hub.New(hub.Config{
-		Directory: r.directory.ForHub(), Now: r.now, NoCanary: cfg.NoCanary, Report: canaries.Reporter(cfg.Logger, r.metrics.falls),
+		Directory: r.directory.ForHub(), Now: r.now, NoCanary: cfg.NoCanary, Report: canarykeeper.Reporter(cfg.Logger, r.metrics.falls),
 		Feed:       func(region fleet.Region) *hub.Feed { return r.watches.Feed(region) },
 		Reschedule: func() { wakeup.Send(reschedule) },
 		DeniedApps: func() []string { return r.control.State().Switches.DenyApp },
 		NewLock:    func() hub.Locker { return new(sync.Mutex) },
 	})
 	r.hub.Advance(r.control.NoCanary())
-	r.canaries = canaries.NewKeeper(canaries.Config{
+	r.canaries = canarykeeper.NewKeeper(canarykeeper.Config{
 		Node: cfg.Node, Hub: r.hub, Start: start, Off: r.control.NoCanary, Reschedule: reschedule, Logger: cfg.Logger,
 		ObserveWaits: func(waits []history.Wait) { r.changes.ObserveWaits(waits) },
 	})
@@ -101,7 +101,7 @@ func (r *Router) assembleRegions() {
 	cfg := r.cfg
 	r.regions = regionclient.NewPool(regionclient.Config{
 		Self: cfg.Node, Denied: r.control.DenyNode, Now: r.now, Logger: cfg.Logger, Metrics: r.metrics.regions,
-		Record: func(name fleet.Region) presence.Region { rec, _ := r.directory.Record(name); return rec },
+		Record: func(name fleet.Region) appreport.Region { rec, _ := r.directory.Record(name); return rec },
 		Dial: func(addr string, region fleet.Region) (*grpc.ClientConn, error) {
 			return rpc.DialVia(cfg.Network, addr, cfg.Identity, identity.InRegion(cfg.Fleet, string(region), identity.Node, identity.Gateway))
 		},

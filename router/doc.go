@@ -26,17 +26,17 @@
 //
 // The parts do the I/O. They are below internal:
 //
-//	directorycopy     the copy of the directory, its follower of global nodes and its file
-//	regionclient      requests to regions: connections, limits, circuit breakers, hedging
-//	regionwatch       watch streams from regions, and the last known machines
-//	clientwatch       watch streams to clients, and the edges' reports
-//	canaries          the canaries' timer and file, and the changes that are held back
-//	applookup         where an app runs, how healthy it is, and its history
-//	sqlquery, merged  SQL across regions, also for PostgreSQL's clients
-//	routetable        the edges' routes, and the operators' decisions about them
-//	fleetstatus       the loop that asks every process for its status, and the roster's file
-//	ownstatus         this router's status and gauges
-//	grpcservice       the gRPC service and the page's adapter, over the other parts
+//	directorycopy          the copy of the directory, its follower of global nodes and its file
+//	regionclient           requests to regions: connections, limits, circuit breakers, hedging
+//	regionwatch            watch streams from regions, and the last known machines
+//	clientwatch            watch streams to clients, and the edges' reports
+//	canarykeeper           the canaries' timer and file, and the changes that are held back
+//	applookup              where an app runs, how healthy it is, and its history
+//	sqlquery, mergedfetch  SQL across regions, also for PostgreSQL's clients
+//	routetable             the edges' routes, and the operators' decisions about them
+//	fleetstatus            the loop that asks every process for its status, and the roster's file
+//	ownstatus              this router's status and gauges
+//	grpcservice            the gRPC service and the page's adapter, over the other parts
 //
 // The other folders are for the router's clients:
 //

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
@@ -38,7 +38,7 @@ func (g *global) report(region, app string) {
 	r.mu.Lock()
 	n := len(r.apps[app])
 	r.mu.Unlock()
-	g.change(func() { g.classes[[2]string{region, app}] = uint32(presence.ClassOf(n)) })
+	g.change(func() { g.classes[[2]string{region, app}] = uint32(appreport.ClassOf(n)) })
 }
 
 func (g *global) change(fn func()) {
@@ -96,11 +96,11 @@ func (w *world) record(name string) *globalv1.RegionRecord {
 // confirmation returns the confirmation that a region's reporter sends, with the digest of
 // the region's apps.
 func (w *world) confirmation(name string) *globalv1.Confirmation {
-	h := presence.NewHasher(testFleet, fleet.Region(name))
+	h := appreport.NewHasher(testFleet, fleet.Region(name))
 	rec := w.record(name)
-	pr := presence.Region{Name: fleet.Region(name), Locality: rec.Locality}
+	pr := appreport.Region{Name: fleet.Region(name), Locality: rec.Locality}
 	for _, g := range rec.Gateways {
-		pr.Gateways = append(pr.Gateways, presence.Gateway{Node: fleet.Worker(g.Node), Address: g.Address})
+		pr.Gateways = append(pr.Gateways, appreport.Gateway{Node: fleet.Worker(g.Node), Address: g.Address})
 	}
 	digest := h.Region(pr)
 	r := w.regions[name]
@@ -112,7 +112,7 @@ func (w *world) confirmation(name string) *globalv1.Confirmation {
 		}
 	}
 	return &globalv1.Confirmation{
-		Region: name, Generation: testGeneration, Reporter: name + "-w1", Algorithm: presence.DigestAlgorithm, Digest: digest.Bytes(), AgeMs: 1,
+		Region: name, Generation: testGeneration, Reporter: name + "-w1", Algorithm: appreport.DigestAlgorithm, Digest: digest.Bytes(), AgeMs: 1,
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/mergedsql"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
 	"github.com/firebreak-dev/firebreak/internal/serve/actionlog"
@@ -27,7 +27,7 @@ import (
 	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
-	"github.com/firebreak-dev/firebreak/router/internal/canaries"
+	"github.com/firebreak-dev/firebreak/router/internal/canarykeeper"
 	"github.com/firebreak-dev/firebreak/router/internal/clientwatch"
 	"github.com/firebreak-dev/firebreak/router/internal/directorycopy"
 	"github.com/firebreak-dev/firebreak/router/internal/fleetstatus"
@@ -69,12 +69,12 @@ type Router struct {
 	// The path of an update.
 	watches  *regionwatch.Set
 	hub      *hub.Hub
-	canaries *canaries.Keeper
+	canaries *canarykeeper.Keeper
 	clients  *clientwatch.Server
 	transit  transit.Meter
 
 	// Questions.
-	statements *reduce.Engine // runs merged and reduce statements
+	statements *mergedsql.Engine // runs merged and reduce statements
 	queries    *sqlquery.Executor
 	decisions  routetable.Decisions
 	changes    *history.Log

@@ -13,7 +13,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/global/directory"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
+	"github.com/firebreak-dev/firebreak/internal/fleet/brake"
 )
 
 // stay is the time during which an app is in a region. `end` is zero if it stays.
@@ -61,7 +62,7 @@ func live(c *directory.Core, stays []stay) (braked int, alarms map[string]bool) 
 	type change struct {
 		at    time.Duration
 		app   string
-		class presence.Class
+		class appreport.Class
 	}
 	var changes []change
 	for _, s := range stays {
@@ -74,7 +75,7 @@ func live(c *directory.Core, stays []stay) (braked int, alarms map[string]bool) 
 	alarms = map[string]bool{}
 	for _, x := range changes {
 		now := at(x.at)
-		v := c.Judge(now, "iad-1", []presence.Record{rec(x.app, x.class, now.UnixMilli())})
+		v := c.Judge(now, "iad-1", []appreport.Record{rec(x.app, x.class, now.UnixMilli())})
 		braked += v.Braked
 		store(c, v)
 		if x.class == 0 {
@@ -91,7 +92,7 @@ func live(c *directory.Core, stays []stay) (braked int, alarms map[string]bool) 
 func TestOrdinaryChangesNeverTripTheBrake(t *testing.T) {
 	for seed := range uint64(2) {
 		for _, services := range []int{0, 40} {
-			c := directory.New(directory.Config{Fleet: "test", Region: "iad", Age: presence.MinBrakeAge})
+			c := directory.New(directory.Config{Fleet: "test", Region: "iad", Age: brake.MinAge})
 			c.PutGeneration(generation, "1")
 			braked, alarms := live(c, fleetLife(rand.New(rand.NewPCG(seed, 1)), services, 3))
 			if braked > 0 || len(alarms) > 0 {
@@ -132,7 +133,7 @@ func BenchmarkTheBrakeOnARealFleet(b *testing.B) {
 		apps[of(row, "app_name")] = append(apps[of(row, "app_name")], s)
 	}
 	for name, stays := range map[string][]stay{"its apps": merge(apps), "an app for each instance": instances} {
-		c := directory.New(directory.Config{Fleet: "test", Region: "iad", Age: presence.MinBrakeAge})
+		c := directory.New(directory.Config{Fleet: "test", Region: "iad", Age: brake.MinAge})
 		c.PutGeneration(generation, "1")
 		braked, alarms := live(c, stays)
 		all := c.Present()
@@ -167,7 +168,7 @@ func merge(apps map[string][]stay) (out []stay) {
 // withdrawAll reports the withdrawal of every app and returns how many the brake lets
 // through.
 func withdrawAll(c *directory.Core, when time.Duration) int {
-	var offers []presence.Record
+	var offers []appreport.Record
 	for _, e := range c.ChangesSince(0, 1<<30) {
 		if e.Presence != nil && e.Presence.Class > 0 {
 			offers = append(offers, rec(string(e.Presence.App), 0, at(when).UnixMilli()))
@@ -180,7 +181,7 @@ func withdrawAll(c *directory.Core, when time.Duration) int {
 
 func TestAMassWithdrawalIsHeldAmongJobsAndPreviews(t *testing.T) {
 	for seed := range uint64(2) {
-		c := directory.New(directory.Config{Fleet: "test", Region: "iad", Age: presence.MinBrakeAge})
+		c := directory.New(directory.Config{Fleet: "test", Region: "iad", Age: brake.MinAge})
 		c.PutGeneration(generation, "1")
 		live(c, fleetLife(rand.New(rand.NewPCG(seed, 1)), 100, 7))
 		withdrawAll(c, 7*day)
@@ -199,7 +200,7 @@ func TestAMassWithdrawalIsHeldAmongJobsAndPreviews(t *testing.T) {
 // Rows of earlier versions have no time of arrival. They have the time when the app's
 // class last changed.
 func TestTheBrakeCountsAppsThatCameBeforeThatWasNoted(t *testing.T) {
-	c := directory.New(directory.Config{Fleet: "test", Region: "iad", Age: presence.MinBrakeAge})
+	c := directory.New(directory.Config{Fleet: "test", Region: "iad", Age: brake.MinAge})
 	c.PutGeneration(generation, "1")
 	for i := range 60 {
 		c.Put(rec("app-"+strconv.Itoa(i), 1, at(0).UnixMilli()), "1")

@@ -7,17 +7,17 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 )
 
 // Confirmation tells that the reports of a region still hold. It is kept in memory
 // only.
 type Confirmation struct {
-	Generation presence.Generation
+	Generation appreport.Generation
 	Reporter   fleet.Worker
 	Boot       uint64
-	Digest     presence.Digest
+	Digest     appreport.Digest
 	Offered    uint32        // withdrawals that were reported and are not applied yet
 	Withheld   uint64        // records that the reporter's node withholds
 	Alone      bool          // too many nodes of the region do not answer

@@ -5,7 +5,8 @@ import (
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
+	"github.com/firebreak-dev/firebreak/internal/fleet/brake"
 )
 
 const minute = 60 * 1000 // minute is a minute in milliseconds.
@@ -20,7 +21,7 @@ type appCounts struct {
 }
 
 // add counts a row.
-func (c *appCounts) add(r presence.Record) {
+func (c *appCounts) add(r appreport.Record) {
 	switch {
 	case r.Class > 0:
 		c.arrived[r.Arrived/minute]++
@@ -30,7 +31,7 @@ func (c *appCounts) add(r presence.Record) {
 }
 
 // remove reverses an earlier add of the same row.
-func (c *appCounts) remove(r presence.Record) {
+func (c *appCounts) remove(r appreport.Record) {
 	delete(c.withdrawn, r.App)
 	if r.Class == 0 {
 		return
@@ -53,6 +54,6 @@ func (c *appCounts) present(by int64) (n int) {
 }
 
 // brake returns the state of the brake for the current rows.
-func (c *appCounts) brake(now int64) *presence.Brake {
-	return presence.NewBrake(c.present(now-c.minAge), slices.Collect(maps.Values(c.withdrawn)))
+func (c *appCounts) brake(now int64) *brake.Brake {
+	return brake.New(c.present(now-c.minAge), slices.Collect(maps.Values(c.withdrawn)))
 }

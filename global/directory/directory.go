@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 )
 
 // These are the times and limits of a directory.
@@ -29,13 +29,13 @@ type Config struct {
 // Core is the directory of one region. Not safe for concurrent use.
 type Core struct {
 	cfg    Config
-	hasher *presence.Hasher
+	hasher *appreport.Hasher
 
 	rows         map[fleet.App]*row
 	present      int // number of apps with a class above 0
 	counts       appCounts
-	record       rankedValue[presence.Region]
-	generation   rankedValue[presence.Generation]
+	record       rankedValue[appreport.Region]
+	generation   rankedValue[appreport.Generation]
 	overrides    [3]Override // indexed by OverrideKind
 	homeOnly     Setting
 	maxTimestamp uint64 // highest timestamp seen in the region's current generation
@@ -66,9 +66,9 @@ type change struct {
 // Entry is a record of the directory with its current content.
 type Entry struct {
 	Seq        uint64
-	Presence   *presence.Record // exactly one of Presence, Region and Generation is set
-	Region     *presence.Region
-	Generation *presence.Generation
+	Presence   *appreport.Record // exactly one of Presence, Region and Generation is set
+	Region     *appreport.Region
+	Generation *appreport.Generation
 	Rank       string  // compared as bytes; the higher one wins
 	Braked     bool    // with Presence: the brake holds the app's withdrawal back
 	Removed    bool    // with Generation: the region was removed from the list
@@ -79,7 +79,7 @@ type Entry struct {
 // New returns the directory of a region without any records.
 func New(cfg Config) *Core {
 	return &Core{
-		cfg: cfg, hasher: presence.NewHasher(cfg.Fleet, cfg.Region),
+		cfg: cfg, hasher: appreport.NewHasher(cfg.Fleet, cfg.Region),
 		rows:   map[fleet.App]*row{},
 		counts: appCounts{minAge: cfg.Age.Milliseconds(), arrived: map[int64]int{}, withdrawn: map[fleet.App]int64{}},
 	}
@@ -87,7 +87,7 @@ func New(cfg Config) *Core {
 
 // Put applies a stored presence record. It ignores records whose rank is not higher
 // than the current one.
-func (c *Core) Put(r presence.Record, rank string) {
+func (c *Core) Put(r appreport.Record, rank string) {
 	have := c.rows[r.App]
 	if r.Region != c.cfg.Region || have != nil && rank <= have.rank.String() {
 		return
@@ -117,23 +117,23 @@ func (c *Core) Put(r presence.Record, rank string) {
 }
 
 // PutRegion applies the stored record that the region has reported about itself.
-func (c *Core) PutRegion(r presence.Region, rank string) {
+func (c *Core) PutRegion(r appreport.Region, rank string) {
 	if r.Name != c.cfg.Region || c.record.seq > 0 && rank <= c.record.rank {
 		return
 	}
 	c.observeTimestamp(r.Rank)
-	c.record = rankedValue[presence.Region]{r, rank, c.append(nil)}
+	c.record = rankedValue[appreport.Region]{r, rank, c.append(nil)}
 }
 
 // PutGeneration applies the region's row in the list of regions.
-func (c *Core) PutGeneration(g presence.Generation, rank string) {
+func (c *Core) PutGeneration(g appreport.Generation, rank string) {
 	if c.generation.seq > 0 && rank <= c.generation.rank {
 		return
 	}
 	if c.generation.seq > 0 && c.generation.value != g {
 		c.confirmations = nil
 	}
-	c.generation = rankedValue[presence.Generation]{g, rank, c.append(nil)}
+	c.generation = rankedValue[appreport.Generation]{g, rank, c.append(nil)}
 	c.maxTimestamp = 0
 	c.observeTimestamp(c.record.value.Rank)
 	for _, w := range c.rowsByChange() {
@@ -142,7 +142,7 @@ func (c *Core) PutGeneration(g presence.Generation, rank string) {
 	c.bumpConfirmedVersion()
 }
 
-func (c *Core) observeTimestamp(r presence.Rank) {
+func (c *Core) observeTimestamp(r appreport.Rank) {
 	if c.generation.seq > 0 && r.Generation == c.generation.value {
 		c.maxTimestamp = max(c.maxTimestamp, r.Timestamp)
 	}
@@ -166,16 +166,16 @@ func (c *Core) stale(s change) bool {
 }
 
 // Generation returns the region's generation, and false if the region is unknown.
-func (c *Core) Generation() (presence.Generation, bool) {
+func (c *Core) Generation() (appreport.Generation, bool) {
 	return c.generation.value, c.generation.seq > 0
 }
 
 // Region returns the record that the region has reported about itself, and false if
 // there is none.
-func (c *Core) Region() (presence.Region, bool) { return c.record.value, c.record.seq > 0 }
+func (c *Core) Region() (appreport.Region, bool) { return c.record.value, c.record.seq > 0 }
 
 // Class returns the class of an app in this region; 0 if it has no machines here.
-func (c *Core) Class(app fleet.App) presence.Class {
+func (c *Core) Class(app fleet.App) appreport.Class {
 	if r := c.rows[app]; r != nil {
 		return r.class
 	}
@@ -226,7 +226,7 @@ func (c *Core) rowsByChange() []*row {
 	return out
 }
 
-// forget removes apps that were withdrawn more than presence.ForgetAfter ago. The store
+// forget removes apps that were withdrawn more than appreport.ForgetAfter ago. The store
 // keeps their rows, so older reports that arrive late still lose there.
 func (c *Core) forget(now instant.Instant) {
 	if now.Mono-c.forgotAt < forgetEvery {
@@ -234,7 +234,7 @@ func (c *Core) forget(now instant.Instant) {
 	}
 	c.forgotAt = now.Mono
 	for _, w := range c.rowsByChange() {
-		if w.class == 0 && w.since < now.UnixMilli()-presence.ForgetAfter.Milliseconds() {
+		if w.class == 0 && w.since < now.UnixMilli()-appreport.ForgetAfter.Milliseconds() {
 			c.counts.remove(*w.record())
 			delete(c.rows, w.app)
 			w.seq = 0

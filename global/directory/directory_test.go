@@ -10,12 +10,12 @@ import (
 
 	"github.com/firebreak-dev/firebreak/global/directory"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/testkit/seeded"
 )
 
-var generation = presence.Generation{Number: 1, Bits: 5}
+var generation = appreport.Generation{Number: 1, Bits: 5}
 
 const wall = 1_700_000_000_000
 
@@ -29,10 +29,10 @@ func newCore(observe bool) *directory.Core {
 	return c
 }
 
-func rec(app string, class presence.Class, timestamp int64) presence.Record {
-	r := presence.Record{
+func rec(app string, class appreport.Class, timestamp int64) appreport.Record {
+	r := appreport.Record{
 		Region: "iad", App: fleet.App(app), Class: class,
-		Rank: presence.Rank{Generation: generation, Timestamp: uint64(timestamp), Reporter: "iad-1"},
+		Rank: appreport.Rank{Generation: generation, Timestamp: uint64(timestamp), Reporter: "iad-1"},
 	}
 	if class == 0 {
 		r.WithdrawnSince = timestamp
@@ -42,7 +42,7 @@ func rec(app string, class presence.Class, timestamp int64) presence.Record {
 
 // rankText returns a rank that is ordered like the ranks of the store, for a single
 // reporter.
-func rankText(r presence.Record) string {
+func rankText(r appreport.Record) string {
 	return fmt.Sprintf("%020d/%020d", r.Rank.Generation.Number, r.Rank.Timestamp)
 }
 
@@ -60,7 +60,7 @@ func fill(c *directory.Core, n int) {
 	}
 }
 
-func withdrawals(n int, since int64, timestamp int64) (out []presence.Record) {
+func withdrawals(n int, since int64, timestamp int64) (out []appreport.Record) {
 	for i := range n {
 		r := rec(fmt.Sprintf("app-%d", i), 0, timestamp)
 		r.WithdrawnSince = since
@@ -72,9 +72,9 @@ func withdrawals(n int, since int64, timestamp int64) (out []presence.Record) {
 func TestTheHighestRankStaysWhateverTheOrder(t *testing.T) {
 	for seed := range seeded.Range(t, 200) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
-		var rows []presence.Record
+		var rows []appreport.Record
 		for i := range 30 {
-			r := rec(fmt.Sprintf("app-%d", rnd.IntN(5)), presence.Class(rnd.IntN(4)), int64(1+i))
+			r := rec(fmt.Sprintf("app-%d", rnd.IntN(5)), appreport.Class(rnd.IntN(4)), int64(1+i))
 			rows = append(rows, r)
 		}
 		a, b := newCore(false), newCore(false)
@@ -105,9 +105,9 @@ func TestTheHighestRankStaysWhateverTheOrder(t *testing.T) {
 // current content, however long it paused.
 func TestReadersContinueFromAnySequence(t *testing.T) {
 	c := newCore(false)
-	fast, slow := map[fleet.App]presence.Class{}, map[fleet.App]presence.Class{}
+	fast, slow := map[fleet.App]appreport.Class{}, map[fleet.App]appreport.Class{}
 	var fastAt, slowAt uint64
-	read := func(into map[fleet.App]presence.Class, from *uint64, limit int) {
+	read := func(into map[fleet.App]appreport.Class, from *uint64, limit int) {
 		seen := map[fleet.App]bool{}
 		for {
 			entries := c.ChangesSince(*from, limit)
@@ -128,7 +128,7 @@ func TestReadersContinueFromAnySequence(t *testing.T) {
 	}
 	rnd := rand.New(rand.NewPCG(1, 1))
 	for i := range 5000 {
-		r := rec(fmt.Sprintf("app-%d", rnd.IntN(40)), presence.Class(rnd.IntN(5)), int64(1+i))
+		r := rec(fmt.Sprintf("app-%d", rnd.IntN(40)), appreport.Class(rnd.IntN(5)), int64(1+i))
 		c.Put(r, rankText(r))
 		read(fast, &fastAt, 3)
 		if i%1500 == 0 {
@@ -183,7 +183,7 @@ func TestAHoldEndsWhenTheAppIsReportedAgain(t *testing.T) {
 		t.Fatalf("%d held, want 50", len(braked))
 	}
 	c.Tick(at(24 * time.Hour))
-	store(c, c.Judge(at(time.Minute), "iad-1", []presence.Record{rec(string(braked[0]), 1, wall+1000)}))
+	store(c, c.Judge(at(time.Minute), "iad-1", []appreport.Record{rec(string(braked[0]), 1, wall+1000)}))
 	if got := c.BrakedApps(); len(got) != 49 || c.Braked(braked[0]) {
 		t.Errorf("%d held after one of them was reported again, want 49", len(got))
 	}
@@ -201,7 +201,7 @@ func TestAHoldOutlivesTheNodeThatJudged(t *testing.T) {
 		}
 	}
 	later := at(26 * time.Hour)
-	store(again, again.Judge(later, "iad-2", func() (out []presence.Record) {
+	store(again, again.Judge(later, "iad-2", func() (out []appreport.Record) {
 		for _, r := range withdrawals(100, later.UnixMilli(), later.UnixMilli()) {
 			r.Rank.Reporter = "iad-2"
 			out = append(out, r)
@@ -231,7 +231,7 @@ func TestGrowthTenfoldAlarms(t *testing.T) {
 	c := newCore(false)
 	fill(c, 60)
 	grow := func(from, to int) {
-		var offers []presence.Record
+		var offers []appreport.Record
 		for i := from; i < to; i++ {
 			offers = append(offers, rec(fmt.Sprintf("new-%d", i), 1, wall+60*60*1000))
 		}
@@ -288,7 +288,7 @@ func TestReleaseAndDrainLetWithdrawalsThroughUntilTheyEnd(t *testing.T) {
 func TestGrowthIsNeverHeld(t *testing.T) {
 	c := newCore(false)
 	fill(c, 10)
-	var offers []presence.Record
+	var offers []appreport.Record
 	for i := range 1000 {
 		offers = append(offers, rec(fmt.Sprintf("new-%d", i), 1, wall))
 	}
@@ -300,14 +300,14 @@ func TestGrowthIsNeverHeld(t *testing.T) {
 func TestTimestampsMayBeHalfASecondAheadOrOneAboveTheHighest(t *testing.T) {
 	c := newCore(false)
 	for timestamp, want := range map[int64]bool{wall + 500: true, wall + 501: false} {
-		if got := len(c.Judge(at(0), "iad-1", []presence.Record{rec("web", 1, timestamp)}).Write) == 1; got != want {
+		if got := len(c.Judge(at(0), "iad-1", []appreport.Record{rec("web", 1, timestamp)}).Write) == 1; got != want {
 			t.Errorf("timestamp %+d ms: taken %v, want %v", timestamp-wall, got, want)
 		}
 	}
 	far := rec("far", 1, wall+1_000_000) // written when some wall clock was ahead
 	c.Put(far, rankText(far))
 	for timestamp, want := range map[int64]bool{wall + 1_000_001: true, wall + 1_000_002: false} {
-		if got := len(c.Judge(at(0), "iad-1", []presence.Record{rec("web", 1, timestamp)}).Write) == 1; got != want {
+		if got := len(c.Judge(at(0), "iad-1", []appreport.Record{rec("web", 1, timestamp)}).Write) == 1; got != want {
 			t.Errorf("timestamp %d: taken %v, want %v", timestamp, got, want)
 		}
 	}
@@ -342,11 +342,11 @@ func TestConfirmationsAgeFromTheirToken(t *testing.T) {
 func TestANewGenerationConfirmsNothing(t *testing.T) {
 	c := newCore(false)
 	_ = c.Confirm(at(0), directory.Confirmation{Generation: generation, Reporter: "iad-1"})
-	c.PutGeneration(presence.Generation{Number: 2}, "2")
+	c.PutGeneration(appreport.Generation{Number: 2}, "2")
 	if got := c.Confirmed(at(0)); len(got) != 0 {
 		t.Errorf("confirmed after a new generation: %v", got)
 	}
-	v := c.Judge(at(0), "iad-1", []presence.Record{rec("web", 1, wall)})
+	v := c.Judge(at(0), "iad-1", []appreport.Record{rec("web", 1, wall)})
 	if len(v.Refused) != 1 || v.Refused[0].Code != directory.BadNode {
 		t.Errorf("a report of the old generation: %+v, want refused", v)
 	}

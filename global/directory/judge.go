@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 )
 
 // Code tells a reporter how to react to a refusal.
@@ -29,11 +29,11 @@ type Refusal struct {
 
 // Verdict is the result of judging a report.
 type Verdict struct {
-	Write      []presence.Record // accepted records, to be stored
-	Region     *presence.Region  // accepted record of the region, to be stored
-	Unchanged  int               // number of records that the directory has already with the same content
-	MarkBraked []presence.Record // apps that remain present, to be stored with the mark that their withdrawal is braked
-	Braked     int               // number of withdrawals that the brake holds back, including those marked before
+	Write      []appreport.Record // accepted records, to be stored
+	Region     *appreport.Region  // accepted record of the region, to be stored
+	Unchanged  int                // number of records that the directory has already with the same content
+	MarkBraked []appreport.Record // apps that remain present, to be stored with the mark that their withdrawal is braked
+	Braked     int                // number of withdrawals that the brake holds back, including those marked before
 	Refused    []Refusal
 }
 
@@ -53,9 +53,9 @@ func (v *Verdict) refuse(app fleet.App, code Code, winning uint64, format string
 
 // Judge judges presence records that a reporter sent. Records with unchanged content
 // need no write, whatever their timestamp is.
-func (c *Core) Judge(now instant.Instant, reporter fleet.Worker, offers []presence.Record) Verdict {
+func (c *Core) Judge(now instant.Instant, reporter fleet.Worker, offers []appreport.Record) Verdict {
 	var v Verdict
-	var down []presence.Record
+	var down []appreport.Record
 	seen := make(map[fleet.App]bool, len(offers))
 	for _, r := range offers {
 		if seen[r.App] {
@@ -90,7 +90,7 @@ func (c *Core) Judge(now instant.Instant, reporter fleet.Worker, offers []presen
 }
 
 // needsNoWrite reports whether a record is unchanged, or refused because it lost.
-func (c *Core) needsNoWrite(v *Verdict, r presence.Record, have *presence.Record) bool {
+func (c *Core) needsNoWrite(v *Verdict, r appreport.Record, have *appreport.Record) bool {
 	switch {
 	case have == nil:
 		if r.Class == 0 {
@@ -109,7 +109,7 @@ func (c *Core) needsNoWrite(v *Verdict, r presence.Record, have *presence.Record
 }
 
 // judgeRank refuses a record if its reporter, generation or timestamp is not permitted.
-func (c *Core) judgeRank(now instant.Instant, v *Verdict, app fleet.App, reporter fleet.Worker, r presence.Rank) bool {
+func (c *Core) judgeRank(now instant.Instant, v *Verdict, app fleet.App, reporter fleet.Worker, r appreport.Rank) bool {
 	top := max(uint64(max(now.UnixMilli(), 0))+Drift, c.maxTimestamp+1)
 	switch g, known := c.Generation(); {
 	case r.Reporter != reporter:
@@ -127,7 +127,7 @@ func (c *Core) judgeRank(now instant.Instant, v *Verdict, app fleet.App, reporte
 }
 
 // JudgeRegion judges the record that a reporter sent about its region.
-func (c *Core) JudgeRegion(now instant.Instant, reporter fleet.Worker, r presence.Region) Verdict {
+func (c *Core) JudgeRegion(now instant.Instant, reporter fleet.Worker, r appreport.Region) Verdict {
 	var v Verdict
 	err := r.Check()
 	if err == nil && r.Name != c.cfg.Region {
@@ -153,17 +153,17 @@ func (c *Core) JudgeRegion(now instant.Instant, reporter fleet.Worker, r presenc
 }
 
 // judgeWithdrawals asks the brake for each withdrawal, in the order that
-// presence.CompareWithdrawals defines.
-func (c *Core) judgeWithdrawals(now instant.Instant, v *Verdict, down []presence.Record) {
+// appreport.CompareWithdrawals defines.
+func (c *Core) judgeWithdrawals(now instant.Instant, v *Verdict, down []appreport.Record) {
 	if len(down) == 0 {
 		return
 	}
-	terms := make(map[fleet.App]presence.Digest, len(down))
+	terms := make(map[fleet.App]appreport.Digest, len(down))
 	for _, r := range down {
 		terms[r.App] = c.hasher.App(r.App)
 	}
-	slices.SortFunc(down, func(a, b presence.Record) int {
-		return presence.CompareWithdrawals(terms[a.App], terms[b.App], string(a.App), string(b.App))
+	slices.SortFunc(down, func(a, b appreport.Record) int {
+		return appreport.CompareWithdrawals(terms[a.App], terms[b.App], string(a.App), string(b.App))
 	})
 	brake := c.counts.brake(now.UnixMilli())
 	released := c.Released(now)

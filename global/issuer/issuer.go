@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
@@ -41,7 +41,7 @@ type Directory interface {
 
 // Region is a region of the directory.
 type Region struct {
-	Generation presence.Generation
+	Generation appreport.Generation
 	Listed     bool      // false once it was removed
 	Gateways   []Process // as it has reported them
 }

@@ -9,7 +9,8 @@
 //	home        checks a proxy's home region, failover list and locality
 //	route       which app a URL leads to
 //	app         an app's health and history, and the list of all apps
-//	presence    what a region reports to the global nodes
+//	appreport   what a region reports to the global nodes
+//	brake       when the global nodes hold a mass removal of apps
 //	coverage    how each region contributed to an answer
 //	alarm       what is wrong with a fleet, and what an operator should do
 //	certexpiry  whether a certificate needs attention

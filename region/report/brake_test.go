@@ -5,15 +5,15 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/region/report"
 )
 
 // reporting returns a core that reports for region iad to one global node that holds
 // these rows.
-func reporting(counts report.Counts, rows ...presence.Record) *report.Core {
-	c := report.New(report.Config{Fleet: "test", Region: "iad", Node: "n1", Boot: 1, Generation: presence.Generation{Number: 1}, Globals: 1})
+func reporting(counts report.Counts, rows ...appreport.Record) *report.Core {
+	c := report.New(report.Config{Fleet: "test", Region: "iad", Node: "n1", Boot: 1, Generation: appreport.Generation{Number: 1}, Globals: 1})
 	now := instant.Of(time.UnixMilli(brakedWall), 0)
 	c.Step(now, report.Members{Fit: true, Candidates: []fleet.Worker{"n1"}})
 	c.Step(now, counts)
@@ -24,16 +24,16 @@ func reporting(counts report.Counts, rows ...presence.Record) *report.Core {
 
 const brakedWall = 1_700_000_000_000
 
-func brakedRow(app fleet.App, class presence.Class, since, braked int64) presence.Record {
-	return presence.Record{
+func brakedRow(app fleet.App, class appreport.Class, since, braked int64) appreport.Record {
+	return appreport.Record{
 		Region: "iad", App: app, Class: class, WithdrawnSince: since, BrakedSince: braked,
-		Rank: presence.Rank{Generation: presence.Generation{Number: 1}, Timestamp: brakedWall - 1, Reporter: "n1"},
+		Rank: appreport.Rank{Generation: appreport.Generation{Number: 1}, Timestamp: brakedWall - 1, Reporter: "n1"},
 	}
 }
 
 // said returns the class that the core reports for each app within some time.
-func said(c *report.Core) map[fleet.App]presence.Class {
-	out := map[fleet.App]presence.Class{}
+func said(c *report.Core) map[fleet.App]appreport.Class {
+	out := map[fleet.App]appreport.Class{}
 	for at := time.Duration(0); at < 20*time.Second; at += 250 * time.Millisecond {
 		c.Tick(instant.Of(time.UnixMilli(brakedWall).Add(at), at))
 		for _, m := range c.Ready() {

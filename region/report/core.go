@@ -6,15 +6,15 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 )
 
 // Core decides what a gateway reports to the global nodes. Step and Tick drive it, and
 // Ready returns the messages to send. Not safe for concurrent use.
 type Core struct {
 	cfg    Config
-	hasher *presence.Hasher
+	hasher *appreport.Hasher
 
 	// The state of the region, from the last Counts and Members.
 	apps         map[fleet.App]*app
@@ -48,10 +48,10 @@ type Core struct {
 // app is an app of this region, or one for which a global node still has a record.
 type app struct {
 	name         fleet.App
-	digestTerm   presence.Digest
+	digestTerm   appreport.Digest
 	count        int
 	round        uint64 // value of Core.round when the app was last counted
-	wanted       presence.Class
+	wanted       appreport.Class
 	wantedSince  time.Duration // when wanted last changed
 	wantedAbove  uint64        // the highest timestamp that was seen when wanted last changed
 	differsSince time.Duration // since when wanted differs from the record at the ingress; -1 while it does not
@@ -62,7 +62,7 @@ type app struct {
 
 // sentRecord is the last record sent to the ingress that the ingress does not show yet.
 type sentRecord struct {
-	record  presence.Record
+	record  appreport.Record
 	at      time.Duration
 	pending bool
 }
@@ -71,16 +71,16 @@ type sentRecord struct {
 type global struct {
 	unused              bool // no global node has this index now
 	connected, complete bool // a session is open; everything that the node holds was received
-	presence            map[fleet.App]presence.Record
-	region              *presence.Region
-	incoming            map[fleet.App]presence.Record // the parts so far of a full transfer
-	incomingRegion      *presence.Region
+	presence            map[fleet.App]appreport.Record
+	region              *appreport.Region
+	incoming            map[fleet.App]appreport.Record // the parts so far of a full transfer
+	incomingRegion      *appreport.Region
 	confirmed           []fleet.Worker
 	brakedWithdrawals   int           // withdrawals that its brake holds back
 	unanswered          int           // messages that it has not answered
 	answeredAt          time.Duration // time of its last answer, or of the first unanswered message
 	avoidUntil          time.Duration // do not use it as ingress before this time
-	regionSent          *presence.Region
+	regionSent          *appreport.Region
 	regionNotBefore     time.Duration // do not send the region's record again before this time
 }
 
@@ -89,7 +89,7 @@ func New(cfg Config) *Core {
 	return &Core{
 		cfg:        cfg,
 		timestamps: timestamps{generation: cfg.Generation},
-		hasher:     presence.NewHasher(cfg.Fleet, cfg.Region),
+		hasher:     appreport.NewHasher(cfg.Fleet, cfg.Region),
 		apps:       map[fleet.App]*app{},
 		globals:    make([]global, cfg.Globals),
 		ingress:    -1,
@@ -208,7 +208,7 @@ func (c *Core) setCounts(now instant.Instant, counts Counts) {
 		if a.round != c.round {
 			a.count = 0
 		}
-		if want := presence.ClassOf(a.count); want != a.wanted {
+		if want := appreport.ClassOf(a.count); want != a.wanted {
 			a.wanted, a.wantedSince, a.wantedAbove = want, now.Mono, c.timestamps.highest
 			c.settled = false
 		}
@@ -242,7 +242,7 @@ func (c *Core) setGlobalRows(now instant.Instant, in GlobalRows) {
 	}
 	c.settled = false
 	if in.Full && g.incoming == nil {
-		g.incoming, g.incomingRegion = map[fleet.App]presence.Record{}, nil
+		g.incoming, g.incomingRegion = map[fleet.App]appreport.Record{}, nil
 	}
 	rows, rec := g.presence, &g.region
 	if g.incoming != nil {
@@ -290,7 +290,7 @@ func (c *Core) Braked() (n int) {
 // remembered.
 func (c *Core) KnownApps() int { return len(c.apps) }
 
-// forget removes apps that were withdrawn more than presence.ForgetAfter ago. Global nodes
+// forget removes apps that were withdrawn more than appreport.ForgetAfter ago. Global nodes
 // do the same.
 func (c *Core) forget(now instant.Instant) {
 	if now.Mono-c.forgotAt < forgetEvery {
@@ -299,8 +299,8 @@ func (c *Core) forget(now instant.Instant) {
 	c.forgotAt = now.Mono
 	known := map[fleet.App]bool{}
 	for i := range c.globals {
-		maps.DeleteFunc(c.globals[i].presence, func(app fleet.App, r presence.Record) bool {
-			old := r.Class == 0 && r.WithdrawnSince < now.UnixMilli()-presence.ForgetAfter.Milliseconds()
+		maps.DeleteFunc(c.globals[i].presence, func(app fleet.App, r appreport.Record) bool {
+			old := r.Class == 0 && r.WithdrawnSince < now.UnixMilli()-appreport.ForgetAfter.Milliseconds()
 			known[app] = known[app] || !old
 			return old
 		})

@@ -3,8 +3,8 @@ package report
 import (
 	"slices"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 )
 
 // sendDifferences sends the ingress those records that differ from the region's rows
@@ -31,7 +31,7 @@ func (c *Core) sendDifferences(now instant.Instant, m mode) {
 		}
 	}
 	slices.SortFunc(down, func(x, y *app) int {
-		return presence.CompareWithdrawals(x.digestTerm, y.digestTerm, string(x.name), string(y.name))
+		return appreport.CompareWithdrawals(x.digestTerm, y.digestTerm, string(x.name), string(y.name))
 	})
 	for _, a := range down {
 		if a.firstOffer == 0 {
@@ -52,14 +52,14 @@ func (c *Core) overruled(g *global, a *app) bool {
 // storedClass returns the class of an app at global node g, and whether the record there
 // is from this generation. If the node marks the app's withdrawal as braked while
 // the app exists again, the record counts as outdated, so that it is sent anew.
-func (c *Core) storedClass(g *global, a *app) (class presence.Class, ours bool) {
+func (c *Core) storedClass(g *global, a *app) (class appreport.Class, ours bool) {
 	r := g.presence[a.name]
 	return r.Class, r.Rank.Generation == c.cfg.Generation && (r.BrakedSince == 0 || a.wanted == 0)
 }
 
 // mustSend reports whether the wanted class of an app must be sent now. `stored` is the
 // class at the ingress.
-func (c *Core) mustSend(now instant.Instant, a *app, stored presence.Class, ours bool) bool {
+func (c *Core) mustSend(now instant.Instant, a *app, stored appreport.Class, ours bool) bool {
 	if a.wanted == stored && (ours || stored == 0) {
 		a.differsSince, a.firstOffer, a.sent = -1, 0, sentRecord{}
 		return false
@@ -104,12 +104,12 @@ func (c *Core) sendPresence(now instant.Instant, g *global, apps []*app) {
 
 // record returns the record to send for an app. It repeats the last one if the class is
 // the same and its timestamp still wins, and otherwise creates one with a new timestamp.
-func (c *Core) record(now instant.Instant, g *global, a *app) presence.Record {
+func (c *Core) record(now instant.Instant, g *global, a *app) appreport.Record {
 	if s := &a.sent; s.pending && s.record.Class == a.wanted && s.record.Rank.Timestamp > g.presence[a.name].Rank.Timestamp {
 		s.at = now.Mono
 		return s.record
 	}
-	r := presence.Record{Region: c.cfg.Region, App: a.name, Class: a.wanted, Rank: c.nextRank(now)}
+	r := appreport.Record{Region: c.cfg.Region, App: a.name, Class: a.wanted, Rank: c.nextRank(now)}
 	if a.wanted == 0 {
 		a.firstOffer = min(a.firstOffer, r.Rank.Timestamp) // the clock may have been corrected since
 		r.WithdrawnSince = int64(a.firstOffer)
@@ -119,8 +119,8 @@ func (c *Core) record(now instant.Instant, g *global, a *app) presence.Record {
 	return r
 }
 
-func (c *Core) nextRank(now instant.Instant) presence.Rank {
-	return presence.Rank{Generation: c.cfg.Generation, Timestamp: c.timestamps.next(now), Reporter: c.cfg.Node}
+func (c *Core) nextRank(now instant.Instant) appreport.Rank {
+	return appreport.Rank{Generation: c.cfg.Generation, Timestamp: c.timestamps.next(now), Reporter: c.cfg.Node}
 }
 
 // enqueue adds a message that g will answer.
@@ -160,11 +160,11 @@ func (c *Core) hasRegion(g *global) bool {
 
 // region returns the content of the region's own record as g should have it. A node that is not
 // ready accepts the stored one.
-func (c *Core) region(g *global, m mode) presence.Region {
+func (c *Core) region(g *global, m mode) appreport.Region {
 	if m != reporting && c.hasRegion(g) {
 		return *g.region
 	}
-	return presence.Region{
+	return appreport.Region{
 		Name: c.cfg.Region, Gateways: c.members.Gateways, Locality: c.members.regionLocality(g.region), SchemaHash: c.members.SchemaHash,
 	}
 }
@@ -187,7 +187,7 @@ func (c *Core) confirm(now instant.Instant, in Token) {
 // The second group has apps whose withdrawal is due later or braked. A router with
 // the same sum therefore misses no app of this region. `offered` is the number of
 // withdrawals that were sent and are not applied yet.
-func (c *Core) digest(g *global, m mode) (sum presence.Digest, offered int) {
+func (c *Core) digest(g *global, m mode) (sum appreport.Digest, offered int) {
 	sum = c.hasher.Region(c.region(g, m))
 	for _, a := range c.sortedApps {
 		stored, _ := c.storedClass(g, a)

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 )
 
 // maxDoublings limits the pause between two corrections to about five minutes.
@@ -27,7 +27,7 @@ func (c *corrections) add(now instant.Instant) {
 
 // setMembers stores the members, with the gateways in the order of the region's record.
 func (c *Core) setMembers(in Members) {
-	in.Gateways = slices.Clone(in.Gateways[:min(len(in.Gateways), presence.MaxGateways)])
+	in.Gateways = slices.Clone(in.Gateways[:min(len(in.Gateways), appreport.MaxGateways)])
 	slices.SortFunc(in.Gateways, compareGateways)
 	if !slices.Equal(in.Gateways, c.members.Gateways) || in.Fit != c.members.Fit {
 		c.corrections = corrections{}
@@ -45,7 +45,7 @@ func (c *Core) setMembers(in Members) {
 // A reporter stays confirmed for a while after it has handed over, died or was evicted, and the region
 // is not covered until the list is right. So a ready node yields only to a reporter that it does not
 // know. A node that is not ready yields to every reporter.
-func (c *Core) mayCorrectGateways(now instant.Instant, stored *presence.Region, m mode) bool {
+func (c *Core) mayCorrectGateways(now instant.Instant, stored *appreport.Region, m mode) bool {
 	if slices.Equal(stored.Gateways, c.members.Gateways) || now.Mono < c.corrections.notBefore {
 		return false
 	}
@@ -64,10 +64,10 @@ func (c *Core) aloneOrder() []fleet.Worker {
 	if g := c.global(c.ingress); g != nil && c.hasRegion(g) {
 		gateways = g.region.Gateways
 	}
-	return append(presence.Rendezvous(c.cfg.Region, namesOf(gateways)), c.cfg.Node)
+	return append(appreport.Rendezvous(c.cfg.Region, namesOf(gateways)), c.cfg.Node)
 }
 
-func namesOf(gateways []presence.Gateway) (out []fleet.Worker) {
+func namesOf(gateways []appreport.Gateway) (out []fleet.Worker) {
 	for _, g := range gateways {
 		out = append(out, g.Node)
 	}

@@ -11,8 +11,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/global/directory"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/testkit/seeded"
 	"github.com/firebreak-dev/firebreak/region/report"
 )
@@ -217,7 +217,7 @@ func (h *history) everywhere(ingress int, put func(*directory.Core, uint64)) {
 	}
 }
 
-func rankBytes(r presence.Rank, tail uint64) string {
+func rankBytes(r appreport.Rank, tail uint64) string {
 	b := binary.BigEndian.AppendUint64(nil, r.Generation.Number)
 	b = binary.BigEndian.AppendUint64(b, r.Generation.Bits)
 	b = binary.BigEndian.AppendUint64(b, r.Timestamp)
@@ -226,7 +226,7 @@ func rankBytes(r presence.Rank, tail uint64) string {
 
 // checkWithdrawals fails the test if a node withdraws an app while it is not ready, or
 // while the region has the app or had it within the hold time.
-func (h *history) checkWithdrawals(g *gateway, records []presence.Record) {
+func (h *history) checkWithdrawals(g *gateway, records []appreport.Record) {
 	for _, r := range records {
 		if r.Class > 0 {
 			continue
@@ -246,8 +246,8 @@ func (h *history) checkWithdrawals(g *gateway, records []presence.Record) {
 // confirm checks a confirmation: a global node whose rows match its digest misses no
 // app of the region.
 func (h *history) confirm(c *directory.Core, in report.Confirmation) {
-	hasher := presence.NewHasher("test", "iad")
-	sum := presence.Digest{}
+	hasher := appreport.NewHasher("test", "iad")
+	sum := appreport.Digest{}
 	if r, ok := c.Region(); ok {
 		sum = hasher.Region(r)
 	}
@@ -280,7 +280,7 @@ func (h *history) settle() {
 	}
 	for i, c := range h.globals {
 		for _, app := range slices.Sorted(maps.Keys(h.counts)) {
-			if got, want := c.Class(app), presence.ClassOf(h.counts[app]); got != want {
+			if got, want := c.Class(app), appreport.ClassOf(h.counts[app]); got != want {
 				h.fatalf("global %d shows %s as class %d, want %d", i, app, got, want)
 			}
 		}
@@ -330,7 +330,7 @@ func TestChurnSendsNoMoreThanWhatOutlivesTheHold(t *testing.T) {
 	}
 	h.sent = 0
 	outlived, added, writes := 0, 0, 0
-	stored, differs := map[fleet.App]presence.Class{}, map[fleet.App]int{}
+	stored, differs := map[fleet.App]appreport.Class{}, map[fleet.App]int{}
 	for tick := range 4 * 600 {
 		for _, app := range historyApps[:3] {
 			if h.rand.IntN(30) == 0 { // a deployment changes the count about every 7.5 s, and back
@@ -343,7 +343,7 @@ func TestChurnSendsNoMoreThanWhatOutlivesTheHold(t *testing.T) {
 		h.step()
 		writes += int(h.globals[0].Seq() - before)
 		for _, app := range historyApps[:3] {
-			class := presence.ClassOf(h.counts[app])
+			class := appreport.ClassOf(h.counts[app])
 			switch {
 			case class == stored[app]:
 				differs[app] = tick

@@ -3,13 +3,13 @@ package report
 import (
 	"slices"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 )
 
 // regionLocality returns the locality to report to a global node that has the record stored, or nil.
 // A region keeps its locality until all its nodes agree on another, so no single host changes it.
 // A region without a record gets the most common one.
-func (m Members) regionLocality(stored *presence.Region) string {
+func (m Members) regionLocality(stored *appreport.Region) string {
 	if !slices.ContainsFunc(m.PeerLocalities, func(l string) bool { return l != m.Locality }) {
 		return m.Locality
 	}

@@ -3,20 +3,20 @@ package report
 import (
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 )
 
 func TestNoSingleHostChangesTheLocalityOfItsRegion(t *testing.T) {
-	us := &presence.Region{Locality: "us"}
+	us := &appreport.Region{Locality: "us"}
 	for name, c := range map[string]struct {
-		stored *presence.Region
+		stored *appreport.Region
 		nodes  []string // the reporter first
 		want   string
 	}{
 		"a mislabelled reporter":        {us, []string{"eu", "us", "us"}, "us"},
 		"an unlabelled reporter":        {us, []string{"", "us"}, "us"},
 		"only the reporter has a label": {us, []string{"us", "", ""}, "us"},
-		"a region without a locality":   {&presence.Region{}, []string{"eu", ""}, ""},
+		"a region without a locality":   {&appreport.Region{}, []string{"eu", ""}, ""},
 		"all nodes have changed":        {us, []string{"eu", "eu", "eu"}, "eu"},
 		"all labels are removed":        {us, []string{"", ""}, ""},
 		"the only node has changed":     {us, []string{"eu"}, "eu"},

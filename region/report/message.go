@@ -2,7 +2,7 @@ package report
 
 import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 )
 
 // Input is an event that Core.Step processes. Fields named Global are indexes that the
@@ -24,7 +24,7 @@ type Members struct {
 	Fit        bool           // this node is ready
 	Alone      bool           // this node was ready, and is not only because too many nodes do not answer
 	Candidates []fleet.Worker // live gateways that are ready
-	Gateways   []presence.Gateway
+	Gateways   []appreport.Gateway
 	Known      []fleet.Worker // those of Core.Reporters that are nodes of this region, or were evicted from it
 	SchemaHash uint64
 
@@ -51,8 +51,8 @@ type Connected struct {
 type GlobalRows struct {
 	Global     int
 	Full, Last bool // Full begins a transfer that replaces all earlier records; more parts follow until Last
-	Presence   []presence.Record
-	Region     *presence.Region
+	Presence   []appreport.Record
+	Region     *appreport.Region
 	Confirmed  []fleet.Worker // with Last: the reporters that this global node shows as confirmed
 }
 
@@ -106,8 +106,8 @@ func (Refused) input()    {}
 // confirmation.
 type Message struct {
 	Global       int
-	Presence     []presence.Record
-	Region       *presence.Region
+	Presence     []appreport.Record
+	Region       *appreport.Region
 	Confirmation *Confirmation
 }
 
@@ -115,11 +115,11 @@ type Message struct {
 // token was sent.
 type Confirmation struct {
 	Region     fleet.Region
-	Generation presence.Generation
+	Generation appreport.Generation
 	Reporter   fleet.Worker
 	Boot       uint64
 	Token      uint64
-	Digest     presence.Digest
+	Digest     appreport.Digest
 	Offered    int // withdrawals that were sent and that the global node does not show yet
 	Withheld   uint64
 	AgeMs      int64

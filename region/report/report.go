@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 )
 
 // These durations control when a reporter sends.
@@ -33,6 +33,6 @@ type Config struct {
 	Region     fleet.Region
 	Node       fleet.Worker
 	Boot       uint64
-	Generation presence.Generation
+	Generation appreport.Generation
 	Globals    int // number of global nodes at the start; Listed adds and removes some
 }

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 )
 
 // mode limits what this node may report.
@@ -40,7 +40,7 @@ func (c *Core) mode(now instant.Instant) mode {
 // reportingOrder returns the candidates in the order in which they take over as
 // reporter.
 func (c *Core) reportingOrder() []fleet.Worker {
-	return presence.Rendezvous(c.cfg.Region, c.members.Candidates)
+	return appreport.Rendezvous(c.cfg.Region, c.members.Candidates)
 }
 
 // updateRole decides from the confirmed reporters whether this node takes over or stops
@@ -185,6 +185,6 @@ func (c *Core) avoidGlobal(now instant.Instant, in Refused) {
 	}
 }
 
-func compareGateways(a, b presence.Gateway) int {
+func compareGateways(a, b appreport.Gateway) int {
 	return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Address, b.Address))
 }

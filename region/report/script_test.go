@@ -14,8 +14,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/region/report"
 )
 
@@ -61,7 +61,7 @@ func TestScripts(t *testing.T) {
 
 const wallAtStart = 1_000_000
 
-var generation = presence.Generation{Number: 1, Bits: 0xfeed}
+var generation = appreport.Generation{Number: 1, Bits: 0xfeed}
 
 type player struct {
 	core *report.Core
@@ -137,8 +137,8 @@ func (p *player) ready(out *strings.Builder) {
 }
 
 // digestName returns the apps in the script whose digest this is.
-func digestName(d presence.Digest) string {
-	h := presence.NewHasher("test", "iad")
+func digestName(d appreport.Digest) string {
+	h := appreport.NewHasher("test", "iad")
 	apps := []fleet.App{"a", "b", "c"}
 	for set := range 1 << len(apps) {
 		sum, name := h.Region(self()), ""
@@ -154,8 +154,8 @@ func digestName(d presence.Digest) string {
 	return d.String()
 }
 
-func self() presence.Region {
-	return presence.Region{Name: "iad", Gateways: []presence.Gateway{{Node: "n1", Address: "n1:1"}}, Locality: "us", SchemaHash: 7}
+func self() appreport.Region {
+	return appreport.Region{Name: "iad", Gateways: []appreport.Gateway{{Node: "n1", Address: "n1:1"}}, Locality: "us", SchemaHash: 7}
 }
 
 func input(t *testing.T, word []string) report.Input {
@@ -182,7 +182,7 @@ func input(t *testing.T, word []string) report.Input {
 		for _, w := range rest {
 			switch w, node, _ := strings.Cut(w, "="); w {
 			case "gateway":
-				m.Gateways = append(m.Gateways, presence.Gateway{Node: fleet.Worker(node), Address: node + ":1"})
+				m.Gateways = append(m.Gateways, appreport.Gateway{Node: fleet.Worker(node), Address: node + ":1"})
 				continue
 			case "evicted":
 				m.Known = append(m.Known, fleet.Worker(node))
@@ -225,7 +225,7 @@ func own(t *testing.T, word []string, number func(string) int) report.GlobalRows
 	t.Helper()
 	in := report.GlobalRows{Global: number(word[1]), Full: word[0] == "own", Last: true}
 	rec := self()
-	rec.Rank = presence.Rank{Generation: generation, Timestamp: 1, Reporter: "n1"}
+	rec.Rank = appreport.Rank{Generation: generation, Timestamp: 1, Reporter: "n1"}
 	in.Region = &rec
 	for _, w := range word[2:] {
 		if list, ok := strings.CutPrefix(w, "confirmed="); ok {
@@ -240,9 +240,9 @@ func own(t *testing.T, word []string, number func(string) int) report.GlobalRows
 			by = "n1"
 		}
 		class, timestamp, _ := strings.Cut(what, "@")
-		r := presence.Record{
-			Region: "iad", App: fleet.App(app), Class: presence.Class(number(class)),
-			Rank: presence.Rank{Generation: generation, Timestamp: uint64(number(timestamp)), Reporter: fleet.Worker(by)},
+		r := appreport.Record{
+			Region: "iad", App: fleet.App(app), Class: appreport.Class(number(class)),
+			Rank: appreport.Rank{Generation: generation, Timestamp: uint64(number(timestamp)), Reporter: fleet.Worker(by)},
 		}
 		if r.Class == 0 {
 			r.WithdrawnSince = int64(r.Rank.Timestamp)

@@ -3,13 +3,13 @@ package report
 import (
 	"math"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 )
 
 // timestamps returns increasing timestamps for the records of a region.
 type timestamps struct {
-	generation presence.Generation // of the region; constant
+	generation appreport.Generation // of the region; constant
 	last       uint64
 	drawn      bool   // last was returned in the current Tick
 	highest    uint64 // highest timestamp seen in records of this generation
@@ -17,7 +17,7 @@ type timestamps struct {
 
 // observe makes later timestamps higher than a timestamp that was seen in a record. It ignores
 // other generations, and timestamps that are too high to be valid.
-func (t *timestamps) observe(g presence.Generation, timestamp uint64) {
+func (t *timestamps) observe(g appreport.Generation, timestamp uint64) {
 	if g == t.generation && timestamp < math.MaxInt64>>8 {
 		t.highest = max(t.highest, timestamp)
 	}

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh/gossip"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
@@ -49,7 +49,7 @@ type Config struct {
 	Listed          func() bool                                      // reports whether this worker's daemon has sent its full list
 	Statuses        func(context.Context) []*regionv1.StatusResponse // asks the other live nodes
 	Connected       func() int                                       // returns the number of connected peers
-	LaterGeneration func() quic.Generation                           // returns the highest one that the mesh has refused
+	LaterGeneration func() gossip.Generation                         // returns the highest one that the mesh has refused
 	Now             func() time.Time                                 // wall clock
 	Logger          *slog.Logger
 }
@@ -61,9 +61,9 @@ type Reseeder struct {
 	// Set by New, then constant.
 	cfg              Config
 	dir              Dir
-	generation       quic.Generation // in which this process runs
-	databaseOutdated bool            // the database has an older generation than the region
-	restart          chan struct{}   // closed if and only if scheduled
+	generation       gossip.Generation // in which this process runs
+	databaseOutdated bool              // the database has an older generation than the region
+	restart          chan struct{}     // closed if and only if scheduled
 
 	mu             sync.Mutex // guards the fields below
 	state          State      // the last reseed; zero if there was none
@@ -147,7 +147,7 @@ func userTables(all []schema.Table) []schema.Table {
 
 // Begin implements grpcapi.Reseeder. It schedules the reseed and makes Run return
 // ErrRestart.
-func (r *Reseeder) Begin(g, back quic.Generation) error {
+func (r *Reseeder) Begin(g, back gossip.Generation) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
@@ -159,7 +159,7 @@ func (r *Reseeder) Begin(g, back quic.Generation) error {
 	begins := State{Generation: g.String(), Began: r.cfg.Now().UTC(), Copy: r.preparedCopy}
 	now := r.generation.String()
 	var err error
-	if back == (quic.Generation{}) {
+	if back == (gossip.Generation{}) {
 		err = r.dir.Schedule(begins, now)
 	} else {
 		begins.Copy = "its own data from generation " + back.String()
@@ -176,7 +176,7 @@ func (r *Reseeder) Begin(g, back quic.Generation) error {
 // KeptGeneration returns the generation of the former database that is kept on this
 // disk, or nil if there is none.
 func (r *Reseeder) KeptGeneration() *clusterv1.Generation {
-	g, err := quic.ParseGeneration(r.dir.KeptGeneration())
+	g, err := gossip.ParseGeneration(r.dir.KeptGeneration())
 	if err != nil {
 		return nil
 	}
@@ -256,7 +256,7 @@ func (r *Reseeder) Alarms() (out alarm.Findings) {
 
 // Configured tells the reseeder which generation the configuration file has now. It
 // reports whether that is the generation in which the node runs, so that no restart is needed.
-func (r *Reseeder) Configured(g quic.Generation) (current bool) {
+func (r *Reseeder) Configured(g gossip.Generation) (current bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.configOutdated = g.Number < r.generation.Number || r.configOutdated && g != r.generation

@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"log/slog"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh/gossip"
 )
 
 // Start decides in which generation a node runs. The node calls Open, opens its database,
 // calls Adopt, and then passes the Start to New. Not safe for concurrent use.
 type Start struct {
-	Generation quic.Generation // final after Adopt
+	Generation gossip.Generation // final after Adopt
 
 	dir              Dir
 	log              *slog.Logger
@@ -21,7 +21,7 @@ type Start struct {
 
 // Open performs the reseed that the last process scheduled, if any, and sets the generation
 // of the node. If the configured generation is higher, that one counts.
-func Open(dir Dir, configured quic.Generation, log *slog.Logger) (*Start, error) {
+func Open(dir Dir, configured gossip.Generation, log *slog.Logger) (*Start, error) {
 	state, err := dir.Apply()
 	if err != nil {
 		return nil, err
@@ -30,7 +30,7 @@ func Open(dir Dir, configured quic.Generation, log *slog.Logger) (*Start, error)
 	if state == (State{}) {
 		return s, nil
 	}
-	g, err := quic.ParseGeneration(state.Generation)
+	g, err := gossip.ParseGeneration(state.Generation)
 	if err != nil {
 		return nil, fmt.Errorf("read the state of the region's last restore (reseed): %w", err)
 	}
@@ -47,7 +47,7 @@ func Open(dir Dir, configured quic.Generation, log *slog.Logger) (*Start, error)
 }
 
 // Recall raises the generation to that of a reseed which only a file outside the data directory records.
-func (s *Start) Recall(g quic.Generation) {
+func (s *Start) Recall(g gossip.Generation) {
 	if g.Number > s.Generation.Number {
 		s.warnOfConfig(g)
 		s.Generation = g
@@ -84,7 +84,7 @@ func (s *Start) Adopt(db Database) error {
 		s.state.Former = ""
 		return s.dir.MarkGenerationStored(s.state)
 	}
-	g, err := quic.ParseGeneration(text)
+	g, err := gossip.ParseGeneration(text)
 	if err != nil {
 		return fmt.Errorf("read the generation of the database: %w", err)
 	}
@@ -102,7 +102,7 @@ func (s *Start) Adopt(db Database) error {
 }
 
 // warnOfConfig logs that g is about to replace the configured generation.
-func (s *Start) warnOfConfig(g quic.Generation) {
+func (s *Start) warnOfConfig(g gossip.Generation) {
 	s.log.Warn("the region was reseeded (restored from a backup), but the configuration file still has the previous generation",
 		"generation", g, "configured", s.Generation)
 }

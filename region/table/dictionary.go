@@ -3,7 +3,7 @@ package table
 import (
 	_ "embed"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/replica"
+	"github.com/firebreak-dev/firebreak/internal/engine/replication"
 )
 
 //go:embed dictionary1.bin
@@ -13,6 +13,6 @@ var dictionary1 []byte
 // They contain typical changesets of the built-in tables. To change a dictionary,
 // append one with a new number; keep the earlier ones while a version that uses them
 // may be in a cluster.
-func Dictionaries() []replica.Dictionary {
-	return []replica.Dictionary{{Number: 1, Bytes: dictionary1}}
+func Dictionaries() []replication.Dictionary {
+	return []replication.Dictionary{{Number: 1, Bytes: dictionary1}}
 }

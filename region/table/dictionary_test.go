@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/replica"
+	"github.com/firebreak-dev/firebreak/internal/engine/replication"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
@@ -39,7 +39,7 @@ func TestDictionariesAreNeverChanged(t *testing.T) {
 			t.Errorf("dictionary %d has sum %s, want %s: other bytes are another number", d.Number, got, dictionarySums[i])
 		}
 	}
-	if _, err := replica.NewPacking(all...); err != nil {
+	if _, err := replication.NewPacking(all...); err != nil {
 		t.Error(err)
 	}
 }

@@ -5,15 +5,15 @@ import (
 	"errors"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/host/varint"
 )
 
-func appendGeneration(b []byte, g presence.Generation) []byte {
+func appendGeneration(b []byte, g appreport.Generation) []byte {
 	return binary.BigEndian.AppendUint64(binary.AppendUvarint(b, g.Number), g.Bits)
 }
 
-func appendRecord(b []byte, r presence.Region) []byte {
+func appendRecord(b []byte, r appreport.Region) []byte {
 	b = varint.AppendString(b, r.Locality)
 	b = binary.BigEndian.AppendUint64(b, r.SchemaHash)
 	b = appendGeneration(b, r.Rank.Generation)
@@ -29,21 +29,21 @@ func appendRecord(b []byte, r presence.Region) []byte {
 // decoder reads the format of the functions above.
 type decoder struct{ varint.Reader }
 
-func (d *decoder) generation() presence.Generation {
-	return presence.Generation{Number: d.Uvarint(), Bits: d.Uint64()}
+func (d *decoder) generation() appreport.Generation {
+	return appreport.Generation{Number: d.Uvarint(), Bits: d.Uint64()}
 }
 
-func (d *decoder) record(name fleet.Region) presence.Region {
-	out := presence.Region{
+func (d *decoder) record(name fleet.Region) appreport.Region {
+	out := appreport.Region{
 		Name: name, Locality: d.String(), SchemaHash: d.Uint64(),
-		Rank: presence.Rank{Generation: d.generation(), Timestamp: d.Uvarint(), Reporter: fleet.Worker(d.String())},
+		Rank: appreport.Rank{Generation: d.generation(), Timestamp: d.Uvarint(), Reporter: fleet.Worker(d.String())},
 	}
 	n := d.Uvarint()
-	if n > presence.MaxGateways {
+	if n > appreport.MaxGateways {
 		d.Fail(errors.New("too many gateways"))
 	}
 	for ; n > 0 && d.Err == nil; n-- {
-		out.Gateways = append(out.Gateways, presence.Gateway{Node: fleet.Worker(d.String()), Address: d.String()})
+		out.Gateways = append(out.Gateways, appreport.Gateway{Node: fleet.Worker(d.String()), Address: d.String()})
 	}
 	return out
 }

@@ -27,24 +27,24 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
 
 // MaxAge is the greatest age at which a copy is merged with a global node's snapshot.
 // Global nodes delete withdrawals after this time, so an older copy could bring back
 // withdrawn apps. It is replaced instead.
-const MaxAge = presence.ForgetAfter
+const MaxAge = appreport.ForgetAfter
 
 const maxRank = 256 // bytes of an entry's rank
 
 // Entry is one row of the directory. Exactly one of the pointers is set.
 type Entry struct {
 	Region       fleet.Region
-	Presence     *presence.Record
-	Record       *presence.Region
-	Generation   *presence.Generation
+	Presence     *appreport.Record
+	Record       *appreport.Region
+	Generation   *appreport.Generation
 	Rank         string // compared as bytes, and only with entries of the same subject
 	Braked       bool   // presence: the brake holds the app's withdrawal
 	Removed      bool   // generation: an operator removed the region
@@ -57,9 +57,9 @@ type Entry struct {
 // Confirmation is a region's confirmation that its last report is still true.
 type Confirmation struct {
 	Region     fleet.Region
-	Generation presence.Generation
+	Generation appreport.Generation
 	Reporter   fleet.Worker
-	Digest     presence.Digest
+	Digest     appreport.Digest
 	Algorithm  uint32
 	Withheld   uint64
 	Isolated   bool            // too many nodes of the region do not answer
@@ -109,7 +109,7 @@ func FromConfirmation(c *globalv1.Confirmation, sent instant.Instant) (Confirmat
 	if err := out.Reporter.Check(); err != nil {
 		return Confirmation{}, fmt.Errorf("confirmation of %s: %w", out.Region, err)
 	}
-	digest, ok := presence.ParseDigest(c.GetDigest())
+	digest, ok := appreport.ParseDigest(c.GetDigest())
 	if !ok {
 		return Confirmation{}, fmt.Errorf("confirmation of %s: digest has an invalid length (%d bytes)", out.Region, len(c.GetDigest()))
 	}
@@ -123,22 +123,22 @@ func FromConfirmation(c *globalv1.Confirmation, sent instant.Instant) (Confirmat
 	return out, nil
 }
 
-func fromPresence(region fleet.Region, p *globalv1.Presence) (*presence.Record, error) {
-	out := &presence.Record{
+func fromPresence(region fleet.Region, p *globalv1.Presence) (*appreport.Record, error) {
+	out := &appreport.Record{
 		Region: region, App: fleet.App(p.GetApp()),
-		Class: presence.Class(min(p.GetClass(), 255)), WithdrawnSince: p.GetSinceUnixMs(),
-		Rank: presence.Rank{Generation: fromGeneration(p.GetGeneration()), Timestamp: p.GetStamp(), Reporter: fleet.Worker(p.GetReporter())},
+		Class: appreport.Class(min(p.GetClass(), 255)), WithdrawnSince: p.GetSinceUnixMs(),
+		Rank: appreport.Rank{Generation: fromGeneration(p.GetGeneration()), Timestamp: p.GetStamp(), Reporter: fleet.Worker(p.GetReporter())},
 	}
 	return out, out.Check()
 }
 
-func fromRecord(region fleet.Region, r *globalv1.RegionRecord) (*presence.Region, error) {
-	out := &presence.Region{
+func fromRecord(region fleet.Region, r *globalv1.RegionRecord) (*appreport.Region, error) {
+	out := &appreport.Region{
 		Name: region, Locality: r.GetLocality(), SchemaHash: r.GetSchemaHash(),
-		Rank: presence.Rank{Generation: fromGeneration(r.GetGeneration()), Timestamp: r.GetStamp(), Reporter: fleet.Worker(r.GetReporter())},
+		Rank: appreport.Rank{Generation: fromGeneration(r.GetGeneration()), Timestamp: r.GetStamp(), Reporter: fleet.Worker(r.GetReporter())},
 	}
 	for _, g := range r.GetGateways() {
-		out.Gateways = append(out.Gateways, presence.Gateway{Node: fleet.Worker(g.GetNode()), Address: g.GetAddress()})
+		out.Gateways = append(out.Gateways, appreport.Gateway{Node: fleet.Worker(g.GetNode()), Address: g.GetAddress()})
 	}
 	return out, out.Check()
 }
@@ -149,6 +149,6 @@ type generation interface {
 	GetBits() uint64
 }
 
-func fromGeneration(g generation) presence.Generation {
-	return presence.Generation{Number: g.GetNumber(), Bits: g.GetBits()}
+func fromGeneration(g generation) appreport.Generation {
+	return appreport.Generation{Number: g.GetNumber(), Bits: g.GetBits()}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/host/varint"
 )
 
@@ -206,7 +206,7 @@ func readRegion(s section, fleetName string, now instant.Instant) (*Region, erro
 	for n := d.Uvarint(); n > 0 && d.Err == nil; n-- {
 		app := fleet.App(d.String())
 		flags, withdrawnAt := d.Uvarint(), d.Varint()
-		w := row{class: presence.Class(min(flags>>1, uint64(presence.MaxClass))), braked: flags&1 != 0, rank: presence.NewEntryRank(d.String())}
+		w := row{class: appreport.Class(min(flags>>1, uint64(appreport.MaxClass))), braked: flags&1 != 0, rank: appreport.NewEntryRank(d.String())}
 		if d.Err != nil {
 			break
 		}

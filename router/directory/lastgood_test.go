@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/router/directory"
 )
 
@@ -20,9 +20,9 @@ func full(name fleet.Region) *directory.Region {
 	r := directory.NewRegion("test", name, at(0))
 	g := gen
 	r.Merge(directory.Entry{Region: name, Rank: "1", Generation: &g}, at(0))
-	r.Merge(directory.Entry{Region: name, Rank: "2", Record: &presence.Region{
-		Name: name, Locality: "eu", SchemaHash: 9, Gateways: []presence.Gateway{{Node: "w1", Address: "10.0.0.1:7000"}},
-		Rank: presence.Rank{Generation: gen, Timestamp: 5, Reporter: "w1"},
+	r.Merge(directory.Entry{Region: name, Rank: "2", Record: &appreport.Region{
+		Name: name, Locality: "eu", SchemaHash: 9, Gateways: []appreport.Gateway{{Node: "w1", Address: "10.0.0.1:7000"}},
+		Rank: appreport.Rank{Generation: gen, Timestamp: 5, Reporter: "w1"},
 	}}, at(0))
 	r.Merge(entry("web", 3, 1), at(0))
 	r.Merge(entry("gone", 0, 2), at(0))
@@ -92,8 +92,8 @@ func TestFileComesBackAsItWas(t *testing.T) {
 }
 
 // digestOf returns the digest of the apps in full.
-func digestOf(r *directory.Region) presence.Digest {
-	h := presence.NewHasher("test", r.Name())
+func digestOf(r *directory.Region) appreport.Digest {
+	h := appreport.NewHasher("test", r.Name())
 	return h.App("web").Add(h.Region(r.Record()))
 }
 

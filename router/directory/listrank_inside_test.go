@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 )
 
 // listing returns the entry that a global node sends. A drain ends at the time of its order.
@@ -16,7 +16,7 @@ func listing(number int64, node record.Node, drain int64) Entry {
 	if drain > 0 {
 		rank = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(rank, 0), uint64(drain))
 	}
-	return Entry{Region: "iad", Generation: &presence.Generation{Number: uint64(number), Bits: 1}, Rank: string(rank), DrainedUntil: drain}
+	return Entry{Region: "iad", Generation: &appreport.Generation{Number: uint64(number), Bits: 1}, Rank: string(rank), DrainedUntil: drain}
 }
 
 func TestTheLastOrderCountsAfterARebuildOfTheGlobalNodes(t *testing.T) {

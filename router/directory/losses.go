@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 )
 
 // outrankedEntries are the entries of the followed global node that have a lower rank than
@@ -32,7 +32,7 @@ func (b *outrankedEntries) empty() bool { return len(b.rows) == 0 && b.record ==
 // confirmation c has exactly the digest of the resulting rows. If the global node only
 // lags, the region's digest does not match.
 func (r *Region) acceptLosses(c Confirmation, now instant.Instant) bool {
-	if r.missing == 0 && r.outranked.empty() || r.fenced(c) || c.Algorithm != presence.DigestAlgorithm || now.Since(c.At) >= coverage.MaxAge {
+	if r.missing == 0 && r.outranked.empty() || r.fenced(c) || c.Algorithm != appreport.DigestAlgorithm || now.Since(c.At) >= coverage.MaxAge {
 		return false
 	}
 	without, instead := r.digestWithoutMissing(), r.digestWithOutranked()
@@ -56,7 +56,7 @@ func (r *Region) acceptLosses(c Confirmation, now instant.Instant) bool {
 }
 
 // digestWithoutMissing returns the digest of the rows without the missing apps.
-func (r *Region) digestWithoutMissing() presence.Digest {
+func (r *Region) digestWithoutMissing() appreport.Digest {
 	d := r.digest
 	for _, app := range r.MissingApps() {
 		d = d.Sub(r.hasher.App(app))
@@ -66,7 +66,7 @@ func (r *Region) digestWithoutMissing() presence.Digest {
 
 // digestWithOutranked returns the digest of the rows with the outranked entries in place of
 // the copy's.
-func (r *Region) digestWithOutranked() presence.Digest {
+func (r *Region) digestWithOutranked() appreport.Digest {
 	d := r.digest
 	for _, app := range slices.Sorted(maps.Keys(r.outranked.rows)) {
 		e, old := r.outranked.rows[app], r.rows[app]

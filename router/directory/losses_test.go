@@ -7,8 +7,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/router/directory"
 )
 
@@ -87,8 +87,8 @@ func TestWhatAnotherGlobalNodeSaidIsNoReasonToGiveUpARow(t *testing.T) {
 func TestAnOldOrForeignWordGivesNothingUp(t *testing.T) {
 	for name, c := range map[string]directory.Confirmation{
 		"old":                confirm(digest(), at(-coverage.MaxAge)),
-		"another algorithm":  {Region: "iad", Generation: gen, Reporter: "w1", Algorithm: presence.DigestAlgorithm + 1, At: at(2 * time.Second)},
-		"another generation": {Region: "iad", Generation: presence.Generation{Number: 9}, Reporter: "w1", Algorithm: presence.DigestAlgorithm, At: at(2 * time.Second)},
+		"another algorithm":  {Region: "iad", Generation: gen, Reporter: "w1", Algorithm: appreport.DigestAlgorithm + 1, At: at(2 * time.Second)},
+		"another generation": {Region: "iad", Generation: appreport.Generation{Number: 9}, Reporter: "w1", Algorithm: appreport.DigestAlgorithm, At: at(2 * time.Second)},
 	} {
 		r := newRegion()
 		snapshot(r, "g1", 0, directory.Entry{Region: "iad", Rank: "1", Generation: &gen}, entry("web", 1, 5))
@@ -102,13 +102,13 @@ func TestAnOldOrForeignWordGivesNothingUp(t *testing.T) {
 
 func TestALostRecordOfTheRegionIsGivenUp(t *testing.T) {
 	record := func(locality string, rank string) directory.Entry {
-		return directory.Entry{Region: "iad", Rank: rank, Record: &presence.Region{Name: "iad", Locality: locality}}
+		return directory.Entry{Region: "iad", Rank: rank, Record: &appreport.Region{Name: "iad", Locality: locality}}
 	}
 	r := newRegion()
 	snapshot(r, "g1", 0, record("new", "5"))
 	snapshot(r, "g1", time.Second, record("old", "3"))
-	h := presence.NewHasher("test", "iad")
-	r.Confirm(confirm(h.Region(presence.Region{Name: "iad", Locality: "old"}), at(2*time.Second)), at(2*time.Second))
+	h := appreport.NewHasher("test", "iad")
+	r.Confirm(confirm(h.Region(appreport.Region{Name: "iad", Locality: "old"}), at(2*time.Second)), at(2*time.Second))
 	if got := r.Record().Locality; got != "old" {
 		t.Errorf("locality %q, want old", got)
 	}

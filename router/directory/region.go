@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 )
 
 const (
@@ -18,25 +18,25 @@ const (
 // Region is the copy of one region's rows. Not safe for concurrent use.
 type Region struct {
 	name   fleet.Region
-	hasher *presence.Hasher
+	hasher *appreport.Hasher
 
 	rows      map[fleet.App]row
 	withdrawn map[fleet.App]withdrawal // of each row in class 0
 	missing   int                      // number of apps with machines that the last snapshot lacked
 	braked    int                      // number of apps with machines whose withdrawal the brake holds
 
-	record     presence.Region
+	record     appreport.Region
 	recordRank string
-	recordHash presence.Digest
+	recordHash appreport.Digest
 
-	generation     presence.Generation
+	generation     appreport.Generation
 	generationRank string
 	removed        bool // an operator removed the region
 	settings       Settings
 	unlisted       bool // the last snapshot lacked the whole region
 
 	// The digest of the rows, and its history.
-	digest  presence.Digest
+	digest  appreport.Digest
 	history []digestPeriod
 	first   uint64 // sequence number of history[0]
 
@@ -52,15 +52,15 @@ type Region struct {
 // row is the copy's row of one app. Class 0 is a withdrawal; it is kept so that an older
 // entry cannot bring the app back. A router has a million rows, so they are small.
 type row struct {
-	rank    presence.EntryRank
+	rank    appreport.EntryRank
 	namedIn uint32 // number of the last snapshot that contained it
-	class   presence.Class
+	class   appreport.Class
 	braked  bool
 	missing bool // the last snapshot lacked it
 }
 
 // isDropped reports whether the app was removed without a withdrawal: see Region.drop.
-func (w row) isDropped() bool { return w.rank == presence.EntryRank{} }
+func (w row) isDropped() bool { return w.rank == appreport.EntryRank{} }
 
 // withdrawal says when an app has left the region.
 type withdrawal struct {
@@ -69,7 +69,7 @@ type withdrawal struct {
 }
 
 type digestPeriod struct {
-	digest presence.Digest
+	digest appreport.Digest
 	from   instant.Instant
 }
 
@@ -85,7 +85,7 @@ type snapshot struct {
 // NewRegion returns the empty copy of a region.
 func NewRegion(fleetName string, name fleet.Region, now instant.Instant) *Region {
 	return &Region{
-		name: name, hasher: presence.NewHasher(fleetName, name),
+		name: name, hasher: appreport.NewHasher(fleetName, name),
 		rows: map[fleet.App]row{}, withdrawn: map[fleet.App]withdrawal{}, history: []digestPeriod{{from: now}},
 	}
 }
@@ -175,7 +175,7 @@ func (r *Region) markNamed(app fleet.App) {
 }
 
 func (r *Region) putEntry(e Entry, now instant.Instant) {
-	next := row{class: e.Presence.Class, braked: e.Braked, rank: presence.NewEntryRank(e.Rank)}
+	next := row{class: e.Presence.Class, braked: e.Braked, rank: appreport.NewEntryRank(e.Rank)}
 	r.putRow(e.Presence.App, next, e.Presence.WithdrawnSince, now)
 }
 
@@ -302,7 +302,7 @@ func (r *Region) Trim(now instant.Instant) {
 	}
 }
 
-func (r *Region) setDigest(d presence.Digest, now instant.Instant) {
+func (r *Region) setDigest(d appreport.Digest, now instant.Instant) {
 	r.digest = d
 	if last := &r.history[len(r.history)-1]; last.from == now {
 		last.digest = d
@@ -328,10 +328,10 @@ func (r *Region) trimHistory(now instant.Instant) {
 func (r *Region) sequence() uint64 { return r.first + uint64(len(r.history)) - 1 }
 
 // Record returns the region's report about itself: its gateways and locality.
-func (r *Region) Record() presence.Region { return r.record }
+func (r *Region) Record() appreport.Region { return r.record }
 
 // Generation returns the region's generation, or zero if it is unknown.
-func (r *Region) Generation() presence.Generation { return r.generation }
+func (r *Region) Generation() appreport.Generation { return r.generation }
 
 // AppCount returns the number of apps with machines in the region.
 func (r *Region) AppCount() int { return len(r.rows) - len(r.withdrawn) }
@@ -357,7 +357,7 @@ func (r *Region) appsWhere(is func(row) bool) []fleet.App {
 }
 
 // Class returns the class of the app in e, or 0 if e is about no app.
-func (r *Region) Class(e Entry) presence.Class {
+func (r *Region) Class(e Entry) appreport.Class {
 	if e.Presence == nil {
 		return 0
 	}
@@ -365,7 +365,7 @@ func (r *Region) Class(e Entry) presence.Class {
 }
 
 // EachApp calls fn for each app with machines in the region, with its class, in no order.
-func (r *Region) EachApp(fn func(app fleet.App, class presence.Class)) {
+func (r *Region) EachApp(fn func(app fleet.App, class appreport.Class)) {
 	for app, row := range r.rows { // in any order
 		if row.class > 0 {
 			fn(app, row.class)

@@ -12,45 +12,45 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/testkit/seeded"
 	"github.com/firebreak-dev/firebreak/router/directory"
 )
 
-var gen = presence.Generation{Number: 1, Bits: 7}
+var gen = appreport.Generation{Number: 1, Bits: 7}
 
 func at(d time.Duration) instant.Instant {
 	return instant.Instant{UnixNano: int64(1_700_000_000*time.Second) + int64(d), Mono: time.Hour + d}
 }
 
-func entry(app string, class presence.Class, rank int) directory.Entry {
+func entry(app string, class appreport.Class, rank int) directory.Entry {
 	return directory.Entry{
 		Region: "iad", Rank: fmt.Sprintf("%08d", rank),
-		Presence: &presence.Record{Region: "iad", App: fleet.App(app), Class: class},
+		Presence: &appreport.Record{Region: "iad", App: fleet.App(app), Class: class},
 	}
 }
 
 // digest returns the digest that the region's reporter computes for the given apps.
-func digest(apps ...string) presence.Digest {
-	h := presence.NewHasher("test", "iad")
-	var d presence.Digest
+func digest(apps ...string) appreport.Digest {
+	h := appreport.NewHasher("test", "iad")
+	var d appreport.Digest
 	for _, a := range apps {
 		d = d.Add(h.App(fleet.App(a)))
 	}
 	return d
 }
 
-func confirm(d presence.Digest, when instant.Instant) directory.Confirmation {
-	return directory.Confirmation{Region: "iad", Generation: gen, Reporter: "w1", Digest: d, Algorithm: presence.DigestAlgorithm, At: when}
+func confirm(d appreport.Digest, when instant.Instant) directory.Confirmation {
+	return directory.Confirmation{Region: "iad", Generation: gen, Reporter: "w1", Digest: d, Algorithm: appreport.DigestAlgorithm, At: when}
 }
 
 func newRegion() *directory.Region { return directory.NewRegion("test", "iad", at(0)) }
 
 func TestOnlyAFreshConfirmationOfExactlyTheseRowsPrunes(t *testing.T) {
 	type step = func(*directory.Region)
-	merge := func(app string, class presence.Class, rank int, when time.Duration) step {
+	merge := func(app string, class appreport.Class, rank int, when time.Duration) step {
 		return func(r *directory.Region) { r.Merge(entry(app, class, rank), at(when)) }
 	}
 	said := func(when time.Duration, apps ...string) step {
@@ -120,7 +120,7 @@ func TestEitherClockAgesAConfirmation(t *testing.T) {
 
 func TestAnotherGenerationIsFenced(t *testing.T) {
 	r := newRegion()
-	g := presence.Generation{Number: 2, Bits: 1}
+	g := appreport.Generation{Number: 2, Bits: 1}
 	r.Merge(directory.Entry{Region: "iad", Rank: "1", Generation: &g}, at(0))
 	r.Confirm(confirm(digest(), at(time.Second)), at(time.Second))
 	if got := r.AppStatus("web", at(2*time.Second)).Part.State; got != coverage.Fenced {
@@ -134,7 +134,7 @@ func TestMergeIsByRankInAnyOrder(t *testing.T) {
 	for range 200 {
 		var entries []directory.Entry
 		for rank := range 12 {
-			entries = append(entries, entry(fmt.Sprintf("a%d", rng.IntN(4)), presence.Class(rng.IntN(3)), rank+1))
+			entries = append(entries, entry(fmt.Sprintf("a%d", rng.IntN(4)), appreport.Class(rng.IntN(3)), rank+1))
 		}
 		var want []byte
 		for i := range 5 {
@@ -200,7 +200,7 @@ func TestAbsenceInASnapshotEmptiesNothing(t *testing.T) {
 // A region is removed only if an operator removed it.
 func TestARegionIsForgottenOnceItIsRemoved(t *testing.T) {
 	r := newRegion()
-	g := presence.Generation{Number: 1, Bits: 1}
+	g := appreport.Generation{Number: 1, Bits: 1}
 	r.Merge(directory.Entry{Region: "iad", Rank: "1", Generation: &g}, at(0))
 	snapshot(r, "g2", time.Second)
 	if !r.Unlisted() || r.Removed() {
@@ -269,7 +269,7 @@ func (h *history) step() {
 		app := apps[h.rng.IntN(len(apps))]
 		h.truth[app] = !h.truth[app]
 		h.rank++
-		class := presence.Class(0)
+		class := appreport.Class(0)
 		if h.truth[app] {
 			class = 1
 		}

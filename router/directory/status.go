@@ -5,20 +5,20 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 )
 
 // AppStatus says whether a region runs an app, according to this copy.
 type AppStatus struct {
 	Region     fleet.Region
-	Class      presence.Class // 0: the copy has no machine of the app there
-	Braked     bool           // the brake holds the app's withdrawal
-	Missing    bool           // the last snapshot lacked the app, and the region has not confirmed that it is gone
-	Draining   bool           // the region is being drained
-	HomeOnly   bool           // only proxies whose home is the region use its machines
-	Unreported bool           // see Region.WatchStatus
+	Class      appreport.Class // 0: the copy has no machine of the app there
+	Braked     bool            // the brake holds the app's withdrawal
+	Missing    bool            // the last snapshot lacked the app, and the region has not confirmed that it is gone
+	Draining   bool            // the region is being drained
+	HomeOnly   bool            // only proxies whose home is the region use its machines
+	Unreported bool            // see Region.WatchStatus
 	Locality   string
 	Part       coverage.Part
 }
@@ -92,7 +92,7 @@ func (r *Region) proof(w withdrawal, now instant.Instant) (best, fenced *Confirm
 	for i := range r.confirmations {
 		c := &r.confirmations[i]
 		switch {
-		case now.Since(c.At) >= coverage.MaxAge || c.Algorithm != presence.DigestAlgorithm:
+		case now.Since(c.At) >= coverage.MaxAge || c.Algorithm != appreport.DigestAlgorithm:
 		case r.fenced(*c):
 			fenced = c
 		case (best == nil || c.At.Since(best.At) > 0) && r.hadDigest(c.Digest, w, now):
@@ -104,7 +104,7 @@ func (r *Region) proof(w withdrawal, now instant.Instant) (best, fenced *Confirm
 
 // hadDigest reports whether the copy had the digest d at some time in the last 15 s, and
 // not before the withdrawal w.
-func (r *Region) hadDigest(d presence.Digest, w withdrawal, now instant.Instant) bool {
+func (r *Region) hadDigest(d appreport.Digest, w withdrawal, now instant.Instant) bool {
 	for i := len(r.history) - 1; i >= 0; i-- {
 		if i+1 < len(r.history) && now.Since(r.history[i+1].from) > coverage.MaxAge {
 			return false // this period, and all earlier ones, ended too long ago

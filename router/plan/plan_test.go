@@ -8,9 +8,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/router/directory"
 	"github.com/firebreak-dev/firebreak/router/plan"
 )
@@ -19,7 +19,7 @@ func at(d time.Duration) instant.Instant {
 	return instant.Instant{UnixNano: int64(1_700_000_000*time.Second) + int64(d), Mono: time.Hour + d}
 }
 
-func stand(region fleet.Region, class presence.Class, state coverage.State) directory.AppStatus {
+func stand(region fleet.Region, class appreport.Class, state coverage.State) directory.AppStatus {
 	return directory.AppStatus{Region: region, Class: class, Part: coverage.Part{Region: region, State: state, AsOf: at(0).Time()}}
 }
 

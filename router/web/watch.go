@@ -14,10 +14,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint/poolview"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpapi"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlvalue"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -210,7 +210,7 @@ func (h *handler) explain(ctx context.Context, r *http.Request, routable bool) (
 	}
 	regions := []found{}
 	for _, f := range l.GetRegions() {
-		low, _ := presence.Class(f.GetClass()).Bounds()
+		low, _ := appreport.Class(f.GetClass()).Bounds()
 		regions = append(regions, found{f.GetRegion(), f.GetLocality(), low, f.GetHeld(), f.GetDraining()})
 	}
 	more := map[string]any{"app": app, "regions": regions, "locality": h.locality, "directory_age_ms": l.GetDirectoryAgeMs()}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 )
 
 // planned is a world of which only the plan is asked.
@@ -107,7 +107,7 @@ func TestADirectoryMustHaveTheClassOfEveryAppAndFreshRegions(t *testing.T) {
 	} {
 		l := newLook(t)
 		d := Directory{
-			Classes:   map[Listing]presence.Class{{"iad", "web"}: 1, {"iad", "api"}: 1, {"ams", "web"}: 1},
+			Classes:   map[Listing]appreport.Class{{"iad", "web"}: 1, {"iad", "api"}: 1, {"ams", "web"}: 1},
 			Confirmed: map[fleet.Region]time.Duration{"iad": time.Millisecond, "ams": 2 * time.Second},
 		}
 		c.change(l, &d)

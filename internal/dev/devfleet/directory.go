@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 )
 
 // fresh is the greatest age of a region's last confirmation.
@@ -54,7 +54,7 @@ func (l *Look) directoryDiffers(d Directory) (differs []string) {
 	want, got := map[string]int{}, map[string]int{}
 	for app, regions := range l.Truth.Edges() {
 		for region, n := range regions {
-			want[string(app)+" in "+string(region)] = int(presence.ClassOf(n))
+			want[string(app)+" in "+string(region)] = int(appreport.ClassOf(n))
 		}
 	}
 	for at, class := range d.Classes {

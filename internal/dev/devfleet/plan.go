@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 )
 
@@ -151,15 +151,15 @@ func (n Node) ID() identity.ID {
 // Plan lists the nodes of a fleet. It is saved in the fleet's directory, where
 // --resume finds it.
 type Plan struct {
-	Spec        Spec                                 `json:"spec"`
-	Generations map[fleet.Region]presence.Generation `json:"generations"`
-	Nodes       []Node                               `json:"nodes"`            // globals, region nodes by place, routers
-	Guests      []Node                               `json:"guests,omitempty"` // workers without a daemon; no fault or check is about them
+	Spec        Spec                                  `json:"spec"`
+	Generations map[fleet.Region]appreport.Generation `json:"generations"`
+	Nodes       []Node                                `json:"nodes"`            // globals, region nodes by place, routers
+	Guests      []Node                                `json:"guests,omitempty"` // workers without a daemon; no fault or check is about them
 }
 
 // NewPlan names the nodes and gives the regions generations. Ports come later.
 func NewPlan(s Spec) (Plan, error) {
-	p := Plan{Spec: s, Generations: map[fleet.Region]presence.Generation{}}
+	p := Plan{Spec: s, Generations: map[fleet.Region]appreport.Generation{}}
 	for i := range s.Globals {
 		p.Nodes = append(p.Nodes, Node{Role: Global, Name: name("global", i)})
 	}
@@ -169,7 +169,7 @@ func NewPlan(s Spec) (Plan, error) {
 		if _, err := rand.Read(bits[:]); err != nil {
 			return Plan{}, fmt.Errorf("generation of region %s: %w", r, err)
 		}
-		p.Generations[r] = presence.Generation{Number: 1, Bits: binary.BigEndian.Uint64(bits[:])}
+		p.Generations[r] = appreport.Generation{Number: 1, Bits: binary.BigEndian.Uint64(bits[:])}
 		workers = append(workers, s.workers(r)...)
 	}
 	slices.SortFunc(workers, func(a, b Node) int { return a.Place().Compare(b.Place()) })

@@ -22,7 +22,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/dev/fault/link"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -116,7 +116,7 @@ type Listing struct {
 
 // Directory is what a global node knows of the regions.
 type Directory struct {
-	Classes   map[Listing]presence.Class     // how many machines, about
+	Classes   map[Listing]appreport.Class    // how many machines, about
 	Braked    map[Listing]bool               // withdrawals that the brake holds
 	Confirmed map[fleet.Region]time.Duration // age of each region's last confirmation; negative if there was none
 	Shards    map[fleet.Region]View          // without machines

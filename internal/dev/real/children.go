@@ -20,7 +20,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	"github.com/firebreak-dev/firebreak/internal/dev/fault/link"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/region/reseed"
@@ -167,7 +167,7 @@ func (f *Fleet) writeConfig(n devfleet.Node) (string, error) {
 
 // generation returns the generation for a region node's configuration. After a reseed it is the
 // new one, which an operator would write into the file.
-func (f *Fleet) generation(n devfleet.Node) presence.Generation {
+func (f *Fleet) generation(n devfleet.Node) appreport.Generation {
 	if g, err := config.ParseGeneration(reseed.Dir(f.paths.node(n)).Generation()); err == nil {
 		return g
 	}

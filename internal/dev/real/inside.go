@@ -13,7 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	"github.com/firebreak-dev/firebreak/internal/dev/fault/link"
 	"github.com/firebreak-dev/firebreak/internal/dev/fault/poison"
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh/gossip"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
@@ -83,7 +83,7 @@ func (f *Fleet) openRole(
 	g := f.generation(n)
 	return region.New(ctx, region.Config{
 		Fleet: devfleet.FleetName, Region: n.Region, Node: n.Name, Locality: string(n.Where()),
-		Generation: quic.Generation{Number: g.Number, Bits: g.Bits},
+		Generation: gossip.Generation{Number: g.Number, Bits: g.Bits},
 		Data:       data, Identity: id, Control: control, Network: port,
 		Gossip: n.Gossip, Seeds: f.plan.Seeds(n), GRPC: n.GRPC, Socket: f.Socket(n), Admin: n.Admin, HTTP: n.HTTP,
 		Postgres: postgres.Port{Listen: n.Postgres}, Gateway: n.Gateway, Globals: f.plan.Addresses(devfleet.Global),

@@ -9,7 +9,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -66,7 +66,7 @@ func (c *Client) look(ctx context.Context, n devfleet.Node, each func(devfleet.M
 // snapshot of a watch.
 func (c *Client) Directory(ctx context.Context, n devfleet.Node) (devfleet.Directory, error) {
 	d := devfleet.Directory{
-		Classes: map[devfleet.Listing]presence.Class{}, Braked: map[devfleet.Listing]bool{},
+		Classes: map[devfleet.Listing]appreport.Class{}, Braked: map[devfleet.Listing]bool{},
 		Confirmed: map[fleet.Region]time.Duration{}, Shards: map[fleet.Region]devfleet.View{},
 	}
 	client := c.Global(n)
@@ -102,7 +102,7 @@ func (c *Client) Directory(ctx context.Context, n devfleet.Node) (devfleet.Direc
 		}
 		if e := part.GetEntry(); e.GetPresence() != nil && e.Presence.Class > 0 {
 			at := devfleet.Listing{Region: fleet.Region(e.Region), App: fleet.App(e.Presence.App)}
-			d.Classes[at] = presence.Class(e.Presence.Class)
+			d.Classes[at] = appreport.Class(e.Presence.Class)
 		}
 	}
 	return d, fmt.Errorf("the directory watch closed before it was complete: %w", err)

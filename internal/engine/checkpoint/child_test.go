@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/child"
+	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/writer"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
@@ -25,7 +25,7 @@ const (
 )
 
 var children = map[string]func(context.Context, string) error{
-	"copy": func(ctx context.Context, _ string) error { return child.Copy(ctx, os.Stdin, os.Stdout, quiet()) },
+	"copy": func(ctx context.Context, _ string) error { return writer.Copy(ctx, os.Stdin, os.Stdout, quiet()) },
 	"both": bothChild, "reverse": reverseChild,
 }
 
@@ -53,13 +53,13 @@ func bothChild(ctx context.Context, dir string) error {
 	}
 	defer db.Close()
 	order := orderFor(dir, "node.db")
-	return child.Copy(ctx, strings.NewReader(order), os.Stdout, quiet())
+	return writer.Copy(ctx, strings.NewReader(order), os.Stdout, quiet())
 }
 
 // reverseChild opens a database with Litestream, and then with the store.
 func reverseChild(ctx context.Context, dir string) error {
 	order := orderFor(dir, "nothing")
-	_ = child.Copy(ctx, strings.NewReader(order), os.Stdout, quiet())
+	_ = writer.Copy(ctx, strings.NewReader(order), os.Stdout, quiet())
 	_, err := openStore(ctx, filepath.Join(dir, "node.db"))
 	return err
 }

@@ -1,5 +1,5 @@
 // Package mesh defines how a node communicates with the other nodes of its cluster: it
-// sends frames, asks questions and learns which nodes are alive. Package quic implements it
+// sends frames, asks questions and learns which nodes are alive. Package gossip implements it
 // with one UDP port, QUIC with mutual TLS, and memberlist over the same connections.
 //
 // Each received frame comes with the peer's name as its certificate proved it. Sending

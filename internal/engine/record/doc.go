@@ -5,7 +5,7 @@
 //
 // A node numbers its changesets within each Incarnation, which is one start of it. What
 // a node has received is the Position of every other node, and a version Vector for
-// shared rows. Package replica describes how nodes exchange them.
+// shared rows. Package replication describes how nodes exchange them.
 //
 // # Encoding
 //

@@ -4,9 +4,9 @@
 // The subpackages turn schema files into replicated definitions. Package internal/engine/store/ddl
 // applies those to a node's database.
 //
-//	sqlfile     parses schema files into tables
-//	definition  represents the definition of a table as one replicated record
-//	schemaplan  computes which definitions a load of schema files changes, and refuses unsafe changes
+//	sqlfile       parses schema files into tables
+//	schemarecord  represents the definition of a table as one replicated record
+//	schemaplan    computes which definitions a load of schema files changes, and refuses unsafe changes
 package schema
 
 import (

@@ -12,6 +12,16 @@ import (
 // commands can replace only such a CA.
 const AuthorityPrefix = "Firebreak authority of "
 
+// Notice is how long before a certificate expires the alarm begins.
+// Certificates that are valid for less than three times as long are renewed by
+// programs; for them the alarm begins in the last third of their validity.
+const Notice = 14 * 24 * time.Hour
+
+// NoticeFrom returns when the expiry of a certificate becomes an alarm.
+func NoticeFrom(notBefore, notAfter time.Time) time.Time {
+	return notAfter.Add(-min(Notice, notAfter.Sub(notBefore)/3))
+}
+
 // State is the state of a certificate at one time.
 type State int
 

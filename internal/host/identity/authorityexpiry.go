@@ -12,7 +12,7 @@ import (
 // AuthorityRunbook is the page about a CA that has expired, or whose key is lost.
 const AuthorityRunbook = "docs/runbooks/authority-lost.md"
 
-// authorityNotice replaces ExpiryNotice for a long-lived CA: its replacement involves every host.
+// authorityNotice replaces certexpiry.Notice for a long-lived CA: its replacement involves every host.
 const authorityNotice = 90 * 24 * time.Hour
 
 // IsLongLivedAuthority reports whether c is a CA that people replace. Programs rotate shorter ones.
@@ -25,7 +25,7 @@ func alarmFrom(c *x509.Certificate) time.Time {
 	if IsLongLivedAuthority(c) {
 		return c.NotAfter.Add(-authorityNotice)
 	}
-	return NoticeFrom(c.NotBefore, c.NotAfter)
+	return certexpiry.NoticeFrom(c.NotBefore, c.NotAfter)
 }
 
 // CheckAuthority returns an error with the remedy if a CA has expired.

@@ -11,16 +11,6 @@ import (
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 )
 
-// ExpiryNotice is how long before a certificate expires the alarm begins.
-// Certificates that are valid for less than three times as long are renewed by
-// programs; for them the alarm begins in the last third of their validity.
-const ExpiryNotice = 14 * 24 * time.Hour
-
-// NoticeFrom returns when the expiry of a certificate becomes an alarm.
-func NoticeFrom(notBefore, notAfter time.Time) time.Time {
-	return notAfter.Add(-min(ExpiryNotice, notAfter.Sub(notBefore)/3))
-}
-
 // MaxAuthorities is the number of authorities that the facts name, and that an issuer distributes.
 const MaxAuthorities = 16
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -75,7 +75,7 @@ func (s *stage) grow(ctx context.Context, apps, machines, version int) (written 
 	global := s.Plan().Of(devfleet.Global)[0]
 	err = await(ctx, patience, func(ctx context.Context) error {
 		d, err := s.Directory(ctx, global)
-		maps.DeleteFunc(d.Classes, func(_ devfleet.Listing, c presence.Class) bool { return c != presence.ClassOf(machines) })
+		maps.DeleteFunc(d.Classes, func(_ devfleet.Listing, c appreport.Class) bool { return c != appreport.ClassOf(machines) })
 		if err == nil && len(d.Classes) != 2*apps {
 			err = fmt.Errorf("global has the counts of %d of %d apps", len(d.Classes), 2*apps)
 		}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/replica"
+	"github.com/firebreak-dev/firebreak/internal/engine/replication"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/throttle"
@@ -82,7 +82,7 @@ func (s storm) simulate(ctx context.Context, hold time.Duration) (r stormResult,
 }
 
 func (w *stormSim) start() (err error) {
-	if w.Packing, err = replica.NewPacking(table.Dictionaries()...); err != nil {
+	if w.Packing, err = replication.NewPacking(table.Dictionaries()...); err != nil {
 		return err
 	}
 	w.Net.SetWeather(kernel.Weather{Delay: time.Millisecond, Jitter: time.Millisecond})
@@ -174,7 +174,7 @@ func (l *simulatedLoop) offer() {
 	var ticket *throttle.Ticket
 	if repeats := l.recent.Count(uint64(l.id)); repeats > 0 {
 		c := record.Changeset{Incarnation: l.node.Store.Incarnation(), Sequence: 1, Wall: now.UnixMilli(), Records: []record.Record{change}}
-		size := len(w.Packing.Push(replica.NewPush(c)))
+		size := len(w.Packing.Push(replication.NewPush(c)))
 		ticket = l.queue.Enter(throttle.Cost(size, len(w.nodes)-1, throttle.DefaultMbit), repeats)
 	}
 	l.commit(ticket, row)

@@ -11,8 +11,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
 	"github.com/firebreak-dev/firebreak/region/report"
 )
@@ -52,8 +52,8 @@ func (d *regionDirectory) tick() {
 }
 
 // generationOf returns a region's generation as global nodes write it.
-func generationOf(number int) presence.Generation {
-	return presence.Generation{Number: uint64(number) + 1, Bits: 1}
+func generationOf(number int) appreport.Generation {
+	return appreport.Generation{Number: uint64(number) + 1, Bits: 1}
 }
 
 // read feeds the core with the rows of the store that have changed.
@@ -83,7 +83,7 @@ func (d *regionDirectory) read() {
 }
 
 // list stores an entry under a subject, unless the one that is there ranks higher.
-func (r *replica) list(subject string, rank presence.Rank, e directory.Entry) {
+func (r *replica) list(subject string, rank appreport.Rank, e directory.Entry) {
 	text, err := json.Marshal(e)
 	must(err)
 	r.put(reports, record.Of(subject), record.Of(int64(rank.Generation.Number)), record.Of(int64(rank.Timestamp)), record.Of(string(rank.Reporter)), record.Of(string(text)))

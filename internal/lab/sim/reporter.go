@@ -11,8 +11,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/region/report"
 )
 
@@ -128,7 +128,7 @@ func (o *reporter) look() {
 			m.Candidates = append(m.Candidates, fleet.Worker(p.Name))
 		}
 		if ready || p.fleet.stage != nil && p.Cluster == o.proc.Cluster { // routers of a stage must find all gateways, as real ones do
-			m.Gateways = append(m.Gateways, presence.Gateway{Node: fleet.Worker(p.Name), Address: string(p.Name) + ":1"})
+			m.Gateways = append(m.Gateways, appreport.Gateway{Node: fleet.Worker(p.Name), Address: string(p.Name) + ":1"})
 		}
 	}
 	// A node that becomes ready needs the counts first. One that stops being ready must lose its role

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/global/directory"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 )
 
@@ -61,7 +61,7 @@ func (f *simulation) beginGeneration(region string, l generation, chance *rand.R
 // register stores the generation of a region at a global node.
 func (p *process) register(region string, number int) {
 	g := generationOf(number)
-	p.shard(region).list("generation", presence.Rank{Generation: g}, directory.Entry{Generation: &g})
+	p.shard(region).list("generation", appreport.Rank{Generation: g}, directory.Entry{Generation: &g})
 }
 
 // of returns the nodes of a region.

@@ -6,9 +6,9 @@ import (
 
 	global "github.com/firebreak-dev/firebreak/global/directory"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
 	"github.com/firebreak-dev/firebreak/router/directory"
 	"github.com/firebreak-dev/firebreak/router/plan"
@@ -111,7 +111,7 @@ func (t *router) confirm(c *followed) {
 		from.Send(true, func() {
 			for _, a := range all {
 				c.copy.Confirm(directory.Confirmation{
-					Region: c.name, Generation: a.Generation, Reporter: a.Reporter, Digest: a.Digest, Algorithm: presence.DigestAlgorithm,
+					Region: c.name, Generation: a.Generation, Reporter: a.Reporter, Digest: a.Digest, Algorithm: appreport.DigestAlgorithm,
 					Withheld: a.Withheld, At: sent.Add(-a.Age),
 				}, t.now())
 				t.note(c, "confirmation", fmt.Sprint(a))
@@ -145,7 +145,7 @@ func (t *router) checkApp(app fleet.App) error {
 	for _, c := range t.regions {
 		s := c.copy.AppStatus(app, t.now())
 		all = append(all, s)
-		want := presence.ClassOf(t.fleet.of(string(c.name))[0].reporter.machines()[app])
+		want := appreport.ClassOf(t.fleet.of(string(c.name))[0].reporter.machines()[app])
 		if want > 0 {
 			run = append(run, c.name)
 		}

@@ -13,9 +13,9 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/table"
@@ -254,7 +254,7 @@ func (w *World) Look(_ context.Context, n devfleet.Node) (v devfleet.View, err e
 func (w *World) Directory(_ context.Context, n devfleet.Node) (devfleet.Directory, error) {
 	w.looks.Lock()
 	defer w.looks.Unlock()
-	d := devfleet.Directory{Classes: map[devfleet.Listing]presence.Class{}, Braked: map[devfleet.Listing]bool{}, Confirmed: map[fleet.Region]time.Duration{}, Shards: map[fleet.Region]devfleet.View{}}
+	d := devfleet.Directory{Classes: map[devfleet.Listing]appreport.Class{}, Braked: map[devfleet.Listing]bool{}, Confirmed: map[fleet.Region]time.Duration{}, Shards: map[fleet.Region]devfleet.View{}}
 	if w.isDown(n) {
 		return d, errDown
 	}

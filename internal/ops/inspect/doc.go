@@ -1,6 +1,6 @@
 // Package inspect groups the procedures that show the state of a fleet and change nothing in it.
 //
-//	survey          finds the state of every process, and what needs attention: `firebreak status`
+//	statussurvey    finds the state of every process, and what needs attention: `firebreak status`
 //	explain         says which machines of an app get traffic, and why the others get none
 //	risk            says what one loss would cost the fleet
 //	timeline        reads the fleet's changes from the history of its routers

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
@@ -154,8 +154,8 @@ func reseeded(region string, g *clusterv1.Generation) *clusterv1.Action {
 	return newAction("reseed", region, "reseeded region %s to generation %v", region, generation(g))
 }
 
-func generation(g *clusterv1.Generation) presence.Generation {
-	return presence.Generation{Number: g.GetNumber(), Bits: g.GetBits()}
+func generation(g *clusterv1.Generation) appreport.Generation {
+	return appreport.Generation{Number: g.GetNumber(), Bits: g.GetBits()}
 }
 
 // wrote reports whether a write changed a row.

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/certexpiry"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 )
@@ -34,7 +35,7 @@ type caller struct {
 }
 
 func (c *caller) expiresSoon(now time.Time) bool {
-	return !now.Before(identity.NoticeFrom(c.notBefore, c.notAfter))
+	return !now.Before(certexpiry.NoticeFrom(c.notBefore, c.notAfter))
 }
 
 func (c *caller) forgotten(now time.Time) bool {

@@ -7,12 +7,12 @@ import (
 	"strconv"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint"
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh/gossip"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 )
 
 // OfMesh returns the findings about peers of another version and about the host's UDP buffer.
-func OfMesh(m *quic.Mesh) (out alarm.Findings) {
+func OfMesh(m *gossip.Mesh) (out alarm.Findings) {
 	var names []string
 	for _, node := range m.OtherVersions() {
 		names = append(names, strconv.Quote(string(node)))
@@ -21,7 +21,7 @@ func OfMesh(m *quic.Mesh) (out alarm.Findings) {
 		out.Raise(alarm.VersionsApart, alarm.Args{"nodes": alarm.JoinNames(names)})
 	}
 	if size := m.SmallBuffer(); size > 0 {
-		out.Raise(alarm.BufferSmall, alarm.Args{"size": fmt.Sprintf("%d KiB", size>>10), "bytes": strconv.Itoa(quic.WantBuffer)})
+		out.Raise(alarm.BufferSmall, alarm.Args{"size": fmt.Sprintf("%d KiB", size>>10), "bytes": strconv.Itoa(gossip.WantBuffer)})
 	}
 	return out
 }

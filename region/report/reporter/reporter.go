@@ -33,8 +33,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	"github.com/firebreak-dev/firebreak/region/report"
@@ -51,7 +51,7 @@ type View interface {
 	// Candidates returns the live gateways that are ready, including this node if it is.
 	Candidates() []fleet.Worker
 	// Gateways returns up to 4 gateways of the region, live ones first.
-	Gateways() []presence.Gateway
+	Gateways() []appreport.Gateway
 	// PeerLocalities returns the locality of each other node that has a say in the region's.
 	PeerLocalities() []string
 	// Withheld returns the number of records that this node has received but does not
@@ -69,7 +69,7 @@ type Config struct {
 	Node       fleet.Worker
 	Address    string // host:port of this node's gRPC
 	Locality   string // of this node; empty for none
-	Generation presence.Generation
+	Generation appreport.Generation
 	Boot       func() uint64 // the current boot of this node, which rises when it returns from an eviction; nil means zero
 	SchemaHash uint64
 	Globals    []string                                    // host:port of each global node's gRPC; required without LearnedGlobals

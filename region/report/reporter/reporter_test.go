@@ -15,13 +15,13 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport/wire"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	"github.com/firebreak-dev/firebreak/region/report/reporter"
 )
 
-var generation = presence.Generation{Number: 1, Bits: 0xfeed}
+var generation = appreport.Generation{Number: 1, Bits: 0xfeed}
 
 // view is a report.View that the test controls.
 type view struct {
@@ -71,8 +71,8 @@ func (v *view) Candidates() []fleet.Worker {
 
 func (*view) PeerLocalities() []string { return nil }
 
-func (v *view) Gateways() []presence.Gateway {
-	return []presence.Gateway{{Node: "n1", Address: "n1:1"}}
+func (v *view) Gateways() []appreport.Gateway {
+	return []appreport.Gateway{{Node: "n1", Address: "n1:1"}}
 }
 
 func (v *view) Withheld() uint64 { return 0 }

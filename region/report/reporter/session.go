@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport/wire"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	"github.com/firebreak-dev/firebreak/region/report"
@@ -220,7 +220,7 @@ func request(m report.Message) *globalv1.ReportRequest {
 func confirmation(c report.Confirmation) *globalv1.Confirmation {
 	return &globalv1.Confirmation{
 		Region: string(c.Region), Generation: wire.EncodeGeneration(c.Generation), Reporter: string(c.Reporter), Boot: c.Boot,
-		Token: c.Token, Algorithm: presence.DigestAlgorithm, Digest: c.Digest.Bytes(),
+		Token: c.Token, Algorithm: appreport.DigestAlgorithm, Digest: c.Digest.Bytes(),
 		OfferedWithdrawals: uint32(c.Offered), Withheld: c.Withheld, AgeMs: c.AgeMs, Alone: c.Alone,
 	}
 }

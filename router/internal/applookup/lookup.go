@@ -21,9 +21,9 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store/spool"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/ownquery"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -90,7 +90,7 @@ func (f *Finder) Lookup(ctx context.Context, req *routerv1.LookupRequest) (*rout
 		if a.Machines > 0 {
 			st, _ := f.cfg.Directory.AppStatus(a.Part.Region, "")
 			st.Region = a.Part.Region // it may have been removed meanwhile
-			st.Class = presence.Class(bits.Len64(uint64(a.Machines)))
+			st.Class = appreport.Class(bits.Len64(uint64(a.Machines)))
 			resp.Regions = append(resp.Regions, foundIn(st))
 		}
 	}
@@ -100,7 +100,7 @@ func (f *Finder) Lookup(ctx context.Context, req *routerv1.LookupRequest) (*rout
 	resp.Complete = coverage.Complete(parts, ever)
 	resp.DirectoryAgeMs = directorycopy.AgeMS(here)
 	for _, found := range resp.GetRegions() {
-		low, _ := presence.Class(found.GetClass()).Bounds()
+		low, _ := appreport.Class(found.GetClass()).Bounds()
 		found.AtLeast = uint32(low)
 	}
 	f.sortByLocality(resp.Regions)

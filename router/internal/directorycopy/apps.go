@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/router/monitor/overview"
 )
 
@@ -23,7 +23,7 @@ func (c *Copy) FirstApps(n int, matches func(fleet.App) bool) (first []fleet.App
 			first, last = first[:n], first[n-1]
 		}
 	}
-	c.EachApp(func(_ fleet.Region, app fleet.App, _ presence.Class) {
+	c.EachApp(func(_ fleet.Region, app fleet.App, _ appreport.Class) {
 		if last != "" && compare(app, last) >= 0 || !matches(app) {
 			return
 		}
@@ -38,12 +38,12 @@ func (c *Copy) FirstApps(n int, matches func(fleet.App) bool) (first []fleet.App
 // AppsOnlyIn returns the apps that run in some of the chosen regions, and in no other.
 func (c *Copy) AppsOnlyIn(chosen func(fleet.Region) bool) map[fleet.App]bool {
 	out := map[fleet.App]bool{}
-	c.EachApp(func(region fleet.Region, app fleet.App, _ presence.Class) {
+	c.EachApp(func(region fleet.Region, app fleet.App, _ appreport.Class) {
 		if chosen(region) {
 			out[app] = true
 		}
 	})
-	c.EachApp(func(region fleet.Region, app fleet.App, _ presence.Class) {
+	c.EachApp(func(region fleet.Region, app fleet.App, _ appreport.Class) {
 		if len(out) > 0 && !chosen(region) {
 			delete(out, app)
 		}
@@ -70,7 +70,7 @@ func (c *Copy) ExclusiveApps() map[string]int {
 		return last.byRegion
 	}
 	at, out, pairs := map[fleet.App]fleet.Region{}, map[string]int{}, 0
-	c.EachApp(func(region fleet.Region, app fleet.App, _ presence.Class) {
+	c.EachApp(func(region fleet.Region, app fleet.App, _ appreport.Class) {
 		pairs++
 		first, seen := at[app]
 		switch {

@@ -9,15 +9,15 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/router/directory"
 )
 
 // addApps gives a region the apps app-first to app-last.
 func addApps(c *Copy, region fleet.Region, first, last int) {
 	for i := first; i <= last; i++ {
-		c.merge(directory.Entry{Region: region, Rank: "1", Presence: &presence.Record{Region: region, App: fleet.App(fmt.Sprint("app-", i)), Class: 1}})
+		c.merge(directory.Entry{Region: region, Rank: "1", Presence: &appreport.Record{Region: region, App: fleet.App(fmt.Sprint("app-", i)), Class: 1}})
 	}
 }
 

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/router/directory"
 	"github.com/firebreak-dev/firebreak/router/watch/hub"
 )
@@ -149,7 +149,7 @@ func (c *Copy) merge(e directory.Entry) bool {
 		return false
 	}
 	changed, removed := false, false
-	var was, is presence.Class
+	var was, is appreport.Class
 	c.getOrAdd(e.Region).with(func(r *directory.Region) {
 		was = r.Class(e)
 		changed, removed = r.Merge(e, c.now()), r.Removed()
@@ -303,10 +303,10 @@ func (c *Copy) SetVacant(name fleet.Region, vacant bool) {
 }
 
 // Record returns the region's report about itself, and its number of apps.
-func (c *Copy) Record(name fleet.Region) (rec presence.Region, apps int) {
+func (c *Copy) Record(name fleet.Region) (rec appreport.Region, apps int) {
 	h, ok := c.get(name)
 	if !ok {
-		return presence.Region{Name: name}, 0
+		return appreport.Region{Name: name}, 0
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -315,8 +315,8 @@ func (c *Copy) Record(name fleet.Region) (rec presence.Region, apps int) {
 
 // unlistedRegions returns the regions that the followed global node does not know, with
 // their generations.
-func (c *Copy) unlistedRegions() map[fleet.Region]presence.Generation {
-	out := map[fleet.Region]presence.Generation{}
+func (c *Copy) unlistedRegions() map[fleet.Region]appreport.Generation {
+	out := map[fleet.Region]appreport.Generation{}
 	for _, name := range c.Names() {
 		if h, ok := c.get(name); ok {
 			h.with(func(r *directory.Region) {
@@ -338,11 +338,11 @@ func (c *Copy) brakedApps(name fleet.Region) (n int) {
 }
 
 // EachApp calls fn for each app of each region, in the order of regions.
-func (c *Copy) EachApp(fn func(region fleet.Region, app fleet.App, class presence.Class)) {
+func (c *Copy) EachApp(fn func(region fleet.Region, app fleet.App, class appreport.Class)) {
 	for _, name := range c.Names() {
 		if h, ok := c.get(name); ok {
 			h.with(func(r *directory.Region) {
-				r.EachApp(func(app fleet.App, class presence.Class) { fn(name, app, class) })
+				r.EachApp(func(app fleet.App, class appreport.Class) { fn(name, app, class) })
 			})
 		}
 	}

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/directory"
 	"github.com/firebreak-dev/firebreak/router/internal/clientwatch"
@@ -79,7 +79,7 @@ func serveWatches(c *directorycopy.Copy, now func() instant.Instant) (_ *clientw
 		Feed: func(region fleet.Region) *hub.Feed { return watches.Feed(region) },
 	})
 	regions := regionclient.NewPool(regionclient.Config{
-		Record: func(fleet.Region) presence.Region { return presence.Region{} }, Now: now, Logger: log,
+		Record: func(fleet.Region) appreport.Region { return appreport.Region{} }, Now: now, Logger: log,
 	})
 	watches = regionwatch.NewSet(regionwatch.Config{
 		Regions: regions, Hub: h, Transit: meter, Now: now, Logger: log,
@@ -103,7 +103,7 @@ func TestWatchSaysWhenTheListOfRegionsIsOld(t *testing.T) {
 		return instant.Instant{UnixNano: int64(time.Hour) + int64(d), Mono: d}
 	}
 	c := directorycopy.New(directorycopy.Config{Fleet: "test", Now: now})
-	c.Merge(directory.Entry{Region: "iad", Rank: "1", Record: &presence.Region{Name: "iad"}})
+	c.Merge(directory.Entry{Region: "iad", Rank: "1", Record: &appreport.Region{Name: "iad"}})
 	c.SetAnswered("g1", now())
 	s, watches := serveWatches(c, now)
 	ctx, cancel := context.WithCancel(t.Context())

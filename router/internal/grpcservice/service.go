@@ -12,7 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/internal/applookup"
-	"github.com/firebreak-dev/firebreak/router/internal/canaries"
+	"github.com/firebreak-dev/firebreak/router/internal/canarykeeper"
 	"github.com/firebreak-dev/firebreak/router/internal/clientwatch"
 	"github.com/firebreak-dev/firebreak/router/internal/directorycopy"
 	"github.com/firebreak-dev/firebreak/router/internal/fleetstatus"
@@ -31,7 +31,7 @@ type Config struct {
 	Apps      *applookup.Finder
 	Queries   *sqlquery.Executor
 	Clients   *clientwatch.Server
-	Canaries  *canaries.Keeper
+	Canaries  *canarykeeper.Keeper
 	Routes    *routetable.Reader
 	Monitor   *fleetstatus.Monitor
 	Status    *ownstatus.Describer

@@ -18,8 +18,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/app/apphistory"
 	"github.com/firebreak-dev/firebreak/internal/fleet/app/applist"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route/routeview"
 	"github.com/firebreak-dev/firebreak/internal/host/spelling"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -214,7 +214,7 @@ func (v webRouter) Apps(text, after string, most int, lost bool) web.Apps {
 // NearApps implements [web.Router].
 func (v webRouter) NearApps(app string) []string {
 	seen := map[string]bool{}
-	v.cfg.Directory.EachApp(func(_ fleet.Region, one fleet.App, _ presence.Class) { seen[string(one)] = true })
+	v.cfg.Directory.EachApp(func(_ fleet.Region, one fleet.App, _ appreport.Class) { seen[string(one)] = true })
 	delete(seen, app)
 	return spelling.Near(app, slices.Collect(maps.Keys(seen)), 5)
 }

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 )
 
 func testMetrics() Metrics {
@@ -30,7 +30,7 @@ func TestOnlyASilentRegionIsLeftAloneAfterTimeouts(t *testing.T) {
 			c := newClient(&Client{
 				name: "iad", log: slog.New(slog.DiscardHandler), metrics: testMetrics(),
 				now:    func() instant.Instant { return instant.Of(time.Now(), time.Since(start)) },
-				record: func() presence.Region { return presence.Region{Gateways: make([]presence.Gateway, 1)} },
+				record: func() appreport.Region { return appreport.Region{Gateways: make([]appreport.Gateway, 1)} },
 				dial:   func(string) (*grpc.ClientConn, error) { return nil, nil },
 			})
 			for range 5 {

@@ -12,20 +12,20 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/ownquery"
 )
 
 // twoGateways returns the client of a region whose gateways answer pings for some time.
 func twoGateways(pingsFor time.Duration) *Client {
 	start := time.Now()
-	gateways := []presence.Gateway{{Node: "a", Address: "a"}, {Node: "b", Address: "b"}}
+	gateways := []appreport.Gateway{{Node: "a", Address: "a"}, {Node: "b", Address: "b"}}
 	c := newClient(&Client{
 		name: "iad", log: slog.New(slog.DiscardHandler), metrics: testMetrics(),
 		now:    func() instant.Instant { return instant.Of(time.Now(), time.Since(start)) },
-		record: func() presence.Region { return presence.Region{Gateways: gateways} },
+		record: func() appreport.Region { return appreport.Region{Gateways: gateways} },
 		dial:   func(string) (*grpc.ClientConn, error) { return nil, nil },
 	})
 	c.ping = func(context.Context, Gateway, time.Duration) bool { return time.Since(start) < pingsFor }

@@ -17,8 +17,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/plan"
 )
@@ -42,7 +42,7 @@ type Client struct {
 	name    fleet.Region
 	self    string // the router's name: routers try the gateways in different orders
 	dial    func(addr string) (*grpc.ClientConn, error)
-	record  func() presence.Region // the region's current record in the directory
+	record  func() appreport.Region // the region's current record in the directory
 	now     func() instant.Instant
 	log     *slog.Logger
 	metrics Metrics
@@ -81,7 +81,7 @@ type Gateway struct {
 var errNoGateway = errors.New("the directory lists no gateway of the region that this router is allowed to use")
 
 // Record returns the region's current record in the directory, without the denied gateways.
-func (c *Client) Record() presence.Region { return c.record() }
+func (c *Client) Record() appreport.Region { return c.record() }
 
 // Gateways returns the region's gateways in the order in which to try them: each router has
 // its own order, and gateways that failed recently come last. It opens and closes
@@ -91,7 +91,7 @@ func (c *Client) Gateways() ([]Gateway, error) {
 	if len(list) == 0 {
 		return nil, errNoGateway
 	}
-	slices.SortFunc(list, func(a, b presence.Gateway) int {
+	slices.SortFunc(list, func(a, b appreport.Gateway) int {
 		return cmp.Compare(xxh3.HashString(c.self+"\x00"+string(a.Node)), xxh3.HashString(c.self+"\x00"+string(b.Node)))
 	})
 	c.mu.Lock()
@@ -126,9 +126,9 @@ func (c *Client) Gateways() ([]Gateway, error) {
 
 // closeUnlisted closes the connections to gateways that are not in list. Closing a gRPC
 // connection does not block.
-func (c *Client) closeUnlisted(list []presence.Gateway) {
+func (c *Client) closeUnlisted(list []appreport.Gateway) {
 	for addr, conn := range c.conns {
-		if !slices.ContainsFunc(list, func(g presence.Gateway) bool { return g.Address == addr }) {
+		if !slices.ContainsFunc(list, func(g appreport.Gateway) bool { return g.Address == addr }) {
 			_ = conn.Close()
 			delete(c.conns, addr)
 			delete(c.failed, addr)
@@ -179,7 +179,7 @@ func (c *Client) otherGatewaySays(ctx context.Context, address string, match fun
 }
 
 // closeOthers closes the connections to gateways that are not in list.
-func (c *Client) closeOthers(list []presence.Gateway) {
+func (c *Client) closeOthers(list []appreport.Gateway) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.closeUnlisted(list)

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -37,11 +37,11 @@ func TestAnUnreadyGatewayIsLeftForAReadyOneOnly(t *testing.T) {
 		t.Cleanup(srv.Stop)
 		alive[name] = lis
 	}
-	var rec presence.Region
+	var rec appreport.Region
 	c := newClient(&Client{
 		name: "iad", log: slog.New(slog.DiscardHandler), metrics: testMetrics(),
 		now:    func() instant.Instant { return instant.Instant{UnixNano: 1, Mono: 1} },
-		record: func() presence.Region { return rec },
+		record: func() appreport.Region { return rec },
 		dial: func(addr string) (*grpc.ClientConn, error) {
 			return grpc.NewClient("passthrough:///"+addr, grpc.WithTransportCredentials(insecure.NewCredentials()),
 				grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
@@ -57,7 +57,7 @@ func TestAnUnreadyGatewayIsLeftForAReadyOneOnly(t *testing.T) {
 		name string
 		want bool
 	}{{"watched", false}, {"dead", false}, {"unready", false}, {"ready", true}} {
-		rec.Gateways = append(rec.Gateways, presence.Gateway{Node: fleet.Worker(g.name), Address: g.name})
+		rec.Gateways = append(rec.Gateways, appreport.Gateway{Node: fleet.Worker(g.name), Address: g.name})
 		if got := c.OtherGatewayReady(t.Context(), "watched"); got != g.want {
 			t.Errorf("with one more, %s: %v", g.name, got)
 		}

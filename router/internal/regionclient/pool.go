@@ -19,15 +19,15 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 )
 
 // Config configures a Pool. All fields are required.
 type Config struct {
 	Self    fleet.Worker                                                     // the router's name: routers try the gateways in different orders
 	Dial    func(addr string, region fleet.Region) (*grpc.ClientConn, error) // must not block
-	Record  func(fleet.Region) presence.Region                               // returns a region's current record in the directory
+	Record  func(fleet.Region) appreport.Region                              // returns a region's current record in the directory
 	Denied  func(record.Node) bool                                           // reports whether the control file denies a gateway
 	Now     func() instant.Instant
 	Logger  *slog.Logger
@@ -60,7 +60,7 @@ func (p *Pool) Client(name fleet.Region) *Client {
 		c = newClient(&Client{
 			name: name, self: string(p.cfg.Self), now: p.cfg.Now, log: p.cfg.Logger, metrics: p.cfg.Metrics,
 			dial:   func(addr string) (*grpc.ClientConn, error) { return p.cfg.Dial(addr, name) },
-			record: func() presence.Region { return p.Allowed(p.cfg.Record(name)) },
+			record: func() appreport.Region { return p.Allowed(p.cfg.Record(name)) },
 		})
 		p.clients[name] = c
 	}
@@ -68,8 +68,8 @@ func (p *Pool) Client(name fleet.Region) *Client {
 }
 
 // Allowed returns a region's record without the denied gateways.
-func (p *Pool) Allowed(rec presence.Region) presence.Region {
-	rec.Gateways = slices.DeleteFunc(slices.Clone(rec.Gateways), func(g presence.Gateway) bool { return p.cfg.Denied(record.Node(g.Node)) })
+func (p *Pool) Allowed(rec appreport.Region) appreport.Region {
+	rec.Gateways = slices.DeleteFunc(slices.Clone(rec.Gateways), func(g appreport.Gateway) bool { return p.cfg.Denied(record.Node(g.Node)) })
 	return rec
 }
 
@@ -80,7 +80,7 @@ func (p *Pool) CloseDenied() {
 	clients := slices.Collect(maps.Values(p.clients))
 	p.mu.Unlock()
 	for _, c := range clients {
-		if all := p.cfg.Record(c.name).Gateways; len(p.Allowed(presence.Region{Gateways: all}).Gateways) < len(all) {
+		if all := p.cfg.Record(c.name).Gateways; len(p.Allowed(appreport.Region{Gateways: all}).Gateways) < len(all) {
 			c.closeOthers(c.record().Gateways)
 		}
 	}

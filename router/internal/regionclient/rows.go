@@ -8,7 +8,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/spool"
-	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/mergedsql"
 )
 
 // Limits of one region's answer to a query that is not merged.
@@ -60,6 +60,6 @@ func (a Answer) Single() (v record.Value, ok bool) {
 
 // OverLimit reports whether an error comes from the router's limits for statements.
 func OverLimit(err error) bool {
-	_, limit := errors.AsType[*reduce.LimitError](err)
+	_, limit := errors.AsType[*mergedsql.LimitError](err)
 	return limit || errors.Is(err, spool.ErrNoSpace)
 }

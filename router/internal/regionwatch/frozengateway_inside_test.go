@@ -13,9 +13,9 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -66,8 +66,8 @@ func TestASilentGatewayIsLeftEarlyOnlyIfAReadyPeerTakesItForDead(t *testing.T) {
 			begun := time.Now()
 			h := watchOf(t, regionclient.Config{
 				Now: func() instant.Instant { return instant.Instant{UnixNano: 1, Mono: 1}.Add(time.Since(begun)) },
-				Record: func(fleet.Region) presence.Region {
-					return presence.Region{Gateways: []presence.Gateway{{Node: "a", Address: "a"}, {Node: "b", Address: "b"}}}
+				Record: func(fleet.Region) appreport.Region {
+					return appreport.Region{Gateways: []appreport.Gateway{{Node: "a", Address: "a"}, {Node: "b", Address: "b"}}}
 				},
 				Dial: func(address string, _ fleet.Region) (*grpc.ClientConn, error) {
 					return grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(insecure.NewCredentials()),

@@ -16,9 +16,9 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/internal/directorycopy"
@@ -78,7 +78,7 @@ func TestAStreamOpensOnceAClientHasSubscribed(t *testing.T) {
 		var attempts atomic.Int64
 		h := watchOf(t, regionclient.Config{
 			Now:    func() instant.Instant { return instant.Instant{UnixNano: 1, Mono: 1} },
-			Record: func(fleet.Region) presence.Region { attempts.Add(1); return presence.Region{} },
+			Record: func(fleet.Region) appreport.Region { attempts.Add(1); return appreport.Region{} },
 		})
 		expect := func(when string, want bool) {
 			t.Helper()
@@ -101,7 +101,7 @@ func TestAStreamOpensIfTheLastAppWasRemovedAndAddedAgain(t *testing.T) {
 		var attempts atomic.Int64
 		h := watchOf(t, regionclient.Config{
 			Now:    func() instant.Instant { return instant.Instant{UnixNano: 1, Mono: 1} },
-			Record: func(fleet.Region) presence.Region { attempts.Add(1); return presence.Region{} },
+			Record: func(fleet.Region) appreport.Region { attempts.Add(1); return appreport.Region{} },
 		})
 		add := func(core *watch.Region) { core.Add(1, "web", h.now()) }
 		h.feed.Update(add)
@@ -121,10 +121,10 @@ func TestAStreamOpensIfTheLastAppWasRemovedAndAddedAgain(t *testing.T) {
 
 // A region may list its second gateway only after the watch has begun.
 func TestAWatchLeavesAnUnreadyGatewayOnceThereIsAnother(t *testing.T) {
-	rec := presence.Region{Gateways: make([]presence.Gateway, 1)}
+	rec := appreport.Region{Gateways: make([]appreport.Gateway, 1)}
 	now := instant.Instant{UnixNano: int64(time.Hour), Mono: time.Hour}
 	h := watchOf(t, regionclient.Config{
-		Now: func() instant.Instant { return now }, Record: func(fleet.Region) presence.Region { return rec },
+		Now: func() instant.Instant { return now }, Record: func(fleet.Region) appreport.Region { return rec },
 	})
 	begun := now
 	now = now.Add(unreadyPatience + time.Second)
@@ -138,7 +138,7 @@ func TestAWatchLeavesAnUnreadyGatewayOnceThereIsAnother(t *testing.T) {
 	if err := h.checkStream(begun, now); err != nil {
 		t.Errorf("with one gateway: %v", err)
 	}
-	rec.Gateways = make([]presence.Gateway, 2)
+	rec.Gateways = make([]appreport.Gateway, 2)
 	if err := h.checkStream(begun, now); !errors.Is(err, errUnready) {
 		t.Errorf("with another one: %v, want %v", err, errUnready)
 	}

@@ -9,36 +9,36 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/mergedsql"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlvalue"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
-	"github.com/firebreak-dev/firebreak/router/internal/merged"
+	"github.com/firebreak-dev/firebreak/router/internal/mergedfetch"
 	"github.com/firebreak-dev/firebreak/router/internal/regionclient"
 	"github.com/firebreak-dev/firebreak/router/plan"
 )
 
 // queryMerged fetches the rows that the statement needs, and runs it once.
-func (e *Executor) queryMerged(caller context.Context, req *routerv1.QueryRequest, p plan.Plan, policy plan.Policy, u *queryResult) (merged.Input, error) {
+func (e *Executor) queryMerged(caller context.Context, req *routerv1.QueryRequest, p plan.Plan, policy plan.Policy, u *queryResult) (mergedfetch.Input, error) {
 	ctx, cancel := withQueryTime(caller, req.GetTimeoutMs())
 	defer cancel()
 	args := sqlvalue.FromRow(&clusterv1.Row{Values: req.GetArgs()})
-	in, err := e.fetcher.Fetch(ctx, merged.Query{
+	in, err := e.fetcher.Fetch(ctx, mergedfetch.Query{
 		SQL: req.GetSql(), Args: args, Scope: p, Policy: policy,
 		Prune: func(region fleet.Region, app fleet.App) (coverage.Part, bool) {
 			st, known := e.cfg.Directory.AppStatus(region, app)
 			return st.Part, known && st.Part.State == coverage.Pruned
 		},
-		Ask: func(ctx context.Context, region fleet.Region, r *merged.Request) merged.Answer {
+		Ask: func(ctx context.Context, region fleet.Region, r *mergedfetch.Request) mergedfetch.Answer {
 			ask := &regionv1.QueryRequest{
 				Sql: r.SQL, Args: sqlvalue.ToRow(r.Args).GetValues(), App: cmp.Or(req.GetApp(), string(r.App)), TimeoutMs: millisecondsLeft(ctx),
 			}
 			a := e.cfg.Regions.Client(region).Query(ctx, ask, func() regionclient.Receiver { return r.NewRows(u.spool) })
-			rows, _ := a.Rows.(*merged.Rows)
-			return merged.Answer{Part: a.Part, Rows: rows, Invalid: a.Invalid(), Limit: a.Limit, NewestEnd: a.NewestEnd}
+			rows, _ := a.Rows.(*mergedfetch.Rows)
+			return mergedfetch.Answer{Part: a.Part, Rows: rows, Invalid: a.Invalid(), Limit: a.Limit, NewestEnd: a.NewestEnd}
 		},
 	})
 	if err != nil {
@@ -51,12 +51,12 @@ func (e *Executor) queryMerged(caller context.Context, req *routerv1.QueryReques
 		return in, nil
 	}
 	maxRows := int(min(req.GetMaxRows(), math.MaxInt32))
-	return in, e.runStatement(caller, req, reduce.Statement{SQL: req.GetSql(), Args: args, Tables: in.Tables, MaxRows: maxRows}, u)
+	return in, e.runStatement(caller, req, mergedsql.Statement{SQL: req.GetSql(), Args: args, Tables: in.Tables, MaxRows: maxRows}, u)
 }
 
 // runStatement runs a statement at the router, and sends its result. The request's timeout begins
 // again, because a silent region may have used it up.
-func (e *Executor) runStatement(caller context.Context, req *routerv1.QueryRequest, st reduce.Statement, u *queryResult) error {
+func (e *Executor) runStatement(caller context.Context, req *routerv1.QueryRequest, st mergedsql.Statement, u *queryResult) error {
 	ctx, cancel := withQueryTime(caller, req.GetTimeoutMs())
 	defer cancel()
 	result, err := e.cfg.Statements.Run(ctx, st, u.spool)

@@ -4,7 +4,7 @@
 // covered.
 //
 // gRPC, HTTP and the PostgreSQL port all use Executor.Query. Package plan chooses the regions, and
-// package merged fetches the rows of a merged statement.
+// package mergedfetch fetches the rows of a merged statement.
 package sqlquery
 
 import (
@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store/spool"
-	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/mergedsql"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
@@ -24,7 +24,7 @@ import (
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/internal/directorycopy"
-	"github.com/firebreak-dev/firebreak/router/internal/merged"
+	"github.com/firebreak-dev/firebreak/router/internal/mergedfetch"
 	"github.com/firebreak-dev/firebreak/router/internal/regionclient"
 	"github.com/firebreak-dev/firebreak/router/plan"
 )
@@ -39,7 +39,7 @@ const (
 type Config struct {
 	Directory   *directorycopy.Copy
 	Regions     *regionclient.Pool
-	Statements  *reduce.Engine        // runs merged and reduce statements
+	Statements  *mergedsql.Engine     // runs merged and reduce statements
 	CheckDenied func(fleet.App) error // returns an error if the control file denies the app
 	Now         func() instant.Instant
 }
@@ -47,12 +47,12 @@ type Config struct {
 // Executor runs the queries of all users. Safe for concurrent use.
 type Executor struct {
 	cfg     Config
-	fetcher *merged.Fetcher
+	fetcher *mergedfetch.Fetcher
 }
 
 // NewExecutor returns an Executor.
 func NewExecutor(cfg Config) *Executor {
-	return &Executor{cfg: cfg, fetcher: &merged.Fetcher{Engine: cfg.Statements}}
+	return &Executor{cfg: cfg, fetcher: &mergedfetch.Fetcher{Engine: cfg.Statements}}
 }
 
 // Query runs one SELECT in each region that can contribute, or once over their merged tables. It
@@ -73,7 +73,7 @@ func (e *Executor) Query(caller context.Context, req *routerv1.QueryRequest, sen
 	}
 	end := &routerv1.QueryEnd{}
 	if req.GetMerged() {
-		var in merged.Input
+		var in mergedfetch.Input
 		in, err = e.queryMerged(caller, req, p, policy, u)
 		end.Notices = in.Notices
 		if in.Named {
@@ -114,7 +114,7 @@ func (e *Executor) queryEach(caller context.Context, req *routerv1.QueryRequest,
 	if !u.reduces || u.columns == nil {
 		return nil
 	}
-	return e.runStatement(caller, req, reduce.Statement{SQL: req.GetReduce(), Tables: []reduce.Table{reduce.Answers(u.columns, u.kept)}}, u)
+	return e.runStatement(caller, req, mergedsql.Statement{SQL: req.GetReduce(), Tables: []mergedsql.Table{mergedsql.Answers(u.columns, u.kept)}}, u)
 }
 
 func checkQuery(req *routerv1.QueryRequest) (plan.Policy, error) {
@@ -231,7 +231,7 @@ type queryResult struct {
 	reduces   bool
 	parts     []coverage.Part
 	columns   []string
-	kept      []reduce.Part // the rows of all regions, only if there is a reduce statement
+	kept      []mergedsql.Part // the rows of all regions, only if there is a reduce statement
 	newestEnd time.Time
 	invalid   []regionclient.Answer // answers of regions that refused the query itself as invalid
 	asked     int
@@ -264,7 +264,7 @@ func (u *queryResult) add(a regionclient.Answer) error {
 		u.newestEnd = a.NewestEnd
 	}
 	if u.reduces {
-		u.kept = append(u.kept, reduce.Part{Label: string(a.Part.Region), Rows: rows.Rows})
+		u.kept = append(u.kept, mergedsql.Part{Label: string(a.Part.Region), Rows: rows.Rows})
 		return nil
 	}
 	return u.send(string(a.Part.Region), rows.Rows)

@@ -15,7 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/child"
+	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/writer"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/ops/data/backup"
 )
@@ -102,7 +102,7 @@ func copyCommand() *cobra.Command {
 			syscall.Umask(0o077)                                        // only the owner may read the checkpoints
 			signal.Ignore(syscall.SIGPIPE)                              // keep copying after the parent has died
 			log := slog.New(slog.NewTextHandler(c.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelWarn}))
-			return child.Copy(c.Context(), c.InOrStdin(), c.OutOrStdout(), log)
+			return writer.Copy(c.Context(), c.InOrStdin(), c.OutOrStdout(), log)
 		},
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/file/textfile"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/ops/access/colleague"
+	"github.com/firebreak-dev/firebreak/internal/ops/access/useraccess"
 )
 
 func accessCommand(e *env) *cobra.Command {
@@ -49,7 +49,7 @@ expired, or if you have replaced the CA.`,
 		Example: "  firebreak access invite bob",
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
-			line, err := colleague.Invite(c.Context(), e.client, args[0], ttl)
+			line, err := useraccess.Invite(c.Context(), e.client, args[0], ttl)
 			if err != nil {
 				return err
 			}
@@ -71,7 +71,7 @@ Your context changes only when you accept the answer.`,
 		Example: "  firebreak access request alice",
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(_ *cobra.Command, args []string) error {
-			text, fingerprint, err := colleague.NewRequest(args[0], ttl)
+			text, fingerprint, err := useraccess.NewRequest(args[0], ttl)
 			if err != nil {
 				return err
 			}
@@ -80,7 +80,7 @@ Your context changes only when you accept the answer.`,
 			return e.line("%s", text)()
 		},
 	}
-	cmdflag.Positive(c.Flags(), &ttl, "ttl", colleague.OperatorTTL, "the lifetime to ask for")
+	cmdflag.Positive(c.Flags(), &ttl, "ttl", useraccess.OperatorTTL, "the lifetime to ask for")
 	return c
 }
 
@@ -106,7 +106,7 @@ not be reachable. Exits with 1 without --yes, or if the name was revoked.`,
 			if err != nil {
 				return err
 			}
-			r, err := colleague.ParseRequest(text)
+			r, err := useraccess.ParseRequest(text)
 			if err != nil {
 				return err
 			}
@@ -115,7 +115,7 @@ not be reachable. Exits with 1 without --yes, or if the name was revoked.`,
 				return exit.With(exit.Usage, err)
 			}
 			r.TTL = cmp.Or(ttl, r.TTL)
-			answer, err := colleague.Sign(c.Context(), e.client, ca, r, e.target.Router)
+			answer, err := useraccess.Sign(c.Context(), e.client, ca, r, e.target.Router)
 			if err != nil {
 				return err
 			}
@@ -150,7 +150,7 @@ func (e *env) pasted(args []string) (string, error) {
 }
 
 func accessAcceptCommand(e *env) *cobra.Command {
-	var a colleague.Acceptance
+	var a useraccess.Acceptance
 	var timeout time.Duration
 	c := &cobra.Command{
 		Use: "accept TEXT", Short: "Save a context from the line that invite or sign printed",
@@ -168,7 +168,7 @@ and paste it on standard input.`,
 			}
 			ctx, cancel := context.WithTimeout(c.Context(), timeout)
 			defer cancel()
-			got, err := colleague.Accept(ctx, a)
+			got, err := useraccess.Accept(ctx, a)
 			if err != nil {
 				return err
 			}
@@ -200,7 +200,7 @@ next renewal. 'firebreak revoke client/NAME--reader' still revokes it, and its
 name can then never be reused. Processes of release 0.4 ignore that.`,
 		Annotations: jsonhelp.Section(accessListJSON),
 		RunE: func(c *cobra.Command, _ []string) error {
-			all, err := colleague.List(c.Context(), e.client)
+			all, err := useraccess.List(c.Context(), e.client)
 			if err != nil {
 				return err
 			}
@@ -230,7 +230,7 @@ Exits with 3 if there is no such reader.`,
 		Example: "  firebreak access revoke bob",
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
-			if err := colleague.Revoke(c.Context(), e.client, args[0]); err != nil {
+			if err := useraccess.Revoke(c.Context(), e.client, args[0]); err != nil {
 				return err
 			}
 			e.note("if %s is also an operator, run: firebreak revoke operator/%[1]s", args[0])
@@ -248,7 +248,7 @@ func (e *env) withAccess(ctx context.Context, run func() error) error {
 	if e.client == nil {
 		return run()
 	}
-	if err := colleague.Renew(ctx, e.client, time.Now()); err != nil {
+	if err := useraccess.Renew(ctx, e.client, time.Now()); err != nil {
 		e.note("warning: your certificate was not renewed; the next command tries again: %v", err)
 	}
 	err := run()

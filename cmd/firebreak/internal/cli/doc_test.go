@@ -16,9 +16,9 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route/routeview"
-	"github.com/firebreak-dev/firebreak/internal/ops/access/admission"
 	"github.com/firebreak-dev/firebreak/internal/ops/access/authority"
-	"github.com/firebreak-dev/firebreak/internal/ops/access/colleague"
+	"github.com/firebreak-dev/firebreak/internal/ops/access/tokenadmin"
+	"github.com/firebreak-dev/firebreak/internal/ops/access/useraccess"
 	"github.com/firebreak-dev/firebreak/internal/ops/data/backup"
 	"github.com/firebreak-dev/firebreak/internal/ops/data/fileimport"
 	"github.com/firebreak-dev/firebreak/internal/ops/data/query"
@@ -30,7 +30,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/ops/inspect/debugbundle"
 	"github.com/firebreak-dev/firebreak/internal/ops/inspect/explain"
 	"github.com/firebreak-dev/firebreak/internal/ops/inspect/risk"
-	"github.com/firebreak-dev/firebreak/internal/ops/inspect/survey"
+	"github.com/firebreak-dev/firebreak/internal/ops/inspect/statussurvey"
 	"github.com/firebreak-dev/firebreak/internal/ops/inspect/withheld"
 	"github.com/firebreak-dev/firebreak/internal/ops/setup/bootstrap"
 	"github.com/firebreak-dev/firebreak/internal/ops/steer/canaryadmin"
@@ -42,7 +42,7 @@ import (
 
 // results lists the types that each command prints as JSON.
 var results = map[string][]any{
-	"access list":        {colleague.Reader{}},
+	"access list":        {useraccess.Reader{}},
 	"app list":           {listedApp{}},
 	"authority add":      {authority.Result{}},
 	"authority remove":   {authority.Result{}},
@@ -62,11 +62,11 @@ var results = map[string][]any{
 	"exec":               {query.Executed{}},
 	"explain":            {explain.Answer{}, explain.URLAnswer{}},
 	"follow corrosion":   {corrosion.Event{}, corrosion.Comparison{}},
-	"host names":         {admission.Granted{}},
+	"host names":         {tokenadmin.Granted{}},
 	"import csv":         {fileimport.Result{}},
 	"init":               {bootstrap.Result{}},
 	"join":               {joinAnswer{}},
-	"leave":              {hostLeft{}, severalLeft{}, admission.Left{}},
+	"leave":              {hostLeft{}, severalLeft{}, tokenadmin.Left{}},
 	"machine destroy":    {machineadmin.Destroyed{}},
 	"machine drain":      {machineadmin.Drained{}},
 	"machine undrain":    {machineadmin.Drained{}},
@@ -82,7 +82,7 @@ var results = map[string][]any{
 	"region restore":     {regionrestore.Result{}},
 	"region start-over":  {startedOver{}},
 	"region reseed":      {reseed.Plan{}, reseed.Result{}},
-	"revoke":             {admission.Revoked{}},
+	"revoke":             {tokenadmin.Revoked{}},
 	"route accept":       {decidedRoute{}},
 	"route list":         {routeview.List{}},
 	"route remove":       {decidedRoute{}},
@@ -91,10 +91,10 @@ var results = map[string][]any{
 	"schema plan":        {rollout.Plan{}},
 	"schema status":      {rollout.Comparison{}},
 	"sql":                {shell.Result{}},
-	"status":             {survey.Process{}, survey.Notice{}, alarm.Alarm{}, overview.Runway{}, release.Version{}, release.Wait{}, risk.Report{}},
+	"status":             {statussurvey.Process{}, statussurvey.Notice{}, alarm.Alarm{}, overview.Runway{}, release.Version{}, release.Wait{}, risk.Report{}},
 	"host list":          {overview.HostList{}},
-	"token create":       {admission.Created{}},
-	"token list":         {admission.Token{}},
+	"token create":       {tokenadmin.Created{}},
+	"token list":         {tokenadmin.Token{}},
 	"token revoke":       {revokedToken{}},
 	"wait":               {waitAnswer{}},
 	"watch":              {appwatch.Event{}, query.Event{}},

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/jsonhelp"
-	"github.com/firebreak-dev/firebreak/internal/ops/access/admission"
+	"github.com/firebreak-dev/firebreak/internal/ops/access/tokenadmin"
 )
 
 func hostNamesCommand(e *env) *cobra.Command {
@@ -28,7 +28,7 @@ and with 3 if it has not joined.`,
 		Example:     "  firebreak host names router/global-1 --add sql.example.net",
 		Args:        cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
-			g, err := admission.GrantNames(c.Context(), e.client, args[0], add, remove)
+			g, err := tokenadmin.GrantNames(c.Context(), e.client, args[0], add, remove)
 			if err != nil {
 				return err
 			}

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	runcmd "github.com/firebreak-dev/firebreak/cmd/firebreak/internal/run"
+	"github.com/firebreak-dev/firebreak/internal/fleet/certexpiry"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/ops/access/authority"
@@ -71,7 +72,7 @@ func newJoinedFleet(t *testing.T) *joinedFleet {
 // install makes a certificate by hand.
 func (f *joinedFleet) install(id identity.ID, dir string) identity.Files {
 	id.Fleet = fleettest.Name
-	cert, key, err := f.CA.Issue(id, nil, identity.ExpiryNotice*3)
+	cert, key, err := f.CA.Issue(id, nil, certexpiry.Notice*3)
 	f.check(err)
 	files, err := f.CA.Install(dir, "own", cert, key)
 	f.check(err)

@@ -13,14 +13,14 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	"github.com/firebreak-dev/firebreak/internal/ops/access/admission"
+	"github.com/firebreak-dev/firebreak/internal/ops/access/tokenadmin"
 	"github.com/firebreak-dev/firebreak/internal/ops/setup/installation"
 	"github.com/firebreak-dev/firebreak/internal/ops/setup/join"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 )
 
 func leaveCommand(e *env) *cobra.Command {
-	var cfg admission.LeaveConfig
+	var cfg tokenadmin.LeaveConfig
 	var role, dir string
 	c := e.withTargetFlags(&cobra.Command{
 		Use: "leave [NAME...]", Short: "Remove this host or others from the fleet",
@@ -96,12 +96,12 @@ is unknown.`,
 
 // severalLeft is the answer of leave with several names.
 type severalLeft struct {
-	Hosts []admission.Left `json:"hosts"`
+	Hosts []tokenadmin.Left `json:"hosts"`
 }
 
-func leaveByName(ctx context.Context, e *env, names []string, cfg admission.LeaveConfig) error {
+func leaveByName(ctx context.Context, e *env, names []string, cfg tokenadmin.LeaveConfig) error {
 	cfg.Note = e.note
-	all, err := admission.Leave(ctx, e.client, names, cfg)
+	all, err := tokenadmin.Leave(ctx, e.client, names, cfg)
 	if len(all) == 0 {
 		return err
 	}
@@ -113,7 +113,7 @@ func leaveByName(ctx context.Context, e *env, names []string, cfg admission.Leav
 	return errors.Join(err, e.print(document, func() error { return printLeft(&e.printer, all) }))
 }
 
-func printLeft(p *printer, all []admission.Left) error {
+func printLeft(p *printer, all []tokenadmin.Left) error {
 	for _, left := range all {
 		text := left.Name + " has left"
 		if left.Machines > 0 {
@@ -127,7 +127,7 @@ func printLeft(p *printer, all []admission.Left) error {
 }
 
 // noteLeft says what is left to do. It names each token once.
-func noteLeft(p *printer, all []admission.Left) {
+func noteLeft(p *printer, all []tokenadmin.Left) {
 	var named, stranded []string
 	for _, left := range all {
 		left.Tokens = slices.DeleteFunc(slices.Clone(left.Tokens), func(id string) bool { return slices.Contains(named, id) })
@@ -155,7 +155,7 @@ type hostLeft struct {
 	Roles []join.Left `json:"roles"`
 }
 
-func leaveThisHost(c *cobra.Command, e *env, role, dir string, flags admission.LeaveConfig) (err error) {
+func leaveThisHost(c *cobra.Command, e *env, role, dir string, flags tokenadmin.LeaveConfig) (err error) {
 	for _, flag := range []string{"router", "node", "socket", "cert", "context", "dev"} { // a script has lost its NAME
 		if c.Flags().Changed(flag) {
 			return exit.With(exit.Usage,

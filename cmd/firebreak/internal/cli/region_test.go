@@ -12,7 +12,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/brake"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
@@ -95,7 +95,7 @@ func TestTheAlarmOfTheBrakeNamesTheCommandThatEndsIt(t *testing.T) {
 	at := append([]string{"--node", g1.GRPC}, as...)
 	addRegion(t, "ams --generation 1-00000000000000ff", at...)
 	r, _ := f.report(g1.GRPC, "ams", &clusterpb.Generation{Number: 1, Bits: 0xff})
-	r.apps(60, 1, time.Now().Add(-2*presence.MinBrakeAge))
+	r.apps(60, 1, time.Now().Add(-2*brake.MinAge))
 	if n := r.apps(60, 0, time.Now()); n != 30 {
 		t.Fatalf("%d of 60 withdrawals went through, want 30", n)
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport/wire"
 	globalpb "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/cmdflag"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/ops/data/reseed"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
@@ -104,7 +104,7 @@ Exits with 4 if some nodes were not reached.`,
 }
 
 // parse checks the flags. It returns what to restore, and the generation to start.
-func (f reseedFlags) parse(region string) (cfg reseed.Config, next presence.Generation, err error) {
+func (f reseedFlags) parse(region string) (cfg reseed.Config, next appreport.Generation, err error) {
 	cfg = reseed.Config{Region: region, From: f.from, Of: f.of, Undo: f.undo != "", BudgetMB: f.budget}
 	if err := cmp.Or(fleet.Region(region).Check(), f.checkCombination()); err != nil {
 		return cfg, next, err

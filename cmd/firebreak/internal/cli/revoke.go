@@ -7,11 +7,11 @@ import (
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
-	"github.com/firebreak-dev/firebreak/internal/ops/access/admission"
+	"github.com/firebreak-dev/firebreak/internal/ops/access/tokenadmin"
 )
 
 func revokeCommand(e *env) *cobra.Command {
-	var cfg admission.RevokeConfig
+	var cfg tokenadmin.RevokeConfig
 	c := e.withTargetFlags(&cobra.Command{
 		Use: "revoke NAME", Short: "Revoke a certificate, so that the fleet rejects it",
 		Long: `Revoke a certificate. Within seconds, every process that can reach a global node
@@ -41,7 +41,7 @@ NAME is unknown.`,
   firebreak revoke operator/alice`,
 		Args: cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
-			r, err := admission.Revoke(c.Context(), e.client, args[0], cfg)
+			r, err := tokenadmin.Revoke(c.Context(), e.client, args[0], cfg)
 			if err != nil {
 				return err
 			}
@@ -61,7 +61,7 @@ NAME is unknown.`,
 }
 
 // noteRemains says what is left to do after a revocation.
-func noteRemains(p *printer, r admission.Revoked) {
+func noteRemains(p *printer, r tokenadmin.Revoked) {
 	if r.HandMade {
 		p.note("every manually issued certificate for %s is now rejected permanently", r.Identity)
 	}

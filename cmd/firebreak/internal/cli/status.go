@@ -13,11 +13,11 @@ import (
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/certexpiry"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
-	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
 	"github.com/firebreak-dev/firebreak/internal/ops/inspect/risk"
-	"github.com/firebreak-dev/firebreak/internal/ops/inspect/survey"
+	"github.com/firebreak-dev/firebreak/internal/ops/inspect/statussurvey"
 	"github.com/firebreak-dev/firebreak/router/monitor/overview"
 )
 
@@ -57,7 +57,7 @@ no process answered.`,
 		Example:     "  firebreak status\n  firebreak status --risks",
 		Args:        cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			s, err := survey.Take(c.Context(), e.client)
+			s, err := statussurvey.Take(c.Context(), e.client)
 			if err != nil {
 				return err
 			}
@@ -66,7 +66,7 @@ no process answered.`,
 				return cmp.Or(printRisks(&e.printer, report), s.Err())
 			}
 			if !e.forPeople() {
-				survey.AddSwitches(c.Context(), e.client, s.Processes)
+				statussurvey.AddSwitches(c.Context(), e.client, s.Processes)
 			}
 			if err := printStatus(&e.printer, s); err != nil {
 				return err
@@ -81,18 +81,18 @@ no process answered.`,
 	return c
 }
 
-func printStatus(p *printer, s survey.Survey) error {
+func printStatus(p *printer, s statussurvey.Survey) error {
 	programs := s.Programs()
 	versions, waits := release.Versions(programs), release.Waits(programs)
-	asked := slices.DeleteFunc(slices.Clone(s.Processes), func(one survey.Process) bool { return one.Unasked })
+	asked := slices.DeleteFunc(slices.Clone(s.Processes), func(one statussurvey.Process) bool { return one.Unasked })
 	document := struct {
-		Nodes     []survey.Process  `json:"nodes"`
-		Attention []alarm.Alarm     `json:"attention"`
-		Versions  []release.Version `json:"versions"`
-		Waiting   []release.Wait    `json:"waiting"`
-		Runway    *overview.Runway  `json:"runway,omitempty"`
-		Warnings  []survey.Warning  `json:"warnings"`
-		Notices   []survey.Notice   `json:"notices"`
+		Nodes     []statussurvey.Process `json:"nodes"`
+		Attention []alarm.Alarm          `json:"attention"`
+		Versions  []release.Version      `json:"versions"`
+		Waiting   []release.Wait         `json:"waiting"`
+		Runway    *overview.Runway       `json:"runway,omitempty"`
+		Warnings  []statussurvey.Warning `json:"warnings"`
+		Notices   []statussurvey.Notice  `json:"notices"`
 	}{asked, append([]alarm.Alarm{}, s.Alarms...), versions, waits, s.Runway, s.Warnings(), s.Notices()}
 	return p.printList(document, linesOf(asked), func() error {
 		urgent := s.Runway != nil && s.Runway.GlobalDown
@@ -117,7 +117,7 @@ func printStatus(p *printer, s survey.Survey) error {
 	})
 }
 
-func printWarnings(p *printer, all []survey.Warning) {
+func printWarnings(p *printer, all []statussurvey.Warning) {
 	for _, w := range all {
 		who := "edge"
 		if len(w.Nodes) > 0 {
@@ -131,7 +131,7 @@ func printWarnings(p *printer, all []survey.Warning) {
 	}
 }
 
-func printProcesses(p *printer, all []survey.Process) error {
+func printProcesses(p *printer, all []statussurvey.Process) error {
 	var rows [][]string
 	for _, s := range all {
 		if !s.Unasked || !s.Answers {
@@ -144,7 +144,7 @@ func printProcesses(p *printer, all []survey.Process) error {
 
 // markDraining marks the rows of workers that are being drained. It adds rows
 // for workers that were not asked.
-func markDraining(rows [][]string, all []survey.Process) [][]string {
+func markDraining(rows [][]string, all []statussurvey.Process) [][]string {
 	marked := map[string]bool{}
 	for _, s := range all {
 		for _, worker := range s.Draining {
@@ -166,7 +166,7 @@ func markDraining(rows [][]string, all []survey.Process) [][]string {
 }
 
 // printCheckpoints prints the state of the checkpoints, if any node makes some.
-func printCheckpoints(p *printer, all []survey.Process) error {
+func printCheckpoints(p *printer, all []statussurvey.Process) error {
 	ago := func(ms int64, before string) string {
 		if ms == 0 {
 			return before
@@ -189,7 +189,7 @@ func printCheckpoints(p *printer, all []survey.Process) error {
 	return p.table([]string{"CHECKPOINTS OF", "TO", "SAFE IF YOU LOSE", "UP TO", "LAST RESTORED"}, rows)
 }
 
-func processRow(s survey.Process) []string {
+func processRow(s statussurvey.Process) []string {
 	state := "ready"
 	switch {
 	case !s.Answers:
@@ -197,7 +197,7 @@ func processRow(s survey.Process) []string {
 	case !s.Ready:
 		state = "not ready"
 	}
-	if ends := time.UnixMilli(s.CertificateEnds); s.CertificateEnds > 0 && !s.Joined && time.Until(ends) < identity.ExpiryNotice {
+	if ends := time.UnixMilli(s.CertificateEnds); s.CertificateEnds > 0 && !s.Joined && time.Until(ends) < certexpiry.Notice {
 		state += ", certificate expires " + ends.UTC().Format(time.DateOnly)
 	}
 	n := func(v uint64) string { return strconv.FormatUint(v, 10) }

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh/gossip"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
@@ -152,7 +152,7 @@ func nodeMissesAReseed(s *scene) {
 	const next = "2-0000000000000008"
 	s.me.acts(ok, words("region add reseed --generation "+next)...)
 	w1 := s.host("w1")
-	w1.cfg.Generation = quic.Generation{Number: 2, Bits: 8}
+	w1.cfg.Generation = gossip.Generation{Number: 2, Bits: 8}
 	w1.start().listed()
 	w2 := s.host("w2")
 	w2.start().listed().stop()

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/loopback"
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh/gossip"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	names "github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
@@ -98,7 +98,7 @@ func (s *scene) host(name string, seeds ...*host) *host {
 	s.t.Cleanup(func() { os.RemoveAll(dir) })
 	h := &host{scene: s, worker: worker{t: s.t, socket: filepath.Join(dir, "s")}}
 	h.cfg = region.Config{
-		Fleet: "acme", Region: names.Region(s.region), Node: names.Worker(name), Generation: quic.Generation{Number: 1, Bits: 7}, Data: filepath.Join(dir, "d"),
+		Fleet: "acme", Region: names.Region(s.region), Node: names.Worker(name), Generation: gossip.Generation{Number: 1, Bits: 7}, Data: filepath.Join(dir, "d"),
 		Identity: s.Source(identity.ID{Role: identity.Gateway, Region: s.region, Name: name}), Gateway: true, Globals: []string{s.global},
 		Gossip: loopback.Host() + ":0", GRPC: loopback.Host() + ":0", Socket: h.socket, Durability: sqlite.OS, Version: "test", AlarmsEarlier: time.Hour,
 	}

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/brake"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
@@ -41,7 +41,7 @@ func removedRegionRuns(s *scene) {
 func (s *scene) hadApps(had, has int) {
 	s.list()
 	r, end := s.report(s.global, s.region, &clusterpb.Generation{Number: 1, Bits: 7})
-	r.apps(had, 1, time.Now().Add(-max(2*presence.MinBrakeAge, 20*time.Minute)))
+	r.apps(had, 1, time.Now().Add(-max(2*brake.MinAge, 20*time.Minute)))
 	end()
 	w := s.host("w1")
 	w.cfg.Globals = nil // it reports nothing before it has its machines

@@ -12,7 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/cmdflag"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	"github.com/firebreak-dev/firebreak/internal/ops/access/admission"
+	"github.com/firebreak-dev/firebreak/internal/ops/access/tokenadmin"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 )
 
@@ -23,7 +23,7 @@ func tokenCommand(e *env) *cobra.Command {
 }
 
 func tokenCreateCommand(e *env) *cobra.Command {
-	var order admission.Order
+	var order tokenadmin.Order
 	var role string
 	var uses uint32
 	c := e.withTargetFlags(&cobra.Command{
@@ -75,7 +75,7 @@ replace.`,
 				order.Home = order.Region
 				order.Region = ""
 			}
-			t, err := admission.CreateToken(c.Context(), e.client, order)
+			t, err := tokenadmin.CreateToken(c.Context(), e.client, order)
 			if err != nil {
 				return err
 			}
@@ -99,7 +99,7 @@ replace.`,
 }
 
 // roleOfToken checks the flags of token create, and returns the role that they mean.
-func roleOfToken(flag string, o admission.Order) (config.Role, error) {
+func roleOfToken(flag string, o tokenadmin.Order) (config.Role, error) {
 	role, err := config.ParseRole(cmp.Or(flag, string(config.RoleRegion)))
 	switch {
 	case err != nil:
@@ -117,7 +117,7 @@ func roleOfToken(flag string, o admission.Order) (config.Role, error) {
 }
 
 // describeToken says on standard error what a new token is good for.
-func describeToken(p *printer, t admission.Created) {
+func describeToken(p *printer, t tokenadmin.Created) {
 	if t.NewRegion {
 		p.note("region %s is new; if that is a typo, run 'firebreak token revoke %s' and 'firebreak region remove %[1]s'",
 			t.Region, t.ID)
@@ -151,7 +151,7 @@ func describeToken(p *printer, t admission.Created) {
 		utc(t.Expires))
 }
 
-func placeOf(t admission.Created) string {
+func placeOf(t tokenadmin.Created) string {
 	if t.Home != "" {
 		return "the role edge with the home " + t.Home
 	}
@@ -170,7 +170,7 @@ func tokenListCommand(e *env) *cobra.Command {
 		Annotations: jsonhelp.Section("A list with one object for each token:" + tokenJSON),
 		Example:     "  firebreak token list",
 		RunE: func(c *cobra.Command, _ []string) error {
-			all, err := admission.ListTokens(c.Context(), e.client)
+			all, err := tokenadmin.ListTokens(c.Context(), e.client)
 			if err != nil {
 				return err
 			}

@@ -10,8 +10,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	"github.com/firebreak-dev/firebreak/internal/ops/access/admission"
-	"github.com/firebreak-dev/firebreak/internal/ops/inspect/survey"
+	"github.com/firebreak-dev/firebreak/internal/ops/access/tokenadmin"
+	"github.com/firebreak-dev/firebreak/internal/ops/inspect/statussurvey"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/token"
 )
 
@@ -67,22 +67,22 @@ Exits with 1 if --hosts needs --force, and with 3 if there is no such token.`,
 
 // revokeToken revokes the token before it lists the hosts, so that none joins in between.
 func revokeToken(ctx context.Context, e *env, text string, hosts, force bool) error {
-	id, err := admission.RevokeToken(ctx, e.client, text)
+	id, err := tokenadmin.RevokeToken(ctx, e.client, text)
 	if err != nil {
 		return err
 	}
-	members, err := admission.HostsOfToken(ctx, e.client, id)
+	members, err := tokenadmin.HostsOfToken(ctx, e.client, id)
 	if err != nil {
 		return fmt.Errorf("token %s is revoked, but its hosts could not be listed: %w", id, err)
 	}
 	if hosts {
-		if err := admission.RevokeHosts(ctx, e.client, members, force); err != nil {
+		if err := tokenadmin.RevokeHosts(ctx, e.client, members, force); err != nil {
 			return fmt.Errorf("token %s is revoked, but hosts that used it are not: %w", id, err)
 		}
 	}
 	out := revokedToken{ID: id, Hosts: []tokenHost{}, HostsRevoked: hosts}
 	for _, m := range members {
-		out.Hosts = append(out.Hosts, tokenHost{survey.Path(m.ID), m.Address})
+		out.Hosts = append(out.Hosts, tokenHost{statussurvey.Path(m.ID), m.Address})
 	}
 	return e.print(out, func() error { return printRevokedToken(&e.printer, out) })
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/region/worker"
@@ -87,7 +87,7 @@ func where(ctx context.Context, p *printer, conn *client.Conn, app string) error
 		Complete: r.GetComplete(), DirectoryAgeMS: r.GetDirectoryAgeMs(),
 	}
 	for _, f := range r.GetRegions() {
-		low, _ := presence.Class(f.GetClass()).Bounds()
+		low, _ := appreport.Class(f.GetClass()).Bounds()
 		a.Regions = append(a.Regions, foundRegion{f.GetRegion(), f.GetLocality(), f.GetClass(), low})
 	}
 	if len(a.Regions) == 0 && len(a.Coverage) == 0 {

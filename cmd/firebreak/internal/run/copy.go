@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh/gossip"
 	"github.com/firebreak-dev/firebreak/internal/ops/setup/clone"
 )
 
@@ -31,7 +31,7 @@ func (s process) whileOriginal(ctx context.Context, r clone.Role, serve func(con
 	err = serve(serving)
 	stop()
 	watch.Wait()
-	duplicate, isDuplicate := errors.AsType[*quic.DuplicateNameError](err)
+	duplicate, isDuplicate := errors.AsType[*gossip.DuplicateNameError](err)
 	switch {
 	case refusal != nil || !isDuplicate:
 		return cmp.Or(refusal, err)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh/gossip"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/region"
 )
@@ -59,7 +59,7 @@ func hasGeneration(n any, f config.File) bool {
 		return false
 	}
 	g, err := config.ParseGeneration(file.Generation)
-	return err == nil && node.ConfiguredGeneration(quic.Generation{Number: g.Number, Bits: g.Bits})
+	return err == nil && node.ConfiguredGeneration(gossip.Generation{Number: g.Number, Bits: g.Bits})
 }
 
 // handleHangups checks the configuration file, and rereads the certificate and

@@ -9,7 +9,7 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/checkpointcmd"
 	"github.com/firebreak-dev/firebreak/global"
 	"github.com/firebreak-dev/firebreak/internal/dev/fault/poison"
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh/gossip"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -62,7 +62,7 @@ func openRegion(ctx context.Context, f *config.Region, s process) (role, error) 
 	}
 	return region.New(ctx, region.Config{
 		Fleet: f.Fleet, Region: fleet.Region(f.Region), Node: s.worker(), Locality: f.Locality, Boot: boot.ShortID(),
-		Generation: quic.Generation{Number: g.Number, Bits: g.Bits},
+		Generation: gossip.Generation{Number: g.Number, Bits: g.Bits},
 		Data:       f.Data, Identity: s.identity, Seeds: s.seeds(f.Gossip), LearnedSeeds: s.learned().seeds,
 		Gossip: f.Gossip.Listen, GossipAdvertise: f.Gossip.Advertise, ProbeInterval: probe, RewriteMbit: f.RewriteMbit,
 		GRPC: f.GRPC.Listen, GRPCAdvertise: f.GRPC.Advertise, Socket: f.Socket, Admin: f.Admin,

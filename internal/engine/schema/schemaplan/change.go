@@ -6,18 +6,18 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemarecord"
 )
 
 // change compares an existing table with the files. was is the table as this
 // node last loaded it, or nil; is is the table in the files; now is its current
 // definition.
-func (d *differ) change(was *schema.Table, is schema.Table, now definition.Definition) {
-	var before []definition.Part
+func (d *differ) change(was *schema.Table, is schema.Table, now schemarecord.Definition) {
+	var before []schemarecord.Part
 	if was != nil && was.Identity(0) == is.Identity(0) {
-		before = definition.PartsOf(*was)
+		before = schemarecord.PartsOf(*was)
 	}
-	after, there := definition.PartsOf(is), definition.PartsOf(now.Table)
+	after, there := schemarecord.PartsOf(is), schemarecord.PartsOf(now.Table)
 	if after[0].SQL != there[0].SQL {
 		if before != nil && before[0].SQL == after[0].SQL && !d.Whole {
 			d.note(is.Name, "another node defined this table with different CHECKs or options, and that definition is in effect; %s", forceAdvice)
@@ -44,7 +44,7 @@ func (d *differ) change(was *schema.Table, is schema.Table, now definition.Defin
 			d.note(is.Name, "%s %s is in the schema files, but %s; %s", p.What, p.Name, why, forceAdvice)
 		case w != nil && w.SQL == p.SQL && !d.Whole:
 			d.note(is.Name, "%s %s is in the schema files, but another node has defined it differently; %s", p.What, p.Name, forceAdvice)
-		case n != nil && p.What == definition.Index:
+		case n != nil && p.What == schemarecord.Index:
 			c.drop(*n)
 			c.add(p, is)
 			c.steps = slices.Delete(c.steps, len(c.steps)-2, len(c.steps)-1) // show the replacement of an index as one step
@@ -65,14 +65,14 @@ func (d *differ) change(was *schema.Table, is schema.Table, now definition.Defin
 
 // findPart returns the part with the kind and name of p, or nil. Columns and
 // generated columns share one set of names.
-func findPart(parts []definition.Part, p definition.Part) *definition.Part {
-	group := func(w definition.What) definition.What {
-		if w == definition.Generated {
-			return definition.Column
+func findPart(parts []schemarecord.Part, p schemarecord.Part) *schemarecord.Part {
+	group := func(w schemarecord.What) schemarecord.What {
+		if w == schemarecord.Generated {
+			return schemarecord.Column
 		}
 		return w
 	}
-	i := slices.IndexFunc(parts, func(o definition.Part) bool { return o.Name == p.Name && group(o.What) == group(p.What) })
+	i := slices.IndexFunc(parts, func(o schemarecord.Part) bool { return o.Name == p.Name && group(o.What) == group(p.What) })
 	if i < 0 {
 		return nil
 	}
@@ -82,26 +82,26 @@ func findPart(parts []definition.Part, p definition.Part) *definition.Part {
 // change collects the changes of one table.
 type change struct {
 	*differ
-	def   definition.Definition // current definition
-	table schema.Table          // the table with the changes so far
+	def   schemarecord.Definition // current definition
+	table schema.Table            // the table with the changes so far
 	steps []Step
 }
 
-func (c *change) drop(p definition.Part) {
+func (c *change) drop(p schemarecord.Part) {
 	c.steps = append(c.steps, Step{Act: DropOf[p.What], Table: c.table.Name, Name: p.Name, SQL: p.DropSQL(c.table.Name)})
 	c.table = p.Without(c.table)
 }
 
 // add adds a part from the files.
-func (c *change) add(p definition.Part, is schema.Table) {
+func (c *change) add(p schemarecord.Part, is schema.Table) {
 	c.steps = append(c.steps, Step{Act: AddOf[p.What], Table: c.table.Name, Name: p.Name, SQL: p.AddSQL(c.table.Name)})
 	c.table = p.Add(c.table, is)
 	switch last := c.def.Last(p); p.What {
-	case definition.Column:
+	case schemarecord.Column:
 		if last == nil || last.SQL != p.SQL { // otherwise the column returns with its old values
 			c.checkNew(c.table.Columns[len(c.table.Columns)-1])
 		}
-	case definition.Generated:
+	case schemarecord.Generated:
 		if c.table.Generated[len(c.table.Generated)-1].Stored {
 			c.refuse(schema.RuleNewStored, is.Name, "make it VIRTUAL, and index it if needed", "new generated column %s is STORED, and would be written into every row", p.Name)
 		}
@@ -133,8 +133,8 @@ func (d *differ) otherOptions(now, is schema.Table) {
 }
 
 // otherColumn refuses a change of a column.
-func (d *differ) otherColumn(table string, now, is definition.Part) {
-	if now.What == definition.Generated && is.What == definition.Generated {
+func (d *differ) otherColumn(table string, now, is schemarecord.Part) {
+	if now.What == schemarecord.Generated && is.What == schemarecord.Generated {
 		d.refuse(schema.RuleGeneratedChange, table, recreateAdvice, "the expression of generated column %s cannot be changed", is.Name)
 		return
 	}

@@ -6,14 +6,14 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemarecord"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 )
 
 // differ computes one plan.
 type differ struct {
 	Load
-	next *definition.Set // Now with the definitions of the plan
+	next *schemarecord.Set // Now with the definitions of the plan
 	plan Plan
 	errs []error
 }
@@ -27,9 +27,9 @@ func (d *differ) note(table, format string, args ...any) {
 }
 
 // define adds a new definition and its steps to the plan.
-func (d *differ) define(def definition.Definition, steps ...Step) {
+func (d *differ) define(def schemarecord.Definition, steps ...Step) {
 	def.Number, def.Made = d.next.Next(def.Table.Name), 0
-	if def.Number > definition.MaxNumber {
+	if def.Number > schemarecord.MaxNumber {
 		d.refuse(schema.RuleNumber, def.Table.Name, "use another table name", "its definition has been changed too many times")
 		return
 	}
@@ -87,7 +87,7 @@ func (d *differ) drop(was schema.Table) {
 func (d *differ) replicated(was *schema.Table, is schema.Table) {
 	last, known := d.Now.Matching(is)
 	now, there := d.Now.Named(is.Name)
-	asLoaded := was != nil && !d.Whole && definition.Same(*was, is)
+	asLoaded := was != nil && !d.Whole && schemarecord.Same(*was, is)
 	switch {
 	case there && (!known || now.Table.ID != last.Table.ID):
 		d.otherTable(was, is, now.Table, asLoaded)
@@ -112,7 +112,7 @@ func (d *differ) otherTable(was *schema.Table, is, now schema.Table, asLoaded bo
 	do += ", or give the new table another name"
 	switch {
 	case asLoaded:
-		d.note(is.Name, "the definition in the schema files is not in effect, because another node defined this table differently: %s; copy that definition into the files, or %s", definition.PartsOf(now)[0].SQL, do)
+		d.note(is.Name, "the definition in the schema files is not in effect, because another node defined this table differently: %s; copy that definition into the files, or %s", schemarecord.PartsOf(now)[0].SQL, do)
 	case now.Kind != is.Kind:
 		d.refuse(schema.RuleKindChange, is.Name, do, "its kind cannot change from %s to %s", kindWord(now.Kind), kindWord(is.Kind))
 	default:
@@ -121,7 +121,7 @@ func (d *differ) otherTable(was *schema.Table, is, now schema.Table, asLoaded bo
 }
 
 // create creates a table, or restores a dropped one.
-func (d *differ) create(is schema.Table, last definition.Definition) {
+func (d *differ) create(is schema.Table, last schemarecord.Definition) {
 	if last.Dropped {
 		d.note(is.Name, "the table was dropped earlier; creating it again restores its old rows")
 	}
@@ -131,7 +131,7 @@ func (d *differ) create(is schema.Table, last definition.Definition) {
 // checkResult refuses plans after which a name would be used twice, or a
 // dropped column would still be used.
 func (d *differ) checkResult() {
-	next, known := d.next.Assemble(), map[definition.Part]bool{}
+	next, known := d.next.Assemble(), map[schemarecord.Part]bool{}
 	for _, x := range d.Now.Assemble().Idle {
 		known[x.Part] = true
 	}

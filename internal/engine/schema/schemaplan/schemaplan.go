@@ -17,7 +17,7 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemarecord"
 )
 
 // Act is the kind of a step.
@@ -40,8 +40,8 @@ const (
 // AddOf and DropOf return the kind of step that adds or drops a part of a
 // table.
 var (
-	AddOf  = map[definition.What]Act{definition.Column: AddColumn, definition.Generated: AddComputed, definition.Index: CreateIndex}
-	DropOf = map[definition.What]Act{definition.Column: DropColumn, definition.Generated: DropComputed, definition.Index: DropIndex}
+	AddOf  = map[schemarecord.What]Act{schemarecord.Column: AddColumn, schemarecord.Generated: AddComputed, schemarecord.Index: CreateIndex}
+	DropOf = map[schemarecord.What]Act{schemarecord.Column: DropColumn, schemarecord.Generated: DropComputed, schemarecord.Index: DropIndex}
 )
 
 // Step is one change.
@@ -61,17 +61,17 @@ func (n Note) String() string { return "table " + n.Table + ": " + n.Text }
 // Load describes the schema files and the state of the node that loads them.
 type Load struct {
 	Files  []schema.Table
-	Loaded []schema.Table  // tables of the files that the node loaded last
-	First  bool            // the node has never loaded files: existing tables stay as they are
-	Whole  bool            // apply the files even where another node has changed or dropped something since
-	Drop   []string        // tables to drop, whoever has created them
-	Now    *definition.Set // definitions that the node has received
+	Loaded []schema.Table    // tables of the files that the node loaded last
+	First  bool              // the node has never loaded files: existing tables stay as they are
+	Whole  bool              // apply the files even where another node has changed or dropped something since
+	Drop   []string          // tables to drop, whoever has created them
+	Now    *schemarecord.Set // definitions that the node has received
 }
 
 // Plan is the result of comparing files with a node's schema.
 type Plan struct {
 	Steps  []Step
-	Define []definition.Definition // definitions to write, one per changed table
+	Define []schemarecord.Definition // definitions to write, one per changed table
 	Notes  []Note
 	Hash   string // hash of the files and the steps: equal if the same files cause the same changes
 }

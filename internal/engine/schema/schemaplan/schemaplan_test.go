@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemaplan"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemarecord"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
 )
 
@@ -24,10 +24,10 @@ func parseFiles(t *testing.T, sql string) []schema.Table {
 // planned plans a load of files where was is loaded, here and nowhere else.
 func planned(t *testing.T, was, is string) (schemaplan.Plan, error) {
 	t.Helper()
-	now, loaded := &definition.Set{}, parseFiles(t, was)
+	now, loaded := &schemarecord.Set{}, parseFiles(t, was)
 	for _, tab := range loaded {
 		if tab.Kind != 0 {
-			now = now.With(definition.Definition{Number: 1}.WithTable(tab))
+			now = now.With(schemarecord.Definition{Number: 1}.WithTable(tab))
 		}
 	}
 	return schemaplan.Make(schemaplan.Load{Files: parseFiles(t, is), Loaded: loaded, Now: now})

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemarecord"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 )
 
@@ -22,7 +22,7 @@ func (l Load) respelled() Load {
 	}
 	for i, was := range l.Loaded {
 		if is := find(l.Files, was.Name); is != nil && (is.Kind == 0 || is.Identity(0) == was.Identity(0)) {
-			l.Loaded[i] = respell(was, definition.Definition{Table: *is})
+			l.Loaded[i] = respell(was, schemarecord.Definition{Table: *is})
 		}
 	}
 	return l
@@ -30,7 +30,7 @@ func (l Load) respelled() Load {
 
 // definitionOf returns the definition with the name, kind and key of t, in any spelling. It prefers
 // one that is not dropped, and then one that spells the key like t.
-func definitionOf(set *definition.Set, t schema.Table) (best definition.Definition, ok bool) {
+func definitionOf(set *schemarecord.Set, t schema.Table) (best schemarecord.Definition, ok bool) {
 	sameKey := func(a, b schema.Column) bool { return a.Name == b.Name && sqltext.Same(a.Type, b.Type, nil) }
 	for _, d := range set.All() {
 		if d.Table.Name != t.Name || d.Table.Kind != t.Kind || !slices.EqualFunc(d.Table.Key, t.Key, sameKey) {
@@ -44,7 +44,7 @@ func definitionOf(set *definition.Set, t schema.Table) (best definition.Definiti
 }
 
 // respell returns t with the texts of d that differ only in their spelling.
-func respell(t schema.Table, d definition.Definition) schema.Table {
+func respell(t schema.Table, d schemarecord.Definition) schema.Table {
 	like, names := d.Table, append(slices.Clone(t.ColumnOrder()), t.Name)
 	same := func(a, b string) bool { return sqltext.Same(a, b, names) }
 	if t.Kind == 0 {
@@ -58,7 +58,7 @@ func respell(t schema.Table, d definition.Definition) schema.Table {
 		columns = append(columns, c.SQL())
 	}
 	for _, c := range d.Changes {
-		if c.What == definition.Column && !c.Exists() {
+		if c.What == schemarecord.Column && !c.Exists() {
 			columns = append(columns, c.SQL)
 		}
 	}

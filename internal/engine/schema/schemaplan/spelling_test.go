@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemaplan"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemarecord"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 	"github.com/firebreak-dev/firebreak/internal/testkit/seeded"
 )
@@ -49,7 +49,7 @@ func respell(r *rand.Rand, sql string) string {
 // region applies loads to a set of definitions.
 type region struct {
 	t   *testing.T
-	now *definition.Set
+	now *schemarecord.Set
 }
 
 // load plans a load of files at a node that has loaded was, and applies it.
@@ -76,7 +76,7 @@ func (r *region) ids() []uint64 {
 
 func TestAnotherSpellingIsNoChange(t *testing.T) {
 	for seed := range seeded.Range(t, 12) {
-		rnd, r := rand.New(rand.NewPCG(seed, 0)), region{t, &definition.Set{}}
+		rnd, r := rand.New(rand.NewPCG(seed, 0)), region{t, &schemarecord.Set{}}
 		again := func(sql string) string { return respell(rnd, sql) }
 		first := again(spelled)
 		r.load("", first)

@@ -9,8 +9,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemaplan"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemarecord"
 )
 
 const (
@@ -143,7 +143,7 @@ func (k *Schema) tryStep(o Step) bool {
 	}
 	if o.Act == ActHide && len(o.Table.Indexes) > 0 {
 		// Its indexes are dropped first, each in a transaction of its own.
-		o.Act, o.Part = schemaplan.DropIndex, definition.Part{What: definition.Index, Name: o.Table.Indexes[0].Name}
+		o.Act, o.Part = schemaplan.DropIndex, schemarecord.Part{What: schemarecord.Index, Name: o.Table.Indexes[0].Name}
 	}
 	start := time.Now()
 	err := k.db.Alter(o)

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemaplan"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemarecord"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 )
 
@@ -22,7 +22,7 @@ func costsOf(c *dbfile.Conn, p schemaplan.Plan) ([]Cost, error) {
 	out := make([]Cost, len(p.Steps))
 	for i, s := range p.Steps {
 		a := s.Act
-		if s.Act == schemaplan.AddColumn && !slices.ContainsFunc(p.Define, func(d definition.Definition) bool {
+		if s.Act == schemaplan.AddColumn && !slices.ContainsFunc(p.Define, func(d schemarecord.Definition) bool {
 			return slices.ContainsFunc(d.Table.Columns, func(c schema.Column) bool { return d.Table.Name == s.Table && c.Name == s.Name && addable(c) })
 		}) {
 			a = ActRebuild

@@ -18,8 +18,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemaplan"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemarecord"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
@@ -43,7 +43,7 @@ type Database interface {
 	Loaded() (tables []schema.Table, any bool, err error)
 	// Define writes definitions in one transaction. With the last ones of a load come its files,
 	// which it saves for Loaded, and whose local tables it creates and drops; else files is nil.
-	Define(ctx context.Context, all []definition.Definition, who string, files *Files) error
+	Define(ctx context.Context, all []schemarecord.Definition, who string, files *Files) error
 	// Prepare does one slice of what must come before a step. It returns false if nothing is left.
 	Prepare(Step) bool
 	// Alter does a step in one transaction.
@@ -80,14 +80,14 @@ type Schema struct {
 	status atomic.Pointer[Status] // the last published status; nil before the first
 
 	// What is wanted.
-	dirty      bool                             // definitions have changed and have to be read again
-	set        *definition.Set                  // all definitions
-	want       definition.Schema                // the tables that result from all definitions
-	read       map[string]definition.Definition // the definitions that were read last: see rowName
-	idle       []Idle                           // definitions that cannot take effect
-	hides      map[record.TableID]bool          // tables that were dropped; their records are kept
-	newUnknown bool                             // a record of another unknown table was withheld
-	unknown    map[record.TableID]bool          // tables of which records are withheld because the file does not have them
+	dirty      bool                               // definitions have changed and have to be read again
+	set        *schemarecord.Set                  // all definitions
+	want       schemarecord.Schema                // the tables that result from all definitions
+	read       map[string]schemarecord.Definition // the definitions that were read last: see rowName
+	idle       []Idle                             // definitions that cannot take effect
+	hides      map[record.TableID]bool            // tables that were dropped; their records are kept
+	newUnknown bool                               // a record of another unknown table was withheld
+	unknown    map[record.TableID]bool            // tables of which records are withheld because the file does not have them
 
 	// When to do the next step.
 	rest        time.Time               // no step before this time, after an error of the disk or while the write-ahead log is too long; zero for none
@@ -110,7 +110,7 @@ type pendingStep struct {
 // New returns the schema of a database.
 func New(cfg Config, db Database) *Schema {
 	return &Schema{
-		cfg: cfg, db: db, dirty: true, newUnknown: true, set: &definition.Set{}, read: map[string]definition.Definition{},
+		cfg: cfg, db: db, dirty: true, newUnknown: true, set: &schemarecord.Set{}, read: map[string]schemarecord.Definition{},
 		pending: map[string]*pendingStep{}, requested: map[string]bool{},
 	}
 }
@@ -120,14 +120,14 @@ func (k *Schema) Refresh() error {
 	if !k.dirty {
 		return nil
 	}
-	var all []definition.Definition
+	var all []schemarecord.Definition
 	read := k.read
-	k.read = map[string]definition.Definition{}
-	err := k.db.Conn().Rows(context.Background(), k.db.Tables().ByName[definition.TableName].Scan(0, false), nil, func(r []record.Value) error {
+	k.read = map[string]schemarecord.Definition{}
+	err := k.db.Conn().Rows(context.Background(), k.db.Tables().ByName[schemarecord.TableName].Scan(0, false), nil, func(r []record.Value) error {
 		d, known := read[rowName(r)]
 		if !known {
 			var err error
-			if d, err = definition.Read(r, sqlfile.ParseSQL); err != nil {
+			if d, err = schemarecord.Read(r, sqlfile.ParseSQL); err != nil {
 				return err
 			}
 		}
@@ -144,7 +144,7 @@ func (k *Schema) Refresh() error {
 	}
 	k.dirty, k.newUnknown, k.asleep = false, true, false // there may be new steps
 	before := k.set.Hash()
-	k.set = (&definition.Set{}).With(all...)
+	k.set = (&schemarecord.Set{}).With(all...)
 	k.want = k.set.Assemble()
 	k.idle = idle(k.want, loaded, k.set)
 	if k.set.Hash() == before && k.hides != nil {
@@ -165,7 +165,7 @@ func rowName(r []record.Value) string { return fmt.Sprint(r[0].Int, r[2].Int, r[
 
 // idle lists what cannot take effect of the definitions, and of the files that this node has
 // loaded.
-func idle(want definition.Schema, loaded []schema.Table, now *definition.Set) (out []Idle) {
+func idle(want schemarecord.Schema, loaded []schema.Table, now *schemarecord.Set) (out []Idle) {
 	add := func(x Idle) {
 		if i := slices.IndexFunc(out, func(o Idle) bool { return o.Table == x.Table && o.What == x.What }); i >= 0 {
 			out[i].Why += "; " + x.Why
@@ -181,7 +181,7 @@ func idle(want definition.Schema, loaded []schema.Table, now *definition.Set) (o
 		add(Idle{What: "files", Why: err.Error()})
 	}
 	for _, n := range p.Notes {
-		if !slices.ContainsFunc(want.Idle, func(x definition.Idle) bool { return x.What == definition.Table && x.Table == n.Table }) {
+		if !slices.ContainsFunc(want.Idle, func(x schemarecord.Idle) bool { return x.What == schemarecord.Table && x.Table == n.Table }) {
 			add(Idle{What: "files", Table: n.Table, Why: n.Text})
 		}
 	}

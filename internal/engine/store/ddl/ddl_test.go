@@ -7,8 +7,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemaplan"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemarecord"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
 )
@@ -64,11 +64,11 @@ func TestTablesAreHiddenAndShownButNeverDropped(t *testing.T) {
 		in.User, in.Hidden = true, hidden
 		return []*layout.Table{in}
 	}
-	wanted, dropped := definition.Schema{Tables: []schema.Table{mine}}, definition.Schema{Hidden: []schema.Table{mine}}
+	wanted, dropped := schemarecord.Schema{Tables: []schema.Table{mine}}, schemarecord.Schema{Hidden: []schema.Table{mine}}
 	for _, c := range []struct {
 		name     string
 		have     []*layout.Table
-		want     definition.Schema
+		want     schemarecord.Schema
 		withheld bool // records of the table have arrived
 		steps    string
 	}{
@@ -76,7 +76,7 @@ func TestTablesAreHiddenAndShownButNeverDropped(t *testing.T) {
 		{"dropped", file(false), dropped, false, "hide table"},
 		{"hidden", file(true), dropped, false, ""},
 		{"back", file(true), wanted, false, "show table"},
-		{"its name is needed", file(false), definition.Schema{Tables: []schema.Table{namesake}}, false, "hide table"},
+		{"its name is needed", file(false), schemarecord.Schema{Tables: []schema.Table{namesake}}, false, "hide table"},
 		{"dropped before it arrived", nil, dropped, false, ""},
 		{"the same, with records to keep", nil, dropped, true, "create table"},
 	} {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemaplan"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemarecord"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
@@ -103,13 +103,13 @@ func warnings(p schemaplan.Plan, files []schema.Table) (out []schemaplan.Note) {
 }
 
 // checkDefinitions refuses definitions that no node would accept.
-func checkDefinitions(all []definition.Definition) error {
+func checkDefinitions(all []schemarecord.Definition) error {
 	var errs []error
 	for _, d := range all {
 		row := d.Row()
-		_, err := definition.Read(row, sqlfile.ParseSQL)
-		if n := len(row[4].Data); n > definition.MaxBody {
-			errs = append(errs, &schema.Refusal{Rule: schema.RuleLimit, Table: d.Table.Name, Why: fmt.Sprintf("its definition of %d bytes is over the limit of %d", n, definition.MaxBody), Remedy: "split the table in two"})
+		_, err := schemarecord.Read(row, sqlfile.ParseSQL)
+		if n := len(row[4].Data); n > schemarecord.MaxBody {
+			errs = append(errs, &schema.Refusal{Rule: schema.RuleLimit, Table: d.Table.Name, Why: fmt.Sprintf("its definition of %d bytes is over the limit of %d", n, schemarecord.MaxBody), Remedy: "split the table in two"})
 		} else if err != nil {
 			errs = append(errs, &schema.Refusal{Rule: schema.RuleSyntax, Table: d.Table.Name, Why: err.Error()})
 		}
@@ -259,7 +259,7 @@ func (k *Schema) waitForSteps(ctx context.Context, p Plan) error {
 		ops, err := k.steps()
 		k.asleep = false
 		for _, o := range ops {
-			if slices.ContainsFunc(p.Define, func(d definition.Definition) bool { return d.Table.ID == o.Want.ID }) {
+			if slices.ContainsFunc(p.Define, func(d schemarecord.Definition) bool { return d.Table.ID == o.Want.ID }) {
 				k.requested[o.id()] = true
 			}
 		}
@@ -270,7 +270,7 @@ func (k *Schema) waitForSteps(ctx context.Context, p Plan) error {
 
 // CheckDefinition returns an error if a row of the table of definitions is invalid.
 func (k *Schema) CheckDefinition(row store.Row) error {
-	d, err := definition.Read(row, sqlfile.ParseSQL)
+	d, err := schemarecord.Read(row, sqlfile.ParseSQL)
 	if err == nil && k.cfg.On {
 		k.read[rowName(row)] = d
 	}
@@ -292,7 +292,7 @@ func LintFiles(files []sqlfile.File) (warnings []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := schemaplan.Make(schemaplan.Load{Files: tables, Now: &definition.Set{}})
+	p, err := schemaplan.Make(schemaplan.Load{Files: tables, Now: &schemarecord.Set{}})
 	if err == nil {
 		err = checkDefinitions(p.Define)
 	}

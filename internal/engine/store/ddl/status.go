@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemaplan"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemarecord"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 )
@@ -118,7 +118,7 @@ func (k *Schema) publishStatus() {
 func effectOf(tables []schema.Table) string {
 	var parts []string
 	for _, t := range tables {
-		for _, p := range definition.PartsOf(t) {
+		for _, p := range schemarecord.PartsOf(t) {
 			parts = append(parts, fmt.Sprintf("%x %q", uint64(t.ID), p))
 		}
 		for _, c := range t.Columns {
@@ -167,7 +167,7 @@ func (k *Schema) Settled() (bool, error) {
 
 // Change is the last change of a part of a table.
 type Change struct {
-	definition.Change
+	schemarecord.Change
 	Table string
 }
 
@@ -176,7 +176,7 @@ func (k *Schema) SchemaHistory(context.Context) (out []Change, err error) {
 	if !k.cfg.On {
 		return nil, ErrNoDefinitions
 	}
-	var set *definition.Set
+	var set *schemarecord.Set
 	err = k.db.Locked(func() (err error) {
 		err = k.Refresh()
 		set = k.set
@@ -186,9 +186,9 @@ func (k *Schema) SchemaHistory(context.Context) (out []Change, err error) {
 		return nil, fmt.Errorf("read the schema history: %w", err)
 	}
 	for _, d := range set.All() {
-		parts := definition.PartsOf(d.Table)
+		parts := schemarecord.PartsOf(d.Table)
 		for _, c := range d.Changes {
-			if i := slices.IndexFunc(parts, func(p definition.Part) bool { return p.What == c.What && p.Name == c.Name }); i >= 0 && c.Exists() {
+			if i := slices.IndexFunc(parts, func(p schemarecord.Part) bool { return p.What == c.What && p.Name == c.Name }); i >= 0 && c.Exists() {
 				c.SQL = parts[i].SQL
 			}
 			out = append(out, Change{c, d.Table.Name})

@@ -7,8 +7,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemaplan"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemarecord"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
 )
@@ -23,9 +23,9 @@ const (
 // Step is one step from the tables in the file to the tables that are wanted.
 type Step struct {
 	Act   schemaplan.Act
-	Table *layout.Table   // current table; nil to create one
-	Want  schema.Table    // wanted table
-	Part  definition.Part // column or index to add or drop
+	Table *layout.Table     // current table; nil to create one
+	Want  schema.Table      // wanted table
+	Part  schemarecord.Part // column or index to add or drop
 }
 
 // id identifies the step for as long as it is necessary.
@@ -38,7 +38,7 @@ func heavy(a schemaplan.Act) bool {
 
 // steps returns the steps from the tables in the file to those that are wanted, in an order in
 // which they can be done. Some steps appear only after others are done.
-func steps(now *layout.TableSet, want definition.Schema, unknown map[record.TableID]bool) []Step {
+func steps(now *layout.TableSet, want schemarecord.Schema, unknown map[record.TableID]bool) []Step {
 	var out []Step
 	taken := map[string]bool{}
 	for _, t := range now.All {
@@ -77,24 +77,24 @@ func steps(now *layout.TableSet, want definition.Schema, unknown map[record.Tabl
 // stepsOf returns the steps for a table that stays visible. Indexes and generated columns that
 // refer to a column are dropped before it, and may be added again later.
 func stepsOf(t *layout.Table, w schema.Table) (out []Step) {
-	have, want := definition.PartsOf(t.Table), definition.PartsOf(w)
+	have, want := schemarecord.PartsOf(t.Table), schemarecord.PartsOf(w)
 	if MustRemake(t.Table, w) {
 		return []Step{{Act: ActRebuild, Table: t, Want: w}}
 	}
-	var going []string                     // columns to drop, and generated columns that refer to them
-	same := func(p definition.Part) bool { // in format 5, a column that was dropped and added again has another id
+	var going []string                       // columns to drop, and generated columns that refer to them
+	same := func(p schemarecord.Part) bool { // in format 5, a column that was dropped and added again has another id
 		i := t.Index(p.Name) - len(t.Key)
-		return p.What != definition.Column || !t.Column(t.Columns[i].ID).Dropping && hasColumn(w, t.Columns[i].ID)
+		return p.What != schemarecord.Column || !t.Column(t.Columns[i].ID).Dropping && hasColumn(w, t.Columns[i].ID)
 	}
-	stays := func(p definition.Part) bool { return slices.Contains(want, p) && same(p) && !mentions(p, going) }
+	stays := func(p schemarecord.Part) bool { return slices.Contains(want, p) && same(p) && !mentions(p, going) }
 	for range have { // repeated, as generated columns may refer to each other
 		for _, p := range have[1:] {
-			if p.What != definition.Index && !stays(p) && !slices.Contains(going, p.Name) {
+			if p.What != schemarecord.Index && !stays(p) && !slices.Contains(going, p.Name) {
 				going = append(going, p.Name)
 			}
 		}
 	}
-	for _, what := range []definition.What{definition.Index, definition.Generated, definition.Column} {
+	for _, what := range []schemarecord.What{schemarecord.Index, schemarecord.Generated, schemarecord.Column} {
 		if len(out) > 0 {
 			break
 		}
@@ -104,14 +104,14 @@ func stepsOf(t *layout.Table, w schema.Table) (out []Step) {
 			}
 		}
 	}
-	for _, what := range []definition.What{definition.Column, definition.Generated, definition.Index} {
+	for _, what := range []schemarecord.What{schemarecord.Column, schemarecord.Generated, schemarecord.Index} {
 		waits := false
 		for _, p := range want {
 			if p.What != what || slices.Contains(have, p) {
 				continue
 			}
 			waits = true
-			if !slices.ContainsFunc(have, func(h definition.Part) bool { return h.Name == p.Name }) && !mentions(p, going) {
+			if !slices.ContainsFunc(have, func(h schemarecord.Part) bool { return h.Name == p.Name }) && !mentions(p, going) {
 				out = append(out, Step{schemaplan.AddOf[what], t, w, p})
 			}
 		}
@@ -128,9 +128,9 @@ func hasColumn(t schema.Table, id record.ColumnID) bool {
 }
 
 // mentions reports whether an index or generated column refers to one of names.
-func mentions(p definition.Part, names []string) bool {
+func mentions(p schemarecord.Part, names []string) bool {
 	_, text, _ := strings.Cut(p.SQL, "(")
-	return p.What != definition.Column && slices.ContainsFunc(names, func(n string) bool { return sqltext.Mentions(text, n) })
+	return p.What != schemarecord.Column && slices.ContainsFunc(names, func(n string) bool { return sqltext.Mentions(text, n) })
 }
 
 // addable reports whether SQLite can add a column to a table that has rows.
@@ -142,7 +142,7 @@ func addable(c schema.Column) bool {
 // That happens when nodes create a table differently at the same time, and when a dropped column
 // is added again.
 func MustRemake(t, w schema.Table) bool {
-	if definition.PartsOf(t)[0] != definition.PartsOf(w)[0] {
+	if schemarecord.PartsOf(t)[0] != schemarecord.PartsOf(w)[0] {
 		return true
 	}
 	for _, c := range w.Columns {

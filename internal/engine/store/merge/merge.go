@@ -1,7 +1,7 @@
 // Package merge decides what a node does with each record that a peer sends: show
 // it, withhold it, or ignore it. It reads and writes nothing. A store finds out the
 // facts, asks [Decide], and carries out the verdict, so all stores follow the same
-// rules. The comment of package replica says why each rule exists.
+// rules. The comment of package replication says why each rule exists.
 package merge
 
 import (

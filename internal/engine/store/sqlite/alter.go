@@ -10,8 +10,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemaplan"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemarecord"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/ddl"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
@@ -227,7 +227,7 @@ func (a *alteration) hide(t *layout.Table) (*layout.Table, error) {
 		return nil, a.c.Script("DROP TABLE " + schema.Quote(t.Name) + "; DROP TABLE " + t.Metadata)
 	}
 	next := t.Table
-	next.Name, next.Spelled = definition.HiddenName(t.ID), ""
+	next.Name, next.Spelled = schemarecord.HiddenName(t.ID), ""
 	return a.renameTable(t, next)
 }
 
@@ -256,12 +256,12 @@ func (a *alteration) renameTable(t *layout.Table, next schema.Table) (*layout.Ta
 func (a *alteration) alterPart(o ddl.Step) (schema.Table, error) {
 	t, p := o.Table, o.Part
 	if schemaplan.AddOf[p.What] == o.Act {
-		if p.What == definition.Column {
+		if p.What == schemarecord.Column {
 			a.db.catalogue.filling[t.ID] = nil
 		}
 		return p.Add(t.Table, o.Want), a.c.Script(p.AddSQL(t.Name))
 	}
-	if p.What == definition.Column {
+	if p.What == schemarecord.Column {
 		id := t.Columns[t.Index(p.Name)-len(t.Key)].ID
 		if err := errors.Join(a.unmark(t, id), a.c.Exec(`DELETE FROM _fb_local_values WHERE name = ?`, droppingName(id)), a.writeProgress(droppingName(id), nil)); err != nil {
 			return t.Table, err

@@ -12,7 +12,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemarecord"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/ddl"
@@ -207,7 +207,7 @@ func (k *catalogue) table(s schema.Table) *layout.Table {
 	for i := range t.Stored {
 		t.Stored[i].Dropping = k.dropping[t.Stored[i].ID]
 	}
-	t.User, t.Hidden = true, s.Name == definition.HiddenName(s.ID)
+	t.User, t.Hidden = true, s.Name == schemarecord.HiddenName(s.ID)
 	if len(s.Indexes) > 0 {
 		t.Replace = ""
 	}

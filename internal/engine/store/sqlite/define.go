@@ -7,8 +7,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemaplan"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemarecord"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/ddl"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
@@ -16,12 +16,12 @@ import (
 )
 
 // Define implements [ddl.Database].
-func (k *catalogue) Define(ctx context.Context, all []definition.Definition, who string, files *ddl.Files) error {
+func (k *catalogue) Define(ctx context.Context, all []schemarecord.Definition, who string, files *ddl.Files) error {
 	_, err := k.db.update(throttle.WithMode(ctx, throttle.Never), mode{large: true}, func(x *tx) error {
 		for _, d := range all {
 			d, err := x.signed(d, who)
 			if err == nil {
-				err = x.Put(definition.TableName, d.Row())
+				err = x.Put(schemarecord.TableName, d.Row())
 			}
 			if err != nil {
 				return err
@@ -37,8 +37,8 @@ func (k *catalogue) Define(ctx context.Context, all []definition.Definition, who
 
 // signed adds to a definition who changes it, and when. It also gives it a higher number than a
 // withheld one that was discarded.
-func (x *tx) signed(d definition.Definition, who string) (definition.Definition, error) {
-	table := definition.TableOf().ID
+func (x *tx) signed(d schemarecord.Definition, who string) (schemarecord.Definition, error) {
+	table := schemarecord.TableOf().ID
 	key, err := record.EncodeKey(record.Of(int64(d.Table.ID)))
 	if err != nil {
 		return d, err

@@ -8,7 +8,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemarecord"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
@@ -22,7 +22,7 @@ var schemaTable5 = record.NewTableID("_fb_schema", record.Ranked, []record.KeyCo
 
 // part5 is a row of _fb_schema.
 type part5 struct {
-	definition.Change
+	schemarecord.Change
 	parent record.TableID // table of a part; zero if this is a table
 	table  schema.Table   // the table with its key, or only the part
 	places []int          // positions of the columns in the table
@@ -68,20 +68,20 @@ func (r *rest5) index() schema.Index {
 }
 
 // part reads a part of the table with the name t.
-func (r *rest5) part(what definition.What) (t schema.Table, places []int) {
+func (r *rest5) part(what schemarecord.What) (t schema.Table, places []int) {
 	place := func() { places = append(places, int(r.next().Int)) }
 	switch what {
-	case definition.Table:
+	case schemarecord.Table:
 		t.Name, t.Spelled, t.Kind, t.Strict, t.WithoutRowID = r.text(), r.text(), record.Kind(r.next().Int), r.flag(), r.flag()
 		r.each(func() { place(); t.Key = append(t.Key, r.column()) })
 		r.each(func() { t.Checks = append(t.Checks, schema.Check{Name: r.text(), Expr: r.text()}) })
-	case definition.Column:
+	case schemarecord.Column:
 		place()
 		t.Columns = []schema.Column{r.column()}
-	case definition.Generated:
+	case schemarecord.Generated:
 		place()
 		t.Generated = []schema.Generated{r.generated()}
-	case definition.Index:
+	case schemarecord.Index:
 		t.Indexes = []schema.Index{r.index()}
 	}
 	return t, places
@@ -141,14 +141,14 @@ func (u *upgrade) parts() (out []part5, err error) {
 		JOIN _fb_rows__fb_schema USING (what, parent, name, base) JOIN _fb_writers w ON w.id = _fb_w ORDER BY _fb_wall, _fb_w, _fb_v, what, name, base`
 	err = u.c.Rows(u.ctx, sql, nil, func(row []record.Value) error {
 		p := part5{parent: record.TableID(row[1].Int), from: stored{incarnation: row[7].Int, sequence: record.Sequence(row[8].Int), wall: row[9].Int}}
-		p.Change = definition.Change{
-			What: definition.What(row[0].Data), Name: row[2].Data, Number: uint64(row[3].Int), Who: row[4].Data, Node: record.Node(row[6].Data), At: row[9].Int,
+		p.Change = schemarecord.Change{
+			What: schemarecord.What(row[0].Data), Name: row[2].Data, Number: uint64(row[3].Int), Who: row[4].Data, Node: record.Node(row[6].Data), At: row[9].Int,
 		}
 		r := rest5{data: row[5].Data}
 		if p.table, p.places = r.part(p.What); r.err != nil {
 			return fmt.Errorf("%w: the definition of %s %s: %w", ErrDamaged, p.What, p.Name, r.err)
 		}
-		if p.What == definition.Table {
+		if p.What == schemarecord.Table {
 			p.table.ID = p.table.Identity(p.Number &^ 1)
 		}
 		out = append(out, p)
@@ -164,14 +164,14 @@ func (u *upgrade) definitions() error {
 	if err != nil {
 		return err
 	}
-	t := layout.NewTable(definition.TableOf())
+	t := layout.NewTable(schemarecord.TableOf())
 	if err := u.c.Script(t.SQL() + ";" + t.DDL()[0]); err != nil {
 		return err
 	}
 	highest := map[string]uint64{}
 	slices.SortStableFunc(parts, func(a, b part5) int { return -cmp.Compare(a.table.ID, b.table.ID) }) // of tables with the same name, the one with the lowest id was in effect
 	for _, top := range parts {
-		if top.What != definition.Table {
+		if top.What != schemarecord.Table {
 			continue
 		}
 		for n := uint64(0); n <= top.Number; n += 2 {
@@ -191,17 +191,17 @@ func (u *upgrade) definitions() error {
 
 // assemble5 makes the definition of a table from its parts. From is the changeset that wrote the
 // latest part.
-func assemble5(top part5, id record.TableID, parts []part5) (d definition.Definition, from stored) {
+func assemble5(top part5, id record.TableID, parts []part5) (d schemarecord.Definition, from stored) {
 	t := top.table
 	t.ID, from = id, top.from
-	d = definition.Definition{Number: 2 + top.Number, Made: top.At, Changes: []definition.Change{top.Change}, Again: map[record.ColumnID]record.ColumnID{}}
+	d = schemarecord.Definition{Number: 2 + top.Number, Made: top.At, Changes: []schemarecord.Change{top.Change}, Again: map[record.ColumnID]record.ColumnID{}}
 	place := map[string]int{}
 	for i, k := range t.Key {
 		place[k.Name] = top.places[i]
 	}
-	mine := slices.DeleteFunc(slices.Clone(parts), func(p part5) bool { return p.What == definition.Table || p.parent != id })
+	mine := slices.DeleteFunc(slices.Clone(parts), func(p part5) bool { return p.What == schemarecord.Table || p.parent != id })
 	rank := func(p part5) uint64 { // of columns with the same name, the one with the lowest id was in effect
-		if p.What == definition.Column {
+		if p.What == schemarecord.Column {
 			return uint64(p.table.Columns[0].Identity(id, p.Number&^1))
 		}
 		return 0
@@ -210,18 +210,18 @@ func assemble5(top part5, id record.TableID, parts []part5) (d definition.Defini
 	for _, p := range mine {
 		only := p.table
 		only.Name, only.Key = t.Name, t.Key
-		p.SQL = definition.PartsOf(only)[1].SQL
+		p.SQL = schemarecord.PartsOf(only)[1].SQL
 		d.Number += 1 + p.Number
 		if p.At >= d.Made {
 			d.Made, from = p.At, p.from
 		}
 		_, taken := place[p.Name]
-		if p.What == definition.Column && p.Number > 1 {
+		if p.What == schemarecord.Column && p.Number > 1 {
 			d.Again[only.Columns[0].Identity(id, 0)] = only.Columns[0].Identity(id, p.Number&^1)
 		}
-		if there := p.Exists() && !(taken && p.What != definition.Index); there {
+		if there := p.Exists() && !(taken && p.What != schemarecord.Index); there {
 			t.Columns, t.Generated, t.Indexes = append(t.Columns, only.Columns...), append(t.Generated, only.Generated...), append(t.Indexes, only.Indexes...)
-			if p.What != definition.Index {
+			if p.What != schemarecord.Index {
 				place[p.Name] = p.places[0]
 			}
 		} else {
@@ -239,7 +239,7 @@ func assemble5(top part5, id record.TableID, parts []part5) (d definition.Defini
 }
 
 // define writes a definition. It leaves out parts that SQLite refuses, as they were not in effect.
-func (u *upgrade) define(t *layout.Table, d definition.Definition, from stored) error {
+func (u *upgrade) define(t *layout.Table, d schemarecord.Definition, from stored) error {
 	row := d.Row()
 	for _, without := range []func(){
 		func() {},
@@ -249,7 +249,7 @@ func (u *upgrade) define(t *layout.Table, d definition.Definition, from stored) 
 	} {
 		without()
 		row = d.Row()
-		if _, err := definition.Read(row, sqlfile.ParseSQL); err == nil && len(row[4].Data) <= definition.MaxBody {
+		if _, err := schemarecord.Read(row, sqlfile.ParseSQL); err == nil && len(row[4].Data) <= schemarecord.MaxBody {
 			break
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemarecord"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/ddl"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
@@ -81,7 +81,7 @@ func open(ctx context.Context, cfg Config, lock *dbfile.FileLock) (*DB, error) {
 		tables = append(tables, layout.NewTable(s))
 	}
 	if cfg.Definitions {
-		t := layout.NewTable(definition.TableOf())
+		t := layout.NewTable(schemarecord.TableOf())
 		t.Engine = true
 		tables = append(tables, t)
 	}

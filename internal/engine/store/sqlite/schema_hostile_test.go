@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemarecord"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 )
 
@@ -20,11 +20,11 @@ func TestHostileDefinitions(t *testing.T) {
 	r.load("w1", victim)
 	r.exec("w1", "INSERT INTO victim VALUES ('a', 'safe')")
 	db := r.nodes["w1"]
-	good := definition.Definition{Number: 100, Made: 1}.WithTable(parse(t, victim)[0])
+	good := schemarecord.Definition{Number: 100, Made: 1}.WithTable(parse(t, victim)[0])
 	evil, version := record.Incarnation{Node: "evil", Boot: 1000, Bits: 1}, record.Sequence(0)
 	send := func(name string, row []record.Value) {
 		t.Helper()
-		rec, err := definition.TableOf().Record(row, "")
+		rec, err := schemarecord.TableOf().Record(row, "")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema/definition"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemarecord"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 )
@@ -91,7 +91,7 @@ func strip(ctx context.Context, path string, node record.Node, tables []schema.T
 
 // count adds the numbers of replicated rows and withheld records to out.
 func count(ctx context.Context, c *dbfile.Conn, tables []schema.Table, out *Stripped) error {
-	known := map[string]bool{definition.TableName: true}
+	known := map[string]bool{schemarecord.TableName: true}
 	for _, kept := range []string{keptEffect, keptConfig} {
 		users, err := readTables(c, kept)
 		if err != nil {

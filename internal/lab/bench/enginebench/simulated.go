@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/replica"
+	"github.com/firebreak-dev/firebreak/internal/engine/replication"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
@@ -31,7 +31,7 @@ type simulated struct {
 func newSimulated(ctx context.Context, seed uint64, nodes int, loss float64) (*simulated, error) {
 	s := &simulated{World: kernel.NewWorld(seed), make: newRowMaker(seed)}
 	var err error
-	if s.Packing, err = replica.NewPacking(table.Dictionaries()...); err != nil {
+	if s.Packing, err = replication.NewPacking(table.Dictionaries()...); err != nil {
 		return nil, err
 	}
 	s.Net.SetWeather(kernel.Weather{Delay: frameDelay / 2, Jitter: frameDelay, Loss: loss})

@@ -17,7 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
@@ -147,8 +147,8 @@ func (g *playedGateway) Counts() (map[fleet.App]int, <-chan struct{}) {
 	return g.counts, g.changed
 }
 
-func (g *playedGateway) Gateways() []presence.Gateway {
-	return []presence.Gateway{{Node: g.node.Name, Address: g.address}}
+func (g *playedGateway) Gateways() []appreport.Gateway {
+	return []appreport.Gateway{{Node: g.node.Name, Address: g.address}}
 }
 
 func (g *playedGateway) Candidates() []fleet.Worker       { return []fleet.Worker{g.node.Name} }

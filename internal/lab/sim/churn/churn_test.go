@@ -9,7 +9,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/replica"
+	"github.com/firebreak-dev/firebreak/internal/engine/replication"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/region/evict"
 	"github.com/firebreak-dev/firebreak/region/table"
@@ -134,8 +134,8 @@ func TestWhatANodeHasReceivedFitsAFrameWhileHostsAreAlwaysMissing(t *testing.T) 
 			sums.Nodes[node] = store.NodeSum{At: at}
 		}
 		page := store.Page{Covered: &store.Covered{Shared: have.Shared, Horizon: horizon}}
-		largest := max(len(replica.AppendQuestion(nil, store.Question{Have: have})), len(replica.AppendSums(nil, sums)),
-			replica.PageSize+len(replica.NewAnswer(page, true)))
+		largest := max(len(replication.AppendQuestion(nil, store.Question{Have: have})), len(replication.AppendSums(nil, sums)),
+			replication.PageSize+len(replication.NewAnswer(page, true)))
 		if largest > mesh.MaxFrame {
 			t.Fatalf("after %d hosts, a message has %d bytes", i, largest)
 		}

@@ -79,7 +79,7 @@
 //
 // # Production code and stand-ins
 //
-// The runs use the production code of internal/engine/replica, region/report, region/handover,
+// The runs use the production code of internal/engine/replication, region/report, region/handover,
 // region/machine, global/directory, router/directory, router/watch/hub, router/watch,
 // router/watch/canary, router/plan and router/catalog/core, and the rules in internal/fleet.
 //

@@ -8,8 +8,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/dev/fault/poison"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/lab/sim"
 	"github.com/firebreak-dev/firebreak/region/report"
 	"github.com/firebreak-dev/firebreak/region/table"
@@ -177,17 +177,17 @@ func highestEpoch(i int) uint64 {
 // forgeReports sends each global node a report with the maximum timestamp, one with the maximum
 // generation, and a withdrawal for the other region.
 func forgeReports(w *world, n *sim.Node) {
-	honest := presence.Rank{Generation: w.Directory(observed).Generation(), Timestamp: uint64(n.Wall().UnixMilli()), Reporter: fleet.Worker(n.Name)}
+	honest := appreport.Rank{Generation: w.Directory(observed).Generation(), Timestamp: uint64(n.Wall().UnixMilli()), Reporter: fleet.Worker(n.Name)}
 	timestamp, generation := honest, honest
 	timestamp.Generation, timestamp.Timestamp = w.Directory(faulted).Generation(), math.MaxInt64
 	generation.Generation.Number = math.MaxInt64
-	for _, p := range []presence.Record{
-		{Region: faulted, App: "web", Class: presence.MaxClass, Rank: timestamp},
-		{Region: faulted, App: "web", Class: presence.MaxClass, Rank: generation},
+	for _, p := range []appreport.Record{
+		{Region: faulted, App: "web", Class: appreport.MaxClass, Rank: timestamp},
+		{Region: faulted, App: "web", Class: appreport.MaxClass, Rank: generation},
 		{Region: observed, App: "web", WithdrawnSince: int64(honest.Timestamp), Rank: honest},
 	} {
 		for global := range 2 {
-			n.Send(report.Message{Global: global, Presence: []presence.Record{p}})
+			n.Send(report.Message{Global: global, Presence: []appreport.Record{p}})
 		}
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/firebreak-dev/firebreak/global/directory"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
 	"github.com/firebreak-dev/firebreak/internal/lab/sim"
 	"github.com/firebreak-dev/firebreak/region/report"
 	"github.com/firebreak-dev/firebreak/region/table"
@@ -158,13 +158,13 @@ func (w *world) measureVerdict(m report.Message, v directory.Verdict) {
 	}
 	for _, refusal := range v.Refused {
 		w.touch(atGlobal, "refused", refusal.App, refusal.Code)
-		if i := slices.IndexFunc(m.Presence, func(p presence.Record) bool { return p.App == refusal.App }); i >= 0 {
+		if i := slices.IndexFunc(m.Presence, func(p appreport.Record) bool { return p.App == refusal.App }); i >= 0 {
 			w.measureRefusal(m.Presence[i])
 		}
 	}
 }
 
-func (w *world) measureRefusal(p presence.Record) {
+func (w *world) measureRefusal(p appreport.Record) {
 	switch {
 	case p.Region != faulted:
 		w.count(foreignRefused, 1)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/replica"
+	"github.com/firebreak-dev/firebreak/internal/engine/replication"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 )
@@ -17,12 +17,12 @@ import (
 type World struct {
 	*Scheduler
 	Net     *Network
-	Packing *replica.Packing // of frames; nil sends them as they are
-	Page    int              // bytes of a page, about
-	Whole   int              // bytes of an answer that are applied in one transaction
-	Epoch   time.Time        // the wall time at which the world begins
-	Full    float64          // share of pushes that find a full queue, and are dropped
-	Mutant  memstore.Mutant  // a rule that is left out, to show that tests notice; empty means none
+	Packing *replication.Packing // of frames; nil sends them as they are
+	Page    int                  // bytes of a page, about
+	Whole   int                  // bytes of an answer that are applied in one transaction
+	Epoch   time.Time            // the wall time at which the world begins
+	Full    float64              // share of pushes that find a full queue, and are dropped
+	Mutant  memstore.Mutant      // a rule that is left out, to show that tests notice; empty means none
 	Traffic map[string]Traffic
 
 	procs []*Process
@@ -35,7 +35,7 @@ type Traffic struct{ Frames, Bytes int }
 func NewWorld(seed uint64) *World {
 	w := NewScheduler(seed)
 	return &World{
-		Scheduler: w, Net: NewNetwork(w), Page: replica.PageSize, Whole: store.MaxWhole,
+		Scheduler: w, Net: NewNetwork(w), Page: replication.PageSize, Whole: store.MaxWhole,
 		Epoch: time.Date(2026, 6, 1, 0, 0, 0, 0, time.UTC), Traffic: map[string]Traffic{},
 	}
 }

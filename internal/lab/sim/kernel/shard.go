@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/replica"
+	"github.com/firebreak-dev/firebreak/internal/engine/replication"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 )
@@ -34,10 +34,10 @@ type Shard struct {
 	Store   Store // nil while it is down
 	Counts  Counts
 
-	*replica.Core
+	*replication.Core
 	id      string
-	starts  *replica.Start // nil once this start may write
-	recalls bool           // it takes its rows from a peer
+	starts  *replication.Start // nil once this start may write
+	recalls bool               // it takes its rows from a peer
 	early   map[record.Node][]record.Changeset
 	asked   []*question
 	wakeAt  time.Duration
@@ -67,11 +67,11 @@ func (s *Shard) start() {
 	w := s.Process.World
 	s.Store, s.early, s.asked, s.wakeAt, s.local = s.Open(s), map[record.Node][]record.Changeset{}, nil, 0, nil
 	s.Store.OnCommit(func(c record.Changeset) { s.local = append(s.local, c) })
-	s.Core = replica.New(s.Store.Received, w.Stream("core "+s.ID()).Uint64(), w.Now())
+	s.Core = replication.New(s.Store.Received, w.Stream("core "+s.ID()).Uint64(), w.Now())
 	s.starts, s.recalls = nil, false
 	s.Changed("opens")
 	if s.Peers {
-		s.starts = replica.NewStart(s.Process.Name, s.Store.Received().At(s.Process.Name), s.Alone || w.Mutant == WaitsNot || w.Mutant == AsksNobody, w.Now())
+		s.starts = replication.NewStart(s.Process.Name, s.Store.Received().At(s.Process.Name), s.Alone || w.Mutant == WaitsNot || w.Mutant == AsksNobody, w.Now())
 		s.begin()
 	} else {
 		must(s.Store.Begin(context.Background(), record.Position{}))
@@ -95,7 +95,7 @@ func (s *Shard) Changed(what string) {
 		if s.Wrote != nil {
 			s.Wrote(c)
 		}
-		frame := s.Process.World.Packing.Push(replica.NewPush(c))
+		frame := s.Process.World.Packing.Push(replication.NewPush(c))
 		for _, p := range s.Process.conns {
 			if w := s.Process.World; w.Full > 0 && w.Stream("queues of "+s.ID()).Float64() < w.Full {
 				continue
@@ -129,7 +129,7 @@ func (s *Shard) pump() {
 	s.Core.Tick(w.Now())
 	todo := s.Core.Ready()
 	if n := todo.Tell; n != "" {
-		frame := replica.NewDigest(s.Store.Received().Digest())
+		frame := replication.NewDigest(s.Store.Received().Digest())
 		s.send(n, push, "digest", frame, func(to *Shard) { to.frame(s.Process, frame) })
 	}
 	if n := todo.List; n != "" {
@@ -243,7 +243,7 @@ func (s *Shard) Update(fn func(store.Tx) error) (store.Commit, error) {
 
 // frame handles a frame that a peer sent without being asked.
 func (s *Shard) frame(from *Process, b []byte) {
-	f, err := replica.ReadFrame(b, s.Process.World.Packing)
+	f, err := replication.ReadFrame(b, s.Process.World.Packing)
 	must(err)
 	if f.Digest != nil {
 		s.Core.Heard(from.Name, *f.Digest)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/replica"
+	"github.com/firebreak-dev/firebreak/internal/engine/replication"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 )
@@ -68,7 +68,7 @@ func (s *Shard) list(n record.Node, done func(record.Received, bool)) {
 
 // pages returns the frames that answer a peer's request for rows.
 func (s *Shard) pages(request []byte) (out [][]byte) {
-	q, err := replica.ReadQuestion(request)
+	q, err := replication.ReadQuestion(request)
 	must(err)
 	snap, err := s.Store.Snapshot(context.Background())
 	must(err)
@@ -80,7 +80,7 @@ func (s *Shard) pages(request []byte) (out [][]byte) {
 		if last = errors.Is(err, io.EOF); !last {
 			must(err)
 		}
-		out = append(out, s.Process.World.Packing.Answer(replica.NewAnswer(page, last)))
+		out = append(out, s.Process.World.Packing.Answer(replication.NewAnswer(page, last)))
 	}
 	return out
 }
@@ -93,7 +93,7 @@ func (s *Shard) Collect(why store.Purpose) *store.Collector {
 // Sync requests missing or wrong rows from a peer, and applies them.
 func (s *Shard) Sync(from record.Node, q store.Question, why store.Purpose, done func(ok bool)) {
 	s.Counts.Syncs++
-	into, request := s.Collect(why), replica.AppendQuestion(nil, q)
+	into, request := s.Collect(why), replication.AppendQuestion(nil, q)
 	var pages [][]byte // of the answer, not sent yet
 	var take func([]byte)
 	next := func(p *Shard) []byte {
@@ -110,7 +110,7 @@ func (s *Shard) Sync(from record.Node, q store.Question, why store.Purpose, done
 			done(false)
 			return
 		}
-		page, last, err := replica.ReadAnswer(b, s.Process.World.Packing)
+		page, last, err := replication.ReadAnswer(b, s.Process.World.Packing)
 		must(err)
 		if err = into.Add(context.Background(), page, last); errors.Is(err, memstore.ErrFull) {
 			take(nil)
@@ -137,18 +137,18 @@ func (s *Shard) Repair(n record.Node) {
 	answer := func(p *Shard) []byte {
 		sums, err := p.Store.Sums(context.Background())
 		must(err)
-		return replica.AppendSums(nil, sums)
+		return replication.AppendSums(nil, sums)
 	}
 	s.Ask(n, nil, answer, func(b []byte) {
 		if len(b) == 0 {
 			return
 		}
-		theirs, err := replica.ReadSums(b)
+		theirs, err := replication.ReadSums(b)
 		must(err)
 		if s.Process.World.Mutant == RepairsBelow {
 			theirs.Shared = mine.Shared
 		}
-		nodes, buckets := replica.Differ(mine, theirs)
+		nodes, buckets := replication.Differ(mine, theirs)
 		s.repair(n, nodes, buckets)
 	})
 }

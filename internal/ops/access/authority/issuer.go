@@ -23,7 +23,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/ops/access/admission"
+	"github.com/firebreak-dev/firebreak/internal/ops/access/tokenadmin"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/signed"
 	issuerpb "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
@@ -34,14 +34,14 @@ type issuer struct {
 	trust   signed.Trust      // zero if the fleet has no list
 	key     *x509.Certificate // of the issuing key; nil if there is none
 	ttl     time.Duration
-	members []admission.Member // each once; revoked if any node says so
+	members []tokenadmin.Member // each once; revoked if any node says so
 }
 
 // answer is what one global node says.
 type answer struct {
 	from    client.Endpoint
 	holder  identity.Holder
-	members []admission.Member
+	members []tokenadmin.Member
 	*issuerpb.GetAuthorityResponse
 }
 
@@ -83,7 +83,7 @@ func (a *answer) read(ctx context.Context, conn *client.Conn) (err error) {
 		return err
 	}
 	a.from = conn.At
-	a.members, err = admission.Members(ctx, conn, "")
+	a.members, err = tokenadmin.Members(ctx, conn, "")
 	return err
 }
 
@@ -133,7 +133,7 @@ func (i *issuer) take(a answer) {
 	}
 }
 
-func membersOf(answers []answer) (all []admission.Member) {
+func membersOf(answers []answer) (all []tokenadmin.Member) {
 	index := map[identity.Holder]int{}
 	for _, a := range answers {
 		for _, m := range a.members {

@@ -10,8 +10,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/ops/access/admission"
-	"github.com/firebreak-dev/firebreak/internal/ops/inspect/survey"
+	"github.com/firebreak-dev/firebreak/internal/ops/access/tokenadmin"
+	"github.com/firebreak-dev/firebreak/internal/ops/inspect/statussurvey"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/signed"
 	"github.com/firebreak-dev/firebreak/internal/testkit/certtest"
 	issuerpb "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
@@ -32,7 +32,7 @@ func TestNoSingleGlobalNodeIsBelieved(t *testing.T) {
 	says := func(name string, trust *issuerpb.Signed, revoked ...string) answer {
 		a := answer{from: client.Endpoint{Name: name}, holder: holder(name), GetAuthorityResponse: &issuerpb.GetAuthorityResponse{Trust: trust}}
 		for _, other := range []string{"g1", "g2"} {
-			a.members = append(a.members, admission.Member{Holder: holder(other), Revoked: len(revoked) > 0 && revoked[0] == other})
+			a.members = append(a.members, tokenadmin.Member{Holder: holder(other), Revoked: len(revoked) > 0 && revoked[0] == other})
 		}
 		return a
 	}
@@ -62,13 +62,13 @@ func TestNoSingleGlobalNodeIsBelieved(t *testing.T) {
 func TestAChangeConcernsAllWhoCouldComeBack(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)
 	id := func(name string) identity.ID { return identity.ID{Role: identity.Router, Name: name} }
-	member := func(name, host string, left time.Duration, revoked bool) admission.Member {
-		return admission.Member{Holder: identity.NewHolder(id(name), host), Expires: now.Add(left), Revoked: revoked}
+	member := func(name, host string, left time.Duration, revoked bool) tokenadmin.Member {
+		return tokenadmin.Member{Holder: identity.NewHolder(id(name), host), Expires: now.Add(left), Revoked: revoked}
 	}
-	all := processesOf([]survey.Entry{
+	all := processesOf([]statussurvey.Entry{
 		{ID: id("silent")}, {ID: id("hand"), Answers: true}, {ID: id("replaced"), Joined: true, Answers: true},
 		{ID: id("stolen"), Joined: true, Answers: true}, {ID: id("expired")}, {ID: id("banned"), Answers: true},
-	}, []admission.Member{
+	}, []tokenadmin.Member{
 		member("silent", "a", time.Hour, false), member("unlisted", "b", time.Hour, false),
 		member("replaced", "c", time.Hour, true), member("replaced", "d", time.Hour, false),
 		member("stolen", "e", time.Hour, true), member("expired", "f", -time.Hour, false), member("banned", "", 0, true),

@@ -11,8 +11,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/ops/access/admission"
-	"github.com/firebreak-dev/firebreak/internal/ops/inspect/survey"
+	"github.com/firebreak-dev/firebreak/internal/ops/access/tokenadmin"
+	"github.com/firebreak-dev/firebreak/internal/ops/inspect/statussurvey"
 )
 
 // Process is a process that a change of the authority concerns. The fingerprints are those that it
@@ -31,14 +31,14 @@ func (p Process) isKnown() bool { return len(p.Trusts) > 0 }
 func (p Process) trusts(fingerprint string) bool { return slices.Contains(p.Trusts, fingerprint) }
 
 func readProcesses(ctx context.Context, c *client.Client, i issuer) ([]Process, error) {
-	roster, err := survey.Roster(ctx, c)
+	roster, err := statussurvey.Roster(ctx, c)
 	return processesOf(roster, i.members, time.Now()), err
 }
 
 // processesOf returns the processes of the roster, and the members that it lacks. It leaves out the
 // revoked, and the silent whose certificates have expired: both must join again anyway. It also leaves
 // out short-lived members that the roster lacks, because they have expired.
-func processesOf(roster []survey.Entry, members []admission.Member, now time.Time) []Process {
+func processesOf(roster []statussurvey.Entry, members []tokenadmin.Member, now time.Time) []Process {
 	live, ended, banned := map[identity.ID]bool{}, map[identity.ID]bool{}, map[identity.ID]bool{}
 	revoked := map[identity.ID]bool{}
 	for _, m := range members {
@@ -60,14 +60,14 @@ func processesOf(roster []survey.Entry, members []admission.Member, now time.Tim
 			ended[e.ID] && !e.Answers || banned[e.ID] && !e.Joined
 		if c := e.Certificate; live[e.ID] || !isOut {
 			all = append(all, Process{
-				Name: survey.Path(e.ID), Answers: e.Answers, Joined: e.Joined || live[e.ID] && !e.Answers,
+				Name: statussurvey.Path(e.ID), Answers: e.Answers, Joined: e.Joined || live[e.ID] && !e.Answers,
 				Authority: c.GetAuthority(), Trusts: append([]string{}, c.GetAuthorities()...), IssuingKey: c.GetIssuingKey(),
 			})
 		}
 	}
 	for _, m := range members {
 		if live[m.ID] && !listed[m.ID] && !fleet.IsShortLived(m.ID.Name) {
-			listed[m.ID], all = true, append(all, Process{Name: survey.Path(m.ID), Joined: true, Trusts: []string{}})
+			listed[m.ID], all = true, append(all, Process{Name: statussurvey.Path(m.ID), Joined: true, Trusts: []string{}})
 		}
 	}
 	return all

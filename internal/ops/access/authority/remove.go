@@ -12,7 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/ops/access/admission"
+	"github.com/firebreak-dev/firebreak/internal/ops/access/tokenadmin"
 )
 
 // Remove ends the trust of the fleet and the caller in an authority. old is its path or its fingerprint.
@@ -58,7 +58,7 @@ func (c change) keepRevocations(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, max(c.client.Timeout(), c.Wait))
 	defer cancel()
 	return c.client.AskIssuerAmong(ctx, c.issuer.nodes, func(ctx context.Context, conn *client.Conn) error {
-		return admission.RevokeAgain(ctx, conn, c.caller, c.issuer.members)
+		return tokenadmin.RevokeAgain(ctx, conn, c.caller, c.issuer.members)
 	})
 }
 

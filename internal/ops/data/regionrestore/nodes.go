@@ -13,7 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/ops/inspect/survey"
+	"github.com/firebreak-dev/firebreak/internal/ops/inspect/statussurvey"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -34,8 +34,8 @@ func find(ctx context.Context, c *client.Client, region string) (nodes []client.
 			return err
 		})
 	} else {
-		var roster []survey.Entry
-		roster, err = survey.Roster(ctx, c)
+		var roster []statussurvey.Entry
+		roster, err = statussurvey.Roster(ctx, c)
 		for _, e := range roster {
 			if e.ID.Role == identity.Node && e.Answers {
 				add(e.ID.Region, e.ID.Name, e.Address)

@@ -7,15 +7,15 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/ops/access/admission"
-	"github.com/firebreak-dev/firebreak/internal/ops/inspect/survey"
+	"github.com/firebreak-dev/firebreak/internal/ops/access/tokenadmin"
+	"github.com/firebreak-dev/firebreak/internal/ops/inspect/statussurvey"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
 // StartOver lets the running nodes of a region continue without the data that they lack. If all of them
 // are new, it first removes the silent hosts. It returns the hosts that have left, also with an error.
-func StartOver(ctx context.Context, c *client.Client, region string) (left []admission.Left, err error) {
+func StartOver(ctx context.Context, c *client.Client, region string) (left []tokenadmin.Left, err error) {
 	nodes, err := find(ctx, c, region)
 	if err != nil {
 		return nil, err
@@ -39,18 +39,18 @@ func StartOver(ctx context.Context, c *client.Client, region string) (left []adm
 	return left, err
 }
 
-func removeSilent(ctx context.Context, c *client.Client, region string) ([]admission.Left, error) {
-	roster, err := survey.Roster(ctx, c)
+func removeSilent(ctx context.Context, c *client.Client, region string) ([]tokenadmin.Left, error) {
+	roster, err := statussurvey.Roster(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 	var silent []string
 	for _, e := range roster {
 		if e.ID.Role == identity.Node && e.ID.Region == region && e.ID.Name != e.Address && !e.Answers {
-			silent = append(silent, survey.Path(e.ID))
+			silent = append(silent, statussurvey.Path(e.ID))
 		}
 	}
-	return admission.Leave(ctx, c, silent, admission.LeaveConfig{Force: true, AllowShrink: true, Note: func(string, ...any) {}})
+	return tokenadmin.Leave(ctx, c, silent, tokenadmin.LeaveConfig{Force: true, AllowShrink: true, Note: func(string, ...any) {}})
 }
 
 // causesOf returns the causes of a router's alarms about a region. There are none if the user has named a node.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport/wire"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	globalpb "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -23,8 +23,8 @@ const byHand = "see docs/runbooks/region-gone.md"
 // node is a running node of the region.
 type node struct {
 	client.Endpoint
-	generation presence.Generation
-	aside      presence.Generation // of the database that it has put aside; zero if none
+	generation appreport.Generation
+	aside      appreport.Generation // of the database that it has put aside; zero if none
 }
 
 // find asks the global tier for the region's gateways, and the gateways for the region's nodes.
@@ -86,7 +86,7 @@ func askGateway(
 // there are no gateways.
 func lookUp(
 	ctx context.Context, c *client.Client, region string,
-) (current presence.Generation, gateways []client.Endpoint, err error) {
+) (current appreport.Generation, gateways []client.Endpoint, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout())
 	defer cancel()
 	globals, err := c.Globals(ctx)

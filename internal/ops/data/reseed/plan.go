@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 )
 
 // Plan says what a reseed would do.
@@ -23,7 +23,7 @@ type Plan struct {
 	Bytes   uint64   `json:"bytes"`
 	Changes []Change `json:"changes"`
 
-	Back presence.Generation `json:"-"` // to which an undo returns
+	Back appreport.Generation `json:"-"` // to which an undo returns
 }
 
 // Change describes how a reseed would change one table.
@@ -66,10 +66,10 @@ func Preview(ctx context.Context, c *client.Client, cfg Config) (Plan, error) {
 }
 
 // nextGeneration returns a new generation above that of the global tier and of every node.
-func (r *reseed) nextGeneration() presence.Generation {
+func (r *reseed) nextGeneration() appreport.Generation {
 	var bits [8]byte
 	_, _ = rand.Read(bits[:]) // never fails
-	next := presence.Generation{Number: r.current.Number + 1, Bits: binary.BigEndian.Uint64(bits[:])}
+	next := appreport.Generation{Number: r.current.Number + 1, Bits: binary.BigEndian.Uint64(bits[:])}
 	for _, n := range r.nodes {
 		next.Number = max(next.Number, n.generation.Number+1)
 	}

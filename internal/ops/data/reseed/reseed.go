@@ -21,8 +21,8 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport/wire"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	globalpb "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -38,8 +38,8 @@ type Config struct {
 	At       time.Time // the last checkpoint at or before this time; zero means the newest
 	BudgetMB uint64    // what all nodes together may restore at the same time; one node always may
 
-	Undo bool                // return to the data that an earlier reseed has put aside
-	Back presence.Generation // generation of that data; zero means the one before the last reseed
+	Undo bool                 // return to the data that an earlier reseed has put aside
+	Back appreport.Generation // generation of that data; zero means the one before the last reseed
 
 	Note func(format string, args ...any) // reports progress; Run requires it
 }
@@ -49,9 +49,9 @@ type reseed struct {
 	Config
 	client *client.Client
 
-	current presence.Generation // as the global tier knows it
-	nodes   []node              // that answer, sorted by name; never empty
-	away    []string            // members that are not in nodes, sorted
+	current appreport.Generation // as the global tier knows it
+	nodes   []node               // that answer, sorted by name; never empty
+	away    []string             // members that are not in nodes, sorted
 }
 
 // Result lists the nodes that restart in a new generation, and those that were not reached.
@@ -76,14 +76,14 @@ func (r Result) Err() error {
 
 // Run reseeds the region, which continues in the generation next. Nodes that it does not reach in
 // the last step are no error of Run: see Result.Err.
-func Run(ctx context.Context, c *client.Client, cfg Config, next presence.Generation) (Result, error) {
+func Run(ctx context.Context, c *client.Client, cfg Config, next appreport.Generation) (Result, error) {
 	r, err := find(ctx, c, cfg)
 	if err != nil {
 		return Result{}, err
 	}
 	left := slices.DeleteFunc(slices.Clone(r.nodes), func(n node) bool { return n.generation.Number >= next.Number })
 	var lacksCopy []string
-	var back presence.Generation
+	var back appreport.Generation
 	switch {
 	case len(left) == 0:
 	case cfg.Undo:
@@ -137,9 +137,9 @@ func Join(ctx context.Context, c *client.Client, region, address string) (Result
 // restart makes a node restart in the generation next, with its data of the generation back. If back
 // is zero, it uses the checkpoint that it has restored. If back is next, it has no such data and starts
 // empty. There is no time limit.
-func restart(ctx context.Context, c *client.Client, at client.Endpoint, next, back presence.Generation) error {
+func restart(ctx context.Context, c *client.Client, at client.Endpoint, next, back appreport.Generation) error {
 	request := &regionpb.ReseedRequest{Generation: wire.EncodeGeneration(next)}
-	if back != (presence.Generation{}) {
+	if back != (appreport.Generation{}) {
 		request.Back = wire.EncodeGeneration(back)
 	}
 	return c.Ask(ctx, client.Region, at, func(ctx context.Context, conn *client.Conn) error {
@@ -153,9 +153,9 @@ func (r *reseed) interrupted(left []node) bool { return len(left) < len(r.nodes)
 
 // undoTarget returns the generation to which the nodes that are left return: Back, or the one that
 // the last reseed has replaced. After an interruption, these nodes cannot tell the latter.
-func (r *reseed) undoTarget(left []node) (presence.Generation, error) {
+func (r *reseed) undoTarget(left []node) (appreport.Generation, error) {
 	back := r.Back
-	if back != (presence.Generation{}) {
+	if back != (appreport.Generation{}) {
 		has := func(n node) bool { return n.aside == back || n.generation == back }
 		if !r.interrupted(left) && !slices.ContainsFunc(left, has) {
 			return back, exit.With(exit.NotFound, fmt.Errorf(

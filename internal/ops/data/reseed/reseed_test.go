@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence/wire"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport/wire"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/ops/data/reseed"
@@ -25,15 +25,15 @@ import (
 
 // The generation of the region, and that of the reseed.
 var (
-	current = presence.Generation{Number: 2, Bits: 7}
-	next    = presence.Generation{Number: 3, Bits: 9}
+	current = appreport.Generation{Number: 2, Bits: 7}
+	next    = appreport.Generation{Number: 3, Bits: 9}
 )
 
 // fakeNode is a gateway whose copies are in a directory on its own host.
 type fakeNode struct {
 	regionpb.UnimplementedRegionServiceServer
 	name, address     string
-	generation, aside presence.Generation
+	generation, aside appreport.Generation
 	members           []*regionpb.Member
 	restore           func(context.Context) (moment int64, err error) // nil: it has only its own copies
 
@@ -178,7 +178,7 @@ func TestUndoReturnsToWhatWasPutAside(t *testing.T) {
 	if _, err := reseed.Preview(t.Context(), r.client, cfg); exit.Code(err) != exit.NotFound {
 		t.Errorf("without a reseed before: %v", err)
 	}
-	r.c.aside = presence.Generation{Number: 1, Bits: 5}
+	r.c.aside = appreport.Generation{Number: 1, Bits: 5}
 	plan, err := reseed.Preview(t.Context(), r.client, cfg)
 	if err != nil || plan.Back != r.c.aside {
 		t.Errorf("%+v, %v", plan, err)

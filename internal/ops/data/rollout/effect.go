@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/ops/inspect/survey"
+	"github.com/firebreak-dev/firebreak/internal/ops/inspect/statussurvey"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -42,8 +42,8 @@ func (r *rollout) waitInEffect(ctx context.Context, g *Region) error {
 
 // notInEffect describes what is not in effect yet, or returns "". A step that
 // failed is an error, and so is a gateway that does not answer.
-func (r *rollout) notInEffect(ctx context.Context, g *Region, nodes []survey.Process) (lacks string, err error) {
-	answers, errs := client.All(nodes, func(n survey.Process) (answer *regionpb.SchemaStatusResponse, err error) {
+func (r *rollout) notInEffect(ctx context.Context, g *Region, nodes []statussurvey.Process) (lacks string, err error) {
+	answers, errs := client.All(nodes, func(n statussurvey.Process) (answer *regionpb.SchemaStatusResponse, err error) {
 		at := []client.Endpoint{{Role: client.Region, Address: n.Address}}
 		err = askRegion(ctx, r.client, r.client.Timeout(), at, func(ctx context.Context, conn *client.Conn) error {
 			answer, err = conn.Region().SchemaStatus(ctx, &regionpb.SchemaStatusRequest{})

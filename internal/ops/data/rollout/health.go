@@ -12,7 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
-	"github.com/firebreak-dev/firebreak/internal/ops/inspect/survey"
+	"github.com/firebreak-dev/firebreak/internal/ops/inspect/statussurvey"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/monitor/health"
@@ -23,9 +23,9 @@ const healthCheckEvery = 10 * time.Second
 
 // observation is the health of one region.
 type observation struct {
-	nodes  []survey.Process // that answer
-	alarms []alarm.Alarm    // as alarm.Find returns them
-	absent []string         // nodes that do not answer their gateway, except expired hosts
+	nodes  []statussurvey.Process // that answer
+	alarms []alarm.Alarm          // as alarm.Find returns them
+	absent []string               // nodes that do not answer their gateway, except expired hosts
 }
 
 // checkHealth returns the health of a region, or an error if the region has a problem.
@@ -82,7 +82,7 @@ func problems(now, before observation) map[string]string {
 	out := map[string]string{}
 	for _, b := range before.nodes {
 		at := alarm.NodePath(b.Region, b.Name)
-		i := slices.IndexFunc(now.nodes, func(s survey.Process) bool { return b.Name == s.Name })
+		i := slices.IndexFunc(now.nodes, func(s statussurvey.Process) bool { return b.Name == s.Name })
 		switch {
 		case i < 0:
 			out[at+missingKey] = at + ": no gateway of its region can reach it any more"
@@ -154,7 +154,7 @@ func judgeRegion(ctx context.Context, regions []*routerpb.RegionInfo, answer *re
 		}
 	}
 	var seen observation
-	for _, s := range survey.OfView(v).Processes {
+	for _, s := range statussurvey.OfView(v).Processes {
 		if s.Role == alarm.RoleRegion && answers[s.Name] {
 			seen.nodes = append(seen.nodes, s)
 		}
@@ -182,6 +182,6 @@ func (o observation) gateways() []client.Endpoint {
 	return out
 }
 
-func endpointOf(node survey.Process) client.Endpoint {
+func endpointOf(node statussurvey.Process) client.Endpoint {
 	return client.Endpoint{Role: client.Region, Region: node.Region, Name: node.Name, Address: node.Address}
 }

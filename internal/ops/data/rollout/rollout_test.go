@@ -18,7 +18,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/ops/data/rollout"
-	"github.com/firebreak-dev/firebreak/internal/ops/inspect/survey"
+	"github.com/firebreak-dev/firebreak/internal/ops/inspect/statussurvey"
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/fleettest"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -56,7 +56,7 @@ func newRealRegions(t *testing.T, names ...string) *fixture {
 	for _, name := range names {
 		node := f.node(name)
 		fleettest.Eventually(t, "the node is ready", func() bool {
-			s, err := survey.Take(t.Context(), node)
+			s, err := statussurvey.Take(t.Context(), node)
 			return err == nil && s.Err() == nil
 		})
 	}

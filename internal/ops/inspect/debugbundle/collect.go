@@ -12,7 +12,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
-	"github.com/firebreak-dev/firebreak/internal/ops/inspect/survey"
+	"github.com/firebreak-dev/firebreak/internal/ops/inspect/statussurvey"
 	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 )
 
@@ -32,8 +32,8 @@ type part struct {
 
 // collect fetches all files of one process.
 func collect(ctx context.Context, c *client.Client, at client.Endpoint) *part {
-	named := survey.Collect(ctx, c, []client.Endpoint{at}, true).Processes[:1]
-	survey.AddSwitches(ctx, c, named)
+	named := statussurvey.Collect(ctx, c, []client.Endpoint{at}, true).Processes[:1]
+	statussurvey.AddSwitches(ctx, c, named)
 	s := named[0]
 	p := &part{
 		of:    strings.TrimSpace(s.Role + " " + alarm.NodePath(s.Region, cmp.Or(s.Name, s.Address))),

@@ -9,7 +9,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/ops/inspect/survey"
+	"github.com/firebreak-dev/firebreak/internal/ops/inspect/statussurvey"
 )
 
 // Authority describes the CA of the caller's certificate.
@@ -22,7 +22,7 @@ type Authority struct {
 }
 
 // Observe adds to a survey what this host knows about the CA.
-func Observe(c *client.Client, s survey.Survey) Facts {
+func Observe(c *client.Client, s statussurvey.Survey) Facts {
 	f := Facts{Now: time.Now(), Processes: s.Processes, Partial: c.HasNode()}
 	if caller, _ := c.Identity(); caller != nil && caller.Authority() != nil { // a socket needs no certificate
 		f.Authority = authorityOf(caller)

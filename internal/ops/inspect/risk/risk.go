@@ -10,7 +10,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
-	"github.com/firebreak-dev/firebreak/internal/ops/inspect/survey"
+	"github.com/firebreak-dev/firebreak/internal/ops/inspect/statussurvey"
 )
 
 // Kind names a risk for scripts.
@@ -45,7 +45,7 @@ type Report struct {
 // Facts is all that Assess knows.
 type Facts struct {
 	Now       time.Time
-	Processes []survey.Process
+	Processes []statussurvey.Process
 	Partial   bool       // only one node was asked
 	Authority *Authority // nil without a certificate
 }
@@ -60,7 +60,7 @@ func Assess(f Facts) Report {
 	}
 	r.assessSingle(f.Processes, alarm.RoleGlobal, SingleGlobal, "global node", "joins, renewals, revocations and region drains")
 	r.assessSingle(f.Processes, alarm.RoleRouter, SingleRouter, "router", "queries across regions, and proxies' updates from other regions")
-	regions := map[string][]survey.Process{}
+	regions := map[string][]statussurvey.Process{}
 	for _, p := range f.Processes {
 		if p.Role == alarm.RoleRegion {
 			regions[p.Region] = append(regions[p.Region], p)
@@ -81,7 +81,7 @@ func (r *Report) skip(format string, args ...any) {
 	r.Unchecked = append(r.Unchecked, fmt.Sprintf(format, args...))
 }
 
-func names(all []survey.Process, match func(survey.Process) bool) (out []string) {
+func names(all []statussurvey.Process, match func(statussurvey.Process) bool) (out []string) {
 	for _, p := range all {
 		if match(p) {
 			out = append(out, p.Name)
@@ -91,13 +91,13 @@ func names(all []survey.Process, match func(survey.Process) bool) (out []string)
 }
 
 // usesTokens reports whether the fleet has an issuer.
-func usesTokens(all []survey.Process) bool {
-	return slices.ContainsFunc(all, func(p survey.Process) bool { return p.Joined })
+func usesTokens(all []statussurvey.Process) bool {
+	return slices.ContainsFunc(all, func(p statussurvey.Process) bool { return p.Joined })
 }
 
-func (r *Report) assessSingle(all []survey.Process, role string, kind Kind, noun, stops string) {
-	up := names(all, func(p survey.Process) bool { return p.Role == role && p.Answers })
-	down := names(all, func(p survey.Process) bool { return p.Role == role && !p.Answers })
+func (r *Report) assessSingle(all []statussurvey.Process, role string, kind Kind, noun, stops string) {
+	up := names(all, func(p statussurvey.Process) bool { return p.Role == role && p.Answers })
+	down := names(all, func(p statussurvey.Process) bool { return p.Role == role && !p.Answers })
 	cost := fmt.Sprintf("Losing the only running %s stops %s.", noun, stops)
 	switch {
 	case len(up) > 1:
@@ -113,7 +113,7 @@ func (r *Report) assessSingle(all []survey.Process, role string, kind Kind, noun
 }
 
 // assessCheckpoints is content with one node whose checkpoints outlast its host: each has all rows.
-func (r *Report) assessCheckpoints(region string, nodes []survey.Process) {
+func (r *Report) assessCheckpoints(region string, nodes []statussurvey.Process) {
 	kind := NoCheckpoints
 	state := "no node has written a checkpoint"
 	var unknown []string
@@ -144,7 +144,7 @@ func (r *Report) assessCheckpoints(region string, nodes []survey.Process) {
 		`On a node, set dir = "s3://BUCKET/`+region+`" under [checkpoint] in region.toml, and restart it: see docs/guides/checkpoints.md.`)
 }
 
-func (r *Report) assessEdges(all []survey.Process) {
+func (r *Report) assessEdges(all []statussurvey.Process) {
 	var homeless, unknown []string
 	for _, p := range all {
 		switch {

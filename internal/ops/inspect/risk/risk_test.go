@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/home"
-	"github.com/firebreak-dev/firebreak/internal/ops/inspect/survey"
+	"github.com/firebreak-dev/firebreak/internal/ops/inspect/statussurvey"
 )
 
 // The positions of processes in safeFleet.
@@ -20,10 +20,10 @@ const (
 
 func safeFleet() Facts {
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
-	f := Facts{Now: now, Authority: &Authority{Expires: now.AddDate(1, 0, 1)}, Processes: []survey.Process{
+	f := Facts{Now: now, Authority: &Authority{Expires: now.AddDate(1, 0, 1)}, Processes: []statussurvey.Process{
 		global: {Role: "global", Name: "g1"},
 		router: {Role: "router", Name: "r1"},
-		saver:  {Role: "region", Region: "iad", Name: "w1", Checkpoints: &survey.Checkpoints{Survives: "host", Complete: 1}},
+		saver:  {Role: "region", Region: "iad", Name: "w1", Checkpoints: &statussurvey.Checkpoints{Survives: "host", Complete: 1}},
 		edge:   {Role: "edge", Name: "e1", Home: "iad", Settings: &home.Settings{}},
 		{Role: "global", Name: "g2"}, {Role: "router", Name: "r2"}, {Role: "region", Region: "iad", Name: "w2"},
 	}}

@@ -7,7 +7,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/ops/access/admission"
+	"github.com/firebreak-dev/firebreak/internal/ops/access/tokenadmin"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/renewal"
 )
 
@@ -20,7 +20,7 @@ type Rejoin struct {
 // takeOverMembers finds the members that must join again. It also signs again the revocations that the
 // global node has verified, because the signatures of the old authority's operators no longer count.
 func (h *first) takeOverMembers(ctx context.Context, conn *client.Conn) error {
-	members, err := admission.Members(ctx, conn, "")
+	members, err := tokenadmin.Members(ctx, conn, "")
 	if err != nil {
 		return err
 	}
@@ -41,10 +41,10 @@ func (h *first) takeOverMembers(ctx context.Context, conn *client.Conn) error {
 			delete(remaining, holder)
 		}
 	}
-	h.rejoin = groupByToken(slices.DeleteFunc(members, func(m admission.Member) bool {
+	h.rejoin = groupByToken(slices.DeleteFunc(members, func(m tokenadmin.Member) bool {
 		return m.Revoked || m.ID.IsReader() || !remaining[m.Holder] || h.enrolls(m.ID)
 	}))
-	return admission.RevokeHolders(ctx, conn, operator, revoked)
+	return tokenadmin.RevokeHolders(ctx, conn, operator, revoked)
 }
 
 // enrolls reports whether Init itself gives a process its certificate.
@@ -53,7 +53,7 @@ func (h *first) enrolls(id identity.ID) bool {
 }
 
 // groupByToken puts each role after those that it calls.
-func groupByToken(members []admission.Member) (all []Rejoin) {
+func groupByToken(members []tokenadmin.Member) (all []Rejoin) {
 	for _, role := range []identity.Role{identity.Global, identity.Router, identity.Node, identity.Client} {
 		for _, m := range members {
 			if m.ID.Role != role {

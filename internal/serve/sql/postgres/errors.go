@@ -10,7 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/spool"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
-	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/mergedsql"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/throttle"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgrewrite"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
@@ -54,7 +54,7 @@ func errorOf(err error) *sqlstate.Error {
 	var (
 		known   *sqlstate.Error
 		limit   *sqlite.LimitError
-		local   *reduce.LimitError
+		local   *mergedsql.LimitError
 		idle    *sqlite.TimeoutError
 		owner   *store.NotOwnerError
 		waiting *store.NotBegunError

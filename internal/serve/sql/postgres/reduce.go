@@ -9,7 +9,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/spool"
-	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/mergedsql"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgrewrite"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgvalue"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
@@ -22,15 +22,15 @@ func (s *session) compute(ctx context.Context, q Query, answers, out *Result) er
 	defer cancel()
 	sp := s.server.cfg.Statements.Spool()
 	defer sp.Close()
-	st := reduce.Statement{SQL: q.SQL, Args: q.Args}
+	st := mergedsql.Statement{SQL: q.SQL, Args: q.Args}
 	if answers != nil {
 		parts, err := answers.spool(sp)
 		if err != nil {
 			return err
 		}
-		rows := reduce.Answers(answers.names()[1:], parts)
+		rows := mergedsql.Answers(answers.names()[1:], parts)
 		rows.Columns[0].Hidden = false // as in the port's answers
-		st.Tables = []reduce.Table{rows}
+		st.Tables = []mergedsql.Table{rows}
 	}
 	result, err := s.server.cfg.Statements.Run(ctx, st, sp)
 	if err != nil {
@@ -41,14 +41,14 @@ func (s *session) compute(ctx context.Context, q Query, answers, out *Result) er
 }
 
 // spool reads the rows of a result whose first column is the region.
-func (r *Result) spool(sp *spool.Spool) (parts []reduce.Part, err error) {
+func (r *Result) spool(sp *spool.Spool) (parts []mergedsql.Part, err error) {
 	var row []record.Value
 	for err = r.finish(); err == nil; {
 		if row, err = r.next(row[:0]); err != nil {
 			break
 		}
 		if len(parts) == 0 || parts[len(parts)-1].Label != row[0].Data {
-			parts = append(parts, reduce.Part{Label: row[0].Data, Rows: sp.NewRows()})
+			parts = append(parts, mergedsql.Part{Label: row[0].Data, Rows: sp.NewRows()})
 		}
 		err = parts[len(parts)-1].Rows.Add(row[1:])
 	}

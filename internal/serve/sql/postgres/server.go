@@ -112,7 +112,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
-	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/mergedsql"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/serve/accesstable"
@@ -156,7 +156,7 @@ type Config struct {
 	Writer *sqlite.DB // nil makes the port read-only
 
 	// Statements runs the statements that need no Reader. Nil means an engine for this port alone.
-	Statements *reduce.Engine
+	Statements *mergedsql.Engine
 
 	Network network.Network       // nil means the host's network
 	Logger  *slog.Logger          // nil discards
@@ -184,7 +184,7 @@ type Server struct {
 // Open opens the listener. Call Run to serve it, or Close if it never runs.
 func Open(cfg Config) (*Server, error) {
 	if cfg.Statements == nil {
-		cfg.Statements = reduce.New(cfg.Dir)
+		cfg.Statements = mergedsql.New(cfg.Dir)
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	s := &Server{

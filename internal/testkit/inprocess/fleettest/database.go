@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh/gossip"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/lab/plainsqlite"
@@ -57,7 +57,7 @@ func StartDatabase(t testing.TB) *Database {
 	d := &Database{t: t, fleet: New(t), Socket: filepath.Join(dir, "s")}
 	d.SchemaDir = filepath.Dir(d.File("a.sql", Schema))
 	d.cfg = region.Config{
-		Fleet: Name, Region: "iad", Node: "w1", Generation: quic.Generation{Number: 1, Bits: 7}, Version: "test",
+		Fleet: Name, Region: "iad", Node: "w1", Generation: gossip.Generation{Number: 1, Bits: 7}, Version: "test",
 		Identity: d.fleet.Source(identity.ID{Role: identity.Node, Region: "iad", Name: "w1"}),
 		Data:     filepath.Join(dir, "d"), Schema: d.SchemaDir, Durability: sqlite.OS,
 		Gossip: "127.0.0.1:0", GRPC: "127.0.0.1:0", Socket: d.Socket,

@@ -6,7 +6,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/global"
 	"github.com/firebreak-dev/firebreak/internal/dev/loopback"
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh/gossip"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
@@ -65,7 +65,7 @@ func (f *Fleet) Node(regionName, name string, change func(*region.Config)) Node 
 	cfg := region.Config{
 		Fleet: Name, Region: fleet.Region(regionName), Node: fleet.Worker(name), Gateway: true, Version: "test",
 		Identity:   f.Source(identity.ID{Role: identity.Gateway, Region: regionName, Name: name}),
-		Generation: quic.Generation{Number: 1, Bits: 7},
+		Generation: gossip.Generation{Number: 1, Bits: 7},
 		Data:       filepath.Join(dir, "d"), Durability: sqlite.OS,
 		Gossip: "127.0.0.1:0", GRPC: "127.0.0.1:0", Socket: filepath.Join(dir, "s"),
 	}

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/global/issuer"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/joinendpoint"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/renewal"
@@ -253,7 +253,7 @@ func (d directory) Region(name string) issuer.Region {
 	if d.f.Forgetful.Load() {
 		return issuer.Region{}
 	}
-	out := issuer.Region{Generation: presence.Generation{Number: 1, Bits: 7}, Listed: true}
+	out := issuer.Region{Generation: appreport.Generation{Number: 1, Bits: 7}, Listed: true}
 	stored, _ := d.f.Gateways.Load(name)
 	names, _ := stored.([]string)
 	for _, name := range names {

@@ -19,9 +19,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/livequery"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/engine/subscription"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/jsonvalue"
 	"github.com/firebreak-dev/firebreak/region/actor"
@@ -57,7 +57,7 @@ type Health struct {
 // Config configures a handler.
 type Config struct {
 	DB       *sqlite.DB
-	Live     *livequery.Engine
+	Live     *subscription.Engine
 	Node     Node
 	Token    string        // bearer token that clients must send; empty requires none
 	Endpoint string        // if a request has the header x-corrosion-requested-endpoint-name, it must have this value; empty accepts any

@@ -16,10 +16,10 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/loopback"
-	"github.com/firebreak-dev/firebreak/internal/engine/livequery"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/engine/subscription"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpd"
 	"github.com/firebreak-dev/firebreak/region/actor"
 	"github.com/firebreak-dev/firebreak/region/internal/api/corrosionapi"
@@ -39,7 +39,7 @@ type server struct {
 	addr  string
 	cfg   corrosionapi.Config
 	db    *sqlite.DB
-	live  *livequery.Engine
+	live  *subscription.Engine
 	stop  func()
 	waits bool // the store waits for its first peer
 	// returned to the handler by the methods of corrosionapi.Node
@@ -67,7 +67,7 @@ func (s *server) start() {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	engine, err := livequery.New(livequery.Config{DB: s.db, Path: filepath.Join(s.dir, "watches")})
+	engine, err := subscription.New(subscription.Config{DB: s.db, Path: filepath.Join(s.dir, "watches")})
 	if err != nil {
 		s.t.Fatal(err)
 	}

@@ -11,8 +11,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/livequery"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/engine/subscription"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/jsonvalue"
 )
 
@@ -59,7 +59,7 @@ func (h *Handler) subscribe(w http.ResponseWriter, r *http.Request) {
 	}
 	watch, err := open(r.Context(), stmt.sql, stmt.args)
 	switch {
-	case errors.Is(err, livequery.ErrUnknown):
+	case errors.Is(err, subscription.ErrUnknown):
 		writeError(w, http.StatusBadRequest, errors.New("a `from` query param was supplied, but no existing subscription found"))
 	case err != nil:
 		writeError(w, watchStatus(err), corrosionError(err))
@@ -85,7 +85,7 @@ func (h *Handler) resume(w http.ResponseWriter, r *http.Request) {
 	}
 	watch, err := h.Live.Find(r.Context(), id)
 	switch {
-	case errors.Is(err, livequery.ErrUnknown):
+	case errors.Is(err, subscription.ErrUnknown):
 		writeError(w, http.StatusNotFound, fmt.Errorf("could not find subscription with id %v", id))
 	case err != nil:
 		writeError(w, watchStatus(err), err)
@@ -95,13 +95,13 @@ func (h *Handler) resume(w http.ResponseWriter, r *http.Request) {
 }
 
 func watchStatus(err error) int {
-	var refused *livequery.RefusedError
+	var refused *subscription.RefusedError
 	switch {
 	case errors.As(err, &refused):
 		return http.StatusBadRequest
-	case errors.Is(err, livequery.ErrFuture), errors.Is(err, livequery.ErrBehind), errors.Is(err, livequery.ErrUnknown):
+	case errors.Is(err, subscription.ErrFuture), errors.Is(err, subscription.ErrBehind), errors.Is(err, subscription.ErrUnknown):
 		return http.StatusNotFound
-	case errors.Is(err, livequery.ErrStopping), errors.Is(err, store.ErrClosed), errors.Is(err, livequery.ErrTooMany), errors.Is(err, livequery.ErrLost):
+	case errors.Is(err, subscription.ErrStopping), errors.Is(err, store.ErrClosed), errors.Is(err, subscription.ErrTooMany), errors.Is(err, subscription.ErrLost):
 		return http.StatusServiceUnavailable
 	}
 	return http.StatusInternalServerError
@@ -109,7 +109,7 @@ func watchStatus(err error) int {
 
 // serve streams a watch until the client disconnects. If anything else ends the watch,
 // serve aborts the response, so that the client reconnects.
-func (h *Handler) serve(w http.ResponseWriter, r *http.Request, watch *livequery.Watch, at startAt) {
+func (h *Handler) serve(w http.ResponseWriter, r *http.Request, watch *subscription.Watch, at startAt) {
 	defer watch.Release()
 	ctx := r.Context()
 	last := at.from
@@ -170,7 +170,7 @@ func (h *Handler) abort(r *http.Request, out *stream) {
 
 // writeRows writes the rows of a snapshot. It returns errors of reading; errors of
 // writing are in out.err.
-func writeRows(out *stream, columns []string, snap *livequery.Snapshot, start time.Time) error {
+func writeRows(out *stream, columns []string, snap *subscription.Snapshot, start time.Time) error {
 	_ = out.columns(columns)
 	for {
 		rows, err := snap.Next()
@@ -192,7 +192,7 @@ func writeRows(out *stream, columns []string, snap *livequery.Snapshot, start ti
 	return nil
 }
 
-func (s *stream) change(c livequery.Change) {
+func (s *stream) change(c subscription.Change) {
 	b := append([]byte(`{"change":["`), c.Kind.String()...)
 	b = strconv.AppendUint(append(b, `",`...), c.Row.ID, 10)
 	b = jsonvalue.AppendRow(append(b, ','), c.Row.Cells)
@@ -202,7 +202,7 @@ func (s *stream) change(c livequery.Change) {
 // endStream aborts a response whose watch has failed. If the client cannot resume the
 // watch, it first sends the error.
 func (h *Handler) endStream(out *stream, err error) {
-	mayResume := errors.Is(err, livequery.ErrStopping) || errors.Is(err, livequery.ErrBehind) || errors.Is(err, livequery.ErrLost) || errors.Is(err, context.Canceled)
+	mayResume := errors.Is(err, subscription.ErrStopping) || errors.Is(err, subscription.ErrBehind) || errors.Is(err, subscription.ErrLost) || errors.Is(err, context.Canceled)
 	if !mayResume {
 		out.line(errorLine(err))
 		out.flush()

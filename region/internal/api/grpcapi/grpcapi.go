@@ -12,10 +12,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/livequery"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/engine/subscription"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/app/apphistory"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
@@ -71,7 +71,7 @@ type Server struct {
 	Daemons    *daemon.Registry
 	SQL        Querier
 	Write      Execer
-	Live       *livequery.Engine
+	Live       *subscription.Engine
 	Schemas    Schemas
 	Barrier    Barrier
 	Reseeds    Reseeder

@@ -9,10 +9,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/livequery"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/engine/subscription"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlvalue"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
@@ -94,7 +94,7 @@ func (s *Server) WatchQuery(req *regionv1.WatchQueryRequest, stream regionv1.Reg
 	return s.sendChanges(ctx, w, req.From, stream.Send)
 }
 
-func (s *Server) openWatch(ctx context.Context, req *regionv1.WatchQueryRequest) (*livequery.Watch, error) {
+func (s *Server) openWatch(ctx context.Context, req *regionv1.WatchQueryRequest) (*subscription.Watch, error) {
 	if req.GetId() == "" {
 		return s.Live.Open(ctx, req.GetSql(), valuesFromProto(req.GetArgs()))
 	}
@@ -112,7 +112,7 @@ func (s *Server) openWatch(ctx context.Context, req *regionv1.WatchQueryRequest)
 
 // sendChanges sends the changes of a query after change `from`, or first all rows if
 // from is nil. A reader that falls behind the stored changes gets all rows again.
-func (s *Server) sendChanges(ctx context.Context, w *livequery.Watch, from *uint64, send func(*regionv1.WatchQueryResponse) error) error {
+func (s *Server) sendChanges(ctx context.Context, w *subscription.Watch, from *uint64, send func(*regionv1.WatchQueryResponse) error) error {
 	last, err := uint64(0), error(nil)
 	if from != nil {
 		last = *from
@@ -121,7 +121,7 @@ func (s *Server) sendChanges(ctx context.Context, w *livequery.Watch, from *uint
 	}
 	for {
 		changes, err := w.Next(ctx, last)
-		if errors.Is(err, livequery.ErrBehind) {
+		if errors.Is(err, subscription.ErrBehind) {
 			resync := &regionv1.QueryResync{Reason: err.Error()}
 			if err := send(&regionv1.WatchQueryResponse{Event: &regionv1.WatchQueryResponse_Resync{Resync: resync}}); err != nil {
 				return err
@@ -135,7 +135,7 @@ func (s *Server) sendChanges(ctx context.Context, w *livequery.Watch, from *uint
 			return liveError(err)
 		}
 		last = changes[len(changes)-1].ID
-		for _, c := range livequery.Compact(changes) {
+		for _, c := range subscription.Compact(changes) {
 			if err := send(&regionv1.WatchQueryResponse{Event: &regionv1.WatchQueryResponse_Change{Change: changeProto(c)}}); err != nil {
 				return err
 			}
@@ -145,7 +145,7 @@ func (s *Server) sendChanges(ctx context.Context, w *livequery.Watch, from *uint
 
 // sendRows sends all rows of the query and returns the number of the last change that
 // they include.
-func sendRows(ctx context.Context, w *livequery.Watch, send func(*regionv1.WatchQueryResponse) error) (uint64, error) {
+func sendRows(ctx context.Context, w *subscription.Watch, send func(*regionv1.WatchQueryResponse) error) (uint64, error) {
 	snap, err := w.Snapshot(ctx)
 	if err != nil {
 		return 0, err
@@ -167,36 +167,36 @@ func sendRows(ctx context.Context, w *livequery.Watch, send func(*regionv1.Watch
 	}
 }
 
-func rowProto(r livequery.Row) *regionv1.QueryRow {
+func rowProto(r subscription.Row) *regionv1.QueryRow {
 	return &regionv1.QueryRow{Id: r.ID, Cells: sqlvalue.ToRow(r.Cells)}
 }
 
-func changeProto(c livequery.Change) *regionv1.QueryChange {
-	kind := map[livequery.Kind]regionv1.QueryChangeKind{
-		livequery.Insert: regionv1.QueryChangeKind_QUERY_CHANGE_KIND_INSERT,
-		livequery.Update: regionv1.QueryChangeKind_QUERY_CHANGE_KIND_UPDATE,
-		livequery.Delete: regionv1.QueryChangeKind_QUERY_CHANGE_KIND_DELETE,
+func changeProto(c subscription.Change) *regionv1.QueryChange {
+	kind := map[subscription.Kind]regionv1.QueryChangeKind{
+		subscription.Insert: regionv1.QueryChangeKind_QUERY_CHANGE_KIND_INSERT,
+		subscription.Update: regionv1.QueryChangeKind_QUERY_CHANGE_KIND_UPDATE,
+		subscription.Delete: regionv1.QueryChangeKind_QUERY_CHANGE_KIND_DELETE,
 	}[c.Kind]
 	return &regionv1.QueryChange{Number: c.ID, Kind: kind, Row: rowProto(c.Row)}
 }
 
 // liveError converts an error of a live query to a gRPC status.
 func liveError(err error) error {
-	var refused *livequery.RefusedError
+	var refused *subscription.RefusedError
 	switch {
 	case errors.As(err, &refused):
 		return grpcError(&invalidError{err})
-	case errors.Is(err, livequery.ErrUnknown):
+	case errors.Is(err, subscription.ErrUnknown):
 		return status.Error(codes.NotFound, err.Error())
-	case errors.Is(err, livequery.ErrFuture), errors.Is(err, livequery.ErrBehind):
+	case errors.Is(err, subscription.ErrFuture), errors.Is(err, subscription.ErrBehind):
 		return status.Error(codes.OutOfRange, err.Error())
-	case errors.Is(err, livequery.ErrTooLarge), errors.Is(err, livequery.ErrTooMany):
+	case errors.Is(err, subscription.ErrTooLarge), errors.Is(err, subscription.ErrTooMany):
 		return status.Error(codes.ResourceExhausted, err.Error())
-	case errors.Is(err, livequery.ErrStopping):
+	case errors.Is(err, subscription.ErrStopping):
 		return status.Error(codes.Unavailable, err.Error())
-	case errors.Is(err, livequery.ErrSchema), errors.Is(err, livequery.ErrLost):
+	case errors.Is(err, subscription.ErrSchema), errors.Is(err, subscription.ErrLost):
 		return status.Error(codes.Aborted, err.Error())
-	case errors.Is(err, livequery.ErrFault):
+	case errors.Is(err, subscription.ErrFault):
 		return status.Error(codes.FailedPrecondition, err.Error())
 	}
 	return grpcError(err)

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh/gossip"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -21,7 +21,7 @@ type Reseeder interface {
 	Prepare(ctx context.Context, from, of string, at time.Time) (*regionv1.PrepareReseedResponse, error)
 	// Begin schedules the reseed and ends the process soon after it returns. `back` is
 	// a former generation to return to; zero means the prepared checkpoint.
-	Begin(g, back quic.Generation) error
+	Begin(g, back gossip.Generation) error
 }
 
 // PrepareReseed implements the service.
@@ -42,8 +42,8 @@ func (s *Server) PrepareReseed(ctx context.Context, req *regionv1.PrepareReseedR
 
 // Reseed implements the service.
 func (s *Server) Reseed(_ context.Context, req *regionv1.ReseedRequest) (*regionv1.ReseedResponse, error) {
-	of := func(g *clusterv1.Generation) quic.Generation {
-		return quic.Generation{Number: g.GetNumber(), Bits: g.GetBits()}
+	of := func(g *clusterv1.Generation) gossip.Generation {
+		return gossip.Generation{Number: g.GetNumber(), Bits: g.GetBits()}
 	}
 	if err := s.Reseeds.Begin(of(req.GetGeneration()), of(req.GetBack())); err != nil {
 		return nil, status.Error(codes.FailedPrecondition, err.Error())

@@ -11,7 +11,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/chain"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/storage"
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh/gossip"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -24,7 +24,7 @@ const scratchDir = "restoring"
 // checkpoint is a restored database.
 type checkpoint struct {
 	db         *sqlite.DB
-	generation quic.Generation
+	generation gossip.Generation
 }
 
 // list returns a storage, and the starts of a node that have checkpoints there, the newest first.
@@ -126,7 +126,7 @@ func (g *Guard) openCheckpoint(ctx context.Context, path string, node record.Nod
 	c := checkpoint{db: db, generation: g.cfg.Generation} // early releases stored none
 	text, err := db.Generation()
 	if text != "" {
-		c.generation, err = quic.ParseGeneration(text)
+		c.generation, err = gossip.ParseGeneration(text)
 	}
 	if err != nil {
 		return checkpoint{}, errors.Join(err, db.Close())

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh/gossip"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -22,9 +22,9 @@ type Config struct {
 	Fleet, Cluster string
 	Region         fleet.Region
 	Node           record.Node
-	Generation     quic.Generation // in which the node runs
-	DB             *sqlite.DB      // it has not begun to write
-	Data           string          // the data directory
+	Generation     gossip.Generation // in which the node runs
+	DB             *sqlite.DB        // it has not begun to write
+	Data           string            // the data directory
 	Marker         *Marker
 	Storage        string // address of the node's checkpoints; empty if it writes none
 

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh/gossip"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -16,12 +16,12 @@ import (
 )
 
 var (
-	first  = quic.Generation{Number: 1, Bits: 1}
-	second = quic.Generation{Number: 2, Bits: 2}
+	first  = gossip.Generation{Number: 1, Bits: 1}
+	second = gossip.Generation{Number: 2, Bits: 2}
 )
 
 // marked returns the path of a marker that a node has written.
-func marked(t *testing.T, node string, ran quic.Generation, hasData bool) string {
+func marked(t *testing.T, node string, ran gossip.Generation, hasData bool) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "started.json")
 	if err := ReadMarker(node, first, path).write(ran, hasData); err != nil {
@@ -92,7 +92,7 @@ func TestAMarkerKeepsAReseedUntilTheConfigurationChanges(t *testing.T) {
 	if got := ReadMarker("w1", first, path).Reseeded(); got != second {
 		t.Errorf("with the old configuration: %v, want %v", got, second)
 	}
-	if got := ReadMarker("w1", quic.Generation{Number: 1, Bits: 7}, path).Reseeded(); got.Number != 0 {
+	if got := ReadMarker("w1", gossip.Generation{Number: 1, Bits: 7}, path).Reseeded(); got.Number != 0 {
 		t.Errorf("with another configuration: %v, want none", got)
 	}
 }
@@ -105,7 +105,7 @@ func FuzzMarker(f *testing.F) {
 		if err := os.WriteFile(path, content, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if g := ReadMarker("w1", first, path).Reseeded(); g != (quic.Generation{}) && g.Number <= first.Number {
+		if g := ReadMarker("w1", first, path).Reseeded(); g != (gossip.Generation{}) && g.Number <= first.Number {
 			t.Errorf("generation %v is no reseed", g)
 		}
 	})

@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/renameio/v2"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh/gossip"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
@@ -39,7 +39,7 @@ type markerFile struct {
 const maxMarker = 4 << 10 // bytes
 
 // ReadMarker reads the first of paths that has a marker of this node. The Guard writes all that it can.
-func ReadMarker(node string, configured quic.Generation, paths ...string) *Marker {
+func ReadMarker(node string, configured gossip.Generation, paths ...string) *Marker {
 	m := &Marker{paths: paths, node: node, configured: configured.String()}
 	for _, path := range paths {
 		var f markerFile
@@ -53,20 +53,20 @@ func ReadMarker(node string, configured quic.Generation, paths ...string) *Marke
 
 // Reseeded returns the generation of the node's last start, if the configuration file still has the one
 // from before a reseed. Otherwise it returns zero.
-func (m *Marker) Reseeded() quic.Generation {
-	ran, _ := quic.ParseGeneration(m.last.Generation) // zero without a marker
-	configured, _ := quic.ParseGeneration(m.configured)
+func (m *Marker) Reseeded() gossip.Generation {
+	ran, _ := gossip.ParseGeneration(m.last.Generation) // zero without a marker
+	configured, _ := gossip.ParseGeneration(m.configured)
 	if m.last.Configured != m.configured || ran.Number <= configured.Number {
-		return quic.Generation{}
+		return gossip.Generation{}
 	}
 	return ran
 }
 
-func (m *Marker) hadData(g quic.Generation) bool {
+func (m *Marker) hadData(g gossip.Generation) bool {
 	return m.last.HasData && m.last.Generation == g.String()
 }
 
-func (m *Marker) write(g quic.Generation, hasData bool) error {
+func (m *Marker) write(g gossip.Generation, hasData bool) error {
 	b, err := json.Marshal(markerFile{Node: m.node, Generation: g.String(), Configured: m.configured, HasData: hasData})
 	for _, path := range m.paths {
 		err = errors.Join(err, renameio.WriteFile(path, b, 0o600))

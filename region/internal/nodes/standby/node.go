@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/presence"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/timescale"
 )
 
@@ -56,10 +56,10 @@ func (n Node) countsAsGateway() bool {
 // Reported returns the gateways that the region's report names, given its nodes in the order of their
 // names. Live gateways get the places first. Those that are expected back get the rest, so that a
 // restart changes no report.
-func Reported(nodes []Node) []presence.Gateway {
-	var live, down []presence.Gateway
+func Reported(nodes []Node) []appreport.Gateway {
+	var live, down []appreport.Gateway
 	for _, n := range nodes {
-		g := presence.Gateway{Node: n.Name, Address: n.Address}
+		g := appreport.Gateway{Node: n.Name, Address: n.Address}
 		switch {
 		case n.Address == "" || n.isGone():
 		case n.Alive:
@@ -68,11 +68,11 @@ func Reported(nodes []Node) []presence.Gateway {
 			down = append(down, g)
 		}
 	}
-	isReused := func(g presence.Gateway) bool {
-		return slices.ContainsFunc(live, func(l presence.Gateway) bool { return l.Address == g.Address })
+	isReused := func(g appreport.Gateway) bool {
+		return slices.ContainsFunc(live, func(l appreport.Gateway) bool { return l.Address == g.Address })
 	}
 	all := slices.Concat(live, slices.DeleteFunc(down, isReused))
-	return all[:min(len(all), presence.MaxGateways)]
+	return all[:min(len(all), appreport.MaxGateways)]
 }
 
 // HasSayInLocality reports whether the node must agree before the region's locality changes.

@@ -15,7 +15,7 @@ import (
 	quicgo "github.com/quic-go/quic-go"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh/gossip"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
@@ -125,9 +125,9 @@ func aNodeWritesOnlyItsOwnValidRows(f *fleet) {
 // A third node of fra sends, so that two are left to replicate.
 func aFloodStopsNoPeer(f *fleet) {
 	sender := f.join("sender", "--region fra")
-	m := must(quic.Listen(quic.Config{
+	m := must(gossip.Listen(gossip.Config{
 		Identity: sender.keys(), Fleet: "acme", Cluster: "region/fra", Node: "sender", Boot: 1, Bits: 1,
-		Generation: must(quic.ParseGeneration(sender.config().(*config.Region).Generation)),
+		Generation: must(gossip.ParseGeneration(sender.config().(*config.Region).Generation)),
 		Bind:       sender.IP + ":7400", Seeds: []string{f.peer.IP + ":7400"},
 	}))
 	var running sync.WaitGroup

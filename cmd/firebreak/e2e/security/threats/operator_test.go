@@ -14,7 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/ops/inspect/survey"
+	"github.com/firebreak-dev/firebreak/internal/ops/inspect/statussurvey"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/renewal"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/revocation"
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
@@ -86,12 +86,12 @@ func (f *fleet) awaitFollowing(all []*process) {
 	settings := client.Settings{Router: []string{f.router.address()}, Cert: files.Cert, Key: files.Key, CA: files.CA}
 	c := client.Exactly(settings, harness.Patience)
 	harness.AwaitCommands(f.t, "the router knows who follows revocations", func() error {
-		roster, err := survey.Roster(f.t.Context(), c)
+		roster, err := statussurvey.Roster(f.t.Context(), c)
 		if err != nil {
 			return err
 		}
 		for _, p := range all {
-			follows := func(e survey.Entry) bool {
+			follows := func(e statussurvey.Entry) bool {
 				return e.ID.Name == p.Name && e.Answers && e.Certificate.GetFollowsRevocations()
 			}
 			if !slices.ContainsFunc(roster, follows) {

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/fault/link"
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh/quic"
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh/gossip"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
@@ -30,7 +30,7 @@ import (
 	"github.com/firebreak-dev/firebreak/region/worker"
 )
 
-var generation = quic.Generation{Number: 1, Bits: 7}
+var generation = gossip.Generation{Number: 1, Bits: 7}
 
 // host is a worker of a life: a real node and a real daemon, with two fake sources.
 type host struct {

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/mergedsql"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgcatalog/pgselect"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgvalue"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
@@ -22,8 +22,8 @@ const (
 type values = []record.Value
 
 // callbacks returns the functions that the translated statement calls.
-func (c *catalog) callbacks() map[string]reduce.Function {
-	return map[string]reduce.Function{
+func (c *catalog) callbacks() map[string]mergedsql.Function {
+	return map[string]mergedsql.Function{
 		"joined": c.callback(0, func(values) (any, error) {
 			if c.joined++; c.joined > maxJoined {
 				return nil, sqlstate.OverLimit.Errorf("the statement joins more than %d rows of the system catalog", maxJoined)
@@ -58,7 +58,7 @@ func (c *catalog) callbacks() map[string]reduce.Function {
 }
 
 // callback makes a function that needs n arguments, and is NULL if one of those is.
-func (c *catalog) callback(n int, f func(values) (any, error)) reduce.Function {
+func (c *catalog) callback(n int, f func(values) (any, error)) mergedsql.Function {
 	return func(args values) (record.Value, error) {
 		size := 0
 		for _, arg := range args {

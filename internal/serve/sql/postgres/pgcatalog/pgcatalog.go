@@ -19,13 +19,13 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/mergedsql"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgcatalog/pgselect"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgvalue"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
 )
 
-// The limits of a statement, besides those of packages pgselect and reduce.
+// The limits of a statement, besides those of packages pgselect and mergedsql.
 const (
 	maxTime   = 10 * time.Second
 	maxJoined = 300_000 // rows, over all joins; SQLite sorts them in memory
@@ -117,7 +117,7 @@ func (c *catalog) run(ctx context.Context, sql string) ([][]record.Value, error)
 	}
 	limited, stop := context.WithTimeout(ctx, maxTime)
 	defer stop()
-	_, rows, err := reduce.Tables(limited, tables, c.callbacks(), sql)
+	_, rows, err := mergedsql.Tables(limited, tables, c.callbacks(), sql)
 	switch {
 	case err == nil:
 		return rows, nil

@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/reduce"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/mergedsql"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgcatalog/pgselect"
 )
 
@@ -74,7 +74,7 @@ func (c *catalog) Relation(schema, name string) (pgselect.Relation, bool) {
 }
 
 // baseTables returns the base tables that the statement reads.
-func (c *catalog) baseTables() ([]reduce.MemoryTable, error) {
+func (c *catalog) baseTables() ([]mergedsql.MemoryTable, error) {
 	rows := baseRows{}
 	if c.needed["relation"] || c.needed["field"] || c.needed["part"] {
 		m, err := c.load()
@@ -103,9 +103,9 @@ func (c *catalog) baseTables() ([]reduce.MemoryTable, error) {
 	if !slices.Contains(c.session.Databases, c.session.Database) {
 		rows.add("database", 5, c.session.Database)
 	}
-	var tables []reduce.MemoryTable
+	var tables []mergedsql.MemoryTable
 	for name := range c.needed {
-		t := reduce.MemoryTable{Name: name, Rows: rows[name]}
+		t := mergedsql.MemoryTable{Name: name, Rows: rows[name]}
 		for i := range strings.Fields(bases[name]) {
 			t.Columns = append(t.Columns, "c"+strconv.Itoa(i+1))
 		}

@@ -1,0 +1,316 @@
+package writer
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/benbjohnson/litestream"
+	"github.com/superfly/ltx"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint"
+	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/address"
+	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/chain"
+	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/storage"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
+)
+
+const (
+	// logStep is the size of the WAL, in bytes, at which it is written to the
+	// database.
+	logStep = 4 << 20
+	// maxWaiting limits the local files that wait for the storage: this many bytes
+	// more than the database has. After an outage that exceeds it, a new checkpoint of
+	// the whole database is made.
+	maxWaiting = 1 << 30
+	// pruneRetry is the wait before another attempt to remove old checkpoints.
+	pruneRetry = 10 * time.Minute
+)
+
+// checkpointer copies the database's WAL to the local disk, and from there to the
+// storage. So the WAL stays short even if the storage fails.
+type checkpointer struct {
+	order         checkpoint.Order
+	to            storage.Storage
+	db            *litestream.DB // nil before openDatabase
+	giveUpStorage chan struct{}  // closed when nothing should wait for the storage any more
+
+	logCopied chan struct{} // signals that the WAL was copied; size 1: one signal is enough
+	markedAt  time.Time     // when complete.json was last written; owned by send
+
+	mu          sync.Mutex // guards the fields below
+	copiedUntil time.Time  // everything written before this time is on the local disk
+	status      checkpoint.ChildStatus
+	kept        [2]string // by kind of removal: why the last one failed; empty if it did not
+}
+
+func newCheckpointer(o checkpoint.Order, to storage.Storage) *checkpointer {
+	return &checkpointer{order: o, to: to, giveUpStorage: make(chan struct{}), logCopied: make(chan struct{}, 1)}
+}
+
+// errNewChain ends the child. The next one begins with a checkpoint of the whole
+// database.
+var errNewChain = errors.New("starting over with a full checkpoint (backup) of the database")
+
+func (c *checkpointer) run(ctx context.Context) error {
+	loops, ctx := errgroup.WithContext(ctx)
+	loops.Go(func() error { return c.copyLog(ctx) })
+	loops.Go(func() error { return c.send(ctx) })
+	return loops.Wait()
+}
+
+// awaitStorage waits until the storage answers. Only then is the database opened:
+// Litestream keeps the WAL of an open database from restarting.
+func (c *checkpointer) awaitStorage(ctx context.Context) bool {
+	return c.retry(ctx, func() error {
+		_, err := c.to.List(ctx, chain.Folder(c.order.Writer))
+		return err
+	})
+}
+
+// retry repeats do until it succeeds. It returns false if ctx ends first.
+func (c *checkpointer) retry(ctx context.Context, do func() error) bool {
+	begin, pause := time.Now(), backoff.New(backoff.Config{Base: c.order.Every, Max: max(c.order.Patience, c.order.Every)}, c.order.Writer.Bits)
+	for {
+		err := do()
+		if err == nil {
+			c.setFailure("")
+			return true
+		}
+		if ctx.Err() != nil {
+			return false // not a failure of the storage; the remaining data is copied on exit
+		}
+		if time.Since(begin) > c.order.Patience || !storage.Unreachable(err) {
+			c.setFailure(err.Error())
+		}
+		if backoff.Wait(ctx, pause.Next()) != nil {
+			return false
+		}
+	}
+}
+
+// findSurvives determines Status.Survives.
+func (c *checkpointer) findSurvives(at address.Address) {
+	survives := at.Survives(c.order.Database)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.status.Survives = survives
+}
+
+func (c *checkpointer) setFailure(failure string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.status.Failure = failure
+}
+
+func (c *checkpointer) failing() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.status.Failure != ""
+}
+
+// copyLog copies the WAL to the local disk, and keeps it short.
+func (c *checkpointer) copyLog(ctx context.Context) error {
+	var failed time.Time // time of the first failure since the last success; zero if there is none
+	for {
+		start := time.Now()
+		err := c.db.Sync(ctx)
+		if err == nil {
+			c.mu.Lock()
+			c.copiedUntil = start
+			c.mu.Unlock()
+			wakeup.Send(c.logCopied)
+			// A busy database may refuse this. If it keeps refusing, the parent kills
+			// the child when the WAL is too long.
+			_ = c.shortenLog(ctx)
+			err = c.checkDiskSpace()
+		}
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case errors.Is(err, errNewChain):
+			return err
+		case err == nil:
+			failed = time.Time{}
+		case failed.IsZero(): // count from the first failure, however long that attempt took
+			failed = time.Now()
+		case time.Since(failed) > c.order.Patience:
+			return fmt.Errorf("checkpoint %s: %w", c.order.Database, err)
+		}
+		if backoff.Wait(ctx, c.order.Every) != nil {
+			return nil
+		}
+	}
+}
+
+// checkDiskSpace returns errNewChain if an outage of the storage leaves too
+// many files on the local disk.
+func (c *checkpointer) checkDiskSpace() error {
+	if !c.failing() {
+		return nil
+	}
+	entries, err := os.ReadDir(c.db.LTXLevelDir(0))
+	if err != nil {
+		return err
+	}
+	fi, err := os.Stat(c.order.Database)
+	if err != nil {
+		return err
+	}
+	room := int64(maxWaiting) + fi.Size()
+	for _, e := range entries {
+		if fi, err := e.Info(); err == nil {
+			room -= fi.Size()
+		}
+	}
+	if room < 0 {
+		return fmt.Errorf("%w: too much data is waiting for upload to the storage", errNewChain)
+	}
+	return nil
+}
+
+// send copies the local files to the storage.
+func (c *checkpointer) send(ctx context.Context) error {
+	for prune := time.Now(); ; { // time of the next attempt to remove old checkpoints; zero after it has succeeded
+		select {
+		case <-c.logCopied:
+		case <-ctx.Done():
+			return nil
+		}
+		c.mu.Lock()
+		complete := c.copiedUntil
+		c.mu.Unlock()
+		begin := time.Now()
+		var broken error
+		sent := c.retry(ctx, func() error {
+			err := c.db.Replica.Sync(ctx)
+			if _, local := errors.AsType[*litestream.LTXError](err); local && time.Since(begin) > c.order.Patience {
+				broken = fmt.Errorf("%w: %w", errNewChain, err)
+				return nil
+			}
+			if err == nil {
+				err = c.markComplete(ctx, complete, false)
+			}
+			return err
+		})
+		if !sent || broken != nil {
+			return broken
+		}
+		if !prune.IsZero() && !time.Now().Before(prune) {
+			prune = time.Time{}
+			if c.recordRemoval(ctx, oldChains, chain.Prune(ctx, c.to, c.order.Writer.Node)) != nil {
+				prune = time.Now().Add(pruneRetry)
+			}
+		}
+	}
+}
+
+// removal is a kind of old checkpoints. A success with one kind says nothing about the other.
+type removal int
+
+const (
+	oldChains removal = iota // of earlier incarnations
+	oldFiles                 // of this incarnation's chain
+)
+
+// recordRemoval records the result of removing old checkpoints, and returns it.
+func (c *checkpointer) recordRemoval(ctx context.Context, of removal, err error) error {
+	if ctx.Err() != nil {
+		return err // not a failure of the storage
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.kept[of] = ""
+	if err != nil {
+		c.kept[of] = err.Error()
+	}
+	c.status.Kept = cmp.Or(c.kept[oldChains], c.kept[oldFiles])
+	return err
+}
+
+// markComplete records that everything written before at is in the chain. It writes
+// complete.json at most once per Order.Mark, because each write to object
+// storage costs money.
+func (c *checkpointer) markComplete(ctx context.Context, at time.Time, last bool) error {
+	n := uint64(c.db.Replica.Pos().TXID)
+	if last || time.Since(c.markedAt) >= c.order.Mark {
+		if err := chain.WriteComplete(ctx, c.to, chain.Folder(c.order.Writer), chain.Complete{Transaction: n, At: at.UTC()}); err != nil {
+			return err
+		}
+		c.markedAt = time.Now()
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.status.Copied, c.status.Complete, c.status.Failure = n, at, "" // the checkpoint has succeeded, so any problem is over
+	return nil
+}
+
+// deleteMerged deletes local files whose transactions are in the storage twice.
+func (c *checkpointer) deleteMerged(to ltx.TXID) {
+	for n := to - 1; n > 0 && os.Remove(c.db.LTXPath(0, n, n)) == nil; n-- { // keep the last one: copying continues from it
+	}
+}
+
+// shortenLog writes a long WAL to the database and restarts it.
+//
+// For the restart, Litestream holds the write lock from its last read of the
+// WAL until everything is written, and the node's writes wait. So shorten first
+// writes almost everything without the lock.
+func (c *checkpointer) shortenLog(ctx context.Context) error {
+	if c.db.SyncDiagnostic().LastSyncedWALOffset < logStep {
+		return nil
+	}
+	if err := c.writeBackLog(ctx); err != nil {
+		return err
+	}
+	return c.db.Checkpoint(ctx, litestream.CheckpointModePassive)
+}
+
+// writeBackLog writes the WAL to the database without the write lock. Its open read
+// transaction keeps the WAL from restarting, which would lose transactions that
+// are not copied yet.
+func (c *checkpointer) writeBackLog(ctx context.Context) (err error) {
+	tx, err := c.db.SQLDB().BeginTx(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, tx.Rollback()) }()
+	var n int
+	if err := tx.QueryRowContext(ctx, "SELECT count(*) FROM _litestream_seq").Scan(&n); err != nil {
+		return err
+	}
+	return c.db.Checkpoint(ctx, withoutLock)
+}
+
+// withoutLock is SQLite's PASSIVE mode. Litestream takes the write lock for
+// "PASSIVE", but not for this spelling.
+const withoutLock = "passive"
+
+// reportStatus writes the status to out once a second, also during a checkpoint of
+// the whole database, which can take minutes.
+func (c *checkpointer) reportStatus(ctx context.Context, out io.Writer) {
+	tick := time.NewTicker(statusEvery)
+	defer tick.Stop()
+	enc := json.NewEncoder(out)
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		c.mu.Lock()
+		l := c.status
+		c.mu.Unlock()
+		if enc.Encode(l) != nil {
+			return // the parent does not read any more
+		}
+	}
+}

@@ -1,0 +1,126 @@
+// Package writer is the child process that copies a database with Litestream.
+// Only here does Litestream's SQLite open a file. The package refuses to do so
+// in a process whose store has a database open.
+package writer
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"math"
+	"os"
+	"time"
+
+	"github.com/benbjohnson/litestream"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint"
+	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/address"
+	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/chain"
+	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/storage"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/onesqlite"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/timescale"
+)
+
+// Retention: every checkpoint for an hour, one per half minute for a day.
+const (
+	fine          = time.Hour
+	retention     = 24 * time.Hour
+	snapshotEvery = 6 * time.Hour
+	statusEvery   = time.Second      // interval of status messages
+	maxLastSync   = 30 * time.Second // for the remaining checkpoints when the child ends
+)
+
+// levels are the intervals to which checkpoints are merged as they get older.
+func levels() litestream.CompactionLevels {
+	return litestream.CompactionLevels{
+		{Level: 0},
+		{Level: 1, Interval: timescale.Of(30 * time.Second)},
+		{Level: 2, Interval: timescale.Of(5 * time.Minute)},
+		{Level: 3, Interval: timescale.Of(time.Hour)},
+	}
+}
+
+// Copy reads an Order from in and carries it out until in ends. It writes a
+// Status to out about once a second.
+func Copy(ctx context.Context, in io.Reader, out io.Writer, log *slog.Logger) error {
+	r := bufio.NewReader(in)
+	line, err := r.ReadBytes('\n')
+	if err != nil {
+		return fmt.Errorf("read the checkpoint settings from the parent process: %w", err)
+	}
+	var o checkpoint.Order
+	if err := json.Unmarshal(line, &o); err != nil {
+		return fmt.Errorf("read the checkpoint settings from the parent process: %w", err)
+	}
+	at, err := address.Parse(o.To)
+	if err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	go func() {
+		_, _ = io.Copy(io.Discard, r) // the parent closes its end when it stops the child, or dies
+		stop()
+	}()
+	c := newCheckpointer(o, storage.Open(at))
+	go c.findSurvives(at) // may hang with a file system, so nothing waits for it
+	told := make(chan struct{})
+	go func() {
+		defer close(told)
+		c.reportStatus(ctx, out)
+	}()
+	defer func() {
+		stop()
+		<-told
+	}()
+	if !c.awaitStorage(ctx) {
+		return nil
+	}
+	s, err := c.openDatabase(log)
+	if err != nil {
+		return err
+	}
+	if err := s.Open(ctx); err != nil {
+		return fmt.Errorf("checkpoint %s: %w", o.Database, err)
+	}
+	err = c.run(ctx)
+	if errors.Is(err, errNewChain) {
+		return errors.Join(err, os.RemoveAll(o.State)) // the lock on the database ends with the process
+	}
+	if err != nil || c.failing() {
+		close(c.giveUpStorage) // give up what is not in the storage yet
+	}
+	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxLastSync)
+	defer cancel()
+	end := time.Now()
+	if err = errors.Join(err, s.Close(last)); err != nil {
+		return err
+	}
+	return c.markComplete(last, end, true)
+}
+
+// openDatabase is the only place where Litestream's SQLite opens a database
+// that others write to.
+func (c *checkpointer) openDatabase(log *slog.Logger) (*litestream.Store, error) {
+	if err := onesqlite.Take(onesqlite.Modernc); err != nil {
+		return nil, err
+	}
+	db := litestream.NewDB(c.order.Database)
+	db.SetMetaPath(c.order.State)
+	db.TruncatePageN = -1                                           // a TRUNCATE checkpoint would block the node's writes
+	db.MinCheckpointPageN, db.CheckpointInterval = math.MaxInt32, 0 // the checkpointer makes the WAL checkpoints
+	db.MonitorInterval = 0                                          // the checkpointer also copies the WAL
+	db.Replica = litestream.NewReplicaWithClient(db, &client{in: c.to, folder: chain.Folder(c.order.Writer), state: c.order.State, merged: c.deleteMerged, removed: c.recordRemoval})
+	db.Replica.MonitorEnabled = false // the checkpointer calls Sync, to see its errors
+	s := litestream.NewStore([]*litestream.DB{db}, levels())
+	s.SnapshotInterval, s.SnapshotRetention, s.L0Retention = timescale.Of(snapshotEvery), timescale.Of(retention), timescale.Of(fine)
+	db.L0Retention, db.Done = s.L0Retention, c.giveUpStorage
+	s.Logger = log
+	db.SetLogger(log)
+	c.db = db
+	return s, nil
+}

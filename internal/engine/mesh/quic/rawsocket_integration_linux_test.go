@@ -1,8 +1,0 @@
-//go:build integration
-
-package quic
-
-import "testing"
-
-// Containers often lack IPv6.
-func TestARawSocketDeliversPacketsOverIPv6(t *testing.T) { deliverPackets(t, "::1") }

@@ -1,0 +1,179 @@
+package subscription
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+)
+
+// comparison runs the query of a watch once and finds what changed since the last time.
+type comparison struct {
+	db      *sqlite.DB
+	maxRows int
+	plan    *plan
+	rows    map[string]*Row // the known rows, by identity
+	isNew   bool            // no reader has got anything of the watch yet
+
+	step step // the outcome
+}
+
+// resultRow is a row of the result with its identity.
+type resultRow struct {
+	identity string
+	cells    store.Row
+}
+
+// queryError is an error that the database returned for the query itself: the schema
+// changed, or the query fails on some row.
+type queryError struct{ err error }
+
+func (e *queryError) Error() string { return e.err.Error() }
+
+func (e *queryError) Unwrap() error { return e.err }
+
+// run runs a query and determines the identity of every row.
+func (c *comparison) run(ctx context.Context, sql string, extra int, args []record.Value) ([]resultRow, error) {
+	var out []resultRow
+	seen := map[string]int{}
+	width := len(c.plan.columns)
+	_, err := c.db.Query(ctx, query(sql, args), func(columns []string, r store.Row) error {
+		if r == nil {
+			if len(columns) != width+extra || !slices.Equal(columns[:width], c.plan.columns) {
+				return fmt.Errorf("the query's columns changed to %v", columns) // column numbers would refer to other columns
+			}
+			return nil
+		}
+		if len(out) == c.maxRows {
+			return c.tooMany(c.maxRows + 1)
+		}
+		id := identityOf(c.plan.identity(r))
+		n := seen[id]
+		if seen[id] = n + 1; n > 0 {
+			id = fmt.Sprintf("%s#%d", id, n)
+		}
+		out = append(out, resultRow{id, r[:width:width]})
+		return nil
+	})
+	var over *sqlite.LimitError
+	switch {
+	case err == nil, ctx.Err() != nil, errors.Is(err, store.ErrClosed), errors.Is(err, ErrTooLarge):
+		return out, err
+	case errors.As(err, &over):
+		return nil, fmt.Errorf("%w: %w", ErrTooLarge, err)
+	}
+	return nil, &queryError{err}
+}
+
+func (c *comparison) tooMany(n int) error {
+	return fmt.Errorf("%w: it has at least %d rows, and the limit is %d; watch a narrower query", ErrTooLarge, n, c.maxRows)
+}
+
+// identity returns the values that identify a row.
+func (p *plan) identity(r store.Row) []record.Value {
+	if p.wholeRow {
+		return r[:len(p.columns)]
+	}
+	out := make([]record.Value, len(p.identityColumns))
+	for i, at := range p.identityColumns {
+		out[i] = r[at]
+	}
+	return out
+}
+
+// compareAll runs the whole query and compares its result with the known rows.
+func (c *comparison) compareAll(ctx context.Context) error {
+	rows, err := c.run(ctx, c.plan.sql, c.plan.extra, c.plan.args)
+	if err != nil {
+		return err
+	}
+	if c.isNew {
+		s := &c.step
+		s.initial = make(map[string]*Row, len(rows))
+		for _, f := range rows {
+			s.progress.row++
+			s.initial[f.identity] = &Row{s.progress.row, f.cells}
+			s.bytes += rowBytes(f.identity, f.cells)
+		}
+		return nil
+	}
+	there := make(map[string]bool, len(rows))
+	for _, f := range rows {
+		there[f.identity] = true
+	}
+	var gone []string
+	for id := range c.rows {
+		if !there[id] {
+			gone = append(gone, id)
+		}
+	}
+	c.compare(gone, rows)
+	return nil
+}
+
+// compareKeys checks the rows with the given keys. It needs a plan with a rowQuery, in
+// which the table's key identifies a row.
+func (c *comparison) compareKeys(ctx context.Context, keys map[record.Key]struct{}) error {
+	p := c.plan
+	args := slices.Clone(p.args)
+	asked := make([]string, 0, len(keys))
+	for k := range keys {
+		cols, err := k.Columns()
+		if err != nil {
+			return err
+		}
+		asked = append(asked, identityOf(cols))
+		args = append(args, cols...)
+	}
+	rows, err := c.run(ctx, p.rows.sql(len(keys)), len(p.rows.key), args)
+	if err != nil {
+		return err
+	}
+	var gone []string
+	for _, id := range asked {
+		_, known := c.rows[id]
+		if known && !slices.ContainsFunc(rows, func(f resultRow) bool { return f.identity == id }) {
+			gone = append(gone, id)
+		}
+	}
+	c.compare(gone, rows)
+	return nil
+}
+
+// compare adds the changes to the step: first deleted rows, then new and changed ones in
+// the order of the query.
+func (c *comparison) compare(gone []string, rows []resultRow) {
+	s := &c.step
+	add := func(kind Kind, identity string, r Row) {
+		s.progress.last++
+		s.changes = append(s.changes, Change{s.progress.last, kind, r})
+		s.identity = append(s.identity, identity)
+	}
+	slices.SortFunc(gone, func(a, b string) int { return cmp.Compare(c.rows[a].ID, c.rows[b].ID) })
+	for _, id := range gone {
+		r := c.rows[id]
+		s.bytes -= rowBytes(id, r.Cells)
+		s.rows--
+		add(Delete, id, *r)
+	}
+	for _, f := range rows {
+		r, known := c.rows[f.identity]
+		if known && slices.EqualFunc(r.Cells, f.cells, record.Value.Equal) {
+			continue
+		}
+		s.bytes += rowBytes(f.identity, f.cells)
+		if known {
+			s.bytes -= rowBytes(f.identity, r.Cells)
+			add(Update, f.identity, Row{r.ID, f.cells})
+			continue
+		}
+		s.progress.row++
+		s.rows++
+		add(Insert, f.identity, Row{s.progress.row, f.cells})
+	}
+}

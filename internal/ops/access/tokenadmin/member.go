@@ -1,0 +1,56 @@
+// Package tokenadmin decides who belongs to a fleet. It makes tokens, revokes certificates, and takes
+// a host out. Each procedure asks the issuer of one global node, and is safe to repeat.
+package tokenadmin
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	issuerpb "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
+)
+
+// Member is a process that has joined, or an identity that was revoked.
+type Member struct {
+	identity.Holder
+	Address string    // gRPC; may be empty
+	Token   string    // id of the token that it joined with; may be empty
+	Expires time.Time // of its newest certificate
+	Revoked bool
+
+	proof *issuerpb.Signed // of Revoked, unchecked
+}
+
+// HasJoined reports whether the issuer made the member's certificate.
+func (m Member) HasJoined() bool { return m.Host != "" }
+
+// Members returns the members with a name, the oldest first. An empty name returns all.
+func Members(ctx context.Context, conn *client.Conn, name string) ([]Member, error) {
+	return listMembers(ctx, conn, &issuerpb.ListMembersRequest{Name: name})
+}
+
+func listMembers(ctx context.Context, conn *client.Conn, request *issuerpb.ListMembersRequest) (all []Member, _ error) {
+	stream, err := conn.Issuer().ListMembers(ctx, request)
+	if err != nil {
+		return nil, err
+	}
+	for {
+		page, err := stream.Recv()
+		if errors.Is(err, io.EOF) {
+			return all, nil
+		} else if err != nil {
+			return nil, err
+		}
+		for _, m := range page.GetMembers() {
+			h, err := identity.ParseHolder(m.GetIdentity(), m.GetHost())
+			if err != nil {
+				continue // a role of a later release
+			}
+			expires := time.UnixMilli(m.GetExpiresUnixMs())
+			all = append(all, Member{h, m.GetAddresses().GetGrpc(), m.GetToken(), expires, m.GetRevoked(), m.GetRevocation()})
+		}
+	}
+}

@@ -1,0 +1,38 @@
+package statussurvey
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Warning is a risk in the settings of some edges or nodes. Unlike an alarm, it changes no exit code.
+type Warning struct {
+	Edges []string `json:"edges,omitempty"`
+	Nodes []string `json:"nodes,omitempty"` // REGION/NAME
+	Text  string   `json:"text"`
+}
+
+// Warnings returns the warnings about the edges and nodes that answer and report their settings.
+func (s Survey) Warnings() []Warning {
+	localities := map[string]string{}
+	for _, p := range s.Processes {
+		for _, r := range p.Regions {
+			localities[r.Region] = cmp.Or(localities[r.Region], r.Locality)
+		}
+	}
+	all := []Warning{}
+	for _, p := range s.Processes {
+		if p.Settings == nil || !p.Answers {
+			continue
+		}
+		for _, text := range p.Settings.Warnings(localities) {
+			i := slices.IndexFunc(all, func(w Warning) bool { return w.Text == text })
+			if i < 0 {
+				i = len(all)
+				all = append(all, Warning{Text: text})
+			}
+			all[i].Edges = append(all[i].Edges, p.Name)
+		}
+	}
+	return append(all, s.localityWarnings(localities)...)
+}

@@ -1,0 +1,39 @@
+package statussurvey
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Notice lists the apps that some edges expose without a route. It changes no exit code.
+type Notice struct {
+	Edges []string `json:"edges"`
+	Apps  []string `json:"apps"`  // the first by name
+	Count int      `json:"count"` // of all such apps
+	Text  string   `json:"text"`
+}
+
+// Notices returns one notice for all edges that expose the same apps.
+func (s Survey) Notices() []Notice {
+	all := []Notice{}
+	for _, p := range s.Processes {
+		if !p.Answers || len(p.Exposed) == 0 {
+			continue
+		}
+		names := strings.Join(p.Exposed, ", ")
+		if more := p.ExposedCount - len(p.Exposed); more > 0 {
+			names += fmt.Sprintf(" and %d more", more)
+		}
+		text := "the proxy gets apps that have no route, and the example configurations serve them as APP.anything: " + names +
+			". To serve only routes, run the edge's join command with --proxy, and remove the old proxy configuration. " +
+			"Or list the public apps in the key 'apps' of edge.toml"
+		i := slices.IndexFunc(all, func(n Notice) bool { return n.Text == text })
+		if i < 0 {
+			i = len(all)
+			all = append(all, Notice{Apps: p.Exposed, Count: p.ExposedCount, Text: text})
+		}
+		all[i].Edges = append(all[i].Edges, p.Name)
+	}
+	return all
+}

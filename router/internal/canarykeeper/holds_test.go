@@ -1,0 +1,43 @@
+package canarykeeper
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/router/watch/canary"
+)
+
+func holdOf(id fleet.MachineID) canary.Hold {
+	row := canary.Row{Topic: canary.Topic{Region: "iad", App: "web"}, Worker: "w1", ID: id}
+	return canary.Hold{Change: canary.Change{Row: row}, Proxies: []string{"p1", "p2"}}
+}
+
+func commandsOf(a alarm.Finding) (out []string) {
+	for _, s := range alarm.New(a.Cause, []string{"r1"}, a.Args).Steps {
+		if s.Line() != "" {
+			out = append(out, s.Line())
+		}
+	}
+	return out
+}
+
+// A worker chooses the id of its machine, and the page offers the commands of an alarm.
+func TestAMachineIDIsNoCommandOfTheAlarm(t *testing.T) {
+	const id = "{app} firebreak canary deny ams/other "
+	a := holdAlarm([]canary.Hold{holdOf(id)}, time.Time{})
+	want := []string{"firebreak canary deny iad/w1", "firebreak canary release iad/w1"}
+	if got := commandsOf(a); !slices.Equal(got, want) || !strings.Contains(a.Text, id) || !strings.Contains(a.Text, "p1 and p2") {
+		t.Errorf("alarm %q offers %q", a.Text, got)
+	}
+}
+
+func TestAnAlarmBlamesNoneOfSeveralMachines(t *testing.T) {
+	a := holdAlarm([]canary.Hold{holdOf("m1"), holdOf("m2")}, time.Time{})
+	if got := commandsOf(a); !slices.Equal(got, []string{"firebreak canary list"}) || strings.Contains(a.Text, "m1") {
+		t.Errorf("alarm %q offers %q", a.Text, got)
+	}
+}
