@@ -31,11 +31,11 @@
 //
 // The folder internal has their helpers:
 //
-//	certdir   reads a directory of TLS certificates
-//	settings  reads the users' own settings for routes
-//	listing   lists a directory, so that a caller can poll it for changes
-//	mention   finds the apps that a user's own nginx or HAProxy configuration names
-//	envoy     translates routes into Envoy's route configurations
+//	certdir     reads a directory of TLS certificates
+//	settings    reads the users' own settings for routes
+//	listing     lists a directory, so that a caller can poll it for changes
+//	mention     finds the apps that a user's own nginx or HAProxy configuration names
+//	envoyroute  translates routes into Envoy's route configurations
 //
 // This package is not a supported API: any release may change it.
 package edge

@@ -7,7 +7,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
-	"github.com/firebreak-dev/firebreak/router/edge/internal/envoy"
+	"github.com/firebreak-dev/firebreak/router/edge/internal/envoyroute"
 )
 
 // plan is one state of the routes, on its way to one client. The zero plan has no routes.
@@ -24,8 +24,8 @@ type plan struct {
 
 // trial is the text of a settings file, and whether the client can use it.
 type trial struct {
-	path     string         // of the first file with that text
-	settings envoy.Settings // nil if the text cannot be parsed
+	path     string              // of the first file with that text
+	settings envoyroute.Settings // nil if the text cannot be parsed
 	passed   bool
 	err      error
 }
@@ -54,7 +54,7 @@ func newPlan(table *route.Table, files *userFiles, private map[string]backend.Po
 }
 
 func (p *plan) addCluster(pool backend.Pool) {
-	if name := envoy.ClusterOf(pool); !slices.Contains(p.clusters[pool.App], name) {
+	if name := envoyroute.ClusterOf(pool); !slices.Contains(p.clusters[pool.App], name) {
 		p.clusters[pool.App] = append(p.clusters[pool.App], name)
 	}
 }
@@ -66,21 +66,21 @@ func (p *plan) addSettings(path, text string, before *trial) {
 	}
 	t := &trial{path: path}
 	p.settings[text] = t
-	t.settings, t.err = envoy.ParseSettings(text)
+	t.settings, t.err = envoyroute.ParseSettings(text)
 	if t.err == nil {
 		p.untried = append(p.untried, t)
 	}
 }
 
 // publicSites returns the sites, in which the routes with unusable settings are closed.
-func (p *plan) publicSites(https string) (sites []envoy.Site) {
+func (p *plan) publicSites(https string) (sites []envoyroute.Site) {
 	for _, s := range p.sites {
-		site := envoy.Site{Host: s.Host}
+		site := envoyroute.Site{Host: s.Host}
 		if p.files.certificates.For(s.Host) != nil {
 			site.HTTPS = https
 		}
 		for _, r := range s.Routes {
-			out := envoy.Route{Path: r.Path, Pool: backend.PoolOf(r), Closed: r.Vacant()}
+			out := envoyroute.Route{Path: r.Path, Pool: backend.PoolOf(r), Closed: r.Vacant()}
 			f := p.files.settings.For(s.Host, r.Path)
 			site.MixedSettings = site.MixedSettings || f != p.files.settings.For(s.Host, s.Routes[0].Path)
 			switch {

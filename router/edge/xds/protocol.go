@@ -12,7 +12,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/router/catalog"
-	"github.com/firebreak-dev/firebreak/router/edge/internal/envoy"
+	"github.com/firebreak-dev/firebreak/router/edge/internal/envoyroute"
 )
 
 // pool returns the machines of a cluster, and the protocol that Envoy speaks to them.
@@ -23,7 +23,7 @@ import (
 func (c *client) pool(name string, view catalog.View) (targets []endpoint.Target, protocol string) {
 	selector := c.selector(name)
 	locality := c.server.cfg.Catalog.Locality()
-	if pool, ok := envoy.PoolOf(name); ok {
+	if pool, ok := envoyroute.PoolOf(name); ok {
 		return endpoint.Select(view.Candidates, pool.Selector(), locality), pool.Protocol
 	}
 	targets = endpoint.Select(view.Candidates, selector, locality)

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
-	"github.com/firebreak-dev/firebreak/router/edge/internal/envoy"
+	"github.com/firebreak-dev/firebreak/router/edge/internal/envoyroute"
 )
 
 const (
@@ -37,7 +37,7 @@ func (r *rds) setNames(req *discoveryv3.DiscoveryRequest) bool {
 	r.hadVersion = r.hadVersion || r.responses == 0 && req.GetVersionInfo() != ""
 	before := r.hashes
 	r.hashes = map[string]uint64{}
-	for _, name := range []string{envoy.Public, envoy.PublicInner, envoy.Private, envoy.PrivateInner, envoy.Trial} {
+	for _, name := range []string{envoyroute.Public, envoyroute.PublicInner, envoyroute.Private, envoyroute.PrivateInner, envoyroute.Trial} {
 		if slices.Contains(req.GetResourceNames(), name) {
 			r.hashes[name] = before[name]
 		}
@@ -79,7 +79,7 @@ func (r *rds) sendChanged(build func(name string) proto.Message) (bool, error) {
 
 func (r *rds) sendTrial(trial proto.Message) error {
 	r.isTrial = true
-	r.hashes[envoy.Trial] = 0 // replace it afterwards, because Envoy does not check the same configuration twice
+	r.hashes[envoyroute.Trial] = 0 // replace it afterwards, because Envoy does not check the same configuration twice
 	return r.send(packed(trial))
 }
 

@@ -20,7 +20,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
-	"github.com/firebreak-dev/firebreak/router/edge/internal/envoy"
+	"github.com/firebreak-dev/firebreak/router/edge/internal/envoyroute"
 )
 
 const (
@@ -44,7 +44,7 @@ const noApp = ""
 // resources returns the resources of an app that a subscription wants, by name.
 func (c *client) resources(sub *subscription, app string) map[string]proto.Message {
 	if app == noApp {
-		return map[string]proto.Message{envoy.Public: envoy.Bridge(envoy.Public), envoy.Private: envoy.Bridge(envoy.Private)}
+		return map[string]proto.Message{envoyroute.Public: envoyroute.Bridge(envoyroute.Public), envoyroute.Private: envoyroute.Bridge(envoyroute.Private)}
 	}
 	cfg := c.server.cfg
 	view, _ := cfg.Catalog.Lookup(app)

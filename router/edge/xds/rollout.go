@@ -11,7 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
-	"github.com/firebreak-dev/firebreak/router/edge/internal/envoy"
+	"github.com/firebreak-dev/firebreak/router/edge/internal/envoyroute"
 )
 
 // retrySettingsAfter is the time until refused settings are tried again. The cause may be in another file.
@@ -148,8 +148,8 @@ func (r *rollout) advance() (ended bool, err error) {
 	if !r.sending || r.rds.nonce != "" || !r.hasClusters() {
 		return false, nil
 	}
-	if len(r.next.untried) > 0 && r.rds.wants(envoy.Trial) {
-		return false, r.rds.sendTrial(envoy.TrialOf(r.next.untried[0].settings))
+	if len(r.next.untried) > 0 && r.rds.wants(envoyroute.Trial) {
+		return false, r.rds.sendTrial(envoyroute.TrialOf(r.next.untried[0].settings))
 	}
 	if sent, err := r.rds.sendChanged(r.configuration); sent || err != nil {
 		return false, err
@@ -178,14 +178,14 @@ func (r *rollout) hasClusters() bool {
 
 func (r *rollout) configuration(name string) proto.Message {
 	switch name {
-	case envoy.PublicInner:
-		return envoy.PublicRoutes(r.next.publicSites(r.server.cfg.Proxy.HTTPS))
-	case envoy.PrivateInner:
-		return envoy.PrivateRoutes(r.next.private)
-	case envoy.Trial:
-		return envoy.TrialOf(nil)
+	case envoyroute.PublicInner:
+		return envoyroute.PublicRoutes(r.next.publicSites(r.server.cfg.Proxy.HTTPS))
+	case envoyroute.PrivateInner:
+		return envoyroute.PrivateRoutes(r.next.private)
+	case envoyroute.Trial:
+		return envoyroute.TrialOf(nil)
 	}
-	return envoy.Outer(name)
+	return envoyroute.Outer(name)
 }
 
 // handle takes a request for route configurations. It reports whether that replies to the last response.

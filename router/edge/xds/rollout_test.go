@@ -15,7 +15,7 @@ import (
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
-	"github.com/firebreak-dev/firebreak/router/edge/internal/envoy"
+	"github.com/firebreak-dev/firebreak/router/edge/internal/envoyroute"
 	"github.com/firebreak-dev/firebreak/router/edge/xds"
 )
 
@@ -67,7 +67,7 @@ func TestAClusterComesBeforeItsRoutesAndGoesAfterThem(t *testing.T) {
 	c.take(clusters, bridges+"web/http/http")
 	c.ask(endpoints, "web/http/http")
 	c.take(endpoints, "web/http/http: 0/iad 10.0.0.1:80")
-	c.ask(routes, envoy.PublicInner)
+	c.ask(routes, envoyroute.PublicInner)
 	c.take(routes, open)
 
 	r.Set("web", routed("h2c"))
@@ -79,7 +79,7 @@ func TestAClusterComesBeforeItsRoutesAndGoesAfterThem(t *testing.T) {
 	if !f.waits() {
 		t.Error("Alive does not wait for the reply to routes")
 	}
-	c.ask(routes, envoy.PublicInner)
+	c.ask(routes, envoyroute.PublicInner)
 	c.take(clusters, bridges+"web/http/h2c(h2)")
 	if got := f.alive(); got != "<nil>" {
 		t.Error(got)
@@ -89,7 +89,7 @@ func TestAClusterComesBeforeItsRoutesAndGoesAfterThem(t *testing.T) {
 func TestSettingsThatBreakLaterCloseOnlyTheirRoute(t *testing.T) {
 	f, path := startRoutes(t, routertest.Start(t), "name: mine")
 	c := f.connect("envoy")
-	c.ask(routes, envoy.PublicInner, envoy.Trial)
+	c.ask(routes, envoyroute.PublicInner, envoyroute.Trial)
 	c.take(routes, trial)
 	c.expect(routes, open+"; "+trial)
 	c.refuse(routes, "no such file")
@@ -109,7 +109,7 @@ func TestSettingsThatBreakLaterCloseOnlyTheirRoute(t *testing.T) {
 func TestInvalidSettingsDoNotFailTheCanary(t *testing.T) {
 	f, _ := startRoutes(t, routertest.Start(t), "unknown: field")
 	c := f.connect("envoy")
-	c.ask(routes, envoy.PublicInner)
+	c.ask(routes, envoyroute.PublicInner)
 	c.take(routes, closed)
 	if got := f.alive(); got != "<nil>" {
 		t.Error(got)
@@ -121,7 +121,7 @@ func TestAProxyKeepsItsRoutesUntilAllRegionsHaveAnswered(t *testing.T) {
 	r.Silence("ams")
 	f, _ := startRoutes(t, r, "")
 	c := f.connect("envoy")
-	c.names[routes] = []string{envoy.PublicInner}
+	c.names[routes] = []string{envoyroute.PublicInner}
 	c.send(&discoveryv3.DiscoveryRequest{TypeUrl: routes, VersionInfo: "7"})
 	c.nothingWaits()
 	r.Silence("")

@@ -13,7 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
-	"github.com/firebreak-dev/firebreak/router/edge/internal/envoy"
+	"github.com/firebreak-dev/firebreak/router/edge/internal/envoyroute"
 )
 
 // subscription is what a client wants and has of one type of resource. Not safe for
@@ -105,7 +105,7 @@ func (s *subscription) setNames(names []string, c *catalog.Client) (err error) {
 		}
 		w.names = append(w.names, name)
 		// A pool exists because the catalog has its app. Holding that would keep both for ever.
-		if _, isPool := envoy.PoolOf(name); !isPool && w.release == nil && err == nil {
+		if _, isPool := envoyroute.PoolOf(name); !isPool && w.release == nil && err == nil {
 			w.release, err = c.Hold(app)
 		}
 	}

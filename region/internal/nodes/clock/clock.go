@@ -3,7 +3,7 @@
 // of two concurrent writes to a shared row wins.
 //
 // A quick answer of a peer gives a more precise comparison than a slow one. A minority
-// of wrong clocks does not cause an alarm; see [hlc.Judge].
+// of wrong clocks does not cause an alarm; see [Judge].
 package clock
 
 import (
@@ -16,7 +16,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/hlc"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 )
 
@@ -29,8 +28,8 @@ const (
 
 // Config configures a Monitor. All fields except Metrics are required.
 type Config struct {
-	Now     func() time.Time                                  // this node's wall clock
-	Ask     func(ctx context.Context, most int) []hlc.Reading // asks up to `most` random peers for their time, or all if most is 0
+	Now     func() time.Time                              // this node's wall clock
+	Ask     func(ctx context.Context, most int) []Reading // asks up to `most` random peers for their time, or all if most is 0
 	Logger  *slog.Logger
 	Metrics prometheus.Registerer // nil leaves metrics unregistered
 }
@@ -39,7 +38,7 @@ type Config struct {
 type Monitor struct {
 	cfg     Config
 	metrics *metrics
-	verdict atomic.Pointer[hlc.Verdict] // result of the last round; nil before the first
+	verdict atomic.Pointer[Verdict] // result of the last round; nil before the first
 
 	// Owned by Run.
 	roundAt     time.Time // when peers were last asked
@@ -88,20 +87,20 @@ func (m *Monitor) round(ctx context.Context) {
 // before. If these differ now, or there was a difference before, it asks all peers. In
 // a large region, asking all peers every time would be most of the work of an idle
 // node.
-func (m *Monitor) judge(ctx context.Context) hlc.Verdict {
+func (m *Monitor) judge(ctx context.Context) Verdict {
 	if last := m.verdict.Load(); last != nil && last.AgreesWithAll {
-		if v := hlc.Judge(m.cfg.Ask(ctx, quickPeers)); v.AgreesWithAll {
+		if v := Judge(m.cfg.Ask(ctx, quickPeers)); v.AgreesWithAll {
 			return v
 		}
 	}
-	return hlc.Judge(m.cfg.Ask(ctx, 0))
+	return Judge(m.cfg.Ask(ctx, 0))
 }
 
 // setVerdict stores a verdict and logs when clocks begin or cease to agree.
-func (m *Monitor) setVerdict(v hlc.Verdict) {
+func (m *Monitor) setVerdict(v Verdict) {
 	last := m.verdict.Swap(&v)
 	if last == nil {
-		last = &hlc.Verdict{Agrees: true}
+		last = &Verdict{Agrees: true}
 	}
 	switch {
 	case last.Agrees == v.Agrees:
@@ -136,7 +135,7 @@ func (m *Monitor) Alarms() (out alarm.Findings) {
 		return nil
 	}
 	cause := alarm.ClockWrong
-	if v.Peers < hlc.MinPeers {
+	if v.Peers < MinPeers {
 		cause = alarm.ClocksDiffer
 	}
 	out.Raise(cause, alarm.Args{"offset": describeOffset(v.Difference()), "peers": strconv.Itoa(v.Peers)})

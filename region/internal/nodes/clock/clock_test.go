@@ -12,7 +12,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/hlc"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/region/internal/nodes/clock"
 )
@@ -40,14 +39,14 @@ func watched(t *testing.T, skew time.Duration, theirs ...time.Duration) *host {
 	h := &host{skew: skew, theirs: theirs}
 	h.Monitor = clock.New(clock.Config{
 		Now: func() (now time.Time) { h.with(func() { now = h.wall() }); return now },
-		Ask: func(_ context.Context, most int) (out []hlc.Reading) {
+		Ask: func(_ context.Context, most int) (out []clock.Reading) {
 			h.with(func() {
 				if most == 0 {
 					most = len(h.theirs)
 				}
 				h.asked = append(h.asked, min(most, len(h.theirs)))
 				for _, d := range h.theirs[:min(most, len(h.theirs))] {
-					out = append(out, hlc.ReadingOf(time.Now().Add(d), h.wall(), time.Millisecond))
+					out = append(out, clock.ReadingOf(time.Now().Add(d), h.wall(), time.Millisecond))
 				}
 			})
 			return out

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/hlc"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/region/internal/nodes/peer"
 )
@@ -29,7 +28,7 @@ type Peers struct {
 
 // Ask asks up to `most` random peers for their time, or all if most is 0. It
 // returns the readings of those that answered in time.
-func (p *Peers) Ask(ctx context.Context, most int) []hlc.Reading {
+func (p *Peers) Ask(ctx context.Context, most int) []Reading {
 	if p.Frozen() {
 		return nil
 	}
@@ -37,7 +36,7 @@ func (p *Peers) Ask(ctx context.Context, most int) []hlc.Reading {
 	defer cancel()
 	var (
 		mu  sync.Mutex
-		out []hlc.Reading
+		out []Reading
 		all sync.WaitGroup
 	)
 	peers := peer.Live(p.Mesh)
@@ -67,15 +66,15 @@ func (p *Peers) Responds(ctx context.Context, node record.Node) bool {
 	return err == nil
 }
 
-func (p *Peers) askTime(ctx context.Context, node record.Node) (hlc.Reading, error) {
+func (p *Peers) askTime(ctx context.Context, node record.Node) (Reading, error) {
 	asked := time.Now()
 	b, err := p.Mesh.Ask(ctx, node, []byte{peer.ClockTag})
 	took, arrived := time.Since(asked), p.Now()
 	if err != nil {
-		return hlc.Reading{}, err
+		return Reading{}, err
 	}
 	theirs, err := readTime(b)
-	return hlc.ReadingOf(theirs, arrived, took), err
+	return ReadingOf(theirs, arrived, took), err
 }
 
 // Answer answers a question with peer.ClockTag.

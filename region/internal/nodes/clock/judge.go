@@ -1,4 +1,4 @@
-package hlc
+package clock
 
 import (
 	"slices"

@@ -1,4 +1,4 @@
-// Package envoy translates routes into Envoy's route configurations. All functions are pure.
+// Package envoyroute translates routes into Envoy's route configurations. All functions are pure.
 //
 // A route of Envoy has one count of retries, and a request needs two. So it passes two listeners of the
 // example envoy-routes:
@@ -11,4 +11,4 @@
 //	                connection.
 //
 // Public and private requests share none of the three.
-package envoy
+package envoyroute
