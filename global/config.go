@@ -26,7 +26,7 @@ type Config struct {
 
 	Gossip          string            // UDP host:port to bind; port 0 for any
 	GossipAdvertise string            // host:port that peers dial; empty means the bound address
-	ProbeInterval   time.Duration     // time between two SWIM probes; see quic.Config
+	ProbeInterval   time.Duration     // time between two SWIM probes; see gossip.Config
 	Seeds           []string          // UDP host:port of other global nodes; without any, this node starts alone
 	LearnedSeeds    network.Addresses // the seeds to keep trying, if they may change; nil means Seeds
 	GRPC            string            // TCP host:port to bind

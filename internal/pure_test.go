@@ -39,6 +39,7 @@ var pure = []string{
 	"internal/engine/replication",
 	"region/handover",
 	"region/report",
+	"region/internal/nodes/clock/drift",
 	"global/directory",
 	"router/watch/canary",
 	"router/directory",

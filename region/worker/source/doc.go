@@ -9,8 +9,8 @@
 //
 // The folder internal has the code that sources share:
 //
-//	labelparser   parses the keys of labels and metadata that describe a machine
-//	registration  turns the service registrations of Consul and Nomad into machines
-//	agent         a client of the HTTP API of a Consul or Nomad agent
-//	own           tells from a machine's addresses whether it runs on this host
+//	labelparser  parses the keys of labels and metadata that describe a machine
+//	consulnomad  turns the service registrations of Consul and Nomad into machines
+//	agent        a client of the HTTP API of a Consul or Nomad agent
+//	own          tells from a machine's addresses whether it runs on this host
 package source

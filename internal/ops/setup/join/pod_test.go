@@ -47,6 +47,7 @@ func (h *testHost) awaitProbe(path string, code int) {
 }
 
 // inPod runs a command in a mount namespace that has the directory $0 where a pod has its volume.
+// It hides /run and /var/lib, so neither $0 nor the program may be there.
 const inPod = `mount -t tmpfs none /run && mount -t tmpfs none /var/lib && ln -s "$0" /var/lib/firebreak && exec "$@"`
 
 // awaitOwnStatus waits until 'firebreak status' without flags lists the pod's process.

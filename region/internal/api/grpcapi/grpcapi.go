@@ -1,5 +1,5 @@
 // Package grpcapi implements the gRPC service of a region node. It validates requests and
-// translates between protobuf and Go values; the packages ledger, read and watch do the
+// translates between protobuf and Go values; the packages ledger, machinequery and watch do the
 // work.
 //
 // A write is validated completely before any of it is stored. An error names the limit,

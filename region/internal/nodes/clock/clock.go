@@ -3,7 +3,7 @@
 // of two concurrent writes to a shared row wins.
 //
 // A quick answer of a peer gives a more precise comparison than a slow one. A minority
-// of wrong clocks does not cause an alarm; see [Judge].
+// of wrong clocks does not cause an alarm; see [drift.Judge].
 package clock
 
 import (
@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/clock/drift"
 )
 
 const (
@@ -28,8 +29,8 @@ const (
 
 // Config configures a Monitor. All fields except Metrics are required.
 type Config struct {
-	Now     func() time.Time                              // this node's wall clock
-	Ask     func(ctx context.Context, most int) []Reading // asks up to `most` random peers for their time, or all if most is 0
+	Now     func() time.Time                                    // this node's wall clock
+	Ask     func(ctx context.Context, most int) []drift.Reading // asks up to `most` random peers for their time, or all if most is 0
 	Logger  *slog.Logger
 	Metrics prometheus.Registerer // nil leaves metrics unregistered
 }
@@ -38,7 +39,7 @@ type Config struct {
 type Monitor struct {
 	cfg     Config
 	metrics *metrics
-	verdict atomic.Pointer[Verdict] // result of the last round; nil before the first
+	verdict atomic.Pointer[drift.Verdict] // result of the last round; nil before the first
 
 	// Owned by Run.
 	roundAt     time.Time // when peers were last asked
@@ -87,20 +88,20 @@ func (m *Monitor) round(ctx context.Context) {
 // before. If these differ now, or there was a difference before, it asks all peers. In
 // a large region, asking all peers every time would be most of the work of an idle
 // node.
-func (m *Monitor) judge(ctx context.Context) Verdict {
+func (m *Monitor) judge(ctx context.Context) drift.Verdict {
 	if last := m.verdict.Load(); last != nil && last.AgreesWithAll {
-		if v := Judge(m.cfg.Ask(ctx, quickPeers)); v.AgreesWithAll {
+		if v := drift.Judge(m.cfg.Ask(ctx, quickPeers)); v.AgreesWithAll {
 			return v
 		}
 	}
-	return Judge(m.cfg.Ask(ctx, 0))
+	return drift.Judge(m.cfg.Ask(ctx, 0))
 }
 
 // setVerdict stores a verdict and logs when clocks begin or cease to agree.
-func (m *Monitor) setVerdict(v Verdict) {
+func (m *Monitor) setVerdict(v drift.Verdict) {
 	last := m.verdict.Swap(&v)
 	if last == nil {
-		last = &Verdict{Agrees: true}
+		last = &drift.Verdict{Agrees: true}
 	}
 	switch {
 	case last.Agrees == v.Agrees:
@@ -135,7 +136,7 @@ func (m *Monitor) Alarms() (out alarm.Findings) {
 		return nil
 	}
 	cause := alarm.ClockWrong
-	if v.Peers < MinPeers {
+	if v.Peers < drift.MinPeers {
 		cause = alarm.ClocksDiffer
 	}
 	out.Raise(cause, alarm.Args{"offset": describeOffset(v.Difference()), "peers": strconv.Itoa(v.Peers)})

@@ -14,6 +14,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/region/internal/nodes/clock"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/clock/drift"
 )
 
 // host is a node whose wall clock differs by skew, with peers whose clocks differ by
@@ -39,14 +40,14 @@ func watched(t *testing.T, skew time.Duration, theirs ...time.Duration) *host {
 	h := &host{skew: skew, theirs: theirs}
 	h.Monitor = clock.New(clock.Config{
 		Now: func() (now time.Time) { h.with(func() { now = h.wall() }); return now },
-		Ask: func(_ context.Context, most int) (out []clock.Reading) {
+		Ask: func(_ context.Context, most int) (out []drift.Reading) {
 			h.with(func() {
 				if most == 0 {
 					most = len(h.theirs)
 				}
 				h.asked = append(h.asked, min(most, len(h.theirs)))
 				for _, d := range h.theirs[:min(most, len(h.theirs))] {
-					out = append(out, clock.ReadingOf(time.Now().Add(d), h.wall(), time.Millisecond))
+					out = append(out, drift.ReadingOf(time.Now().Add(d), h.wall(), time.Millisecond))
 				}
 			})
 			return out

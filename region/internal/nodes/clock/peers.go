@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/region/internal/nodes/clock/drift"
 	"github.com/firebreak-dev/firebreak/region/internal/nodes/peer"
 )
 
@@ -28,7 +29,7 @@ type Peers struct {
 
 // Ask asks up to `most` random peers for their time, or all if most is 0. It
 // returns the readings of those that answered in time.
-func (p *Peers) Ask(ctx context.Context, most int) []Reading {
+func (p *Peers) Ask(ctx context.Context, most int) []drift.Reading {
 	if p.Frozen() {
 		return nil
 	}
@@ -36,7 +37,7 @@ func (p *Peers) Ask(ctx context.Context, most int) []Reading {
 	defer cancel()
 	var (
 		mu  sync.Mutex
-		out []Reading
+		out []drift.Reading
 		all sync.WaitGroup
 	)
 	peers := peer.Live(p.Mesh)
@@ -66,15 +67,15 @@ func (p *Peers) Responds(ctx context.Context, node record.Node) bool {
 	return err == nil
 }
 
-func (p *Peers) askTime(ctx context.Context, node record.Node) (Reading, error) {
+func (p *Peers) askTime(ctx context.Context, node record.Node) (drift.Reading, error) {
 	asked := time.Now()
 	b, err := p.Mesh.Ask(ctx, node, []byte{peer.ClockTag})
 	took, arrived := time.Since(asked), p.Now()
 	if err != nil {
-		return Reading{}, err
+		return drift.Reading{}, err
 	}
 	theirs, err := readTime(b)
-	return ReadingOf(theirs, arrived, took), err
+	return drift.ReadingOf(theirs, arrived, took), err
 }
 
 // Answer answers a question with peer.ClockTag.

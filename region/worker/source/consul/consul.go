@@ -15,7 +15,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/region/worker"
 	"github.com/firebreak-dev/firebreak/region/worker/source/internal/agent"
-	"github.com/firebreak-dev/firebreak/region/worker/source/internal/registration"
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/consulnomad"
 )
 
 // Config says how to reach the agent. The files are read again when they are used.
@@ -45,7 +45,7 @@ type source struct {
 	last      snapshot
 	mark      agent.Mark // just before last was read; zero before the first list
 	judge     judge
-	converter registration.Converter
+	converter consulnomad.Converter
 }
 
 // New returns the source. It does not ask the agent yet. A service without an address gets the
@@ -101,17 +101,17 @@ func (s *source) list(ctx context.Context) ([]worker.Machine, error) {
 
 // registrations returns the services that can be machines, each with its checks and the node's.
 // Those without an address get nodeAddress.
-func (s *source) registrations(now snapshot, nodeAddress string) []registration.Registration {
+func (s *source) registrations(now snapshot, nodeAddress string) []consulnomad.Registration {
 	checksOf := map[string][]check{} // by service id; the node's have none
 	for _, c := range now.checks {
 		checksOf[c.ServiceID] = append(checksOf[c.ServiceID], c)
 	}
-	var all []registration.Registration
+	var all []consulnomad.Registration
 	for id, service := range now.services {
 		if service.isMeshProxy() {
 			continue
 		}
-		r := registration.Registration{
+		r := consulnomad.Registration{
 			ID: id, Name: service.Service, Address: cmp.Or(service.Address, nodeAddress), Ports: service.ports(),
 			Tags: service.Tags, Meta: service.Meta, Weights: service.Weights, Local: service.Address == "",
 			Private: now.whyPrivate(id),
@@ -121,7 +121,7 @@ func (s *source) registrations(now snapshot, nodeAddress string) []registration.
 				r.State = worker.Stopping
 				continue
 			}
-			r.Checks = append(r.Checks, registration.Check{Name: c.Name, Health: s.judge.health(c), Output: c.Output})
+			r.Checks = append(r.Checks, consulnomad.Check{Name: c.Name, Health: s.judge.health(c), Output: c.Output})
 		}
 		all = append(all, r)
 	}

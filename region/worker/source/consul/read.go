@@ -11,7 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/region/worker"
 	"github.com/firebreak-dev/firebreak/region/worker/source/internal/agent"
-	"github.com/firebreak-dev/firebreak/region/worker/source/internal/registration"
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/consulnomad"
 )
 
 const (
@@ -46,7 +46,7 @@ type service struct {
 	Ports         []namedPort // since Consul 1.22
 	Tags          []string
 	Meta          map[string]string
-	Weights       *registration.Weights
+	Weights       *consulnomad.Weights
 	Proxy         destination
 }
 
@@ -70,10 +70,10 @@ func (s service) ports() []worker.Service {
 			named = append(named, port)
 		}
 	}
-	if slices.ContainsFunc(s.Ports, func(p namedPort) bool { return registration.IsDefaultPort(p.Name) }) {
+	if slices.ContainsFunc(s.Ports, func(p namedPort) bool { return consulnomad.IsDefaultPort(p.Name) }) {
 		return named
 	}
-	return append(registration.Port(standard), named...)
+	return append(consulnomad.Port(standard), named...)
 }
 
 // snapshot has the agent's services and checks, by their ids.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/region/worker/source/internal/registration"
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/consulnomad"
 )
 
 // allocation is an instance of a job's group on this node.
@@ -58,7 +58,7 @@ type block struct {
 	TaskName                  string // the task that serves it; may be empty in a group's block
 	Meta, CanaryMeta          map[string]string
 	Tags, CanaryTags          []string
-	Weights                   *registration.Weights
+	Weights                   *consulnomad.Weights
 	Checks                    []checkBlock
 
 	owner string // the task's name, or "group-NAME"

@@ -10,16 +10,16 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/region/worker"
-	"github.com/firebreak-dev/firebreak/region/worker/source/internal/registration"
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/consulnomad"
 )
 
 // describe returns the allocation's registrations, sorted.
-func (e *entry) describe() []registration.Registration {
-	var all []registration.Registration
+func (e *entry) describe() []consulnomad.Registration {
+	var all []consulnomad.Registration
 	for _, id := range slices.Sorted(maps.Keys(e.instances)) {
 		in := e.instances[id]
-		r := registration.Registration{
-			ID: e.machineID(in), Name: in.ServiceName, Address: in.Address, Ports: registration.Port(in.Port),
+		r := consulnomad.Registration{
+			ID: e.machineID(in), Name: in.ServiceName, Address: in.Address, Ports: consulnomad.Port(in.Port),
 			Tags: in.Tags, Weights: in.block.Weights, Checks: e.checks(in), Local: true,
 		}
 		r.Meta, r.Warnings = e.metaOf(in.block, in.service)
@@ -37,7 +37,7 @@ func (e *entry) describe() []registration.Registration {
 		if len(tasks) == 1 {
 			r.Image, _ = tasks[0].Config.Image.(string)
 		}
-		if settings, _ := registration.Preview(r.Meta, r.Tags); len(r.Checks) == 0 && settings.Check.Kind == "" {
+		if settings, _ := consulnomad.Preview(r.Meta, r.Tags); len(r.Checks) == 0 && settings.Check.Kind == "" {
 			r.State = e.stateOf(tasks)
 			r.Boot = e.bootOf(tasks)
 		}
@@ -68,8 +68,8 @@ func (e *entry) machineID(in instance) string {
 // rather than the registrations, which do not all appear at once.
 func (e *entry) portName(in instance) (name, warning string) {
 	mine, _ := e.settingsOf(in.block, in.service)
-	if mine.Services[0].Name != "" || registration.IsDefaultPort(in.block.PortLabel) {
-		return registration.DefaultPort, ""
+	if mine.Services[0].Name != "" || consulnomad.IsDefaultPort(in.block.PortLabel) {
+		return consulnomad.DefaultPort, ""
 	}
 	for _, b := range e.blocks {
 		if b.PortLabel == "" || b.PortLabel == in.block.PortLabel || !fits(e.expand(b.Name, b, in.service), in.ServiceName) {
@@ -78,14 +78,14 @@ func (e *entry) portName(in instance) (name, warning string) {
 		other, published := e.settingsOf(b, in.service)
 		switch given := other.Services[0].Name; {
 		case !published || other.App != mine.App:
-		case registration.IsDefaultPort(cmp.Or(given, b.PortLabel)):
+		case consulnomad.IsDefaultPort(cmp.Or(given, b.PortLabel)):
 			return e.expand(in.block.PortLabel, in.block, in.service), ""
 		case given == "":
 			warning = fmt.Sprintf(`the ports %.80q and %.80q are both published as "http": `+
 				`if they serve different things, set the meta key firebreak-service on one`, in.block.PortLabel, b.PortLabel)
 		}
 	}
-	return registration.DefaultPort, warning
+	return consulnomad.DefaultPort, warning
 }
 
 func (e *entry) settingsOf(b block, s service) (_ worker.Machine, published bool) {
@@ -98,7 +98,7 @@ func (e *entry) settingsOf(b block, s service) (_ worker.Machine, published bool
 		// Nomad fills in every variable of a tag. One that is unknown here stands for itself.
 		tags[i] = strings.ReplaceAll(e.expand(tag, b, s), "${", "{")
 	}
-	return registration.Preview(meta, tags)
+	return consulnomad.Preview(meta, tags)
 }
 
 // stateOf returns the state of a service without a check. Nomad registers a group's services before
@@ -131,11 +131,11 @@ func (e *entry) bootOf(tasks []task) string {
 
 // checks returns the checks of an instance. A readiness check counts like any other: it decides
 // about traffic.
-func (e *entry) checks(in instance) []registration.Check {
-	var checks []registration.Check
+func (e *entry) checks(in instance) []consulnomad.Check {
+	var checks []consulnomad.Check
 	for _, c := range in.block.Checks {
 		r := e.resultOf(in, c)
-		check := registration.Check{Name: cmp.Or(r.Check, c.Name), Health: worker.Failing, Output: r.Output}
+		check := consulnomad.Check{Name: cmp.Or(r.Check, c.Name), Health: worker.Failing, Output: r.Output}
 		if r.StatusCode != 0 {
 			check.Output = fmt.Sprintf("HTTP %d: %s", r.StatusCode, r.Output)
 		}

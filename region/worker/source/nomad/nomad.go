@@ -31,7 +31,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/region/worker"
 	"github.com/firebreak-dev/firebreak/region/worker/source/internal/agent"
-	"github.com/firebreak-dev/firebreak/region/worker/source/internal/registration"
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/consulnomad"
 )
 
 // Config says how to reach the agent. The files are read again when they are used.
@@ -56,13 +56,13 @@ type source struct {
 	agent   *agent.Client
 	watched atomic.Pointer[watched] // nil while watch has no view
 
-	converter registration.Converter // owned by list
+	converter consulnomad.Converter // owned by list
 }
 
 // watched is the view of watch.
 type watched struct {
 	path          string // of the allocations
-	registrations []registration.Registration
+	registrations []consulnomad.Registration
 }
 
 // errNewNode reports a restart during which no request failed. After it, the daemon starts a new watch.

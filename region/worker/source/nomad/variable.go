@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/firebreak-dev/firebreak/region/worker/source/internal/registration"
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/consulnomad"
 )
 
 // metaOf returns the meta of a block. A registration has none, so the variables are filled in here.
@@ -26,7 +26,7 @@ func (e *entry) metaOf(b block, s service) (meta map[string]string, warnings []s
 		key := e.expand(written, b, s)
 		value := e.expand(given[written], b, s)
 		unknown := cmp.Or(variable.FindString(key), variable.FindString(value))
-		if unknown == "" || registration.IsSetting(key) {
+		if unknown == "" || consulnomad.IsSetting(key) {
 			meta[key] = value
 		} else if warnings == nil {
 			warnings = []string{fmt.Sprintf("meta %.80q: only Nomad knows the value of %.80q: put it into a tag instead", key, unknown)}

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/region/worker/source/internal/agent"
-	"github.com/firebreak-dev/firebreak/region/worker/source/internal/registration"
+	"github.com/firebreak-dev/firebreak/region/worker/source/internal/consulnomad"
 )
 
 // The pace of requests.
@@ -48,7 +48,7 @@ type entry struct {
 
 	instances map[string]instance // by the id of their registration
 	results   map[string]result   // by the id of their check
-	described []registration.Registration
+	described []consulnomad.Registration
 
 	servicesDue, resultsDue time.Time
 	servicesPause           time.Duration
@@ -117,8 +117,8 @@ func (v *view) pause(now time.Time) time.Duration {
 	return max(pause, pauseUntilHealthy, time.Duration(v.requests)*pausePerRequest)
 }
 
-func (v *view) registrations() []registration.Registration {
-	var all []registration.Registration
+func (v *view) registrations() []consulnomad.Registration {
+	var all []consulnomad.Registration
 	for _, e := range v.entries {
 		all = append(all, e.described...)
 	}

@@ -1,4 +1,4 @@
-package registration
+package consulnomad
 
 import (
 	"strings"

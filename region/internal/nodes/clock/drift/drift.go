@@ -1,4 +1,6 @@
-package clock
+// Package drift decides whether the clock of a node differs too much from the clocks of its peers.
+// All functions are pure.
+package drift
 
 import (
 	"slices"

@@ -1,6 +1,6 @@
-// Package registration turns the service registrations of Consul and Nomad into machines. Both have
+// Package consulnomad turns the service registrations of Consul and Nomad into machines. Both have
 // the same parts: a name, an address, ports, tags, metadata, two weights and checks.
-package registration
+package consulnomad
 
 import (
 	"cmp"
