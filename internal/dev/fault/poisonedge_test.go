@@ -40,7 +40,7 @@ func (e *twoLost) Holds(context.Context) ([]Hold, error) {
 		return nil, nil
 	}
 	return []Hold{{
-		Router: devfleet.Node{Role: devfleet.Router, Name: "r"}, Listing: devfleet.Listing{"iad", poison.HangApp},
+		Router: devfleet.Node{Role: devfleet.Router, Name: "r"}, Listing: devfleet.Listing{Region: "iad", App: poison.HangApp},
 		Tried: []string{"a", "b"}, Proxies: append(e.Lost(), "c"),
 	}}, nil
 }
