@@ -22,6 +22,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	"github.com/firebreak-dev/firebreak/internal/testkit/certtest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/shortdir"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region"
@@ -57,11 +58,7 @@ func newCluster(t *testing.T, names ...string) *cluster {
 	ca := certtest.New(t, "acme")
 	// The path of a unix socket must be short, and the test's own directory may be too
 	// long.
-	dir, err := os.MkdirTemp("", "fb")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
+	dir := shortdir.New(t)
 	c := &cluster{t: t, dir: dir, host: loopback.Host(), ca: ca, nodes: map[string]*node{}}
 	for i, name := range names {
 		n := c.start(name)

@@ -11,6 +11,7 @@
 //	certtest   issues real certificates
 //	sqltest    checks that a fleet answers SQL like one database
 //	ptytest    opens pseudo-terminals
+//	shortdir   temporary directories whose paths are short enough for unix sockets
 //	seeded     gives property tests their seeds
 //	need       fails a test whose host lacks a program, a privilege or a feature
 //	testmain   prepares the process of a package's tests, in TestMain

@@ -22,6 +22,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
+	"github.com/firebreak-dev/firebreak/internal/testkit/shortdir"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -298,7 +299,7 @@ func TestMessageOverTheLimitIsRefused(t *testing.T) {
 }
 
 func TestSocketCallerIsTheHost(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "node.sock")
+	path := filepath.Join(shortdir.New(t), "node.sock")
 	lis, err := rpc.ListenSocket(path)
 	if err != nil {
 		t.Fatal(err)
@@ -332,7 +333,7 @@ func TestSocketCallerIsTheHost(t *testing.T) {
 
 // If another process is listening on the path, that is an error too.
 func TestSocketOfADeadProcessIsReplacedAndAFileIsNot(t *testing.T) {
-	dir := t.TempDir()
+	dir := shortdir.New(t)
 	path := filepath.Join(dir, "node.sock")
 	old, err := net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
 	if err != nil {

@@ -474,7 +474,7 @@ func TestAnUncheckedFileIsUndoneAfterACrash(t *testing.T) {
 func TestTheFileKeepsItsModeAndItsLink(t *testing.T) {
 	dir := t.TempDir()
 	target, link := write(t, filepath.Join(dir, "target"), "old"), filepath.Join(dir, "link")
-	err := os.Symlink("target", link)
+	err := errors.Join(os.Chmod(target, 0o640), os.Symlink("target", link))
 	_, installErr := installer(link, "true", "true").install(t.Context(), "new")
 	info, statErr := os.Stat(target)
 	if err = errors.Join(err, installErr, statErr); err != nil || read(target) != "new" || info.Mode() != 0o640 {

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -20,6 +19,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/testkit/shortdir"
 	"github.com/firebreak-dev/firebreak/region"
 )
 
@@ -91,11 +91,7 @@ func (s *scene) list() {
 // host prepares a node of the region, whose alarms wait for no timer.
 func (s *scene) host(name string, seeds ...*host) *host {
 	s.t.Helper()
-	dir, err := os.MkdirTemp("", "fb") // a unix socket's path must be short
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	s.t.Cleanup(func() { os.RemoveAll(dir) })
+	dir := shortdir.New(s.t)
 	h := &host{scene: s, worker: worker{t: s.t, socket: filepath.Join(dir, "s")}}
 	h.cfg = region.Config{
 		Fleet: "acme", Region: names.Region(s.region), Node: names.Worker(name), Generation: gossip.Generation{Number: 1, Bits: 7}, Data: filepath.Join(dir, "d"),

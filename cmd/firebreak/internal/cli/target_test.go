@@ -11,6 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/file/devfile"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/fleettest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/shortdir"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
@@ -167,7 +168,7 @@ func TestAnUnreachableAddressStandsThereOnce(t *testing.T) {
 	f := newFleet(t)
 	me := f.as(identity.Client)
 	addr := fleettest.Nowhere(t)
-	socket := filepath.Join(t.TempDir(), "none.sock")
+	socket := filepath.Join(shortdir.New(t), "none.sock")
 	for line, name := range map[string]string{
 		"where web --router " + addr: addr, "machine list --node " + addr: addr, "machine list --socket " + socket: socket, "status --node " + addr: addr,
 	} {

@@ -22,6 +22,7 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/cli"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/run"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/testkit/shortdir"
 )
 
 // TestMain also runs the binary as firebreak: the tests start it as a separate
@@ -59,11 +60,7 @@ func (h *host) region(name, more string) (file, data, socket string) {
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	short, err := os.MkdirTemp("", "fb") // a unix socket's path must be short
-	if err != nil {
-		h.t.Fatal(err)
-	}
-	h.t.Cleanup(func() { os.RemoveAll(short) })
+	short := shortdir.New(h.t)
 	data, socket = filepath.Join(h.dir, name), filepath.Join(short, "s")
 	return h.write(name+".toml", fmt.Sprintf(`fleet = "acme"
 node = %q

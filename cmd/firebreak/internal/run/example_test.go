@@ -11,6 +11,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/cli"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/internal/testkit/shortdir"
 )
 
 var (
@@ -32,11 +33,7 @@ func onThisHost(t *testing.T, dir, text string) string {
 // Every role starts with its example configuration and the certificate that the
 // example's header describes. Three roles on one host do not conflict.
 func TestExamplesStart(t *testing.T) {
-	dir, err := os.MkdirTemp("", "fb") // a unix socket's path must be short
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
+	dir := shortdir.New(t)
 	firebreak := func(args ...string) {
 		t.Helper()
 		var l logs

@@ -18,6 +18,7 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/run"
 	"github.com/firebreak-dev/firebreak/internal/dev/loopback"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/testkit/shortdir"
 )
 
 // host provides certificates, directories and configuration files for roles.
@@ -117,7 +118,7 @@ type supervisor struct {
 
 func newSupervisor(t *testing.T) *supervisor {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "notify")
+	path := filepath.Join(shortdir.New(t), "notify")
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
 		t.Fatal(err)

@@ -7,12 +7,14 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/testkit/shortdir"
 )
 
 // The first start of a new version may take minutes. Meanwhile, systemd is
 // asked regularly for more time.
 func TestLongStartAsksForMoreTime(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "notify")
+	path := filepath.Join(shortdir.New(t), "notify")
 	t.Setenv("NOTIFY_SOCKET", path)
 	systemd, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {

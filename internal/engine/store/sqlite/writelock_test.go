@@ -29,13 +29,31 @@ func holdWriteLock(path string) {
 	os.Exit(0)
 }
 
+// publicDir returns a temporary directory. If the test runs as root, other users can read it.
+func publicDir(t *testing.T) string {
+	t.Helper()
+	if os.Geteuid() != 0 {
+		return t.TempDir()
+	}
+	dir, err := os.MkdirTemp("/tmp", "fb") // TMPDIR may be below a private directory
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	if err := os.Chmod(dir, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
 // After a restore by another user the file is not this one's.
 func TestFileOfAnotherUserIsNamed(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "node.db")
+	dir := publicDir(t)
+	path := filepath.Join(dir, "node.db")
 	if err := openAt(t, path, sqlite.Config{}).Close(); err != nil {
 		t.Fatal(err)
 	}
-	program := filepath.Join(t.TempDir(), "test") // where other users may run it
+	program := filepath.Join(dir, "test")
 	if out, err := exec.Command("/bin/cp", os.Args[0], program).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
@@ -48,10 +66,8 @@ func TestFileOfAnotherUserIsNamed(t *testing.T) {
 	}
 	if os.Geteuid() == 0 { // who may write everything
 		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
-		for dir := filepath.Dir(program); dir != os.TempDir() && dir != "/"; dir = filepath.Dir(dir) {
-			if err := errors.Join(os.Chmod(dir, 0o755), os.Chmod(filepath.Dir(path), 0o755)); err != nil {
-				t.Fatal(err)
-			}
+		if err := os.Chmod(program, 0o755); err != nil {
+			t.Fatal(err)
 		}
 	}
 	out, err := cmd.CombinedOutput()

@@ -18,6 +18,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/ops/data/query"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/jsonvalue"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlvalue"
+	"github.com/firebreak-dev/firebreak/internal/testkit/shortdir"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region"
 )
@@ -49,11 +50,7 @@ type Database struct {
 // StartDatabase starts a node with the tables of Schema.
 func StartDatabase(t testing.TB) *Database {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "fb") // a unix socket's path must be short
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
+	dir := shortdir.New(t)
 	d := &Database{t: t, fleet: New(t), Socket: filepath.Join(dir, "s")}
 	d.SchemaDir = filepath.Dir(d.File("a.sql", Schema))
 	d.cfg = region.Config{

@@ -1,7 +1,6 @@
 package fleettest
 
 import (
-	"os"
 	"path/filepath"
 
 	"github.com/firebreak-dev/firebreak/global"
@@ -10,6 +9,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	"github.com/firebreak-dev/firebreak/internal/testkit/shortdir"
 	"github.com/firebreak-dev/firebreak/region"
 	"github.com/firebreak-dev/firebreak/router"
 )
@@ -57,11 +57,7 @@ type Node struct {
 // only once a test has given it the machines of its worker.
 func (f *Fleet) Node(regionName, name string, change func(*region.Config)) Node {
 	f.t.Helper()
-	dir, err := os.MkdirTemp("", "fb") // a unix socket's path must be short
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	f.t.Cleanup(func() { os.RemoveAll(dir) })
+	dir := shortdir.New(f.t)
 	cfg := region.Config{
 		Fleet: Name, Region: fleet.Region(regionName), Node: fleet.Worker(name), Gateway: true, Version: "test",
 		Identity:   f.Source(identity.ID{Role: identity.Gateway, Region: regionName, Name: name}),

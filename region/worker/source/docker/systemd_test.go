@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/testkit/shortdir"
 )
 
 // units returns what showUnits does.
@@ -22,7 +24,7 @@ func units(listen, socketState, serviceState string) string {
 
 // socketFile returns the path of a new file, which stands for a socket.
 func socketFile(t *testing.T) string {
-	path := filepath.Join(t.TempDir(), "socket")
+	path := filepath.Join(shortdir.New(t), "socket")
 	must(t, os.WriteFile(path, nil, 0o600))
 	return path
 }
