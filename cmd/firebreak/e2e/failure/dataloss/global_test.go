@@ -4,6 +4,7 @@ package dataloss
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"regexp"
 	"slices"
@@ -146,6 +147,8 @@ func TestTheOnlyGlobalHostIsRebuiltAtANewAddress(t *testing.T) {
 	router := f.add("router", "--role", "router")
 	f.expectOutput([]string{`"edge"`, router.IP}, "status", "--json")
 	f.settle()
+	// Only this router will remember the lost host, and it learns names in its first round.
+	f.Operator.Observe(t, `global +first `, "status", "--router", router.IP+":7601")
 	f.first.lose()
 	next := f.newHost("a-new-host")
 	said := next.rebuild("--authority", f.fill["DIR"]).Out
@@ -162,6 +165,12 @@ func TestTheOnlyGlobalHostIsRebuiltAtANewAddress(t *testing.T) {
 	for _, h := range []*host{router, edge} {
 		h.setUp(f.step(alarm.RebuildUnfinished, "join")...)
 	}
+	f.await("the new router has heard of the lost host", func(all []alarm.Alarm, unclean error) error {
+		if len(f.commands(all, "leave global/first")) == 0 {
+			return fmt.Errorf("status does not say to remove it: %w", unclean)
+		}
+		return nil
+	})
 	f.finishRebuild("fra, iad", "leave global/first", "leave router/first")
 	f.Operator.Observe(t, "", "status", "--router", router.IP+":7601")
 }
