@@ -58,6 +58,7 @@ func (r *Router) assemble() {
 	r.monitor = r.newMonitor()
 	r.follower = r.newFollower()
 	r.canarySaver = r.canaries.OpenFile(r.lastGoodFile(canariesName, "cannot save the list of canaries (proxies that try changes first)"))
+	r.holdSaver = r.canaries.OpenHoldsFile(r.lastGoodFile(holdsName, "cannot save the changes that are held back from proxies"))
 	r.decisionSaver = r.decisions.OpenFile(r.lastGoodFile(decisionsName, "cannot save the decisions about routes"), cfg.Fleet, cfg.Logger)
 }
 
@@ -141,7 +142,7 @@ func (r *Router) newStatus() *ownstatus.Describer {
 		Fleet: cfg.Fleet, Node: cfg.Node, Version: cfg.Version, Identity: cfg.Identity,
 		Directory: r.directory, Facts: r.facts, Transit: &r.transit, EdgeReports: r.clients.Reports,
 		Contested: r.watches.Contested, CanaryCounts: r.canaries.Counts, LastSnapshot: r.monitor.Last,
-		Watches: func() int { return len(r.hub.Clients()) },
+		Watches: r.hub.ClientCount,
 		Alarms: func() alarm.Findings {
 			return slices.Concat(r.control.Alarms(), r.directory.Alarms(), r.watches.Alarms(), r.canaries.Alarms(), r.clients.Alarms())
 		},

@@ -82,7 +82,7 @@ type Router struct {
 	status     *ownstatus.Describer
 
 	// The watchdog does not watch the savers: a hung disk delays no answer.
-	directorySaver, machineSaver, canarySaver, decisionSaver *statefile.Saver
+	directorySaver, machineSaver, canarySaver, holdSaver, decisionSaver *statefile.Saver
 
 	// Listeners.
 	server   *rpc.Server
@@ -197,6 +197,7 @@ func (r *Router) Run(ctx context.Context) error {
 	g.Go(func() error { return r.directorySaver.Run(ctx) })
 	g.Go(func() error { return r.machineSaver.Run(ctx) })
 	g.Go(func() error { return r.canarySaver.Run(ctx) })
+	g.Go(func() error { return r.holdSaver.Run(ctx) })
 	g.Go(func() error { return r.decisionSaver.Run(ctx) })
 	g.Go(func() error { return r.watches.Run(ctx) })
 	g.Go(func() error { return r.canaries.Run(ctx) })

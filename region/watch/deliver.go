@@ -10,6 +10,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -19,6 +20,15 @@ import (
 // sendPending sends one round of changes, and then one round of the backlog. Rounds are
 // short, so that requests and status are handled in between.
 func (s *session) sendPending(ctx context.Context) error {
+	s.collectDirty()
+	if err := s.sendRound(ctx, s.nextPending); err != nil || s.backlog.isPaused() {
+		return err
+	}
+	return s.sendRound(ctx, s.backlog.next)
+}
+
+// collectDirty gives each interest with new changes a turn.
+func (s *session) collectDirty() {
 	for _, sub := range s.Hub.takeDirty(s.inbox) {
 		if in := sub.owner; in.place.waits() {
 			s.backlog.put(in, s.Hub.recency(sub.target.App))
@@ -26,10 +36,6 @@ func (s *session) sendPending(ctx context.Context) error {
 			s.addPending(in)
 		}
 	}
-	if err := s.sendRound(ctx, s.nextPending); err != nil || s.backlog.isPaused() {
-		return err
-	}
-	return s.sendRound(ctx, s.backlog.next)
 }
 
 func (s *session) addPending(in *interest) {
@@ -148,7 +154,7 @@ func (s *session) machineEvents(in *interest, b batch, answers []machineAnswer, 
 				in.removeKnown(keys[i])
 			}
 			if known || allEnds && mine {
-				out = append(out, goneEvent(a.key, m == nil || mine))
+				out = append(out, s.withPosition(goneEvent(a.key, m == nil || mine), a))
 			}
 			continue
 		}
@@ -161,11 +167,11 @@ func (s *session) machineEvents(in *interest, b batch, answers []machineAnswer, 
 				const half = 500 // µs; the time of a commit is rounded down to a millisecond
 				ev.Times = &regionv1.ChangeTimes{CommittedUnixUs: timed.wall*1000 + half, SentUnixUs: time.Now().UnixMicro()}
 			}
-			out = append(out, ev)
+			out = append(out, s.withPosition(ev, a))
 		case known && s.pacer.hasMoved(in, keys[i], m): // another app may have its old address by now
 			s.pacer.admit(in, keys[i], nil)
 			in.removeKnown(keys[i])
-			out = append(out, goneEvent(a.key, false))
+			out = append(out, s.withPosition(goneEvent(a.key, false), a))
 		}
 	}
 	endpoint.ServingFirst(out, func(e *regionv1.WatchResponse) bool { return endpoint.Serves(e.GetMachine()) })
@@ -179,9 +185,10 @@ func goneEvent(key machineindex.Key, ended bool) *regionv1.WatchResponse {
 
 // machineAnswer is a machine as readers see it, with a hash of its content.
 type machineAnswer struct {
-	key     machineindex.Key
-	machine *regionv1.Machine // nil if there is no row
-	hash    uint64
+	key      machineindex.Key
+	machine  *regionv1.Machine // nil if there is no row
+	hash     uint64
+	position claim.Position // of its worker
 }
 
 // readMachines reads machines from one snapshot.
@@ -200,6 +207,7 @@ func (s *Server) readMachines(ctx context.Context, keys []record.Key) ([]machine
 	var encoded []byte
 	for i, m := range machines {
 		out[i] = machineAnswer{key: names[i], machine: m}
+		out[i].position = s.Hub.workerPosition(names[i].Worker) // after the read, so no machine is newer
 		if m == nil {
 			continue
 		}
@@ -247,7 +255,7 @@ func (s *session) sendBookmarks() error {
 
 // sendStatus sends the coverage of this node's answers if it has changed, or if `due`
 // is set.
-func (s *session) sendStatus(due bool) error {
+func (s *session) sendStatus(ctx context.Context, due bool) error {
 	st := &regionv1.WatchStatus{Coverage: s.Coverage(), NewestEndAgeMs: -1, MaxInterests: MaxInterests}
 	st.Reconcile = s.MustReconcile != nil && s.MustReconcile()
 	same := s.status != nil && s.status.GetReconcile() == st.GetReconcile() && s.status.GetCoverage().GetState() == st.GetCoverage().GetState() &&
@@ -266,6 +274,11 @@ func (s *session) sendStatus(due bool) error {
 			st.NewestEndAgeMs = age.Milliseconds()
 		}
 	}
+	positions, err := s.sentPositions(ctx)
+	if err != nil {
+		return err
+	}
+	st.WorkerPositions = positions
 	s.status = st
 	return s.send(&regionv1.WatchResponse{Event: &regionv1.WatchResponse_Status{Status: st}})
 }

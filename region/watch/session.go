@@ -81,6 +81,7 @@ func (s *Server) Serve(stream Stream) error {
 	requests := make(chan *request, requestsAhead)
 	g.Go(func() error { return s.receive(ctx, stream, requests) })
 	ses := &session{Server: s, send: stream.Send, inbox: newInbox(), interests: map[uint64]*interest{}}
+	ses.wantsPositions = first.GetHello().GetWorkerPositions()
 	if strings.HasPrefix(first.GetHello().GetClient(), routerPrefix) {
 		ses.pacer = newPacer()
 	}
@@ -130,7 +131,11 @@ type session struct {
 	pacer     pacer       // zero unless the client is a router
 	routed    routedInterest
 	status    *regionv1.WatchStatus
+
+	wantsPositions bool // see WatchHello.worker_positions
 }
+
+func (s *session) isRouter() bool { return s.pacer.budget != nil }
 
 // interest is the state of one interest of a session. It is in the backlog, in
 // session.pending, or in neither.
@@ -191,7 +196,7 @@ func (s *session) run(ctx context.Context, requests <-chan *request) error {
 	close(ready)
 	tick := time.NewTicker(every)
 	defer tick.Stop()
-	if err := s.sendStatus(true); err != nil {
+	if err := s.sendStatus(ctx, true); err != nil {
 		return err
 	}
 	for {
@@ -199,7 +204,7 @@ func (s *session) run(ctx context.Context, requests <-chan *request) error {
 		if s.StatusChanged != nil {
 			changed = s.StatusChanged.Wait()
 		}
-		if err := s.sendStatus(false); err != nil {
+		if err := s.sendStatus(ctx, false); err != nil {
 			return err
 		}
 		for range len(requests) {
@@ -240,7 +245,7 @@ func (s *session) run(ctx context.Context, requests <-chan *request) error {
 		case <-s.inbox.wake:
 		case <-changed:
 		case <-tick.C:
-			if err := errors.Join(s.sendStatus(true), s.sendBookmarks()); err != nil {
+			if err := errors.Join(s.sendStatus(ctx, true), s.sendBookmarks()); err != nil {
 				return err
 			}
 		}

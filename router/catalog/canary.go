@@ -10,6 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/catalog/core"
 	"github.com/firebreak-dev/firebreak/router/internal/scope"
 )
 
@@ -26,6 +27,17 @@ func (c *Client) SetChecking(checking bool) {
 	}
 }
 
+type appsOnTrialKey struct{}
+
+// AppsOnTrial returns the apps whose changes a call of Config.Alive decides about, sorted. ctx must be
+// the context of that call. The check should send a request for each of them, because a bad machine may
+// hurt a proxy only when it is used. An app of the home is listed once more, about a second later. The
+// list is empty if no change is on trial here. The caller must not modify it.
+func AppsOnTrial(ctx context.Context) []string {
+	apps, _ := ctx.Value(appsOnTrialKey{}).([]string)
+	return apps
+}
+
 // checker answers the batches of one stream. It also decides when the last-good file is
 // written, because the file gets only what has passed a check. Only drive uses it.
 type checker struct {
@@ -33,9 +45,9 @@ type checker struct {
 	nextSave *time.Timer
 	done     chan error // of size 1: the result of the running check
 
-	batch   uint64  // of the last check; 0 until the router has asked
-	saveDue bool    // the next check decides about a save
-	file    content // the content at the start of the running check, if it decides about a save
+	batch   core.Batch // of the last check; zero unless the router has asked
+	saveDue bool       // the next check decides about a save
+	file    content    // the content at the start of the running check, if it decides about a save
 
 	pauses uint64 // Client.pauses at the start of the running check
 	passed bool   // the last check of this stream has passed
@@ -60,7 +72,7 @@ func (ch *checker) installed(onTrial bool) {
 
 // start begins the check of a batch that is installed. Nobody waits for its goroutine, as
 // Config.Alive may hang for ever; but no further call begins meanwhile.
-func (ch *checker) start(ctx context.Context, batch uint64) {
+func (ch *checker) start(ctx context.Context, batch core.Batch) {
 	c := ch.catalog
 	ch.batch = batch
 	ch.pauses = c.pauses.Load()
@@ -70,6 +82,7 @@ func (ch *checker) start(ctx context.Context, batch uint64) {
 	if c.cfg.Home != "" && !c.core.ChecksForeignChange() {
 		ctx = scope.HomeOnly(ctx)
 	}
+	ctx = context.WithValue(ctx, appsOnTrialKey{}, c.core.AppsOnTrial())
 	if ch.saveDue {
 		ch.file = ch.encode()
 	}
@@ -87,13 +100,13 @@ func (ch *checker) start(ctx context.Context, batch uint64) {
 	}()
 }
 
-// finish takes the result of a check, and returns the answer for the router.
+// finish takes the result of a check, and returns the answer for the router, without its batch.
 func (ch *checker) finish(err error) *routerv1.BatchAnswer {
 	c, file := ch.catalog, ch.file
 	ch.file = content{}
 	c.core.EndCheck(err == nil)
 	ch.passed = err == nil
-	answer := &routerv1.BatchAnswer{Batch: ch.batch, Unchecked: ch.pauses%2 == 1 || ch.pauses != c.pauses.Load()}
+	answer := &routerv1.BatchAnswer{Unchecked: ch.pauses%2 == 1 || ch.pauses != c.pauses.Load()}
 	if err != nil {
 		c.metrics.checks.WithLabelValues("failed").Inc()
 		c.cfg.Logger.Warn("the proxy's own health check (Alive) failed", "err", err)
@@ -117,7 +130,7 @@ func (ch *checker) save() {
 		ch.saved, ch.freshUntil = changes, time.Now().Add(time.Duration(data.size())*time.Second/idleSaveRate)
 		c.save(data)
 		return
-	case ch.saveDue && (ch.batch == 0 || c.Direct()): // the change did not come from this router, which may never ask
+	case ch.saveDue && (ch.batch == core.Batch{} || c.Direct()): // the change did not come from this router, which may never ask
 		c.core.AskCheck()
 	}
 	ch.nextSave.Reset(saveEvery)

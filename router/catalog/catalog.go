@@ -47,13 +47,14 @@
 //
 // A router sends an app's changes to one proxy first, and to the others once that proxy has
 // passed its check. Only a catalog with Config.Alive has a check, and can be such a canary.
-// Give each proxy a certificate of its own: those that share one count as one.
+// Give each proxy a certificate of its own: those that share one count as one. A check that hangs or fails keeps the change from the other proxies. AppsOnTrial tells it what to test.
 //
-// # Without a router
+// # The home
 //
-// A catalog with Config.Home also watches one node of its home. While no router delivers the home's
-// changes, it takes them from that node without a canary, and Direct reports true. It saves them once
-// Config.Alive has passed. A change that the router was holding stays held.
+// A catalog with Config.Home takes the home's machines from one of its nodes. A router can delay such a
+// change by a second, and by the time for which a canary checks it. Without a router, changes apply at
+// once, and Direct reports true. The catalog saves them once Config.Alive has passed. A change that the
+// router was holding stays held. If no node of the home is ready, its machines come from the router.
 //
 // # Revocations
 //
@@ -139,7 +140,8 @@ type Config struct {
 
 	// Alive checks that the proxy works with everything that Lookup shows, for example by one
 	// request through itself. It must not depend on a machine that answers. It is called
-	// after changes for which this proxy is the canary, and every 10 s, one call at a time.
+	// after changes for which this proxy is the canary, again a second later if they are of its
+	// home, and every 10 s, one call at a time. See AppsOnTrial.
 	// If it hangs or fails, the change does not go to the other proxies. A late return still
 	// counts, so ctx ends only with the connection. With nil the proxy is no canary.
 	Alive       func(ctx context.Context) error
@@ -309,6 +311,7 @@ func New(cfg Config) (*Client, error) {
 	c.routesFile = &statefile.Writer{Write: writeChanges(c.stateFile(routesFile))}
 	c.core.KeepMetadata = cfg.Metadata
 	c.core.Place = c.place()
+	c.core.AliveWithin = cfg.AliveWithin
 	if cfg.Home != "" {
 		c.openHome(verifyNodes(cfg.HomeTLS, cfg.Home))
 	}
@@ -394,6 +397,7 @@ func (c *Client) install() {
 	rerouted := routes != c.table.routes.Load()
 	c.table.replace(ready, routes)
 	c.showHome()
+	c.noteSpills()
 	if ready == nil && !rerouted {
 		return
 	}
@@ -401,7 +405,6 @@ func (c *Client) install() {
 		c.changes.add(slices.Values([]string{AllApps}))
 	}
 	c.changes.add(maps.Keys(ready))
-	c.noteSpills()
 	c.metrics.installs.Inc()
 	c.metrics.apps.Set(float64(c.table.len()))
 	c.notify()

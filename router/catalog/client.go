@@ -1,22 +1,14 @@
 package catalog
 
 import (
-	"cmp"
 	"context"
-	"crypto/tls"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"sync/atomic"
 	"time"
 
 	"github.com/zeebo/xxh3"
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
-	"google.golang.org/grpc/keepalive"
-	"google.golang.org/grpc/peer"
 
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
@@ -25,13 +17,8 @@ import (
 )
 
 const (
-	pingAfter     = 10 * time.Second // after this time without a message
-	pingTimeout   = 5 * time.Second
-	queueLength   = 256              // messages read ahead of their processing; then the stream has to wait
 	listEvery     = 30 * time.Second // between two requests for the list of regions, at most
 	listTime      = 5 * time.Second
-	goodbyeWithin = 500 * time.Millisecond // how long a stop waits for the router to take the goodbye
-	maxReceive    = 4 << 20
 	maxPositions  = 3 << 20          // bytes of positions that a router accepts; apps beyond that are sent anew
 	stableSession = 10 * time.Second // a session that lasted this long resets the backoff
 )
@@ -117,91 +104,39 @@ func (c *Client) routerOrder(n int) []int {
 	return rand.New(rand.NewPCG(xxh3.HashString(host), xxh3.HashString(name))).Perm(n)
 }
 
-// window is how many bytes a router may send before they are read. Without a fixed size, gRPC
-// answers each change with a ping to estimate the bandwidth, and the router must answer that.
-const window = 2 << 20
-
-func dial(addr string, cfg *tls.Config) (*grpc.ClientConn, error) {
-	return grpc.NewClient("dns:///"+addr,
-		grpc.WithTransportCredentials(credentials.NewTLS(cfg)),
-		grpc.WithNoProxy(), // HTTPS_PROXY is for hosts outside the fleet
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingAfter, Timeout: pingTimeout, PermitWithoutStream: true}),
-		grpc.WithStaticStreamWindowSize(window),
-		grpc.WithStaticConnWindowSize(2*window),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxReceive)),
-		grpc.WithDisableServiceConfig(),
-	)
-}
-
-// session connects to one router and serves its stream until that ends.
+// session connects to one router and serves its streams until one of them ends.
 // It calls takeCore before it uses the core.
-func (c *Client) session(ctx context.Context, addr string, takeCore func()) (err error) {
-	conn, err := dial(addr, c.cfg.TLS)
-	if err != nil {
-		return fmt.Errorf("dial: %w", err)
+func (c *Client) session(ctx context.Context, addr string, takeCore func()) error {
+	stopping := func() bool { return ctx.Err() != nil }
+	g, running := errgroup.WithContext(ctx)
+	s := streams{watch: newPipe(), regions: make(chan []*routerv1.RegionInfo), probe: newProber()}
+	if c.cfg.Home != "" {
+		s.home = newPipe()
+		g.Go(func() error { return c.watchHome(running, addr, s.home) })
 	}
-	defer func() { _ = conn.Close() }()
-	router := routerv1.NewRouterServiceClient(conn)
-	streamCtx, endStream := context.WithCancel(context.WithoutCancel(ctx)) // it outlives ctx for the goodbye
-	defer endStream()
-	opening, cancel := c.limitOpening(ctx)
-	defer cancel()
-	opened := context.AfterFunc(opening, endStream)
-	stream, err := router.Watch(streamCtx)
-	opened()
-	if err != nil {
-		return fmt.Errorf("watch: %w", cmp.Or(opening.Err(), err))
-	}
-	if p, ok := peer.FromContext(stream.Context()); ok && c.cfg.Guard != nil {
-		var distrusted atomic.Bool
-		release := c.cfg.Guard(p.AuthInfo.(credentials.TLSInfo).State.PeerCertificates, func() {
-			distrusted.Store(true)
-			endStream()
-		})
-		defer func() {
-			if release(); distrusted.Load() {
-				err = errors.New("the router's certificate is no longer trusted")
-			}
-		}()
-	}
-	runCtx := ctx
-	stopping := func() bool { return runCtx.Err() != nil }
-	g, ctx := errgroup.WithContext(ctx)
-	context.AfterFunc(ctx, func() {
-		if stopping() {
-			_ = backoff.Wait(streamCtx, goodbyeWithin) // the router ends the stream earlier
+	g.Go(func() error {
+		opening, cancel := c.limitOpening(running)
+		defer cancel()
+		l, err := c.openLink(opening, addr, routerv1.RouterServiceClient.Watch)
+		if err != nil {
+			return err
 		}
-		endStream()
+		defer l.close()
+		g.Go(func() error { return c.listRegions(running, routerv1.NewRouterServiceClient(l.conn), s.regions) })
+		g.Go(func() error { return s.probe.run(running, l.conn) })
+		takeCore()
+		g.Go(func() error { return c.drive(running, s) })
+		return l.run(running, s.watch, stopping)
 	})
-	messages := make(chan *routerv1.WatchResponse, queueLength)
-	regions := make(chan []*routerv1.RegionInfo)
-	g.Go(func() error { return receive(ctx, stream, messages) })
-	requests := make(chan []*routerv1.WatchRequest)
-	g.Go(func() error { return send(ctx, stream, requests, stopping) })
-	g.Go(func() error { return c.listRegions(ctx, router, regions) })
-	probe := newProber()
-	g.Go(func() error { return probe.run(ctx, conn) })
-	takeCore()
-	g.Go(func() error { return c.drive(ctx, requests, messages, regions, probe) })
 	return g.Wait()
 }
 
-// receive reads until the stream ends. Once ctx has ended it drops every message: drive may still
-// empty the queue, and a message after a dropped one would leave a gap in the catalog.
-func receive(ctx context.Context, stream watchStream, messages chan<- *routerv1.WatchResponse) error {
-	for {
-		msg, err := stream.Recv()
-		if err != nil {
-			return fmt.Errorf("receive: %w", err)
-		}
-		if ctx.Err() != nil {
-			continue
-		}
-		select {
-		case messages <- msg:
-		case <-ctx.Done():
-		}
-	}
+// streams connects drive to one router.
+type streams struct {
+	watch   pipe
+	home    pipe // zero without a home
+	regions chan []*routerv1.RegionInfo
+	probe   prober
 }
 
 // listRegions regularly asks for the locality of each region, and whether it is being drained.
@@ -231,10 +166,8 @@ func (c *Client) listRegions(ctx context.Context, router routerv1.RouterServiceC
 	}
 }
 
-type watchStream = grpc.BidiStreamingClient[routerv1.WatchRequest, routerv1.WatchResponse]
-
 // drive passes messages to the core and makes the results visible to Lookup, until ctx ends.
-func (c *Client) drive(ctx context.Context, requests chan<- []*routerv1.WatchRequest, messages <-chan *routerv1.WatchResponse, regions <-chan []*routerv1.RegionInfo, probe prober) error {
+func (c *Client) drive(ctx context.Context, s streams) error {
 	c.core.Connected()
 	expire, save := time.NewTicker(expireEvery), time.NewTimer(saveEvery)
 	renewed := c.identityChanged()
@@ -243,21 +176,20 @@ func (c *Client) drive(ctx context.Context, requests chan<- []*routerv1.WatchReq
 	defer expire.Stop()
 	defer save.Stop()
 	for {
-		sender, wantedChanged, reported := requests, c.wanted.changed, c.reported
-		if len(r.queue) == 0 {
-			sender = nil
-		} else {
-			wantedChanged, reported = nil, nil // they wait, so the queue is bounded
+		r.homeQueue = append(r.homeQueue, c.core.TakeHomeRequests()...)
+		wantedChanged, reported := c.wanted.changed, c.reported
+		if r.isBusy() {
+			wantedChanged, reported = nil, nil // they wait, so the queues are bounded
 		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case err := <-checks.done:
-			if answer := checks.finish(err); answer.GetBatch() != 0 { // otherwise the router has not asked
-				r.answer(answer)
-			}
-		case sender <- r.queue:
+			r.answer(checks.batch, checks.finish(err))
+		case s.watch.takes(r.queue) <- r.queue:
 			r.queue = nil
+		case s.home.takes(r.homeQueue) <- r.homeQueue:
+			r.homeQueue = nil
 		case <-wantedChanged:
 			r.update(c.wanted.takeChanged())
 		case <-reported:
@@ -269,7 +201,7 @@ func (c *Client) drive(ctx context.Context, requests chan<- []*routerv1.WatchReq
 			c.wanted.expire(time.Now(), c.hasMachines)
 			c.core.ExpireHomeApps(time.Now())
 			r.tick()
-		case list := <-regions:
+		case list := <-s.regions:
 			if !r.sendsList { // the answer may be older than the stream
 				c.core.Regions(list)
 			}
@@ -277,20 +209,22 @@ func (c *Client) drive(ctx context.Context, requests chan<- []*routerv1.WatchReq
 			c.stepNode(e)
 		case <-c.ticks():
 			if c.core.Tick(time.Now()) {
-				wakeup.Send(probe.ask)
+				wakeup.Send(s.probe.ask)
 			}
-		case <-probe.answered:
+		case <-s.probe.answered:
 			c.core.RouterAnswered(time.Now())
-		case msg := <-messages:
+		case msg := <-s.home.messages:
+			c.stepHome(r, msg, s.home.messages)
+		case msg := <-s.watch.messages:
 			if !c.staleSince.IsZero() {
 				c.setErr(nil)
 				c.setStale(time.Time{})
 				c.answered = true
 				c.cfg.Logger.Info("receiving machines from a router", "client", c.cfg.Client)
 			}
-			c.step(r, msg, messages)
+			c.step(r, msg, s.watch.messages)
 			if r.sendsList && c.cfg.Home == "" {
-				regions = nil // this stops the polling
+				s.regions = nil // this stops the polling
 			}
 		case <-save.C:
 			checks.save()

@@ -26,7 +26,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 			Name: "firebreak_catalog_spilling_apps", Help: "Apps of this proxy's home region that send traffic to other regions.",
 		}),
 		direct: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "firebreak_catalog_direct", Help: "1 while this proxy takes changes from a node of its home region, because no router delivers them.",
+			Name: "firebreak_catalog_direct", Help: "1 while this proxy takes the changes of its home region without a canary, because no router judges them in time.",
 		}),
 		saves: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "firebreak_catalog_last_good_saves_total", Help: "Writes of the last-good file (routes saved for restarts), by result.",

@@ -35,7 +35,7 @@ func drivenCatalog(t *testing.T, machines int) driven {
 	d.install()
 	ctx, stop := context.WithCancel(context.Background())
 	t.Cleanup(stop)
-	go func() { _ = d.drive(ctx, make(chan []*routerv1.WatchRequest, 1000), d.messages, nil, prober{}) }()
+	go func() { _ = d.drive(ctx, streams{watch: pipe{make(chan []*routerv1.WatchRequest, 1000), d.messages}}) }()
 	return d
 }
 

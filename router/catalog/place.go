@@ -43,7 +43,8 @@ func isRemote(address string) bool {
 	return host != "localhost" && !net.ParseIP(host).IsLoopback()
 }
 
-// noteSpills tells the metrics and the router when traffic leaves the home, or returns.
+// noteSpills tells the metrics and the router when traffic leaves the home or returns, and when the
+// source of the home's machines changes.
 func (c *Client) noteSpills() {
 	if c.core.TakeReportChanged() {
 		c.metrics.spilling.Set(float64(c.core.Spilling()))

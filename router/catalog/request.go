@@ -1,33 +1,33 @@
 package catalog
 
 import (
-	"context"
-	"fmt"
-	"io"
 	"slices"
 	"time"
 
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/catalog/core"
 )
 
-// requester makes the requests of one stream. Only drive uses it.
+// requester makes the requests of one session. With a home, Watch and WatchHome get the same apps. Only drive uses it.
 //
 // With Config.AllApps, the catalog also requests by name the apps of which it has machines, so
 // that the router says what became of each. An older router, which ignores "all apps", keeps
 // them up to date that way. Such a name is removed once the app has no machine. With
 // Config.Routes alone, the same holds for the apps that the catalog serves: see Client.keeps.
 type requester struct {
-	catalog *Client
-	queue   []*routerv1.WatchRequest // not sent yet; drive adds changes of the wanted apps only while it is empty
+	catalog   *Client
+	queue     []*routerv1.WatchRequest // not sent yet; drive adds changes of the wanted apps only while it is empty
+	homeQueue []*routerv1.WatchRequest // the same for WatchHome
 
-	confirm   bool                   // the router waits for a confirmation that is not queued yet
-	onTrial   bool                   // a change on trial has come, and is not installed yet
-	unchecked bool                   // as the router was last told
-	answered  bool                   // the router has sent a message
-	sendsAll  bool                   // the router watches all apps for this stream
-	sendsList bool                   // the router sends the settings of the regions on this stream
-	toRemove  map[string]struct{}    // requested by name, and not wanted by name
-	forgotten [2]map[string]struct{} // removed in this period of expireEvery, and in the one before
+	confirm     bool                   // the router waits for a confirmation that is not queued yet
+	confirmHome bool                   // the same for WatchHome
+	onTrial     bool                   // a change on trial has come, and is not installed yet
+	unchecked   bool                   // as the router was last told
+	answered    bool                   // the router has sent a message
+	sendsAll    bool                   // the router watches all apps for this stream
+	sendsList   bool                   // the router sends the settings of the regions on this stream
+	toRemove    map[string]struct{}    // requested by name, and not wanted by name
+	forgotten   [2]map[string]struct{} // removed in this period of expireEvery, and in the one before
 
 	routeQuery *routerv1.RouteQuery // the router waits for its answer; nil for none
 	exposed    exposedApps
@@ -58,11 +58,16 @@ func newRequester(c *Client) *requester {
 	hello.RegionList = true
 	hello.ServedOnly = c.narrowed
 	hello.Home = c.cfg.Home
+	hello.WithoutHome = c.cfg.Home != ""
 	hello.KeepsRoutes = c.cfg.Routes
 	if c.cfg.Failover != nil {
 		hello.Failover = &routerv1.Regions{Regions: c.cfg.Failover}
 	}
 	r.queue = append(r.queue, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Hello{Hello: hello}})
+	r.sendHome(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Hello{Hello: &routerv1.WatchHello{
+		Client: hello.Client, Home: hello.Home, AllApps: hello.AllApps, Position: c.core.HomePosition(apps, maxPositions),
+		Answers: hello.Answers, Checks: hello.Checks, AnswerWithinMs: hello.AnswerWithinMs,
+	}}})
 	r.reportChecking()
 	for _, app := range apps {
 		r.add(app)
@@ -71,21 +76,47 @@ func newRequester(c *Client) *requester {
 	return r
 }
 
-func (r *requester) add(app string) {
-	r.catalog.core.Reconsider(app)
-	r.queue = append(r.queue, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_AddApp{AddApp: app}})
+// sendHome queues a request for WatchHome, if the catalog has a home.
+func (r *requester) sendHome(req *routerv1.WatchRequest) {
+	if r.catalog.cfg.Home != "" {
+		r.homeQueue = append(r.homeQueue, req)
+	}
 }
 
-func (r *requester) answer(a *routerv1.BatchAnswer) {
-	r.queue = append(r.queue, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Answer{Answer: a}})
-	r.unchecked = a.GetUnchecked()
+func (r *requester) sendBoth(req *routerv1.WatchRequest) {
+	r.queue = append(r.queue, req)
+	r.sendHome(req)
+}
+
+// isBusy reports whether further requests must wait. WatchHome may still be connecting.
+func (r *requester) isBusy() bool { return len(r.queue) > 0 || len(r.homeQueue) > 2*maxWanted }
+
+func (r *requester) add(app string) {
+	r.catalog.core.Reconsider(app)
+	r.sendBoth(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_AddApp{AddApp: app}})
+}
+
+// answer sends the result of a check to the stream that has asked for it, if one has.
+func (r *requester) answer(batch core.Batch, a *routerv1.BatchAnswer) {
+	if batch == (core.Batch{}) {
+		return
+	}
+	req := &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Answer{Answer: a}}
+	a.Batch = max(batch.Watch, batch.WatchHome)
+	if batch.WatchHome != 0 {
+		r.sendHome(req)
+	} else {
+		r.queue = append(r.queue, req)
+	}
+	r.unchecked = r.unchecked || a.GetUnchecked()
 	r.reportChecking()
 }
 
 // reportChecking tells the router the state of Client.SetChecking, if it has another.
 func (r *requester) reportChecking() {
 	if unchecked := r.catalog.pauses.Load()%2 == 1; unchecked != r.unchecked {
-		r.answer(&routerv1.BatchAnswer{Unchecked: unchecked})
+		r.unchecked = unchecked
+		r.sendBoth(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Answer{Answer: &routerv1.BatchAnswer{Unchecked: unchecked}}})
 	}
 }
 
@@ -95,12 +126,20 @@ func (r *requester) installed() {
 	r.onTrial = false
 	if r.confirm && len(r.queue) == 0 {
 		r.confirm = false
-		r.queue = append(r.queue, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Confirmation{Confirmation: &routerv1.Confirmation{}}})
+		r.queue = append(r.queue, confirmation())
 	}
-	if len(r.queue) == 0 {
+	if r.confirmHome && len(r.homeQueue) == 0 {
+		r.confirmHome = false
+		r.sendHome(confirmation())
+	}
+	if !r.isBusy() {
 		r.addServed()
 	}
 	r.answerRoutes()
+}
+
+func confirmation() *routerv1.WatchRequest {
+	return &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Confirmation{Confirmation: &routerv1.Confirmation{}}}
 }
 
 func (r *requester) report() {
@@ -126,7 +165,7 @@ func (r *requester) update(came, went []string) {
 	}
 }
 
-// accepts must be called with each message. It returns false for one that was on its way when
+// accepts must be called with each message of Watch. It returns false for one that was on its way when
 // its app was removed.
 func (r *requester) accepts(msg *routerv1.WatchResponse) bool {
 	if !r.answered {
@@ -136,8 +175,18 @@ func (r *requester) accepts(msg *routerv1.WatchResponse) bool {
 		}
 	}
 	r.sendsList = r.sendsList || msg.GetRegionList() != nil
-	r.onTrial = r.onTrial || msg.GetOnTrial()
 	r.confirm = r.confirm || msg.GetConfirm()
+	return r.isWanted(msg)
+}
+
+// acceptsAtHome is accepts for WatchHome.
+func (r *requester) acceptsAtHome(msg *routerv1.WatchResponse) bool {
+	r.confirmHome = r.confirmHome || msg.GetConfirm()
+	return r.isWanted(msg)
+}
+
+func (r *requester) isWanted(msg *routerv1.WatchResponse) bool {
+	r.onTrial = r.onTrial || msg.GetOnTrial()
 	_, now := r.forgotten[0][msg.GetApp()]
 	_, before := r.forgotten[1][msg.GetApp()]
 	return !now && !before
@@ -162,27 +211,5 @@ func (r *requester) tryRemove(app string) {
 		c.core.Forget(app)
 		r.forgotten[0][app] = struct{}{}
 	}
-	r.queue = append(r.queue, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_RemoveApp{RemoveApp: app}})
-}
-
-// send sends requests. It has a goroutine of its own: a router that waits until its messages are
-// read takes no requests meanwhile. When ctx ends, it says goodbye if the catalog is stopping.
-func send(ctx context.Context, stream watchStream, requests <-chan []*routerv1.WatchRequest, stopping func() bool) error {
-	for {
-		select {
-		case <-ctx.Done():
-			if stopping() {
-				_ = stream.Send(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Goodbye{Goodbye: &routerv1.Goodbye{}}}) // if it is lost, the router forgets this client later
-			}
-			return ctx.Err()
-		case batch := <-requests:
-			for _, req := range batch {
-				if err := stream.Send(req); err == io.EOF {
-					return nil // receive gets the reason
-				} else if err != nil {
-					return fmt.Errorf("send: %w", err)
-				}
-			}
-		}
-	}
+	r.sendBoth(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_RemoveApp{RemoveApp: app}})
 }

@@ -56,7 +56,7 @@ func (e *Edge) allAlarms() alarm.Findings { return alarm.FindingsOf(e.facts.Fact
 // remarks returns the lines that /readyz adds to "ready".
 func (e *Edge) remarks() (lines []string) {
 	if e.catalog.Direct() {
-		lines = append(lines, "The edge follows its home region "+e.cfg.Home+" directly, without a canary, because no router delivers its changes.")
+		lines = append(lines, "The edge follows its home region "+e.cfg.Home+" directly, without a canary, because no router judges its changes in time.")
 	}
 	if e.catalog.HomeUnreachable() {
 		lines = append(lines, "No node of the home region "+e.cfg.Home+" answers, so changes arrive only through a router. "+

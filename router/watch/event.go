@@ -37,6 +37,7 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/router/watch/canary"
 	"github.com/firebreak-dev/firebreak/router/watch/packed"
@@ -84,6 +85,7 @@ type Event struct {
 	Kind     Kind
 	Key      Key            // Upsert, Unchanged, Gone, Kept
 	Machine  packed.Machine // Upsert, Unchanged
+	AsOf     claim.Position // Upsert, Gone: of the machine's worker
 	Ended    bool           // Gone: the machine's owner ended it
 	Part     coverage.Part  // Status
 	Pending  bool           // Status: the region's first answer is still on its way

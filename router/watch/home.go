@@ -6,7 +6,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -21,10 +20,12 @@ func (r *Region) SetAtHome(sub Subscriber) { r.outbox(sub).atHome = true }
 func (r *Region) passAtHome(it *interest, k Key, u *untried, ch canary.Change) {
 	for _, sub := range it.subscribers {
 		if r.outboxes[sub].atHome && r.versionFor(u, sub).number < ch.Version {
-			r.touch(it, sub).add(k, goneChange(ch.Ended))
+			r.touch(it, sub).addChange(ch)
 		}
 	}
-	u.atHome = version{number: ch.Version, machine: ch.Machine}
+	if ch.Version > u.atHome.number {
+		u.atHome = versionOf(ch)
+	}
 	if it.waits || u.state != unnoticed {
 		r.queueStatusAtHome(it)
 	}
@@ -81,14 +82,41 @@ func withdraws(before, after packed.Machine) bool {
 		slices.EqualFunc(was.GetServices(), is.GetServices(), func(a, b *regionv1.Service) bool { return proto.Equal(a, b) })
 }
 
-// onlyStops reports whether a machine is stopping, but its host is not. After a reboot, another app may
-// have its port.
-func onlyStops(m packed.Machine) bool {
-	if m == packed.None {
+// withdraw carries out the order Withdraw.
+func (r *Region) withdraw(it *interest, o canary.Order) {
+	changes := o.Withdrawals
+	if r.endsLastServing(it, o.Withdrawals) {
+		changes = slices.Concat(o.Replacements, o.Withdrawals)
+	}
+	for _, ch := range changes {
+		if _, k, u := r.find(ch); u != nil {
+			r.pass(it, k, u, ch)
+		}
+	}
+}
+
+// endsLastServing reports whether some changes withdraw all of an app's passed machines that serve.
+func (r *Region) endsLastServing(it *interest, withdrawals []canary.Change) bool {
+	ending := map[Key]bool{}
+	for _, ch := range withdrawals {
+		if _, k, u := r.find(ch); u != nil && u.passed.machine.Serves() {
+			ending[k] = true
+		}
+	}
+	if len(ending) == 0 {
 		return false
 	}
-	is := m.Unpack()
-	return claim.OnlyStops(is) && !strings.HasPrefix(trait.Of(is.GetMetadata()).Result, trait.BootOver)
+	for k, u := range it.allUntried() {
+		if !ending[k] && u.passed.machine.Serves() {
+			return false
+		}
+	}
+	for e := range it.machines.all() {
+		if it.untriedOf(keyOf(e.machine)) == nil && e.machine.Serves() {
+			return false
+		}
+	}
+	return true
 }
 
 // staysHome reports whether only proxies at home can load a version of a machine.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
+	"github.com/firebreak-dev/firebreak/router/watch/canary"
 	"github.com/firebreak-dev/firebreak/router/watch/packed"
 )
 
@@ -142,7 +143,7 @@ func (r *Region) restoreLastKnown(it *interest) {
 		if it.machine(k) != packed.None || it.untriedOf(k) != nil {
 			continue
 		}
-		r.queueChange(it, k, changed)
+		r.queueChange(it, canary.Change{Row: r.row(it, k), Machine: m})
 		*it.machines.insert(k.compareEntry) = entry{machine: m} // in no snapshot
 	}
 	if len(l.Machines) > 0 {

@@ -5,9 +5,11 @@ import (
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
+	"github.com/firebreak-dev/firebreak/router/watch/canary"
 	"github.com/firebreak-dev/firebreak/router/watch/packed"
 )
 
@@ -31,8 +33,9 @@ type pendingApp struct {
 }
 
 type pendingChange struct {
-	key  Key
-	kind keyChange
+	key      Key
+	kind     keyChange
+	goneAsOf claim.Position // of its worker, if the region has said that it is gone
 }
 
 // compareChange is the place of k in pendingApp.changes.
@@ -108,7 +111,7 @@ func (r *Region) statusEvents(it *interest, sub Subscriber) *pendingApp {
 	return r.outbox(sub).app(it.app)
 }
 
-func (d *pendingApp) add(k Key, w keyChange) {
+func (d *pendingApp) add(k Key, w keyChange) *pendingChange {
 	c := d.changes.insert(k.compareChange)
 	if c.key != k {
 		c.key, d.keys = k, append(d.keys, k)
@@ -116,12 +119,21 @@ func (d *pendingApp) add(k Key, w keyChange) {
 	if w != unchanged {
 		c.kind = w
 	}
+	return c
+}
+
+// addChange queues a change that the region has reported.
+func (d *pendingApp) addChange(ch canary.Change) {
+	c := d.add(Key{ch.Worker, ch.ID}, goneChange(ch.Ended))
+	if ch.Machine == packed.None {
+		c.goneAsOf = ch.AsOf
+	}
 }
 
 // queueChange queues a change of a machine for all subscribers of its app.
-func (r *Region) queueChange(it *interest, k Key, w keyChange) {
+func (r *Region) queueChange(it *interest, ch canary.Change) {
 	for _, sub := range it.subscribers {
-		r.touch(it, sub).add(k, w)
+		r.touch(it, sub).addChange(ch)
 	}
 }
 
@@ -186,7 +198,11 @@ func (r *Region) drainMachines(events []Event, sub Subscriber, d *pendingApp, it
 		k := d.keys[0]
 		d.keys = d.keys[1:]
 		if c := d.changes.find(k.compareChange); c != nil { // unless Try has sent it
-			events = append(events, machineEvent(it.app, k, r.machineFor(it, k, sub), c.kind))
+			v := r.versionSent(it, k, sub)
+			if v.machine == packed.None {
+				v.asOf = c.goneAsOf
+			}
+			events = append(events, machineEvent(it.app, k, v, c.kind))
 			d.changes.delete(k.compareChange)
 		}
 	}
@@ -194,14 +210,14 @@ func (r *Region) drainMachines(events []Event, sub Subscriber, d *pendingApp, it
 	return events
 }
 
-func machineEvent(app fleet.App, k Key, m packed.Machine, w keyChange) Event {
+func machineEvent(app fleet.App, k Key, v version, w keyChange) Event {
 	switch {
-	case m == packed.None:
-		return Event{App: app, Kind: Gone, Key: k, Ended: w == endedByOwner}
+	case v.machine == packed.None:
+		return Event{App: app, Kind: Gone, Key: k, AsOf: v.asOf, Ended: w == endedByOwner}
 	case w == unchanged:
-		return Event{App: app, Kind: Unchanged, Key: k, Machine: m}
+		return Event{App: app, Kind: Unchanged, Key: k, Machine: v.machine}
 	}
-	return Event{App: app, Kind: Upsert, Key: k, Machine: m}
+	return Event{App: app, Kind: Upsert, Key: k, Machine: v.machine, AsOf: v.asOf}
 }
 
 // drainStatus appends what follows the app's machines: its status, Synced and the position.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -87,18 +88,22 @@ type interest struct {
 
 type entry struct {
 	machine packed.Machine
-	round   uint64 // the last snapshot that contained it; 0 if an unready gateway said that it is gone
+	asOf    claim.Position // of its worker
+	round   uint64         // the last snapshot that contained it; 0 if an unready gateway said that it is gone
 }
 
 // compareEntry is the place of k in interest.machines.
 func (k Key) compareEntry(e *entry) int { return compareKeys(keyOf(e.machine), k) }
 
 // machine returns the newest version of a machine.
-func (it *interest) machine(k Key) packed.Machine {
+func (it *interest) machine(k Key) packed.Machine { return it.newest(k).machine }
+
+// newest is like machine. The result has no number.
+func (it *interest) newest(k Key) version {
 	if e := it.machines.find(k.compareEntry); e != nil {
-		return e.machine
+		return version{machine: e.machine, asOf: e.asOf}
 	}
-	return packed.None
+	return version{}
 }
 
 // NewRegion returns a Region without a stream or subscribers.

@@ -26,6 +26,8 @@ type Session struct {
 	reannounce  []fleet.App // apps that get AppSynced again once the list is current
 	all         allApps
 	out         []*routerv1.WatchResponse
+
+	withPositions bool // see SendWorkerPositions
 }
 
 // watchedApp is one app in all its regions.
@@ -210,15 +212,18 @@ func (s *Session) Handle(region fleet.Region, events []Event) {
 		}
 		j.hasNews = j.hasNews || sh.isAwaited()
 		s.check(j)
+		sent := len(s.out)
 		switch e.Kind {
 		case Reset:
 			s.send(e.App, region, &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Reset_{Reset_: &routerv1.RegionReset{}}})
 		case Upsert, Unchanged:
 			s.upsert(j, sh, e)
+			s.addWorkerPosition(sent, e)
 		case Bookmark:
 			s.setPosition(e.App, sh, e.Position)
 		case Gone:
 			s.gone(j, sh, e.Key, e.Ended)
+			s.addWorkerPosition(sent, e)
 		case Synced:
 			if j.waits && !sh.synced {
 				j.listedIn = append(j.listedIn, region)
@@ -235,6 +240,17 @@ func (s *Session) Handle(region fleet.Region, events []Event) {
 				Held: &routerv1.MachineHeld{Worker: string(e.Key.Worker), Id: string(e.Key.ID)},
 			}})
 		}
+	}
+}
+
+// SendWorkerPositions makes the session send each machine's worker position. Call it only if the
+// session has a single region: an event then causes at most one message.
+func (s *Session) SendWorkerPositions() { s.withPositions = true }
+
+// addWorkerPosition completes the message with the given index, if an event has caused it.
+func (s *Session) addWorkerPosition(index int, e Event) {
+	if s.withPositions && index < len(s.out) {
+		s.out[index].WorkerPosition = e.AsOf.Proto()
 	}
 }
 
@@ -313,6 +329,11 @@ func (s *Session) send(app fleet.App, region fleet.Region, resp *routerv1.WatchR
 // SendRegionList sends the settings of all regions.
 func (s *Session) SendRegionList(list *routerv1.RegionList) {
 	s.send("", "", &routerv1.WatchResponse{Event: &routerv1.WatchResponse_RegionList{RegionList: list}})
+}
+
+// SendVerdicts sends the verdicts about the client's home.
+func (s *Session) SendVerdicts(v *routerv1.Verdicts) {
+	s.send("", "", &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Verdicts{Verdicts: v}})
 }
 
 // UpdateListAge sets the time since a global node last confirmed the list of regions,

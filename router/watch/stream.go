@@ -6,9 +6,11 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/router/watch/canary"
 	"github.com/firebreak-dev/firebreak/router/watch/packed"
 )
 
@@ -91,9 +93,9 @@ func (r *Region) Handle(msg *regionv1.WatchResponse, now instant.Instant) error 
 	case *regionv1.WatchResponse_Synced:
 		it.synced = true
 	case *regionv1.WatchResponse_Machine:
-		err = r.upsert(it, e.Machine)
+		err = r.upsert(it, e.Machine, claim.PositionOf(msg.GetWorkerPosition()))
 	case *regionv1.WatchResponse_Gone:
-		r.gone(it, e.Gone)
+		r.gone(it, e.Gone, claim.PositionOf(msg.GetWorkerPosition()))
 	case *regionv1.WatchResponse_Resync:
 		r.markIncomplete(it)
 		it.synced = false
@@ -113,7 +115,7 @@ func (r *Region) Handle(msg *regionv1.WatchResponse, now instant.Instant) error 
 	return err
 }
 
-func (r *Region) upsert(it *interest, m *regionv1.Machine) error {
+func (r *Region) upsert(it *interest, m *regionv1.Machine, asOf claim.Position) error {
 	k := Key{fleet.Worker(m.GetWorker()), fleet.MachineID(m.GetId())}
 	switch {
 	case k.Worker.Check() != nil || k.ID.Check() != nil:
@@ -129,21 +131,21 @@ func (r *Region) upsert(it *interest, m *regionv1.Machine) error {
 	if e := it.machines.find(k.compareEntry); e != nil && e.machine == received {
 		e.round = it.round
 	} else {
-		r.change(it, k, received, false)
+		r.change(it, canary.Change{Row: r.row(it, k), Machine: received, AsOf: asOf})
 	}
 	return nil
 }
 
 // gone removes a machine if its owner ended it, or if a ready gateway says that it no longer
 // belongs to the app.
-func (r *Region) gone(it *interest, g *regionv1.MachineGone) {
+func (r *Region) gone(it *interest, g *regionv1.MachineGone, asOf claim.Position) {
 	k := Key{fleet.Worker(g.GetWorker()), fleet.MachineID(g.GetId())}
 	e := it.machines.find(k.compareEntry)
 	it.atPosition = false
 	switch {
 	case e == nil:
 	case g.GetEnded() || r.Live():
-		r.change(it, k, packed.None, g.GetEnded())
+		r.change(it, canary.Change{Row: r.row(it, k), AsOf: asOf, Ended: g.GetEnded()})
 	default:
 		e.round = 0 // keep it until a snapshot of a ready gateway lacks it
 		r.markIncomplete(it)
@@ -170,7 +172,7 @@ func (r *Region) reconcile(it *interest, now instant.Instant) {
 			return
 		}
 		for _, k := range left {
-			r.change(it, k, packed.None, true)
+			r.change(it, canary.Change{Row: r.row(it, k), Ended: true})
 		}
 		it.complete, it.everComplete = true, true
 		r.lastKnown.take(it.app)

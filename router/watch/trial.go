@@ -2,10 +2,10 @@ package watch
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -59,23 +59,28 @@ func (r *Region) row(it *interest, k Key) canary.Row {
 	return canary.Row{Topic: canary.Topic{Region: r.name, App: it.app}, Worker: k.Worker, ID: k.ID}
 }
 
-// change replaces the newest version of a machine; None means that it is gone.
-func (r *Region) change(it *interest, k Key, m packed.Machine, ended bool) {
+// change replaces the newest version of a machine. The caller sets Row, Machine, AsOf and Ended.
+func (r *Region) change(it *interest, ch canary.Change) {
 	r.lastVersion++
-	ch, before := canary.Change{Row: r.row(it, k), Version: r.lastVersion, Machine: m, Ended: ended}, it.machine(k)
+	ch.Version = r.lastVersion
+	k := Key{ch.Worker, ch.ID}
+	m := ch.Machine
+	previous := it.newest(k)
+	previous.number = ch.Version - 1
+	before := previous.machine
 	for _, c := range it.catchups {
 		if c.id != 0 {
-			c.changed[k] = goneChange(ended)
+			c.changed[k] = goneChange(ch.Ended)
 		}
 	}
-	it.store(k, m)
+	it.store(k, ch)
 	u := it.untriedOf(k)
 	if u == nil && (!r.useCanaries || before == packed.None && r.wasLastKnown(it, m)) {
-		r.queueChange(it, k, goneChange(ended))
+		r.queueChange(it, ch)
 		return
 	}
 	if u == nil {
-		u = &untried{newest: ch, passed: version{number: ch.Version - 1, machine: before}}
+		u = &untried{newest: ch, passed: previous}
 		if before == packed.None && !it.synced {
 			u.state = awaited
 		}
@@ -86,7 +91,7 @@ func (r *Region) change(it *interest, k Key, m packed.Machine, ended bool) {
 	}
 	for _, sub := range it.subscribers {
 		if r.outboxes[sub].role == Exposed {
-			r.touch(it, sub).add(k, goneChange(ended))
+			r.touch(it, sub).addChange(ch)
 		}
 	}
 	if u.state == denied {
@@ -99,7 +104,9 @@ func (r *Region) change(it *interest, k Key, m packed.Machine, ended bool) {
 	ch.Serves = m.Serves()
 	ch.Reverts = u.passed.machine == m
 	ch.Withdraws = !ch.Serves && withdraws(u.passed.machine, m)
-	ch.Stops = ch.Withdraws && onlyStops(m)
+	ch.Stops = ch.Withdraws && claim.OnlyStops(m.Unpack())
+	ch.Evicts = !ch.Serves && u.isSent() && claim.HasLostItsAddress(m.Unpack())
+	ch.TakesOver = ch.Serves && m.Epoch() > 1 && !u.passed.machine.Serves()
 	ch.AddsRoute = addsRoute(u.passed.machine, m)
 	ch.HomeOnly = staysHome(u.passed.machine) && staysHome(m)
 	u.newest = ch
@@ -129,11 +136,11 @@ func (r *Region) reportSnapshot(it *interest) {
 }
 
 // store sets the newest version of a machine.
-func (it *interest) store(k Key, m packed.Machine) {
-	if m == packed.None {
+func (it *interest) store(k Key, ch canary.Change) {
+	if ch.Machine == packed.None {
 		it.machines.delete(k.compareEntry)
 	} else {
-		*it.machines.insert(k.compareEntry) = entry{m, it.round}
+		*it.machines.insert(k.compareEntry) = entry{machine: ch.Machine, asOf: ch.AsOf, round: it.round}
 	}
 }
 
@@ -145,6 +152,8 @@ func (r *Region) Obey(orders []canary.Order) {
 			it.waits, it.waitsSince = o.Kind == canary.Wait, o.Since
 			r.startTicks(it)
 			r.queueStatus(it, it.subscribers)
+		case it != nil && o.Kind == canary.Withdraw:
+			r.withdraw(it, o)
 		case u == nil:
 		case o.Kind == canary.Pass:
 			r.pass(it, k, u, o.Change)
@@ -153,14 +162,22 @@ func (r *Region) Obey(orders []canary.Order) {
 		case o.Kind == canary.TakeBack:
 			r.takeBack(it, k, u, o.Watcher)
 		case o.Kind == canary.Deny && o.Version == u.newest.Version:
-			u.state = denied
-			r.queueStatus(it, it.subscribers)
-			for _, sub := range slices.Sorted(maps.Keys(u.ahead)) {
-				if u.ahead[sub].number == o.Version {
-					r.takeBack(it, k, u, sub)
-				}
-			}
+			r.deny(it, k, u)
 		}
+	}
+}
+
+// deny takes the newest version of a machine back from the subscribers that have it.
+func (r *Region) deny(it *interest, k Key, u *untried) {
+	u.state = denied
+	r.queueStatus(it, it.subscribers)
+	for _, sub := range it.subscribers {
+		if r.versionFor(u, sub).number == u.newest.Version {
+			r.takeBack(it, k, u, sub)
+		}
+	}
+	if u.atHome.number == u.newest.Version {
+		u.atHome = version{}
 	}
 }
 
@@ -186,7 +203,7 @@ func (r *Region) pass(it *interest, k Key, u *untried, ch canary.Change) {
 		has := r.versionFor(u, sub)
 		// A subscriber may have a machine from another router, so it always hears of an end.
 		if r.outboxes[sub].role != Exposed && has.number < ch.Version && (has.machine != ch.Machine || ch.Machine == packed.None) {
-			r.touch(it, sub).add(k, goneChange(ch.Ended))
+			r.touch(it, sub).addChange(ch)
 		} else if it.untried.isEmpty() {
 			r.touch(it, sub) // for the position
 		}
@@ -194,7 +211,7 @@ func (r *Region) pass(it *interest, k Key, u *untried, ch canary.Change) {
 	if u.state != unnoticed {
 		r.queueStatus(it, it.subscribers)
 	}
-	u.passed = version{number: ch.Version, machine: ch.Machine}
+	u.passed = versionOf(ch)
 	u.state = unnoticed
 }
 
@@ -248,17 +265,22 @@ func (r *Region) Try(sub Subscriber, changes []canary.Change) (events []Event) {
 		if u.state == awaited && slices.Contains(it.unsynced, sub) {
 			r.queueStatus(it, []Subscriber{sub})
 		}
-		events = append(events, machineEvent(it.app, k, ch.Machine, goneChange(ch.Ended)))
+		events = append(events, machineEvent(it.app, k, versionOf(ch), goneChange(ch.Ended)))
 	}
 	return events
 }
 
 // machineFor returns the version of a machine that a subscriber gets, or None.
 func (r *Region) machineFor(it *interest, k Key, sub Subscriber) packed.Machine {
+	return r.versionSent(it, k, sub).machine
+}
+
+// versionSent returns the version of a machine that a subscriber gets.
+func (r *Region) versionSent(it *interest, k Key, sub Subscriber) version {
 	if u := it.untriedOf(k); u != nil && r.outboxes[sub].role != Exposed {
-		return r.versionFor(u, sub).machine
+		return r.versionFor(u, sub)
 	}
-	return it.machine(k)
+	return it.newest(k)
 }
 
 // isCurrent reports whether a subscriber gets the newest version of every machine of an app.

@@ -3,6 +3,7 @@ package watch
 import (
 	"iter"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/router/watch/canary"
 	"github.com/firebreak-dev/firebreak/router/watch/packed"
 )
@@ -30,6 +31,11 @@ const (
 
 func (u *untried) key() Key { return Key{u.newest.Worker, u.newest.ID} }
 
+// isSent reports whether some subscriber may have a version of the machine.
+func (u *untried) isSent() bool {
+	return u.passed.machine != packed.None || u.atHome.machine != packed.None
+}
+
 // compareUntried is the place of k in interest.untried.
 func (k Key) compareUntried(u **untried) int { return compareKeys((*u).key(), k) }
 
@@ -56,6 +62,7 @@ func (it *interest) allUntried() iter.Seq2[Key, *untried] {
 type version struct {
 	number  uint64
 	machine packed.Machine // None if it is gone
+	asOf    claim.Position // of its worker
 	brought bool           // the subscriber had it before this watch, so it is never taken back
 }
 
@@ -75,5 +82,11 @@ func (u *untried) lead(sub Subscriber, ch canary.Change, brought bool) {
 	if u.ahead == nil {
 		u.ahead = map[Subscriber]version{}
 	}
-	u.ahead[sub] = version{ch.Version, ch.Machine, brought}
+	v := versionOf(ch)
+	v.brought = brought
+	u.ahead[sub] = v
+}
+
+func versionOf(ch canary.Change) version {
+	return version{number: ch.Version, machine: ch.Machine, asOf: ch.AsOf}
 }

@@ -16,6 +16,8 @@ import (
 type Replica interface {
 	// Received returns what the store has received. Callers must not change it.
 	Received() record.Received
+	// At is Received().At(n), without a copy of the other nodes' positions.
+	At(n record.Node) record.Position
 	// Reach waits until the store has received all of want.
 	Reach(ctx context.Context, want record.Received) error
 	// Begin lets this node write, under an incarnation above known and above all that the store

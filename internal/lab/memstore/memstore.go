@@ -268,6 +268,9 @@ func (s *Store) Incarnation() record.Incarnation { return *s.writer.Load() }
 // Received implements store.Store.
 func (s *Store) Received() record.Received { return *s.have.Load() }
 
+// At implements [store.Store].
+func (s *Store) At(n record.Node) record.Position { return s.Received().At(n) }
+
 // Reach implements store.Store.
 func (s *Store) Reach(ctx context.Context, want record.Received) error {
 	for {

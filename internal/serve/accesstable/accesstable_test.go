@@ -92,6 +92,7 @@ var want = map[string]string{
 	"/firebreak.router.v1.RouterService/Lookup":       "node gateway router operator client",
 	"/firebreak.router.v1.RouterService/Query":        "node gateway router operator client",
 	"/firebreak.router.v1.RouterService/Watch":        "node gateway router operator client",
+	"/firebreak.router.v1.RouterService/WatchHome":    "node gateway router operator client",
 	"/firebreak.router.v1.RouterService/ListRegions":  "node gateway router operator client",
 	"/firebreak.router.v1.RouterService/Status":       "node gateway router operator client",
 	"/firebreak.router.v1.RouterService/Fleet":        "node gateway global router operator client",

@@ -11,7 +11,7 @@ import (
 // Ready returns the apps that changed since the last call. The value is nil if nothing is
 // known of the app any more.
 func (c *Core) Ready() map[string]*App {
-	c.mergeHome()
+	c.updateHome()
 	if c.work = 0; len(c.dirty) == 0 {
 		return nil
 	}
@@ -22,7 +22,7 @@ func (c *Core) Ready() map[string]*App {
 	if clear(c.dirty); len(out) > 8 {
 		c.dirty = map[string]struct{}{} // a map keeps its size, and each later call would read all of it
 	}
-	if all := c.apps[fleet.AllApps]; all != nil && !all.wasCovered && all.announced && all.announcedComplete && c.everyAppWasCovered() {
+	if all := c.apps[fleet.AllApps]; all != nil && !all.wasCovered && all.announced && all.announcedComplete && c.hasHomeApps() && c.everyAppWasCovered() {
 		all.wasCovered = true
 		out[fleet.AllApps] = c.build(fleet.AllApps)
 	}
@@ -49,20 +49,23 @@ func (c *Core) build(name string) *App {
 	if a == nil {
 		return nil
 	}
-	out := &App{Whole: a.everAnnounced}
+	out := &App{Whole: a.everAnnounced, StaleSince: a.home.staleSince, Idle: a.home.held}
 	claims, current := 0, a.chosen.regionsVersion == c.regionsVersion
 	for region, p := range a.parts { // in any order
-		out.StaleSince = earlier(out.StaleSince, p.staleSince)
+		if region != c.Place.Home {
+			out.StaleSince = earlier(out.StaleSince, p.staleSince)
+		}
 		if p.held > 0 && c.mayUse(region) {
 			out.Idle += p.held
 		}
 		claims += len(p.claims)
-		current = current && (len(p.claims) == 0 || p.isChosen && p.wasSilent == p.isSilent())
+		current = current && (len(p.claims) == 0 || p.isChosen && p.wasSilent == c.isSilent(a, region))
 	}
 	c.work += 1 + len(a.parts)
 	if !current || claims != a.chosen.claims { // without a new claim, only their number shows that one has gone
-		a.chosen = c.choose(name, a, claims)
-		c.collectClaims(name, a)
+		parts := c.resolveMoves(a)
+		a.chosen = c.choose(name, a, parts, claims)
+		c.collectClaims(name, parts)
 	}
 	out.Endpoints, out.Unhealthy, out.Candidates = a.chosen.endpoints, a.chosen.unhealthy, a.chosen.candidates
 	out.Idle += a.chosen.idle
@@ -78,20 +81,20 @@ func (c *Core) build(name string) *App {
 	return out
 }
 
-// choose makes the endpoints of an app that has so many claims.
-func (c *Core) choose(name string, a *app, claims int) choice {
+// choose makes the endpoints of an app that has so many claims, from the result of resolveMoves.
+func (c *Core) choose(name string, a *app, parts map[string]*part, claims int) choice {
 	c.work += claims
 	out := choice{claims: claims, regionsVersion: c.regionsVersion}
 	candidates, addresses := slices.Grow([]Endpoint(nil), claims), make([]string, 0, claims)
 	for _, region := range slices.Sorted(maps.Keys(a.parts)) {
 		p := a.parts[region]
-		p.claims, p.isChosen, p.wasSilent = shrink(p.claims), true, p.isSilent()
+		p.claims, p.isChosen, p.wasSilent = shrink(p.claims), true, c.isSilent(a, region)
 		if !c.mayUse(region) {
 			continue
 		}
 		common := Endpoint{App: name, Region: region, Locality: c.localities[region], Suspect: c.drained[region], Silent: p.wasSilent}
 		var idle uint32
-		candidates, idle = p.endpoints(candidates, common, &addresses)
+		candidates, idle = parts[region].endpoints(candidates, common, &addresses)
 		out.idle += idle
 	}
 	started := len(candidates)

@@ -19,7 +19,8 @@ import (
 //
 // A machine with a weight or tags has two records with the same key. The first has the weight in its
 // flags, and the tags in place of addresses. An older release reads it as a claim that the second
-// record replaces. In the same way, the labels of a machine's routes are in a record before all others.
+// record replaces. In the same way, the labels of a machine's routes are in a record before those, and
+// what a hand-over needs is in the very first.
 type claim struct {
 	data       string // worker, id, flags, addresses, metadata if a flag says so, and services
 	listNumber uint32 // number of the last list that contained it
@@ -41,12 +42,20 @@ const (
 	flagExpired     // with flagFailing
 	flagRoutes      // the record has the routes of the claim that follows
 	flagHasRoute    // the machine has routes, and the catalog does not keep them
+	flagMove        // the record has the epoch of the claim that follows, and where it moves: see appendMove
+
+	flagsOfExtraRecords = flagMove | flagRoutes | flagTraits
 
 	weightShift = 16 // position of the weight in the flags of such a record
 )
 
-// claimOf encodes a machine. Of one that the proxy may not use, it keeps only the key.
+// claimOf encodes a machine. Of one that the proxy may not use, it keeps only the key and the hand-over.
 func (c *Core) claimOf(region string, m *regionv1.Machine) string {
+	key := keyOf(m)
+	b := append(make([]byte, 0, 256), key...) // on the stack
+	if c.Place.Home != "" {
+		b = appendMove(b, key, m)
+	}
 	if !c.Place.MayUse(region, trait.HomeOnly(m.GetMetadata())) {
 		m = &regionv1.Machine{Worker: m.GetWorker(), Id: m.GetId()}
 	}
@@ -72,8 +81,6 @@ func (c *Core) claimOf(region string, m *regionv1.Machine) string {
 	if !c.KeepRoutes && candidate && len(trait.Routes(m.GetMetadata())) > 0 {
 		flags |= flagHasRoute
 	}
-	key := keyOf(m)
-	b := append(make([]byte, 0, 256), key...) // on the stack
 	if labels := c.labelsOf(m); len(labels) > 0 {
 		b = appendStrings(binary.AppendUvarint(b, flagRoutes), labels)
 		b = append(append(b, 0), key...) // no services
@@ -103,7 +110,7 @@ func appendStrings(b []byte, list []string) []byte {
 
 // records returns how many records a claim has in the file.
 func (c claim) records() uint64 {
-	if _, rest, found := c.cut(flagRoutes | flagTraits); found {
+	if _, rest, found := c.cut(flagsOfExtraRecords); found {
 		return 1 + rest.records()
 	}
 	return 1
@@ -122,13 +129,28 @@ func (c claim) cut(flags uint64) (list fields, rest claim, found bool) {
 	return list, claim{data: string(f)}, true
 }
 
+// lastRecord returns a claim without the records before its machine.
+func (c claim) lastRecord() claim {
+	for found := true; found; {
+		_, c, found = c.cut(flagsOfExtraRecords)
+	}
+	return c
+}
+
 // machine returns the flags of a claim's last record, and the fields after them.
 func (c claim) machine() (flags uint64, rest fields) {
-	_, c, _ = c.cut(flagRoutes)
-	_, c, _ = c.cut(flagTraits)
+	c = c.lastRecord()
 	rest = fields(c.data[len(c.key()):])
 	flags = rest.number()
 	return flags, rest
+}
+
+// key returns what keyOf returned for the claim's machine.
+func (c claim) key() string {
+	rest := fields(c.data)
+	rest.string()
+	rest.string()
+	return c.data[:len(c.data)-len(rest)]
 }
 
 // keyOf returns the prefix of a claim that identifies it. No key is a prefix of another
@@ -146,16 +168,16 @@ func readClaim(d *varint.Reader) (key string, c claim) {
 	begin := d.Rest
 	key, flags, services := readRecord(d)
 	matches := true
-	for _, extra := range [...]uint64{flagRoutes, flagTraits} {
+	for _, extra := range [...]uint64{flagMove, flagRoutes, flagTraits} {
 		if flags&extra != 0 {
-			matches = matches && flags&(flagRoutes|flagTraits|flagMetadata) == extra && services == 0
+			matches = matches && flags&(flagsOfExtraRecords|flagMetadata) == extra && services == 0
 			var next string
 			next, flags, services = readRecord(d)
 			matches = matches && next == key
 		}
 	}
-	if d.Err == nil && (!matches || flags&(flagRoutes|flagTraits) != 0) {
-		d.Err = errors.New("a record of routes, or of weight and tags, has no matching machine")
+	if d.Err == nil && (!matches || flags&flagsOfExtraRecords != 0) {
+		d.Err = errors.New("a record of a hand-over, of routes, or of weight and tags has no matching machine")
 	}
 	return key, claim{data: string(begin[:len(begin)-len(d.Rest)])}
 }
@@ -186,6 +208,14 @@ func (p *part) find(key string) (int, bool) {
 		}
 		return cmp.Compare(c.data, key)
 	})
+}
+
+// version returns the data of the claim with a key, or "" if there is none.
+func (p *part) version(key string) string {
+	if i, ok := p.find(key); ok {
+		return p.claims[i].data
+	}
+	return ""
 }
 
 // put stores a claim, and reports whether that changes what endpoints returns.
@@ -283,7 +313,9 @@ func (p *part) endpoints(out []Endpoint, common Endpoint, room *[]string) (_ []E
 	var tags []string
 	var said fields // the encoded form of services
 	for _, c := range p.claims {
-		_, c, _ = c.cut(flagRoutes)
+		for found := true; found; {
+			_, c, found = c.cut(flagMove | flagRoutes)
+		}
 		f, e := fields(c.data), common
 		e.Worker, e.Machine = f.string(), f.string()
 		flags := f.number()

@@ -2,6 +2,9 @@
 // sends, by app and region, and builds the ordered endpoints of each app. Package catalog
 // and the simulations drive it.
 //
+// With a home, the home's machines come from one of its nodes, and the router can only delay
+// them: see StepNode and StepHome.
+//
 // A machine is removed only on its region's word: it ended, a complete list of a live
 // region lacks it, or the app provably left the region. A stream that begins, ends or
 // reports a lost region removes nothing.
@@ -54,6 +57,7 @@ type Core struct {
 	KeepRoutes   bool           // see Routes
 	Domains      []string       // as in route.Edge
 	Place        endpoint.Place // of the proxy
+	AliveWithin  time.Duration  // as in catalog.Config
 
 	localities        map[string]string // region → locality
 	drained           map[string]bool   // the regions that are being drained
@@ -76,7 +80,7 @@ type Core struct {
 type app struct {
 	parts             map[string]*part
 	announced         bool     // the router sent AppSynced on this stream
-	everAnnounced     bool     // the router sent AppSynced on any stream
+	everAnnounced     bool     // the router sent AppSynced on any stream, and the home has answered; see also showHome
 	wasCovered        bool     // see App.WasCovered
 	ranAtHome         bool     // it has had a started machine in the home, so traffic abroad is a spill
 	announcedComplete bool     // Complete of the last AppSynced
@@ -84,9 +88,8 @@ type app struct {
 	chosen            choice
 
 	// Only with a home.
-	sight      sight
-	homeListed bool // a router has sent a whole list of the home's machines
-	onlyHome   bool // no router has mentioned the app
+	home     homeStatus
+	onlyHome bool // no router has mentioned the app
 }
 
 // choice is what was last chosen from the claims of an app. It is kept, because most messages
@@ -129,23 +132,35 @@ func (c *Core) Connected() {
 	c.scope.filters = true
 	clear(c.otherStates)
 	clear(c.uncoveredSince)
-	c.trial = trial{unproven: c.OnTrial()}
+	c.updateHome()
+	c.trial.reset()
 	c.setListOutdated(time.Time{})
 }
 
 // Lost must be called when the stream ended. All data counts as outdated from now on.
 func (c *Core) Lost(now time.Time) {
-	c.beforeLost(now)
+	if c.Place.Home != "" {
+		c.loseRouter(now)
+		c.trial.reset()
+	}
 	for name, a := range c.apps { // in any order
 		if a.announced {
 			a.announced, c.dirty[name] = false, struct{}{}
 		}
 		for _, p := range a.parts { // in any order
-			p.listed, p.waits, p.awaitedSince, p.heldSince = false, false, time.Time{}, time.Time{}
-			if p.staleSince.IsZero() {
-				p.staleSince = now
-			}
+			p.lose(now)
 		}
+	}
+}
+
+// lose marks a part as outdated, because its stream has ended.
+func (p *part) lose(now time.Time) {
+	p.listed = false
+	p.waits = false
+	p.awaitedSince = time.Time{}
+	p.heldSince = time.Time{}
+	if p.staleSince.IsZero() {
+		p.staleSince = now
 	}
 }
 
@@ -155,9 +170,28 @@ func (c *Core) changeAll() {
 	}
 }
 
-// Forget removes an app that is no longer watched.
+// Forget removes an app that the router is no longer asked for. Its machines at home stay for as long as
+// a node lists them.
 func (c *Core) Forget(name string) {
-	c.restoreRouted(name)
+	if ha := c.home.apps[name]; ha != nil && ha.nodeListed {
+		ha.routerView = routerView{told: part{listNumber: ha.told.listNumber}}
+	} else if ha != nil {
+		c.home.forget(name)
+	}
+	c.forgetAbroad(name)
+}
+
+// forgetAbroad removes what the router has said about an app outside the home.
+func (c *Core) forgetAbroad(name string) {
+	a := c.apps[name]
+	c.forgetApp(name)
+	if a != nil && c.home.apps[name] != nil {
+		c.apps[name] = &app{parts: map[string]*part{}, onlyHome: true, everAnnounced: a.everAnnounced, wasCovered: a.wasCovered, ranAtHome: a.ranAtHome}
+		c.home.due[name] = struct{}{}
+	}
+}
+
+func (c *Core) forgetApp(name string) {
 	delete(c.apps, name)
 	c.setSpill(name, 0)
 	c.routes.setClaims(name, appClaims{})
@@ -169,10 +203,17 @@ func (c *Core) Apps() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.apps)), func(name string) bool { return name == fleet.AllApps })
 }
 
-// Step processes one message of the stream.
+// Step processes one message of Watch.
 func (c *Core) Step(resp *routerv1.WatchResponse, now time.Time) {
-	c.trial.step(resp, c.Place.Home)
-	c.beforeStep(resp, now)
+	if end := resp.GetBatchEnd(); end != nil {
+		c.trial.asked = end.GetBatch()
+	}
+	if c.Place.Home != "" && c.stepWatch(resp, now) {
+		return
+	}
+	if resp.GetOnTrial() {
+		c.trial.noteChange(resp.GetApp(), false, now)
+	}
 	if resp.GetApp() == "" {
 		if st := resp.GetStatus(); st != nil {
 			c.setRegionState(st.GetCoverage(), now)
@@ -188,7 +229,7 @@ func (c *Core) Step(resp *routerv1.WatchResponse, now time.Time) {
 		return
 	}
 	if resp.GetLeft() != nil {
-		c.Forget(resp.GetApp())
+		c.forgetAbroad(resp.GetApp())
 		return
 	}
 	a := c.apps[resp.GetApp()]
@@ -202,7 +243,7 @@ func (c *Core) Step(resp *routerv1.WatchResponse, now time.Time) {
 		a = &app{parts: map[string]*part{}}
 		c.apps[resp.GetApp()] = a
 	}
-	a.noteSight(resp, c.Place.Home)
+	a.onlyHome = false
 	if resp.GetMachine() == nil {
 		c.dirty[resp.GetApp()] = struct{}{}
 	}
@@ -242,7 +283,10 @@ func (c *Core) Step(resp *routerv1.WatchResponse, now time.Time) {
 			p.heldSince = now
 		}
 		p.held, p.waits = e.Status.GetHeld(), e.Status.GetWaits()
-		c.setStatus(a, p, resp.GetRegion(), e.Status.GetCoverage(), now)
+		p.setCoverage(e.Status.GetCoverage(), now)
+		if p.state == clusterv1.CoverageState_COVERAGE_STATE_PRUNED {
+			delete(a.parts, resp.GetRegion()) // the app provably has no machine there
+		}
 	}
 	p.setPosition(resp)
 }
@@ -259,10 +303,10 @@ func (p *part) setPosition(resp *routerv1.WatchResponse) {
 	}
 }
 
-// Position returns the positions of the given apps, from which the next stream can resume,
-// in at most limit bytes. Apps that do not fit are sent anew.
+// Position returns the positions of the given apps, from which the next Watch can resume, in at most
+// limit bytes. Apps that do not fit are sent anew. A router of release 0.5 needs those of the home too.
 func (c *Core) Position(apps []string, limit int) []byte {
-	var out []byte
+	out := c.HomePosition(apps, limit)
 	for _, name := range apps {
 		a := c.apps[name]
 		if a == nil {
@@ -272,6 +316,16 @@ func (c *Core) Position(apps []string, limit int) []byte {
 			if p := a.parts[region].position; len(out)+len(p) <= limit {
 				out = append(out, p...)
 			}
+		}
+	}
+	return out
+}
+
+// HomePosition is Position for WatchHome.
+func (c *Core) HomePosition(apps []string, limit int) (out []byte) {
+	for _, name := range apps {
+		if ha := c.home.apps[name]; ha != nil && len(out)+len(ha.told.position) <= limit {
+			out = append(out, ha.told.position...)
 		}
 	}
 	return out

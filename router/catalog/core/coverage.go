@@ -9,12 +9,10 @@ import (
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-// setStatus stores the new coverage of an app in one region.
-func (c *Core) setStatus(a *app, p *part, region string, cov *clusterv1.Coverage, now time.Time) {
+// setCoverage stores the new coverage of an app in one region.
+func (p *part) setCoverage(cov *clusterv1.Coverage, now time.Time) {
 	p.state = cov.GetState()
 	switch p.state {
-	case clusterv1.CoverageState_COVERAGE_STATE_PRUNED:
-		delete(a.parts, region) // the app provably has no machine there
 	case clusterv1.CoverageState_COVERAGE_STATE_LIVE:
 		p.staleSince = time.Time{}
 	default:
@@ -44,10 +42,15 @@ func earlier(a, b time.Time) time.Time {
 // appSynced processes AppSynced. It removes the parts of regions that provably do not run the
 // app or no longer exist.
 func (c *Core) appSynced(a *app, e *routerv1.AppSynced, now time.Time) {
-	a.announced, a.everAnnounced, a.announcedComplete = true, true, e.GetComplete()
+	a.announced = true
+	a.announcedComplete = e.GetComplete()
+	a.everAnnounced = a.everAnnounced || c.Place.Home == ""
 	a.regions = nil
 	for _, cov := range e.GetCoverage() {
 		a.regions = append(a.regions, cov.GetRegion())
+		if cov.GetRegion() == c.Place.Home {
+			continue
+		}
 		if cov.GetState() == clusterv1.CoverageState_COVERAGE_STATE_PRUNED {
 			delete(a.parts, cov.GetRegion())
 		}
@@ -56,7 +59,9 @@ func (c *Core) appSynced(a *app, e *routerv1.AppSynced, now time.Time) {
 		}
 	}
 	if a.announcedComplete && len(a.regions) > 0 {
-		maps.DeleteFunc(a.parts, func(region string, _ *part) bool { return !slices.Contains(a.regions, region) })
+		maps.DeleteFunc(a.parts, func(region string, _ *part) bool {
+			return region != c.Place.Home && !slices.Contains(a.regions, region)
+		})
 	}
 }
 
@@ -99,7 +104,13 @@ func (c *Core) complete(a *app, mayWait bool) bool {
 	if !a.announced || len(a.regions) == 0 || !c.listOutdatedSince.IsZero() {
 		return false
 	}
+	if c.Place.Home != "" && !a.home.covered && !(mayWait && a.home.waits) {
+		return false
+	}
 	for _, region := range a.regions {
+		if region == c.Place.Home {
+			continue
+		}
 		if p := a.parts[region]; p != nil {
 			if (!covered(p.state) || !p.staleSince.IsZero()) && !(mayWait && p.waits) {
 				return false
@@ -111,6 +122,14 @@ func (c *Core) complete(a *app, mayWait bool) bool {
 	return true
 }
 
+// isSilent reports whether a region's machines may be gone without the catalog's knowledge.
+func (c *Core) isSilent(a *app, region string) bool {
+	if region == c.Place.Home {
+		return a.home.silent
+	}
+	return c.home.router.silent || a.parts[region].isSilent()
+}
+
 // isSilent reports whether the region does not answer for the app.
 func (p *part) isSilent() bool {
 	return p.state != clusterv1.CoverageState_COVERAGE_STATE_UNSPECIFIED && !covered(p.state) && !p.waits
@@ -119,6 +138,7 @@ func (p *part) isSilent() bool {
 // comingSince returns when the router last showed that a machine is on its way: it began to
 // watch a new region for the app, or to keep a machine out of the list. It is zero if none is.
 func (a *app) comingSince() (since time.Time) {
+	since = a.home.comingSince
 	for _, p := range a.parts { // in any order
 		if p.awaitedSince.After(since) {
 			since = p.awaitedSince
@@ -135,7 +155,7 @@ func (a *app) comingSince() (since time.Time) {
 func (c *Core) unprovenSince(a *app) time.Time {
 	since := c.listOutdatedSince
 	for _, region := range a.regions {
-		if a.parts[region] == nil {
+		if a.parts[region] == nil && (region != c.Place.Home || !a.home.covered) {
 			since = earlier(since, c.uncoveredSince[region])
 		}
 	}

@@ -25,7 +25,7 @@ var ErrFile = errors.New("the file of saved routes is unusable")
 // of which no machine is known while a region is silent: they would look like apps without
 // machines.
 func (c *Core) Append(b []byte, fleet string, current time.Time) []byte {
-	c.mergeHome()
+	c.updateHome()
 	begin := len(b)
 	b = append(slices.Grow(b, c.fileSize()), magic...)
 	b = varint.AppendString(b, fleet)
@@ -135,8 +135,11 @@ func (c *Core) Load(data []byte, fleet string, now time.Time) (current time.Time
 	c.apps, c.localities = apps, localities
 	c.drained = drained
 	c.dropListWithoutLabels()
-	for name := range maps.Keys(apps) {
+	for name, a := range apps { // in any order
 		c.dirty[name] = struct{}{}
+		if p := a.parts[c.Place.Home]; p != nil && c.Place.Home != "" {
+			c.home.load(name, p)
+		}
 	}
 	return current, nil
 }

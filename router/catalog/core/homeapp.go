@@ -1,206 +1,269 @@
 package core
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
-	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-// homeApp is the node's copy of one app, and how it differs from the router's.
+// homeApp is an app in the home.
 type homeApp struct {
-	node        part                   // only its claims are used
-	differences map[string]*difference // by the key of the claim
-	blindSince  time.Time              // since when the router cannot see the app; zero if it can
-	directAt    time.Time              // when the app was last direct
+	served   *part               // only its claims are used; app.parts has it while there are any
+	machines map[string]*machine // by key
 
-	// While replaced is set, app.parts has a merged part, and routed has the router's, or nil.
-	routed   *part
-	replaced bool
+	routerView
 
-	watched bool // at the node
-	listed  bool // the current stream has listed it
+	watched    bool // the node's present stream watches it by name
+	nodeListed bool // that stream has listed it
+	fromNode   bool // some node has
+	confirmed  bool // some node or router has
+	isAnswered bool // the first list has applied, or the router has given up waiting for one
+
+	loadedAt    time.Time // when its machines from the last-good file were current; zero if it has none
+	hasLapsed   bool      // it serves a change without the router's go
+	coming      uint32    // new machines that wait, if the app has no other or they are held
+	comingSince time.Time
+	heldSince   time.Time // zero unless the router holds the app
 }
 
-// restoreRouted puts the router's copy of an app back, until the next mergeHome.
-func (c *Core) restoreRouted(name string) {
-	if c.Place.Home == "" {
-		return
+// app returns an app, adds it if it is new, and makes it due.
+func (h *home) app(name string) *homeApp {
+	h.due[name] = struct{}{}
+	if h.apps[name] == nil {
+		known := h.node.listsAll // the node has said that it has no machine
+		ha := &homeApp{served: &part{}, nodeListed: known, fromNode: known, confirmed: known}
+		ha.isAnswered = known || h.router.listsAll && !h.node.ready
+		ha.told.staleSince = h.now
+		h.apps[name] = ha
 	}
-	c.home.due[name] = struct{}{}
-	ha := c.home.apps[name]
-	if ha == nil || !ha.replaced {
-		return
-	}
-	if ha.routed == nil {
-		delete(c.apps[name].parts, c.Place.Home)
-	} else {
-		ha.routed.isChosen = false
-		c.apps[name].parts[c.Place.Home] = ha.routed
-	}
-	ha.routed = nil
-	ha.replaced = false
-	c.dirty[name] = struct{}{}
+	return h.apps[name]
 }
 
-// mergeApp compares the two copies of an app, and sets the part that is served.
-func (c *Core) mergeApp(name string) {
-	h := &c.home
-	c.restoreRouted(name)
-	delete(h.timed, name)
-	delete(h.waiting, name)
+// load takes an app's machines from the last-good file.
+func (h *home) load(name string, p *part) {
 	ha := h.app(name)
-	routed := c.homePart(name)
-	known := ha.listed || !ha.watched && h.node.listsAll
-	seen := c.sightOf(name)
-	direct := c.updateDirect(name, seen)
-	if known {
-		ha.compare(routed, h.node.ready, h.now)
-	}
-	for key, d := range ha.differences { // in any order
-		if known {
-			c.trial.ahead = d.followBoot(h.node.ready, h.now) || c.trial.ahead
-		}
-		switch {
-		case direct && known:
-			c.trial.ahead = d.override(h.node.ready && !h.node.ended) || c.trial.ahead
-		case direct:
-		case seen == sees && (!h.node.heard || d.overrides && h.now.Sub(ha.directAt) >= verdictAfter && !d.bootEnd.isRecent(h.now)):
-			delete(ha.differences, key)
-		default:
-			d.awaitRouter(seen, h.router.heardAt)
-			if !d.withheld && known {
-				h.waiting[name] = struct{}{}
-			}
-			if d.overrides || !d.withheld && known {
-				h.wakeAt(name, h.now.Add(time.Second))
-			}
-		}
-	}
-	c.serveMerged(name, direct && known, seen)
-	if !ha.watched && !ha.replaced && len(ha.differences) == 0 {
-		c.dropHomeApp(name)
-	}
+	ha.served = &part{claims: p.claims}
+	ha.told.staleSince = p.staleSince
+	ha.loadedAt = p.staleSince
 }
 
-// sightOf returns whether the router can see an app in the home. If the router has said nothing
-// about the app, its directory decides.
-func (c *Core) sightOf(name string) sight {
-	h := &c.home
-	a := c.apps[name]
-	switch {
-	case h.router.gone:
-		return blind
-	case h.router.heardAt.IsZero():
-		return untold
-	case a != nil && a.sight != untold:
-		return a.sight
-	case c.otherStates[c.Place.Home] == clusterv1.CoverageState_COVERAGE_STATE_LIVE: // the home has never reported
-		return blind
-	case c.homePart(name) != nil && !c.lacksRouter(): // its list is on the way
-		return untold
+func (h *home) forget(name string) {
+	delete(h.apps, name)
+	delete(h.timed, name)
+	for _, set := range []map[string]struct{}{h.waiting, h.held, h.lapsed, h.first} {
+		delete(set, name)
 	}
-	return h.router.directory
+	h.due[name] = struct{}{}
 }
 
-// updateDirect decides whether an app follows the node.
-func (c *Core) updateDirect(name string, seen sight) bool {
-	h := &c.home
-	ha := h.apps[name]
-	_, direct := h.direct[name]
-	if direct {
-		ha.directAt = h.now
+func (h *home) nodeIsSourceOf(ha *homeApp) bool { return h.node.isSource() && ha.nodeListed }
+
+// machine returns a machine, and adds it if all have agreed on it so far.
+func (ha *homeApp) machine(key string) *machine {
+	if m := ha.machines[key]; m != nil {
+		return m
 	}
-	if seen == blind {
-		ha.blindSince = earlier(ha.blindSince, h.now)
-	} else {
-		ha.blindSince = time.Time{}
+	m := &machine{first: !ha.confirmed}
+	if i, ok := ha.served.find(key); ok {
+		m.node.data = ha.served.claims[i].data
+		m.routed = m.node.data
+		m.listNumber = ha.served.claims[i].listNumber
 	}
-	switch {
-	case h.router.gone:
-		direct = true
-	case seen == blind:
-		direct = direct || h.reached(name, ha.blindSince.Add(blindAfter))
-	case seen != untold:
-		direct = false
-	case direct && !h.router.connectedAt.IsZero(): // a router never mentions an app that an operator has denied
-		direct = !h.reached(name, h.router.connectedAt.Add(verdictAfter))
+	if ha.machines == nil {
+		ha.machines = map[string]*machine{}
 	}
-	if direct {
-		h.direct[name] = struct{}{}
-	} else {
-		delete(h.direct, name)
-	}
-	return direct
+	ha.machines[key] = m
+	return m
 }
 
-// reached reports whether a time has come. If not, the app becomes due then.
-func (h *home) reached(name string, at time.Time) bool {
-	if h.now.Before(at) {
-		h.wakeAt(name, at)
-	}
-	return !h.now.Before(at)
-}
-
-func (h *home) wakeAt(name string, at time.Time) { h.timed[name] = earlier(h.timed[name], at) }
-
-// serveMerged replaces the router's part of an app, if the node adds anything to it.
-func (c *Core) serveMerged(name string, follows bool, seen sight) {
-	h := &c.home
-	ha := h.apps[name]
-	routed := c.homePart(name)
-	heardInstead := routed != nil && h.node.ready && (follows || seen != sees && routed.isSilent())
-	if !heardInstead && !ha.overrides() {
+// serve sets the served version of a machine.
+func (c *Core) serve(name string, ha *homeApp, key, data string) {
+	if ha.served.version(key) == data {
 		return
 	}
-	merged := *cmp.Or(routed, &part{staleSince: h.now})
-	merged.claims = slices.Clone(merged.claims)
-	merged.isChosen = false
-	for key, d := range ha.differences { // in any order
-		if d.overrides && d.served == "" {
-			merged.remove(key)
-		} else if d.overrides {
-			merged.put(key, claim{data: d.served})
-		}
-	}
-	if heardInstead {
-		merged.state = clusterv1.CoverageState_COVERAGE_STATE_UNSPECIFIED // neither silent nor covered
-	}
-	if follows && h.node.ready {
-		merged.staleSince = time.Time{}
-	} else if routed == nil {
-		merged.staleSince = earlier(h.node.readyAt, h.now)
-	}
-	ha.routed = routed
-	ha.replaced = true
-	c.appOrNew(name).parts[c.Place.Home] = &merged
 	c.dirty[name] = struct{}{}
-}
-
-func (c *Core) appOrNew(name string) *app {
-	if c.apps[name] == nil {
-		c.apps[name] = &app{parts: map[string]*part{}, onlyHome: true}
-	}
-	return c.apps[name]
-}
-
-// dropHomeApp forgets the node's copy of an app, and the app too if only the node knew it.
-func (c *Core) dropHomeApp(name string) {
-	delete(c.home.apps, name)
-	delete(c.home.direct, name)
-	delete(c.home.timed, name)
-	if a := c.apps[name]; a != nil && a.onlyHome {
-		c.Forget(name)
+	if data == "" {
+		ha.served.remove(key)
+	} else {
+		ha.served.put(key, claim{data: data})
 	}
 }
 
-// overridesRouter reports whether any served machine comes from the node.
-func (h *home) overridesRouter() bool {
-	for _, ha := range h.apps { // in any order
-		if ha.overrides() {
-			return true
+// updateApp takes the changes of an app through both steps.
+func (c *Core) updateApp(name string, ha *homeApp) {
+	h := &c.home
+	h.believe(name, ha)
+	c.applyReleased(name, ha)
+	ha.dropAgreed(h)
+	h.sumUp(name, ha)
+	c.nameToRouter(name, ha)
+	if len(ha.machines)+len(ha.served.claims) == 0 && !ha.watched && !ha.mentioned {
+		h.forget(name)
+	}
+}
+
+// believe queues the versions that the app's source has brought, and ends the holds that the router has ended.
+func (h *home) believe(name string, ha *homeApp) {
+	v := &h.router.verdicts
+	for key, m := range ha.machines { // in any order
+		if next, ok := m.believed(h.sourcesOf(ha, key, m)); ok {
+			m.enqueue(next, ha.served.version(key), h.clock)
+		}
+		for i := range m.queue {
+			m.queue[i].unhold(h.clock, v.current && ha.routerIsCurrent() && !v.holds(name, key))
 		}
 	}
-	return false
+}
+
+func (h *home) sourcesOf(ha *homeApp, key string, m *machine) sources {
+	lacksTried := h.clock < m.aheadUntil && !sameVersion(m.routed, m.node.data)
+	return sources{
+		nodeIsReady:   h.nodeIsSourceOf(ha),
+		nodeIsBehind:  lacksTried || !h.trustsNode() && h.positions.nodeIsBehind(workerOf(key), m.nodeAt),
+		routerIsAlone: ha.routerIsCurrent() && h.clock >= h.routerAloneAt(m),
+	}
+}
+
+func (h *home) routerAloneAt(m *machine) time.Duration {
+	return max(h.node.changedAt, m.nodeSpokeAt) + trustAfter
+}
+
+// applyReleased serves the changes that function release lets through.
+func (c *Core) applyReleased(name string, ha *homeApp) {
+	h := &c.home
+	var keys []string
+	for key, m := range ha.machines { // in any order
+		if len(m.queue) > 0 {
+			keys = append(keys, key)
+		}
+	}
+	if len(keys) == 0 {
+		return
+	}
+	slices.Sort(keys) // a long list is then appended to the claims
+	machines := make([]queued, len(keys))
+	for i, key := range keys {
+		machines[i] = queued{served: ha.served.version(key), approved: ha.machines[key].routed, queue: ha.machines[key].queue}
+	}
+	v := veto{now: h.clock, noRouter: h.router.gone, denied: h.router.verdicts.deniesApp(name, h.clock), othersServe: ha.settledMachineServes()}
+	for i, n := range release(machines, v) {
+		m := ha.machines[keys[i]]
+		if n > 0 {
+			c.apply(name, ha, keys[i], machines[i].served, n)
+		} else if m.first && m.queue[0].held && m.routed != "" { // a new proxy starts with what the others have
+			c.serve(name, ha, keys[i], m.routed)
+		}
+	}
+}
+
+// apply serves the first n changes of a machine.
+func (c *Core) apply(name string, ha *homeApp, key, served string, n int) {
+	m := ha.machines[key]
+	next := m.queue[n-1].data
+	m.queue = m.queue[n:]
+	m.first = false
+	switch {
+	case sameVersion(next, m.routed):
+		m.lapsed = false
+	case !withdraws(served, next):
+		m.lapsed = true
+		c.trial.noteChange(name, true, c.home.now)
+	}
+	c.serve(name, ha, key, next)
+}
+
+// settledMachineServes reports whether a machine takes traffic, and has no change that waits.
+func (ha *homeApp) settledMachineServes() bool {
+	return slices.ContainsFunc(ha.served.claims, func(cl claim) bool {
+		m := ha.machines[cl.key()]
+		return (m == nil || len(m.queue) == 0) && serves(cl.data)
+	})
+}
+
+// dropAgreed forgets the machines on which the served list, the node and the router agree again.
+func (ha *homeApp) dropAgreed(h *home) {
+	for key, m := range ha.machines { // in any order
+		i, isServed := ha.served.find(key)
+		served := ""
+		if isServed {
+			served = ha.served.claims[i].data
+		}
+		routerAgrees := sameVersion(m.routed, served)
+		m.lapsed = m.lapsed && !routerAgrees
+		awaitsRouter := !routerAgrees && (ha.routerListed || m.lapsed && !h.router.gone)
+		if len(m.queue) > 0 || m.triedIn != 0 || awaitsRouter || ha.nodeListed && m.node.data != served {
+			continue
+		}
+		if isServed {
+			ha.served.claims[i].listNumber = m.listNumber
+		}
+		delete(ha.machines, key)
+	}
+	if len(ha.machines) == 0 {
+		ha.machines = nil // a map keeps its size
+	}
+}
+
+// sumUp records what the app's machines wait for, and when time alone changes that.
+func (h *home) sumUp(name string, ha *homeApp) {
+	var waiting, held, lapsed, first bool
+	var coming uint32
+	next := never
+	wakeAt := func(at time.Duration) {
+		if at > h.clock {
+			next = min(next, at)
+		}
+	}
+	for key, m := range ha.machines { // in any order
+		lapsed = lapsed || m.lapsed
+		wakeAt(m.aheadUntil)
+		if !h.nodeIsSourceOf(ha) && ha.routerIsCurrent() {
+			wakeAt(h.routerAloneAt(m))
+		} else if h.nodeIsSourceOf(ha) && h.positions.nodeIsBehind(workerOf(key), m.nodeAt) {
+			wakeAt(h.node.changedAt + trustAfter)
+		}
+		for _, ch := range m.queue {
+			held = held || ch.held
+			waiting = waiting || !ch.held
+			first = first || m.first && !ch.held
+			if !ch.held {
+				wakeAt(max(ch.due, h.clock+1))
+			}
+		}
+		if n := len(m.queue); n > 0 && ha.served.version(key) == "" && (m.queue[n-1].held || len(ha.served.claims) == 0) {
+			coming++
+		}
+	}
+	mark(h.waiting, name, waiting)
+	mark(h.held, name, held)
+	mark(h.lapsed, name, lapsed)
+	mark(h.first, name, first && !ha.isAnswered)
+	if delete(h.timed, name); next != never {
+		h.timed[name] = next
+	}
+	ha.isAnswered = ha.isAnswered || ha.confirmed && !first && (ha.nodeListed || !h.node.ready)
+	ha.comingSince = keepSince(ha.comingSince, coming > 0, h.now)
+	ha.coming = coming
+	ha.hasLapsed = lapsed
+	ha.heldSince = keepSince(ha.heldSince, held && (ha.told.waits || !ha.routerIsCurrent() || h.router.verdicts.heldApps[name]), h.now)
+}
+
+// keepSince returns since when a condition has held, or zero if it does not hold now.
+func keepSince(since time.Time, holds bool, now time.Time) time.Time {
+	if !holds {
+		return time.Time{}
+	}
+	return earlier(since, now)
+}
+
+// nameToRouter tells the router that the home runs an app whose changes wait, if it does not watch the app.
+func (c *Core) nameToRouter(name string, ha *homeApp) {
+	r := &c.home.router
+	if _, waits := c.home.waiting[name]; !waits {
+		ha.named = false
+	} else if r.judges && !r.isOld && !ha.subscribed && !ha.named {
+		ha.named = true
+		r.requests = append(r.requests, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_HomeApp{HomeApp: name}})
+	}
 }

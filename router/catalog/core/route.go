@@ -54,7 +54,7 @@ func (c *Core) Routes(now time.Time) *route.Table {
 	if r.outdated || expired || r.regionsVersion != c.regionsVersion {
 		c.decideRoutes(now)
 	}
-	if !c.trial.ahead && !c.trial.unproven {
+	if !c.trial.isOpen() {
 		r.passed = r.table
 	}
 	return r.table
@@ -62,7 +62,7 @@ func (c *Core) Routes(now time.Time) *route.Table {
 
 func (c *Core) decideRoutes(now time.Time) {
 	r := &c.routes
-	if c.trial.failed {
+	if c.trial.home.failed || c.trial.abroad.failed {
 		r.dropFailed(c.Place.Home)
 	}
 	claims := make([]route.Claim, 0, len(r.claims))
@@ -111,7 +111,7 @@ func (c *Core) hasStarted() bool {
 	if c.Place.Home == "" || c.Settled() {
 		return true
 	}
-	if !all.announcedComplete {
+	if !all.announcedComplete || !c.hasHomeApps() {
 		return false
 	}
 	for name, a := range c.apps { // in any order
@@ -137,17 +137,17 @@ func (c *Core) labelsOf(m *regionv1.Machine) []string {
 }
 
 // collectClaims reads the routes that an app's machines claim.
-func (c *Core) collectClaims(name string, a *app) {
+func (c *Core) collectClaims(name string, parts map[string]*part) {
 	if !c.KeepRoutes || fleet.App(name).Check() != nil {
 		return
 	}
 	var found appClaims
-	for _, region := range slices.Sorted(maps.Keys(a.parts)) {
+	for _, region := range slices.Sorted(maps.Keys(parts)) {
 		if c.mayUse(region) {
-			found.claims = append(found.claims, a.parts[region].routeClaims(region, name)...)
+			found.claims = append(found.claims, parts[region].routeClaims(region, name)...)
 		}
 	}
-	if home := a.parts[c.Place.Home]; home != nil && len(found.claims) > 0 {
+	if home := parts[c.Place.Home]; home != nil && len(found.claims) > 0 {
 		found.runsAtHome = slices.ContainsFunc(home.claims, claim.isCurrent)
 	}
 	c.routes.setClaims(name, found)
@@ -196,8 +196,8 @@ func (p *part) labelled(routable bool) iter.Seq2[[]string, []Service] {
 		var lastLabels fields
 		var lastServices []Service
 		for _, c := range p.claims {
-			labels, _, routed := c.cut(flagRoutes)
-			if !routed || c.isRoutable() != routable {
+			labels := c.labels()
+			if labels == "" || c.isRoutable() != routable {
 				continue
 			}
 			services := c.services()
@@ -214,12 +214,8 @@ func (p *part) labelled(routable bool) iter.Seq2[[]string, []Service] {
 }
 
 func (c claim) services() []Service {
-	flags, f := c.machine()
-	f.skipStrings() // the addresses
-	if flags&flagMetadata != 0 {
-		f.string()
-	}
-	return f.services()
+	_, services := c.sockets()
+	return services.services()
 }
 
 func sameKind(a, b Service) bool { return a.Name == b.Name && a.Protocol == b.Protocol }

@@ -76,10 +76,7 @@ func (c *Core) dropListWithoutLabels() {
 	delete(c.apps, fleet.AllApps)
 }
 
-func (c claim) hasLabels() bool {
-	_, _, found := c.cut(flagRoutes)
-	return found
-}
+func (c claim) hasLabels() bool { return c.labels() != "" }
 
 // isValid reports whether a route's texts are safe in a proxy's configuration.
 func isValid(r route.Route) bool {

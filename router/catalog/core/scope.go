@@ -81,8 +81,8 @@ func (c *Core) hides(app string) bool {
 }
 
 func (c *Core) isAtHome(app string) bool {
-	p := c.homePart(app)
-	return p != nil && (len(p.claims) > 0 || p.held > 0)
+	a := c.apps[app]
+	return a != nil && (a.parts[c.Place.Home] != nil || a.home.held > 0)
 }
 
 // narrow takes the hidden apps out of a result of Ready. It returns nil if nothing is left.

@@ -12,15 +12,16 @@ import (
 )
 
 const (
-	saveEvery    = 10 * time.Second // between two writes; longer if writing takes long
-	maxFileBytes = 1 << 30
+	saveEvery      = 10 * time.Second // between two writes of the canaries; longer if writing takes long
+	saveHoldsEvery = time.Second      // likewise, of the holds
+	maxFileBytes   = 1 << 30
 )
 
 // OpenFile makes the hub expect the canaries of the previous run, and returns the saver of
 // the present ones.
 func (k *Keeper) OpenFile(file statefile.File) *statefile.Saver {
-	known, err := readCanaries(file.Path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	known, err := readList[canary.Known](file.Path)
+	if err != nil {
 		k.cfg.Logger.Error("cannot read the list of canaries (proxies that try changes first): until the canaries reconnect, changes go to all proxies immediately", "path", file.Path, "err", err)
 	}
 	k.cfg.Hub.Canaries(func(core *canary.Core) { core.Expect(known) })
@@ -36,14 +37,35 @@ func (k *Keeper) OpenFile(file statefile.File) *statefile.Saver {
 	return &statefile.Saver{File: file, Content: content, Every: saveEvery, Costly: true}
 }
 
-func readCanaries(path string) ([]canary.Known, error) {
+// OpenHoldsFile restores the holds and denials of the previous run, and returns the saver of the
+// present ones.
+func (k *Keeper) OpenHoldsFile(file statefile.File) *statefile.Saver {
+	saved, err := readList[canary.Saved](file.Path)
+	if err != nil {
+		k.cfg.Logger.Error("cannot read the changes that were held back from proxies: canaries will try them again, so fix or withdraw a bad machine now", "path", file.Path, "err", err)
+	}
+	k.cfg.Hub.Canaries(func(core *canary.Core) { core.Restore(saved, k.cfg.Start) })
+	content := func(bool) []byte {
+		var saved []canary.Saved
+		k.cfg.Hub.Canaries(func(core *canary.Core) { saved = core.Save(k.cfg.Start) })
+		data, _ := json.Marshal(saved) // cannot fail: it has only strings, numbers and booleans
+		return data
+	}
+	return &statefile.Saver{File: file, Content: content, Every: saveHoldsEvery, Costly: true}
+}
+
+// readList reads a JSON array. A missing file is an empty one.
+func readList[T any](path string) ([]T, error) {
 	data, err := statefile.Read(path, maxFileBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
 	if err != nil {
 		return nil, err
 	}
-	var known []canary.Known
-	if err := json.Unmarshal(data, &known); err != nil {
+	var list []T
+	if err := json.Unmarshal(data, &list); err != nil {
 		return nil, err
 	}
-	return known, nil
+	return list, nil
 }

@@ -1,6 +1,6 @@
 // Package canarykeeper runs the router's canaries: the proxies that get a change before the others.
 // Package canary has the rules, and the hub holds their state. This package adds the timer, the log,
-// and the file that tells a restarted router which canaries to wait for. It also shows operators
+// and the files that tell a restarted router its canaries and its holds. It also shows operators
 // the changes that are held back, and lets them release or deny one.
 package canarykeeper
 

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
@@ -46,6 +47,17 @@ type clientWatch struct {
 // Watch streams the machines of the client's apps in all regions. A client that reads
 // slowly delays nobody else.
 func (s *Server) Watch(stream routerv1.RouterService_WatchServer) error {
+	s.cfg.Metrics.Watches.Inc()
+	defer s.cfg.Metrics.Watches.Dec()
+	return s.serve(stream, false)
+}
+
+// WatchHome is Watch for the client's home alone, with verdicts.
+func (s *Server) WatchHome(stream routerv1.RouterService_WatchHomeServer) error {
+	return s.serve(stream, true)
+}
+
+func (s *Server) serve(stream routerv1.RouterService_WatchServer, onlyHome bool) error {
 	first, err := stream.Recv()
 	if err != nil {
 		return err
@@ -53,6 +65,9 @@ func (s *Server) Watch(stream routerv1.RouterService_WatchServer) error {
 	hello := first.GetHello()
 	if hello == nil {
 		return status.Error(codes.InvalidArgument, "the first request of a watch must set the field 'hello'")
+	}
+	if err := fleet.Region(hello.GetHome()).Check(); onlyHome && err != nil {
+		return status.Errorf(codes.InvalidArgument, "the hello of WatchHome must name a region in the field 'home': %v", err)
 	}
 	w := &clientWatch{server: s, stream: stream, wakeup: make(chan struct{}, 1), transit: s.cfg.Transit.NewClient()}
 	w.routes = newRouteWatch(hello)
@@ -64,13 +79,11 @@ func (s *Server) Watch(stream routerv1.RouterService_WatchServer) error {
 	w.reader = peer.IsReader()
 	hello.Checks = hello.GetChecks() && !w.reader
 	w.client = s.cfg.Hub.Join(hub.Connection{
-		Hello: hello, Name: peer.Name, Positions: positions,
+		Hello: hello, OnlyHome: onlyHome, Name: peer.Name, Positions: positions,
 		Wake: func() { wakeup.Send(w.wakeup) }, Subscribed: func() { w.transit.Subscribed(time.Now()) },
 	})
 	defer w.client.Close()
 	defer w.depart()
-	s.cfg.Metrics.Watches.Inc()
-	defer s.cfg.Metrics.Watches.Dec()
 	requests := requestQueue{make(chan *routerv1.WatchRequest, watchRequests), semaphore.NewWeighted(watchRequestBytes)}
 	ctx, cancel := context.WithCancelCause(stream.Context())
 	defer cancel(nil)

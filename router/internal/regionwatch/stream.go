@@ -206,7 +206,7 @@ func (h *regionWatch) runStream(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	hello := &regionv1.WatchHello{Client: "router/" + h.self}
+	hello := &regionv1.WatchHello{Client: "router/" + h.self, WorkerPositions: true}
 	if err := stream.Send(&regionv1.WatchRequest{Part: &regionv1.WatchRequest_Hello{Hello: hello}}); err != nil {
 		_, rerr := stream.Recv() // Recv returns the reason
 		return errors.Join(err, rerr)

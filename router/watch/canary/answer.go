@@ -17,27 +17,37 @@ func (c *Core) Answer(id Watcher, batch uint64, failure string) {
 	}
 	took := max(c.now-w.askedAt, 1)
 	w.pace = (3*cmp.Or(w.pace, took) + took) / 4
+	wasLate := c.isLate(w)
+	w.hung = false
+	w.suspects = nil
+	w.checkingUntil = 0
 	if failure != "" {
 		c.failed(w, failure)
 		return
 	}
-	if c.isLate(w) {
+	if wasLate {
 		c.missed(w, "it answered after "+took.Round(time.Millisecond).String())
 	}
-	if !c.works(w) {
+	if wasLate || !w.isCanary() {
 		c.reviewSoon()
 	}
-	var passed []*topic
+	passed := c.endSoaks(w)
 	for _, one := range w.takeAnswered() {
-		if t := one.topic; !t.isOutdated(w, one.rows) {
+		switch t := one.topic; {
+		case t.isOutdated(w, one.rows):
+			continue
+		case t.isHome(w):
+			c.passAtHomeFirst(t, one.rows)
+		default:
 			c.pass(t, one.rows)
-			passed = append(passed, t)
 		}
+		passed = append(passed, one.topic)
 	}
 	w.batch = 0
 	w.failure = ""
 	w.failures = 0
 	w.answeredAt = c.now
+	w.owesSince = never
 	w.provenAt, c.provenAt = w.askedAt, max(c.provenAt, w.askedAt)
 	c.deactivate(passed) // their later changes go behind those of other apps
 	c.review(passed)
@@ -64,6 +74,8 @@ func (c *Core) failed(w *watcher, failure string) {
 			tr.failed++
 		}
 	}
+	w.noteHurt(blamed)
+	w.noteLossInSoaks()
 	c.takeBack(w, blamed)
 	w.batch = 0
 	w.failure = failure

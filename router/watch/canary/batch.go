@@ -6,6 +6,11 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 )
 
+const (
+	maxBatchRows = 1000 // a batch takes no further app of a region that has so many rows in it
+	maxAlone     = 32   // apps of a lost batch that always go to the second proxy one at a time
+)
+
 // fill gives an idle proxy its next batch: all new changes that are for it, or one app that
 // another proxy has not answered for. The two kinds take turns.
 func (c *Core) fill(w *watcher) {
@@ -62,18 +67,9 @@ func (c *Core) restartTrials(w *watcher) {
 
 // give adds a topic to the batch of a proxy. The second proxy gets what the first one got.
 func (c *Core) give(w *watcher, t *topic) {
-	if t.trial != nil && t.trial.home == "" && t.isHome(w) {
-		c.pass(t, nil) // the trial begins anew, at home
-	}
-	if t.trial == nil {
-		t.trial = &trial{beganAt: c.now}
-		if t.isHome(w) {
-			t.trial.home = w.Home
-		}
-	}
+	tr := c.beginTrial(t, t.isHome(w))
 	c.noteReserve(t, w)
-	t.trial.survived = false
-	tr := t.trial
+	tr.survived = false
 	if tr.isOther(w) {
 		tr.others, tr.working = tr.others+1, max(tr.working, c.countWorking(""))
 		tr.workingAtHome = max(tr.workingAtHome, c.countWorking(t.Region))
@@ -84,18 +80,15 @@ func (c *Core) give(w *watcher, t *topic) {
 	if tr.tries < 2 || t.hasChanged(tr.suspects) {
 		tr.suspects = tr.rows
 	}
-	if !tr.hasTried(w) {
-		tr.names = append(tr.names, w.Name)
-	}
-	tr.holders, tr.tries = append(tr.holders, w), tr.tries+1
-	tr.triedAt, tr.aloneAt, tr.due = c.now, c.now, never
-	w.has, w.unsent.Changes = append(w.has, try{topic: t, rows: tr.rows}), append(w.unsent.Changes, tr.rows)
-	c.isDue(c.now + secondAfter)
-}
-
-// isOther reports whether w would be a further proxy of rule 4.
-func (tr *trial) isOther(w *watcher) bool {
-	return len(tr.names) > 1 && !tr.hasTried(w)
+	tr.saved = nil
+	tr.tries++
+	tr.triedAt = c.now
+	tr.aloneAt = c.now
+	tr.due = never
+	t.addHolder(w)
+	w.unsent.Changes = append(w.unsent.Changes, tr.rows)
+	c.reviewBy(c.now + secondAfter)
+	c.issueVerdictsSoon()
 }
 
 // brakes reports whether rule 4 has lost a quarter of the proxies. A proxy that is back or
@@ -121,7 +114,8 @@ func (c *Core) brakes(home fleet.Region) bool {
 func (c *Core) countWorking(home fleet.Region) (n int) {
 	for _, w := range c.watchers { // in any order
 		risked := len(w.has) == 1 && w.has[0].topic.trial != nil && w.has[0].topic.trial.tries > 2
-		if c.works(w) && !risked && (home == "" || w.Home == home) {
+		counts := home == "" && w.Part != AtHome || home != "" && w.Home == home && w.Part != Abroad
+		if counts && c.works(w) && !risked {
 			n++
 		}
 	}

@@ -2,11 +2,11 @@ package canary
 
 import (
 	"maps"
-	"math"
 	"slices"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/router/watch/packed"
 )
 
@@ -31,12 +31,15 @@ type Change struct {
 	Row
 	Version uint64         // rises with each change in the region; never 0
 	Machine packed.Machine // None if the machine is gone
+	AsOf    claim.Position // of its worker
 	Ended   bool           // it is gone because its owner ended it
 
 	Serves    bool // the machine takes traffic, so it may replace another
 	Reverts   bool // it equals a version that has passed, so it needs no trial
 	Withdraws bool // compared with the passed version, it only takes traffic away from the machine
 	Stops     bool // it Withdraws a machine that is only stopping, and so may still answer
+	Evicts    bool // another app may have the machine's address, so it passes at once
+	TakesOver bool // it begins to serve in place of another worker's copy, which may stop at once
 	AddsRoute bool // it has a route that the passed version lacks
 	HomeOnly  bool // only proxies at home load it, or the passed version
 
@@ -70,6 +73,8 @@ type Order struct {
 	Change
 	Watcher Watcher       // of TakeBack
 	Since   time.Duration // of Wait: the time of the oldest change that waits
+
+	Withdrawals, Replacements []Change // of Withdraw
 }
 
 // OrderKind is the kind of an Order.
@@ -83,6 +88,7 @@ const (
 	Wait                            // the topic waits
 	Resume                          // the topic's wait is over
 	PassAtHome                      // send the change to all whose home is its region
+	Withdraw                        // pass Withdrawals; if no passed machine would serve then, pass Replacements first
 )
 
 // Event is something for the log. Exactly one of Missed, Began and Ended is set.
@@ -95,17 +101,22 @@ type Event struct {
 
 // Core is the state of one router's canaries. Not safe for concurrent use.
 type Core struct {
-	now, next time.Duration // next: when Advance has something to do, at the earliest
-	restUntil time.Duration // Advance does nothing earlier
-	resumedAt time.Duration // end of the last time in which the router did not run
-	off       bool
-	hasHomes  bool // some watcher has had a home; this only saves work
-	regions   map[fleet.Region]Region
+	now        time.Duration
+	reviewAt   time.Duration // when time alone may change a topic
+	restUntil  time.Duration // no review begins earlier
+	resumedAt  time.Duration // end of the last time in which the router did not run
+	verdictsAt time.Duration // when the next verdicts are due
+	issuedAt   time.Duration // when the last ones were issued
+
+	off          bool
+	hasHomes     bool // some watcher has had a home; this only saves work
+	homeWatchers int  // those with the part AtHome; this only saves work
+	regions      map[fleet.Region]Region
 
 	watchers map[Watcher]*watcher
 	left     map[string]*watcher // canaries whose connection ended within giveUpAfter, by name
 	topics   map[Topic]*topic
-	active   []*topic      // those with untried rows or a trial, in the order in which they got them
+	active   []*topic      // those that are not quiet, in the order in which they got them
 	lastID   uint64        // of watchers and batches
 	pingedAt time.Duration // when the last round of pings began
 	provenAt time.Duration // the latest provenAt of any watcher
@@ -118,45 +129,17 @@ type Core struct {
 	events []Event
 }
 
-const (
-	never  = time.Duration(math.MaxInt64)
-	maxGap = 1250 * time.Millisecond // between two calls of Advance; a longer one means that the router did not run
-)
-
 // New returns a Core without watchers.
 func New() *Core {
 	return &Core{
-		next: never, watchers: map[Watcher]*watcher{}, left: map[string]*watcher{}, topics: map[Topic]*topic{},
+		reviewAt: never, verdictsAt: never,
+		watchers: map[Watcher]*watcher{}, left: map[string]*watcher{}, topics: map[Topic]*topic{},
 		orders: map[fleet.Region][]Order{},
 	}
 }
 
-// Advance sets the time of a monotonic clock, and does what is due.
-func (c *Core) Advance(now time.Duration) {
-	if now > c.now+maxGap {
-		c.resumedAt = now
-	}
-	if c.now = max(c.now, now); c.now >= c.Next() {
-		c.reviewAll()
-	}
-}
-
-// Next returns the time at which Advance should be called, if nothing else happens until then.
-func (c *Core) Next() time.Duration { return max(c.next, c.restUntil) }
-
-// isDue reports whether a time has come. If not, Advance reviews everything then.
-func (c *Core) isDue(t time.Duration) bool {
-	if t > c.now {
-		c.next = min(c.next, t)
-	}
-	return t <= c.now
-}
-
-// reviewSoon makes the next Advance review everything, so that many events cost one review.
-func (c *Core) reviewSoon() { c.next = c.now }
-
 func (c *Core) reviewAll() {
-	c.next = never
+	c.reviewAt = never
 	c.forgetLeft()
 	c.review(c.active)
 	c.deactivate(nil)

@@ -9,12 +9,8 @@ import (
 )
 
 const (
-	giveUpAfter     = 10 * time.Second // without a working canary, until waiting changes go to all
-	subscribeWithin = 2 * time.Second  // from the first watcher of a topic until all others have subscribed
-	waitForAtLeast  = 3                // canaries that are missing; a bad row may have cost two
-
-	maxPauseCredit = time.Minute // by which pauses of the router can extend a timeout
-	maxKnownVisits = 100_000     // apps of canaries that Known looks at, so that it is quick
+	waitForAtLeast = 3       // canaries that are missing; a bad row may have cost two
+	maxKnownVisits = 100_000 // apps of canaries that Known looks at, so that it is quick
 )
 
 // expects reports whether a topic waits for a group of proxies in which no canary works.
@@ -44,13 +40,13 @@ func (c *Core) expectsReturn(t *topic, group func(*watcher) bool) bool {
 			missing(w.Name, w.silentSince)
 		}
 	}
-	return len(names) == waitForAtLeast && !c.hasWaited(min(since, t.since), giveUpAfter)
+	return len(names) == waitForAtLeast && !c.reached(c.timeout(min(since, t.since), giveUpAfter))
 }
 
 // expectsSubscriber reports whether a new topic waits for a canary that watches its app. When an
 // app appears in a region, each connection subscribes there by itself, in any order.
 func (c *Core) expectsSubscriber(t *topic, group func(*watcher) bool) bool {
-	if c.hasWaited(t.watchedAt, subscribeWithin) {
+	if c.reached(c.timeout(t.watchedAt, subscribeWithin)) {
 		return false
 	}
 	for _, w := range c.watchers { // in any order
@@ -61,9 +57,10 @@ func (c *Core) expectsSubscriber(t *topic, group func(*watcher) bool) bool {
 	return false
 }
 
-// rememberLeft keeps a canary whose connection has ended for expectsReturn.
+// rememberLeft keeps a canary whose connection has ended for expectsReturn. The watch abroad stands
+// for both watches of a proxy.
 func (c *Core) rememberLeft(w *watcher) {
-	if !w.isCanary() || !w.AllApps && !w.Routes && len(w.apps) == 0 {
+	if !w.isCanary() || w.Part == AtHome || !w.AllApps && !w.Routes && len(w.apps) == 0 {
 		return
 	}
 	silentSince := c.now
@@ -71,11 +68,18 @@ func (c *Core) rememberLeft(w *watcher) {
 		silentSince = w.askedAt
 	}
 	c.left[w.Name] = &watcher{Hello: w.Hello, apps: w.apps, silentSince: silentSince}
+	c.left[w.Name].Part = Whole
 }
 
 // forgetLeft drops the canaries that have had their time to return.
 func (c *Core) forgetLeft() {
-	maps.DeleteFunc(c.left, func(_ string, w *watcher) bool { return c.hasWaited(w.silentSince, giveUpAfter) })
+	for name, w := range c.left { // in any order
+		end := c.timeout(w.silentSince, giveUpAfter)
+		if c.reached(end) {
+			delete(c.left, name)
+		}
+		c.reviewBy(end)
+	}
 }
 
 // Known is a canary that a router remembers over its restart.
@@ -92,7 +96,7 @@ type Known struct {
 func (c *Core) Known() (out []Known) {
 	byName := maps.Clone(c.left)
 	for _, w := range c.allWatchers() {
-		if w.isCanary() {
+		if w.isCanary() && w.Part != AtHome {
 			byName[w.Name] = w
 		}
 	}
@@ -134,11 +138,4 @@ func (c *Core) Expect(known []Known) {
 		c.rememberLeft(w)
 	}
 	c.reviewSoon()
-}
-
-// hasWaited is isDue for a timeout that sends untried rows to all. It starts again after a time in
-// which the router did not run, because the answers of that time are still unread. It ends even if
-// the router pauses all the time.
-func (c *Core) hasWaited(since, timeout time.Duration) bool {
-	return c.isDue(min(max(since, c.resumedAt), since+maxPauseCredit) + timeout)
 }

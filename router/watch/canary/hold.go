@@ -10,9 +10,6 @@ import (
 	"github.com/firebreak-dev/firebreak/router/watch/packed"
 )
 
-// TroubleAfter is the time after which a wait needs an operator's attention, if other proxies answer.
-const TroubleAfter = 15 * time.Second
-
 // Hold describes a row that proxies got and have not answered for, while its app waits. It also
 // describes a row that an operator has denied.
 type Hold struct {
@@ -22,6 +19,8 @@ type Hold struct {
 	Since   time.Duration // of the oldest of them
 	Trouble bool          // it has lasted for TroubleAfter
 	Denied  bool
+
+	digest uint64 // of a denied machine
 }
 
 // reviewWait is rule 3: it says that a topic waits once every proxy that got its rows is late or gone.
@@ -29,25 +28,26 @@ func (c *Core) reviewWait(t *topic) {
 	tr := t.trial
 	inTime := func(w *watcher) bool { return w.holds(t) && !c.isLate(w) }
 	if !slices.ContainsFunc(tr.holders, inTime) {
-		tr.overdue = true
+		tr.state = max(tr.state, overdue)
+		tr.hurt = tr.hurt || slices.ContainsFunc(tr.holders, func(w *watcher) bool { return t.isHome(w) && w.Part == Whole })
 		c.beginWait(t)
 	}
 	at := t.since + TroubleAfter
-	if !t.isHeld() || tr.alarmed || !c.isDue(at) {
+	if !t.isHeld() || tr.state == alarmed || !c.reached(at) {
 		return
 	}
 	if c.provenAt >= at || !c.hasOthers(tr) {
-		tr.alarmed = true
+		tr.state = alarmed
 		c.events = append(c.events, Event{Began: &t.holds()[0]})
 		return
 	}
 	// Ping all proxies. If none answers, the router or the network is slow, and no row is to blame.
 	c.pingedAt = c.now - pingEvery
-	c.isDue(c.now + secondAfter)
+	c.reviewBy(c.now + secondAfter)
 }
 
 // isHeld reports whether a topic waits because of its trial, and not just for a first canary.
-func (t *topic) isHeld() bool { return t.waits && t.trial != nil && t.trial.overdue }
+func (t *topic) isHeld() bool { return t.waits && t.trial != nil && t.trial.isOverdue() }
 
 // hasOthers reports whether a proxy is connected that a trial has not tried.
 func (c *Core) hasOthers(tr *trial) bool {
@@ -61,28 +61,28 @@ func (c *Core) hasOthers(tr *trial) bool {
 
 // beginWait says that a topic waits, once its oldest change is a second old.
 func (c *Core) beginWait(t *topic) {
-	if !t.waits && c.isDue(t.since+minLate) {
+	if !t.waits && c.reached(t.since+minLate) {
 		t.waits = true
 		c.reviewSoon() // see mayOvertake
-		c.order(Order{Kind: Wait, Change: Change{Row: Row{Topic: t.Topic}}, Since: t.since})
+		c.order(Order{Kind: Wait, Change: t.about(), Since: t.since})
 	}
 }
 
 func (c *Core) endWait(t *topic) {
 	if t.waits {
-		c.order(Order{Kind: Resume, Change: Change{Row: Row{Topic: t.Topic}}})
+		c.order(Order{Kind: Resume, Change: t.about()})
 	}
 	t.waits = false
-	if t.trial != nil && t.trial.alarmed {
+	if t.trial != nil && t.trial.state == alarmed {
 		c.events = append(c.events, Event{Ended: &t.holds()[0]})
-		t.trial.alarmed = false
+		t.trial.state = overdue
 	}
 }
 
 // holds describes the suspects of a topic's trial.
 func (t *topic) holds() (out []Hold) {
 	for _, ch := range slices.SortedFunc(slices.Values(t.trial.suspects), oldestFirst) {
-		out = append(out, Hold{Change: ch, Proxies: t.trial.names, Rows: len(t.rows), Since: t.since, Trouble: t.trial.alarmed})
+		out = append(out, Hold{Change: ch, Proxies: t.trial.names, Rows: len(t.rows), Since: t.since, Trouble: t.trial.state == alarmed})
 	}
 	return out
 }
@@ -116,11 +116,11 @@ func (c *Core) Release(region fleet.Region, worker fleet.Worker, id fleet.Machin
 		t := c.topics[h.Topic]
 		if h.Denied {
 			delete(t.denied, h.Row)
-			c.order(Order{Kind: Pass, Change: h.Change})
+			c.export(t, []Change{h.Change})
 		} else if ch, ok := t.rows[h.name()]; ok {
 			c.pass(t, []Change{*ch})
 		} else {
-			c.pass(t, nil)
+			c.endTrial(t, nil)
 		}
 	}
 	c.reviewAll()
@@ -137,7 +137,7 @@ func (c *Core) Deny(region fleet.Region, worker fleet.Worker, id fleet.MachineID
 	for _, h := range holds {
 		if t := c.topics[h.Topic]; !h.Denied {
 			c.deny(t, h)
-			c.pass(t, nil)
+			c.endTrial(t, nil)
 		}
 	}
 	c.reviewAll()
@@ -152,12 +152,16 @@ func (c *Core) deny(t *topic, h Hold) {
 	if !ok || ch.Machine != h.Machine { // it has changed since, and may be fixed
 		return
 	}
+	t.addDenial(&Hold{Change: *ch, Proxies: h.Proxies, Rows: 1, Since: h.Since, Denied: true, digest: digestOf(ch.Machine)})
+	delete(t.rows, h.name())
+	c.order(Order{Kind: Deny, Change: *ch})
+}
+
+func (t *topic) addDenial(h *Hold) {
 	if t.denied == nil {
 		t.denied = map[Row]*Hold{}
 	}
-	t.denied[h.Row] = &Hold{Change: *ch, Proxies: h.Proxies, Rows: 1, Since: h.Since, Denied: true}
-	delete(t.rows, h.name())
-	c.order(Order{Kind: Deny, Change: *ch})
+	t.denied[h.Row] = h
 }
 
 func (c *Core) find(region fleet.Region, worker fleet.Worker, id fleet.MachineID) []Hold {
@@ -172,5 +176,6 @@ func (c *Core) passAll(t *topic) {
 		c.order(Order{Kind: Pass, Change: h.Change})
 	}
 	t.denied = nil
+	c.export(t, t.soakingRows())
 	c.pass(t, t.newest())
 }

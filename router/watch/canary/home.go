@@ -1,14 +1,6 @@
 package canary
 
-import (
-	"slices"
-	"time"
-)
-
-const (
-	earlyAfter     = 400 * time.Millisecond // until a busy canary gets a change of its home
-	withdrawWithin = 750 * time.Millisecond // until all proxies at home get a withdrawal
-)
+import "slices"
 
 // homeHasCanary reports whether a canary at home works, or is expected soon.
 func (c *Core) homeHasCanary(t *topic) bool {
@@ -27,9 +19,9 @@ func (c *Core) reviewHome(t *topic) {
 		c.passAtHome(t, anyChange)
 		return
 	case tr != nil && c.anyWorks(t, func(w *watcher) bool { return t.isHome(w) && w.hasAnswered() && w.failures == 0 }):
-		c.pass(t, nil) // the trial begins anew, at home
+		c.endTrial(t, nil) // the trial begins anew, at home
 	}
-	if c.isDue(t.since+withdrawWithin) && t.mayOvertake() && !t.withdrawalsFail() {
+	if c.reached(t.since+withdrawWithin) && t.mayOvertake() && !t.withdrawalsFail() {
 		stopsWait := c.expectsReplacement(t)
 		c.passAtHome(t, func(ch *Change) bool { return ch.Withdraws && !(ch.Stops && stopsWait) })
 	}
@@ -85,7 +77,7 @@ func (c *Core) giveEarly(t *topic) (given bool) {
 			best = w
 		}
 	}
-	if best == nil || working > 1 && !c.isDue(t.since+earlyAfter) {
+	if best == nil || working > 1 && !c.reached(t.since+earlyAfter) {
 		return false
 	}
 	c.give(best, t)
@@ -103,14 +95,14 @@ func (c *Core) giveUp(t *topic) {
 	if tr.home != "" && t.suspectsRemain() {
 		if c.anyWorks(t, t.isHome) {
 			tr.aloneAt = never
-		} else if c.hasWaited(tr.aloneAt, giveUpAfter) && slices.ContainsFunc(t.watchers, func(w *watcher) bool { return t.isHome(w) && !w.holds(t) }) {
+		} else if c.reached(c.timeout(tr.aloneAt, giveUpAfter)) && slices.ContainsFunc(t.watchers, func(w *watcher) bool { return t.isHome(w) && !w.holds(t) }) {
 			c.passAtHome(t, anyChange)
 		}
 		return
 	}
 	if c.anyWorks(t, c.spared(t)) {
 		tr.aloneAt = never
-	} else if c.hasWaited(tr.aloneAt, giveUpAfter) {
+	} else if c.reached(c.timeout(tr.aloneAt, giveUpAfter)) {
 		c.pass(t, t.newest())
 	}
 }

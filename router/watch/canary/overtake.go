@@ -25,7 +25,7 @@ func (c *Core) expectsReplacement(t *topic) bool {
 		}
 		since = max(since, tr.beganAt)
 	}
-	return t.hasReplacement() && !c.isDue(since+TroubleAfter)
+	return t.hasReplacement() && !c.reached(since+TroubleAfter)
 }
 
 // passReverts passes the rows that are back at a passed version. The trial of the others goes on.
@@ -34,8 +34,9 @@ func (c *Core) passReverts(t *topic) {
 		return
 	}
 	t.hasReverts = false
-	for _, ch := range t.selectRows(func(ch *Change) bool { return ch.Reverts }) {
-		c.order(Order{Kind: Pass, Change: ch})
+	reverts := t.selectRows(func(ch *Change) bool { return ch.Reverts })
+	c.export(t, reverts)
+	for _, ch := range reverts {
 		delete(t.rows, ch.name())
 		t.forgot = true
 	}

@@ -46,7 +46,8 @@ func (c *Core) nextGroup(t *topic) func(*watcher) bool {
 	// While no further proxy at home may be risked, only a proxy that has tried before can end the wait.
 	braked := c.anyWorks(t, func(w *watcher) bool { return w.Home == "" && tr.hasTried(w) }) && c.brakes(tr.home)
 	switch {
-	case !tr.overdue,
+	case !tr.isOverdue(),
+		tr.afterAnswer && t.suspectsRemain(),
 		!braked && c.anyWorks(t, func(w *watcher) bool { return atHome(w) && isNext(w) }),
 		t.hasRow(func(ch *Change) bool { return ch.HomeOnly }):
 		return atHome
@@ -118,7 +119,7 @@ func (c *Core) pingPair(t *topic, first *watcher) {
 			c.ask(w)
 		}
 	}
-	c.isDue(max(t.since+secondAfter, c.now+secondAfter/2))
+	c.reviewBy(max(t.since+secondAfter, c.now+secondAfter/2))
 }
 
 // countSafe counts, for each home, the canaries of a topic that work and do not have its rows.
@@ -144,11 +145,6 @@ func (t *topic) suspectsRemain() bool {
 		return newest != nil && (!newest.Withdraws || t.isNewest(ch) && t.trial.lost() > 1)
 	})
 }
-
-// lost counts the tries without any answer. A proxy that fails its check is not lost.
-func (tr *trial) lost() int { return tr.tries - tr.failed }
-
-func (tr *trial) hasTried(w *watcher) bool { return slices.Contains(tr.names, w.Name) }
 
 func (c *Core) anyWorks(t *topic, among func(*watcher) bool) bool {
 	return slices.ContainsFunc(t.watchers, func(w *watcher) bool { return among(w) && c.works(w) })

@@ -1,6 +1,7 @@
 package canary
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -15,6 +16,7 @@ type topic struct {
 	rows      map[rowName]*Change // the newest version of each untried row
 	denied    map[Row]*Hold
 	since     time.Duration // of the oldest change in rows
+	seenAt    time.Duration // when its region last forgot its rows
 	watchedAt time.Duration // since when it has watchers
 	isActive  bool          // it is in Core.active
 	empty     bool          // see Emptied
@@ -27,6 +29,9 @@ type topic struct {
 	restarted bool                // see restartTrials
 	forgot    bool                // its region may have forgotten a version in trial.rows, so no further proxy can get those
 	waits     bool                // its region has the order Wait
+
+	soaks      []soak   // the oldest first
+	lostInSoak []string // names of the canaries at home that have failed or vanished since the first of them
 
 	triesRoute bool // a proxy counts as loading its rows if it loads their routes: see firstGroup
 }
@@ -50,14 +55,10 @@ const (
 func (c *Core) Note(notes ...Note) {
 	var changed []*topic
 	for _, n := range notes {
-		t := c.topics[n.Topic]
-		if t == nil {
-			t = &topic{Topic: n.Topic}
-			c.topics[n.Topic] = t
-		}
+		t := c.topic(n.Topic)
 		c.note(t, n)
 		if c.hasHomes && n.Kind == Changed && t.trial != nil && len(t.rows) > largeTopic {
-			c.isDue(c.now + largeReviewAfter)
+			c.reviewBy(c.now + largeReviewAfter)
 			continue
 		}
 		if len(changed) == 0 || changed[len(changed)-1] != t {
@@ -67,6 +68,17 @@ func (c *Core) Note(notes ...Note) {
 	c.review(changed)
 }
 
+// topic returns a topic, and adds it if it is new.
+func (c *Core) topic(name Topic) *topic {
+	if c.topics[name] == nil {
+		c.topics[name] = &topic{Topic: name}
+	}
+	return c.topics[name]
+}
+
+// about returns the Change of an order about the whole topic.
+func (t *topic) about() Change { return Change{Row: Row{Topic: t.Topic}} }
+
 func (c *Core) note(t *topic, n Note) {
 	switch w := c.watchers[n.Watcher]; {
 	case n.Kind == Changed:
@@ -74,13 +86,15 @@ func (c *Core) note(t *topic, n Note) {
 	case n.Kind == Reverted:
 		delete(t.rows, n.name())
 		delete(t.denied, n.Row)
+		t.dropFromSoaks(n.Change)
 		t.forgot = true
 	case n.Kind == Watched && w != nil:
 		if len(t.watchers) == 0 {
 			t.watchedAt = c.now
 		}
 		if _, ok := w.topics[t]; !ok {
-			t.watchers, w.topics[t] = append(t.watchers, w), struct{}{}
+			t.watchers = append(t.watchers, w)
+			w.topics[t] = c.now
 		}
 	case n.Kind == Unwatched && w != nil:
 		t.remove(w)
@@ -93,23 +107,48 @@ func (c *Core) note(t *topic, n Note) {
 	case n.Kind == Emptied || n.Kind == Filled:
 		t.empty = n.Kind == Emptied
 	case n.Kind == Dropped:
-		t.empty = false
-		t.rows, t.forgot, t.waits, t.since = nil, true, false, c.now
-		for _, h := range t.denied { // in any order
-			h.Version = 0
-		}
+		c.drop(t)
+	}
+}
+
+// drop forgets the rows of a topic that nobody watches. Its trial and its denials stay.
+func (c *Core) drop(t *topic) {
+	c.reviewSoaks(t)
+	t.empty = false
+	t.rows = nil
+	t.forgot = true
+	t.waits = false
+	t.since = c.now
+	t.seenAt = c.now
+	for _, h := range t.denied { // in any order
+		h.Version = 0
 	}
 }
 
 func (c *Core) change(t *topic, ch Change) {
-	if h := t.denied[ch.Row]; h != nil && h.Machine == ch.Machine { // its region has only numbered it anew
+	if h := t.denied[ch.Row]; h != nil && h.digest == digestOf(ch.Machine) { // its region has only numbered it anew
 		h.Change = ch
 		c.order(Order{Kind: Deny, Change: ch})
 		return
 	}
 	delete(t.denied, ch.Row)
+	if ch.Evicts {
+		delete(t.rows, ch.name())
+		t.forgot = true
+		c.export(t, []Change{ch})
+		return
+	}
 	if len(t.rows) == 0 {
-		t.rows, t.since = map[rowName]*Change{}, c.now
+		t.rows = map[rowName]*Change{}
+		if t.trial == nil || t.trial.state != restored {
+			t.since = c.now
+		}
+	}
+	if tr := t.trial; tr != nil {
+		tr.recognize(ch)
+		if tr.state == restored {
+			tr.state = overdue
+		}
 	}
 	t.rows[ch.name()] = new(ch)
 	t.hasReverts = t.hasReverts || ch.Reverts
@@ -154,21 +193,6 @@ func (t *topic) isNewest(ch Change) bool {
 	return newest != nil && newest.Version == ch.Version
 }
 
-// pass sends changes to all, and ends the trial. The other rows begin a new one.
-func (c *Core) pass(t *topic, rows []Change) {
-	for _, ch := range rows {
-		c.order(Order{Kind: Pass, Change: ch})
-		if t.isNewest(ch) {
-			delete(t.rows, ch.name())
-		}
-	}
-	c.endWait(t)
-	t.restarted = false
-	if t.trial != nil {
-		t.trial, t.since = nil, max(t.since, t.trial.triedAt)
-	}
-}
-
 // retire forgets what a topic without untried rows does not need. It keeps a trial and denials
 // for a while: the lost proxies may have been the only watchers, or a bad machine may come and go.
 func (c *Core) retire(t *topic) {
@@ -177,16 +201,16 @@ func (c *Core) retire(t *topic) {
 	t.group = nil
 	if t.trial != nil {
 		t.trial.due, t.trial.aloneAt = never, never
-		if c.isDue(t.trial.triedAt + keepTrial) {
+		if c.reached(t.trial.triedAt + keepTrial) {
 			t.trial = nil
 		}
 	}
-	if len(t.watchers) == 0 && len(t.denied) > 0 && c.isDue(t.since+keepDenial) {
-		t.denied = nil
+	if c.reached(t.seenAt + keepDenial) {
+		maps.DeleteFunc(t.denied, func(_ Row, h *Hold) bool { return h.Version == 0 })
 	}
 	if len(t.watchers) == 0 && t.isQuiet() && c.topics[t.Topic] == t {
 		delete(c.topics, t.Topic)
 	}
 }
 
-func (t *topic) isQuiet() bool { return len(t.rows)+len(t.denied) == 0 && t.trial == nil }
+func (t *topic) isQuiet() bool { return len(t.rows)+len(t.denied)+len(t.soaks) == 0 && t.trial == nil }

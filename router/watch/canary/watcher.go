@@ -15,25 +15,12 @@ const (
 	MaxPatience     = fleet.MaxPatience
 )
 
-const (
-	minLate     = time.Second      // no proxy is late sooner, whatever its patience
-	pingEvery   = 10 * time.Second // an idle proxy gets an empty batch this often
-	recoverTime = time.Second      // between two pings of a proxy whose check keeps failing
-)
-
-// Many proxies are pinged in steps, so that changes do not wait behind a thousand pings and answers.
-const (
-	pingAtOnce = 25 // or more, so that pingSteps suffice
-	pingSteps  = 50
-	pingPause  = 100 * time.Millisecond
-)
-
 // watcher is one connection. It owes one answer at a time.
 type watcher struct {
 	Hello
 	id     Watcher
-	topics map[*topic]struct{}
-	apps   map[fleet.App]struct{} // that it watches, in whichever regions run them; empty unless canCheck
+	topics map[*topic]time.Duration // when it subscribed to each
+	apps   map[fleet.App]struct{}   // that it watches, in whichever regions run them; empty unless canCheck
 
 	canCheck    bool // Checks as its hello says; SetChecks changes only Checks
 	saidGoodbye bool
@@ -50,6 +37,15 @@ type watcher struct {
 	pace       time.Duration // usual time of its answers; 0 before the first
 	failure    string        // of its last answer
 	failures   int           // answers in a row
+
+	owesSince time.Duration // when the first batch after the last passed one was asked; never if there is none
+
+	// What it has reported of its running check.
+	checkingUntil time.Duration
+	hung          bool
+	suspects      map[fleet.App]struct{} // see Hung
+
+	verdicts *Verdicts // that it was last given
 
 	silentSince time.Duration // only in Core.left: since its last batch if it owed an answer, or else since it left
 }
@@ -70,24 +66,42 @@ type Hello struct {
 	Routes   bool           // it loads routes, and watches the apps that have one or run in its home
 	Home     fleet.Region   // empty for none
 	Failover []fleet.Region // as in catalog.Config
+	Part     Part
 }
+
+// Part says which regions a connection watches. A proxy with a home has two connections.
+type Part uint8
+
+// The parts.
+const (
+	Whole  Part = iota // all regions
+	AtHome             // only its home; it gets Verdicts, and calls Progress and Hung
+	Abroad             // all other regions
+)
 
 // Batch is what a watcher must send to its client.
 type Batch struct {
 	Changes [][]Change // those of one topic in each element
 	End     uint64     // number of the batch; 0 if it ends later
+
+	Verdicts *Verdicts     // nil if there are no new ones
+	Waited   time.Duration // for how long canaries have been busy with Verdicts.Waiting since the last batch
 }
 
 // Join adds a connection.
 func (c *Core) Join(h Hello) Watcher {
 	c.lastID++
 	h.Patience, h.Checks = min(cmp.Or(h.Patience, DefaultPatience), MaxPatience), h.Checks && h.Name != ""
-	w := &watcher{Hello: h, id: Watcher(c.lastID), topics: map[*topic]struct{}{}, apps: map[fleet.App]struct{}{}}
+	w := &watcher{Hello: h, id: Watcher(c.lastID), owesSince: never, topics: map[*topic]time.Duration{}, apps: map[fleet.App]struct{}{}}
 	w.canCheck = h.Checks
 	c.hasHomes = c.hasHomes || h.Home != ""
 	c.watchers[w.id] = w
 	c.ask(w)
-	c.isDue(max(c.pingedAt+pingEvery, c.now+1))
+	c.reviewBy(max(c.pingedAt+pingEvery, c.now+1))
+	if h.Part == AtHome {
+		c.homeWatchers++
+		c.issueVerdicts()
+	}
 	return w.id
 }
 
@@ -98,6 +112,8 @@ func (c *Core) SetChecks(id Watcher, checks bool) {
 	if w == nil || !w.canCheck || w.Checks == checks {
 		return
 	}
+	w.noteHurt(w.has)
+	w.noteLossInSoaks()
 	w.Checks = checks
 	c.missed(w, "its proxy has disconnected")
 	c.takeBack(w, w.has)
@@ -122,6 +138,9 @@ func (c *Core) RemoveApp(id Watcher, app fleet.App) {
 
 // wants reports whether w watches the app of a topic, or is about to.
 func (w *watcher) wants(t *topic) bool {
+	if w.Part == AtHome && !t.isHome(w) || w.Part == Abroad && t.isHome(w) {
+		return false
+	}
 	_, ok := w.apps[t.App]
 	return ok || w.AllApps || w.Routes && t.isHome(w) || t.takesRoutes(w) && t.addsRoute()
 }
@@ -133,6 +152,16 @@ func (c *Core) Leave(id Watcher) {
 		return
 	}
 	delete(c.watchers, id)
+	if w.Part == AtHome {
+		c.homeWatchers--
+	}
+	if !w.saidGoodbye {
+		w.noteLossInSoaks()
+	}
+	// A connection that closes after a silence may have timed out.
+	if !w.saidGoodbye && (w.Part == Whole || !c.reached(max(w.askedAt, w.checkingUntil)+minLate)) {
+		w.noteHurt(w.has)
+	}
 	for t := range w.topics { // in any order
 		t.remove(w)
 	}
@@ -150,35 +179,8 @@ func (c *Core) ask(w *watcher) {
 	if w.Name != "" && w.batch == 0 && !c.off {
 		c.lastID++
 		w.batch, w.unsent.End, w.askedAt = c.lastID, c.lastID, c.now
+		w.owesSince = min(w.owesSince, c.now)
 		c.toWake = append(c.toWake, w.id)
-	}
-}
-
-// pingIfDue pings all proxies regularly, and those whose check fails more often.
-func (c *Core) pingIfDue() {
-	if c.now >= c.pingedAt+pingEvery && len(c.toPing) == 0 {
-		c.pingedAt, c.nextPingAt, c.toPing = c.now, c.now, c.allWatchers()
-	}
-	var due []*watcher
-	if len(c.toPing) > 0 && c.isDue(c.nextPingAt) {
-		steps := 1 + int((c.now-c.nextPingAt)/pingPause) // reviews are further apart under a backlog
-		n := min(len(c.toPing), steps*max(pingAtOnce, len(c.watchers)/pingSteps))
-		due, c.toPing, c.nextPingAt = slices.Clone(c.toPing[:n]), c.toPing[n:], c.now+pingPause
-	}
-	if len(c.toPing) > 0 {
-		c.isDue(c.nextPingAt)
-	} else if c.toPing = nil; len(c.watchers) > 0 {
-		c.isDue(max(c.pingedAt+pingEvery, c.now+1))
-	}
-	for _, w := range c.watchers { // in any order
-		if w.failures > 0 && c.isDue(w.askedAt+recoverTime) {
-			due = append(due, w)
-		}
-	}
-	for _, w := range slices.SortedFunc(slices.Values(due), compareIDs) {
-		if c.watchers[w.id] == w {
-			c.ask(w)
-		}
 	}
 }
 
@@ -194,10 +196,11 @@ func (w *watcher) hasAnswered() bool { return w.pace > 0 }
 
 func (w *watcher) isIdle() bool { return w.Checks && w.batch == 0 && w.failures == 0 }
 
-// isLate reports whether w has missed its time. If it still may, Advance reviews everything then.
-func (c *Core) isLate(w *watcher) bool {
-	return w.batch != 0 && c.isDue(w.askedAt+max(w.Patience, minLate))
-}
+// lateAt returns when the answer that w owes is late.
+func (w *watcher) lateAt() time.Duration { return w.askedAt + max(w.Patience, minLate) }
+
+// isLate reports whether w has missed its time.
+func (c *Core) isLate(w *watcher) bool { return w.batch != 0 && (w.hung || c.reached(w.lateAt())) }
 
 // isCanary reports whether w has a check that can pass. One failed check may be the fault of a
 // change that is taken back by now.
@@ -218,45 +221,3 @@ func (c *Core) allWatchers() []*watcher {
 }
 
 func compareIDs(a, b *watcher) int { return cmp.Compare(a.id, b.id) }
-
-// The states of a Proxy.
-const (
-	Ready  = "ready"
-	Late   = "late"   // it has not answered in time
-	Failed = "failed" // its last answer was a failure
-)
-
-// Proxy describes the connections of one certificate, by the first of them in the order.
-type Proxy struct {
-	Hello
-	State       string
-	Connections int
-	Pace        time.Duration
-	Failure     string
-}
-
-// Proxies returns the connected proxies that answer, in the order in which they are chosen.
-func (c *Core) Proxies() (out []Proxy) {
-	var ready, others []Proxy
-	connections := map[string]int{}
-	for _, w := range slices.SortedFunc(maps.Values(c.watchers), compareWatchers) {
-		p := Proxy{Hello: w.Hello, State: Ready, Pace: w.pace, Failure: w.failure}
-		connections[w.Name]++
-		if c.isLate(w) {
-			p.State = Late
-		} else if w.failures > 0 {
-			p.State = Failed
-		}
-		if p.State == Ready && p.Checks {
-			ready = append(ready, p)
-		} else if p.Name != "" {
-			others = append(others, p)
-		}
-	}
-	for _, p := range append(ready, others...) {
-		if p.Connections = connections[p.Name]; p.Connections > 0 {
-			out, connections[p.Name] = append(out, p), 0
-		}
-	}
-	return out
-}

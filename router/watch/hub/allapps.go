@@ -59,7 +59,7 @@ func (c *Client) addImplicit(app fleet.App) {
 // updateAllApps adds apps that a limit had kept out, and notes whether an app may be
 // missing.
 func (c *Client) updateAllApps() {
-	regions := c.hub.cfg.Directory.Regions()
+	regions := c.regions()
 	if !c.inbox.allApps || len(regions) == 0 {
 		return
 	}

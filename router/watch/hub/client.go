@@ -20,7 +20,6 @@ const TickEvery = 500 * time.Millisecond
 
 const (
 	maxWatchApps    = 100_000
-	maxFailover     = 256 // a client is no canary for the later regions of its list
 	eventsPerRegion = 256 // events taken from one region before the next region's
 	regionsPerStep  = 8   // so that requests and batches do not wait for a long step
 )
@@ -34,6 +33,7 @@ var (
 // Connection describes the stream of a client. Its functions must not block.
 type Connection struct {
 	Hello      *routerv1.WatchHello
+	OnlyHome   bool                // it is a WatchHome; Hello must have a valid home
 	Name       string              // in the client's certificate
 	Positions  []position.Position // those of Hello
 	Wake       func()              // Step must be called soon; called from any goroutine
@@ -48,11 +48,14 @@ type Client struct {
 	id         watch.Subscriber
 	role       watch.Role
 	home       fleet.Region
+	part       canary.Part
 	inbox      *inbox
 	scope      *scope // nil unless the client watches only the apps that it serves
 	subscribed func()
 
+	flagsPart  bool // the next message is the first of a watch without the home
 	session    *watch.Session
+	atHome     homeWatch // unused unless part is AtHome
 	regionList regionList
 	feeds      map[fleet.Region]*Feed            // those that it has joined
 	untold     []*Feed                           // those of them whose callers have not heard of the latest subscriptions
@@ -67,7 +70,7 @@ type Client struct {
 // Join begins a watch. The caller calls Step now and after calls of other methods, and Close at the end.
 func (h *Hub) Join(conn Connection) *Client {
 	c := &Client{
-		hub: h, role: watch.RoleOf(conn.Hello), subscribed: conn.Subscribed, session: watch.NewSession(), scope: newScope(conn.Hello),
+		hub: h, role: watch.RoleOf(conn.Hello), subscribed: conn.Subscribed, session: watch.NewSession(), scope: newScope(conn),
 		inbox: &inbox{
 			wake: conn.Wake, allApps: conn.Hello.GetAllApps(), mu: h.cfg.NewLock(),
 			apps: map[fleet.App]struct{}{}, changes: map[directoryChange]struct{}{},
@@ -83,7 +86,14 @@ func (h *Hub) Join(conn Connection) *Client {
 		Routes: conn.Hello.GetKeepsRoutes() || c.scope != nil,
 	}
 	hello.Home, hello.Failover = homeOf(conn.Hello)
+	hello.Part = partOf(conn)
 	c.home = hello.Home
+	c.part = hello.Part
+	c.flagsPart = c.part == canary.Abroad
+	if c.part == canary.AtHome {
+		c.atHome.named = map[fleet.App]time.Duration{}
+		c.session.SendWorkerPositions()
+	}
 	if c.role == watch.Answering {
 		hello.Name = conn.Name
 	}
@@ -101,23 +111,6 @@ func (h *Hub) Join(conn Connection) *Client {
 	return c
 }
 
-// homeOf returns a client's home and its failover list. An invalid home counts as none.
-func homeOf(hello *routerv1.WatchHello) (home fleet.Region, failover []fleet.Region) {
-	home = fleet.Region(hello.GetHome())
-	if home.Check() != nil {
-		return "", nil
-	}
-	if hello.GetFailover() == nil {
-		return home, nil
-	}
-	names := hello.GetFailover().GetRegions()
-	failover = make([]fleet.Region, min(len(names), maxFailover))
-	for i := range failover {
-		failover[i] = fleet.Region(names[i])
-	}
-	return home, failover
-}
-
 // Close ends the watch.
 func (c *Client) Close() {
 	c.hub.Canaries(func(core *canary.Core) {
@@ -129,8 +122,7 @@ func (c *Client) Close() {
 	}
 }
 
-// Handle processes a request that adds an app, removes one, answers a batch or says goodbye. It
-// ignores all others. An error ends the watch.
+// Handle processes a request about an app, a check or a goodbye. It ignores all others. An error ends the watch.
 func (c *Client) Handle(req *routerv1.WatchRequest) error {
 	switch part := req.GetPart().(type) {
 	case *routerv1.WatchRequest_AddApp:
@@ -157,6 +149,10 @@ func (c *Client) Handle(req *routerv1.WatchRequest) error {
 			core.SetChecks(c.id, !part.Answer.GetUnchecked())
 			core.Answer(c.id, part.Answer.GetBatch(), part.Answer.GetFailure())
 		})
+	case *routerv1.WatchRequest_Progress:
+		c.noteProgress(part.Progress)
+	case *routerv1.WatchRequest_HomeApp:
+		return c.addHomeApp(fleet.App(part.HomeApp))
 	case *routerv1.WatchRequest_Goodbye:
 		c.hub.Canaries(func(core *canary.Core) { core.Goodbye(c.id) })
 	}
@@ -169,6 +165,7 @@ func (c *Client) Tick() error {
 	if err := c.applyDenials(); err != nil {
 		return err
 	}
+	c.tickHome()
 	c.sendRegionList() // a drain may have expired
 	c.sendRegionStates()
 	c.updateAllApps()
@@ -212,6 +209,7 @@ func (c *Client) Step() (messages []*routerv1.WatchResponse, more bool) {
 		c.updateAllApps()
 	}
 	batch := c.tryBatch()
+	c.sendVerdicts()
 	more = c.drainRegions()
 	c.announce()
 	if c.session.AnnounceAllApps(); batch != 0 {
@@ -221,7 +219,12 @@ func (c *Client) Step() (messages []*routerv1.WatchResponse, more bool) {
 		f.updated()
 	}
 	c.untold = nil
-	return c.session.TakeResponses(), more
+	messages = c.session.TakeResponses()
+	if c.flagsPart && len(messages) > 0 {
+		messages[0].WithoutHome = true
+		c.flagsPart = false
+	}
+	return messages, more
 }
 
 // announce sends AppSynced for the apps that are ready for it.
@@ -229,8 +232,7 @@ func (c *Client) announce() {
 	if !c.session.HasWaitingApps() {
 		return
 	}
-	dir := c.hub.cfg.Directory
-	for _, app := range c.session.Announce(dir.Regions(), dir.ListAge(), c.appStatus, c.hub.cfg.Now()) {
+	for _, app := range c.session.Announce(c.regions(), c.hub.cfg.Directory.ListAge(), c.watchStatus, c.hub.cfg.Now()) {
 		delete(c.resumeFrom, app) // positions of regions that were not subscribed are of no use any more
 		c.dropIfLeft(app)
 	}
@@ -244,6 +246,7 @@ func (c *Client) tryBatch() uint64 {
 	}
 	var b canary.Batch
 	c.hub.Canaries(func(core *canary.Core) { b = core.Take(c.id) })
+	c.atHome.take(b)
 	for _, changes := range b.Changes {
 		region := changes[0].Region
 		earlier, events := c.feeds[region].try(c.id, changes)

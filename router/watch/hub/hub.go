@@ -162,6 +162,11 @@ func (h *Hub) DirectoryChanged(region fleet.Region, app fleet.App) {
 	}
 }
 
+// ClientCount returns how many clients there are. The two watches of a proxy with a home count as one.
+func (h *Hub) ClientCount() int {
+	return len(slices.DeleteFunc(h.Clients(), func(c *Client) bool { return c.part == canary.AtHome }))
+}
+
 // Clients returns the clients, in the order in which they came.
 func (h *Hub) Clients() (out []*Client) {
 	h.mu.Lock()

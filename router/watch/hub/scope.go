@@ -8,7 +8,6 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
-	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/watch"
 )
 
@@ -25,8 +24,9 @@ type scope struct {
 }
 
 // newScope returns nil unless the client asks for a scope.
-func newScope(hello *routerv1.WatchHello) *scope {
-	if !hello.GetAllApps() || !hello.GetServedOnly() {
+func newScope(conn Connection) *scope {
+	hello := conn.Hello
+	if conn.OnlyHome || !hello.GetAllApps() || !hello.GetServedOnly() {
 		return nil
 	}
 	s := &scope{place: endpoint.Place{Home: hello.GetHome()}, states: map[fleet.Region]watch.RoutedState{}}
@@ -107,7 +107,8 @@ func (c *Client) hasRoute(region fleet.Region, app fleet.App) (has bool) {
 
 // inScope reports whether some region gives the client a reason to watch an app.
 func (c *Client) inScope(app fleet.App) bool {
-	return slices.ContainsFunc(c.hub.cfg.Directory.Regions(), func(region fleet.Region) bool {
+	_, named := c.atHome.named[app]
+	return named || slices.ContainsFunc(c.regions(), func(region fleet.Region) bool {
 		return c.takesAll(region) && c.appStatus(region, app).Class > 0 || c.scope != nil && c.hasRoute(region, app)
 	})
 }

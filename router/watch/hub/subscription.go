@@ -21,8 +21,8 @@ func (c *Client) add(app fleet.App) {
 	c.session.AddApp(app, c.hub.cfg.Now())
 	c.inbox.addApp(app)
 	c.hub.Canaries(func(core *canary.Core) { core.AddApp(c.id, app) })
-	for _, st := range c.appStatuses(app) {
-		c.updateSubscription(app, st)
+	for _, region := range c.regions() {
+		c.updateSubscription(region, app)
 	}
 }
 
@@ -38,17 +38,21 @@ func (c *Client) remove(app fleet.App) {
 
 // recheck updates the subscriptions that a change of the directory concerns.
 func (c *Client) recheck(p directoryChange) {
+	if c.part == canary.AtHome && p.region != c.home {
+		return
+	}
 	c.addNewApps(p)
 	if p.app != "" {
-		c.updateSubscription(p.app, c.appStatus(p.region, p.app))
+		c.updateSubscription(p.region, p.app)
 		return
 	}
 	for _, app := range c.session.Apps() {
-		c.updateSubscription(app, c.appStatus(p.region, app))
+		c.updateSubscription(p.region, app)
 	}
 }
 
-func (c *Client) updateSubscription(app fleet.App, st directory.AppStatus) {
+func (c *Client) updateSubscription(region fleet.Region, app fleet.App) {
+	st := c.watchStatus(region, app)
 	switch c.session.UpdateStatus(app, st, func() bool { return c.hub.cfg.Feed(st.Region).mayWatchUnproven(app) }) {
 	case watch.Subscribe:
 		c.subscribe(app, st)
@@ -105,7 +109,7 @@ func (c *Client) unsubscribe(region fleet.Region, app fleet.App) {
 func (c *Client) recheckGone(region fleet.Region, events []watch.Event) {
 	for _, e := range events {
 		if e.Kind == watch.Gone || e.Kind == watch.Status {
-			c.updateSubscription(e.App, c.appStatus(region, e.App))
+			c.updateSubscription(region, e.App)
 		}
 	}
 }
@@ -115,7 +119,7 @@ func (c *Client) recheckGone(region fleet.Region, events []watch.Event) {
 func (c *Client) sendRegionStates() {
 	c.session.UpdateListAge(c.hub.cfg.Directory.ListAge())
 	told := slices.Sorted(maps.Keys(c.toldStates)) // some of these regions may have been removed since
-	for _, region := range append(c.hub.cfg.Directory.Regions(), told...) {
+	for _, region := range append(c.regions(), told...) {
 		if st := c.appStatus(region, ""); c.toldStates[region] != st.Part.State {
 			c.toldStates[region] = st.Part.State
 			c.session.SendRegionStatus(st.Part)
@@ -133,7 +137,7 @@ func (c *Client) sendRegionStates() {
 func (c *Client) retryUnproven(region fleet.Region) {
 	if c.appStatus(region, "").MayPrune() {
 		for _, app := range c.session.Unproven().Apps(region) {
-			c.updateSubscription(app, c.appStatus(region, app))
+			c.updateSubscription(region, app)
 		}
 		return
 	}
@@ -142,7 +146,7 @@ func (c *Client) retryUnproven(region fleet.Region) {
 		if !ok {
 			return
 		}
-		c.updateSubscription(app, c.appStatus(region, app))
+		c.updateSubscription(region, app)
 	}
 }
 
@@ -152,9 +156,14 @@ func (c *Client) retryUnproven(region fleet.Region) {
 func (c *Client) appStatus(region fleet.Region, app fleet.App) directory.AppStatus {
 	st, ok := c.hub.cfg.Directory.AppStatus(region, app)
 	if !ok {
-		st = directory.AppStatus{Region: region, Part: coverage.Part{Region: region, State: coverage.Pruned, AsOf: c.hub.cfg.Now().Time()}}
+		return c.pruned(region)
 	}
 	return st
+}
+
+// pruned returns the status of a region that has nothing to send.
+func (c *Client) pruned(region fleet.Region) directory.AppStatus {
+	return directory.AppStatus{Region: region, Part: coverage.Part{Region: region, State: coverage.Pruned, AsOf: c.hub.cfg.Now().Time()}}
 }
 
 // appStatuses returns every region's status for an app.

@@ -72,6 +72,24 @@ func cutField(s string, tag byte) (value, rest string) {
 	return s[start : start+size], s[start+size:]
 }
 
+const epochField = 11
+
+// Epoch returns the machine's epoch without decoding the rest.
+func (m Machine) Epoch() uint64 {
+	for rest := m.bytes(); len(rest) > 0; {
+		field, _, size := protowire.ConsumeField(rest)
+		if size < 0 {
+			return 0
+		}
+		if field == epochField {
+			epoch, _ := protowire.ConsumeVarint(rest[1:size])
+			return epoch
+		}
+		rest = rest[size:]
+	}
+	return 0
+}
+
 // The numbers of the fields that endpoint.Serves reads.
 const (
 	metadataField = 10

@@ -82,7 +82,7 @@ func (l *homeLife) addProxies() {
 		return &proxy{
 			name: fmt.Sprintf("%c%d", letter, len(l.proxies)), home: homes[letter], firstRouter: router,
 			kind: pick(l.rnd, hangs, crashes, fails), apps: slices.Clone(homeApps), allApps: l.rnd.IntN(2) == 0,
-			delay: pick(l.rnd, ms, 5*ms, 40*ms), checkTime: pick(l.rnd, 0, ms, 20*ms),
+			delay: pick(l.rnd, ms, 5*ms, 40*ms), checkTime: pick(l.rnd, 0, ms, 20*ms), old: l.mutant == ignoresHomes || l.isOld(),
 		}
 	}
 	for range 1 + l.rnd.IntN(4) {

@@ -65,7 +65,7 @@ func (l *routerLife) checkProtection() {
 		if s.excused || s.endedAt != 0 && w.Now() > s.endedAt+settled {
 			continue
 		}
-		watches := func(c *conn) bool { return slices.Contains(c.apps, string(s.row.App)) }
+		watches := func(c *conn) bool { return c.watches(s.row) }
 		able := func(c *conn) bool {
 			late := c.askedAt != 0 && w.Now() > c.askedAt+max(c.proxy.patience, time.Second)-ms
 			loads := c.proxy.home == "" || c.proxy.home == string(s.row.Region) || s.row.App != webA.App // web runs in every home

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/lab/sim/kernel"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -43,22 +44,31 @@ type proxy struct {
 	reloadTime  time.Duration // more, for a batch with changes
 	patience    time.Duration
 	home        string
+	old         bool          // it takes its home from the router, as release 0.5 does
+	freezes     bool          // when it hangs, its catalog does too; always so unless it follows a node
+	hangsAfter  time.Duration // it is hurt only so long after it has installed a bad row
 	failover    []string
 	detached    bool          // it is an edge whose xDS client is not connected
 	firstRouter int           // the router that it tries first
 	restarts    time.Duration // a supervisor starts it so long after a crash; 0 for never
 
-	file   []byte
-	life   *kernel.Life // nil while it is down
-	core   *core.Core
-	conn   *conn
-	router int // the next one that it tries
-	hung   bool
-	has    map[canary.Row]*value
-	byApp  map[string][]*value // the values of has
-	bad    int                 // how many of them are bad
-	views  map[string]*core.App
-	checks int
+	file      []byte
+	life      *kernel.Life // nil while it is down
+	core      *core.Core
+	conn      *conn
+	homeConn  *conn         // nil unless it follows a node
+	node      *nodeWatch    // nil without one
+	ticks     bool          // a tick is on its way
+	badSince  time.Duration // when it installed the first of its bad rows
+	router    int           // the next one that it tries
+	hung      bool
+	has       map[canary.Row]*value
+	byApp     map[string][]*value // the values of has
+	bad       int                 // how many of them are bad
+	views     map[string]*core.App
+	checks    int
+	checkedAt time.Duration // when the last check began
+	session   int           // rises when its connections begin or end, which drops the result of a running check
 	// Of the present connection.
 	tried map[canary.Row]bool // rows that it got on trial
 }
@@ -94,7 +104,9 @@ func (p *proxy) start() {
 	}
 	p.life, p.core, p.hung, p.has = &kernel.Life{}, core.New(""), false, map[canary.Row]*value{}
 	p.core.Place = endpoint.Place{Home: p.home, Failover: p.failover, OneHost: true}
+	p.core.AliveWithin = p.patience
 	p.byApp, p.bad = map[string][]*value{}, 0
+	p.ticks = false
 	if p.router = p.firstRouter; p.file != nil {
 		_, err := p.core.Load(p.file, "sim", p.clock())
 		p.world.Fail(err)
@@ -103,19 +115,30 @@ func (p *proxy) start() {
 				p.core.Forget(app)
 			}
 		}
-		p.install(nil)
+		p.install(false)
 	}
 	if p.life != nil && !p.hung {
 		p.connect()
 		p.world.After(7*time.Second, p.life, p.save)
+		if p.followsNode() {
+			p.watchNode(ms / 2)
+		}
 	}
+}
+
+// isSilent reports whether the whole process hangs, and not only its check.
+func (p *proxy) isSilent() bool { return p.hung && (p.freezes || !p.followsNode()) }
+
+// conns returns the proxy's connections to its router.
+func (p *proxy) conns() []*conn {
+	return slices.DeleteFunc([]*conn{p.conn, p.homeConn}, func(c *conn) bool { return c == nil })
 }
 
 func (p *proxy) save() {
 	if p.hung {
 		return
 	}
-	if !p.core.OnTrial() && !p.isHurt() || p.world.mutant == savesTrials {
+	if !p.core.OnTrial() && (p.bad == 0 || !p.isHonest()) || p.world.mutant == savesTrials {
 		p.file = p.core.Append(nil, "sim", p.clock())
 	}
 	p.world.After(7*time.Second, p.life, p.save)
@@ -127,37 +150,45 @@ func (p *proxy) stop() {
 		return
 	}
 	p.life.End()
-	if c := p.conn; c != nil {
+	for _, c := range p.conns() {
 		c.life.End()
 		c.toRouter(c.end)
 	}
-	p.life, p.conn = nil, nil
+	if p.node != nil {
+		p.node.life.End()
+	}
+	p.life, p.conn, p.homeConn, p.node = nil, nil, nil, nil
 }
 
 // shutDown ends the process in good order.
 func (p *proxy) shutDown() {
-	if c := p.conn; c != nil {
-		c.toRouter(func() {
-			c.request(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Goodbye{Goodbye: &routerv1.Goodbye{}}})
-		})
+	for _, c := range p.conns() {
+		c.sayGoodbye()
 	}
 	p.stop()
 }
 
+func (c *conn) sayGoodbye() {
+	c.toRouter(func() {
+		c.request(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Goodbye{Goodbye: &routerv1.Goodbye{}}})
+	})
+}
+
 // detach takes the xDS client from an edge, or gives it back.
 func (p *proxy) detach(detached bool) {
-	c := p.conn
 	p.detached = detached
-	c.toRouter(func() { c.answer(0, "") })
+	for _, c := range p.conns() {
+		c.toRouter(func() { c.answer(0, "") })
+	}
 }
 
 // losePower ends the process without a word. The router notices after 15 s.
 func (p *proxy) losePower() {
-	if c := p.conn; c != nil {
+	for _, c := range p.conns() {
 		c.life.End()
-		p.conn = nil
 		p.world.After(15*time.Second, nil, func() { c.toRouter(c.end) })
 	}
+	p.conn, p.homeConn = nil, nil
 	p.stop()
 }
 
@@ -185,16 +216,16 @@ func (p *proxy) connect() {
 		w.After(300*ms, p.life, p.connect)
 		return
 	}
-	c := &conn{proxy: p, router: l, life: &kernel.Life{}, open: &kernel.Life{}, began: w.Now()}
-	p.conn, p.tried = c, map[canary.Row]bool{}
+	p.tried = map[canary.Row]bool{}
 	p.core.Connected()
-	positions := p.core.Position(p.apps, 1<<20)
-	c.toRouter(func() { l.accept(c, positions) })
-	for _, app := range p.apps {
-		if !p.allApps {
-			c.toRouter(func() { c.addApp(app) })
-		}
+	p.session++
+	if p.followsNode() {
+		p.conn = p.open(l, canary.Abroad, p.core.Position(p.apps, 1<<20))
+		p.homeConn = p.open(l, canary.AtHome, p.core.HomePosition(p.apps, 1<<20))
+	} else {
+		p.conn = p.open(l, canary.Whole, p.core.Position(p.apps, 1<<20))
 	}
+	c := p.conn
 	w.After(p.delay+ms, c.life, func() {
 		if w.routers[p.router%len(w.routers)].now != l {
 			p.lost(c)
@@ -202,16 +233,35 @@ func (p *proxy) connect() {
 	})
 }
 
-// lost must be called when a connection has ended.
+func (p *proxy) open(l *routerLife, part canary.Part, positions []byte) *conn {
+	c := &conn{proxy: p, router: l, part: part, life: &kernel.Life{}, open: &kernel.Life{}, began: p.world.Now()}
+	c.toRouter(func() { l.accept(c, positions) })
+	for _, app := range p.apps {
+		if !p.allApps {
+			c.toRouter(func() { c.addApp(app) })
+		}
+	}
+	return c
+}
+
+// lost must be called when a connection has ended. The proxy then ends its other one.
 func (p *proxy) lost(c *conn) {
-	if c.life.End(); p.conn != c {
+	if c.life.End(); !slices.Contains(p.conns(), c) {
 		return
 	}
-	c.toRouter(c.end)
-	if p.conn = nil; !p.hung {
+	if p.homeConn != nil && p.homeConn != c {
+		p.homeConn.sayGoodbye()
+	}
+	for _, c := range p.conns() {
+		c.life.End()
+		c.toRouter(c.end)
+	}
+	if p.conn, p.homeConn = nil, nil; !p.isSilent() {
 		p.core.Lost(p.clock())
+		p.session++
 		p.router++
 		p.world.After(time.Duration(50+p.world.Stream("backoff").IntN(900))*ms, p.life, p.connect)
+		p.tickSoon()
 	}
 }
 
@@ -220,24 +270,36 @@ func (p *proxy) toggle(app string) {
 	if p.hung || p.life == nil || p.isHurt() || p.allApps {
 		return
 	}
-	c, i := p.conn, slices.Index(p.apps, app)
+	i := slices.Index(p.apps, app)
 	if i < 0 {
-		if p.apps = append(p.apps, app); c != nil {
+		p.apps = append(p.apps, app)
+		for _, c := range p.conns() {
 			c.toRouter(func() { c.addApp(app) })
+		}
+		if p.node != nil {
+			p.watchNode(p.node.lag)
 		}
 		return
 	}
-	if p.apps = slices.Delete(p.apps, i, i+1); c != nil {
+	p.apps = slices.Delete(p.apps, i, i+1)
+	for _, c := range p.conns() {
 		c.toRouter(func() { c.removeApp(app) })
 	}
 	p.core.Forget(app)
-	p.install(nil)
+	if p.node != nil {
+		p.core.StepNode(core.NodeEvent{Kind: core.NodeUnwatch, App: app}, p.clock())
+	}
+	p.install(false)
 }
 
-func (p *proxy) receive(msgs []*routerv1.WatchResponse) {
-	c, w := p.conn, p.world
-	if p.hung {
+func (p *proxy) receive(c *conn, msgs []*routerv1.WatchResponse) {
+	w := p.world
+	if p.isSilent() {
 		return
+	}
+	step := p.core.Step
+	if c.part == canary.AtHome {
+		step = p.core.StepHome
 	}
 	for _, m := range msgs {
 		if m.GetHeld() != nil {
@@ -246,11 +308,11 @@ func (p *proxy) receive(msgs []*routerv1.WatchResponse) {
 		if v := w.valueOf(m.GetMachine()); v != nil && m.GetOnTrial() {
 			p.tried[v.row] = true
 		}
-		if (m.GetApp() == "" || slices.Contains(p.apps, m.GetApp())) && (m.GetHeld() == nil || w.mutant != dropsHeld) {
-			p.core.Step(m, p.clock())
+		if (m.GetApp() == "" || m.GetApp() == fleet.AllApps && p.followsNode() || slices.Contains(p.apps, m.GetApp())) && (m.GetHeld() == nil || w.mutant != dropsHeld) {
+			step(m, p.clock())
 		}
 		if w.served.App != "" { // a catalog may install after any message
-			p.install(c)
+			p.install(true)
 		}
 		if end := m.GetBatchEnd(); end != nil && w.mutant == answersEarly {
 			c.toRouter(func() { c.answer(end.GetBatch(), "") })
@@ -259,22 +321,49 @@ func (p *proxy) receive(msgs []*routerv1.WatchResponse) {
 	if w.mutant == savesTrials {
 		p.file = p.core.Append(nil, "sim", p.clock())
 	}
-	if p.install(c); p.life != nil && !p.hung {
-		p.check(c)
+	p.run()
+}
+
+// run does what a catalog does after each event.
+func (p *proxy) run() {
+	p.install(true)
+	if p.life == nil || p.isSilent() {
+		return
 	}
+	if p.followsNode() && p.core.Direct() && p.core.OnTrial() && p.world.Now() > p.checkedAt+2*time.Second {
+		p.core.AskCheck() // before a save
+	}
+	p.check()
+	if c := p.homeConn; c != nil {
+		for _, req := range p.core.TakeHomeRequests() {
+			c.toRouter(func() { c.request(req) })
+		}
+	}
+	p.tickSoon()
 }
 
 // check answers the batch that is asked for, if there is one.
-func (p *proxy) check(c *conn) {
-	if p.kind == stalls && (len(c.tries) > 0 || p.bad > 0) {
+func (p *proxy) check() {
+	hasTries := func(c *conn) bool { return len(c.tries) > 0 }
+	if p.kind == stalls && (slices.ContainsFunc(p.conns(), hasTries) || p.bad > 0) {
 		return
 	}
 	batch, asked := p.core.BeginCheck()
 	if !asked {
 		return
 	}
-	p.world.After(p.checkTime+p.reloadTime*time.Duration(min(len(c.tries), 1)), c.life, func() {
-		if p.hung {
+	c := p.conn
+	if batch.WatchHome != 0 {
+		c = p.homeConn
+	}
+	took := p.checkTime
+	if c == nil || hasTries(c) {
+		took += p.reloadTime
+	}
+	p.checkedAt = p.world.Now()
+	session := p.session
+	p.world.After(took, p.life, func() {
+		if p.hung || p.session != session {
 			return
 		}
 		failure := ""
@@ -282,7 +371,12 @@ func (p *proxy) check(c *conn) {
 			failure = "it does not work"
 		}
 		p.core.EndCheck(failure == "")
-		c.toRouter(func() { c.answer(batch, failure) })
+		if number := max(batch.Watch, batch.WatchHome); number != 0 {
+			c.toRouter(func() { c.answer(number, failure) })
+		}
+		if p.followsNode() {
+			p.run()
+		}
 	})
 }
 
@@ -290,21 +384,31 @@ func (p *proxy) isHonest() bool {
 	return p.kind == hangs || p.kind == crashes || p.kind == fails
 }
 
-func (p *proxy) isHurt() bool { return p.isHonest() && p.bad > 0 }
+func (p *proxy) isHurt() bool {
+	return p.isHonest() && p.bad > 0 && p.world.Now() >= p.badSince+p.hangsAfter
+}
 
-// install takes the core's changes, which came from a connection or from the file.
-func (p *proxy) install(from *conn) {
+// install takes the core's changes. Unless they are news, they come from the file or from Forget.
+func (p *proxy) install(isNews bool) {
 	ready := p.core.Ready()
 	if ready == nil {
 		return
 	}
 	for _, name := range slices.Sorted(maps.Keys(ready)) {
-		p.installApp(name, ready[name], from)
+		p.installApp(name, ready[name], isNews)
 	}
-	if from == nil {
+	if !isNews && p.node == nil {
 		p.checkSaved()
 	}
-	if !p.isHurt() {
+	if p.bad > 0 && p.hangsAfter > 0 {
+		p.world.After(p.hangsAfter, p.life, p.suffer)
+	}
+	p.suffer()
+}
+
+// suffer lets a bad row have its effect.
+func (p *proxy) suffer() {
+	if p.life == nil || !p.isHurt() {
 		return
 	}
 	switch p.kind {
@@ -318,7 +422,7 @@ func (p *proxy) install(from *conn) {
 }
 
 // installApp replaces the rows of one app; nil removes them.
-func (p *proxy) installApp(name string, app *core.App, from *conn) {
+func (p *proxy) installApp(name string, app *core.App, isNews bool) {
 	var now []*value
 	if app != nil {
 		for _, e := range app.Endpoints {
@@ -340,7 +444,7 @@ func (p *proxy) installApp(name string, app *core.App, from *conn) {
 		if v.spell != nil {
 			p.bad--
 		}
-		if from != nil && !slices.ContainsFunc(now, func(o *value) bool { return o.row == v.row }) {
+		if isNews && !slices.ContainsFunc(now, func(o *value) bool { return o.row == v.row }) {
 			p.checkKept(v)
 		}
 	}
@@ -351,6 +455,9 @@ func (p *proxy) installApp(name string, app *core.App, from *conn) {
 		p.world.tracef("%s installs %v: %v", p.name, v.row, v)
 		p.has[v.row] = v
 		if v.spell != nil {
+			if p.bad == 0 {
+				p.badSince = p.world.Now()
+			}
 			p.bad++
 		}
 	}

@@ -19,6 +19,7 @@ import (
 type change struct {
 	row           canary.Row
 	before, after *regionv1.Machine
+	at            time.Duration
 }
 
 // region is a gateway that answers watches.
@@ -36,6 +37,7 @@ type stream struct {
 	region *region
 	router *routerLife
 	life   *kernel.Life
+	lane   lane
 	apps   map[uint64]fleet.App
 	told   map[uint64]int // position of each interest
 }
@@ -76,7 +78,10 @@ func (s *stream) heartbeat() {
 
 func (s *stream) send(msg *regionv1.WatchResponse) {
 	w := s.region.world
-	w.After(s.region.delay, s.life, func() {
+	if w.outside.cutOffHome {
+		return
+	}
+	s.lane.send(w, s.region.delay, s.life, func() {
 		s.update(func(core *watch.Region) { w.Fail(core.Handle(msg, w.instant())) })
 	})
 }
@@ -132,6 +137,7 @@ func (s *stream) tell(id uint64, synced bool) {
 	}
 	s.told[id] = at
 	for i, msg := range out {
+		msg.WorkerPosition = positionAt(at).Proto()
 		if msg.Interest = id; i == len(out)-1 {
 			msg.Position = []byte(strconv.Itoa(at))
 		}

@@ -21,6 +21,7 @@ type router struct {
 	now   *routerLife // nil while it is down
 	file  map[fleet.Region][]watch.LastKnown
 	known []canary.Known // saved together with the file
+	holds []canary.Saved
 }
 
 // routerLife is one start of a router.
@@ -44,13 +45,15 @@ type triedBy struct {
 
 // conn is the watch of one proxy.
 type conn struct {
-	proxy  *proxy
-	router *routerLife
-	client *hub.Client  // nil until the router has accepted it
-	life   *kernel.Life // of the messages on their way to the proxy
-	open   *kernel.Life // of the router's side
-	apps   []string     // as the router knows them
-	began  time.Duration
+	proxy    *proxy
+	router   *routerLife
+	client   *hub.Client  // nil until the router has accepted it
+	life     *kernel.Life // of the messages on their way to the proxy
+	open     *kernel.Life // of the router's side
+	apps     []string     // as the router knows them
+	began    time.Duration
+	part     canary.Part
+	up, down lane // to the router, and back
 
 	woken   bool
 	blocked bool           // its client reads nothing, so the watch cannot send
@@ -78,7 +81,11 @@ func (r *router) start() {
 		l.feeds[region.name] = l.hub.NewFeed(region.name, r.file[region.name], func() { l.sendRequests(region) })
 		region.open(l)
 	}
-	l.hub.Canaries(func(c *canary.Core) { c.Expect(r.known) })
+	l.hub.Canaries(func(c *canary.Core) {
+		c.Expect(r.known)
+		c.Restore(r.holds, w.instant().MonoTime().Add(-w.instant().Mono))
+	})
+	w.After(time.Second, l.life, r.saveHolds)
 	l.advanceAfter(0)
 	w.After(10*time.Second, l.life, r.save)
 }
@@ -153,6 +160,12 @@ func (r *router) save() {
 	r.world.After(10*time.Second, l.life, r.save)
 }
 
+func (r *router) saveHolds() {
+	w := r.world
+	r.now.hub.Canaries(func(c *canary.Core) { r.holds = c.Save(w.instant().MonoTime().Add(-w.instant().Mono)) })
+	w.After(time.Second, r.now.life, r.saveHolds)
+}
+
 // crash ends the router, and starts it again after some time.
 func (r *router) crash(after time.Duration) {
 	l := r.now
@@ -193,7 +206,8 @@ func (l *routerLife) accept(c *conn, positions []byte) {
 	if w.mutant != ignoresHomes {
 		hello.Home = p.home
 	}
-	c.client = l.hub.Join(hub.Connection{Name: p.certificate(), Positions: from, Wake: c.wake, Hello: hello})
+	hello.WithoutHome = c.part == canary.Abroad
+	c.client = l.hub.Join(hub.Connection{OnlyHome: c.part == canary.AtHome, Name: p.certificate(), Positions: from, Wake: c.wake, Hello: hello})
 	c.tick()
 }
 
@@ -211,6 +225,12 @@ func (c *conn) addApp(app string) {
 func (c *conn) removeApp(app string) {
 	c.apps = slices.DeleteFunc(c.apps, func(a string) bool { return a == app })
 	c.request(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_RemoveApp{RemoveApp: app}})
+}
+
+// watches reports whether the connection gets the changes of a row.
+func (c *conn) watches(row canary.Row) bool {
+	atHome := c.proxy.home == string(row.Region)
+	return slices.Contains(c.apps, string(row.App)) && (c.part == canary.Whole || atHome == (c.part == canary.AtHome))
 }
 
 func (c *conn) answer(batch uint64, failure string) {
@@ -255,7 +275,11 @@ func (c *conn) end() {
 func (c *conn) tick() {
 	c.router.world.Fail(c.client.Tick())
 	c.wake()
-	c.router.world.After(4*hub.TickEvery, c.open, c.tick) // the directory never changes
+	every := 4 * hub.TickEvery // the directory never changes
+	if c.part == canary.AtHome {
+		every = hub.TickEvery // for the verdicts
+	}
+	c.router.world.After(every, c.open, c.tick)
 }
 
 // wake lets the watch run a moment later, as its goroutine would.
@@ -288,7 +312,11 @@ func (c *conn) step() {
 		c.router.tried[triedBy{t, c.proxy.name}] = true
 	}
 	if len(msgs) > 0 {
-		w.After(c.proxy.delay, c.life, func() { c.proxy.receive(msgs) })
+		delay := c.proxy.delay
+		if c.part != canary.AtHome {
+			delay += w.outside.backlog
+		}
+		c.down.send(w, delay, c.life, func() { c.proxy.receive(c, msgs) })
 	}
 	if more {
 		c.wake()
@@ -297,7 +325,7 @@ func (c *conn) step() {
 
 // toRouter has something happen at the router, after the connection's delay.
 func (c *conn) toRouter(do func()) {
-	c.router.world.After(c.proxy.delay, c.open, func() {
+	c.up.send(c.router.world, c.proxy.delay, c.open, func() {
 		if slices.ContainsFunc(c.router.world.routers, func(r *router) bool { return r.now == c.router }) {
 			do()
 		}

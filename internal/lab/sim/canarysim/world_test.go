@@ -46,6 +46,9 @@ type world struct {
 	served   canary.Topic                         // see checkServed
 	starved  bool                                 // everything stops for 200 ms and runs for 4 ms, in turns
 
+	outside  outside
+	oldShare *float64 // see isOld
+
 	values   []*value // by the port of their machine, which counts from 1
 	newest   map[canary.Row]*value
 	writes   map[canary.Row][]time.Duration
@@ -144,6 +147,14 @@ func (w *world) tracef(format string, args ...any) {
 
 func (w *world) failf(format string, args ...any) { w.Fail(fmt.Errorf(format, args...)) }
 
+// isOld decides whether a proxy with a home is of release 0.5. It is so for all, none or some of a world.
+func (w *world) isOld() bool {
+	if w.oldShare == nil {
+		w.oldShare = new(pick(w.Stream("release"), 0, 0, 0.5, 1))
+	}
+	return w.Stream("release").Float64() < *w.oldShare
+}
+
 func rowOf(region int, worker, app, id string) canary.Row {
 	return canary.Row{Topic: canary.Topic{Region: fleet.Region(fmt.Sprint("r", region)), App: fleet.App(app)}, Worker: fleet.Worker(worker), ID: fleet.MachineID(id)}
 }
@@ -195,7 +206,12 @@ func (w *world) set(row canary.Row, v *value) {
 	}
 	for _, r := range w.regions {
 		if r.name == row.Region {
-			r.log = append(r.log, change{row, before.orNil(), v.orNil()})
+			r.log = append(r.log, change{row, before.orNil(), v.orNil(), w.Now()})
+			for _, p := range w.proxies {
+				if p.node != nil && p.home == string(r.name) {
+					p.tellFromNode(len(r.log) - 1)
+				}
+			}
 			for _, s := range r.streams {
 				s.tellAll()
 			}

@@ -135,7 +135,7 @@ func (p *proxy) receive(from *clientWatch, messages []*routerv1.WatchResponse) {
 	if batch, asked := p.core.BeginCheck(); asked {
 		p.core.EndCheck(true)
 		w.After(p.delay, from.life, func() {
-			from.request(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Answer{Answer: &routerv1.BatchAnswer{Batch: batch}}})
+			from.request(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Answer{Answer: &routerv1.BatchAnswer{Batch: batch.Watch}}})
 		})
 	}
 }

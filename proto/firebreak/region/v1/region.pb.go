@@ -4676,11 +4676,12 @@ func (*WatchRequest_Ack) isWatchRequest_Part() {}
 
 // WatchHello says who watches.
 type WatchHello struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Client        string                 `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"` // for logs and status
-	Ring          string                 `protobuf:"bytes,2,opt,name=ring,proto3" json:"ring,omitempty"`     // there are no delivery rings: refused unless empty
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Client          string                 `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`                                           // for logs and status
+	Ring            string                 `protobuf:"bytes,2,opt,name=ring,proto3" json:"ring,omitempty"`                                               // there are no delivery rings: refused unless empty
+	WorkerPositions bool                   `protobuf:"varint,3,opt,name=worker_positions,json=workerPositions,proto3" json:"worker_positions,omitempty"` // send worker_position and worker_positions; nodes of release 0.5 ignore this
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *WatchHello) Reset() {
@@ -4725,6 +4726,13 @@ func (x *WatchHello) GetRing() string {
 		return x.Ring
 	}
 	return ""
+}
+
+func (x *WatchHello) GetWorkerPositions() bool {
+	if x != nil {
+		return x.WorkerPositions
+	}
+	return false
 }
 
 // WatchInterest asks for one set of rows. The answer is a snapshot and then
@@ -4999,10 +5007,13 @@ type WatchResponse struct {
 	//	*WatchResponse_Refused
 	//	*WatchResponse_Bookmark
 	//	*WatchResponse_RoutedApps
-	Event         isWatchResponse_Event `protobuf_oneof:"event"`
-	Times         *ChangeTimes          `protobuf:"bytes,13,opt,name=times,proto3" json:"times,omitempty"` // with some events of a machine whose row has just changed
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Event isWatchResponse_Event `protobuf_oneof:"event"`
+	Times *ChangeTimes          `protobuf:"bytes,13,opt,name=times,proto3" json:"times,omitempty"` // with some events of a machine whose row has just changed
+	// With machine and gone, if the hello asks for worker_positions: how far the node had received the
+	// worker's writes when it read the machine. It has only boot and version. Absent for pods.
+	WorkerPosition *v1.Point `protobuf:"bytes,15,opt,name=worker_position,json=workerPosition,proto3" json:"worker_position,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *WatchResponse) Reset() {
@@ -5158,6 +5169,13 @@ func (x *WatchResponse) GetRoutedApps() *RoutedApps {
 func (x *WatchResponse) GetTimes() *ChangeTimes {
 	if x != nil {
 		return x.Times
+	}
+	return nil
+}
+
+func (x *WatchResponse) GetWorkerPosition() *v1.Point {
+	if x != nil {
+		return x.WorkerPosition
 	}
 	return nil
 }
@@ -5618,8 +5636,11 @@ type WatchStatus struct {
 	NewestEndAgeMs int64                  `protobuf:"varint,2,opt,name=newest_end_age_ms,json=newestEndAgeMs,proto3" json:"newest_end_age_ms,omitempty"` // age of the newest end of the watched apps, negative for none
 	Reconcile      bool                   `protobuf:"varint,3,opt,name=reconcile,proto3" json:"reconcile,omitempty"`                                     // rows of this node's worker changed without its daemon: it must call Reconcile
 	MaxInterests   uint32                 `protobuf:"varint,4,opt,name=max_interests,json=maxInterests,proto3" json:"max_interests,omitempty"`           // of this stream; older nodes leave it zero, and take 20,000
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// If the hello asks for them: the client has been sent each worker's machines as of these positions
+	// or later, and later snapshots are no older. Empty while changes wait to be sent.
+	WorkerPositions []*v1.Point `protobuf:"bytes,5,rep,name=worker_positions,json=workerPositions,proto3" json:"worker_positions,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *WatchStatus) Reset() {
@@ -5678,6 +5699,13 @@ func (x *WatchStatus) GetMaxInterests() uint32 {
 		return x.MaxInterests
 	}
 	return 0
+}
+
+func (x *WatchStatus) GetWorkerPositions() []*v1.Point {
+	if x != nil {
+		return x.WorkerPositions
+	}
+	return nil
 }
 
 type WatchRefused struct {
@@ -7811,11 +7839,12 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x03add\x18\x02 \x01(\v2\".firebreak.region.v1.WatchInterestH\x00R\x03add\x12\x18\n" +
 	"\x06remove\x18\x03 \x01(\x04H\x00R\x06remove\x121\n" +
 	"\x03ack\x18\x04 \x01(\v2\x1d.firebreak.region.v1.WatchAckH\x00R\x03ackB\x06\n" +
-	"\x04part\"8\n" +
+	"\x04part\"c\n" +
 	"\n" +
 	"WatchHello\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x12\n" +
-	"\x04ring\x18\x02 \x01(\tR\x04ring\"\x9a\x02\n" +
+	"\x04ring\x18\x02 \x01(\tR\x04ring\x12)\n" +
+	"\x10worker_positions\x18\x03 \x01(\bR\x0fworkerPositions\"\x9a\x02\n" +
 	"\rWatchInterest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x03app\x18\x02 \x01(\tH\x00R\x03app\x12\x16\n" +
@@ -7832,7 +7861,7 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x03key\x18\x02 \x03(\v2\x1b.firebreak.cluster.v1.ValueR\x03key\"B\n" +
 	"\bWatchAck\x12\x1a\n" +
 	"\binterest\x18\x01 \x01(\x04R\binterest\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\fR\bposition\"\xa3\x06\n" +
+	"\bposition\x18\x02 \x01(\fR\bposition\"\xe9\x06\n" +
 	"\rWatchResponse\x12\x1a\n" +
 	"\binterest\x18\x01 \x01(\x04R\binterest\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\fR\bposition\x12@\n" +
@@ -7849,7 +7878,8 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\bbookmark\x18\f \x01(\v2\".firebreak.region.v1.WatchBookmarkH\x00R\bbookmark\x12B\n" +
 	"\vrouted_apps\x18\x0e \x01(\v2\x1f.firebreak.region.v1.RoutedAppsH\x00R\n" +
 	"routedApps\x126\n" +
-	"\x05times\x18\r \x01(\v2 .firebreak.region.v1.ChangeTimesR\x05timesB\a\n" +
+	"\x05times\x18\r \x01(\v2 .firebreak.region.v1.ChangeTimesR\x05times\x12D\n" +
+	"\x0fworker_position\x18\x0f \x01(\v2\x1b.firebreak.cluster.v1.PointR\x0eworkerPositionB\a\n" +
 	"\x05event\"[\n" +
 	"\vChangeTimes\x12*\n" +
 	"\x11committed_unix_us\x18\x01 \x01(\x03R\x0fcommittedUnixUs\x12 \n" +
@@ -7871,12 +7901,13 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\acolumns\x18\x02 \x03(\tR\acolumns\x12+\n" +
 	"\x03row\x18\x03 \x01(\v2\x19.firebreak.cluster.v1.RowR\x03row\"%\n" +
 	"\vWatchResync\x12\x16\n" +
-	"\x06reason\x18\x01 \x01(\tR\x06reason\"\xb7\x01\n" +
+	"\x06reason\x18\x01 \x01(\tR\x06reason\"\xff\x01\n" +
 	"\vWatchStatus\x12:\n" +
 	"\bcoverage\x18\x01 \x01(\v2\x1e.firebreak.cluster.v1.CoverageR\bcoverage\x12)\n" +
 	"\x11newest_end_age_ms\x18\x02 \x01(\x03R\x0enewestEndAgeMs\x12\x1c\n" +
 	"\treconcile\x18\x03 \x01(\bR\treconcile\x12#\n" +
-	"\rmax_interests\x18\x04 \x01(\rR\fmaxInterests\"&\n" +
+	"\rmax_interests\x18\x04 \x01(\rR\fmaxInterests\x12F\n" +
+	"\x10worker_positions\x18\x05 \x03(\v2\x1b.firebreak.cluster.v1.PointR\x0fworkerPositions\"&\n" +
 	"\fWatchRefused\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\"X\n" +
 	"\x14PrepareReseedRequest\x12\x12\n" +
@@ -8323,100 +8354,102 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	84,  // 73: firebreak.region.v1.WatchResponse.bookmark:type_name -> firebreak.region.v1.WatchBookmark
 	81,  // 74: firebreak.region.v1.WatchResponse.routed_apps:type_name -> firebreak.region.v1.RoutedApps
 	80,  // 75: firebreak.region.v1.WatchResponse.times:type_name -> firebreak.region.v1.ChangeTimes
-	116, // 76: firebreak.region.v1.WatchRow.row:type_name -> firebreak.cluster.v1.Row
-	113, // 77: firebreak.region.v1.WatchStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
-	92,  // 78: firebreak.region.v1.PrepareReseedResponse.changes:type_name -> firebreak.region.v1.TableChange
-	117, // 79: firebreak.region.v1.ReseedRequest.generation:type_name -> firebreak.cluster.v1.Generation
-	117, // 80: firebreak.region.v1.ReseedRequest.back:type_name -> firebreak.cluster.v1.Generation
-	5,   // 81: firebreak.region.v1.RecoverRequest.step:type_name -> firebreak.region.v1.RecoverStep
-	97,  // 82: firebreak.region.v1.RecoverResponse.checkpoints:type_name -> firebreak.region.v1.MergedCheckpoint
-	117, // 83: firebreak.region.v1.StatusResponse.generation:type_name -> firebreak.cluster.v1.Generation
-	102, // 84: firebreak.region.v1.StatusResponse.members:type_name -> firebreak.region.v1.Member
-	99,  // 85: firebreak.region.v1.StatusResponse.nodes:type_name -> firebreak.region.v1.StatusResponse
-	118, // 86: firebreak.region.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
-	117, // 87: firebreak.region.v1.StatusResponse.put_aside:type_name -> firebreak.cluster.v1.Generation
-	119, // 88: firebreak.region.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
-	115, // 89: firebreak.region.v1.WatchQueryRequest.args:type_name -> firebreak.cluster.v1.Value
-	28,  // 90: firebreak.region.v1.WatchQueryRequest.after:type_name -> firebreak.region.v1.After
-	105, // 91: firebreak.region.v1.WatchQueryResponse.opened:type_name -> firebreak.region.v1.QueryWatch
-	106, // 92: firebreak.region.v1.WatchQueryResponse.row:type_name -> firebreak.region.v1.QueryRow
-	108, // 93: firebreak.region.v1.WatchQueryResponse.change:type_name -> firebreak.region.v1.QueryChange
-	107, // 94: firebreak.region.v1.WatchQueryResponse.resync:type_name -> firebreak.region.v1.QueryResync
-	116, // 95: firebreak.region.v1.QueryRow.cells:type_name -> firebreak.cluster.v1.Row
-	6,   // 96: firebreak.region.v1.QueryChange.kind:type_name -> firebreak.region.v1.QueryChangeKind
-	106, // 97: firebreak.region.v1.QueryChange.row:type_name -> firebreak.region.v1.QueryRow
-	115, // 98: firebreak.region.v1.Statement.args:type_name -> firebreak.cluster.v1.Value
-	109, // 99: firebreak.region.v1.ExecRequest.statements:type_name -> firebreak.region.v1.Statement
-	112, // 100: firebreak.region.v1.ExecResponse.results:type_name -> firebreak.region.v1.StatementResult
-	43,  // 101: firebreak.region.v1.ExecResponse.written:type_name -> firebreak.region.v1.Written
-	116, // 102: firebreak.region.v1.StatementResult.rows:type_name -> firebreak.cluster.v1.Row
-	29,  // 103: firebreak.region.v1.RegionService.Publish:input_type -> firebreak.region.v1.PublishRequest
-	44,  // 104: firebreak.region.v1.RegionService.PublishStream:input_type -> firebreak.region.v1.PublishStreamRequest
-	46,  // 105: firebreak.region.v1.RegionService.Withdraw:input_type -> firebreak.region.v1.WithdrawRequest
-	50,  // 106: firebreak.region.v1.RegionService.EndBoot:input_type -> firebreak.region.v1.EndBootRequest
-	52,  // 107: firebreak.region.v1.RegionService.Reconcile:input_type -> firebreak.region.v1.ReconcileRequest
-	55,  // 108: firebreak.region.v1.RegionService.SetHealth:input_type -> firebreak.region.v1.SetHealthRequest
-	58,  // 109: firebreak.region.v1.RegionService.SetWorker:input_type -> firebreak.region.v1.SetWorkerRequest
-	48,  // 110: firebreak.region.v1.RegionService.DrainMachines:input_type -> firebreak.region.v1.DrainMachinesRequest
-	32,  // 111: firebreak.region.v1.RegionService.Move:input_type -> firebreak.region.v1.MoveRequest
-	34,  // 112: firebreak.region.v1.RegionService.Destroy:input_type -> firebreak.region.v1.DestroyRequest
-	36,  // 113: firebreak.region.v1.RegionService.Instructions:input_type -> firebreak.region.v1.InstructionsRequest
-	37,  // 114: firebreak.region.v1.RegionService.ReportProblems:input_type -> firebreak.region.v1.ReportProblemsRequest
-	60,  // 115: firebreak.region.v1.RegionService.CountMachines:input_type -> firebreak.region.v1.CountMachinesRequest
-	64,  // 116: firebreak.region.v1.RegionService.GetMachine:input_type -> firebreak.region.v1.GetMachineRequest
-	9,   // 117: firebreak.region.v1.RegionService.GetAppHistory:input_type -> firebreak.region.v1.GetAppHistoryRequest
-	66,  // 118: firebreak.region.v1.RegionService.ListMachines:input_type -> firebreak.region.v1.ListMachinesRequest
-	68,  // 119: firebreak.region.v1.RegionService.Query:input_type -> firebreak.region.v1.QueryRequest
-	71,  // 120: firebreak.region.v1.RegionService.Wait:input_type -> firebreak.region.v1.WaitRequest
-	74,  // 121: firebreak.region.v1.RegionService.Watch:input_type -> firebreak.region.v1.WatchRequest
-	103, // 122: firebreak.region.v1.RegionService.WatchQuery:input_type -> firebreak.region.v1.WatchQueryRequest
-	110, // 123: firebreak.region.v1.RegionService.Exec:input_type -> firebreak.region.v1.ExecRequest
-	98,  // 124: firebreak.region.v1.RegionService.Status:input_type -> firebreak.region.v1.StatusRequest
-	100, // 125: firebreak.region.v1.RegionService.ReportContact:input_type -> firebreak.region.v1.ReportContactRequest
-	90,  // 126: firebreak.region.v1.RegionService.PrepareReseed:input_type -> firebreak.region.v1.PrepareReseedRequest
-	93,  // 127: firebreak.region.v1.RegionService.Reseed:input_type -> firebreak.region.v1.ReseedRequest
-	95,  // 128: firebreak.region.v1.RegionService.Recover:input_type -> firebreak.region.v1.RecoverRequest
-	14,  // 129: firebreak.region.v1.RegionService.PlanSchema:input_type -> firebreak.region.v1.PlanSchemaRequest
-	18,  // 130: firebreak.region.v1.RegionService.ApplySchema:input_type -> firebreak.region.v1.ApplySchemaRequest
-	20,  // 131: firebreak.region.v1.RegionService.AddSchema:input_type -> firebreak.region.v1.AddSchemaRequest
-	22,  // 132: firebreak.region.v1.RegionService.SchemaStatus:input_type -> firebreak.region.v1.SchemaStatusRequest
-	25,  // 133: firebreak.region.v1.RegionService.SchemaHistory:input_type -> firebreak.region.v1.SchemaHistoryRequest
-	30,  // 134: firebreak.region.v1.RegionService.Publish:output_type -> firebreak.region.v1.PublishResponse
-	45,  // 135: firebreak.region.v1.RegionService.PublishStream:output_type -> firebreak.region.v1.PublishStreamResponse
-	47,  // 136: firebreak.region.v1.RegionService.Withdraw:output_type -> firebreak.region.v1.WithdrawResponse
-	51,  // 137: firebreak.region.v1.RegionService.EndBoot:output_type -> firebreak.region.v1.EndBootResponse
-	54,  // 138: firebreak.region.v1.RegionService.Reconcile:output_type -> firebreak.region.v1.ReconcileResponse
-	57,  // 139: firebreak.region.v1.RegionService.SetHealth:output_type -> firebreak.region.v1.SetHealthResponse
-	59,  // 140: firebreak.region.v1.RegionService.SetWorker:output_type -> firebreak.region.v1.SetWorkerResponse
-	49,  // 141: firebreak.region.v1.RegionService.DrainMachines:output_type -> firebreak.region.v1.DrainMachinesResponse
-	33,  // 142: firebreak.region.v1.RegionService.Move:output_type -> firebreak.region.v1.MoveResponse
-	35,  // 143: firebreak.region.v1.RegionService.Destroy:output_type -> firebreak.region.v1.DestroyResponse
-	40,  // 144: firebreak.region.v1.RegionService.Instructions:output_type -> firebreak.region.v1.InstructionsResponse
-	38,  // 145: firebreak.region.v1.RegionService.ReportProblems:output_type -> firebreak.region.v1.ReportProblemsResponse
-	61,  // 146: firebreak.region.v1.RegionService.CountMachines:output_type -> firebreak.region.v1.CountMachinesResponse
-	65,  // 147: firebreak.region.v1.RegionService.GetMachine:output_type -> firebreak.region.v1.GetMachineResponse
-	10,  // 148: firebreak.region.v1.RegionService.GetAppHistory:output_type -> firebreak.region.v1.GetAppHistoryResponse
-	67,  // 149: firebreak.region.v1.RegionService.ListMachines:output_type -> firebreak.region.v1.ListMachinesResponse
-	69,  // 150: firebreak.region.v1.RegionService.Query:output_type -> firebreak.region.v1.QueryResponse
-	72,  // 151: firebreak.region.v1.RegionService.Wait:output_type -> firebreak.region.v1.WaitResponse
-	79,  // 152: firebreak.region.v1.RegionService.Watch:output_type -> firebreak.region.v1.WatchResponse
-	104, // 153: firebreak.region.v1.RegionService.WatchQuery:output_type -> firebreak.region.v1.WatchQueryResponse
-	111, // 154: firebreak.region.v1.RegionService.Exec:output_type -> firebreak.region.v1.ExecResponse
-	99,  // 155: firebreak.region.v1.RegionService.Status:output_type -> firebreak.region.v1.StatusResponse
-	101, // 156: firebreak.region.v1.RegionService.ReportContact:output_type -> firebreak.region.v1.ReportContactResponse
-	91,  // 157: firebreak.region.v1.RegionService.PrepareReseed:output_type -> firebreak.region.v1.PrepareReseedResponse
-	94,  // 158: firebreak.region.v1.RegionService.Reseed:output_type -> firebreak.region.v1.ReseedResponse
-	96,  // 159: firebreak.region.v1.RegionService.Recover:output_type -> firebreak.region.v1.RecoverResponse
-	15,  // 160: firebreak.region.v1.RegionService.PlanSchema:output_type -> firebreak.region.v1.PlanSchemaResponse
-	19,  // 161: firebreak.region.v1.RegionService.ApplySchema:output_type -> firebreak.region.v1.ApplySchemaResponse
-	21,  // 162: firebreak.region.v1.RegionService.AddSchema:output_type -> firebreak.region.v1.AddSchemaResponse
-	23,  // 163: firebreak.region.v1.RegionService.SchemaStatus:output_type -> firebreak.region.v1.SchemaStatusResponse
-	26,  // 164: firebreak.region.v1.RegionService.SchemaHistory:output_type -> firebreak.region.v1.SchemaHistoryResponse
-	134, // [134:165] is the sub-list for method output_type
-	103, // [103:134] is the sub-list for method input_type
-	103, // [103:103] is the sub-list for extension type_name
-	103, // [103:103] is the sub-list for extension extendee
-	0,   // [0:103] is the sub-list for field type_name
+	114, // 76: firebreak.region.v1.WatchResponse.worker_position:type_name -> firebreak.cluster.v1.Point
+	116, // 77: firebreak.region.v1.WatchRow.row:type_name -> firebreak.cluster.v1.Row
+	113, // 78: firebreak.region.v1.WatchStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
+	114, // 79: firebreak.region.v1.WatchStatus.worker_positions:type_name -> firebreak.cluster.v1.Point
+	92,  // 80: firebreak.region.v1.PrepareReseedResponse.changes:type_name -> firebreak.region.v1.TableChange
+	117, // 81: firebreak.region.v1.ReseedRequest.generation:type_name -> firebreak.cluster.v1.Generation
+	117, // 82: firebreak.region.v1.ReseedRequest.back:type_name -> firebreak.cluster.v1.Generation
+	5,   // 83: firebreak.region.v1.RecoverRequest.step:type_name -> firebreak.region.v1.RecoverStep
+	97,  // 84: firebreak.region.v1.RecoverResponse.checkpoints:type_name -> firebreak.region.v1.MergedCheckpoint
+	117, // 85: firebreak.region.v1.StatusResponse.generation:type_name -> firebreak.cluster.v1.Generation
+	102, // 86: firebreak.region.v1.StatusResponse.members:type_name -> firebreak.region.v1.Member
+	99,  // 87: firebreak.region.v1.StatusResponse.nodes:type_name -> firebreak.region.v1.StatusResponse
+	118, // 88: firebreak.region.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
+	117, // 89: firebreak.region.v1.StatusResponse.put_aside:type_name -> firebreak.cluster.v1.Generation
+	119, // 90: firebreak.region.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
+	115, // 91: firebreak.region.v1.WatchQueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	28,  // 92: firebreak.region.v1.WatchQueryRequest.after:type_name -> firebreak.region.v1.After
+	105, // 93: firebreak.region.v1.WatchQueryResponse.opened:type_name -> firebreak.region.v1.QueryWatch
+	106, // 94: firebreak.region.v1.WatchQueryResponse.row:type_name -> firebreak.region.v1.QueryRow
+	108, // 95: firebreak.region.v1.WatchQueryResponse.change:type_name -> firebreak.region.v1.QueryChange
+	107, // 96: firebreak.region.v1.WatchQueryResponse.resync:type_name -> firebreak.region.v1.QueryResync
+	116, // 97: firebreak.region.v1.QueryRow.cells:type_name -> firebreak.cluster.v1.Row
+	6,   // 98: firebreak.region.v1.QueryChange.kind:type_name -> firebreak.region.v1.QueryChangeKind
+	106, // 99: firebreak.region.v1.QueryChange.row:type_name -> firebreak.region.v1.QueryRow
+	115, // 100: firebreak.region.v1.Statement.args:type_name -> firebreak.cluster.v1.Value
+	109, // 101: firebreak.region.v1.ExecRequest.statements:type_name -> firebreak.region.v1.Statement
+	112, // 102: firebreak.region.v1.ExecResponse.results:type_name -> firebreak.region.v1.StatementResult
+	43,  // 103: firebreak.region.v1.ExecResponse.written:type_name -> firebreak.region.v1.Written
+	116, // 104: firebreak.region.v1.StatementResult.rows:type_name -> firebreak.cluster.v1.Row
+	29,  // 105: firebreak.region.v1.RegionService.Publish:input_type -> firebreak.region.v1.PublishRequest
+	44,  // 106: firebreak.region.v1.RegionService.PublishStream:input_type -> firebreak.region.v1.PublishStreamRequest
+	46,  // 107: firebreak.region.v1.RegionService.Withdraw:input_type -> firebreak.region.v1.WithdrawRequest
+	50,  // 108: firebreak.region.v1.RegionService.EndBoot:input_type -> firebreak.region.v1.EndBootRequest
+	52,  // 109: firebreak.region.v1.RegionService.Reconcile:input_type -> firebreak.region.v1.ReconcileRequest
+	55,  // 110: firebreak.region.v1.RegionService.SetHealth:input_type -> firebreak.region.v1.SetHealthRequest
+	58,  // 111: firebreak.region.v1.RegionService.SetWorker:input_type -> firebreak.region.v1.SetWorkerRequest
+	48,  // 112: firebreak.region.v1.RegionService.DrainMachines:input_type -> firebreak.region.v1.DrainMachinesRequest
+	32,  // 113: firebreak.region.v1.RegionService.Move:input_type -> firebreak.region.v1.MoveRequest
+	34,  // 114: firebreak.region.v1.RegionService.Destroy:input_type -> firebreak.region.v1.DestroyRequest
+	36,  // 115: firebreak.region.v1.RegionService.Instructions:input_type -> firebreak.region.v1.InstructionsRequest
+	37,  // 116: firebreak.region.v1.RegionService.ReportProblems:input_type -> firebreak.region.v1.ReportProblemsRequest
+	60,  // 117: firebreak.region.v1.RegionService.CountMachines:input_type -> firebreak.region.v1.CountMachinesRequest
+	64,  // 118: firebreak.region.v1.RegionService.GetMachine:input_type -> firebreak.region.v1.GetMachineRequest
+	9,   // 119: firebreak.region.v1.RegionService.GetAppHistory:input_type -> firebreak.region.v1.GetAppHistoryRequest
+	66,  // 120: firebreak.region.v1.RegionService.ListMachines:input_type -> firebreak.region.v1.ListMachinesRequest
+	68,  // 121: firebreak.region.v1.RegionService.Query:input_type -> firebreak.region.v1.QueryRequest
+	71,  // 122: firebreak.region.v1.RegionService.Wait:input_type -> firebreak.region.v1.WaitRequest
+	74,  // 123: firebreak.region.v1.RegionService.Watch:input_type -> firebreak.region.v1.WatchRequest
+	103, // 124: firebreak.region.v1.RegionService.WatchQuery:input_type -> firebreak.region.v1.WatchQueryRequest
+	110, // 125: firebreak.region.v1.RegionService.Exec:input_type -> firebreak.region.v1.ExecRequest
+	98,  // 126: firebreak.region.v1.RegionService.Status:input_type -> firebreak.region.v1.StatusRequest
+	100, // 127: firebreak.region.v1.RegionService.ReportContact:input_type -> firebreak.region.v1.ReportContactRequest
+	90,  // 128: firebreak.region.v1.RegionService.PrepareReseed:input_type -> firebreak.region.v1.PrepareReseedRequest
+	93,  // 129: firebreak.region.v1.RegionService.Reseed:input_type -> firebreak.region.v1.ReseedRequest
+	95,  // 130: firebreak.region.v1.RegionService.Recover:input_type -> firebreak.region.v1.RecoverRequest
+	14,  // 131: firebreak.region.v1.RegionService.PlanSchema:input_type -> firebreak.region.v1.PlanSchemaRequest
+	18,  // 132: firebreak.region.v1.RegionService.ApplySchema:input_type -> firebreak.region.v1.ApplySchemaRequest
+	20,  // 133: firebreak.region.v1.RegionService.AddSchema:input_type -> firebreak.region.v1.AddSchemaRequest
+	22,  // 134: firebreak.region.v1.RegionService.SchemaStatus:input_type -> firebreak.region.v1.SchemaStatusRequest
+	25,  // 135: firebreak.region.v1.RegionService.SchemaHistory:input_type -> firebreak.region.v1.SchemaHistoryRequest
+	30,  // 136: firebreak.region.v1.RegionService.Publish:output_type -> firebreak.region.v1.PublishResponse
+	45,  // 137: firebreak.region.v1.RegionService.PublishStream:output_type -> firebreak.region.v1.PublishStreamResponse
+	47,  // 138: firebreak.region.v1.RegionService.Withdraw:output_type -> firebreak.region.v1.WithdrawResponse
+	51,  // 139: firebreak.region.v1.RegionService.EndBoot:output_type -> firebreak.region.v1.EndBootResponse
+	54,  // 140: firebreak.region.v1.RegionService.Reconcile:output_type -> firebreak.region.v1.ReconcileResponse
+	57,  // 141: firebreak.region.v1.RegionService.SetHealth:output_type -> firebreak.region.v1.SetHealthResponse
+	59,  // 142: firebreak.region.v1.RegionService.SetWorker:output_type -> firebreak.region.v1.SetWorkerResponse
+	49,  // 143: firebreak.region.v1.RegionService.DrainMachines:output_type -> firebreak.region.v1.DrainMachinesResponse
+	33,  // 144: firebreak.region.v1.RegionService.Move:output_type -> firebreak.region.v1.MoveResponse
+	35,  // 145: firebreak.region.v1.RegionService.Destroy:output_type -> firebreak.region.v1.DestroyResponse
+	40,  // 146: firebreak.region.v1.RegionService.Instructions:output_type -> firebreak.region.v1.InstructionsResponse
+	38,  // 147: firebreak.region.v1.RegionService.ReportProblems:output_type -> firebreak.region.v1.ReportProblemsResponse
+	61,  // 148: firebreak.region.v1.RegionService.CountMachines:output_type -> firebreak.region.v1.CountMachinesResponse
+	65,  // 149: firebreak.region.v1.RegionService.GetMachine:output_type -> firebreak.region.v1.GetMachineResponse
+	10,  // 150: firebreak.region.v1.RegionService.GetAppHistory:output_type -> firebreak.region.v1.GetAppHistoryResponse
+	67,  // 151: firebreak.region.v1.RegionService.ListMachines:output_type -> firebreak.region.v1.ListMachinesResponse
+	69,  // 152: firebreak.region.v1.RegionService.Query:output_type -> firebreak.region.v1.QueryResponse
+	72,  // 153: firebreak.region.v1.RegionService.Wait:output_type -> firebreak.region.v1.WaitResponse
+	79,  // 154: firebreak.region.v1.RegionService.Watch:output_type -> firebreak.region.v1.WatchResponse
+	104, // 155: firebreak.region.v1.RegionService.WatchQuery:output_type -> firebreak.region.v1.WatchQueryResponse
+	111, // 156: firebreak.region.v1.RegionService.Exec:output_type -> firebreak.region.v1.ExecResponse
+	99,  // 157: firebreak.region.v1.RegionService.Status:output_type -> firebreak.region.v1.StatusResponse
+	101, // 158: firebreak.region.v1.RegionService.ReportContact:output_type -> firebreak.region.v1.ReportContactResponse
+	91,  // 159: firebreak.region.v1.RegionService.PrepareReseed:output_type -> firebreak.region.v1.PrepareReseedResponse
+	94,  // 160: firebreak.region.v1.RegionService.Reseed:output_type -> firebreak.region.v1.ReseedResponse
+	96,  // 161: firebreak.region.v1.RegionService.Recover:output_type -> firebreak.region.v1.RecoverResponse
+	15,  // 162: firebreak.region.v1.RegionService.PlanSchema:output_type -> firebreak.region.v1.PlanSchemaResponse
+	19,  // 163: firebreak.region.v1.RegionService.ApplySchema:output_type -> firebreak.region.v1.ApplySchemaResponse
+	21,  // 164: firebreak.region.v1.RegionService.AddSchema:output_type -> firebreak.region.v1.AddSchemaResponse
+	23,  // 165: firebreak.region.v1.RegionService.SchemaStatus:output_type -> firebreak.region.v1.SchemaStatusResponse
+	26,  // 166: firebreak.region.v1.RegionService.SchemaHistory:output_type -> firebreak.region.v1.SchemaHistoryResponse
+	136, // [136:167] is the sub-list for method output_type
+	105, // [105:136] is the sub-list for method input_type
+	105, // [105:105] is the sub-list for extension type_name
+	105, // [105:105] is the sub-list for extension extendee
+	0,   // [0:105] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_region_v1_region_proto_init() }

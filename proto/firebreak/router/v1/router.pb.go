@@ -660,6 +660,8 @@ type WatchRequest struct {
 	//	*WatchRequest_Answer
 	//	*WatchRequest_Goodbye
 	//	*WatchRequest_Confirmation
+	//	*WatchRequest_Progress
+	//	*WatchRequest_HomeApp
 	//	*WatchRequest_RouteTable
 	Part          isWatchRequest_Part `protobuf_oneof:"part"`
 	unknownFields protoimpl.UnknownFields
@@ -775,6 +777,24 @@ func (x *WatchRequest) GetConfirmation() *Confirmation {
 	return nil
 }
 
+func (x *WatchRequest) GetProgress() *CheckProgress {
+	if x != nil {
+		if x, ok := x.Part.(*WatchRequest_Progress); ok {
+			return x.Progress
+		}
+	}
+	return nil
+}
+
+func (x *WatchRequest) GetHomeApp() string {
+	if x != nil {
+		if x, ok := x.Part.(*WatchRequest_HomeApp); ok {
+			return x.HomeApp
+		}
+	}
+	return ""
+}
+
 func (x *WatchRequest) GetRouteTable() *RouteTable {
 	if x != nil {
 		if x, ok := x.Part.(*WatchRequest_RouteTable); ok {
@@ -820,6 +840,14 @@ type WatchRequest_Confirmation struct {
 	Confirmation *Confirmation `protobuf:"bytes,8,opt,name=confirmation,proto3,oneof"` // to a response with confirm
 }
 
+type WatchRequest_Progress struct {
+	Progress *CheckProgress `protobuf:"bytes,9,opt,name=progress,proto3,oneof"` // only in WatchHome
+}
+
+type WatchRequest_HomeApp struct {
+	HomeApp string `protobuf:"bytes,10,opt,name=home_app,json=homeApp,proto3,oneof"` // only in WatchHome: a node of the home has this app, even if the directory lacks it
+}
+
 type WatchRequest_RouteTable struct {
 	RouteTable *RouteTable `protobuf:"bytes,20,opt,name=route_table,json=routeTable,proto3,oneof"` // to a route_query
 }
@@ -839,6 +867,10 @@ func (*WatchRequest_Answer) isWatchRequest_Part() {}
 func (*WatchRequest_Goodbye) isWatchRequest_Part() {}
 
 func (*WatchRequest_Confirmation) isWatchRequest_Part() {}
+
+func (*WatchRequest_Progress) isWatchRequest_Part() {}
+
+func (*WatchRequest_HomeApp) isWatchRequest_Part() {}
 
 func (*WatchRequest_RouteTable) isWatchRequest_Part() {}
 
@@ -866,8 +898,11 @@ type WatchHello struct {
 	// Narrows all_apps to the apps of the home, and those with a route in a region that the client may
 	// use. Any other app leaves, even with machines, unless the client has added it by name. Older
 	// routers send all apps, and so does any router for a region with an older gateway.
-	ServedOnly    bool `protobuf:"varint,21,opt,name=served_only,json=servedOnly,proto3" json:"served_only,omitempty"`
-	RegionList    bool `protobuf:"varint,10,opt,name=region_list,json=regionList,proto3" json:"region_list,omitempty"` // send RegionList events; older routers ignore this field
+	ServedOnly bool `protobuf:"varint,21,opt,name=served_only,json=servedOnly,proto3" json:"served_only,omitempty"`
+	RegionList bool `protobuf:"varint,10,opt,name=region_list,json=regionList,proto3" json:"region_list,omitempty"` // send RegionList events; older routers ignore this field
+	// The client also calls WatchHome, so Watch reports its home as pruned for every app. Routers of
+	// release 0.5 ignore this field.
+	WithoutHome   bool `protobuf:"varint,22,opt,name=without_home,json=withoutHome,proto3" json:"without_home,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -993,6 +1028,75 @@ func (x *WatchHello) GetRegionList() bool {
 	return false
 }
 
+func (x *WatchHello) GetWithoutHome() bool {
+	if x != nil {
+		return x.WithoutHome
+	}
+	return false
+}
+
+// CheckProgress says that the proxy's check is still running. It shows the router that a missing
+// answer is not the network's fault.
+type CheckProgress struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ElapsedMs     uint32                 `protobuf:"varint,1,opt,name=elapsed_ms,json=elapsedMs,proto3" json:"elapsed_ms,omitempty"` // since the last such message, or since the check began
+	Hung          bool                   `protobuf:"varint,2,opt,name=hung,proto3" json:"hung,omitempty"`                            // the check has had its time; no further message follows before an answer
+	Apps          []string               `protobuf:"bytes,3,rep,name=apps,proto3" json:"apps,omitempty"`                             // with hung: the apps of the home whose changes may be the cause; at most 10,000
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckProgress) Reset() {
+	*x = CheckProgress{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckProgress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckProgress) ProtoMessage() {}
+
+func (x *CheckProgress) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckProgress.ProtoReflect.Descriptor instead.
+func (*CheckProgress) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *CheckProgress) GetElapsedMs() uint32 {
+	if x != nil {
+		return x.ElapsedMs
+	}
+	return 0
+}
+
+func (x *CheckProgress) GetHung() bool {
+	if x != nil {
+		return x.Hung
+	}
+	return false
+}
+
+func (x *CheckProgress) GetApps() []string {
+	if x != nil {
+		return x.Apps
+	}
+	return nil
+}
+
 // BatchAnswer says whether the client's proxy works with everything that came before a
 // batch_end. A late answer counts.
 type BatchAnswer struct {
@@ -1006,7 +1110,7 @@ type BatchAnswer struct {
 
 func (x *BatchAnswer) Reset() {
 	*x = BatchAnswer{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[9]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1018,7 +1122,7 @@ func (x *BatchAnswer) String() string {
 func (*BatchAnswer) ProtoMessage() {}
 
 func (x *BatchAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[9]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1031,7 +1135,7 @@ func (x *BatchAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchAnswer.ProtoReflect.Descriptor instead.
 func (*BatchAnswer) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{9}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *BatchAnswer) GetBatch() uint64 {
@@ -1063,7 +1167,7 @@ type Goodbye struct {
 
 func (x *Goodbye) Reset() {
 	*x = Goodbye{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[10]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1075,7 +1179,7 @@ func (x *Goodbye) String() string {
 func (*Goodbye) ProtoMessage() {}
 
 func (x *Goodbye) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[10]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1088,7 +1192,7 @@ func (x *Goodbye) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Goodbye.ProtoReflect.Descriptor instead.
 func (*Goodbye) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{10}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{11}
 }
 
 // Confirmation says that the client routes by the change that asked for it.
@@ -1100,7 +1204,7 @@ type Confirmation struct {
 
 func (x *Confirmation) Reset() {
 	*x = Confirmation{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[11]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1112,7 +1216,7 @@ func (x *Confirmation) String() string {
 func (*Confirmation) ProtoMessage() {}
 
 func (x *Confirmation) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[11]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1125,7 +1229,7 @@ func (x *Confirmation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmation.ProtoReflect.Descriptor instead.
 func (*Confirmation) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{11}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{12}
 }
 
 // EdgeReport is what a client says of itself, for operators.
@@ -1145,16 +1249,23 @@ type EdgeReport struct {
 	Place                 *Place                 `protobuf:"bytes,12,opt,name=place,proto3" json:"place,omitempty"`                                      // absent from older edges
 	Spills                []*Spill               `protobuf:"bytes,13,rep,name=spills,proto3" json:"spills,omitempty"`                                    // at most 100, sorted by app
 	Instance              *v1.Instance           `protobuf:"bytes,14,opt,name=instance,proto3" json:"instance,omitempty"`                                // the router sets it for an edge that has joined with a token
-	KeepsRoutes           bool                   `protobuf:"varint,20,opt,name=keeps_routes,json=keepsRoutes,proto3" json:"keeps_routes,omitempty"`      // the router copies it from the hello
-	ExposedApps           []string               `protobuf:"bytes,21,rep,name=exposed_apps,json=exposedApps,proto3" json:"exposed_apps,omitempty"`       // its proxy serves them although they have no route; the first 20 by name
-	ExposedCount          uint32                 `protobuf:"varint,22,opt,name=exposed_count,json=exposedCount,proto3" json:"exposed_count,omitempty"`   // of all such apps
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	// Why it takes its home's machines from the router: no-node (none answers) or no-ready-node. Empty if
+	// it takes them from a node, if it has no home, and from release 0.5.
+	HomeFallback string `protobuf:"bytes,15,opt,name=home_fallback,json=homeFallback,proto3" json:"home_fallback,omitempty"`
+	// The router puts here for how long the proxy's check has hung, or has failed each time. Zero
+	// until that has lasted 15 s.
+	CheckBrokenMs int64    `protobuf:"varint,16,opt,name=check_broken_ms,json=checkBrokenMs,proto3" json:"check_broken_ms,omitempty"`
+	CheckFailure  string   `protobuf:"bytes,17,opt,name=check_failure,json=checkFailure,proto3" json:"check_failure,omitempty"`  // with check_broken_ms: the error of the check; empty if it hangs
+	KeepsRoutes   bool     `protobuf:"varint,20,opt,name=keeps_routes,json=keepsRoutes,proto3" json:"keeps_routes,omitempty"`    // the router copies it from the hello
+	ExposedApps   []string `protobuf:"bytes,21,rep,name=exposed_apps,json=exposedApps,proto3" json:"exposed_apps,omitempty"`     // its proxy serves them although they have no route; the first 20 by name
+	ExposedCount  uint32   `protobuf:"varint,22,opt,name=exposed_count,json=exposedCount,proto3" json:"exposed_count,omitempty"` // of all such apps
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *EdgeReport) Reset() {
 	*x = EdgeReport{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[12]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1166,7 +1277,7 @@ func (x *EdgeReport) String() string {
 func (*EdgeReport) ProtoMessage() {}
 
 func (x *EdgeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[12]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1179,7 +1290,7 @@ func (x *EdgeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeReport.ProtoReflect.Descriptor instead.
 func (*EdgeReport) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{12}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *EdgeReport) GetName() string {
@@ -1280,6 +1391,27 @@ func (x *EdgeReport) GetInstance() *v1.Instance {
 	return nil
 }
 
+func (x *EdgeReport) GetHomeFallback() string {
+	if x != nil {
+		return x.HomeFallback
+	}
+	return ""
+}
+
+func (x *EdgeReport) GetCheckBrokenMs() int64 {
+	if x != nil {
+		return x.CheckBrokenMs
+	}
+	return 0
+}
+
+func (x *EdgeReport) GetCheckFailure() string {
+	if x != nil {
+		return x.CheckFailure
+	}
+	return ""
+}
+
 func (x *EdgeReport) GetKeepsRoutes() bool {
 	if x != nil {
 		return x.KeepsRoutes
@@ -1315,7 +1447,7 @@ type Place struct {
 
 func (x *Place) Reset() {
 	*x = Place{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[13]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1327,7 +1459,7 @@ func (x *Place) String() string {
 func (*Place) ProtoMessage() {}
 
 func (x *Place) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[13]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1340,7 +1472,7 @@ func (x *Place) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Place.ProtoReflect.Descriptor instead.
 func (*Place) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{13}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Place) GetHome() string {
@@ -1389,7 +1521,7 @@ type Spill struct {
 
 func (x *Spill) Reset() {
 	*x = Spill{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[14]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1401,7 +1533,7 @@ func (x *Spill) String() string {
 func (*Spill) ProtoMessage() {}
 
 func (x *Spill) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[14]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1414,7 +1546,7 @@ func (x *Spill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spill.ProtoReflect.Descriptor instead.
 func (*Spill) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{14}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Spill) GetApp() string {
@@ -1440,7 +1572,7 @@ type WatchAck struct {
 
 func (x *WatchAck) Reset() {
 	*x = WatchAck{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[15]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1452,7 +1584,7 @@ func (x *WatchAck) String() string {
 func (*WatchAck) ProtoMessage() {}
 
 func (x *WatchAck) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[15]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1465,7 +1597,7 @@ func (x *WatchAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchAck.ProtoReflect.Descriptor instead.
 func (*WatchAck) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{15}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *WatchAck) GetPosition() []byte {
@@ -1493,6 +1625,7 @@ type WatchResponse struct {
 	//	*WatchResponse_BatchEnd
 	//	*WatchResponse_Held
 	//	*WatchResponse_RegionList
+	//	*WatchResponse_Verdicts
 	//	*WatchResponse_RouteDecisions
 	//	*WatchResponse_RouteQuery
 	Event   isWatchResponse_Event `protobuf_oneof:"event"`
@@ -1501,14 +1634,16 @@ type WatchResponse struct {
 	// Where a client goes on, at any router, if this is the last that it took of
 	// this app in this region. It takes the place of the one before; a reset, a
 	// machine or a gone without one ends that.
-	Position      []byte `protobuf:"bytes,9,opt,name=position,proto3" json:"position,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Position       []byte    `protobuf:"bytes,9,opt,name=position,proto3" json:"position,omitempty"`
+	WithoutHome    bool      `protobuf:"varint,19,opt,name=without_home,json=withoutHome,proto3" json:"without_home,omitempty"`         // in the first message, if the router honors that field of the hello
+	WorkerPosition *v1.Point `protobuf:"bytes,22,opt,name=worker_position,json=workerPosition,proto3" json:"worker_position,omitempty"` // only in WatchHome: as the region sent it with this machine or gone
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[16]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1520,7 +1655,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[16]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1533,7 +1668,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{16}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *WatchResponse) GetApp() string {
@@ -1665,6 +1800,15 @@ func (x *WatchResponse) GetRegionList() *RegionList {
 	return nil
 }
 
+func (x *WatchResponse) GetVerdicts() *Verdicts {
+	if x != nil {
+		if x, ok := x.Event.(*WatchResponse_Verdicts); ok {
+			return x.Verdicts
+		}
+	}
+	return nil
+}
+
 func (x *WatchResponse) GetRouteDecisions() *v12.RouteDecisions {
 	if x != nil {
 		if x, ok := x.Event.(*WatchResponse_RouteDecisions); ok {
@@ -1700,6 +1844,20 @@ func (x *WatchResponse) GetConfirm() bool {
 func (x *WatchResponse) GetPosition() []byte {
 	if x != nil {
 		return x.Position
+	}
+	return nil
+}
+
+func (x *WatchResponse) GetWithoutHome() bool {
+	if x != nil {
+		return x.WithoutHome
+	}
+	return false
+}
+
+func (x *WatchResponse) GetWorkerPosition() *v1.Point {
+	if x != nil {
+		return x.WorkerPosition
 	}
 	return nil
 }
@@ -1756,6 +1914,10 @@ type WatchResponse_RegionList struct {
 	RegionList *RegionList `protobuf:"bytes,17,opt,name=region_list,json=regionList,proto3,oneof"` // only to clients that ask for it; of all apps
 }
 
+type WatchResponse_Verdicts struct {
+	Verdicts *Verdicts `protobuf:"bytes,18,opt,name=verdicts,proto3,oneof"` // only in WatchHome; of all apps
+}
+
 type WatchResponse_RouteDecisions struct {
 	RouteDecisions *v12.RouteDecisions `protobuf:"bytes,20,opt,name=route_decisions,json=routeDecisions,proto3,oneof"` // only with keeps_routes: before the first machine, and after each change
 }
@@ -1788,9 +1950,159 @@ func (*WatchResponse_Held) isWatchResponse_Event() {}
 
 func (*WatchResponse_RegionList) isWatchResponse_Event() {}
 
+func (*WatchResponse_Verdicts) isWatchResponse_Event() {}
+
 func (*WatchResponse_RouteDecisions) isWatchResponse_Event() {}
 
 func (*WatchResponse_RouteQuery) isWatchResponse_Event() {}
+
+// Verdicts says which changes of its home a proxy must not take from its node yet. It replaces the
+// message before. The other two verdicts are machines: one with on_trial means "try this version", and
+// any other means "go". A change without a verdict applies after a second.
+type Verdicts struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	WaitingApps    []string               `protobuf:"bytes,1,rep,name=waiting_apps,json=waitingApps,proto3" json:"waiting_apps,omitempty"`          // their changes wait longer by waited_ms
+	WaitedMs       uint32                 `protobuf:"varint,2,opt,name=waited_ms,json=waitedMs,proto3" json:"waited_ms,omitempty"`                  // for how long canaries have been busy with them since the last message
+	HeldApps       []string               `protobuf:"bytes,3,rep,name=held_apps,json=heldApps,proto3" json:"held_apps,omitempty"`                   // the changes that they have now wait until the router says go
+	DeniedMachines []*DeniedMachine       `protobuf:"bytes,4,rep,name=denied_machines,json=deniedMachines,proto3" json:"denied_machines,omitempty"` // likewise
+	DeniedApps     []string               `protobuf:"bytes,5,rep,name=denied_apps,json=deniedApps,proto3" json:"denied_apps,omitempty"`             // likewise, and their withdrawals too: the router's control file denies them
+	Outdated       bool                   `protobuf:"varint,6,opt,name=outdated,proto3" json:"outdated,omitempty"`                                  // the router does not see the home, so only denied_apps counts
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *Verdicts) Reset() {
+	*x = Verdicts{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Verdicts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Verdicts) ProtoMessage() {}
+
+func (x *Verdicts) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Verdicts.ProtoReflect.Descriptor instead.
+func (*Verdicts) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *Verdicts) GetWaitingApps() []string {
+	if x != nil {
+		return x.WaitingApps
+	}
+	return nil
+}
+
+func (x *Verdicts) GetWaitedMs() uint32 {
+	if x != nil {
+		return x.WaitedMs
+	}
+	return 0
+}
+
+func (x *Verdicts) GetHeldApps() []string {
+	if x != nil {
+		return x.HeldApps
+	}
+	return nil
+}
+
+func (x *Verdicts) GetDeniedMachines() []*DeniedMachine {
+	if x != nil {
+		return x.DeniedMachines
+	}
+	return nil
+}
+
+func (x *Verdicts) GetDeniedApps() []string {
+	if x != nil {
+		return x.DeniedApps
+	}
+	return nil
+}
+
+func (x *Verdicts) GetOutdated() bool {
+	if x != nil {
+		return x.Outdated
+	}
+	return false
+}
+
+// DeniedMachine is a machine whose newest version an operator has denied.
+type DeniedMachine struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	App           string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
+	Worker        string                 `protobuf:"bytes,2,opt,name=worker,proto3" json:"worker,omitempty"`
+	Id            string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeniedMachine) Reset() {
+	*x = DeniedMachine{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeniedMachine) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeniedMachine) ProtoMessage() {}
+
+func (x *DeniedMachine) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeniedMachine.ProtoReflect.Descriptor instead.
+func (*DeniedMachine) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *DeniedMachine) GetApp() string {
+	if x != nil {
+		return x.App
+	}
+	return ""
+}
+
+func (x *DeniedMachine) GetWorker() string {
+	if x != nil {
+		return x.Worker
+	}
+	return ""
+}
+
+func (x *DeniedMachine) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
 
 // RegionList has the settings of all regions, and replaces the list before. It comes before the
 // first machine of a region, and whenever a setting changes.
@@ -1803,7 +2115,7 @@ type RegionList struct {
 
 func (x *RegionList) Reset() {
 	*x = RegionList{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[17]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1815,7 +2127,7 @@ func (x *RegionList) String() string {
 func (*RegionList) ProtoMessage() {}
 
 func (x *RegionList) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[17]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1828,7 +2140,7 @@ func (x *RegionList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionList.ProtoReflect.Descriptor instead.
 func (*RegionList) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{17}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RegionList) GetRegions() []*RegionInfo {
@@ -1848,7 +2160,7 @@ type BatchEnd struct {
 
 func (x *BatchEnd) Reset() {
 	*x = BatchEnd{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[18]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1860,7 +2172,7 @@ func (x *BatchEnd) String() string {
 func (*BatchEnd) ProtoMessage() {}
 
 func (x *BatchEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[18]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1873,7 +2185,7 @@ func (x *BatchEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchEnd.ProtoReflect.Descriptor instead.
 func (*BatchEnd) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{18}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *BatchEnd) GetBatch() uint64 {
@@ -1895,7 +2207,7 @@ type MachineHeld struct {
 
 func (x *MachineHeld) Reset() {
 	*x = MachineHeld{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[19]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1907,7 +2219,7 @@ func (x *MachineHeld) String() string {
 func (*MachineHeld) ProtoMessage() {}
 
 func (x *MachineHeld) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[19]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1920,7 +2232,7 @@ func (x *MachineHeld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineHeld.ProtoReflect.Descriptor instead.
 func (*MachineHeld) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{19}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *MachineHeld) GetWorker() string {
@@ -1945,7 +2257,7 @@ type RegionReset struct {
 
 func (x *RegionReset) Reset() {
 	*x = RegionReset{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1957,7 +2269,7 @@ func (x *RegionReset) String() string {
 func (*RegionReset) ProtoMessage() {}
 
 func (x *RegionReset) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1970,7 +2282,7 @@ func (x *RegionReset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionReset.ProtoReflect.Descriptor instead.
 func (*RegionReset) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{20}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{23}
 }
 
 type Bookmark struct {
@@ -1981,7 +2293,7 @@ type Bookmark struct {
 
 func (x *Bookmark) Reset() {
 	*x = Bookmark{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1993,7 +2305,7 @@ func (x *Bookmark) String() string {
 func (*Bookmark) ProtoMessage() {}
 
 func (x *Bookmark) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2006,7 +2318,7 @@ func (x *Bookmark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bookmark.ProtoReflect.Descriptor instead.
 func (*Bookmark) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{21}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{24}
 }
 
 // AppLeft ends the watch of an app that the client has not added by name: it has
@@ -2020,7 +2332,7 @@ type AppLeft struct {
 
 func (x *AppLeft) Reset() {
 	*x = AppLeft{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2032,7 +2344,7 @@ func (x *AppLeft) String() string {
 func (*AppLeft) ProtoMessage() {}
 
 func (x *AppLeft) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2045,7 +2357,7 @@ func (x *AppLeft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppLeft.ProtoReflect.Descriptor instead.
 func (*AppLeft) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{22}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{25}
 }
 
 // ListStatus says whether the list of regions is current. Sent when that
@@ -2060,7 +2372,7 @@ type ListStatus struct {
 
 func (x *ListStatus) Reset() {
 	*x = ListStatus{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2072,7 +2384,7 @@ func (x *ListStatus) String() string {
 func (*ListStatus) ProtoMessage() {}
 
 func (x *ListStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2085,7 +2397,7 @@ func (x *ListStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStatus.ProtoReflect.Descriptor instead.
 func (*ListStatus) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{23}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListStatus) GetCurrent() bool {
@@ -2110,7 +2422,7 @@ type RegionSynced struct {
 
 func (x *RegionSynced) Reset() {
 	*x = RegionSynced{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2122,7 +2434,7 @@ func (x *RegionSynced) String() string {
 func (*RegionSynced) ProtoMessage() {}
 
 func (x *RegionSynced) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2135,7 +2447,7 @@ func (x *RegionSynced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionSynced.ProtoReflect.Descriptor instead.
 func (*RegionSynced) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{24}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{27}
 }
 
 type AppSynced struct {
@@ -2148,7 +2460,7 @@ type AppSynced struct {
 
 func (x *AppSynced) Reset() {
 	*x = AppSynced{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2160,7 +2472,7 @@ func (x *AppSynced) String() string {
 func (*AppSynced) ProtoMessage() {}
 
 func (x *AppSynced) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2173,7 +2485,7 @@ func (x *AppSynced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppSynced.ProtoReflect.Descriptor instead.
 func (*AppSynced) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{25}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *AppSynced) GetComplete() bool {
@@ -2202,7 +2514,7 @@ type RegionStatus struct {
 
 func (x *RegionStatus) Reset() {
 	*x = RegionStatus{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2214,7 +2526,7 @@ func (x *RegionStatus) String() string {
 func (*RegionStatus) ProtoMessage() {}
 
 func (x *RegionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2227,7 +2539,7 @@ func (x *RegionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionStatus.ProtoReflect.Descriptor instead.
 func (*RegionStatus) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{26}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RegionStatus) GetCoverage() *v1.Coverage {
@@ -2259,7 +2571,7 @@ type ListAppHealthRequest struct {
 
 func (x *ListAppHealthRequest) Reset() {
 	*x = ListAppHealthRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2271,7 +2583,7 @@ func (x *ListAppHealthRequest) String() string {
 func (*ListAppHealthRequest) ProtoMessage() {}
 
 func (x *ListAppHealthRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2284,7 +2596,7 @@ func (x *ListAppHealthRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAppHealthRequest.ProtoReflect.Descriptor instead.
 func (*ListAppHealthRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{27}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{30}
 }
 
 type ListAppHealthResponse struct {
@@ -2298,7 +2610,7 @@ type ListAppHealthResponse struct {
 
 func (x *ListAppHealthResponse) Reset() {
 	*x = ListAppHealthResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2310,7 +2622,7 @@ func (x *ListAppHealthResponse) String() string {
 func (*ListAppHealthResponse) ProtoMessage() {}
 
 func (x *ListAppHealthResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2323,7 +2635,7 @@ func (x *ListAppHealthResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAppHealthResponse.ProtoReflect.Descriptor instead.
 func (*ListAppHealthResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{28}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ListAppHealthResponse) GetApp() string {
@@ -2355,7 +2667,7 @@ type ListRegionsRequest struct {
 
 func (x *ListRegionsRequest) Reset() {
 	*x = ListRegionsRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2367,7 +2679,7 @@ func (x *ListRegionsRequest) String() string {
 func (*ListRegionsRequest) ProtoMessage() {}
 
 func (x *ListRegionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2380,7 +2692,7 @@ func (x *ListRegionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionsRequest.ProtoReflect.Descriptor instead.
 func (*ListRegionsRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{29}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{32}
 }
 
 type ListRegionsResponse struct {
@@ -2392,7 +2704,7 @@ type ListRegionsResponse struct {
 
 func (x *ListRegionsResponse) Reset() {
 	*x = ListRegionsResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2404,7 +2716,7 @@ func (x *ListRegionsResponse) String() string {
 func (*ListRegionsResponse) ProtoMessage() {}
 
 func (x *ListRegionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2417,7 +2729,7 @@ func (x *ListRegionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionsResponse.ProtoReflect.Descriptor instead.
 func (*ListRegionsResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{30}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ListRegionsResponse) GetRegions() []*RegionInfo {
@@ -2444,7 +2756,7 @@ type RegionInfo struct {
 
 func (x *RegionInfo) Reset() {
 	*x = RegionInfo{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2456,7 +2768,7 @@ func (x *RegionInfo) String() string {
 func (*RegionInfo) ProtoMessage() {}
 
 func (x *RegionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2469,7 +2781,7 @@ func (x *RegionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionInfo.ProtoReflect.Descriptor instead.
 func (*RegionInfo) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{31}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RegionInfo) GetRegion() string {
@@ -2549,7 +2861,7 @@ type Transit struct {
 
 func (x *Transit) Reset() {
 	*x = Transit{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2561,7 +2873,7 @@ func (x *Transit) String() string {
 func (*Transit) ProtoMessage() {}
 
 func (x *Transit) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2574,7 +2886,7 @@ func (x *Transit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transit.ProtoReflect.Descriptor instead.
 func (*Transit) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{32}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Transit) GetTier() string {
@@ -2613,7 +2925,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2625,7 +2937,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2638,7 +2950,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{33}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{36}
 }
 
 type StatusResponse struct {
@@ -2666,7 +2978,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2678,7 +2990,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2691,7 +3003,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{34}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *StatusResponse) GetFleet() string {
@@ -2831,7 +3143,7 @@ type RosterEntry struct {
 
 func (x *RosterEntry) Reset() {
 	*x = RosterEntry{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2843,7 +3155,7 @@ func (x *RosterEntry) String() string {
 func (*RosterEntry) ProtoMessage() {}
 
 func (x *RosterEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2856,7 +3168,7 @@ func (x *RosterEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RosterEntry.ProtoReflect.Descriptor instead.
 func (*RosterEntry) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{35}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RosterEntry) GetRole() string {
@@ -2932,7 +3244,7 @@ type ForgetRequest struct {
 
 func (x *ForgetRequest) Reset() {
 	*x = ForgetRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2944,7 +3256,7 @@ func (x *ForgetRequest) String() string {
 func (*ForgetRequest) ProtoMessage() {}
 
 func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2957,7 +3269,7 @@ func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
 func (*ForgetRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{36}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ForgetRequest) GetRole() string {
@@ -2982,7 +3294,7 @@ type ForgetResponse struct {
 
 func (x *ForgetResponse) Reset() {
 	*x = ForgetResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2994,7 +3306,7 @@ func (x *ForgetResponse) String() string {
 func (*ForgetResponse) ProtoMessage() {}
 
 func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3007,7 +3319,7 @@ func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
 func (*ForgetResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{37}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{40}
 }
 
 type ReportStopRequest struct {
@@ -3018,7 +3330,7 @@ type ReportStopRequest struct {
 
 func (x *ReportStopRequest) Reset() {
 	*x = ReportStopRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3030,7 +3342,7 @@ func (x *ReportStopRequest) String() string {
 func (*ReportStopRequest) ProtoMessage() {}
 
 func (x *ReportStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3043,7 +3355,7 @@ func (x *ReportStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStopRequest.ProtoReflect.Descriptor instead.
 func (*ReportStopRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{38}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{41}
 }
 
 type ReportStopResponse struct {
@@ -3054,7 +3366,7 @@ type ReportStopResponse struct {
 
 func (x *ReportStopResponse) Reset() {
 	*x = ReportStopResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3066,7 +3378,7 @@ func (x *ReportStopResponse) String() string {
 func (*ReportStopResponse) ProtoMessage() {}
 
 func (x *ReportStopResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3079,7 +3391,7 @@ func (x *ReportStopResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStopResponse.ProtoReflect.Descriptor instead.
 func (*ReportStopResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{39}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{42}
 }
 
 type FleetRequest struct {
@@ -3092,7 +3404,7 @@ type FleetRequest struct {
 
 func (x *FleetRequest) Reset() {
 	*x = FleetRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3104,7 +3416,7 @@ func (x *FleetRequest) String() string {
 func (*FleetRequest) ProtoMessage() {}
 
 func (x *FleetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3117,7 +3429,7 @@ func (x *FleetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FleetRequest.ProtoReflect.Descriptor instead.
 func (*FleetRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{40}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *FleetRequest) GetEdges() bool {
@@ -3147,7 +3459,7 @@ type FleetResponse struct {
 
 func (x *FleetResponse) Reset() {
 	*x = FleetResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3159,7 +3471,7 @@ func (x *FleetResponse) String() string {
 func (*FleetResponse) ProtoMessage() {}
 
 func (x *FleetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3172,7 +3484,7 @@ func (x *FleetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FleetResponse.ProtoReflect.Descriptor instead.
 func (*FleetResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{41}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *FleetResponse) GetComplete() bool {
@@ -3222,7 +3534,7 @@ type Runway struct {
 
 func (x *Runway) Reset() {
 	*x = Runway{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3234,7 +3546,7 @@ func (x *Runway) String() string {
 func (*Runway) ProtoMessage() {}
 
 func (x *Runway) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3247,7 +3559,7 @@ func (x *Runway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Runway.ProtoReflect.Descriptor instead.
 func (*Runway) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{42}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Runway) GetEndsUnixMs() int64 {
@@ -3297,7 +3609,7 @@ type Process struct {
 
 func (x *Process) Reset() {
 	*x = Process{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3309,7 +3621,7 @@ func (x *Process) String() string {
 func (*Process) ProtoMessage() {}
 
 func (x *Process) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3322,7 +3634,7 @@ func (x *Process) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Process.ProtoReflect.Descriptor instead.
 func (*Process) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{43}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Process) GetRole() string {
@@ -3464,7 +3776,7 @@ type Trouble struct {
 
 func (x *Trouble) Reset() {
 	*x = Trouble{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3476,7 +3788,7 @@ func (x *Trouble) String() string {
 func (*Trouble) ProtoMessage() {}
 
 func (x *Trouble) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3489,7 +3801,7 @@ func (x *Trouble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trouble.ProtoReflect.Descriptor instead.
 func (*Trouble) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{44}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Trouble) GetKind() string {
@@ -3631,7 +3943,7 @@ type Step struct {
 
 func (x *Step) Reset() {
 	*x = Step{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3643,7 +3955,7 @@ func (x *Step) String() string {
 func (*Step) ProtoMessage() {}
 
 func (x *Step) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3656,7 +3968,7 @@ func (x *Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Step.ProtoReflect.Descriptor instead.
 func (*Step) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{45}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Step) GetText() string {
@@ -3695,7 +4007,7 @@ type ListCanariesRequest struct {
 
 func (x *ListCanariesRequest) Reset() {
 	*x = ListCanariesRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3707,7 +4019,7 @@ func (x *ListCanariesRequest) String() string {
 func (*ListCanariesRequest) ProtoMessage() {}
 
 func (x *ListCanariesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3720,7 +4032,7 @@ func (x *ListCanariesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCanariesRequest.ProtoReflect.Descriptor instead.
 func (*ListCanariesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{46}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{49}
 }
 
 type ListCanariesResponse struct {
@@ -3735,7 +4047,7 @@ type ListCanariesResponse struct {
 
 func (x *ListCanariesResponse) Reset() {
 	*x = ListCanariesResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3747,7 +4059,7 @@ func (x *ListCanariesResponse) String() string {
 func (*ListCanariesResponse) ProtoMessage() {}
 
 func (x *ListCanariesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3760,7 +4072,7 @@ func (x *ListCanariesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCanariesResponse.ProtoReflect.Descriptor instead.
 func (*ListCanariesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{47}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ListCanariesResponse) GetRouter() string {
@@ -3808,7 +4120,7 @@ type Canary struct {
 
 func (x *Canary) Reset() {
 	*x = Canary{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3820,7 +4132,7 @@ func (x *Canary) String() string {
 func (*Canary) ProtoMessage() {}
 
 func (x *Canary) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3833,7 +4145,7 @@ func (x *Canary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Canary.ProtoReflect.Descriptor instead.
 func (*Canary) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{48}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Canary) GetName() string {
@@ -3911,7 +4223,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[49]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3923,7 +4235,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[49]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3936,7 +4248,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{49}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Hold) GetRegion() string {
@@ -4014,7 +4326,7 @@ type ReleaseHoldRequest struct {
 
 func (x *ReleaseHoldRequest) Reset() {
 	*x = ReleaseHoldRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[50]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4026,7 +4338,7 @@ func (x *ReleaseHoldRequest) String() string {
 func (*ReleaseHoldRequest) ProtoMessage() {}
 
 func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[50]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4039,7 +4351,7 @@ func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHoldRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseHoldRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{50}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ReleaseHoldRequest) GetRegion() string {
@@ -4072,7 +4384,7 @@ type ReleaseHoldResponse struct {
 
 func (x *ReleaseHoldResponse) Reset() {
 	*x = ReleaseHoldResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[51]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4084,7 +4396,7 @@ func (x *ReleaseHoldResponse) String() string {
 func (*ReleaseHoldResponse) ProtoMessage() {}
 
 func (x *ReleaseHoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[51]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4097,7 +4409,7 @@ func (x *ReleaseHoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHoldResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseHoldResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{51}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ReleaseHoldResponse) GetHolds() []*Hold {
@@ -4119,7 +4431,7 @@ type DenyHoldRequest struct {
 
 func (x *DenyHoldRequest) Reset() {
 	*x = DenyHoldRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[52]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4131,7 +4443,7 @@ func (x *DenyHoldRequest) String() string {
 func (*DenyHoldRequest) ProtoMessage() {}
 
 func (x *DenyHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[52]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4144,7 +4456,7 @@ func (x *DenyHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyHoldRequest.ProtoReflect.Descriptor instead.
 func (*DenyHoldRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{52}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *DenyHoldRequest) GetRegion() string {
@@ -4177,7 +4489,7 @@ type DenyHoldResponse struct {
 
 func (x *DenyHoldResponse) Reset() {
 	*x = DenyHoldResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[53]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4189,7 +4501,7 @@ func (x *DenyHoldResponse) String() string {
 func (*DenyHoldResponse) ProtoMessage() {}
 
 func (x *DenyHoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[53]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4202,7 +4514,7 @@ func (x *DenyHoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyHoldResponse.ProtoReflect.Descriptor instead.
 func (*DenyHoldResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{53}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *DenyHoldResponse) GetHolds() []*Hold {
@@ -4222,7 +4534,7 @@ type GetRoutesRequest struct {
 
 func (x *GetRoutesRequest) Reset() {
 	*x = GetRoutesRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[54]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4234,7 +4546,7 @@ func (x *GetRoutesRequest) String() string {
 func (*GetRoutesRequest) ProtoMessage() {}
 
 func (x *GetRoutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[54]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4247,7 +4559,7 @@ func (x *GetRoutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoutesRequest.ProtoReflect.Descriptor instead.
 func (*GetRoutesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{54}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *GetRoutesRequest) GetEdge() string {
@@ -4273,7 +4585,7 @@ type GetRoutesResponse struct {
 
 func (x *GetRoutesResponse) Reset() {
 	*x = GetRoutesResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[55]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4285,7 +4597,7 @@ func (x *GetRoutesResponse) String() string {
 func (*GetRoutesResponse) ProtoMessage() {}
 
 func (x *GetRoutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[55]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4298,7 +4610,7 @@ func (x *GetRoutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoutesResponse.ProtoReflect.Descriptor instead.
 func (*GetRoutesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{55}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *GetRoutesResponse) GetTable() *RouteTable {
@@ -4319,7 +4631,7 @@ type RouteQuery struct {
 
 func (x *RouteQuery) Reset() {
 	*x = RouteQuery{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[56]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4331,7 +4643,7 @@ func (x *RouteQuery) String() string {
 func (*RouteQuery) ProtoMessage() {}
 
 func (x *RouteQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[56]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4344,7 +4656,7 @@ func (x *RouteQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteQuery.ProtoReflect.Descriptor instead.
 func (*RouteQuery) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{56}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RouteQuery) GetHost() string {
@@ -4376,7 +4688,7 @@ type RouteTable struct {
 
 func (x *RouteTable) Reset() {
 	*x = RouteTable{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[57]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4388,7 +4700,7 @@ func (x *RouteTable) String() string {
 func (*RouteTable) ProtoMessage() {}
 
 func (x *RouteTable) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[57]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4401,7 +4713,7 @@ func (x *RouteTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteTable.ProtoReflect.Descriptor instead.
 func (*RouteTable) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{57}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *RouteTable) GetHome() string {
@@ -4463,7 +4775,7 @@ type Route struct {
 
 func (x *Route) Reset() {
 	*x = Route{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[58]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4475,7 +4787,7 @@ func (x *Route) String() string {
 func (*Route) ProtoMessage() {}
 
 func (x *Route) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[58]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4488,7 +4800,7 @@ func (x *Route) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Route.ProtoReflect.Descriptor instead.
 func (*Route) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{58}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Route) GetRoute() string {
@@ -4560,7 +4872,7 @@ type RefusedClaim struct {
 
 func (x *RefusedClaim) Reset() {
 	*x = RefusedClaim{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[59]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4572,7 +4884,7 @@ func (x *RefusedClaim) String() string {
 func (*RefusedClaim) ProtoMessage() {}
 
 func (x *RefusedClaim) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[59]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4585,7 +4897,7 @@ func (x *RefusedClaim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefusedClaim.ProtoReflect.Descriptor instead.
 func (*RefusedClaim) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{59}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RefusedClaim) GetClaim() *Route {
@@ -4664,7 +4976,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\tsatisfied\x18\x02 \x01(\bR\tsatisfied\x12:\n" +
 	"\bcoverage\x18\x03 \x03(\v2\x1e.firebreak.cluster.v1.CoverageR\bcoverage\x12\x12\n" +
 	"\x04rows\x18\x04 \x01(\x04R\x04rows\x12\x18\n" +
-	"\anotices\x18\x05 \x03(\tR\anotices\"\xfc\x03\n" +
+	"\anotices\x18\x05 \x03(\tR\anotices\"\xdb\x04\n" +
 	"\fWatchRequest\x127\n" +
 	"\x05hello\x18\x01 \x01(\v2\x1f.firebreak.router.v1.WatchHelloH\x00R\x05hello\x12\x19\n" +
 	"\aadd_app\x18\x02 \x01(\tH\x00R\x06addApp\x12\x1f\n" +
@@ -4674,10 +4986,13 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x06report\x18\x05 \x01(\v2\x1f.firebreak.router.v1.EdgeReportH\x00R\x06report\x12:\n" +
 	"\x06answer\x18\x06 \x01(\v2 .firebreak.router.v1.BatchAnswerH\x00R\x06answer\x128\n" +
 	"\agoodbye\x18\a \x01(\v2\x1c.firebreak.router.v1.GoodbyeH\x00R\agoodbye\x12G\n" +
-	"\fconfirmation\x18\b \x01(\v2!.firebreak.router.v1.ConfirmationH\x00R\fconfirmation\x12B\n" +
+	"\fconfirmation\x18\b \x01(\v2!.firebreak.router.v1.ConfirmationH\x00R\fconfirmation\x12@\n" +
+	"\bprogress\x18\t \x01(\v2\".firebreak.router.v1.CheckProgressH\x00R\bprogress\x12\x1b\n" +
+	"\bhome_app\x18\n" +
+	" \x01(\tH\x00R\ahomeApp\x12B\n" +
 	"\vroute_table\x18\x14 \x01(\v2\x1f.firebreak.router.v1.RouteTableH\x00R\n" +
 	"routeTableB\x06\n" +
-	"\x04part\"\x96\x03\n" +
+	"\x04part\"\xb9\x03\n" +
 	"\n" +
 	"WatchHello\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x12\n" +
@@ -4695,13 +5010,19 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"servedOnly\x12\x1f\n" +
 	"\vregion_list\x18\n" +
 	" \x01(\bR\n" +
-	"regionList\"[\n" +
+	"regionList\x12!\n" +
+	"\fwithout_home\x18\x16 \x01(\bR\vwithoutHome\"V\n" +
+	"\rCheckProgress\x12\x1d\n" +
+	"\n" +
+	"elapsed_ms\x18\x01 \x01(\rR\telapsedMs\x12\x12\n" +
+	"\x04hung\x18\x02 \x01(\bR\x04hung\x12\x12\n" +
+	"\x04apps\x18\x03 \x03(\tR\x04apps\"[\n" +
 	"\vBatchAnswer\x12\x14\n" +
 	"\x05batch\x18\x01 \x01(\x04R\x05batch\x12\x18\n" +
 	"\afailure\x18\x02 \x01(\tR\afailure\x12\x1c\n" +
 	"\tunchecked\x18\x03 \x01(\bR\tunchecked\"\t\n" +
 	"\aGoodbye\"\x0e\n" +
-	"\fConfirmation\"\x85\x05\n" +
+	"\fConfirmation\"\xf7\x05\n" +
 	"\n" +
 	"EdgeReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
@@ -4720,7 +5041,10 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x0eclock_ahead_ms\x18\v \x01(\x03R\fclockAheadMs\x120\n" +
 	"\x05place\x18\f \x01(\v2\x1a.firebreak.router.v1.PlaceR\x05place\x122\n" +
 	"\x06spills\x18\r \x03(\v2\x1a.firebreak.router.v1.SpillR\x06spills\x12:\n" +
-	"\binstance\x18\x0e \x01(\v2\x1e.firebreak.cluster.v1.InstanceR\binstance\x12!\n" +
+	"\binstance\x18\x0e \x01(\v2\x1e.firebreak.cluster.v1.InstanceR\binstance\x12#\n" +
+	"\rhome_fallback\x18\x0f \x01(\tR\fhomeFallback\x12&\n" +
+	"\x0fcheck_broken_ms\x18\x10 \x01(\x03R\rcheckBrokenMs\x12#\n" +
+	"\rcheck_failure\x18\x11 \x01(\tR\fcheckFailure\x12!\n" +
 	"\fkeeps_routes\x18\x14 \x01(\bR\vkeepsRoutes\x12!\n" +
 	"\fexposed_apps\x18\x15 \x03(\tR\vexposedApps\x12#\n" +
 	"\rexposed_count\x18\x16 \x01(\rR\fexposedCount\"\xa2\x01\n" +
@@ -4734,7 +5058,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x18\n" +
 	"\apercent\x18\x02 \x01(\rR\apercent\"&\n" +
 	"\bWatchAck\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\fR\bposition\"\xf0\a\n" +
+	"\bposition\x18\x01 \x01(\fR\bposition\"\x96\t\n" +
 	"\rWatchResponse\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x128\n" +
@@ -4752,14 +5076,29 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\tbatch_end\x18\r \x01(\v2\x1d.firebreak.router.v1.BatchEndH\x00R\bbatchEnd\x126\n" +
 	"\x04held\x18\x0e \x01(\v2 .firebreak.router.v1.MachineHeldH\x00R\x04held\x12B\n" +
 	"\vregion_list\x18\x11 \x01(\v2\x1f.firebreak.router.v1.RegionListH\x00R\n" +
-	"regionList\x12N\n" +
+	"regionList\x12;\n" +
+	"\bverdicts\x18\x12 \x01(\v2\x1d.firebreak.router.v1.VerdictsH\x00R\bverdicts\x12N\n" +
 	"\x0froute_decisions\x18\x14 \x01(\v2#.firebreak.global.v1.RouteDecisionsH\x00R\x0erouteDecisions\x12B\n" +
 	"\vroute_query\x18\x15 \x01(\v2\x1f.firebreak.router.v1.RouteQueryH\x00R\n" +
 	"routeQuery\x12\x19\n" +
 	"\bon_trial\x18\x0f \x01(\bR\aonTrial\x12\x18\n" +
 	"\aconfirm\x18\x10 \x01(\bR\aconfirm\x12\x1a\n" +
-	"\bposition\x18\t \x01(\fR\bpositionB\a\n" +
-	"\x05event\"G\n" +
+	"\bposition\x18\t \x01(\fR\bposition\x12!\n" +
+	"\fwithout_home\x18\x13 \x01(\bR\vwithoutHome\x12D\n" +
+	"\x0fworker_position\x18\x16 \x01(\v2\x1b.firebreak.cluster.v1.PointR\x0eworkerPositionB\a\n" +
+	"\x05event\"\xf1\x01\n" +
+	"\bVerdicts\x12!\n" +
+	"\fwaiting_apps\x18\x01 \x03(\tR\vwaitingApps\x12\x1b\n" +
+	"\twaited_ms\x18\x02 \x01(\rR\bwaitedMs\x12\x1b\n" +
+	"\theld_apps\x18\x03 \x03(\tR\bheldApps\x12K\n" +
+	"\x0fdenied_machines\x18\x04 \x03(\v2\".firebreak.router.v1.DeniedMachineR\x0edeniedMachines\x12\x1f\n" +
+	"\vdenied_apps\x18\x05 \x03(\tR\n" +
+	"deniedApps\x12\x1a\n" +
+	"\boutdated\x18\x06 \x01(\bR\boutdated\"I\n" +
+	"\rDeniedMachine\x12\x10\n" +
+	"\x03app\x18\x01 \x01(\tR\x03app\x12\x16\n" +
+	"\x06worker\x18\x02 \x01(\tR\x06worker\x12\x0e\n" +
+	"\x02id\x18\x03 \x01(\tR\x02id\"G\n" +
 	"\n" +
 	"RegionList\x129\n" +
 	"\aregions\x18\x01 \x03(\v2\x1f.firebreak.router.v1.RegionInfoR\aregions\" \n" +
@@ -4991,11 +5330,12 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"POLICY_ANY\x10\x01\x12\x0e\n" +
 	"\n" +
 	"POLICY_ALL\x10\x02\x12\x11\n" +
-	"\rPOLICY_QUORUM\x10\x032\xa5\t\n" +
+	"\rPOLICY_QUORUM\x10\x032\xfd\t\n" +
 	"\rRouterService\x12Q\n" +
 	"\x06Lookup\x12\".firebreak.router.v1.LookupRequest\x1a#.firebreak.router.v1.LookupResponse\x12P\n" +
 	"\x05Query\x12!.firebreak.router.v1.QueryRequest\x1a\".firebreak.router.v1.QueryResponse0\x01\x12R\n" +
-	"\x05Watch\x12!.firebreak.router.v1.WatchRequest\x1a\".firebreak.router.v1.WatchResponse(\x010\x01\x12h\n" +
+	"\x05Watch\x12!.firebreak.router.v1.WatchRequest\x1a\".firebreak.router.v1.WatchResponse(\x010\x01\x12V\n" +
+	"\tWatchHome\x12!.firebreak.router.v1.WatchRequest\x1a\".firebreak.router.v1.WatchResponse(\x010\x01\x12h\n" +
 	"\rListAppHealth\x12).firebreak.router.v1.ListAppHealthRequest\x1a*.firebreak.router.v1.ListAppHealthResponse0\x01\x12`\n" +
 	"\vListRegions\x12'.firebreak.router.v1.ListRegionsRequest\x1a(.firebreak.router.v1.ListRegionsResponse\x12Q\n" +
 	"\x06Status\x12\".firebreak.router.v1.StatusRequest\x1a#.firebreak.router.v1.StatusResponse\x12N\n" +
@@ -5022,7 +5362,7 @@ func file_firebreak_router_v1_router_proto_rawDescGZIP() []byte {
 }
 
 var file_firebreak_router_v1_router_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_firebreak_router_v1_router_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
+var file_firebreak_router_v1_router_proto_msgTypes = make([]protoimpl.MessageInfo, 65)
 var file_firebreak_router_v1_router_proto_goTypes = []any{
 	(Policy)(0),                   // 0: firebreak.router.v1.Policy
 	(*LookupRequest)(nil),         // 1: firebreak.router.v1.LookupRequest
@@ -5034,172 +5374,182 @@ var file_firebreak_router_v1_router_proto_goTypes = []any{
 	(*QueryEnd)(nil),              // 7: firebreak.router.v1.QueryEnd
 	(*WatchRequest)(nil),          // 8: firebreak.router.v1.WatchRequest
 	(*WatchHello)(nil),            // 9: firebreak.router.v1.WatchHello
-	(*BatchAnswer)(nil),           // 10: firebreak.router.v1.BatchAnswer
-	(*Goodbye)(nil),               // 11: firebreak.router.v1.Goodbye
-	(*Confirmation)(nil),          // 12: firebreak.router.v1.Confirmation
-	(*EdgeReport)(nil),            // 13: firebreak.router.v1.EdgeReport
-	(*Place)(nil),                 // 14: firebreak.router.v1.Place
-	(*Spill)(nil),                 // 15: firebreak.router.v1.Spill
-	(*WatchAck)(nil),              // 16: firebreak.router.v1.WatchAck
-	(*WatchResponse)(nil),         // 17: firebreak.router.v1.WatchResponse
-	(*RegionList)(nil),            // 18: firebreak.router.v1.RegionList
-	(*BatchEnd)(nil),              // 19: firebreak.router.v1.BatchEnd
-	(*MachineHeld)(nil),           // 20: firebreak.router.v1.MachineHeld
-	(*RegionReset)(nil),           // 21: firebreak.router.v1.RegionReset
-	(*Bookmark)(nil),              // 22: firebreak.router.v1.Bookmark
-	(*AppLeft)(nil),               // 23: firebreak.router.v1.AppLeft
-	(*ListStatus)(nil),            // 24: firebreak.router.v1.ListStatus
-	(*RegionSynced)(nil),          // 25: firebreak.router.v1.RegionSynced
-	(*AppSynced)(nil),             // 26: firebreak.router.v1.AppSynced
-	(*RegionStatus)(nil),          // 27: firebreak.router.v1.RegionStatus
-	(*ListAppHealthRequest)(nil),  // 28: firebreak.router.v1.ListAppHealthRequest
-	(*ListAppHealthResponse)(nil), // 29: firebreak.router.v1.ListAppHealthResponse
-	(*ListRegionsRequest)(nil),    // 30: firebreak.router.v1.ListRegionsRequest
-	(*ListRegionsResponse)(nil),   // 31: firebreak.router.v1.ListRegionsResponse
-	(*RegionInfo)(nil),            // 32: firebreak.router.v1.RegionInfo
-	(*Transit)(nil),               // 33: firebreak.router.v1.Transit
-	(*StatusRequest)(nil),         // 34: firebreak.router.v1.StatusRequest
-	(*StatusResponse)(nil),        // 35: firebreak.router.v1.StatusResponse
-	(*RosterEntry)(nil),           // 36: firebreak.router.v1.RosterEntry
-	(*ForgetRequest)(nil),         // 37: firebreak.router.v1.ForgetRequest
-	(*ForgetResponse)(nil),        // 38: firebreak.router.v1.ForgetResponse
-	(*ReportStopRequest)(nil),     // 39: firebreak.router.v1.ReportStopRequest
-	(*ReportStopResponse)(nil),    // 40: firebreak.router.v1.ReportStopResponse
-	(*FleetRequest)(nil),          // 41: firebreak.router.v1.FleetRequest
-	(*FleetResponse)(nil),         // 42: firebreak.router.v1.FleetResponse
-	(*Runway)(nil),                // 43: firebreak.router.v1.Runway
-	(*Process)(nil),               // 44: firebreak.router.v1.Process
-	(*Trouble)(nil),               // 45: firebreak.router.v1.Trouble
-	(*Step)(nil),                  // 46: firebreak.router.v1.Step
-	(*ListCanariesRequest)(nil),   // 47: firebreak.router.v1.ListCanariesRequest
-	(*ListCanariesResponse)(nil),  // 48: firebreak.router.v1.ListCanariesResponse
-	(*Canary)(nil),                // 49: firebreak.router.v1.Canary
-	(*Hold)(nil),                  // 50: firebreak.router.v1.Hold
-	(*ReleaseHoldRequest)(nil),    // 51: firebreak.router.v1.ReleaseHoldRequest
-	(*ReleaseHoldResponse)(nil),   // 52: firebreak.router.v1.ReleaseHoldResponse
-	(*DenyHoldRequest)(nil),       // 53: firebreak.router.v1.DenyHoldRequest
-	(*DenyHoldResponse)(nil),      // 54: firebreak.router.v1.DenyHoldResponse
-	(*GetRoutesRequest)(nil),      // 55: firebreak.router.v1.GetRoutesRequest
-	(*GetRoutesResponse)(nil),     // 56: firebreak.router.v1.GetRoutesResponse
-	(*RouteQuery)(nil),            // 57: firebreak.router.v1.RouteQuery
-	(*RouteTable)(nil),            // 58: firebreak.router.v1.RouteTable
-	(*Route)(nil),                 // 59: firebreak.router.v1.Route
-	(*RefusedClaim)(nil),          // 60: firebreak.router.v1.RefusedClaim
-	nil,                           // 61: firebreak.router.v1.ListAppHealthResponse.RegionsEntry
-	nil,                           // 62: firebreak.router.v1.Trouble.ArgsEntry
-	(*v1.Coverage)(nil),           // 63: firebreak.cluster.v1.Coverage
-	(*v1.Value)(nil),              // 64: firebreak.cluster.v1.Value
-	(*v1.Row)(nil),                // 65: firebreak.cluster.v1.Row
-	(*v1.Facts)(nil),              // 66: firebreak.cluster.v1.Facts
-	(*v1.Instance)(nil),           // 67: firebreak.cluster.v1.Instance
-	(*v11.Machine)(nil),           // 68: firebreak.region.v1.Machine
-	(*v11.MachineGone)(nil),       // 69: firebreak.region.v1.MachineGone
-	(*v12.RouteDecisions)(nil),    // 70: firebreak.global.v1.RouteDecisions
-	(*v11.StatusResponse)(nil),    // 71: firebreak.region.v1.StatusResponse
-	(*v12.StatusResponse)(nil),    // 72: firebreak.global.v1.StatusResponse
-	(*v1.Certificate)(nil),        // 73: firebreak.cluster.v1.Certificate
-	(*v11.MachineCount)(nil),      // 74: firebreak.region.v1.MachineCount
+	(*CheckProgress)(nil),         // 10: firebreak.router.v1.CheckProgress
+	(*BatchAnswer)(nil),           // 11: firebreak.router.v1.BatchAnswer
+	(*Goodbye)(nil),               // 12: firebreak.router.v1.Goodbye
+	(*Confirmation)(nil),          // 13: firebreak.router.v1.Confirmation
+	(*EdgeReport)(nil),            // 14: firebreak.router.v1.EdgeReport
+	(*Place)(nil),                 // 15: firebreak.router.v1.Place
+	(*Spill)(nil),                 // 16: firebreak.router.v1.Spill
+	(*WatchAck)(nil),              // 17: firebreak.router.v1.WatchAck
+	(*WatchResponse)(nil),         // 18: firebreak.router.v1.WatchResponse
+	(*Verdicts)(nil),              // 19: firebreak.router.v1.Verdicts
+	(*DeniedMachine)(nil),         // 20: firebreak.router.v1.DeniedMachine
+	(*RegionList)(nil),            // 21: firebreak.router.v1.RegionList
+	(*BatchEnd)(nil),              // 22: firebreak.router.v1.BatchEnd
+	(*MachineHeld)(nil),           // 23: firebreak.router.v1.MachineHeld
+	(*RegionReset)(nil),           // 24: firebreak.router.v1.RegionReset
+	(*Bookmark)(nil),              // 25: firebreak.router.v1.Bookmark
+	(*AppLeft)(nil),               // 26: firebreak.router.v1.AppLeft
+	(*ListStatus)(nil),            // 27: firebreak.router.v1.ListStatus
+	(*RegionSynced)(nil),          // 28: firebreak.router.v1.RegionSynced
+	(*AppSynced)(nil),             // 29: firebreak.router.v1.AppSynced
+	(*RegionStatus)(nil),          // 30: firebreak.router.v1.RegionStatus
+	(*ListAppHealthRequest)(nil),  // 31: firebreak.router.v1.ListAppHealthRequest
+	(*ListAppHealthResponse)(nil), // 32: firebreak.router.v1.ListAppHealthResponse
+	(*ListRegionsRequest)(nil),    // 33: firebreak.router.v1.ListRegionsRequest
+	(*ListRegionsResponse)(nil),   // 34: firebreak.router.v1.ListRegionsResponse
+	(*RegionInfo)(nil),            // 35: firebreak.router.v1.RegionInfo
+	(*Transit)(nil),               // 36: firebreak.router.v1.Transit
+	(*StatusRequest)(nil),         // 37: firebreak.router.v1.StatusRequest
+	(*StatusResponse)(nil),        // 38: firebreak.router.v1.StatusResponse
+	(*RosterEntry)(nil),           // 39: firebreak.router.v1.RosterEntry
+	(*ForgetRequest)(nil),         // 40: firebreak.router.v1.ForgetRequest
+	(*ForgetResponse)(nil),        // 41: firebreak.router.v1.ForgetResponse
+	(*ReportStopRequest)(nil),     // 42: firebreak.router.v1.ReportStopRequest
+	(*ReportStopResponse)(nil),    // 43: firebreak.router.v1.ReportStopResponse
+	(*FleetRequest)(nil),          // 44: firebreak.router.v1.FleetRequest
+	(*FleetResponse)(nil),         // 45: firebreak.router.v1.FleetResponse
+	(*Runway)(nil),                // 46: firebreak.router.v1.Runway
+	(*Process)(nil),               // 47: firebreak.router.v1.Process
+	(*Trouble)(nil),               // 48: firebreak.router.v1.Trouble
+	(*Step)(nil),                  // 49: firebreak.router.v1.Step
+	(*ListCanariesRequest)(nil),   // 50: firebreak.router.v1.ListCanariesRequest
+	(*ListCanariesResponse)(nil),  // 51: firebreak.router.v1.ListCanariesResponse
+	(*Canary)(nil),                // 52: firebreak.router.v1.Canary
+	(*Hold)(nil),                  // 53: firebreak.router.v1.Hold
+	(*ReleaseHoldRequest)(nil),    // 54: firebreak.router.v1.ReleaseHoldRequest
+	(*ReleaseHoldResponse)(nil),   // 55: firebreak.router.v1.ReleaseHoldResponse
+	(*DenyHoldRequest)(nil),       // 56: firebreak.router.v1.DenyHoldRequest
+	(*DenyHoldResponse)(nil),      // 57: firebreak.router.v1.DenyHoldResponse
+	(*GetRoutesRequest)(nil),      // 58: firebreak.router.v1.GetRoutesRequest
+	(*GetRoutesResponse)(nil),     // 59: firebreak.router.v1.GetRoutesResponse
+	(*RouteQuery)(nil),            // 60: firebreak.router.v1.RouteQuery
+	(*RouteTable)(nil),            // 61: firebreak.router.v1.RouteTable
+	(*Route)(nil),                 // 62: firebreak.router.v1.Route
+	(*RefusedClaim)(nil),          // 63: firebreak.router.v1.RefusedClaim
+	nil,                           // 64: firebreak.router.v1.ListAppHealthResponse.RegionsEntry
+	nil,                           // 65: firebreak.router.v1.Trouble.ArgsEntry
+	(*v1.Coverage)(nil),           // 66: firebreak.cluster.v1.Coverage
+	(*v1.Value)(nil),              // 67: firebreak.cluster.v1.Value
+	(*v1.Row)(nil),                // 68: firebreak.cluster.v1.Row
+	(*v1.Facts)(nil),              // 69: firebreak.cluster.v1.Facts
+	(*v1.Instance)(nil),           // 70: firebreak.cluster.v1.Instance
+	(*v11.Machine)(nil),           // 71: firebreak.region.v1.Machine
+	(*v11.MachineGone)(nil),       // 72: firebreak.region.v1.MachineGone
+	(*v12.RouteDecisions)(nil),    // 73: firebreak.global.v1.RouteDecisions
+	(*v1.Point)(nil),              // 74: firebreak.cluster.v1.Point
+	(*v11.StatusResponse)(nil),    // 75: firebreak.region.v1.StatusResponse
+	(*v12.StatusResponse)(nil),    // 76: firebreak.global.v1.StatusResponse
+	(*v1.Certificate)(nil),        // 77: firebreak.cluster.v1.Certificate
+	(*v11.MachineCount)(nil),      // 78: firebreak.region.v1.MachineCount
 }
 var file_firebreak_router_v1_router_proto_depIdxs = []int32{
 	3,  // 0: firebreak.router.v1.LookupResponse.regions:type_name -> firebreak.router.v1.Found
-	63, // 1: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
-	64, // 2: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	66, // 1: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
+	67, // 2: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
 	5,  // 3: firebreak.router.v1.QueryRequest.regions:type_name -> firebreak.router.v1.Regions
 	0,  // 4: firebreak.router.v1.QueryRequest.policy:type_name -> firebreak.router.v1.Policy
-	65, // 5: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
+	68, // 5: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
 	7,  // 6: firebreak.router.v1.QueryResponse.end:type_name -> firebreak.router.v1.QueryEnd
-	63, // 7: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
+	66, // 7: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
 	9,  // 8: firebreak.router.v1.WatchRequest.hello:type_name -> firebreak.router.v1.WatchHello
-	16, // 9: firebreak.router.v1.WatchRequest.ack:type_name -> firebreak.router.v1.WatchAck
-	13, // 10: firebreak.router.v1.WatchRequest.report:type_name -> firebreak.router.v1.EdgeReport
-	10, // 11: firebreak.router.v1.WatchRequest.answer:type_name -> firebreak.router.v1.BatchAnswer
-	11, // 12: firebreak.router.v1.WatchRequest.goodbye:type_name -> firebreak.router.v1.Goodbye
-	12, // 13: firebreak.router.v1.WatchRequest.confirmation:type_name -> firebreak.router.v1.Confirmation
-	58, // 14: firebreak.router.v1.WatchRequest.route_table:type_name -> firebreak.router.v1.RouteTable
-	5,  // 15: firebreak.router.v1.WatchHello.failover:type_name -> firebreak.router.v1.Regions
-	66, // 16: firebreak.router.v1.EdgeReport.facts:type_name -> firebreak.cluster.v1.Facts
-	14, // 17: firebreak.router.v1.EdgeReport.place:type_name -> firebreak.router.v1.Place
-	15, // 18: firebreak.router.v1.EdgeReport.spills:type_name -> firebreak.router.v1.Spill
-	67, // 19: firebreak.router.v1.EdgeReport.instance:type_name -> firebreak.cluster.v1.Instance
-	5,  // 20: firebreak.router.v1.Place.failover:type_name -> firebreak.router.v1.Regions
-	68, // 21: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
-	69, // 22: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
-	21, // 23: firebreak.router.v1.WatchResponse.reset:type_name -> firebreak.router.v1.RegionReset
-	25, // 24: firebreak.router.v1.WatchResponse.synced:type_name -> firebreak.router.v1.RegionSynced
-	27, // 25: firebreak.router.v1.WatchResponse.status:type_name -> firebreak.router.v1.RegionStatus
-	26, // 26: firebreak.router.v1.WatchResponse.app_synced:type_name -> firebreak.router.v1.AppSynced
-	22, // 27: firebreak.router.v1.WatchResponse.bookmark:type_name -> firebreak.router.v1.Bookmark
-	24, // 28: firebreak.router.v1.WatchResponse.list:type_name -> firebreak.router.v1.ListStatus
-	23, // 29: firebreak.router.v1.WatchResponse.left:type_name -> firebreak.router.v1.AppLeft
-	19, // 30: firebreak.router.v1.WatchResponse.batch_end:type_name -> firebreak.router.v1.BatchEnd
-	20, // 31: firebreak.router.v1.WatchResponse.held:type_name -> firebreak.router.v1.MachineHeld
-	18, // 32: firebreak.router.v1.WatchResponse.region_list:type_name -> firebreak.router.v1.RegionList
-	70, // 33: firebreak.router.v1.WatchResponse.route_decisions:type_name -> firebreak.global.v1.RouteDecisions
-	57, // 34: firebreak.router.v1.WatchResponse.route_query:type_name -> firebreak.router.v1.RouteQuery
-	32, // 35: firebreak.router.v1.RegionList.regions:type_name -> firebreak.router.v1.RegionInfo
-	63, // 36: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
-	63, // 37: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
-	61, // 38: firebreak.router.v1.ListAppHealthResponse.regions:type_name -> firebreak.router.v1.ListAppHealthResponse.RegionsEntry
-	32, // 39: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	63, // 40: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
-	33, // 41: firebreak.router.v1.RegionInfo.transit:type_name -> firebreak.router.v1.Transit
-	32, // 42: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	13, // 43: firebreak.router.v1.StatusResponse.edge_reports:type_name -> firebreak.router.v1.EdgeReport
-	66, // 44: firebreak.router.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
-	36, // 45: firebreak.router.v1.StatusResponse.roster:type_name -> firebreak.router.v1.RosterEntry
-	44, // 46: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
-	45, // 47: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
-	43, // 48: firebreak.router.v1.FleetResponse.runway:type_name -> firebreak.router.v1.Runway
-	71, // 49: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
-	72, // 50: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
-	35, // 51: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
-	13, // 52: firebreak.router.v1.Process.edge_report:type_name -> firebreak.router.v1.EdgeReport
-	73, // 53: firebreak.router.v1.Process.certificate:type_name -> firebreak.cluster.v1.Certificate
-	62, // 54: firebreak.router.v1.Trouble.args:type_name -> firebreak.router.v1.Trouble.ArgsEntry
-	46, // 55: firebreak.router.v1.Trouble.steps:type_name -> firebreak.router.v1.Step
-	45, // 56: firebreak.router.v1.Trouble.effects:type_name -> firebreak.router.v1.Trouble
-	49, // 57: firebreak.router.v1.ListCanariesResponse.canaries:type_name -> firebreak.router.v1.Canary
-	50, // 58: firebreak.router.v1.ListCanariesResponse.holds:type_name -> firebreak.router.v1.Hold
-	50, // 59: firebreak.router.v1.ReleaseHoldResponse.holds:type_name -> firebreak.router.v1.Hold
-	50, // 60: firebreak.router.v1.DenyHoldResponse.holds:type_name -> firebreak.router.v1.Hold
-	57, // 61: firebreak.router.v1.GetRoutesRequest.query:type_name -> firebreak.router.v1.RouteQuery
-	58, // 62: firebreak.router.v1.GetRoutesResponse.table:type_name -> firebreak.router.v1.RouteTable
-	59, // 63: firebreak.router.v1.RouteTable.routes:type_name -> firebreak.router.v1.Route
-	60, // 64: firebreak.router.v1.RouteTable.refused:type_name -> firebreak.router.v1.RefusedClaim
-	59, // 65: firebreak.router.v1.RefusedClaim.claim:type_name -> firebreak.router.v1.Route
-	59, // 66: firebreak.router.v1.RefusedClaim.holder:type_name -> firebreak.router.v1.Route
-	74, // 67: firebreak.router.v1.ListAppHealthResponse.RegionsEntry.value:type_name -> firebreak.region.v1.MachineCount
-	1,  // 68: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
-	4,  // 69: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
-	8,  // 70: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
-	28, // 71: firebreak.router.v1.RouterService.ListAppHealth:input_type -> firebreak.router.v1.ListAppHealthRequest
-	30, // 72: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
-	34, // 73: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
-	41, // 74: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
-	37, // 75: firebreak.router.v1.RouterService.Forget:input_type -> firebreak.router.v1.ForgetRequest
-	39, // 76: firebreak.router.v1.RouterService.ReportStop:input_type -> firebreak.router.v1.ReportStopRequest
-	47, // 77: firebreak.router.v1.RouterService.ListCanaries:input_type -> firebreak.router.v1.ListCanariesRequest
-	51, // 78: firebreak.router.v1.RouterService.ReleaseHold:input_type -> firebreak.router.v1.ReleaseHoldRequest
-	53, // 79: firebreak.router.v1.RouterService.DenyHold:input_type -> firebreak.router.v1.DenyHoldRequest
-	55, // 80: firebreak.router.v1.RouterService.GetRoutes:input_type -> firebreak.router.v1.GetRoutesRequest
-	2,  // 81: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
-	6,  // 82: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
-	17, // 83: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
-	29, // 84: firebreak.router.v1.RouterService.ListAppHealth:output_type -> firebreak.router.v1.ListAppHealthResponse
-	31, // 85: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
-	35, // 86: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
-	42, // 87: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
-	38, // 88: firebreak.router.v1.RouterService.Forget:output_type -> firebreak.router.v1.ForgetResponse
-	40, // 89: firebreak.router.v1.RouterService.ReportStop:output_type -> firebreak.router.v1.ReportStopResponse
-	48, // 90: firebreak.router.v1.RouterService.ListCanaries:output_type -> firebreak.router.v1.ListCanariesResponse
-	52, // 91: firebreak.router.v1.RouterService.ReleaseHold:output_type -> firebreak.router.v1.ReleaseHoldResponse
-	54, // 92: firebreak.router.v1.RouterService.DenyHold:output_type -> firebreak.router.v1.DenyHoldResponse
-	56, // 93: firebreak.router.v1.RouterService.GetRoutes:output_type -> firebreak.router.v1.GetRoutesResponse
-	81, // [81:94] is the sub-list for method output_type
-	68, // [68:81] is the sub-list for method input_type
-	68, // [68:68] is the sub-list for extension type_name
-	68, // [68:68] is the sub-list for extension extendee
-	0,  // [0:68] is the sub-list for field type_name
+	17, // 9: firebreak.router.v1.WatchRequest.ack:type_name -> firebreak.router.v1.WatchAck
+	14, // 10: firebreak.router.v1.WatchRequest.report:type_name -> firebreak.router.v1.EdgeReport
+	11, // 11: firebreak.router.v1.WatchRequest.answer:type_name -> firebreak.router.v1.BatchAnswer
+	12, // 12: firebreak.router.v1.WatchRequest.goodbye:type_name -> firebreak.router.v1.Goodbye
+	13, // 13: firebreak.router.v1.WatchRequest.confirmation:type_name -> firebreak.router.v1.Confirmation
+	10, // 14: firebreak.router.v1.WatchRequest.progress:type_name -> firebreak.router.v1.CheckProgress
+	61, // 15: firebreak.router.v1.WatchRequest.route_table:type_name -> firebreak.router.v1.RouteTable
+	5,  // 16: firebreak.router.v1.WatchHello.failover:type_name -> firebreak.router.v1.Regions
+	69, // 17: firebreak.router.v1.EdgeReport.facts:type_name -> firebreak.cluster.v1.Facts
+	15, // 18: firebreak.router.v1.EdgeReport.place:type_name -> firebreak.router.v1.Place
+	16, // 19: firebreak.router.v1.EdgeReport.spills:type_name -> firebreak.router.v1.Spill
+	70, // 20: firebreak.router.v1.EdgeReport.instance:type_name -> firebreak.cluster.v1.Instance
+	5,  // 21: firebreak.router.v1.Place.failover:type_name -> firebreak.router.v1.Regions
+	71, // 22: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
+	72, // 23: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
+	24, // 24: firebreak.router.v1.WatchResponse.reset:type_name -> firebreak.router.v1.RegionReset
+	28, // 25: firebreak.router.v1.WatchResponse.synced:type_name -> firebreak.router.v1.RegionSynced
+	30, // 26: firebreak.router.v1.WatchResponse.status:type_name -> firebreak.router.v1.RegionStatus
+	29, // 27: firebreak.router.v1.WatchResponse.app_synced:type_name -> firebreak.router.v1.AppSynced
+	25, // 28: firebreak.router.v1.WatchResponse.bookmark:type_name -> firebreak.router.v1.Bookmark
+	27, // 29: firebreak.router.v1.WatchResponse.list:type_name -> firebreak.router.v1.ListStatus
+	26, // 30: firebreak.router.v1.WatchResponse.left:type_name -> firebreak.router.v1.AppLeft
+	22, // 31: firebreak.router.v1.WatchResponse.batch_end:type_name -> firebreak.router.v1.BatchEnd
+	23, // 32: firebreak.router.v1.WatchResponse.held:type_name -> firebreak.router.v1.MachineHeld
+	21, // 33: firebreak.router.v1.WatchResponse.region_list:type_name -> firebreak.router.v1.RegionList
+	19, // 34: firebreak.router.v1.WatchResponse.verdicts:type_name -> firebreak.router.v1.Verdicts
+	73, // 35: firebreak.router.v1.WatchResponse.route_decisions:type_name -> firebreak.global.v1.RouteDecisions
+	60, // 36: firebreak.router.v1.WatchResponse.route_query:type_name -> firebreak.router.v1.RouteQuery
+	74, // 37: firebreak.router.v1.WatchResponse.worker_position:type_name -> firebreak.cluster.v1.Point
+	20, // 38: firebreak.router.v1.Verdicts.denied_machines:type_name -> firebreak.router.v1.DeniedMachine
+	35, // 39: firebreak.router.v1.RegionList.regions:type_name -> firebreak.router.v1.RegionInfo
+	66, // 40: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
+	66, // 41: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
+	64, // 42: firebreak.router.v1.ListAppHealthResponse.regions:type_name -> firebreak.router.v1.ListAppHealthResponse.RegionsEntry
+	35, // 43: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
+	66, // 44: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
+	36, // 45: firebreak.router.v1.RegionInfo.transit:type_name -> firebreak.router.v1.Transit
+	35, // 46: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
+	14, // 47: firebreak.router.v1.StatusResponse.edge_reports:type_name -> firebreak.router.v1.EdgeReport
+	69, // 48: firebreak.router.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
+	39, // 49: firebreak.router.v1.StatusResponse.roster:type_name -> firebreak.router.v1.RosterEntry
+	47, // 50: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
+	48, // 51: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
+	46, // 52: firebreak.router.v1.FleetResponse.runway:type_name -> firebreak.router.v1.Runway
+	75, // 53: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
+	76, // 54: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
+	38, // 55: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
+	14, // 56: firebreak.router.v1.Process.edge_report:type_name -> firebreak.router.v1.EdgeReport
+	77, // 57: firebreak.router.v1.Process.certificate:type_name -> firebreak.cluster.v1.Certificate
+	65, // 58: firebreak.router.v1.Trouble.args:type_name -> firebreak.router.v1.Trouble.ArgsEntry
+	49, // 59: firebreak.router.v1.Trouble.steps:type_name -> firebreak.router.v1.Step
+	48, // 60: firebreak.router.v1.Trouble.effects:type_name -> firebreak.router.v1.Trouble
+	52, // 61: firebreak.router.v1.ListCanariesResponse.canaries:type_name -> firebreak.router.v1.Canary
+	53, // 62: firebreak.router.v1.ListCanariesResponse.holds:type_name -> firebreak.router.v1.Hold
+	53, // 63: firebreak.router.v1.ReleaseHoldResponse.holds:type_name -> firebreak.router.v1.Hold
+	53, // 64: firebreak.router.v1.DenyHoldResponse.holds:type_name -> firebreak.router.v1.Hold
+	60, // 65: firebreak.router.v1.GetRoutesRequest.query:type_name -> firebreak.router.v1.RouteQuery
+	61, // 66: firebreak.router.v1.GetRoutesResponse.table:type_name -> firebreak.router.v1.RouteTable
+	62, // 67: firebreak.router.v1.RouteTable.routes:type_name -> firebreak.router.v1.Route
+	63, // 68: firebreak.router.v1.RouteTable.refused:type_name -> firebreak.router.v1.RefusedClaim
+	62, // 69: firebreak.router.v1.RefusedClaim.claim:type_name -> firebreak.router.v1.Route
+	62, // 70: firebreak.router.v1.RefusedClaim.holder:type_name -> firebreak.router.v1.Route
+	78, // 71: firebreak.router.v1.ListAppHealthResponse.RegionsEntry.value:type_name -> firebreak.region.v1.MachineCount
+	1,  // 72: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
+	4,  // 73: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
+	8,  // 74: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
+	8,  // 75: firebreak.router.v1.RouterService.WatchHome:input_type -> firebreak.router.v1.WatchRequest
+	31, // 76: firebreak.router.v1.RouterService.ListAppHealth:input_type -> firebreak.router.v1.ListAppHealthRequest
+	33, // 77: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
+	37, // 78: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
+	44, // 79: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
+	40, // 80: firebreak.router.v1.RouterService.Forget:input_type -> firebreak.router.v1.ForgetRequest
+	42, // 81: firebreak.router.v1.RouterService.ReportStop:input_type -> firebreak.router.v1.ReportStopRequest
+	50, // 82: firebreak.router.v1.RouterService.ListCanaries:input_type -> firebreak.router.v1.ListCanariesRequest
+	54, // 83: firebreak.router.v1.RouterService.ReleaseHold:input_type -> firebreak.router.v1.ReleaseHoldRequest
+	56, // 84: firebreak.router.v1.RouterService.DenyHold:input_type -> firebreak.router.v1.DenyHoldRequest
+	58, // 85: firebreak.router.v1.RouterService.GetRoutes:input_type -> firebreak.router.v1.GetRoutesRequest
+	2,  // 86: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
+	6,  // 87: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
+	18, // 88: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
+	18, // 89: firebreak.router.v1.RouterService.WatchHome:output_type -> firebreak.router.v1.WatchResponse
+	32, // 90: firebreak.router.v1.RouterService.ListAppHealth:output_type -> firebreak.router.v1.ListAppHealthResponse
+	34, // 91: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
+	38, // 92: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
+	45, // 93: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
+	41, // 94: firebreak.router.v1.RouterService.Forget:output_type -> firebreak.router.v1.ForgetResponse
+	43, // 95: firebreak.router.v1.RouterService.ReportStop:output_type -> firebreak.router.v1.ReportStopResponse
+	51, // 96: firebreak.router.v1.RouterService.ListCanaries:output_type -> firebreak.router.v1.ListCanariesResponse
+	55, // 97: firebreak.router.v1.RouterService.ReleaseHold:output_type -> firebreak.router.v1.ReleaseHoldResponse
+	57, // 98: firebreak.router.v1.RouterService.DenyHold:output_type -> firebreak.router.v1.DenyHoldResponse
+	59, // 99: firebreak.router.v1.RouterService.GetRoutes:output_type -> firebreak.router.v1.GetRoutesResponse
+	86, // [86:100] is the sub-list for method output_type
+	72, // [72:86] is the sub-list for method input_type
+	72, // [72:72] is the sub-list for extension type_name
+	72, // [72:72] is the sub-list for extension extendee
+	0,  // [0:72] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_router_v1_router_proto_init() }
@@ -5221,9 +5571,11 @@ func file_firebreak_router_v1_router_proto_init() {
 		(*WatchRequest_Answer)(nil),
 		(*WatchRequest_Goodbye)(nil),
 		(*WatchRequest_Confirmation)(nil),
+		(*WatchRequest_Progress)(nil),
+		(*WatchRequest_HomeApp)(nil),
 		(*WatchRequest_RouteTable)(nil),
 	}
-	file_firebreak_router_v1_router_proto_msgTypes[16].OneofWrappers = []any{
+	file_firebreak_router_v1_router_proto_msgTypes[17].OneofWrappers = []any{
 		(*WatchResponse_Machine)(nil),
 		(*WatchResponse_Gone)(nil),
 		(*WatchResponse_Reset_)(nil),
@@ -5236,6 +5588,7 @@ func file_firebreak_router_v1_router_proto_init() {
 		(*WatchResponse_BatchEnd)(nil),
 		(*WatchResponse_Held)(nil),
 		(*WatchResponse_RegionList)(nil),
+		(*WatchResponse_Verdicts)(nil),
 		(*WatchResponse_RouteDecisions)(nil),
 		(*WatchResponse_RouteQuery)(nil),
 	}
@@ -5245,7 +5598,7 @@ func file_firebreak_router_v1_router_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_router_v1_router_proto_rawDesc), len(file_firebreak_router_v1_router_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   62,
+			NumMessages:   65,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

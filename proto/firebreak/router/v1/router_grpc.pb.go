@@ -26,6 +26,7 @@ const (
 	RouterService_Lookup_FullMethodName        = "/firebreak.router.v1.RouterService/Lookup"
 	RouterService_Query_FullMethodName         = "/firebreak.router.v1.RouterService/Query"
 	RouterService_Watch_FullMethodName         = "/firebreak.router.v1.RouterService/Watch"
+	RouterService_WatchHome_FullMethodName     = "/firebreak.router.v1.RouterService/WatchHome"
 	RouterService_ListAppHealth_FullMethodName = "/firebreak.router.v1.RouterService/ListAppHealth"
 	RouterService_ListRegions_FullMethodName   = "/firebreak.router.v1.RouterService/ListRegions"
 	RouterService_Status_FullMethodName        = "/firebreak.router.v1.RouterService/Status"
@@ -47,7 +48,15 @@ type RouterServiceClient interface {
 	// Query runs one read-only SELECT in each region that matters.
 	Query(ctx context.Context, in *QueryRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[QueryResponse], error)
 	// Watch follows apps across regions. Two-way, as in a region.
+	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	Watch(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WatchRequest, WatchResponse], error)
+	// WatchHome is Watch for the home region alone, with verdicts: docs/reference/canary.md. It is for a
+	// proxy that takes the home's machines from a node there. Call it on a connection of its own, so that
+	// it never waits for other regions' machines. Routers of release 0.5 lack it.
+	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
+	// buf:lint:ignore RPC_REQUEST_STANDARD_NAME
+	// buf:lint:ignore RPC_RESPONSE_STANDARD_NAME
+	WatchHome(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WatchRequest, WatchResponse], error)
 	// ListAppHealth asks every region how many machines of each app are healthy. It sends one
 	// message for each app, the worst first. Older routers lack it.
 	ListAppHealth(ctx context.Context, in *ListAppHealthRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ListAppHealthResponse], error)
@@ -124,9 +133,22 @@ func (c *routerServiceClient) Watch(ctx context.Context, opts ...grpc.CallOption
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type RouterService_WatchClient = grpc.BidiStreamingClient[WatchRequest, WatchResponse]
 
+func (c *routerServiceClient) WatchHome(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WatchRequest, WatchResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &RouterService_ServiceDesc.Streams[2], RouterService_WatchHome_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[WatchRequest, WatchResponse]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type RouterService_WatchHomeClient = grpc.BidiStreamingClient[WatchRequest, WatchResponse]
+
 func (c *routerServiceClient) ListAppHealth(ctx context.Context, in *ListAppHealthRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ListAppHealthResponse], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	stream, err := c.cc.NewStream(ctx, &RouterService_ServiceDesc.Streams[2], RouterService_ListAppHealth_FullMethodName, cOpts...)
+	stream, err := c.cc.NewStream(ctx, &RouterService_ServiceDesc.Streams[3], RouterService_ListAppHealth_FullMethodName, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -242,7 +264,15 @@ type RouterServiceServer interface {
 	// Query runs one read-only SELECT in each region that matters.
 	Query(*QueryRequest, grpc.ServerStreamingServer[QueryResponse]) error
 	// Watch follows apps across regions. Two-way, as in a region.
+	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	Watch(grpc.BidiStreamingServer[WatchRequest, WatchResponse]) error
+	// WatchHome is Watch for the home region alone, with verdicts: docs/reference/canary.md. It is for a
+	// proxy that takes the home's machines from a node there. Call it on a connection of its own, so that
+	// it never waits for other regions' machines. Routers of release 0.5 lack it.
+	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
+	// buf:lint:ignore RPC_REQUEST_STANDARD_NAME
+	// buf:lint:ignore RPC_RESPONSE_STANDARD_NAME
+	WatchHome(grpc.BidiStreamingServer[WatchRequest, WatchResponse]) error
 	// ListAppHealth asks every region how many machines of each app are healthy. It sends one
 	// message for each app, the worst first. Older routers lack it.
 	ListAppHealth(*ListAppHealthRequest, grpc.ServerStreamingServer[ListAppHealthResponse]) error
@@ -285,6 +315,9 @@ func (UnimplementedRouterServiceServer) Query(*QueryRequest, grpc.ServerStreamin
 }
 func (UnimplementedRouterServiceServer) Watch(grpc.BidiStreamingServer[WatchRequest, WatchResponse]) error {
 	return status.Error(codes.Unimplemented, "method Watch not implemented")
+}
+func (UnimplementedRouterServiceServer) WatchHome(grpc.BidiStreamingServer[WatchRequest, WatchResponse]) error {
+	return status.Error(codes.Unimplemented, "method WatchHome not implemented")
 }
 func (UnimplementedRouterServiceServer) ListAppHealth(*ListAppHealthRequest, grpc.ServerStreamingServer[ListAppHealthResponse]) error {
 	return status.Error(codes.Unimplemented, "method ListAppHealth not implemented")
@@ -372,6 +405,13 @@ func _RouterService_Watch_Handler(srv interface{}, stream grpc.ServerStream) err
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type RouterService_WatchServer = grpc.BidiStreamingServer[WatchRequest, WatchResponse]
+
+func _RouterService_WatchHome_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(RouterServiceServer).WatchHome(&grpc.GenericServerStream[WatchRequest, WatchResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type RouterService_WatchHomeServer = grpc.BidiStreamingServer[WatchRequest, WatchResponse]
 
 func _RouterService_ListAppHealth_Handler(srv interface{}, stream grpc.ServerStream) error {
 	m := new(ListAppHealthRequest)
@@ -603,6 +643,12 @@ var RouterService_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "Watch",
 			Handler:       _RouterService_Watch_Handler,
+			ServerStreams: true,
+			ClientStreams: true,
+		},
+		{
+			StreamName:    "WatchHome",
+			Handler:       _RouterService_WatchHome_Handler,
 			ServerStreams: true,
 			ClientStreams: true,
 		},

@@ -1,6 +1,5 @@
 // Package homewatch watches one node of a catalog's home region at a time, and learns the addresses of
-// the others. The watch also runs while a router answers. So the catalog notices a change that its
-// router does not deliver, and the loss of a router puts no new load on the nodes.
+// the others. It prefers a node that is ready, and leaves one that has not answered for a second.
 package homewatch
 
 import (
@@ -107,7 +106,7 @@ func (w *Watcher) follow(ctx context.Context, l *link, state *watch) (better *li
 		return errors.New("another node answers better")
 	})
 	g.Go(func() error {
-		state.begin(l.ready, w.Apps())
+		state.begin(l.first, w.Apps())
 		var pause <-chan time.Time
 		for appsChanged := w.AppsChanged; ; {
 			w.emit(ctx, state.takeEvents()...)
@@ -148,11 +147,16 @@ func (w *Watcher) follow(ctx context.Context, l *link, state *watch) (better *li
 // is not ready. It returns nil when ctx ends.
 func (w *Watcher) findBetter(ctx context.Context, l *link, ready *atomic.Bool) *link {
 	var searchedAt time.Time
+	silent := false
 	for pause := checkEvery; backoff.Wait(ctx, pause) == nil; {
 		call, cancel := context.WithTimeout(ctx, checkEvery)
 		answers := Answers(call, l.conn)
 		cancel()
 		pause = checkEvery
+		if silent == answers {
+			silent = !answers
+			w.emitSilence(ctx, silent)
+		}
 		others := network.Without(w.Book.DialOrder(), l.address)
 		switch {
 		case !answers:
@@ -171,4 +175,13 @@ func (w *Watcher) findBetter(ctx context.Context, l *link, ready *atomic.Bool) *
 		}
 	}
 	return nil
+}
+
+// emitSilence lets the catalog take the home from its router while the node is silent.
+func (w *Watcher) emitSilence(ctx context.Context, silent bool) {
+	kind := core.NodeResumed
+	if silent {
+		kind = core.NodeEnded
+	}
+	w.emit(ctx, core.NodeEvent{Kind: kind})
 }

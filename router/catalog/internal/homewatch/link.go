@@ -32,6 +32,7 @@ const (
 type link struct {
 	address string
 	ready   bool // according to that status
+	first   *regionv1.WatchStatus
 	conn    *grpc.ClientConn
 	stream  regionv1.RegionService_WatchClient
 	cancel  func() // ends the stream
@@ -122,10 +123,11 @@ func (w *Watcher) greet(ctx context.Context, l *link) (err error) {
 	if p, ok := peer.FromContext(l.stream.Context()); ok && w.Guard != nil {
 		l.release = w.Guard(p.AuthInfo.(credentials.TLSInfo).State.PeerCertificates, l.cancel)
 	}
-	hello := &regionv1.WatchHello{Client: "proxy/" + w.Client}
+	hello := &regionv1.WatchHello{Client: "proxy/" + w.Client, WorkerPositions: true}
 	_ = l.stream.Send(&regionv1.WatchRequest{Part: &regionv1.WatchRequest_Hello{Hello: hello}}) // Recv returns the reason
 	first, err := l.stream.Recv()
-	l.ready = isReady(first.GetStatus())
+	l.first = first.GetStatus()
+	l.ready = isReady(l.first)
 	return err
 }
 

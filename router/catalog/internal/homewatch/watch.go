@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
@@ -45,8 +46,8 @@ type streamState struct {
 type interest struct {
 	id       uint64
 	app      string
-	snapshot []*regionv1.Machine     // so far
-	ended    []*regionv1.MachineGone // the ends in that snapshot
+	snapshot []core.NodeRow // so far
+	ended    []core.NodeRow // the ends in that snapshot
 }
 
 func newWatch(all bool) *watch { return &watch{all: all, apps: map[string]*interest{}} }
@@ -55,13 +56,26 @@ func isReady(s *regionv1.WatchStatus) bool {
 	return s.GetCoverage().GetState() == clusterv1.CoverageState_COVERAGE_STATE_LIVE
 }
 
+// positionsOf returns the workers' positions in a status, or nil if it has none.
+func positionsOf(s *regionv1.WatchStatus) map[string]claim.Position {
+	if len(s.GetWorkerPositions()) == 0 {
+		return nil
+	}
+	out := map[string]claim.Position{}
+	for _, p := range s.GetWorkerPositions() {
+		out[p.GetNode()] = claim.PositionOf(p)
+	}
+	return out
+}
+
 // begin starts a stream. It also asks for the apps of the last one, to learn what became of them.
-func (w *watch) begin(ready bool, wanted []string) {
+func (w *watch) begin(first *regionv1.WatchStatus, wanted []string) {
+	ready := isReady(first)
 	w.streamState = streamState{
 		ready: ready, lastID: machinesID, byID: map[uint64]*interest{}, unlisted: map[uint64]bool{},
 		appOf: map[[2]string]string{}, machines: map[string]int{}, gateways: map[string]string{},
 	}
-	w.events = append(w.events, core.NodeEvent{Kind: core.NodeConnected, Ready: ready})
+	w.events = append(w.events, core.NodeEvent{Kind: core.NodeConnected, Ready: ready, Positions: positionsOf(first)})
 	w.request(&regionv1.WatchInterest{Id: workersID, What: &regionv1.WatchInterest_Table{Table: "fleet_workers"}})
 	if w.all {
 		w.request(&regionv1.WatchInterest{Id: machinesID, What: &regionv1.WatchInterest_Table{Table: "fleet_machines"}})
@@ -127,6 +141,9 @@ func (w *watch) step(msg *regionv1.WatchResponse) error {
 			w.ready = false
 			w.events = append(w.events, core.NodeEvent{Kind: core.NodeStale})
 		}
+		if positions := positionsOf(msg.GetStatus()); positions != nil && w.synced {
+			w.events = append(w.events, core.NodeEvent{Kind: core.NodePositions, Positions: positions})
+		}
 	case msg.GetResync() != nil:
 		return errors.New(msg.GetResync().GetReason())
 	case id == workersID:
@@ -146,24 +163,23 @@ func (w *watch) step(msg *regionv1.WatchResponse) error {
 func (w *watch) stepApp(it *interest, msg *regionv1.WatchResponse) {
 	m := msg.GetMachine()
 	gone := msg.GetGone()
+	row := core.NodeRow{Machine: m, Gone: gone, Position: claim.PositionOf(msg.GetWorkerPosition())}
 	switch listing := w.unlisted[it.id]; {
 	case m != nil && (fleet.Worker(m.GetWorker()).Check() != nil || fleet.MachineID(m.GetId()).Check() != nil):
 	case m != nil && listing:
-		it.snapshot = append(it.snapshot, m)
-	case m != nil:
-		w.events = append(w.events, core.NodeEvent{Kind: core.NodeChange, App: it.app, Machines: []*regionv1.Machine{m}})
+		it.snapshot = append(it.snapshot, row)
 	case gone != nil && listing:
-		it.snapshot = slices.DeleteFunc(it.snapshot, func(m *regionv1.Machine) bool {
-			return m.GetWorker() == gone.GetWorker() && m.GetId() == gone.GetId()
+		it.snapshot = slices.DeleteFunc(it.snapshot, func(r core.NodeRow) bool {
+			return r.Machine.GetWorker() == gone.GetWorker() && r.Machine.GetId() == gone.GetId()
 		})
 		if gone.GetEnded() {
-			it.ended = append(it.ended, gone)
+			it.ended = append(it.ended, row)
 		}
-	case gone != nil:
-		w.events = append(w.events, core.NodeEvent{Kind: core.NodeChange, App: it.app, Gone: gone})
+	case m != nil || gone != nil:
+		w.events = append(w.events, core.NodeEvent{Kind: core.NodeChange, App: it.app, Rows: []core.NodeRow{row}})
 	case msg.GetSynced() != nil && listing:
 		delete(w.unlisted, it.id)
-		w.events = append(w.events, core.NodeEvent{Kind: core.NodeList, App: it.app, Machines: it.snapshot})
+		w.events = append(w.events, core.NodeEvent{Kind: core.NodeList, App: it.app, Rows: it.snapshot})
 		w.reportEnds(it)
 		it.snapshot, it.ended = nil, nil
 	}
@@ -172,15 +188,15 @@ func (w *watch) stepApp(it *interest, msg *regionv1.WatchResponse) {
 // reportEnds passes on the ends in a snapshot as changes. That a machine is missing from the list of a
 // node that is not ready proves nothing, but its end does.
 func (w *watch) reportEnds(it *interest) {
+	if len(it.ended) == 0 {
+		return
+	}
 	listed := map[[2]string]bool{}
-	for _, m := range it.snapshot {
-		listed[[2]string{m.GetWorker(), m.GetId()}] = true
+	for _, r := range it.snapshot {
+		listed[[2]string{r.Machine.GetWorker(), r.Machine.GetId()}] = true
 	}
-	for _, gone := range it.ended {
-		if !listed[[2]string{gone.GetWorker(), gone.GetId()}] {
-			w.events = append(w.events, core.NodeEvent{Kind: core.NodeChange, App: it.app, Gone: gone})
-		}
-	}
+	ends := slices.DeleteFunc(it.ended, func(r core.NodeRow) bool { return listed[[2]string{r.Gone.GetWorker(), r.Gone.GetId()}] })
+	w.events = append(w.events, core.NodeEvent{Kind: core.NodeChange, App: it.app, Rows: ends})
 }
 
 func (w *watch) stepMachines(msg *regionv1.WatchResponse) {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -25,8 +27,8 @@ type homeLink struct {
 	direct, settled atomic.Bool
 }
 
-// Direct reports whether the catalog takes changes from a node of its home, because no router
-// delivers them. No canary tries such changes.
+// Direct reports whether the catalog takes the changes of its home without a canary: no router answers,
+// or its verdict on a change has not come in time.
 func (c *Client) Direct() bool { return c.home.direct.Load() }
 
 // HomeUnreachable reports whether the catalog has tried all known nodes of its home, and none answers.
@@ -67,6 +69,42 @@ func (c *Client) limitOpening(ctx context.Context) (context.Context, context.Can
 	return context.WithTimeout(ctx, pingTimeout)
 }
 
+// watchHome serves WatchHome until it or ctx ends. A router of release 0.5 lacks that call, and sends the
+// home's machines on Watch.
+func (c *Client) watchHome(ctx context.Context, addr string, p pipe) error {
+	l, err := c.openLink(ctx, addr, routerv1.RouterServiceClient.WatchHome)
+	if err != nil {
+		return err
+	}
+	// Without a goodbye, the router would take the closed connection for a crash of the canary.
+	err = l.run(ctx, p, func() bool { return true })
+	l.close()
+	if status.Code(err) != codes.Unimplemented {
+		return err
+	}
+	for {
+		select {
+		case <-p.requests:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// stepHome processes a message of WatchHome, and those that wait behind it.
+func (c *Client) stepHome(r *requester, msg *routerv1.WatchResponse, more <-chan *routerv1.WatchResponse) {
+	for left := len(more); ; left-- {
+		c.metrics.messages.Inc()
+		if r.acceptsAtHome(msg) {
+			c.core.StepHome(msg, time.Now())
+		}
+		if left == 0 {
+			return
+		}
+		msg = <-more
+	}
+}
+
 // learnHome takes the addresses of the home's gateways from a router's list of regions, and reports
 // whether it has any.
 func (c *Client) learnHome(list []*routerv1.RegionInfo) bool {
@@ -105,7 +143,7 @@ func (c *Client) showHome() {
 	if direct {
 		c.answered = true
 		c.metrics.direct.Set(1)
-		c.cfg.Logger.Warn("no router delivers the home region's changes: following its nodes directly", "region", c.cfg.Home)
+		c.cfg.Logger.Warn("no router judges the home region's changes in time: following its nodes directly, without a canary", "region", c.cfg.Home)
 	} else {
 		c.metrics.direct.Set(0)
 		c.cfg.Logger.Info("no longer following the home region's nodes directly", "region", c.cfg.Home)
@@ -152,7 +190,7 @@ func (c *Client) driveHome(ctx context.Context) {
 	}
 }
 
-// prober asks a router for a sign of life, one call at a time.
+// prober asks a router of release 0.5 for a sign of life, one call at a time.
 type prober struct {
 	ask      chan struct{} // unbuffered: a request during a call is dropped
 	answered chan struct{} // of size 1

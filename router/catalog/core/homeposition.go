@@ -1,0 +1,53 @@
+package core
+
+import (
+	"maps"
+
+	fleetclaim "github.com/firebreak-dev/firebreak/internal/fleet/claim"
+)
+
+type position = fleetclaim.Position
+
+// positions says how far the catalog has seen the writes of each worker of its home. With them, a change
+// of source never moves a machine back. Nodes and routers of release 0.5 send none, and pods have none.
+type positions struct {
+	seen     map[string]position // the latest from any node
+	required map[string]position // what the present node must have: seen before it became the source, or from a router since
+	sent     map[string]position // up to which the present node has sent everything; nil if it has not said
+}
+
+func newPositions() positions {
+	return positions{seen: map[string]position{}, required: map[string]position{}}
+}
+
+func raise(m map[string]position, worker string, to position) {
+	if m[worker].Before(to) {
+		m[worker] = to
+	}
+}
+
+// requireSeen must be called when a stream begins, or its node is no longer ready.
+func (p *positions) requireSeen() {
+	for worker, at := range p.seen { // in any order
+		raise(p.required, worker, at)
+	}
+}
+
+// setSent takes the positions of a node's status. A node that is trusted replaces all that was seen
+// before, so workers that have left are forgotten.
+func (p *positions) setSent(sent map[string]position, trusted bool) {
+	p.sent = sent
+	if trusted {
+		p.required = map[string]position{}
+		maps.DeleteFunc(p.seen, func(worker string, _ position) bool { return !sent[worker].IsKnown() })
+	}
+	for worker, at := range sent { // in any order
+		raise(p.seen, worker, at)
+	}
+}
+
+// nodeIsBehind reports whether a machine that the node has sent at a position is older than one that the
+// catalog has had.
+func (p *positions) nodeIsBehind(worker string, at position) bool {
+	return p.sent != nil && at.Later(p.sent[worker]).Before(p.required[worker])
+}

@@ -1,0 +1,278 @@
+package core
+
+import (
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	fleetclaim "github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+)
+
+// aheadFor is how long a canary keeps a version that it has tried, although its node has another one.
+const aheadFor = 5 * time.Second
+
+// routerLink is the state of the two streams of a router: Watch and WatchHome.
+type routerLink struct {
+	connected bool // Watch has sent a message
+	judges    bool // the stream with the home's machines has
+	isOld     bool // the router is of release 0.5, so that stream is Watch
+	listsAll  bool // an app that it has not mentioned has no machine at home
+
+	lostAt       time.Duration // when Watch last ended; zero before the first one
+	awaitedUntil time.Duration // unless it judges: when it counts as gone
+	gone         bool          // changes wait for no verdict
+	silent       bool          // it has not been connected for silentAfter
+
+	verdicts verdicts
+	requests []*routerv1.WatchRequest // for WatchHome
+}
+
+func (r *routerLink) isTimed() bool { return !r.judges && !r.gone || !r.connected && !r.silent }
+
+func (c *Core) tickRouter() {
+	h := &c.home
+	r := &h.router
+	if !r.judges && !r.gone && h.clock >= r.awaitedUntil {
+		r.gone = true
+		h.allDue = true
+	}
+	if !r.connected && !r.silent && h.clock >= r.lostAt+silentAfter {
+		r.silent = true
+		c.changeAll()
+	}
+}
+
+// lacksRouter reports whether no router answers, or the router knows no region.
+func (c *Core) lacksRouter() bool {
+	return c.home.router.gone && !c.home.router.connected || len(c.otherStates) == 0 && !c.listOutdatedSince.IsZero()
+}
+
+// loseRouter must be called when the streams of a router have ended.
+func (c *Core) loseRouter(now time.Time) {
+	c.advanceHome(now)
+	c.updateHome()
+	h := &c.home
+	was := h.router
+	h.router = routerLink{lostAt: was.lostAt, awaitedUntil: min(was.awaitedUntil, h.clock+applyAfter), gone: was.gone, silent: was.silent}
+	if was.connected {
+		h.router.lostAt = h.clock
+	}
+	if was.judges {
+		h.router.awaitedUntil = h.clock + applyAfter
+	}
+	for _, ha := range h.apps { // in any order
+		ha.loseRouter(now)
+	}
+	h.allDue = true
+}
+
+// TakeHomeRequests returns the requests for WatchHome since the last call.
+func (c *Core) TakeHomeRequests() []*routerv1.WatchRequest {
+	requests := c.home.router.requests
+	c.home.router.requests = nil
+	return requests
+}
+
+// stepWatch looks at a message of Watch, and reports whether it concerns only the home.
+func (c *Core) stepWatch(resp *routerv1.WatchResponse, now time.Time) (onlyHome bool) {
+	c.advanceHome(now)
+	h := &c.home
+	if !h.router.connected {
+		h.router.connected = true
+		h.router.isOld = !resp.GetWithoutHome()
+		h.allDue = true
+		if h.router.silent {
+			h.router.silent = false
+			c.changeAll()
+		}
+	}
+	onlyHome = resp.GetApp() != "" && resp.GetRegion() == c.Place.Home
+	if h.router.isOld && (onlyHome || resp.GetRegion() == "") {
+		c.stepHome(resp)
+	}
+	if resp.GetAppSynced() != nil || resp.GetLeft() != nil {
+		h.due[resp.GetApp()] = struct{}{}
+	}
+	h.allDue = h.allDue || resp.GetList() != nil || resp.GetApp() == "" && resp.GetRegion() == c.Place.Home
+	return onlyHome
+}
+
+// StepHome processes one message of WatchHome.
+func (c *Core) StepHome(resp *routerv1.WatchResponse, now time.Time) {
+	c.advanceHome(now)
+	if end := resp.GetBatchEnd(); end != nil {
+		c.trial.askedAtHome = end.GetBatch()
+	}
+	if v := resp.GetVerdicts(); v != nil {
+		c.hearRouterAtAll()
+		c.stepVerdicts(v)
+	}
+	c.stepHome(resp)
+}
+
+func (c *Core) hearRouterAtAll() {
+	if r := &c.home.router; !r.judges {
+		r.judges = true
+		r.gone = false
+		c.home.allDue = true
+		c.reportHung()
+	}
+}
+
+// stepHome processes what a router says about an app in the home.
+func (c *Core) stepHome(resp *routerv1.WatchResponse) {
+	c.hearRouterAtAll()
+	h := &c.home
+	switch name := resp.GetApp(); {
+	case name == "":
+	case name == fleet.AllApps:
+		h.allDue = h.allDue || resp.GetAppSynced() != nil && !h.router.listsAll
+		h.router.listsAll = h.router.listsAll || resp.GetAppSynced() != nil
+	case resp.GetBookmark() != nil:
+		if ha := h.apps[name]; ha != nil {
+			ha.told.setPosition(resp)
+		}
+	default:
+		ha := h.app(name)
+		ha.mentioned = true
+		c.stepHomeApp(name, ha, resp)
+		ha.told.setPosition(resp)
+	}
+}
+
+func (c *Core) stepHomeApp(name string, ha *homeApp, resp *routerv1.WatchResponse) {
+	h := &c.home
+	word := routerWord{at: fleetclaim.PositionOf(resp.GetWorkerPosition()), onTrial: resp.GetOnTrial()}
+	switch e := resp.GetEvent().(type) {
+	case *routerv1.WatchResponse_Reset_:
+		ha.beginList()
+	case *routerv1.WatchResponse_Machine:
+		word.data = c.claimOf(c.Place.Home, e.Machine)
+		c.hearRouter(name, ha, keyOf(e.Machine), word)
+	case *routerv1.WatchResponse_Gone:
+		c.hearRouter(name, ha, keyOf(e.Gone), word)
+	case *routerv1.WatchResponse_Held:
+		ha.keepInList(keyOf(e.Held))
+	case *routerv1.WatchResponse_Synced:
+		h.endList(ha)
+	case *routerv1.WatchResponse_Status:
+		ha.setStatus(e.Status, h.now)
+		if ha.told.state == clusterv1.CoverageState_COVERAGE_STATE_PRUNED {
+			h.prune(ha)
+		}
+	case *routerv1.WatchResponse_AppSynced:
+		c.homeAppSynced(ha, e.AppSynced)
+	case *routerv1.WatchResponse_Left:
+		h.prune(ha)
+		ha.mentioned = false
+	}
+}
+
+func (c *Core) homeAppSynced(ha *homeApp, e *routerv1.AppSynced) {
+	ha.announced = true
+	ha.isAnswered = ha.isAnswered || !c.home.node.ready
+	for _, cov := range e.GetCoverage() {
+		if cov.GetRegion() != c.Place.Home {
+			continue
+		}
+		if cov.GetState() == clusterv1.CoverageState_COVERAGE_STATE_PRUNED {
+			c.home.prune(ha)
+		} else if !ha.subscribed {
+			ha.blind = cov.GetState() != clusterv1.CoverageState_COVERAGE_STATE_STALE
+		}
+		return
+	}
+	if e.GetComplete() { // the fleet has no such region
+		c.home.prune(ha)
+	}
+}
+
+// routerWord is what a router says about one machine.
+type routerWord struct {
+	data    string // empty if the machine is gone
+	at      position
+	onTrial bool
+}
+
+// hearRouter takes the router's word about a machine. While a ready node is the source, that only approves
+// a version, unless the proxy is its canary.
+func (c *Core) hearRouter(name string, ha *homeApp, key string, word routerWord) {
+	h := &c.home
+	ha.subscribed = true
+	ha.routerListed = true
+	if !h.nodeIsSourceOf(ha) {
+		raise(h.positions.required, workerOf(key), word.at)
+	}
+	if word.onTrial {
+		c.trial.noteChange(name, true, h.now)
+	} else if ha.machines[key] == nil && sameVersion(ha.served.version(key), word.data) {
+		ha.keepInList(key)
+		return
+	}
+	m := ha.machine(key)
+	m.listNumber = ha.told.listNumber
+	if word.data != m.routed && h.isRouterNews(ha, m, key, word) {
+		m.latest = fromRouter
+	}
+	if word.data == m.node.data {
+		word.data = m.node.data // so they share their memory
+	}
+	takesBack := m.triedIn != 0 && !word.onTrial && word.data != m.routed
+	m.routed = word.data
+	m.routedAt = word.at
+	switch {
+	case word.onTrial:
+		m.triedIn = c.trial.checks + 1
+		c.try(name, ha, key, word)
+	case takesBack:
+		m.triedIn = 0
+		c.rollBack(name, ha, key)
+	}
+}
+
+// isRouterNews reports whether the router's word about a machine is later than that of any node.
+func (h *home) isRouterNews(ha *homeApp, m *machine, key string, word routerWord) bool {
+	seen := h.positions.seen[workerOf(key)]
+	switch {
+	case !ha.fromNode:
+		return true
+	case word.at.IsKnown() && seen.IsKnown():
+		return !word.at.Before(seen)
+	}
+	return !ha.told.listed && !m.lapsed
+}
+
+// try serves a version of which the proxy is the canary. Its node may not have that version yet, or may
+// have a later one, which the proxy then tries instead.
+func (c *Core) try(name string, ha *homeApp, key string, word routerWord) {
+	h := &c.home
+	m := ha.machines[key]
+	if !h.nodeIsSourceOf(ha) || sameVersion(word.data, m.node.data) || m.hasQueued(word.data) {
+		return // release serves it
+	}
+	nodeIsLater := m.lapsed
+	if word.at.IsKnown() && m.nodeAt.IsKnown() {
+		nodeIsLater = !m.nodeAt.Before(word.at)
+	}
+	if nodeIsLater {
+		m.dueNow(h.clock)
+		return
+	}
+	m.queue = nil
+	m.aheadUntil = h.clock + aheadFor
+	c.serve(name, ha, key, word.data)
+}
+
+// rollBack serves the router's version of a machine in place of one that has failed its trial, or that an
+// operator has denied. A machine that the node has withdrawn stays so.
+func (c *Core) rollBack(name string, ha *homeApp, key string) {
+	m := ha.machines[key]
+	m.latest = fromRouter
+	if c.home.nodeIsSourceOf(ha) && !serves(m.node.data) {
+		return
+	}
+	m.queue = nil
+	m.lapsed = false
+	c.serve(name, ha, key, m.routed)
+}

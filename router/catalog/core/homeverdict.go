@@ -1,0 +1,149 @@
+package core
+
+import (
+	"slices"
+	"time"
+
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+)
+
+// unseenFor is how long a router may renew a hold after it has lost the home, before it notices that.
+const unseenFor = 20 * time.Second
+
+// verdicts are the router's last Verdicts.
+type verdicts struct {
+	current    bool // the router has sent some on this stream, and saw the home then
+	at         time.Duration
+	heldApps   map[string]bool
+	deniedApps map[string]bool
+	denied     map[[2]string]bool // by app and key
+}
+
+// holds reports whether the router keeps the changes of a machine back.
+func (v *verdicts) holds(app, key string) bool {
+	return v.heldApps[app] || v.deniedApps[app] || v.denied[[2]string{app, key}]
+}
+
+// deniesApp reports whether the router has said in the last second that its control file denies an app.
+func (v *verdicts) deniesApp(app string, now time.Duration) bool {
+	return v.deniedApps[app] && now < v.at+applyAfter
+}
+
+func setOf(names []string) map[string]bool {
+	set := make(map[string]bool, len(names))
+	for _, name := range names {
+		set[name] = true
+	}
+	return set
+}
+
+// stepVerdicts applies verdicts to the changes that wait now. Later changes need later verdicts.
+func (c *Core) stepVerdicts(msg *routerv1.Verdicts) {
+	h := &c.home
+	lostHome := h.router.verdicts.current && msg.GetOutdated()
+	v := verdicts{current: !msg.GetOutdated(), at: h.clock, heldApps: setOf(msg.GetHeldApps()), deniedApps: setOf(msg.GetDeniedApps()), denied: map[[2]string]bool{}}
+	denying := map[string]bool{}
+	for _, d := range msg.GetDeniedMachines() {
+		key := keyOf(&regionv1.MachineGone{Worker: d.GetWorker(), Id: d.GetId()})
+		v.denied[[2]string{d.GetApp(), key}] = true
+		denying[d.GetApp()] = true
+		c.takeBackDenied(d.GetApp(), key)
+	}
+	h.router.verdicts = v
+	for name := range h.held { // in any order
+		h.due[name] = struct{}{}
+		if lostHome && !v.deniedApps[name] {
+			h.apps[name].forEachChange(func(_ string, ch *change) { ch.unhold(h.clock, h.clock < ch.arrived+unseenFor) })
+		}
+	}
+	waited := time.Duration(msg.GetWaitedMs()) * time.Millisecond
+	for _, name := range msg.GetWaitingApps() {
+		c.judge(name, func(_ *homeApp, _ string, ch *change) { ch.due = min(ch.due+waited, h.clock+applyAfter) })
+	}
+	for _, apps := range []map[string]bool{v.heldApps, v.deniedApps, denying} {
+		for name := range apps { // in any order
+			c.judge(name, func(ha *homeApp, key string, ch *change) {
+				ch.held = ch.held || v.deniedApps[name] || v.holds(name, key) && !withdraws(ha.served.version(key), ch.data)
+			})
+		}
+	}
+}
+
+// judge calls fn with each change of an app that waits.
+func (c *Core) judge(name string, fn func(ha *homeApp, key string, ch *change)) {
+	h := &c.home
+	ha := h.apps[name]
+	if ha == nil {
+		return
+	}
+	h.believe(name, ha)
+	ha.forEachChange(func(key string, ch *change) { fn(ha, key, ch) })
+	h.due[name] = struct{}{}
+}
+
+func (ha *homeApp) forEachChange(fn func(key string, ch *change)) {
+	for key, m := range ha.machines { // in any order
+		for i := range m.queue {
+			fn(key, &m.queue[i])
+		}
+	}
+}
+
+// unhold ends the hold of a change, if so is true. The change then waits for a new verdict.
+func (ch *change) unhold(now time.Duration, so bool) {
+	if ch.held && so {
+		ch.held = false
+		ch.due = now + applyAfter
+	}
+}
+
+// takeBackDenied rolls a machine back if the proxy serves the version that an operator has denied.
+func (c *Core) takeBackDenied(name, key string) {
+	ha := c.home.apps[name]
+	if ha == nil || !ha.routerIsCurrent() {
+		return
+	}
+	if m := ha.machines[key]; m != nil && len(m.queue) == 0 && !sameVersion(m.routed, ha.served.version(key)) {
+		c.rollBack(name, ha, key)
+	}
+}
+
+// RouterAnswered records a sign of life of a router of release 0.5, which sends no verdicts. While it sees
+// the home, an answer means "wait". It means "hold" if the router says that the app waits, or has kept a
+// change back for so long that it must do so on purpose.
+func (c *Core) RouterAnswered(now time.Time) {
+	c.advanceHome(now)
+	h := &c.home
+	if !h.router.isOld {
+		return
+	}
+	for name := range h.waiting { // in any order
+		if ha := h.apps[name]; ha.blind || !ha.subscribed && !c.directorySeesHome() {
+			continue
+		}
+		c.judge(name, func(ha *homeApp, key string, ch *change) {
+			ch.due = h.clock + applyAfter
+			onPurpose := ha.told.waits || h.clock >= ch.arrived+trustAfter
+			ch.held = ch.held || onPurpose && !withdraws(ha.served.version(key), ch.data)
+		})
+	}
+}
+
+// directorySeesHome reports whether the router has a current list of the home's apps.
+func (c *Core) directorySeesHome() bool {
+	return c.home.router.connected && c.listOutdatedSince.IsZero() && c.otherStates[c.Place.Home] == clusterv1.CoverageState_COVERAGE_STATE_PRUNED
+}
+
+func (m *machine) hasQueued(data string) bool {
+	return slices.ContainsFunc(m.queue, func(ch change) bool { return sameVersion(ch.data, data) })
+}
+
+// dueNow lets the machine's changes apply without a verdict.
+func (m *machine) dueNow(now time.Duration) {
+	for i := range m.queue {
+		m.queue[i].due = now
+		m.queue[i].held = false
+	}
+}
