@@ -1,6 +1,6 @@
 // Package wan is a wide-area network for unmodified programs. Each host is a network namespace. A
 // bridge connects the hosts of one site. This process carries the packets between sites through
-// TUN devices, and delays them, because many kernels lack netem.
+// TUN devices, and delays or drops them, because many kernels lack netem.
 //
 // It needs root, ip and nsenter. No packet can leave the namespaces, and they end with their last
 // process.
@@ -41,7 +41,12 @@ type Site struct {
 	gateway *Host
 	uplink  *os.File
 	hosts   []*Host
+
 	cut     atomic.Bool
+	fault   atomic.Pointer[Fault] // never nil
+	sent    atomic.Int64          // bytes
+	dropped atomic.Int64          // packets
+	idleAt  time.Time             // when the uplink has sent its queue; owned by receive
 }
 
 // Open makes sites without hosts, and carries their packets until Close.
@@ -49,6 +54,7 @@ func Open(sites int, roundTrip time.Duration) (*Network, error) {
 	n := &Network{delay: roundTrip / 2}
 	for i := range sites {
 		s := &Site{number: i}
+		s.Impair(Fault{})
 		n.Sites = append(n.Sites, s)
 		if err := s.open(); err != nil {
 			n.Close()
@@ -151,12 +157,17 @@ func (n *Network) receive(from *Site, packets chan<- packet) {
 			return
 		}
 		version := buf[0] >> 4
+		source := buf[12:16]
 		destination := buf[16:20]
 		if version != 4 || destination[0] != 10 || int(destination[1]) >= len(n.Sites) {
 			continue
 		}
-		if to := n.Sites[destination[1]]; !from.cut.Load() && !to.cut.Load() {
-			packets <- packet{to, time.Now().Add(n.delay), bytes.Clone(buf[:size])}
+		to := n.Sites[destination[1]]
+		if from.drops(destination) || to.drops(source) {
+			continue
+		}
+		if sent, ok := from.send(size, time.Now()); ok {
+			packets <- packet{to, sent.Add(n.delay), bytes.Clone(buf[:size])}
 		}
 	}
 }
