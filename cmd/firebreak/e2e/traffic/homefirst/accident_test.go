@@ -30,7 +30,10 @@ type accident struct {
 // effect waits for proof that an accident has happened, and describes it.
 type effect func() string
 
-const manyNewApps = "many new apps"
+const (
+	manyNewApps  = "many new apps"
+	routerIsLost = "the router's host is lost"
+)
 
 // The outages come last.
 var accidents = []accident{
@@ -53,7 +56,7 @@ var accidents = []accident{
 	{manyNewApps, manyApps},
 	{"a is dead", deadRegion},
 	{"a new edge while a is dead", newEdge},
-	{"the router's host is lost", lostRouter},
+	{routerIsLost, lostRouter},
 }
 
 // closed is a port on which no host listens. So are the 2,000 after it.

@@ -12,4 +12,8 @@
 // The short form runs in make test-integration, and judges no time. The long form, make
 // test-accidents, has larger accidents, judges times, and prints a table. It plays the accident with
 // 2,000 apps once for each proxy alone. Keep the machine otherwise idle for it.
+//
+// A second, smaller fleet has its only router and global node in region a, 150 ms from b. They and
+// their link fail in several ways, while b deploys. That test has the tag alone. It judges the
+// delay of each deploy, and logs a table.
 package homefirst

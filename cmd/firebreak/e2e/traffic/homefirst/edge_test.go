@@ -57,16 +57,22 @@ func (w *world) addEdges() {
 func (w *world) addHomeProxies(suffix string) (*edge, []front) {
 	e := w.joinEdge("b", "edge-b"+suffix, "b", "--locality", localityOfB)
 	w.startEdge(e, w.kinds)
-	h := w.joinEdge("b", "transport-b"+suffix, "b").host
-	transport := front{name: "Transport", host: h, address: "127.0.0.1:8080", deployed: transportApp}
-	files := h.Files("edge")
-	h.Launch(w.t, "proxy", h.Exec(w.proxyBinary, "--listen", transport.address, "--home", "b", "--routers", w.Operator.IP+":7601",
-		"--apps", "web,api,"+failoverApp+","+transportApp,
-		"--cert", files.Cert, "--key", files.Key, "--ca", files.CA))
+	transport := w.addTransport("transport-b"+suffix, "web", "api", failoverApp, transportApp)
 	fronts := append(slices.Clone(e.fronts), transport)
 	w.awaitHome(fronts, "web")
 	w.awaitHome(fronts, "api")
 	return e, fronts
+}
+
+// addTransport starts the example proxy with the home b, on a host of its own.
+func (w *world) addTransport(name string, apps ...string) front {
+	h := w.joinEdge("b", name, "b").host
+	transport := front{name: "Transport", host: h, address: "127.0.0.1:8080", deployed: transportApp}
+	files := h.Files("edge")
+	h.Launch(w.t, "proxy", h.Exec(w.proxyBinary, "--listen", transport.address, "--home", "b", "--routers", w.Operator.IP+":7601",
+		"--apps", strings.Join(apps, ","),
+		"--cert", files.Cert, "--key", files.Key, "--ca", files.CA))
+	return transport
 }
 
 func (w *world) joinEdge(site, name, home string, flags ...string) *edge {

@@ -50,17 +50,24 @@ type host struct {
 	node   regionv1.RegionServiceClient // nil unless it is a region node
 }
 
-func newWorld(t *testing.T, long bool, kinds ...realproxy.Kind) *world {
+// newSites returns a world without hosts.
+func newSites(t *testing.T, roundTrip time.Duration, names ...string) *world {
 	needTools(t)
-	w := &world{Fleet: harness.New(t), t: t, long: long, kinds: kinds, sites: map[string]*wan.Site{}}
+	w := &world{Fleet: harness.New(t), t: t, sites: map[string]*wan.Site{}}
 	w.proxyBinary = harness.Build(t, "deploy/examples/proxy")
-	network, err := wan.Open(4, roundTrip)
+	network, err := wan.Open(len(names), roundTrip)
 	harness.Check(w.t, err)
 	t.Cleanup(network.Close)
-	for i, name := range []string{"hq", "a", "b", "c"} {
+	for i, name := range names {
 		w.sites[name] = network.Sites[i]
 	}
+	return w
+}
 
+func newWorld(t *testing.T, long bool, kinds ...realproxy.Kind) *world {
+	w := newSites(t, roundTrip, "hq", "a", "b", "c")
+	w.long = long
+	w.kinds = kinds
 	w.addHost("hq", "global-1").Init(t)
 	w.a = w.addRegion("a", "east", 3)
 	w.b = w.addRegion("b", localityOfB, 3)
