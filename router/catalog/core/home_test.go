@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -15,11 +16,15 @@ import (
 // homed is a catalog whose home is iad. Its machines belong to web, and have a digit as their id.
 type homed struct {
 	*core.Core
-	t       *testing.T
-	now     time.Time
-	apps    map[string]*core.App
-	answers bool // the router answers probes
-	probes  int
+	t    *testing.T
+	now  time.Time
+	apps map[string]*core.App
+
+	at       uint64 // the position of the worker in the next messages; 0 for none
+	old      bool   // the router is of release 0.5
+	answers  bool   // it answers probes
+	probes   int
+	verdicts *routerv1.Verdicts // that the router renews; nil for none
 }
 
 func withDigit(id string) *regionv1.Machine { return machine(id, "10.0.0."+id) }
@@ -35,22 +40,49 @@ func coldHomed(t *testing.T) *homed {
 }
 
 // warmHomed has machine 1 at home and machine 9 in ams.
-func warmHomed(t *testing.T) *homed {
-	h := coldHomed(t)
+func warmHomed(t *testing.T) *homed { return coldHomed(t).warm() }
+
+func (h *homed) warm() *homed {
 	h.connect()
 	h.list("iad", "1")
 	h.list("ams", "9")
-	h.router(in("", announced(true, map[string]clusterv1.CoverageState{"ams": live, "iad": live})))
+	h.announce()
 	h.watchNode(true, "1")
 	h.pass(time.Minute)
 	return h
 }
 
+func (h *homed) position() claim.Position {
+	if h.at == 0 {
+		return claim.Position{}
+	}
+	return claim.Position{Boot: 1, Sequence: h.at}
+}
+
+// router sends messages, each on the stream that has its region.
 func (h *homed) router(messages ...*routerv1.WatchResponse) {
 	for _, m := range messages {
-		h.Step(m, h.now)
+		if m.GetApp() != "" && m.GetRegion() == "iad" && !h.old {
+			m.WorkerPosition = h.position().Proto()
+			h.StepHome(m, h.now)
+		} else {
+			h.Step(m, h.now)
+		}
 		maps.Copy(h.apps, h.Ready())
 	}
+}
+
+func (h *homed) announce() {
+	if !h.old {
+		h.StepHome(in("", announced(true, map[string]clusterv1.CoverageState{"iad": live})), h.now)
+	}
+	h.router(in("", announced(true, map[string]clusterv1.CoverageState{"ams": live, "iad": live})))
+}
+
+func (h *homed) judge(v *routerv1.Verdicts) {
+	h.verdicts = v
+	h.StepHome(&routerv1.WatchResponse{Event: &routerv1.WatchResponse_Verdicts{Verdicts: v}}, h.now)
+	maps.Copy(h.apps, h.Ready())
 }
 
 func (h *homed) connect() {
@@ -58,12 +90,18 @@ func (h *homed) connect() {
 	h.answers = true
 	status := in("iad", pruned)
 	status.App = ""
+	status.WithoutHome = !h.old
 	h.router(status)
+	if !h.old {
+		h.judge(&routerv1.Verdicts{})
+		h.verdicts = nil
+	}
 }
 
 func (h *homed) loseRouter() {
 	h.Lost(h.now)
 	h.answers = false
+	h.verdicts = nil
 	h.pass(time.Second)
 }
 
@@ -81,19 +119,41 @@ func (h *homed) node(e core.NodeEvent) {
 	maps.Copy(h.apps, h.Ready())
 }
 
-func (h *homed) watchNode(ready bool, id string) {
-	h.node(core.NodeEvent{Kind: core.NodeConnected, Ready: ready})
-	h.node(core.NodeEvent{Kind: core.NodeList, Machines: []*regionv1.Machine{withDigit(id)}})
-	h.node(core.NodeEvent{Kind: core.NodeSynced, All: true})
+func (h *homed) watchMachines(ready bool, machines ...*regionv1.Machine) {
+	connected := core.NodeEvent{Kind: core.NodeConnected, Ready: ready}
+	if h.at != 0 {
+		connected.Positions = map[string]claim.Position{"w1": h.position()}
+	}
+	list := core.NodeEvent{Kind: core.NodeList}
+	for _, m := range machines {
+		list.Rows = append(list.Rows, core.NodeRow{Machine: m, Position: h.position()})
+	}
+	for _, e := range []core.NodeEvent{{Kind: core.NodeEnded}, connected, list, {Kind: core.NodeSynced, All: true}} {
+		h.node(e)
+	}
 }
 
-func (h *homed) publish(id string) {
-	h.node(core.NodeEvent{Kind: core.NodeChange, Machines: []*regionv1.Machine{withDigit(id)}})
+func (h *homed) watchNode(ready bool, ids ...string) {
+	var machines []*regionv1.Machine
+	for _, id := range ids {
+		machines = append(machines, withDigit(id))
+	}
+	h.watchMachines(ready, machines...)
+}
+
+func (h *homed) change(m *regionv1.Machine) {
+	h.node(core.NodeEvent{Kind: core.NodeChange, Rows: []core.NodeRow{{Machine: m, Position: h.position()}}})
+}
+
+func (h *homed) publish(id string) { h.change(withDigit(id)) }
+
+func (h *homed) end(id string) {
+	h.node(core.NodeEvent{Kind: core.NodeChange, Rows: []core.NodeRow{{Gone: ended(id), Position: h.position()}}})
 }
 
 func (h *homed) deploy(from, to string) {
 	h.publish(to)
-	h.node(core.NodeEvent{Kind: core.NodeChange, Gone: ended(from)})
+	h.end(from)
 }
 
 func (h *homed) pass(d time.Duration) {
@@ -104,6 +164,9 @@ func (h *homed) pass(d time.Duration) {
 			h.RouterAnswered(h.now)
 		}
 		maps.Copy(h.apps, h.Ready())
+		if h.verdicts != nil {
+			h.judge(h.verdicts)
+		}
 	}
 }
 
@@ -127,138 +190,161 @@ func (h *homed) want(want string) {
 	}
 }
 
-func TestAnIdleHomedCatalogSendsNoProbe(t *testing.T) {
-	if h := warmHomed(t); h.probes > 0 || h.NeedsTick() {
-		t.Errorf("%d probes; needs ticks: %v", h.probes, h.NeedsTick())
+func TestAnIdleHomedCatalogNeedsNoTick(t *testing.T) {
+	if h := warmHomed(t); h.NeedsTick() {
+		t.Error("it needs ticks")
 	}
 }
 
-func TestADeployPassesAVanishedRouterAndStaysWhenItReturns(t *testing.T) {
+func TestARouterAloneChangesNothingAtHome(t *testing.T) {
 	h := warmHomed(t)
-	h.answers = false
-	h.deploy("1", "2")
-	h.pass(700 * time.Millisecond)
-	h.want("2 direct")
-	if len(h.apps["web"].Candidates) != 2 {
-		t.Error("the foreign machine is forgotten")
-	}
-	h.loseRouter()
-	h.connect()
-	h.list("iad", "1") // the router lags
-	h.publish("3")
-	h.pass(5 * time.Second)
-	h.want("2")
-	h.router(in("iad", ended("1")))
-	h.want("2")
-	h.router(in("iad", withDigit("2")), in("iad", withDigit("3")))
-	h.want("2 3")
-	h.router(in("iad", ended("2"))) // the node lags
-	h.want("3")
-}
-
-func TestARouterThatAnswersIsNotBypassed(t *testing.T) {
-	h := warmHomed(t)
-	h.publish("2")
-	h.now = h.now.Add(10 * time.Second) // this process stalls
-	h.pass(core.TickEvery)
-	h.want("1 complete")
+	h.router(in("iad", withDigit("2")), in("iad", ended("1")))
 	h.pass(time.Hour)
 	h.want("1 complete")
+	h.deploy("1", "2")
+	h.want("2 complete")
+}
+
+func TestADeployAppliesAfterASecondWithoutAVerdict(t *testing.T) {
+	h := warmHomed(t)
+	h.deploy("1", "2")
+	h.pass(900 * time.Millisecond)
+	h.want("1 complete")
+	h.pass(100 * time.Millisecond)
+	h.want("2 direct")
+	h.router(in("iad", withDigit("2")), in("iad", ended("1")))
+	h.want("2 complete")
+}
+
+func TestAStallOfTheProcessDoesNotUseUpTheSecond(t *testing.T) {
+	h := warmHomed(t)
+	h.publish("2")
+	h.now = h.now.Add(time.Minute)
+	h.pass(core.TickEvery)
+	h.want("1 complete")
+}
+
+func TestAWaitLapsesUnlessItIsRenewed(t *testing.T) {
+	h := warmHomed(t)
+	h.publish("2")
+	h.judge(&routerv1.Verdicts{WaitingApps: []string{"web"}, WaitedMs: 100})
+	h.pass(3 * time.Second)
+	h.want("1 complete")
+	h.judge(&routerv1.Verdicts{WaitingApps: []string{"web"}, WaitedMs: 60_000})
+	h.verdicts = nil
+	h.pass(time.Second)
+	h.want("1 2 direct")
+}
+
+func holding() *routerv1.Verdicts { return &routerv1.Verdicts{HeldApps: []string{"web"}} }
+
+func TestAHoldOutlastsItsRouterAndLetsAFixThrough(t *testing.T) {
+	h := warmHomed(t)
+	h.publish("2")
+	h.judge(holding())
+	h.pass(time.Minute)
+	h.want("1")
+	h.loseRouter()
+	h.watchNode(true, "1", "2")
+	h.publish("3")
+	h.want("1 3 direct")
+	h.connect() // a router that knows no hold, and has no list yet
+	h.pass(time.Minute)
+	h.want("1 3 direct")
+	h.list("iad", "1", "2", "3")
+	h.want("1 2 3")
+}
+
+func TestARouterThatHasLostTheHomeTakesItsLatestHoldsBack(t *testing.T) {
+	h := warmHomed(t)
+	h.publish("2")
+	h.judge(holding())
+	h.pass(time.Minute)
+	h.publish("3")
+	h.pass(10 * time.Second)
+	h.judge(&routerv1.Verdicts{Outdated: true})
+	h.pass(time.Second)
+	h.want("1 3 direct")
+}
+
+func TestAMachineThatIsWithdrawnWhileItWaitsIsNeverServed(t *testing.T) {
+	h := warmHomed(t)
+	h.publish("2")
+	h.pass(500 * time.Millisecond)
+	h.end("2")
+	for range 20 {
+		h.pass(core.TickEvery)
+		h.want("1 complete")
+	}
+}
+
+func TestANewProxyStartsWithWhatTheOthersHave(t *testing.T) {
+	h := coldHomed(t)
+	h.watchMachines(true, machine("1", "10.0.0.66"), withDigit("2"))
+	h.connect()
+	h.judge(holding())
+	h.list("iad", "1")
+	h.pass(time.Minute)
+	h.want("1")
+	h.wantAt("10.0.0.1")
+}
+
+func TestADenialTakesAMachineBack(t *testing.T) {
+	h := warmHomed(t)
+	h.publish("2")
+	h.router(in("iad", withDigit("2")), in("iad", ended("2")))
+	h.judge(&routerv1.Verdicts{DeniedMachines: []*routerv1.DeniedMachine{{App: "web", Worker: "w1", Id: "2"}}})
+	h.publish("3")
+	h.router(in("iad", withDigit("3")))
+	h.pass(time.Minute)
+	h.want("1 3 complete")
+}
+
+func TestADeniedAppStaysAsItWasOverARestartOfTheRouter(t *testing.T) {
+	h := warmHomed(t)
+	h.judge(&routerv1.Verdicts{DeniedApps: []string{"web"}})
+	h.deploy("1", "2")
+	h.pass(time.Minute)
 	h.loseRouter()
 	h.want("1 direct")
 }
 
-func TestARoutersRestartReleasesNoHeldChange(t *testing.T) {
+func TestANewAppIsComingUntilItApplies(t *testing.T) {
 	h := warmHomed(t)
+	h.end("1")
+	h.router(in("ams", ended("9")), in("iad", pruned))
+	h.want("complete")
 	h.publish("2")
-	waits := in("iad", stale)
-	waits.GetStatus().Waits = true
-	h.router(waits)
-	h.pass(2 * time.Second)
-	h.want("1")
-	h.loseRouter()
-	h.watchNode(true, "2")
-	h.publish("3")
-	h.want("3 direct")
+	if a := h.apps["web"]; a.Complete || a.ComingSince.IsZero() {
+		t.Errorf("%+v", a)
+	}
+	if requests := h.TakeHomeRequests(); len(requests) != 1 || requests[0].GetHomeApp() != "web" {
+		t.Errorf("the router is told %v", requests)
+	}
+	h.pass(time.Second)
+	h.want("2 direct")
 }
 
 func TestAHomeThatOnlyTheRouterCannotSeeIsNotSilent(t *testing.T) {
 	h := warmHomed(t)
 	h.router(in("iad", stale))
-	h.want("1")
+	h.want("1 complete")
 	h.deploy("1", "2")
 	h.pass(time.Second)
 	h.want("2 direct")
 	h.node(core.NodeEvent{Kind: core.NodeLost})
 	h.want("2 9")
-	h.list("iad", "3")
-	h.want("3 complete")
 }
 
-func TestOnlyTheChangesOfAStaleNodeCount(t *testing.T) {
+func TestADrainedHomeServesOnceItsRouterHasBeenGoneForLong(t *testing.T) {
 	h := warmHomed(t)
-	h.node(core.NodeEvent{Kind: core.NodeStale})
-	h.list("iad", "2")
+	h.Regions([]*routerv1.RegionInfo{{Region: "iad", Draining: true}})
 	h.loseRouter()
-	h.want("2 direct")
-	h.watchNode(true, "3")
-	h.watchNode(false, "2")
-	h.want("3 direct")
-	h.publish("4")
-	h.want("3 4 direct")
-}
-
-func TestADirectChangeYieldsToALaterOneOfTheRouterWhileNoNodeIsReady(t *testing.T) {
-	h := warmHomed(t)
-	h.router(in("iad", stale))
-	h.watchNode(false, "1")
-	h.pass(time.Second)
-	h.node(core.NodeEvent{Kind: core.NodeChange, Machines: []*regionv1.Machine{machine("1", "10.0.0.11")}})
-	h.node(core.NodeEvent{Kind: core.NodeLost})
-	h.router(in("iad", withDigit("2")), in("iad", ended("1")))
-	h.watchNode(false, "2")
-	h.want("2 9 direct")
-}
-
-func TestTheListOfAStreamThatHasEndedDoesNotUndoAChangeOfTheRouter(t *testing.T) {
-	h := warmHomed(t)
-	h.node(core.NodeEvent{Kind: core.NodeEnded})
-	h.router(in("iad", stale), in("iad", withDigit("2")), in("iad", ended("1")))
-	h.pass(time.Second)
-	h.want("2 direct")
-}
-
-func TestADirectChangeIsSavedOnlyAfterACheck(t *testing.T) {
-	h := warmHomed(t)
-	h.router(in("iad", stale))
-	h.deploy("1", "2")
-	h.pass(time.Second)
-	for i, passes := range []bool{false, false, true} {
-		h.router(&routerv1.WatchResponse{Event: &routerv1.WatchResponse_BatchEnd{BatchEnd: &routerv1.BatchEnd{Batch: uint64(i + 1)}}})
-		h.BeginCheck()
-		h.EndCheck(passes)
-		if h.OnTrial() == passes {
-			t.Fatalf("after check %d, OnTrial is %v", i, h.OnTrial())
-		}
-	}
-}
-
-func TestANewAppPassesARouterWithoutGlobalNodes(t *testing.T) {
-	h := coldHomed(t)
-	h.answers = true
-	h.watchNode(true, "1")
-	h.pass(3 * time.Second)
-	h.want("") // the router has not described its directory yet
+	h.want("9 1 direct")
+	h.pass(9 * time.Second)
+	h.want("1 9 direct")
 	h.connect()
-	h.pass(15 * time.Second)
-	h.want("")
-	h.router(&routerv1.WatchResponse{Event: &routerv1.WatchResponse_List{List: &routerv1.ListStatus{}}})
-	h.pass(time.Second)
-	h.want("1 direct")
-	h.node(core.NodeEvent{Kind: core.NodeUnwatch, All: true})
-	if len(h.Apps()) > 0 {
-		t.Errorf("apps without machines stay: %v", h.Apps())
-	}
+	h.want("9 1")
 }
 
 func TestTheHomeAnswersFirstButASlowRouterIsAwaited(t *testing.T) {
@@ -293,64 +379,51 @@ func TestWithoutARouterTheHomeSettlesLaterThanItAnswers(t *testing.T) {
 	if !h.Settled() {
 		t.Error("not settled")
 	}
-}
-
-func TestARouterThatStillSendsItsListIsNotBypassed(t *testing.T) {
-	for held := range uint32(2) {
-		h := warmHomed(t)
-		sending := in("iad", stale)
-		sending.GetStatus().Held = held
-		sending.GetStatus().Coverage.AgeMs = -1
-		h.publish("2")
-		h.router(sending)
-		h.pass(5 * time.Second)
-		h.want("1")
+	h.end("1")
+	h.node(core.NodeEvent{Kind: core.NodeUnwatch, All: true})
+	if len(h.Apps()) > 0 {
+		t.Errorf("apps without machines stay: %v", h.Apps())
 	}
 }
 
-func TestADeployPassesARouterThatKnowsNoRegion(t *testing.T) {
-	h := warmHomed(t)
-	h.loseRouter()
-	h.Connected()
-	h.answers = true
-	h.router(&routerv1.WatchResponse{Event: &routerv1.WatchResponse_List{List: &routerv1.ListStatus{}}})
-	h.pass(time.Minute)
-	h.deploy("1", "2")
-	h.want("2 direct")
+func oldHomed(t *testing.T) *homed {
+	h := coldHomed(t)
+	h.old = true
+	return h.warm()
 }
 
-func TestARoutersRestartKeepsADeniedAppAsItWas(t *testing.T) {
-	h := warmHomed(t)
+func TestAnOldRouterKeepsItsCanaryWhileItAnswers(t *testing.T) {
+	h := oldHomed(t)
+	if h.probes > 0 {
+		t.Errorf("%d probes without a change", h.probes)
+	}
 	h.deploy("1", "2")
-	h.pass(time.Minute)
-	h.loseRouter()
-	h.want("1 direct")
-	h.connect()
-	h.pass(time.Minute)
-	h.want("1")
+	h.pass(5 * time.Second)
+	h.want("1 complete")
+	h.router(in("iad", withDigit("2")))
+	h.want("2 complete")
+	h.answers = false
+	h.deploy("2", "3")
+	h.pass(time.Second)
+	h.want("3 direct")
 }
 
-func TestAnEndThatAWaitingRouterStillOwedArrivesWithoutIt(t *testing.T) {
-	h := warmHomed(t)
+func TestAnOldRoutersHoldOutlastsIt(t *testing.T) {
+	h := oldHomed(t)
+	h.publish("2")
 	waits := in("iad", stale)
 	waits.GetStatus().Waits = true
 	h.router(waits)
-	h.node(core.NodeEvent{Kind: core.NodeChange, Gone: ended("1")})
-	h.pass(500 * time.Millisecond)
+	h.pass(2 * time.Second)
 	h.loseRouter()
-	h.want("9 direct")
+	h.publish("3")
+	h.want("1 3 direct")
 }
 
-// After a power cut, no node is ready while one of them is missing.
-func TestTheListOfAStaleNodeAddsToTheSavedFile(t *testing.T) {
-	saved := warmHomed(t).Append(nil, "", now)
-	h := coldHomed(t)
-	if _, err := h.Load(saved, "", h.now); err != nil {
-		t.Fatal(err)
-	}
-	h.watchNode(false, "2")
-	h.loseRouter()
-	h.want("1 2 direct")
-	h.watchNode(true, "2")
+func TestAnOldRouterThatCannotSeeTheHomeIsPassed(t *testing.T) {
+	h := oldHomed(t)
+	h.router(in("iad", stale))
+	h.deploy("1", "2")
+	h.pass(time.Second)
 	h.want("2 direct")
 }

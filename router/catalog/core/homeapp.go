@@ -17,6 +17,7 @@ type homeApp struct {
 	watched    bool // the node's present stream watches it by name
 	nodeListed bool // that stream has listed it
 	fromNode   bool // some node has
+	nodeOwes   bool // see NodeFound
 	confirmed  bool // some node or router has
 	isAnswered bool // the first list has applied, or the router has given up waiting for one
 
@@ -98,7 +99,7 @@ func (c *Core) updateApp(name string, ha *homeApp) {
 	ha.dropAgreed(h)
 	h.sumUp(name, ha)
 	c.nameToRouter(name, ha)
-	if len(ha.machines)+len(ha.served.claims) == 0 && !ha.watched && !ha.mentioned {
+	if len(ha.machines)+len(ha.served.claims) == 0 && !ha.watched && !ha.nodeOwes && !ha.mentioned {
 		h.forget(name)
 	}
 }
@@ -107,7 +108,13 @@ func (c *Core) updateApp(name string, ha *homeApp) {
 func (h *home) believe(name string, ha *homeApp) {
 	v := &h.router.verdicts
 	for key, m := range ha.machines { // in any order
-		if next, ok := m.believed(h.sourcesOf(ha, key, m)); ok {
+		if !h.nodeIsSourceOf(ha) && ha.routerIsCurrent() && h.clock >= h.routerAloneAt(m) {
+			m.latest = fromRouter
+		}
+		if !h.nodeIsSourceOf(ha) && m.latest == fromRouter {
+			raise(h.positions.required, workerOf(key), m.routedAt)
+		}
+		if next, ok := m.believed(h.nodeIsSourceOf(ha), h.nodeIsBehind(key, m)); ok {
 			m.enqueue(next, ha.served.version(key), h.clock)
 		}
 		for i := range m.queue {
@@ -116,15 +123,15 @@ func (h *home) believe(name string, ha *homeApp) {
 	}
 }
 
-func (h *home) sourcesOf(ha *homeApp, key string, m *machine) sources {
-	lacksTried := h.clock < m.aheadUntil && !sameVersion(m.routed, m.node.data)
-	return sources{
-		nodeIsReady:   h.nodeIsSourceOf(ha),
-		nodeIsBehind:  lacksTried || !h.trustsNode() && h.positions.nodeIsBehind(workerOf(key), m.nodeAt),
-		routerIsAlone: ha.routerIsCurrent() && h.clock >= h.routerAloneAt(m),
-	}
+// nodeIsBehind reports whether the node lacks a version of a machine that the proxy has tried, or has had
+// from another source.
+func (h *home) nodeIsBehind(key string, m *machine) bool {
+	worker := workerOf(key)
+	hasTried := sameVersion(m.routed, m.node.data) || m.aheadAt.IsKnown() && !m.nodeAt.Later(h.positions.sent[worker]).Before(m.aheadAt)
+	return h.clock < m.aheadUntil && !hasTried || !h.trustsNode() && h.positions.nodeIsBehind(worker, m.nodeAt)
 }
 
+// routerAloneAt returns from when a router that sees the home overrules the nodes, if none is ready.
 func (h *home) routerAloneAt(m *machine) time.Duration {
 	return max(h.node.changedAt, m.nodeSpokeAt) + trustAfter
 }

@@ -29,6 +29,23 @@ type change struct {
 	arrived time.Duration
 	due     time.Duration // when it applies without a verdict
 	held    bool          // it applies only when the router says go
+	heldAt  time.Duration // since when
+}
+
+// hold keeps the change back, if so is true.
+func (ch *change) hold(now time.Duration, so bool) {
+	if so && !ch.held {
+		ch.held = true
+		ch.heldAt = now
+	}
+}
+
+// unhold ends the hold of the change, if so is true. It then waits for a new verdict.
+func (ch *change) unhold(now time.Duration, so bool) {
+	if so && ch.held {
+		ch.held = false
+		ch.due = now + applyAfter
+	}
 }
 
 // source is where the catalog hears of a machine of its home.
@@ -54,24 +71,20 @@ type machine struct {
 
 	latest     source        // which of the two has brought the latest news
 	aheadUntil time.Duration // until then, the node may lack a version that the proxy has tried
+	aheadAt    position      // of that version
 	triedIn    uint64        // the number of the check that decides about routed; 0 unless it is on trial
 	lapsed     bool          // the served version has had no go
 	first      bool          // it is from the app's first list, and none of its changes has applied
 }
 
-// sources says what the node and the router are worth for one machine.
-type sources struct {
-	nodeIsReady   bool // it is ready, and has listed the app
-	nodeIsBehind  bool // the catalog has seen a later state of the machine
-	routerIsAlone bool // it sees the home, and no node has been ready or had news for trustAfter
-}
-
 // believed returns the version that the proxy should serve in the end, or false if that has not changed.
-func (m *machine) believed(s sources) (version, bool) {
+// nodeIsSource says that a ready node has listed the app, and nodeIsBehind that the catalog has seen a
+// later state of the machine than that node.
+func (m *machine) believed(nodeIsSource, nodeIsBehind bool) (version, bool) {
 	switch {
-	case s.nodeIsReady:
-		return m.node, !s.nodeIsBehind
-	case s.routerIsAlone, m.latest == fromRouter:
+	case nodeIsSource:
+		return m.node, !nodeIsBehind
+	case m.latest == fromRouter:
 		return version{data: m.routed}, true
 	}
 	return m.node, m.latest == fromNode

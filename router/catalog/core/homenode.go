@@ -22,6 +22,7 @@ const (
 	NodeEnded                          // the stream has ended or the node is silent, and another node is being looked for
 	NodeResumed                        // a silent node answers again
 	NodePositions                      // the node has sent everything up to Positions
+	NodeFound                          // App is new; until its list follows, no position covers its machines
 )
 
 // NodeEvent is news from the watch of a node of the home.
@@ -72,6 +73,8 @@ func (c *Core) StepNode(e NodeEvent, now time.Time) {
 		for _, row := range e.Rows {
 			c.hearNode(ha, row, false)
 		}
+	case NodeFound:
+		h.app(e.App).nodeOwes = true
 	case NodeUnwatch:
 		c.unwatchAtNode(e)
 	case NodePositions:
@@ -129,6 +132,9 @@ const (
 	NoReadyNode = "no-ready-node"
 )
 
+// Fallback returns the value of EdgeReport.home_fallback.
+func (c *Core) Fallback() string { return c.home.fallback }
+
 // updateFallback notes whether the home's machines come from the router, and why.
 func (c *Core) updateFallback() {
 	h := &c.home
@@ -178,6 +184,7 @@ func (c *Core) listFromNode(name string, rows []NodeRow) *homeApp {
 	}
 	ha.nodeListed = true
 	ha.fromNode = true
+	ha.nodeOwes = false
 	ha.confirmed = true
 	return ha
 }
@@ -216,7 +223,9 @@ func (c *Core) hearNode(ha *homeApp, row NodeRow, inList bool) (key string) {
 	if isNews {
 		m.latest = fromNode
 		m.nodeSpokeAt = h.clock
-		m.aheadUntil = 0
+		if !row.Position.IsKnown() {
+			m.aheadUntil = 0
+		}
 	} else if m.latest == fromNode {
 		m.latest = noSource
 	}

@@ -9,9 +9,6 @@ import (
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-// aheadFor is how long a canary keeps a version that it has tried, although its node has another one.
-const aheadFor = 5 * time.Second
-
 // routerLink is the state of the two streams of a router: Watch and WatchHome.
 type routerLink struct {
 	connected bool // Watch has sent a message
@@ -183,7 +180,7 @@ func (c *Core) homeAppSynced(ha *homeApp, e *routerv1.AppSynced) {
 		}
 		return
 	}
-	if e.GetComplete() { // the fleet has no such region
+	if e.GetComplete() && len(e.GetCoverage()) > 0 { // the fleet has no such region
 		c.home.prune(ha)
 	}
 }
@@ -218,7 +215,7 @@ func (c *Core) hearRouter(name string, ha *homeApp, key string, word routerWord)
 	if word.data == m.node.data {
 		word.data = m.node.data // so they share their memory
 	}
-	takesBack := m.triedIn != 0 && !word.onTrial && word.data != m.routed
+	takesBack := m.triedIn != 0 && !word.onTrial && word.data != m.routed && ha.served.version(key) == m.routed
 	m.routed = word.data
 	m.routedAt = word.at
 	switch {
@@ -235,7 +232,7 @@ func (c *Core) hearRouter(name string, ha *homeApp, key string, word routerWord)
 func (h *home) isRouterNews(ha *homeApp, m *machine, key string, word routerWord) bool {
 	seen := h.positions.seen[workerOf(key)]
 	switch {
-	case !ha.fromNode:
+	case !ha.fromNode, ha.nodeOwes:
 		return true
 	case word.at.IsKnown() && seen.IsKnown():
 		return !word.at.Before(seen)
@@ -243,24 +240,26 @@ func (h *home) isRouterNews(ha *homeApp, m *machine, key string, word routerWord
 	return !ha.told.listed && !m.lapsed
 }
 
-// try serves a version of which the proxy is the canary. Its node may not have that version yet, or may
-// have a later one, which the proxy then tries instead.
+// try serves a version of which the proxy is the canary, although its node may not have that version. It
+// skips one that would undo a withdrawal, or a change for which the router came too late.
 func (c *Core) try(name string, ha *homeApp, key string, word routerWord) {
 	h := &c.home
 	m := ha.machines[key]
 	if !h.nodeIsSourceOf(ha) || sameVersion(word.data, m.node.data) || m.hasQueued(word.data) {
 		return // release serves it
 	}
-	nodeIsLater := m.lapsed
-	if word.at.IsKnown() && m.nodeAt.IsKnown() {
-		nodeIsLater = !m.nodeAt.Before(word.at)
+	worker := workerOf(key)
+	isOld := ha.hasLapsed
+	if seen := h.positions.seen[worker]; word.at.IsKnown() && seen.IsKnown() {
+		isOld = word.at.Before(seen) && (m.lapsed || !serves(m.node.data))
 	}
-	if nodeIsLater {
-		m.dueNow(h.clock)
+	if isOld {
 		return
 	}
 	m.queue = nil
-	m.aheadUntil = h.clock + aheadFor
+	m.aheadUntil = h.clock + trustAfter
+	m.aheadAt = word.at
+	raise(h.positions.required, worker, word.at)
 	c.serve(name, ha, key, word.data)
 }
 

@@ -104,7 +104,7 @@ func (c *Core) statusByRouter(ha *homeApp) homeStatus {
 	}
 	s.waits = ha.isAnswered && told.waits
 	s.silent = told.isSilent() && !c.home.node.ready
-	s.covered = ha.isAnswered && ha.routerIsCurrent() && !ha.hasLapsed && (ha.subscribed || c.directoryCoversHome())
+	s.covered = ha.isAnswered && covered(told.state) && told.staleSince.IsZero() && !ha.hasLapsed && (ha.subscribed || c.directoryCoversHome())
 	return s
 }
 

@@ -60,12 +60,15 @@ func (c *Core) stepVerdicts(msg *routerv1.Verdicts) {
 	}
 	waited := time.Duration(msg.GetWaitedMs()) * time.Millisecond
 	for _, name := range msg.GetWaitingApps() {
+		if _, lapsed := h.lapsed[name]; lapsed {
+			continue // the router is behind, so its canary checks what the proxy serves already
+		}
 		c.judge(name, func(_ *homeApp, _ string, ch *change) { ch.due = min(ch.due+waited, h.clock+applyAfter) })
 	}
 	for _, apps := range []map[string]bool{v.heldApps, v.deniedApps, denying} {
 		for name := range apps { // in any order
 			c.judge(name, func(ha *homeApp, key string, ch *change) {
-				ch.held = ch.held || v.deniedApps[name] || v.holds(name, key) && !withdraws(ha.served.version(key), ch.data)
+				ch.hold(h.clock, v.deniedApps[name] || v.holds(name, key) && !withdraws(ha.served.version(key), ch.data))
 			})
 		}
 	}
@@ -88,14 +91,6 @@ func (ha *homeApp) forEachChange(fn func(key string, ch *change)) {
 		for i := range m.queue {
 			fn(key, &m.queue[i])
 		}
-	}
-}
-
-// unhold ends the hold of a change, if so is true. The change then waits for a new verdict.
-func (ch *change) unhold(now time.Duration, so bool) {
-	if ch.held && so {
-		ch.held = false
-		ch.due = now + applyAfter
 	}
 }
 
@@ -126,7 +121,7 @@ func (c *Core) RouterAnswered(now time.Time) {
 		c.judge(name, func(ha *homeApp, key string, ch *change) {
 			ch.due = h.clock + applyAfter
 			onPurpose := ha.told.waits || h.clock >= ch.arrived+trustAfter
-			ch.held = ch.held || onPurpose && !withdraws(ha.served.version(key), ch.data)
+			ch.hold(h.clock, onPurpose && !withdraws(ha.served.version(key), ch.data))
 		})
 	}
 }
@@ -138,12 +133,4 @@ func (c *Core) directorySeesHome() bool {
 
 func (m *machine) hasQueued(data string) bool {
 	return slices.ContainsFunc(m.queue, func(ch change) bool { return sameVersion(ch.data, data) })
-}
-
-// dueNow lets the machine's changes apply without a verdict.
-func (m *machine) dueNow(now time.Duration) {
-	for i := range m.queue {
-		m.queue[i].due = now
-		m.queue[i].held = false
-	}
 }

@@ -50,13 +50,23 @@ func accident(random *rand.Rand) *routerv1.WatchResponse {
 	return in(oneOf(random, "ams", "nrt"), event)
 }
 
-// pools returns everything that Lookup and the pool of http show.
-func (c *catalog) pools() string {
-	candidates := c.app.Candidates
-	if candidates == nil {
-		candidates = c.app.Endpoints
+// unmarked returns endpoints without the mark Contested. A foreign machine with the same id sets that
+// mark, and it moves no traffic.
+func unmarked(endpoints []core.Endpoint) []core.Endpoint {
+	out := slices.Clone(endpoints)
+	for i := range out {
+		out[i].Contested = false
 	}
-	text := fmt.Sprintln(c.app.Endpoints)
+	return out
+}
+
+// pools returns everything else that Lookup and the pool of http show.
+func (c *catalog) pools() string {
+	candidates := unmarked(c.app.Candidates)
+	if candidates == nil {
+		candidates = unmarked(c.app.Endpoints)
+	}
+	text := fmt.Sprintln(unmarked(c.app.Endpoints))
 	for _, t := range endpoint.Scale(endpoint.Select(candidates, endpoint.HTTP, ""), 1, 256) {
 		text += fmt.Sprintln(*t.Endpoint, t.Addr, t.Service, t.Rank, t.Share)
 	}

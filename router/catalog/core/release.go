@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// stopWithin is how long a machine that is only stopping waits for a replacement that is held.
-const stopWithin = 15 * time.Second
+// stopWithin is how long a machine that is only stopping waits for a replacement that is held. The canary
+// may only be slow.
+const stopWithin = 10 * time.Second
 
 // queued is a machine of the home with changes that wait.
 type queued struct {
@@ -29,7 +30,7 @@ type veto struct {
 // neither, but waits for its replacement. An eviction waits for nothing.
 func release(machines []queued, v veto) []int {
 	applied := make([]int, len(machines))
-	r := replacements{since: never, staying: v.othersServe}
+	r := replacements{since: never, heldSince: never, staying: v.othersServe}
 	for i, m := range machines {
 		for n, ch := range m.queue {
 			if ch.evicts && m.served != "" || serves(ch.data) && v.allows(m, ch) {
@@ -60,9 +61,9 @@ func (v veto) allows(m queued, ch change) bool {
 
 // replacements describes the changes of an app that would give it a new machine, and still wait.
 type replacements struct {
-	since   time.Duration // arrival of the first that is not held; never if there is none
-	held    bool          // some are held
-	staying bool          // a machine takes traffic, and no waiting change withdraws it
+	since     time.Duration // arrival of the first that is not held; never if there is none
+	heldSince time.Duration // since when the first of the others is held; never if there is none
+	staying   bool          // a machine takes traffic, and no waiting change withdraws it
 }
 
 // add takes in a machine, after some of its changes have applied.
@@ -77,7 +78,7 @@ func (r *replacements) add(m queued, applied int) {
 		switch {
 		case !serves(ch.data) || serves(served) && sameSockets(served, ch.data):
 		case ch.held:
-			r.held = true
+			r.heldSince = min(r.heldSince, ch.heldAt)
 		default:
 			r.since = min(r.since, ch.arrived)
 		}
@@ -94,5 +95,5 @@ func (r *replacements) delay(m queued, now time.Duration) bool {
 	case r.since <= ch.arrived, r.since != never && !r.staying:
 		return true
 	}
-	return r.held && ch.stops && now < ch.arrived+stopWithin
+	return ch.stops && r.heldSince != never && now < r.heldSince+stopWithin
 }

@@ -105,6 +105,7 @@ type Core struct {
 	reviewAt   time.Duration // when time alone may change a topic
 	restUntil  time.Duration // no review begins earlier
 	resumedAt  time.Duration // end of the last time in which the router did not run
+	doubtUntil time.Duration // see Starved
 	verdictsAt time.Duration // when the next verdicts are due
 	issuedAt   time.Duration // when the last ones were issued
 

@@ -83,7 +83,10 @@ func (c *Core) schedule(t *topic) {
 		c.reviewBy(t.trial.triedAt + keepTrial)
 	}
 	if len(t.soaks) > 0 {
-		c.reviewBy(t.soaks[0].due, max(t.soaks[0].due, c.now)+secondAfter)
+		c.reviewBy(t.soaks[0].due)
+	}
+	if len(t.soaks) > 0 && (!t.holdsSoaks() || c.anyWorks(t, t.isHome)) { // a canary may become free or late
+		c.reviewBy(max(t.soaks[0].due, c.now) + secondAfter)
 	}
 	if len(t.rows) == 0 {
 		return

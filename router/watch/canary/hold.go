@@ -19,6 +19,7 @@ type Hold struct {
 	Since   time.Duration // of the oldest of them
 	Trouble bool          // it has lasted for TroubleAfter
 	Denied  bool
+	AtHome  bool // all proxies at home got it, because a canary had passed it once
 
 	digest uint64 // of a denied machine
 }
@@ -33,7 +34,7 @@ func (c *Core) reviewWait(t *topic) {
 		c.beginWait(t)
 	}
 	at := t.since + TroubleAfter
-	if !t.isHeld() || tr.state == alarmed || !c.reached(at) {
+	if !t.isHeld() || tr.state == alarmed || !c.reached(at) || c.defersAlarm(at) {
 		return
 	}
 	if c.provenAt >= at || !c.hasOthers(tr) {
@@ -82,7 +83,7 @@ func (c *Core) endWait(t *topic) {
 // holds describes the suspects of a topic's trial.
 func (t *topic) holds() (out []Hold) {
 	for _, ch := range slices.SortedFunc(slices.Values(t.trial.suspects), oldestFirst) {
-		out = append(out, Hold{Change: ch, Proxies: t.trial.names, Rows: len(t.rows), Since: t.since, Trouble: t.trial.state == alarmed})
+		out = append(out, Hold{Change: ch, Proxies: t.trial.names, Rows: len(t.rows), Since: t.since, Trouble: t.trial.state == alarmed, AtHome: t.trial.afterAnswer})
 	}
 	return out
 }
@@ -154,6 +155,7 @@ func (c *Core) deny(t *topic, h Hold) {
 	}
 	t.addDenial(&Hold{Change: *ch, Proxies: h.Proxies, Rows: 1, Since: h.Since, Denied: true, digest: digestOf(ch.Machine)})
 	delete(t.rows, h.name())
+	t.dropFromSoaks(*ch)
 	c.order(Order{Kind: Deny, Change: *ch})
 }
 

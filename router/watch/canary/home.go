@@ -21,20 +21,13 @@ func (c *Core) reviewHome(t *topic) {
 	case tr != nil && c.anyWorks(t, func(w *watcher) bool { return t.isHome(w) && w.hasAnswered() && w.failures == 0 }):
 		c.endTrial(t, nil) // the trial begins anew, at home
 	}
-	if c.reached(t.since+withdrawWithin) && t.mayOvertake() && !t.withdrawalsFail() {
+	if c.reached(t.since+withdrawWithin) && t.mayOvertake() {
 		stopsWait := c.expectsReplacement(t)
 		c.passAtHome(t, func(ch *Change) bool { return ch.Withdraws && !(ch.Stops && stopsWait) })
 	}
 }
 
 func anyChange(*Change) bool { return true }
-
-// withdrawalsFail reports whether a proxy's check has failed in a trial of withdrawals alone. A
-// proxy that rejects them gains nothing from getting them sooner.
-func (t *topic) withdrawalsFail() bool {
-	tr := t.trial
-	return tr != nil && tr.failed > 0 && !slices.ContainsFunc(tr.suspects, func(ch Change) bool { return !ch.Withdraws || !t.isNewest(ch) })
-}
 
 // passAtHome sends some untried rows to all proxies at home. Their trial goes on for the others.
 func (c *Core) passAtHome(t *topic, which func(*Change) bool) {
@@ -68,12 +61,12 @@ func (c *Core) passAtHome(t *topic, which func(*Change) bool) {
 func (c *Core) giveEarly(t *topic) (given bool) {
 	var best *watcher
 	working := 0
-	for _, w := range t.watchers {
+	for _, w := range c.expectedWatchers(t) {
 		if !t.isHome(w) || !c.works(w) {
 			continue
 		}
 		working++
-		if w.batch != 0 && w.hasAnswered() && w.earlyRows < maxBatchRows && !w.holds(t) && (best == nil || w.answeredAt > best.answeredAt) {
+		if _, subscribed := w.topics[t]; subscribed && w.batch != 0 && w.hasAnswered() && w.earlyRows < maxBatchRows && !w.holds(t) && (best == nil || w.answeredAt > best.answeredAt) {
 			best = w
 		}
 	}

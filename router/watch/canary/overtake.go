@@ -29,8 +29,10 @@ func (c *Core) expectsReplacement(t *topic) bool {
 }
 
 // passReverts passes the rows that are back at a passed version. The trial of the others goes on.
+// The end of a machine that never passed is such a row. It waits for a slow canary, which may be about to
+// pass that machine in place of another.
 func (c *Core) passReverts(t *topic) {
-	if !t.hasReverts || !t.mayOvertake() {
+	if !t.hasReverts || !t.mayOvertake() || c.expectsReplacement(t) {
 		return
 	}
 	t.hasReverts = false

@@ -56,7 +56,8 @@ func (c *Core) describe(w *watcher) Proxy {
 	} else if w.failures > 0 {
 		p.State = Failed
 	}
-	if w.Checks && c.reached(c.timeout(w.owesSince, TroubleAfter)) {
+	mayBeSlowLink := w.Part != Whole && !w.hung && w.failures == 0 // a proxy with a home reports a hung check
+	if w.Checks && !c.off && !mayBeSlowLink && c.reached(c.timeout(w.owesSince, TroubleAfter)) {
 		p.BrokenFor = c.now - w.owesSince
 	}
 	return p

@@ -18,6 +18,9 @@ type soak struct {
 // passAtHomeFirst ends a trial that a canary at home has answered. All proxies at home get the rows.
 // They begin to soak, unless foreign proxies need them at once, or have nothing new to load.
 func (c *Core) passAtHomeFirst(t *topic, rows []Change) {
+	if t.holdsSoaks() && len(t.soaks) > 0 && !slices.ContainsFunc(rows, func(ch Change) bool { return !ch.passedAtHome }) {
+		return // they still soak, and only a second answer ends their hold
+	}
 	var atOnce []Change
 	for _, ch := range rows {
 		if ch.Withdraws || ch.Reverts || ch.HomeOnly || ch.TakesOver {
@@ -27,8 +30,8 @@ func (c *Core) passAtHomeFirst(t *topic, rows []Change) {
 		c.order(Order{Kind: PassAtHome, Change: ch})
 		t.soakUntil((c.now + soakTime + soakStep - 1).Truncate(soakStep)).rows[ch.name()] = ch
 	}
-	c.export(t, atOnce)
 	c.endTrial(t, rows)
+	c.export(t, atOnce)
 }
 
 func (t *topic) soakUntil(due time.Duration) soak {
@@ -49,6 +52,10 @@ func (t *topic) soakingRows() (out []Change) {
 	return out
 }
 
+func (t *topic) isSoaking(name rowName) bool {
+	return slices.ContainsFunc(t.soaks, func(s soak) bool { return s.rows[name].Version != 0 })
+}
+
 // dropFromSoaks removes the versions of a row up to ch, which has passed.
 func (t *topic) dropFromSoaks(ch Change) {
 	t.soaks = slices.DeleteFunc(t.soaks, func(s soak) bool {
@@ -67,7 +74,7 @@ func (c *Core) export(t *topic, rows []Change) {
 	}
 	var withdrawals []Change
 	for _, ch := range rows {
-		if ch.Serves || len(t.soaks) == 0 {
+		if ch.Serves || len(t.soaks) == 0 || t.doubtsSoaks() {
 			c.order(Order{Kind: Pass, Change: ch})
 		} else {
 			withdrawals = append(withdrawals, ch)
@@ -77,6 +84,12 @@ func (c *Core) export(t *topic, rows []Change) {
 		c.order(Order{Kind: Withdraw, Change: t.about(), Withdrawals: withdrawals, Replacements: t.soakingRows()})
 	}
 }
+
+// holdsSoaks reports whether the second answer is overdue.
+func (t *topic) holdsSoaks() bool { return t.trial != nil && t.trial.afterAnswer }
+
+// doubtsSoaks reports whether the soaking rows may have hurt a canary.
+func (t *topic) doubtsSoaks() bool { return len(t.lostInSoak) > 0 || t.holdsSoaks() }
 
 // canProve reports whether w could end the topic's first soak by an answer that was asked for at a time.
 // A proxy that has just restarted may not have had the rows for long enough.
@@ -92,10 +105,30 @@ func (c *Core) endSoaks(w *watcher) (ended []*topic) {
 			ended = append(ended, t)
 		}
 		for t.canProve(w, w.askedAt) {
-			c.export(t, slices.SortedFunc(maps.Values(t.soaks[0].rows), servingFirst))
+			c.endFirstSoak(t)
 		}
 	}
 	return ended
+}
+
+func (c *Core) endFirstSoak(t *topic) {
+	rows := slices.SortedFunc(maps.Values(t.soaks[0].rows), servingFirst)
+	t.soaks = t.soaks[1:]
+	if len(t.lostInSoak) > 0 { // a proxy that has restarted has only the newest versions
+		rows = slices.DeleteFunc(rows, func(ch Change) bool {
+			return t.isSoaking(ch.name()) || t.rows[ch.name()] != nil && !t.isNewest(ch)
+		})
+	}
+	if t.holdsSoaks() {
+		c.endTrial(t, nil)
+	}
+	for _, ch := range rows {
+		if t.isNewest(ch) {
+			delete(t.rows, ch.name())
+			t.forgot = true
+		}
+	}
+	c.export(t, rows)
 }
 
 // noteLossInSoaks records that a canary has failed or vanished while rows of its home were soaking.
@@ -112,13 +145,23 @@ func (c *Core) reviewSoaks(t *topic) {
 	if len(t.soaks) == 0 {
 		return
 	}
-	isLate := func(w *watcher) bool { return t.isHome(w) && w.isCanary() && c.isLate(w) }
-	switch due := t.soaks[0].due; {
-	case c.anyWorks(t, t.isHome) && !c.reached(c.timeout(due, TroubleAfter)):
+	due := t.soaks[0].due
+	works := c.anyWorks(t, t.isHome)
+	if works {
 		c.askAgain(t, c.reached(due+secondAfter))
-	case len(t.lostInSoak) > 0 || slices.ContainsFunc(t.watchers, isLate):
-		c.holdSoaks(t, isLate)
-	default: // the canaries at home have left in good order
+	}
+	if t.holdsSoaks() || works && !c.reached(c.timeout(due, TroubleAfter)) {
+		return
+	}
+	missing := slices.Clone(t.lostInSoak)
+	for _, w := range t.watchers {
+		if t.isHome(w) && w.isCanary() && c.isLate(w) {
+			missing = append(missing, w.Name)
+		}
+	}
+	if len(missing) > 0 {
+		c.holdSoaks(t, missing)
+	} else { // the canaries at home have left in good order
 		c.export(t, t.soakingRows())
 	}
 }
@@ -142,9 +185,9 @@ func (c *Core) askAgain(t *topic, all bool) {
 	}
 }
 
-// holdSoaks makes the soaking rows untried again, in an overdue trial at home. The late canaries hold
-// them, so a late answer still counts.
-func (c *Core) holdSoaks(t *topic, isLate func(*watcher) bool) {
+// holdSoaks makes the soaking rows the suspects of an overdue trial at home, which some proxies have
+// failed. They go on soaking, so a late answer still counts.
+func (c *Core) holdSoaks(t *topic, names []string) {
 	suspects := map[rowName]Change{}
 	for _, ch := range t.soakingRows() {
 		ch.passedAtHome = true
@@ -154,7 +197,7 @@ func (c *Core) holdSoaks(t *topic, isLate func(*watcher) bool) {
 		t.rows = map[rowName]*Change{}
 	}
 	for name, ch := range suspects { // in any order
-		if t.rows[name] == nil && t.denied[ch.Row] == nil {
+		if t.rows[name] == nil {
 			t.rows[name] = &ch
 		}
 	}
@@ -164,16 +207,10 @@ func (c *Core) holdSoaks(t *topic, isLate func(*watcher) bool) {
 	tr.afterAnswer = true
 	tr.suspects = slices.SortedFunc(maps.Values(suspects), servingFirst)
 	tr.rows = tr.suspects
-	for _, name := range t.lostInSoak {
+	for _, name := range names {
 		if !slices.Contains(tr.names, name) {
 			tr.names = append(tr.names, name)
 		}
 	}
-	for _, w := range t.watchers {
-		if isLate(w) && !w.holds(t) {
-			t.addHolder(w)
-		}
-	}
-	tr.tries = max(tr.tries, 2)
-	t.soaks = nil
+	tr.tries = max(tr.tries, len(tr.names))
 }

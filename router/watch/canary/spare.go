@@ -84,7 +84,7 @@ func (c *Core) noteReserve(t *topic, w *watcher) {
 	if w.Home == "" || w.answeredAt < t.since || c.countSafe(t)[w.Home] != 2 {
 		return
 	}
-	for _, o := range t.watchers {
+	for _, o := range c.expectedWatchers(t) {
 		if o.Home == w.Home && o.Name != w.Name && c.works(o) && !slices.Contains(t.trial.reserves, o.Name) {
 			t.trial.reserves = append(t.trial.reserves, o.Name)
 		}
@@ -114,7 +114,7 @@ func (c *Core) pingPair(t *topic, first *watcher) {
 	if first.Home == "" || first.answeredAt >= t.since || c.countSafe(t)[first.Home] != 2 {
 		return
 	}
-	for _, w := range t.watchers {
+	for _, w := range c.expectedWatchers(t) {
 		if w.Home == first.Home && w.isIdle() && w.answeredAt < t.since {
 			c.ask(w)
 		}
@@ -124,7 +124,7 @@ func (c *Core) pingPair(t *topic, first *watcher) {
 
 // countSafe counts, for each home, the canaries of a topic that work and do not have its rows.
 func (c *Core) countSafe(t *topic) (safe map[fleet.Region]int) {
-	for _, w := range t.watchers {
+	for _, w := range c.expectedWatchers(t) {
 		if w.Home == "" || !c.works(w) || t.trial != nil && w.holds(t) {
 			continue
 		}
@@ -134,6 +134,22 @@ func (c *Core) countSafe(t *topic) (safe map[fleet.Region]int) {
 		safe[w.Home]++
 	}
 	return safe
+}
+
+// expectedWatchers returns a topic's watchers. While the topic is new, it adds those at home that are about
+// to subscribe: each does so only when its own node has the app.
+func (c *Core) expectedWatchers(t *topic) []*watcher {
+	if c.homeWatchers == 0 || c.reached(c.timeout(t.watchedAt, subscribeWithin)) {
+		return t.watchers
+	}
+	var coming []*watcher
+	for _, w := range c.watchers { // in any order
+		if _, subscribed := w.topics[t]; !subscribed && w.Part == AtHome && w.wants(t) {
+			coming = append(coming, w)
+		}
+	}
+	slices.SortFunc(coming, compareIDs)
+	return slices.Concat(t.watchers, coming)
 }
 
 // suspectsRemain reports whether a machine that may have hurt a proxy still has an untried version.

@@ -114,6 +114,7 @@ func (c *Core) note(t *topic, n Note) {
 // drop forgets the rows of a topic that nobody watches. Its trial and its denials stay.
 func (c *Core) drop(t *topic) {
 	c.reviewSoaks(t)
+	t.soaks = nil
 	t.empty = false
 	t.rows = nil
 	t.forgot = true
@@ -150,6 +151,7 @@ func (c *Core) change(t *topic, ch Change) {
 			tr.state = overdue
 		}
 	}
+	ch.Reverts = ch.Reverts && !t.isSoaking(ch.name()) // the soaking version may pass first
 	t.rows[ch.name()] = new(ch)
 	t.hasReverts = t.hasReverts || ch.Reverts
 }

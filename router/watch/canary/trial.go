@@ -53,6 +53,7 @@ type trial struct {
 	// Homes.
 	home        fleet.Region // the topic's region if the trial began at home; otherwise empty
 	hurt        bool         // a proxy at home got the rows, and then failed in a way that no bad link explains
+	reporter    *watcher     // the first that reported progress; only its time counts, or a lost answer would cost two checks
 	afterAnswer bool         // proxies failed only after a first answer, so another first answer proves nothing
 	reserves    []string     // names of the proxies that rule 7 may spare
 	survived    bool         // see SeenElsewhere; until the next try
@@ -80,6 +81,8 @@ func (c *Core) endTrial(t *topic, passed []Change) {
 	for _, ch := range passed {
 		if t.isNewest(ch) {
 			delete(t.rows, ch.name())
+		} else if newest := t.rows[ch.name()]; newest != nil && newest.Version > ch.Version {
+			newest.Reverts = false // it equals a version that is no longer the passed one
 		}
 	}
 	c.endWait(t)

@@ -33,6 +33,11 @@ func (c *Core) Progress(id Watcher, elapsed time.Duration) {
 	if w == nil || w.batch == 0 {
 		return
 	}
+	for _, one := range w.has {
+		if tr := one.topic.trial; tr != nil && tr.reporter == nil {
+			tr.reporter = w
+		}
+	}
 	elapsed = min(elapsed, minLate)
 	if c.reached(w.checkingUntil) {
 		w.checkingUntil = c.now + reportJitter + elapsed
@@ -114,7 +119,13 @@ func (c *Core) waitsAtHome(t *topic) bool {
 		return false
 	}
 	isBusy := func(w *watcher) bool {
-		return t.isHome(w) && c.isChecking(w) && (w.holds(t) || t.trial == nil && c.works(w))
+		switch {
+		case !t.isHome(w) || !c.isChecking(w):
+			return false
+		case t.trial == nil:
+			return c.works(w)
+		}
+		return w.holds(t) && (w == t.trial.reporter || w.Part == Whole)
 	}
 	return t.trial != nil && t.trial.hurt || slices.ContainsFunc(t.watchers, isBusy)
 }

@@ -196,8 +196,12 @@ func (w *watcher) hasAnswered() bool { return w.pace > 0 }
 
 func (w *watcher) isIdle() bool { return w.Checks && w.batch == 0 && w.failures == 0 }
 
-// lateAt returns when the answer that w owes is late.
-func (w *watcher) lateAt() time.Duration { return w.askedAt + max(w.Patience, minLate) }
+// lateAt returns when the answer that w owes is late. A check that began after another one has ended
+// gets its own time, for as long as it reports progress.
+func (w *watcher) lateAt() time.Duration {
+	patience := max(w.Patience, minLate)
+	return min(max(w.askedAt+patience, w.checkingUntil+secondAfter), w.askedAt+2*patience)
+}
 
 // isLate reports whether w has missed its time.
 func (c *Core) isLate(w *watcher) bool { return w.batch != 0 && (w.hung || c.reached(w.lateAt())) }

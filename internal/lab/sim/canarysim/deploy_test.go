@@ -32,6 +32,11 @@ func failing(m *regionv1.Machine) {
 	m.Routable = false
 }
 
+func rebooted(m *regionv1.Machine) {
+	stopping(m)
+	m.Metadata = `{"firebreak":{"result":"` + trait.BootOver + `has rebooted"}}`
+}
+
 func weightless(m *regionv1.Machine) { m.Metadata = noWeight }
 
 // setEdited publishes a variant of a value.
@@ -160,17 +165,13 @@ func TestAStoppingMachineServesWhileAllCanariesAreLateWithOtherApps(t *testing.T
 }
 
 func TestAHungCanaryDelaysAWithdrawalOnlyForAWhile(t *testing.T) {
-	rebooted := func(m *regionv1.Machine) {
-		stopping(m)
-		m.Metadata = `{"firebreak":{"result":"` + trait.BootOver + `has rebooted"}}`
-	}
 	for name, c := range map[string]struct {
 		last   func(*regionv1.Machine)
 		within time.Duration
 	}{
-		"failing":  {failing, 5 * time.Second},
-		"rebooted": {rebooted, 5 * time.Second},
-		"stopping": {stopping, 15 * time.Second},
+		"failing":  {failing, 5300 * ms},
+		"rebooted": {rebooted, 10 * ms},
+		"stopping": {stopping, 15300 * ms},
 	} {
 		h := beginHomes(t, fails, "b1 b2", asEdge(time.Second))
 		for _, p := range h.proxies {

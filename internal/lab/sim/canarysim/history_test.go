@@ -452,10 +452,23 @@ var histories = map[string]func(*testing.T){
 	},
 
 	// Routers that restart.
-	"a router that restarts trusts its file alone": func(t *testing.T) {
+	"a hold survives a restart of the router": func(t *testing.T) {
 		h := waiting(t, 5, hangs)
-		h.after(20 * time.Second).routers[0].crash(time.Second)
-		h.want("proxies lost", len(h.after(time.Minute).names((*proxy).isLost)), 4)
+		h.after(2 * time.Second).routers[0].crash(time.Second)
+		h.p(1).reconnectHung()
+		h.p(2).reconnectHung()
+		h.after(time.Hour).wantLost("p1", "p2").wantHolds("x [p1 p2] alarm")
+	},
+	"so does the pause before a third proxy, if the two stay away": func(t *testing.T) {
+		h := waiting(t, 5, crashes)
+		h.after(2 * time.Second).routers[0].crash(time.Second)
+		h.after(10900*ms).wantLost("p1", "p2").wantHolds("x [p1 p2]")
+		h.after(200*ms).wantLost("p1", "p2", "p3")
+	},
+	"so does a denial": func(t *testing.T) {
+		h := waiting(t, 5, crashes).decide(deny, x)
+		h.after(2 * time.Second).routers[0].crash(time.Second)
+		h.after(time.Hour).wantLost("p1", "p2").wantHolds("x [p1 p2] denied")
 	},
 	"a router without a file leaves an untried machine where it is": func(t *testing.T) {
 		h := waiting(t, 5, fails)

@@ -39,12 +39,35 @@ func beginHomes(t *testing.T, k kind, names string, options ...func(*proxy)) *hi
 	h := &history{newHomeWorld(1, 1, ""), t}
 	for i, name := range strings.Fields(names) {
 		p := &proxy{name: name, kind: k, home: homes[name[0]], apps: slices.Clone(homeApps), delay: time.Duration(2*i+2) * ms}
+		p.old = strings.HasPrefix(t.Name(), "TestOldProxiesKeepTheirCanaries/")
 		for _, option := range options {
 			option(p)
 		}
 		h.add(p)
 	}
 	return h.after(23 * time.Second) // between two pings
+}
+
+// Proxies of release 0.5, and other clients of Watch, take their home from the router.
+func TestOldProxiesKeepTheirCanaries(t *testing.T) {
+	for name, test := range map[string]func(*testing.T){
+		"a bad row":           TestWhatABadRowCostsWithHomes,
+		"one of two is away":  TestOneOfTwoProxiesIsAwayAndTheOtherFollowsDeploys,
+		"the last proxy":      TestTheLastProxyGetsAChangeOnceTheOtherHasReturned,
+		"a proxy moves":       TestAProxyThatMovesOrIsReplacedLeavesNoHold,
+		"failures in a hold":  TestAHomeLearnsOfFailedMachinesWhileTheirAppWaits,
+		"a failure alone":     TestAFailureWithoutAReplacementWaitsForNoCheck,
+		"an earlier version":  TestAnAnswerAfterAWithdrawalApprovesNoEarlierVersion,
+		"a busy proxy":        TestABusyProxyGetsChangesOfItsHome,
+		"no canary":           TestAHomeWithoutACanaryWaitsForNobody,
+		"a proxy returns":     TestAProxyThatReturnsTakesOverTheTrialsOfItsHome,
+		"many apps elsewhere": TestManyNewAppsElsewhereDelayNoChangeAtHome,
+		"deploys":             TestADeployNeverEmptiesAPool,
+		"the second answer":   TestAChangeGoesAbroadASecondAfterItsHome,
+		"an ended boot":       TestAnEndedBootLeavesEveryProxyDuringAHold,
+	} {
+		t.Run(name, test)
+	}
 }
 
 func only(name string, option func(*proxy)) func(*proxy) {
@@ -125,6 +148,12 @@ func TestOnlyAProxyThatLoadsAChangeTriesIt(t *testing.T) {
 	}
 }
 
+func TestTheOnlyProxyOfAHomeIsNotTheFirstForAForeignRow(t *testing.T) {
+	h := beginHomes(t, hangs, "b1 c1 c2")
+	h.write(jobA, true)
+	h.after(100 * ms).wantLost("c1")
+}
+
 func TestOneOfTwoProxiesIsAwayAndTheOtherFollowsDeploys(t *testing.T) {
 	for name, leave := range map[string]func(*proxy){
 		"it has stopped":    (*proxy).stop,
@@ -176,7 +205,7 @@ func TestAHomeLearnsOfFailedMachinesWhileTheirAppWaits(t *testing.T) {
 		h := beginHomes(t, hangs, "b1 b2 b3 b4")
 		h.write(rowOf(1, "w", "web", "bad"), true)
 		withdraw(h.after(100*ms).world, webB)
-		h.after(1300*ms).wantLost("b1", "b2").wantAt(webA, "b3", "b4") // the app waits once both are late
+		h.after(1500*ms).wantLost("b1", "b2").wantAt(webA, "b3", "b4") // the app is held once both hang
 		h.want("the failed machine at b4", h.p(4).has[webB].String(), "nothing")
 	}
 }
@@ -202,7 +231,8 @@ func TestABusyProxyGetsChangesOfItsHome(t *testing.T) {
 	h.after(500*ms).write(apiB, false)
 	h.after(30*ms).wantAt(apiB, "b1")
 	h.after(3*time.Second).wantAt(apiB, "b1") // the answer for job does not approve it
-	h.after(3*time.Second).wantAt(apiB, "b1", "c1")
+	h.after(3*time.Second).wantAt(apiB, "b1")
+	h.after(10*time.Second).wantAt(apiB, "b1", "c1") // after the second answer
 }
 
 func TestAHomeWithoutACanaryWaitsForNobody(t *testing.T) {
@@ -220,7 +250,8 @@ func TestAProxyThatReturnsTakesOverTheTrialsOfItsHome(t *testing.T) {
 	h.p(2).kind = stalls
 	h.p(4).restart(5 * time.Second)
 	h.write(apiB, false)
-	h.after(5200 * ms).wantEverywhere(apiB)
+	h.after(5200*ms).want("b1 has tried it", h.p(4).tried[apiB], true)
+	h.after(1100 * ms).wantEverywhere(apiB)
 }
 
 func TestOtherRegionsLearnOfAHostThatDiedWithTheOnlyProxy(t *testing.T) {

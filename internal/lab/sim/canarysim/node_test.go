@@ -35,6 +35,7 @@ func (p *proxy) watchNode(lag time.Duration) {
 	if p.node != nil {
 		p.loseNode()
 	}
+	w.tracef("%s watches a node that lags by %v", p.name, lag)
 	p.node = &nodeWatch{life: &kernel.Life{}, lag: lag}
 	log := w.region(p.home).log
 	has := len(log)
@@ -57,6 +58,7 @@ func (p *proxy) watchNode(lag time.Duration) {
 }
 
 func (p *proxy) loseNode() {
+	p.world.tracef("%s loses its node", p.name)
 	p.node.life.End()
 	p.node = nil
 	p.core.StepNode(core.NodeEvent{Kind: core.NodeLost}, p.clock())

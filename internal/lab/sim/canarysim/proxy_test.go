@@ -45,36 +45,38 @@ type proxy struct {
 	patience    time.Duration
 	home        string
 	old         bool          // it takes its home from the router, as release 0.5 does
-	freezes     bool          // when it hangs, its catalog does too; always so unless it follows a node
+	catalogRuns bool          // when it hangs, its catalog does not
 	hangsAfter  time.Duration // it is hurt only so long after it has installed a bad row
 	failover    []string
 	detached    bool          // it is an edge whose xDS client is not connected
 	firstRouter int           // the router that it tries first
 	restarts    time.Duration // a supervisor starts it so long after a crash; 0 for never
 
-	file      []byte
-	life      *kernel.Life // nil while it is down
-	core      *core.Core
-	conn      *conn
-	homeConn  *conn         // nil unless it follows a node
-	node      *nodeWatch    // nil without one
-	ticks     bool          // a tick is on its way
-	badSince  time.Duration // when it installed the first of its bad rows
-	router    int           // the next one that it tries
-	hung      bool
-	has       map[canary.Row]*value
-	byApp     map[string][]*value // the values of has
-	bad       int                 // how many of them are bad
-	views     map[string]*core.App
-	checks    int
-	checkedAt time.Duration // when the last check began
-	session   int           // rises when its connections begin or end, which drops the result of a running check
+	file       []byte
+	life       *kernel.Life // nil while it is down
+	core       *core.Core
+	conn       *conn
+	homeConn   *conn         // nil unless it follows a node
+	node       *nodeWatch    // nil without one
+	ticks      bool          // a tick is on its way
+	badSince   time.Duration // when it installed the first of its bad rows
+	router     int           // the next one that it tries
+	hung       bool
+	has        map[canary.Row]*value
+	byApp      map[string][]*value // the values of has
+	bad        int                 // how many of them are bad
+	views      map[string]*core.App
+	checks     int
+	mustReload bool          // it has installed a change on trial since the last check began
+	checkedAt  time.Duration // when the last check began
+	session    int           // rises when its connections begin or end, which drops the result of a running check
 	// Of the present connection.
 	tried map[canary.Row]bool // rows that it got on trial
 }
 
 func (w *world) add(p *proxy) *proxy {
 	p.world, p.views = w, map[string]*core.App{}
+	p.catalogRuns = p.followsNode()
 	w.proxies = append(w.proxies, p)
 	w.liars = w.liars || p.kind == saysYes
 	p.start()
@@ -126,8 +128,14 @@ func (p *proxy) start() {
 	}
 }
 
+// reconnectHung lets the catalog of a hung proxy find its router again. Its check still hangs.
+func (p *proxy) reconnectHung() {
+	p.catalogRuns = true
+	p.world.After(time.Second, p.life, p.connect)
+}
+
 // isSilent reports whether the whole process hangs, and not only its check.
-func (p *proxy) isSilent() bool { return p.hung && (p.freezes || !p.followsNode()) }
+func (p *proxy) isSilent() bool { return p.hung && !p.catalogRuns }
 
 // conns returns the proxy's connections to its router.
 func (p *proxy) conns() []*conn {
@@ -170,6 +178,9 @@ func (p *proxy) shutDown() {
 
 func (c *conn) sayGoodbye() {
 	c.toRouter(func() {
+		for _, t := range c.tries { // their trials begin anew
+			c.router.world.passedAt[t] = c.router.world.Now()
+		}
 		c.request(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Goodbye{Goodbye: &routerv1.Goodbye{}}})
 	})
 }
@@ -310,6 +321,8 @@ func (p *proxy) receive(c *conn, msgs []*routerv1.WatchResponse) {
 		}
 		if (m.GetApp() == "" || m.GetApp() == fleet.AllApps && p.followsNode() || slices.Contains(p.apps, m.GetApp())) && (m.GetHeld() == nil || w.mutant != dropsHeld) {
 			step(m, p.clock())
+		} else if m.GetOnTrial() { // of an app that the simulation does not follow
+			p.mustReload = true
 		}
 		if w.served.App != "" { // a catalog may install after any message
 			p.install(true)
@@ -357,9 +370,10 @@ func (p *proxy) check() {
 		c = p.homeConn
 	}
 	took := p.checkTime
-	if c == nil || hasTries(c) {
+	if p.mustReload || !p.followsNode() && c != nil && hasTries(c) {
 		took += p.reloadTime
 	}
+	p.mustReload = false
 	p.checkedAt = p.world.Now()
 	session := p.session
 	p.world.After(took, p.life, func() {
@@ -430,6 +444,7 @@ func (p *proxy) installApp(name string, app *core.App, isNews bool) {
 				now = append(now, p.world.values[e.Services[0].Port-1])
 			}
 		}
+		p.mustReload = p.mustReload || !slices.Equal(now, p.byApp[name]) && p.core.OnTrial()
 		p.views[name] = app
 		p.checkComplete(name, app)
 		p.checkServed(name, app)

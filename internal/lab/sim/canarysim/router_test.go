@@ -57,7 +57,7 @@ type conn struct {
 
 	woken   bool
 	blocked bool           // its client reads nothing, so the watch cannot send
-	failed  bool           // its last answer was a failure
+	failed  bool           // its last answer was a failure, or it has reported that its check hangs
 	askedAt time.Duration  // 0 if it owes no answer
 	tries   []canary.Topic // of the batch that it owes
 	values  []*value       // of that batch; nil for the end of a machine
@@ -212,6 +212,9 @@ func (l *routerLife) accept(c *conn, positions []byte) {
 }
 
 func (c *conn) request(req *routerv1.WatchRequest) {
+	if req.GetProgress().GetHung() {
+		c.failed = true
+	}
 	c.router.checkProtection()
 	c.router.world.Fail(c.client.Handle(req))
 	c.wake()

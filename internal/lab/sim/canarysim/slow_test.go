@@ -109,7 +109,9 @@ func TestARouterThatRestartsWaitsForItsCanaries(t *testing.T) {
 	for _, p := range h.proxies[2:6] {
 		p.start()
 	}
-	h.after(time.Minute).wantLost("p1", "p2", "p3", "p4")
+	h.p(1).reconnectHung()
+	h.p(2).reconnectHung()
+	h.after(time.Minute).wantLost("p1", "p2")
 }
 
 func TestARouterThatRestartsWaitsOnceForCanariesThatStayAway(t *testing.T) {
