@@ -104,6 +104,7 @@ func (r *requester) answer(batch core.Batch, a *routerv1.BatchAnswer) {
 	req := &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Answer{Answer: a}}
 	a.Batch = max(batch.Watch, batch.WatchHome)
 	if batch.WatchHome != 0 {
+		a.SkippedApps = r.catalog.core.TakeSkipped()
 		r.sendHome(req)
 	} else {
 		r.queue = append(r.queue, req)

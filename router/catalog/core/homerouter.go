@@ -254,6 +254,7 @@ func (c *Core) try(name string, ha *homeApp, key string, word routerWord) {
 		isOld = word.at.Before(seen) && (m.lapsed || !serves(m.node.data))
 	}
 	if isOld {
+		c.trial.skip(name)
 		return
 	}
 	m.queue = nil

@@ -40,6 +40,7 @@ type trial struct {
 
 	home, abroad proof
 	apps         map[string]tried // whose changes have not survived yet
+	skipped      map[string]bool  // see TakeSkipped
 }
 
 // proof says whether the proxy has survived the changes of its home, or those of the other regions.
@@ -85,6 +86,20 @@ func (t *trial) noteChange(app string, atHome bool, now time.Time) {
 		t.apps = map[string]tried{}
 	}
 	t.apps[app] = tried{check: t.checks + 1, atHome: atHome || t.apps[app].atHome, at: now}
+}
+
+func (t *trial) skip(app string) {
+	if t.skipped == nil {
+		t.skipped = map[string]bool{}
+	}
+	t.skipped[app] = true
+}
+
+// TakeSkipped returns BatchAnswer.skipped_apps for an answer to WatchHome.
+func (c *Core) TakeSkipped() []string {
+	apps := slices.Sorted(maps.Keys(c.trial.skipped))
+	c.trial.skipped = nil
+	return apps[:min(len(apps), maxSuspects)]
 }
 
 // reset must be called when a router's streams begin or end. The result of a running check is then lost.

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 )
 
 // Answer processes a watcher's answer to a batch. failure is empty if its check has passed.
@@ -52,6 +54,29 @@ func (c *Core) Answer(id Watcher, batch uint64, failure string) {
 	c.deactivate(passed) // their later changes go behind those of other apps
 	c.review(passed)
 	c.fill(w)
+}
+
+// Skip must be called before Answer if the proxy has not loaded all changes of some apps, because its
+// node has later ones. Its answer then clears no rows that another proxy has left unanswered.
+func (c *Core) Skip(id Watcher, apps []fleet.App) {
+	w := c.watchers[id]
+	if w == nil || len(apps) == 0 {
+		return
+	}
+	skipped := map[fleet.App]bool{}
+	for _, app := range apps {
+		skipped[app] = true
+	}
+	w.has = slices.DeleteFunc(w.has, func(one try) bool {
+		tr := one.topic.trial
+		if !skipped[one.topic.App] || tr == nil || tr.tries < 2 {
+			return false
+		}
+		tr.failed++
+		c.takeBack(w, []try{one})
+		c.reviewSoon()
+		return true
+	})
 }
 
 // isOutdated reports whether an answer is about an earlier trial. It must not end the present one,

@@ -95,7 +95,7 @@ func (c *Core) schedule(t *topic) {
 	c.reviewBy(c.timeout(t.since, giveUpAfter), c.timeout(t.watchedAt, subscribeWithin))
 	if tr := t.trial; tr != nil {
 		c.reviewBy(tr.triedAt+secondAfter, tr.triedAt+tr.pause(), tr.triedAt+tr.otherPause())
-		c.reviewBy(tr.beganAt+TroubleAfter, c.timeout(tr.aloneAt, giveUpAfter))
+		c.reviewBy(tr.beganAt+TroubleAfter, c.doubtEnd(t.since+TroubleAfter), c.timeout(tr.aloneAt, giveUpAfter))
 	}
 	for _, w := range t.watchers {
 		if w.batch != 0 {

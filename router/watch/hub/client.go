@@ -147,6 +147,7 @@ func (c *Client) Handle(req *routerv1.WatchRequest) error {
 	case *routerv1.WatchRequest_Answer:
 		c.hub.Canaries(func(core *canary.Core) {
 			core.SetChecks(c.id, !part.Answer.GetUnchecked())
+			core.Skip(c.id, validApps(part.Answer.GetSkippedApps()))
 			core.Answer(c.id, part.Answer.GetBatch(), part.Answer.GetFailure())
 		})
 	case *routerv1.WatchRequest_Progress:

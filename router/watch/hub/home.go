@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	maxFailover = 256    // a client is no canary for the later regions of its list
-	maxSuspects = 10_000 // apps that a hung proxy may name
+	maxFailover  = 256    // a client is no canary for the later regions of its list
+	maxNamedApps = 10_000 // in one report or answer
 
 	// trustNodeFor is how long a client's word that its home runs an app replaces the directory's. By
 	// then the directory has the app, or is known to be outdated.
@@ -123,15 +123,9 @@ func (c *Client) noteProgress(p *routerv1.CheckProgress) {
 	if c.part != canary.AtHome {
 		return
 	}
-	var suspects []fleet.App
-	for _, app := range p.GetApps()[:min(len(p.GetApps()), maxSuspects)] {
-		if fleet.App(app).Check() == nil {
-			suspects = append(suspects, fleet.App(app))
-		}
-	}
 	c.hub.Canaries(func(core *canary.Core) {
 		if p.GetHung() {
-			core.Hung(c.id, suspects)
+			core.Hung(c.id, validApps(p.GetApps()))
 		} else {
 			core.Progress(c.id, time.Duration(p.GetElapsedMs())*time.Millisecond)
 		}
@@ -173,6 +167,16 @@ func (c *Client) seesHome() (live bool) {
 	}
 	c.hub.cfg.Feed(c.home).Read(func(core *watch.Region) { live = core.Live() })
 	return live
+}
+
+// validApps returns the valid ones among the first maxNamedApps names.
+func validApps(names []string) (apps []fleet.App) {
+	for _, name := range names[:min(len(names), maxNamedApps)] {
+		if fleet.App(name).Check() == nil {
+			apps = append(apps, fleet.App(name))
+		}
+	}
+	return apps
 }
 
 func appNames(apps []fleet.App) (out []string) {

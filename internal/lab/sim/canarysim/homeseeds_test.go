@@ -32,9 +32,10 @@ func TestSeedsDuringAnUpgrade(t *testing.T) {
 func TestUpgradeSeedsThatFoundAFault(t *testing.T) {
 	t.Parallel()
 	for fault, seed := range map[string]uint64{
-		"a replacement was spared as the last proxy":         1169,
-		"the loss of a proxy at home was forgotten":          1625,
-		"a proxy that changed its router left a hold behind": 1141,
+		"a replacement was spared as the last proxy":            1169,
+		"the loss of a proxy at home was forgotten":             1625,
+		"a proxy that changed its router left a hold behind":    1141,
+		"a canary that had the fix passed the bad row unloaded": 1116,
 	} {
 		if _, err := live(seed, "", "r0", "r0", ""); err != nil {
 			t.Errorf("%s: seed %d: %v", fault, seed, err)

@@ -386,7 +386,11 @@ func (p *proxy) check() {
 		}
 		p.core.EndCheck(failure == "")
 		if number := max(batch.Watch, batch.WatchHome); number != 0 {
-			c.toRouter(func() { c.answer(number, failure) })
+			var skipped []string
+			if c == p.homeConn {
+				skipped = p.core.TakeSkipped()
+			}
+			c.toRouter(func() { c.answer(number, failure, skipped...) })
 		}
 		if p.followsNode() {
 			p.run()

@@ -236,7 +236,7 @@ func (c *conn) watches(row canary.Row) bool {
 	return slices.Contains(c.apps, string(row.App)) && (c.part == canary.Whole || atHome == (c.part == canary.AtHome))
 }
 
-func (c *conn) answer(batch uint64, failure string) {
+func (c *conn) answer(batch uint64, failure string, skipped ...string) {
 	w := c.router.world
 	w.tracef("router %v: %s answers %d %q", c.router.started, c.proxy.name, batch, failure)
 	if failure != "" {
@@ -245,7 +245,7 @@ func (c *conn) answer(batch uint64, failure string) {
 		w.reached["a late answer"]++
 	}
 	for _, t := range c.tries {
-		if failure != "" {
+		if failure != "" || slices.Contains(skipped, string(t.App)) {
 			w.failedAt[t] = w.Now()
 		} else if w.passedAt[t] <= c.askedAt { // otherwise another answer has ended its trial
 			w.passedAt[t] = w.Now()
@@ -256,7 +256,7 @@ func (c *conn) answer(batch uint64, failure string) {
 		return slices.Contains(c.tries, h.Topic) && !slices.ContainsFunc(c.values, isNewest) // an outdated answer must end no trial
 	})
 	c.askedAt, c.tries, c.values, c.failed = 0, nil, nil, failure != ""
-	c.request(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Answer{Answer: &routerv1.BatchAnswer{Batch: batch, Failure: failure, Unchecked: c.proxy.detached}}})
+	c.request(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Answer{Answer: &routerv1.BatchAnswer{Batch: batch, Failure: failure, Unchecked: c.proxy.detached, SkippedApps: skipped}}})
 	after := c.router.holds()
 	for _, h := range before { // an answer for the newest rows ends a trial, however late it is
 		if failure == "" && !slices.ContainsFunc(after, func(o canary.Hold) bool { return o.Topic == h.Topic }) {

@@ -1100,10 +1100,12 @@ func (x *CheckProgress) GetApps() []string {
 // BatchAnswer says whether the client's proxy works with everything that came before a
 // batch_end. A late answer counts.
 type BatchAnswer struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Batch         uint64                 `protobuf:"varint,1,opt,name=batch,proto3" json:"batch,omitempty"`         // zero if the client only reports a new value of unchecked
-	Failure       string                 `protobuf:"bytes,2,opt,name=failure,proto3" json:"failure,omitempty"`      // why the proxy does not work; empty if it does
-	Unchecked     bool                   `protobuf:"varint,3,opt,name=unchecked,proto3" json:"unchecked,omitempty"` // the client has no proxy to test now, so it is no canary
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Batch     uint64                 `protobuf:"varint,1,opt,name=batch,proto3" json:"batch,omitempty"`         // zero if the client only reports a new value of unchecked
+	Failure   string                 `protobuf:"bytes,2,opt,name=failure,proto3" json:"failure,omitempty"`      // why the proxy does not work; empty if it does
+	Unchecked bool                   `protobuf:"varint,3,opt,name=unchecked,proto3" json:"unchecked,omitempty"` // the client has no proxy to test now, so it is no canary
+	// Only in WatchHome: the proxy has not loaded some tried version of these apps, because it has a later one.
+	SkippedApps   []string `protobuf:"bytes,4,rep,name=skipped_apps,json=skippedApps,proto3" json:"skipped_apps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1157,6 +1159,13 @@ func (x *BatchAnswer) GetUnchecked() bool {
 		return x.Unchecked
 	}
 	return false
+}
+
+func (x *BatchAnswer) GetSkippedApps() []string {
+	if x != nil {
+		return x.SkippedApps
+	}
+	return nil
 }
 
 type Goodbye struct {
@@ -5016,11 +5025,12 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\n" +
 	"elapsed_ms\x18\x01 \x01(\rR\telapsedMs\x12\x12\n" +
 	"\x04hung\x18\x02 \x01(\bR\x04hung\x12\x12\n" +
-	"\x04apps\x18\x03 \x03(\tR\x04apps\"[\n" +
+	"\x04apps\x18\x03 \x03(\tR\x04apps\"~\n" +
 	"\vBatchAnswer\x12\x14\n" +
 	"\x05batch\x18\x01 \x01(\x04R\x05batch\x12\x18\n" +
 	"\afailure\x18\x02 \x01(\tR\afailure\x12\x1c\n" +
-	"\tunchecked\x18\x03 \x01(\bR\tunchecked\"\t\n" +
+	"\tunchecked\x18\x03 \x01(\bR\tunchecked\x12!\n" +
+	"\fskipped_apps\x18\x04 \x03(\tR\vskippedApps\"\t\n" +
 	"\aGoodbye\"\x0e\n" +
 	"\fConfirmation\"\xf7\x05\n" +
 	"\n" +
