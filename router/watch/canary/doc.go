@@ -41,16 +41,28 @@
 //     canary that returns begins their trials anew. A busy canary gets changes after 400 ms, or at
 //     once if it is the only one, unless their app is on trial already. All proxies at home get a
 //     withdrawal (a machine has failed or ended) after 750 ms, if the order of changes allows it.
+//  9. An answer at home passes a change only there. It then soaks: other proxies get it once a canary
+//     at home answers again, a second later. If none does, its app waits. Withdrawals and takeovers
+//     do not soak, and a soak ends early with the last machine that other proxies use.
 //
 // Rules 6 and 7 have no timeout. They hold until a proxy passes the rows, their machines are
 // withdrawn, the lost proxies appear at another router, or an operator decides.
 // They apply to a withdrawal only once it has cost two proxies.
+//
+// # Verdicts
+//
+// A proxy may take its home's changes from a node, and apply them after a second whatever happens here.
+// It then has two connections: see Part. A change that has passed tells it "go", and one on trial "try".
+// Verdicts extend its second while a canary reports Progress, and hold a change once a canary was hurt:
+// it reported that it is Hung, failed its check, or closed its connection soon after the try. A missing
+// answer does neither, because the network may have lost it.
 //
 // # The order of changes
 //
 // A trial has all untried rows of its app, so proxies move from one state of the region to a later
 // one. Two kinds of change can overtake a trial: a withdrawal at home, and a row that returns to its
 // passed version. They do so only if no untried machine takes traffic, or if the app waits (rule 3).
+// A machine that has lost its address passes at once, whatever else waits.
 // A machine that is only stopping may still answer, so its withdrawal first gives a late canary 15 s.
 // While canaries answer within 10 s, a deploy that starts a machine before it stops another leaves a
 // proxy one of them.
@@ -75,7 +87,7 @@
 // these timeouts restart, which extends them by a minute at most.
 //
 // The router saves its canaries every 10 s, in canaries.json in its data directory. After a
-// restart it counts them as just disconnected.
+// restart it counts them as just disconnected. It saves holds and denials every second, in holds.json.
 //
 // # While an app waits
 //
@@ -87,7 +99,8 @@
 //
 //   - Connections with the same certificate name count as one proxy that returns, so a bad row
 //     reaches all of them in turn.
-//   - A bad row is caught only if it hurts the canary before the canary answers.
+//   - A bad row is caught only if it hurts the canary before the canary answers, or at home
+//     within a second after that.
 //   - A row that goes to all without a trial counts as good, so a bad one costs every proxy. With
 //     only one or two canaries, that happens if they are late or reconnect when the row arrives.
 //     It also happens if the app has watchers at a router, but no canary among them. Canaries that
@@ -96,10 +109,9 @@
 //     more than 32 apps, one more proxy gets all of them, once. A bad row then costs three.
 //   - An app's lost proxies are remembered for 10 minutes after the last try, even if the bad
 //     machine is withdrawn.
-//   - Waits and denials are kept in memory only. After a restart, the router tries every row again
-//     that is missing from its last-good file, so a bad row costs two more proxies. The router has
-//     no previous version of such a row, so a canary that fails its check may lose that machine
-//     until the row passes.
+//   - After a restart, the router tries every row again that is missing from its last-good file,
+//     unless it is held or denied. It has no previous version of such a row, so a canary that fails
+//     its check may lose that machine until the row passes. The pauses of rule 4 begin anew.
 //   - A new proxy starts with the rows that the others have. If the router has no good list of an
 //     app yet, an edge waits up to 15 s for one before it writes its first file.
 //   - Two things never have a trial: the coverage of regions, and the end of a machine that the
@@ -123,7 +135,7 @@
 //	Core.Orders  the region takes the order to send it to all
 //
 // The Core does no I/O and has no clock: call Advance before each other method, and at least
-// once a second.
+// once a second. No query sets a timer: Core.schedule lists the times at which a rule may change its mind.
 //
 // This package is not a supported API: any release may change it.
 package canary
