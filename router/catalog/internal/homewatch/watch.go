@@ -120,6 +120,9 @@ func (w *watch) updateInterest(app string) {
 	switch {
 	case it == nil && needed:
 		w.add(app)
+		if w.synced && w.machines[app] > 0 {
+			w.events = append(w.events, core.NodeEvent{Kind: core.NodeFound, App: app})
+		}
 	case it != nil && !needed && (!w.all || w.ready && !w.unlisted[machinesID]):
 		delete(w.apps, app)
 		delete(w.byID, it.id)
