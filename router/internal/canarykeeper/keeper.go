@@ -92,7 +92,8 @@ func (k *Keeper) Counts() (ready, raised int) {
 	return ready, len(k.appsWithAlarms())
 }
 
-// RecordWaits records when the changes of an app wait for canaries, until ctx ends.
+// RecordWaits records when the changes of an app wait for canaries, until ctx ends. During a wait it also
+// tells the canaries if the router is starved.
 func (k *Keeper) RecordWaits(ctx context.Context) error {
 	for {
 		select {
@@ -109,5 +110,8 @@ func (k *Keeper) RecordWaits(ctx context.Context) error {
 			}
 		}
 		k.cfg.ObserveWaits(waits)
+		if len(waits) > 0 && isStarved(ctx) {
+			k.cfg.Hub.Canaries((*canary.Core).Starved)
+		}
 	}
 }
