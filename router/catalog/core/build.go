@@ -12,7 +12,9 @@ import (
 // known of the app any more.
 func (c *Core) Ready() map[string]*App {
 	c.updateHome()
-	if c.work = 0; len(c.dirty) == 0 {
+	c.work = c.home.work
+	c.home.work = 0
+	if len(c.dirty) == 0 {
 		return nil
 	}
 	out := make(map[string]*App, len(c.dirty))
@@ -29,7 +31,7 @@ func (c *Core) Ready() map[string]*App {
 	return c.narrow(out)
 }
 
-// Work returns how many apps, parts of apps and claims the last call of Ready has read.
+// Work returns how many apps, parts of apps, claims and changes at home the last call of Ready has read.
 func (c *Core) Work() int { return c.work }
 
 // everyAppWasCovered reports whether every announced app has had an answer of all regions.

@@ -50,6 +50,8 @@ type home struct {
 	start     start
 	fallback  string // see updateFallback
 
+	work int // see Core.Work
+
 	apps    map[string]*homeApp
 	due     map[string]struct{}      // apps that updateHome must look at
 	allDue  bool                     // a link has changed

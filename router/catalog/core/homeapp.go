@@ -94,6 +94,7 @@ func (c *Core) serve(name string, ha *homeApp, key, data string) {
 // updateApp takes the changes of an app through both steps.
 func (c *Core) updateApp(name string, ha *homeApp) {
 	h := &c.home
+	h.work += len(ha.machines)
 	h.believe(name, ha)
 	c.applyReleased(name, ha)
 	ha.dropAgreed(h)

@@ -70,6 +70,18 @@ func TestARouterThatLagsMovesNoMachineBack(t *testing.T) {
 	h.want("2 3")
 }
 
+func TestAnAppThatTheNodeHasOnlyNamedComesFromTheRouterOnceTheNodeIsSilent(t *testing.T) {
+	h := coldHomed(t)
+	h.at = 9
+	h.connect()
+	h.watchNode(true)
+	h.node(core.NodeEvent{Kind: core.NodeFound})
+	h.node(core.NodeEvent{Kind: core.NodeEnded})
+	h.at = 8
+	h.list("iad", "1")
+	h.want("1")
+}
+
 func TestWritesThatAReadyNodeNeverGetsCountAsLost(t *testing.T) {
 	h := deployedAlone(t)
 	h.at = 6
