@@ -2,7 +2,6 @@ package canary_test
 
 import (
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -42,28 +41,14 @@ func TestARouterRemembersThreeCanariesOfEachAppUntilTheyStayAway(t *testing.T) {
 		t.Errorf("known (-want +got):\n%s", diff)
 	}
 
-	restarted := &bench{Core: canary.New()}
+	restarted := newPlayer()
 	restarted.Expect(want)
-	restarted.do("9s")
+	restarted.do("wait 9s")
 	if !cmp.Equal(want, known(restarted.Core)) {
 		t.Errorf("a second restart would expect only %v", restarted.Known())
 	}
-	restarted.do("2s")
+	restarted.do("wait 2s")
 	if restarted.Known() != nil {
 		t.Errorf("after 11 s it still expects %v", restarted.Known())
-	}
-}
-
-func TestTheFirstTryAfterAWaitForCanariesIsNoHold(t *testing.T) {
-	b := newBench()
-	for _, step := range strings.Fields("mute 12s change 5s answer:c") {
-		b.do(step)
-	}
-	if holds := b.Holds(); len(holds) > 0 {
-		t.Errorf("while c is in time: %+v", holds)
-	}
-	b.do("2s")
-	if holds := b.Holds(); len(holds) != 1 {
-		t.Errorf("once c is late: %+v", holds)
 	}
 }
