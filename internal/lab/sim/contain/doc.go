@@ -33,7 +33,8 @@
 //   - full-disk: all disks but one are full for 16 s or more. Required: refused writes, and
 //     answers marked stale.
 //   - deadlock: a machine that hangs proxies, in an app that runs only in r0. Required: proxies
-//     of r0 hang, and the canaries protect at least one, both with and without homes.
+//     of r0 hang, and the canaries protect at least one, both with and without homes. A home may
+//     lose all, but only if one took the machine from its node without a verdict.
 //   - region-dies: all nodes crash permanently. Required: requests time out, proofs expire, and
 //     catalogs keep the endpoints as stale.
 //   - forged-claims: claims on all machines of r1 with the highest epochs, and reports with the
@@ -43,18 +44,21 @@
 // # Proxies with a home
 //
 // One router has canaries and two proxies in each region, whose home is that region. They watch all
-// apps, as edges do, and all of them hang at the machine of the event deadlock. In r1:
+// apps, as edges do. Each takes its home from a node there, and has two watches at the router: Watch
+// for the other region, and WatchHome for the verdicts. The machine of the event deadlock hangs the
+// check of each, while its catalog keeps running and reports that. In r1:
 //
 //   - The pool of an app that is healthy in r1 has no machine of r0. An app is healthy while the
 //     proxy has a machine of it in r1, and r1 answers. No simulated machine fails a check.
 //   - Each app has the same machines of r1 in both runs, and is healthy at the same times, except
-//     for periods of at most 500 ms. This holds until the end, whenever the proxy is connected.
+//     for periods of at most 1.5 s: a change that misses its verdict in one run waits for a second.
+//     This holds until the end, also while the proxy has no router.
 //   - No proxy hangs. That needs a working canary in r0: without one, a foreign proxy tries the
 //     rows of an app that its home lacks.
 //
 // The table counts the versions of healthy pools. The runs are inconclusive unless such a pool
 // leaves out a machine of r0 after the event. The router's messages with gateways are compared as
-// below. A proxy's watch of its home's own nodes is not simulated.
+// below.
 //
 // # Routers with canaries
 //
@@ -84,10 +88,10 @@
 // router/watch/canary, router/plan and router/catalog/core, and the rules in internal/fleet.
 //
 // Stand-ins replace the store (in memory), the network, the test whether a node has caught up,
-// the gateway's side of watches and queries (no SQL), and the goroutines, locks and queues around
-// the cores. So the runs cannot find a lock or queue that regions share in packages global and
-// router, or a shortage of CPU or memory. `firebreak dev compare` runs that code. Proxies keep
-// running when their region dies.
+// the gateway's side of watches and queries (no SQL), a proxy's choice of a node, and the goroutines,
+// locks and queues around the cores. So the runs cannot find a lock or queue that regions share in
+// packages global and router, or a shortage of CPU or memory. `firebreak dev compare` runs that code.
+// Proxies keep running when their region dies, and a check takes no time unless it hangs.
 //
 // Mutants are deliberate leaks in the stand-ins: a queue, budget, sequence or random stream that
 // regions share, a fan-out that waits for all regions, a foreign claim that hides a row, and

@@ -28,12 +28,13 @@ type gateway struct {
 	world  *world
 	region fleet.Region
 
-	seen     uint64 // Changes of the node when the fields below were read
-	all      []table.Machine
-	claims   map[fleet.App]claims
-	earlier  map[string]map[fleet.App]claims // by position
-	withheld uint64
-	endedAt  map[fleet.App]time.Duration // when the app last lost a claim
+	seen      uint64 // Changes of the node when the fields below were read
+	all       []table.Machine
+	claims    map[fleet.App]claims
+	earlier   map[string]map[fleet.App]claims // by position
+	positions map[string]claim.Position       // by worker; never modified
+	withheld  uint64
+	endedAt   map[fleet.App]time.Duration // when the app last lost a claim
 }
 
 // claims are the machines of an app that have not ended, by worker and id. They are never modified.
@@ -60,6 +61,10 @@ func (g *gateway) read() {
 		return
 	}
 	g.seen, g.all, g.withheld = g.Changes(), g.Machines(), uint64(len(g.Withheld()))
+	g.positions = map[string]claim.Position{}
+	for worker, at := range g.Shards[0].Store.Received().Nodes { // in any order
+		g.positions[string(worker)] = claim.Position{Boot: at.Incarnation.Boot, Sequence: uint64(at.Sequence)}
+	}
 	byID := map[fleet.MachineID][]claim.Row{}
 	for _, m := range g.all {
 		byID[m.ID] = append(byID[m.ID], m.Claim(g.region))
@@ -79,6 +84,7 @@ func (g *gateway) read() {
 			c := before[m.App][key]
 			if c == nil || c.verdict != v || c.GetImage() != m.Image { // nothing else of a row ever changes
 				p := machine.ToProto(m, v, machine.Facts{})
+				p.Metadata = fmt.Sprintf(`{"image":%q}`, m.Image) // a catalog can keep this, so each version shows there
 				c = &shown{p, v, encode(p)}
 			}
 			g.claims[m.App][key] = c
@@ -159,16 +165,7 @@ func (s *gatewayWatch) changes(id uint64) (out []*regionv1.WatchResponse) {
 	if !it.synced && !it.resumes {
 		out = append(out, &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Snapshot{Snapshot: &regionv1.WatchSnapshot{}}})
 	}
-	for _, key := range slices.Sorted(maps.Keys(now)) {
-		if told := it.told[key]; told == nil || told.encoded != now[key].encoded {
-			out = append(out, &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Machine{Machine: now[key].Machine}})
-		}
-	}
-	for _, key := range slices.Sorted(maps.Keys(it.told)) {
-		if m := it.told[key]; now[key] == nil {
-			out = append(out, &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Gone{Gone: &regionv1.MachineGone{Worker: m.GetWorker(), Id: m.GetId(), Ended: s.hasEnded(m)}}})
-		}
-	}
+	out = append(out, s.difference(it.told, now)...)
 	if !it.synced {
 		out = append(out, &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Synced{Synced: &regionv1.WatchSynced{}}})
 	}
@@ -176,6 +173,23 @@ func (s *gatewayWatch) changes(id uint64) (out []*regionv1.WatchResponse) {
 	for i, msg := range out {
 		if msg.Interest = id; i == len(out)-1 {
 			msg.Position = fmt.Append(nil, s.seen)
+		}
+	}
+	return out
+}
+
+// difference returns the messages that turn the claims that a client has into the present ones.
+func (g *gateway) difference(had, now claims) (out []*regionv1.WatchResponse) {
+	for _, key := range slices.Sorted(maps.Keys(now)) {
+		if m := now[key]; had[key] == nil || had[key].encoded != m.encoded {
+			event := &regionv1.WatchResponse_Machine{Machine: m.Machine}
+			out = append(out, &regionv1.WatchResponse{Event: event, WorkerPosition: g.positions[m.GetWorker()].Proto()})
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(had)) {
+		if m := had[key]; now[key] == nil {
+			event := &regionv1.WatchResponse_Gone{Gone: &regionv1.MachineGone{Worker: m.GetWorker(), Id: m.GetId(), Ended: g.hasEnded(m)}}
+			out = append(out, &regionv1.WatchResponse{Event: event, WorkerPosition: g.positions[m.GetWorker()].Proto()})
 		}
 	}
 	return out

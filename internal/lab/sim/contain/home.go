@@ -12,14 +12,12 @@ import (
 )
 
 // maxLagAtHome is how long the two runs may disagree about a pool at a proxy whose home is the
-// observed region. Proxies that hang elsewhere do not extend it.
-const maxLagAtHome = 500 * ms
+// observed region. The canaries' timing may differ by a few round trips. So in one run a change can
+// miss its verdict, and apply after a second. Proxies that hang elsewhere do not extend that.
+const maxLagAtHome = 1500 * ms
 
-// Prefixes of records that must be equal in both runs, but do not count as healthy pools.
-const (
-	notHealthy   = "not healthy at home: "
-	disconnected = "disconnected"
-)
+// notHealthy begins a record that must be equal in both runs, but does not count as a healthy pool.
+const notHealthy = "not healthy at home: "
 
 // homeLog is what one run has recorded at the proxies whose home is the observed region.
 type homeLog struct {
@@ -54,16 +52,6 @@ func (p *proxy) recordPool(app fleet.App) {
 		p.world.homes.keptOutAt = p.world.Now()
 	}
 	p.setPool(app, fmt.Sprint(p.routes(app)))
-}
-
-// suspendPools stops the comparison until the proxy hears from its router again. A real proxy
-// follows a node of its home meanwhile, which is not simulated.
-func (p *proxy) suspendPools() {
-	if p.home() == observed {
-		for _, app := range apps {
-			p.setPool(app, disconnected)
-		}
-	}
 }
 
 func (p *proxy) setPool(app fleet.App, text string) {
@@ -121,7 +109,7 @@ func (r *Row) compareHomes(with, without *log) error {
 		}
 		r.HomeLag = max(r.HomeLag, lag)
 		for _, version := range a {
-			if !strings.HasPrefix(version.data, notHealthy) && version.data != disconnected {
+			if !strings.HasPrefix(version.data, notHealthy) {
 				r.Pools++
 			}
 		}

@@ -35,7 +35,7 @@ func kinds() []kind {
 		{name: "clock-ahead", event: clockAhead, inside: []measure{clocksAhead, futureRefused}},
 		{name: "schema-differs", event: schemaDiffers, inside: []measure{schemaWithheld}, seen: []measure{toldWithheld}},
 		{name: "full-disk", event: fullDisk, inside: []measure{writesRefused}, seen: []measure{toldStale}},
-		{name: "deadlock", event: deadlock, inside: []measure{hung, hungAtHome}, seen: []measure{spared, sparedAtHome, newApps}},
+		{name: "deadlock", event: deadlock, inside: []measure{hung, hungAtHome}, seen: []measure{spared, sparedOrDirect, newApps}},
 		{name: "region-dies", event: regionDies, inside: []measure{nodesDown}, seen: []measure{routerUnproven, catalogStale, unanswered}},
 		{name: "forged-claims", event: forge, inside: []measure{forgedClaims}, seen: []measure{contested, timestampRefused, generationRefused, foreignRefused}, marks: true},
 	}

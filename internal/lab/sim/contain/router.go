@@ -74,21 +74,23 @@ func (w *world) appStatus(region fleet.Region, app fleet.App) directory.AppStatu
 
 // clientWatch is one connection of a proxy.
 type clientWatch struct {
-	proxy  *proxy
-	life   *kernel.Life
-	client *hub.Client
-	woken  bool
+	proxy    *proxy
+	onlyHome bool // it is a WatchHome
+	life     *kernel.Life
+	client   *hub.Client
+	woken    bool
 }
 
-// accept begins the watch of a proxy.
-func (r *router) accept(p *proxy, positions []byte) *clientWatch {
-	c := &clientWatch{proxy: p, life: &kernel.Life{}}
+// accept begins a watch of a proxy.
+func (r *router) accept(p *proxy, onlyHome bool, positions []byte) *clientWatch {
+	c := &clientWatch{proxy: p, onlyHome: onlyHome, life: &kernel.Life{}}
 	from, _ := position.DecodeAll(positions)
-	hello := &routerv1.WatchHello{Answers: r.useCanaries, Checks: true, AllApps: r.allApps, RegionList: r.homes}
+	hello := &routerv1.WatchHello{Answers: r.useCanaries, Checks: true, AllApps: r.allApps, RegionList: r.homes && !onlyHome}
 	if r.world.mutant != ignoresHomes {
 		hello.Home = string(p.home())
+		hello.WithoutHome = p.followsNode() && !onlyHome
 	}
-	c.client = r.hub.Join(hub.Connection{Hello: hello, Name: p.name, Positions: from, Wake: c.wake})
+	c.client = r.hub.Join(hub.Connection{Hello: hello, OnlyHome: onlyHome, Name: p.name, Positions: from, Wake: c.wake})
 	for _, app := range p.apps {
 		c.request(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_AddApp{AddApp: string(app)}})
 	}
@@ -99,6 +101,11 @@ func (r *router) accept(p *proxy, positions []byte) *clientWatch {
 func (c *clientWatch) close() {
 	c.life.End()
 	c.client.Close()
+}
+
+// send passes a request of the proxy to the router, after the connection's delay.
+func (c *clientWatch) send(req *routerv1.WatchRequest) {
+	c.proxy.world.After(c.proxy.delay, c.life, func() { c.request(req) })
 }
 
 func (c *clientWatch) request(req *routerv1.WatchRequest) {
