@@ -102,13 +102,14 @@ func (c *Core) StepHome(resp *routerv1.WatchResponse, now time.Time) {
 		c.trial.askedAtHome = end.GetBatch()
 	}
 	if v := resp.GetVerdicts(); v != nil {
-		c.hearRouterAtAll()
+		c.noteRouterJudges()
 		c.stepVerdicts(v)
 	}
 	c.stepHome(resp)
 }
 
-func (c *Core) hearRouterAtAll() {
+// noteRouterJudges must be called with each message of the stream that has the home's machines.
+func (c *Core) noteRouterJudges() {
 	if r := &c.home.router; !r.judges {
 		r.judges = true
 		r.gone = false
@@ -119,7 +120,7 @@ func (c *Core) hearRouterAtAll() {
 
 // stepHome processes what a router says about an app in the home.
 func (c *Core) stepHome(resp *routerv1.WatchResponse) {
-	c.hearRouterAtAll()
+	c.noteRouterJudges()
 	h := &c.home
 	switch name := resp.GetApp(); {
 	case name == "":

@@ -332,12 +332,12 @@ func (k *writer) publish(g *group) {
 	for _, c := range g.local { // before the feed, so that on one CPU the push runs before its consumers
 		k.onCommit(c)
 	}
-	k.db.feed.publish(g.entries, k.st.spans)
-	if g.whole {
+	if g.whole { // before the feed too, so that its consumers find the position of each row
 		k.db.published.progress.Set(k.st.have)
 	} else if len(g.nodes) > 0 {
 		k.db.published.progress.Move(g.nodes, g.shared)
 	}
+	k.db.feed.publish(g.entries, k.st.spans)
 	k.db.file.Log.Wrote(k.c.State.Frames())
 	k.db.tender.wakeIfDue()
 }
