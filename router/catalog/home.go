@@ -24,7 +24,7 @@ type homeLink struct {
 	relist  chan struct{}       // of size 1: the regions have changed, so the home may have its first gateway
 	ticker  *time.Ticker
 
-	direct, settled atomic.Bool
+	direct, settled, unready atomic.Bool
 }
 
 // Direct reports whether the catalog takes the changes of its home without a canary: no router answers,
@@ -34,6 +34,10 @@ func (c *Client) Direct() bool { return c.home.direct.Load() }
 // HomeUnreachable reports whether the catalog has tried all known nodes of its home, and none answers.
 // Changes then arrive only through a router.
 func (c *Client) HomeUnreachable() bool { return c.home.watcher != nil && c.home.watcher.Lost() }
+
+// HomeUnready reports whether the only nodes of its home that the catalog reaches are not ready. A
+// router is then the source of the home's machines.
+func (c *Client) HomeUnready() bool { return c.home.unready.Load() }
 
 // HomeNodes returns the known gRPC addresses of the home's nodes, or none without a home.
 func (c *Client) HomeNodes() []string {
@@ -133,8 +137,9 @@ func (c *Client) stepNode(e core.NodeEvent) {
 	}
 }
 
-// showHome updates the results of Direct and Settled.
+// showHome updates the results of Direct, HomeUnready and Settled.
 func (c *Client) showHome() {
+	c.home.unready.Store(c.core.Fallback() == core.NoReadyNode)
 	c.home.settled.Store(c.core.Settled())
 	direct := c.core.Direct()
 	if c.home.direct.Swap(direct) == direct {

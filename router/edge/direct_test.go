@@ -16,6 +16,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/fleettest"
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/region"
 	"github.com/firebreak-dev/firebreak/router/edge"
 	"github.com/firebreak-dev/firebreak/router/edge/template"
 )
@@ -77,6 +78,18 @@ func TestReadyzSaysThatNoNodeOfTheHomeAnswers(t *testing.T) {
 	cfg.HomeNodes = []string{fleettest.Nowhere(t)}
 	e, _ := run(t, cfg)
 	awaitAdmin(t, e, "/readyz", "ready\nNo node of the home region iad answers")
+}
+
+func TestReadyzSaysThatNoNodeOfTheHomeIsReady(t *testing.T) {
+	t.Parallel()
+	f := fleettest.New(t)
+	node := f.Node("iad", "w1", func(cfg *region.Config) { cfg.Seeds = []string{fleettest.Nowhere(t)} }) // it waits for that peer
+	e, _ := run(t, edge.Config{
+		Identity: f.Source(identity.ID{Role: identity.Client, Name: "e1"}), Routers: []string{fleettest.Nowhere(t)},
+		Home: "iad", HomeNodes: []string{node.GRPC}, Admin: "127.0.0.1:0",
+		DNS: netip.MustParseAddrPort("127.0.0.1:0"), DNSDomain: "test", DNSRate: 1 << 30,
+	})
+	awaitAdmin(t, e, "/readyz", "No ready node of the home region iad answers")
 }
 
 // awaitAdmin waits until a page of the admin port contains a text.

@@ -61,6 +61,9 @@ func (e *Edge) remarks() (lines []string) {
 	if e.catalog.HomeUnreachable() {
 		lines = append(lines, "No node of the home region "+e.cfg.Home+" answers, so changes arrive only through a router. "+
 			"Check that this host reaches their gRPC port (TCP 7401 by default).")
+	} else if e.catalog.HomeUnready() {
+		lines = append(lines, "No ready node of the home region "+e.cfg.Home+" answers, so the edge takes its machines from a router, if it has one. "+
+			"If the region has a ready node, check that this host reaches its gRPC port (TCP 7401 by default).")
 	}
 	return append(lines, e.allAlarms().Texts()...)
 }
