@@ -376,6 +376,17 @@ groups:
             The proxy continues with its last known machines. 'firebreak status' names the file or xDS client,
             and the reason. Fix the cause; the edge retries automatically.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakproxynotupdated
+      - alert: FirebreakProxyBroken
+        expr: count(firebreak:troubles{kind="proxy-broken", follows=~"|proxy-broken"})
+        for: 1m
+        keep_firing_for: 5m
+        labels: {severity: critical, kind: proxy-broken}
+        annotations:
+          summary: "The check of one or more proxies hangs or keeps failing, so they may not serve requests."
+          description: >-
+            'firebreak status' names the proxies. If this began with a deploy, withdraw its machines. Then restart
+            the proxies that hang.
+          runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakproxybroken
       - alert: FirebreakChangesHeld
         expr: |-
           max(
@@ -388,7 +399,7 @@ groups:
         annotations:
           summary: "Changes to an app are held back, because its canary proxies crashed, hung or failed their check."
           description: >-
-            The other proxies keep the app's previous machines. 'firebreak status' names the app and the
+            Proxies without the changes keep the app's previous machines. 'firebreak status' names the app and the
             proxies. Restart those proxies, and fix, withdraw or deny the machine that broke them.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakchangesheld
       # The gateway with the best view counts, because one that is cut off sees dead hosts everywhere.

@@ -47,6 +47,7 @@ func (f *finder) addContact(p Process) {
 	age := p.Quiet
 	if !p.Answers {
 		f.addTakeOutArgs(args, p)
+		f.addHomeArgs(args, p)
 		if !p.Heard() {
 			age = max(age, p.PeersAge)
 		}
@@ -148,6 +149,9 @@ func (f *finder) routerOf(edge Process) (Process, bool) {
 // silenceFollows returns the ID of the alarm that a process's silence is a part of, or "".
 func (f *finder) silenceFollows(p Process) string {
 	if p.Role == RoleEdge {
+		if f.isHomeCutOff(p) {
+			return silenceID(regionPlace(p.Home))
+		}
 		for _, router := range f.clusters[RoleRouter] { // it may follow a router that runs and is not reached
 			if !router.Answers && (router.Name == p.Router || router.Reach != Closed) {
 				return router.contactID()

@@ -53,7 +53,9 @@ func Find(fleet Fleet, before []Alarm) []Alarm {
 	}
 	for _, p := range f.Processes {
 		f.addContact(p)
+		f.addBrokenCheck(p)
 		f.addReport(p)
+		f.addHomeFallback(p)
 	}
 	if f.Observer.Role == RoleCommand {
 		f.addReport(f.Observer)
@@ -158,6 +160,9 @@ func fromFinding(p Process, a Finding) Alarm {
 	return t
 }
 
+// needContact are the kinds of alarms that say nothing about a process that does not answer.
+var needContact = []Kind{Duplicate, ProxyBroken, HomeFallback}
+
 // keepStale keeps the alarms of processes that do not answer.
 func (f *finder) keepStale(before []Alarm) {
 	silent := map[string]Process{}
@@ -170,7 +175,7 @@ func (f *finder) keepStale(before []Alarm) {
 		p, ok := silent[t.place()]
 		isOver := t.Kind == Flapping || t.Kind == Restarts && p.Quiet > CountWindow // its peers still count deaths
 		isOwn := strings.HasPrefix(t.ID, p.id(""))                                  // otherwise it concerns several processes
-		if ok && isOwn && t.ID != p.contactID() && !isOver && t.Kind != Duplicate {
+		if ok && isOwn && t.ID != p.contactID() && !isOver && !slices.Contains(needContact, t.Kind) {
 			t.Stale, t.Follows = true, ""
 			f.add(t, 0)
 		}

@@ -6,7 +6,7 @@ import "slices"
 // that share its starved host.
 var timeoutKinds = []Kind{
 	RegionSilent, RegionUnknown, RegionUnreported, RegionStale, GlobalSilent, NodeSilent, NodeUnreachable, NodeDenied,
-	EdgeSilent, NodeUnready, NodeMissed, Alone, Flapping, SlowDisk,
+	EdgeSilent, NodeUnready, NodeMissed, Alone, Flapping, SlowDisk, ProxyBroken,
 }
 
 // link sets for each alarm the root that it follows from.
@@ -37,6 +37,7 @@ func (f *finder) link() {
 			}
 		}
 	}
+	f.blameHolds()
 	f.blameExpiredPeers()
 	f.blameGlobal()
 	f.blameObserver()

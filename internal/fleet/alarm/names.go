@@ -47,6 +47,11 @@ func JoinNames(names []string) string {
 	return strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
 }
 
+// listsName reports whether a result of JoinNames has a name.
+func listsName(joined, name string) bool {
+	return slices.Contains(strings.Split(strings.Replace(joined, " and ", ", ", 1), ", "), name)
+}
+
 // Abbreviate lists up to three names. Of more, it lists two and counts the rest.
 func Abbreviate(names []string) string {
 	if len(names) <= 3 {

@@ -35,6 +35,7 @@ type Process struct {
 	Gateway         bool
 	ShortLived      bool   // an edge that leaves the roster by itself
 	Router          string // that an edge followed last
+	Home            string // of an edge; empty if it has none, or if that is unknown
 	CertificateEnds int64  // Unix milliseconds; zero if unknown
 	Joined          bool   // its certificate is from the fleet's issuer
 	Unstarted       bool   // it has joined, and nobody has had a sign of life from it
@@ -47,6 +48,7 @@ type Process struct {
 	// The reports of others about it.
 	Peers    string        // its state according to its cluster, or Alive for a router that follows a global node; empty if unknown
 	PeersAge time.Duration // time in that state; zero if unknown
+	Check    Check         // of an edge that answers
 	RunsAt   []string      // of a router or a joined edge: the IP address of each running process with its name
 	Reach    Reach         // the observer's last attempt at Address
 	Error    string        // why that attempt failed
@@ -62,6 +64,14 @@ type Report struct {
 	Facts      *clusterv1.Facts // nil from older releases
 	ClockAhead time.Duration    // how far its clock is ahead of the observer's, at least; negative if it is behind
 	NoGlobal   bool             // a router: no global node confirms its list of regions
+
+	HomeFallback string // an edge: why it takes its home's machines from a router; empty if it does not
+}
+
+// Check is what the canary of an edge's router knows of the edge's check.
+type Check struct {
+	BrokenFor time.Duration // for how long it has hung, or has failed each time; zero until that is an alarm
+	Failure   string        // its error; empty if it hangs
 }
 
 // States of a node according to its cluster. In all others it has announced its stop.
@@ -93,6 +103,9 @@ func (r Reach) Failed() bool { return r != NotTried && r != Answered }
 
 // Path returns the name of a process as a place.
 func (p Process) Path() string { return NodePath(p.Region, p.Name) }
+
+// IsReady reports whether a process answers, says that it is ready, and has no broken check.
+func (p Process) IsReady() bool { return p.Answers && p.Report.Ready && p.Check.BrokenFor == 0 }
 
 // Heard reports whether other processes take it for alive.
 func (p Process) Heard() bool { return p.Peers == Alive || p.Peers == Suspected }

@@ -60,7 +60,7 @@ type Step struct {
 func firebreak(words ...string) []string { return append([]string{"firebreak"}, words...) }
 
 // table is constant after initialization.
-var table = slices.Concat(contactRows, regionRows, hostRows, duplicateRows, findingRows)
+var table = slices.Concat(contactRows, edgeRows, regionRows, hostRows, duplicateRows, findingRows)
 
 // Table returns all rows.
 func Table() []Row { return slices.Clone(table) }

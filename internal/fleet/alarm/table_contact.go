@@ -51,6 +51,12 @@ var downText = []string{
 	"Edges that used router {router} switch to another router, if they know one.",
 }
 
+// Sentences about an edge or proxy that has lost its router.
+const (
+	stillFollowsHome = "If it is running, it still gets the changes of its home {home} from that region's nodes."
+	homeIsSilentToo  = "No node of {silent_home} answers either, so the fault may be in the network to that region."
+)
+
 var leaveStep = Step{Text: "If the process is permanently gone", Command: firebreak("leave", "{member}", "--node", "{node?}"), Destroys: true}
 
 var takeOutSteps = []Step{
@@ -162,7 +168,10 @@ var contactRows = []Row{
 	},
 	{
 		Cause: EdgeGone, Kind: EdgeSilent, Severity: Critical, Alert: "FirebreakEdgeDown", Title: "Edge disconnected",
-		Text: []string{"The edge is not connected to any router: it has exited, is hung, or is cut off from the network.", "Its proxy uses outdated routes, and does not see new apps or machines."},
+		Text: []string{
+			"The edge is not connected to any router: it has exited, is hung, or is cut off from the network.",
+			"Its proxy misses the changes that come through routers.", stillFollowsHome, homeIsSilentToo,
+		},
 		Steps: []Step{
 			{Text: "Start the edge. If it is running, its log says why it cannot reach a router."},
 			leaveStep,
@@ -172,7 +181,10 @@ var contactRows = []Row{
 	},
 	{
 		Cause: ProxyGone, Kind: EdgeSilent, Severity: Warning, Title: "Proxy disconnected unexpectedly",
-		Text:        []string{"The proxy has crashed, is hung, or is cut off from the network.", "The proxy is registered as short-lived, so this alarm clears ten minutes after the proxy was last seen."},
+		Text: []string{
+			"The proxy has crashed, is hung, or is cut off from the network.", stillFollowsHome, homeIsSilentToo,
+			"The proxy is registered as short-lived, so this alarm clears ten minutes after the proxy was last seen.",
+		},
 		Steps:       []Step{leaveStep, {Text: "To stop expecting this proxy, and clear the alarm now", Command: firebreak("edge", "forget", "{edge}"), Destroys: true}},
 		FollowsHere: []Kind{Certificate, Restarts},
 	},

@@ -27,6 +27,7 @@ const (
 // Sentences and steps that several rows share.
 const (
 	changesWait  = "Changes to app {app} in region {region} have been held back since {date}."
+	homeHasIt    = "The proxies whose home is {home} already have the change, because it passed a first check."
 	othersKeep   = "The other proxies keep the app's previous machines."
 	noFurtherApp = `Edges with apps = ["*"] keep their current apps, but receive no new ones.`
 )
@@ -39,7 +40,7 @@ var (
 var proxyRows = []Row{
 	{
 		Cause: MachineHeld, Kind: Held, Severity: Critical, Alert: "FirebreakChangesHeld", Title: "Changes held",
-		Text: []string{changesWait, `{proxies} received machine "{machine}" of worker {region}/{worker} first, and then did not pass the canary check (a proxy must stay healthy with a change before the others get it).`, othersKeep},
+		Text: []string{changesWait, `{proxies} received machine "{machine}" of worker {region}/{worker} first, and then did not pass the canary check (a proxy must stay healthy with a change before the others get it).`, homeHasIt, othersKeep},
 		Steps: []Step{
 			restartProxies,
 			{Text: "To block only this machine and let the other changes through", Command: firebreak("canary", "deny", "{region}/{worker}")},
@@ -49,7 +50,7 @@ var proxyRows = []Row{
 	},
 	{
 		Cause: MachinesHeld, Kind: Held, Severity: Critical, Alert: "FirebreakChangesHeld", Title: "Changes held",
-		Text:    []string{changesWait, "{proxies} received {count} machines first, and then did not pass the canary check (a proxy must stay healthy with a change before the others get it).", othersKeep},
+		Text:    []string{changesWait, "{proxies} received {count} machines first, and then did not pass the canary check (a proxy must stay healthy with a change before the others get it).", homeHasIt, othersKeep},
 		Steps:   []Step{restartProxies, {Text: "To see the machines", Command: firebreak("canary", "list")}},
 		Subject: []string{"region", "app"},
 	},

@@ -119,6 +119,9 @@ func (k *Keeper) Alarms() (alarms alarm.Findings) {
 func holdAlarm(holds []canary.Hold, since time.Time) alarm.Finding {
 	h := holds[0]
 	args := alarm.Args{"app": string(h.App), "region": string(h.Region), "date": since.UTC().Format("January 2, 15:04 UTC"), "proxies": alarm.JoinNames(h.Proxies)}
+	if h.AtHome {
+		args["home"] = string(h.Region)
+	}
 	if len(holds) > 1 {
 		args["count"] = strconv.Itoa(len(holds))
 		return alarm.NewFinding(alarm.MachinesHeld, args)

@@ -35,6 +35,16 @@ func TestAMachineIDIsNoCommandOfTheAlarm(t *testing.T) {
 	}
 }
 
+func TestAnAlarmSaysIfTheProxiesAtHomeHaveTheChange(t *testing.T) {
+	for _, atHome := range []bool{false, true} {
+		h := holdOf("m1")
+		h.AtHome = atHome
+		if a := holdAlarm([]canary.Hold{h}, time.Time{}); strings.Contains(a.Text, "whose home is iad already have") != atHome {
+			t.Errorf("at home %t: %s", atHome, a.Text)
+		}
+	}
+}
+
 func TestAnAlarmBlamesNoneOfSeveralMachines(t *testing.T) {
 	a := holdAlarm([]canary.Hold{holdOf("m1"), holdOf("m2")}, time.Time{})
 	if got := commandsOf(a); !slices.Equal(got, []string{"firebreak canary list"}) || strings.Contains(a.Text, "m1") {

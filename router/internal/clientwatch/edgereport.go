@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc/peer"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
@@ -18,6 +19,7 @@ import (
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/monitor/health"
+	"github.com/firebreak-dev/firebreak/router/watch/canary"
 )
 
 const (
@@ -71,21 +73,42 @@ func (e *edgeReports) remove(w *clientWatch) *routerv1.EdgeReport {
 	return r
 }
 
-// list returns the reports, first those that have an alarm.
-func (e *edgeReports) list() []*routerv1.EdgeReport {
+// list returns the reports, first those that have an alarm. It adds what the canary knows of the proxies.
+func (e *edgeReports) list(proxies []canary.Proxy) []*routerv1.EdgeReport {
 	e.mu.Lock()
 	out := slices.Collect(maps.Values(e.reports))
 	e.mu.Unlock()
+	addBrokenChecks(out, proxies)
 	quiet := func(r *routerv1.EdgeReport) int {
-		if r.GetNotReady() || len(r.GetAlarms()) > 0 {
+		switch {
+		case r.GetNotReady() || len(r.GetAlarms()) > 0 || r.GetCheckBrokenMs() > 0:
 			return 0
+		case r.GetHomeFallback() != "":
+			return 1
 		}
-		return 1
+		return 2
 	}
 	slices.SortFunc(out, func(a, b *routerv1.EdgeReport) int {
 		return cmp.Or(quiet(a)-quiet(b), cmp.Compare(a.GetName(), b.GetName()))
 	})
 	return out
+}
+
+// addBrokenChecks replaces the report of each proxy whose check is broken by a copy that says so.
+func addBrokenChecks(reports []*routerv1.EdgeReport, proxies []canary.Proxy) {
+	broken := map[string]canary.Proxy{}
+	for _, p := range proxies {
+		if p.BrokenFor > 0 {
+			broken[p.Name] = p
+		}
+	}
+	for i, r := range reports {
+		if p, ok := broken[r.GetName()]; ok {
+			reports[i] = proto.CloneOf(r)
+			reports[i].CheckBrokenMs = p.BrokenFor.Milliseconds()
+			reports[i].CheckFailure = p.Failure
+		}
+	}
 }
 
 // boundedReport returns a client's report within the limits, under the name in the client's
@@ -97,6 +120,7 @@ func boundedReport(ctx context.Context, r *routerv1.EdgeReport) *routerv1.EdgeRe
 		NotReady: r.GetNotReady(), Permanent: r.GetPermanent(), MapAgeMs: max(0, r.GetMapAgeMs()), Metrics: printable.Clip(r.GetMetrics(), maxNameBytes),
 	}
 	out.Place = boundedPlace(r.GetPlace())
+	out.HomeFallback = printable.Clip(r.GetHomeFallback(), maxWordBytes)
 	out.ExposedCount = r.GetExposedCount()
 	for _, app := range r.GetExposedApps()[:min(len(r.GetExposedApps()), maxExposedApps)] {
 		out.ExposedApps = append(out.ExposedApps, printable.Clip(app, maxWordBytes))

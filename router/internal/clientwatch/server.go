@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/internal/routetable"
+	"github.com/firebreak-dev/firebreak/router/watch/canary"
 	"github.com/firebreak-dev/firebreak/router/watch/hub"
 	"github.com/firebreak-dev/firebreak/router/watch/transit"
 )
@@ -52,9 +53,13 @@ type Server struct {
 // NewServer returns a server without clients.
 func NewServer(cfg Config) *Server { return &Server{cfg: cfg} }
 
-// Reports returns what each connected client last said of itself, first the reports that have an
-// alarm. The caller must not modify a report.
-func (s *Server) Reports() []*routerv1.EdgeReport { return s.reports.list() }
+// Reports returns what each connected client last said of itself, and whether the canary finds its
+// check broken. The reports that have an alarm come first. The caller must not modify a report.
+func (s *Server) Reports() []*routerv1.EdgeReport {
+	var proxies []canary.Proxy
+	s.cfg.Hub.Canaries(func(core *canary.Core) { proxies = core.Proxies() })
+	return s.reports.list(proxies)
+}
 
 // Alarms returns an alarm if a client that watches all apps does not get all.
 func (s *Server) Alarms() (out alarm.Findings) {

@@ -29,6 +29,7 @@ type keptProcess struct {
 	Gateway         bool        `json:"gateway,omitempty"`
 	ShortLived      bool        `json:"short_lived,omitempty"`
 	Router          string      `json:"router,omitempty"`
+	Home            string      `json:"home,omitempty"`
 	Reached         bool        `json:"reached,omitempty"`
 	Reach           alarm.Reach `json:"reach,omitempty"`
 	CertificateEnds int64       `json:"certificate_ends_unix_ms,omitempty"`
@@ -65,7 +66,7 @@ func (c *Collector) Encode() (data []byte, changes string) {
 			Role: p.Role, Region: p.Region, Name: p.Name, Address: p.Address, Gateway: p.Gateway, ShortLived: p.ShortLived,
 			Router: p.Router, Reached: p.Reached, Reach: p.Reach, CertificateEnds: p.CertificateEnds, Joined: p.Joined, Left: unixMS(p.leftAt),
 			Expired:   unixMS(p.expiredAt),
-			Unstarted: p.Unstarted, Membership: p.Membership,
+			Unstarted: p.Unstarted, Membership: p.Membership, Home: p.Home,
 		}
 		stable = append(stable, fmt.Sprint(kept, p.expected()))
 		kept.Answered, kept.Seen = unixMS(p.answeredAt), unixMS(p.seenAt)
@@ -110,6 +111,7 @@ func (c *Collector) Decode(data []byte) error {
 		p.answeredAt, p.seenAt, p.leftAt = c.orNow(kept.Answered), fromUnixMS(kept.Seen), fromUnixMS(kept.Left)
 		p.expiredAt = fromUnixMS(kept.Expired)
 		p.Unstarted = kept.Unstarted
+		p.Home = kept.Home
 		p.Membership = kept.Membership
 	}
 	c.alarms = slices.DeleteFunc(f.Alarms, func(t alarm.Alarm) bool { return len(t.Where) == 0 })

@@ -111,11 +111,11 @@ type Edge struct {
 	State           string `json:"state"`        // alive, joining or unstarted, or unreachable if it follows no router
 	StateAgeMS      int64  `json:"state_age_ms"` // time since it was last seen; zero if it is alive
 	ShortLived      bool   `json:"short_lived"`  // it leaves the roster by itself
-	Ready           bool   `json:"ready"`
-	Reason          string `json:"reason"`     // why it needs attention, in a few words; empty if it does not
-	Router          string `json:"router"`     // that it follows, or followed last
-	MapAgeMS        int64  `json:"map_age_ms"` // how long its proxy has routed by an old map; zero while the map is current
-	Version         string `json:"version"`    // empty if unknown
+	Ready           bool   `json:"ready"`        // false too while its check hangs, or keeps failing
+	Reason          string `json:"reason"`       // why it needs attention, in a few words; empty if it does not
+	Router          string `json:"router"`       // that it follows, or followed last
+	MapAgeMS        int64  `json:"map_age_ms"`   // how long its proxy has routed by an old map; zero while the map is current
+	Version         string `json:"version"`      // empty if unknown
 	CertificateEnds int64  `json:"certificate_ends_unix_ms"`
 	Joined          bool   `json:"joined"`  // its certificate is from the fleet's issuer
 	Metrics         string `json:"metrics"` // host:port that Prometheus scrapes; empty for none

@@ -102,9 +102,9 @@ func stateOf(p health.Process) string {
 func edgeOf(p health.Process, reason string) Edge {
 	report, _ := p.Status.(*routerv1.EdgeReport)
 	return Edge{
-		Name: p.Name, State: stateOf(p), StateAgeMS: p.Quiet.Milliseconds(), ShortLived: p.ShortLived, Ready: p.Answers && p.Report.Ready,
+		Name: p.Name, State: stateOf(p), StateAgeMS: p.Quiet.Milliseconds(), ShortLived: p.ShortLived, Ready: p.IsReady(),
 		Reason: reason, Router: p.Router, MapAgeMS: report.GetMapAgeMs() + p.Quiet.Milliseconds(), Version: p.Report.Version,
-		CertificateEnds: p.CertificateEnds, Joined: p.Joined, Metrics: p.Address, Report: report, Home: report.GetPlace().GetHome(),
+		CertificateEnds: p.CertificateEnds, Joined: p.Joined, Metrics: p.Address, Report: report, Home: p.Home,
 		Member: p.Membership,
 	}
 }

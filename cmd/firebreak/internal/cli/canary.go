@@ -26,12 +26,15 @@ proxies once the canary has passed its check. If two proxies do not answer, the
 router holds back that app's changes in that region, and retries automatically.
 The rows that those two proxies received are listed as "holds".
 
+A region's new machines go to the proxies of other homes only after a second
+check in their own. If that check does not pass, all proxies whose home is the
+region already have the held rows, and the others do not.
+
 Meanwhile, proxies keep the machines that they have: they miss new ones, and
 still try those that have stopped. To end a hold, fix or withdraw the bad
 machine and restart the proxies that crashed or hung. To end the hold sooner,
 approve the change with 'canary release', or reject it with 'canary deny'. A
-router forgets holds and denials when it restarts, so fix or withdraw a bad row
-before you restart a router.
+router keeps its holds and denials when it restarts.
 
 Each router has its own holds, so these commands query the routers that you
 name, and all other routers that they know of. docs/reference/canary.md has the
@@ -125,7 +128,7 @@ func printCanaries(p *printer, a canaryadmin.Answer) error {
 	if !a.Complete {
 		who = "No router that answered"
 	}
-	heading := []string{"ROUTER", "WORKER", "MACHINE", "APP", "STATE", "SCOPE", "ROWS", "FOR", "PROXIES THAT GOT IT"}
+	heading := []string{"ROUTER", "WORKER", "MACHINE", "APP", "STATE", "SCOPE", "ROWS", "FOR", "TRIED BY"}
 	if len(holds) == 0 {
 		fmt.Fprintln(p.out, who, "holds anything.")
 	} else if err := p.table(heading, holds); err != nil {
@@ -213,7 +216,7 @@ canaries | one object for each proxy:
   name | the name in its certificate
   home | its home region, if it has one
   state | ready, late or failed; older routers also report barred
-  connections | number of its connections
+  connections | number of processes that use its certificate; the two connections of a proxy with a home count as one
   answer_time_us | its usual response time
   answer_within_ms | its time limit for a response
   checks | true if the proxy runs a check on each change before it answers the router
@@ -229,7 +232,7 @@ const holdJSON = `
 A hold:
 region, worker, machine, app | identify the machine whose row is held back
 scope | what is held back: "app" (the app's changes in this region), or "machine" if the row is denied. Older routers also report "worker", "app-everywhere" and "region"
-proxies | the proxies that received the row
+proxies | the proxies that tried the row, and did not pass their check
 rows | number of rows that are held back
 since_unix_ms | when the hold began
 denied | true if an operator has blocked the row with 'canary deny'

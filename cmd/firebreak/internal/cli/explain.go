@@ -32,7 +32,8 @@ func explainCommand(e *env) *cobra.Command {
 		Long: `Explain which machines of an app get traffic, and why. The output shows what
 each region answered, whether each machine is routable or why not, how old this
 information is, and the next command for each problem. If the queried router
-holds back changes of the app from its proxies, the output lists them too.
+holds back changes of the app from its proxies, the output lists them too. It
+also names the proxies whose check hangs or keeps failing.
 
 --edge shows the pool of one edge: the share of each region and machine, and the
 reasons. Without it, machines are listed in the order in which an edge without a

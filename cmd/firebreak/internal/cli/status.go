@@ -28,7 +28,9 @@ func statusCommand(e *env) *cobra.Command {
 		Short: "Show what needs attention, and the state of every process",
 		Long: `Show the alarms and the state of every process. With --router or the dev fleet,
 the command shows the whole fleet as a router knows it. With --node or --socket,
-it shows what that node knows. Each alarm says what is wrong and how to fix it.
+it shows what that node knows, which does not include a drain of its region.
+Each alarm says what is wrong and how to fix it. An edge or Go proxy is "not
+ready" once its check has hung, or has failed each time, for 15 seconds.
 During an upgrade, the output also shows which processes run which version, and
 which features stay off until the older processes are upgraded.
 

@@ -23,6 +23,9 @@ var scenes = []struct {
 	region string
 	play   func(*scene)
 }{
+	{"hung", proxiesHangAndRestart},
+	{"failing", proxyFailsUntilAWithdrawal},
+	{"closed", homePortIsClosed},
 	{"deny", heldMachineIsDenied},
 	{"release", heldMachineIsReleased},
 	{"several", severalMachinesAreHeld},

@@ -25,7 +25,7 @@ func (s *scene) find(cause alarm.Cause, fleetWide bool, out string) (found *alar
 		all = append(all, t.Effects...)
 	}
 	for _, t := range all {
-		region, _, _ := strings.Cut(cmp.Or(t.Args["region"], t.Args["worker"], strings.TrimPrefix(t.Where[0], "region ")), "/")
+		region, _, _ := strings.Cut(cmp.Or(t.Args["region"], t.Args["worker"], t.Args["home"], strings.TrimPrefix(t.Where[0], "region ")), "/")
 		if t.Cause == cause && (region == s.region || !fleetWide) {
 			return &t, true
 		}

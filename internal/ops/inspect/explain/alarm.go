@@ -179,6 +179,26 @@ func (a *Answer) explainHolds(holds []canaryadmin.Hold) {
 	}
 }
 
+// explainBrokenProxies adds the proxies whose check hangs or fails. They may not route as the answer says.
+// With the pool of one edge, only that edge counts.
+func (a *Answer) explainBrokenProxies(lines []alarm.Alarm) {
+	for _, line := range lines {
+		for _, t := range append([]alarm.Alarm{line}, line.Effects...) {
+			names := slices.DeleteFunc(slices.Clone(t.Where), func(name string) bool {
+				return a.Pool != nil && name != a.Pool.Edge || slices.Contains(a.brokenProxies, name)
+			})
+			if t.Kind != alarm.ProxyBroken || len(names) == 0 {
+				continue
+			}
+			a.brokenProxies = append(a.brokenProxies, names...)
+			if !slices.ContainsFunc(a.Attention, func(o alarm.Alarm) bool { return o.ID == t.ID }) {
+				t.Effects = nil
+				a.Attention = append(a.Attention, t)
+			}
+		}
+	}
+}
+
 // affectedBy reports whether a hold keeps changes of the app back. Only older routers hold a whole
 // worker or region, and with it machines of other apps than the row's.
 func (a *Answer) affectedBy(h canaryadmin.Hold) bool {

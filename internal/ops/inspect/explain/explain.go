@@ -49,6 +49,8 @@ type Answer struct {
 	// Set only if no machine of the app is known.
 	Changes []history.Change `json:"changes,omitempty"` // recent changes of the app, the newest first
 	Near    []string         `json:"near,omitempty"`    // apps with similar names
+
+	brokenProxies []string // whose check hangs or fails; with Pool, at most its edge
 }
 
 // Summary says in one phrase how many machines get traffic, or what is known about an app without any.
@@ -86,7 +88,7 @@ func (a *Answer) trafficSummary() string {
 		expired = expired || m.Traffic && m.Expired
 	}
 	verb := "get"
-	if routable == 0 && (failing || terminating || expired) {
+	if routable == 0 && (failing || terminating || expired) || len(a.brokenProxies) > 0 {
 		verb = "are ready for"
 	}
 	text := fmt.Sprintf("%d of %d machines of %s %s traffic", routable, len(a.Machines), a.App, verb)
@@ -104,6 +106,9 @@ func (a *Answer) trafficSummary() string {
 		text += "; no healthy machine is available, so edges try those whose checks fail"
 	case expired:
 		text += "; no healthy machine is available, so edges try those on expired hosts"
+	}
+	if len(a.brokenProxies) > 0 {
+		text += "; the check of " + alarm.Abbreviate(a.brokenProxies) + " hangs or fails, so requests there may fail or go to other machines"
 	}
 	return text
 }
@@ -232,6 +237,7 @@ func (a *Answer) explain(v *view, service string) error {
 	} else if i := slices.IndexFunc(v.fleet.Edges, func(e overview.Edge) bool { return e.Home != "" }); i >= 0 {
 		a.EdgeWithHome = v.fleet.Edges[i].Name
 	}
+	a.explainBrokenProxies(v.fleet.Alarms)
 	return nil
 }
 

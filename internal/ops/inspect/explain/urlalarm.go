@@ -14,16 +14,21 @@ import (
 func (a *URLAnswer) findAttention(lines []alarm.Alarm) {
 	a.Attention = []alarm.Alarm{}
 	for _, line := range lines {
-		if a.Explanation != nil && slices.ContainsFunc(a.Explanation.Attention, func(t alarm.Alarm) bool { return t.ID == line.ID }) {
+		if a.isExplained(line) {
 			continue
 		}
 		for _, t := range append([]alarm.Alarm{line}, line.Effects...) {
 			t.Effects = nil
-			if a.isAboutEdges(t) || a.isAboutLabels(t) {
+			if !a.isExplained(t) && (a.isAboutEdges(t) || a.isAboutLabels(t)) {
 				a.Attention = append(a.Attention, t)
 			}
 		}
 	}
+}
+
+// isExplained reports whether the explanation of the app has an alarm already.
+func (a *URLAnswer) isExplained(t alarm.Alarm) bool {
+	return a.Explanation != nil && slices.ContainsFunc(a.Explanation.Attention, func(o alarm.Alarm) bool { return o.ID == t.ID })
 }
 
 // isAboutEdges leaves out refused claims, because Match.Refused has those of the URL.

@@ -69,7 +69,7 @@ var byMetric = map[string]string{
 }
 
 // outsideRegions are the alerts whose alarms are at an edge, a router or the global nodes.
-var outsideRegions = []string{"FirebreakDirectoryOld", "FirebreakMachinesInSeveralRegions", "FirebreakChangesHeld", "FirebreakEdgeDown", "FirebreakProxyNotUpdated"}
+var outsideRegions = []string{"FirebreakDirectoryOld", "FirebreakMachinesInSeveralRegions", "FirebreakChangesHeld", "FirebreakEdgeDown", "FirebreakProxyNotUpdated", "FirebreakProxyBroken"}
 
 // TestEveryAlertHasARunbook finds the section of each of these alerts.
 func TestEveryRowOfTheTableFiresItsAlertAndNoOther(t *testing.T) {
@@ -124,6 +124,8 @@ func TestWhatPrometheusAndRoutersSeeOfOneCauseIsOneAlert(t *testing.T) {
 			"a dead edge whose template had failed",
 			router + alarmAt("e1", alarm.EdgeGone, "") + alarmAt("e1", alarm.TemplateFails, alarm.EdgeSilent), "EdgeDown ProxyNotUpdated",
 		},
+		{"an edge whose template fails its check", router + alarmAt("e1", alarm.TemplateFails, "") + alarmAt("e1", alarm.ProxyFails, alarm.Template), "ProxyNotUpdated"},
+		{"a hung canary", router + byMetric["FirebreakChangesHeld"] + alarmAt("r1", alarm.MachineHeld, "") + alarmAt("p1", alarm.ProxyHangs, alarm.Held), "ChangesHeld"},
 		{"an edge that Prometheus cannot reach", router + edge + edgeUp("e1", 1), "NodeUnreachable"},
 		{"an edge with the name of a dead node", router + scraped("global", "g1", 0) + edgeUp("g1", 1) + alarmAt("g1", alarm.CertificateHost, ""), "NodeDown NeedsAttention"},
 	} {

@@ -82,6 +82,7 @@ var trips = map[string][]trip{
 	"FirebreakEdgeDown":          {listed("edge-silent", "edge-gone")},
 	"FirebreakCheckpointsBehind": {{`firebreak_checkpoint_alive_timestamp_seconds{role="region",region="fra"}`, 60, 1e9, 1e9, true}},
 	"FirebreakProxyNotUpdated":   {listed("template", "template-fails")},
+	"FirebreakProxyBroken":       {listed("proxy-broken", "proxy-hangs")},
 	"FirebreakChangesHeld":       {{`firebreak_router_canary_holds{role="router"}`, 0, 1, 0, false}},
 	"FirebreakNeedsAttention":    {{`firebreak_router_troubles{role="router",kind="schema",region="fra"}`, none, 1, none, false}, listed("schema", "schema-not-loaded")},
 }

@@ -1,0 +1,27 @@
+package clientwatch
+
+import (
+	"testing"
+	"time"
+
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/watch/canary"
+)
+
+func TestOnlyTheCanarySaysThatACheckIsBroken(t *testing.T) {
+	var reports edgeReports
+	for _, name := range []string{"a", "b"} {
+		r := boundedReport(t.Context(), &routerv1.EdgeReport{CheckBrokenMs: 1, CheckFailure: "its own word"})
+		r.Name = name
+		reports.set(&clientWatch{}, r)
+	}
+	got := reports.list([]canary.Proxy{{Hello: canary.Hello{Name: "b"}, BrokenFor: time.Minute, Failure: "timeout"}})
+	if first := got[0]; first.GetName() != "b" || first.GetCheckBrokenMs() != 60_000 || first.GetCheckFailure() != "timeout" {
+		t.Errorf("the first report is %v", first)
+	}
+	for _, r := range reports.list(nil) {
+		if r.GetCheckBrokenMs() != 0 || r.GetCheckFailure() != "" {
+			t.Errorf("after the recovery: %v", r)
+		}
+	}
+}
