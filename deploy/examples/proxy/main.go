@@ -1,5 +1,6 @@
-// Command proxy is a reverse proxy in about fifty lines: it sends a request for
-// web.example.com to a machine of the app web, in its home region if possible.
+// Command proxy is a small reverse proxy: it sends a request for web.example.com to a machine of the
+// app web, in its home region if possible. It also shows how a proxy keeps a table of its own, and how
+// it checks itself as a canary.
 package main
 
 import (
@@ -9,8 +10,11 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"net/http/httputil"
+	"slices"
 	"strings"
+	"sync"
 
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
@@ -20,6 +24,7 @@ func main() {
 	routers := flag.String("routers", "", "comma-separated router addresses (host:port)")
 	apps := flag.String("apps", "", "comma-separated apps to serve")
 	home := flag.String("home", "", "region of this proxy; other regions get only the traffic that it cannot serve")
+	prefer := flag.String("prefer", "", "tag of the machines to use; an app without such machines uses all")
 	cert := flag.String("cert", "", "client certificate file")
 	key := flag.String("key", "", "private key file")
 	ca := flag.String("ca", "", "file with the fleet's CA certificates")
@@ -29,32 +34,132 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	self, direct := listener.Addr().String(), &http.Client{Transport: &http.Transport{}}
+	p := newProxy(listener.Addr().String(), preferring(*prefer))
 	c, err := catalog.New(catalog.Config{
 		Routers: strings.Split(*routers, ","), Home: *home, Cert: *cert, Key: *key, CA: *ca, Dir: *dir, Logger: slog.Default(),
-		Alive: func(context.Context) error { // any status will do: the request names no app
-			_, err := direct.Head("http://" + self)
-			return err
-		},
+		Alive: p.alive,
 	})
 	if err != nil {
 		log.Fatal(err)
 	}
+	p.handler = p.forward(c)
+	go p.follow(context.Background(), c)
 	go func() { log.Fatal(c.Run(context.Background())) }()
 	for _, app := range strings.Split(*apps, ",") {
 		c.Watch(app)
 	}
-	log.Fatal(http.Serve(listener, &httputil.ReverseProxy{
+	log.Fatal(http.Serve(listener, p.handler))
+}
+
+// proxy is safe for concurrent use once handler is set.
+type proxy struct {
+	self    string       // host:port on which it listens
+	client  *http.Client // for requests to self
+	handler http.Handler
+	tagFor  func(catalog.View) string // computes an app's entry in the table
+	catchUp chan chan struct{}        // follow closes each channel once the table is current
+
+	mu    sync.RWMutex
+	table map[string]string // by app: the tag that its machines must have; empty for any
+}
+
+func newProxy(self string, tagFor func(catalog.View) string) *proxy {
+	return &proxy{
+		self: self, client: &http.Client{Transport: &http.Transport{}}, tagFor: tagFor,
+		catchUp: make(chan chan struct{}), table: map[string]string{},
+	}
+}
+
+// preferring returns a function that chooses a tag for the apps in which an endpoint has it.
+func preferring(tag string) func(catalog.View) string {
+	hasTag := func(e catalog.Endpoint) bool { return slices.Contains(e.Tags, tag) }
+	return func(view catalog.View) string {
+		if slices.ContainsFunc(view.Endpoints, hasTag) {
+			return tag
+		}
+		return ""
+	}
+}
+
+// forward returns the handler of all requests.
+func (p *proxy) forward(c *catalog.Client) http.Handler {
+	transport := c.Transport() // chooses the machine
+	transport.Tag = func(r *http.Request) string { return p.tagOf(transport.App(r)) }
+	return &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetXForwarded()
 			r.Out.URL.Scheme = "http" // or a client could choose
 		},
-		Transport: c.Transport(), // chooses the machine
+		Transport: transport,
 		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
-			if r.Host != self {
+			if r.Host != p.self && r.Context().Err() == nil {
 				log.Printf("%s: %v", r.Host, err)
 			}
 			catalog.Refuse(w, r, err)
 		},
-	}))
+	}
+}
+
+func (p *proxy) tagOf(app string) string {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	return p.table[app]
+}
+
+// follow keeps the table up to date until ctx ends.
+func (p *proxy) follow(ctx context.Context, c *catalog.Client) {
+	var cursor catalog.Cursor
+	for {
+		changed := c.Changed()
+		cursor = p.update(c, cursor)
+		select {
+		case <-changed:
+		case done := <-p.catchUp:
+			cursor = p.update(c, cursor)
+			close(done)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// update computes the entries of the apps that have changed after a cursor, and returns the next cursor.
+func (p *proxy) update(c *catalog.Client, after catalog.Cursor) catalog.Cursor {
+	apps, all, next := c.ChangedApps(after)
+	if all {
+		apps = c.Apps()
+	}
+	for _, app := range apps {
+		view, _ := c.Lookup(app)
+		tag := p.tagFor(view)
+		p.mu.Lock()
+		p.table[app] = tag
+		p.mu.Unlock()
+	}
+	return next
+}
+
+// alive hangs if a change has hung the proxy.
+func (p *proxy) alive(ctx context.Context) error {
+	// Wait until the table has every change that the catalog has.
+	done := make(chan struct{})
+	select {
+	case p.catchUp <- done:
+		<-done
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+
+	// A canceled request reads the table and chooses a machine, but is never sent.
+	canceled, cancel := context.WithCancel(ctx)
+	cancel()
+	for _, app := range catalog.AppsOnTrial(ctx) {
+		r := httptest.NewRequestWithContext(canceled, http.MethodHead, "/", nil)
+		r.Host = app
+		p.handler.ServeHTTP(httptest.NewRecorder(), r)
+	}
+
+	// Test the listener. Any status will do: the request names no app.
+	_, err := p.client.Head("http://" + p.self)
+	return err
 }
