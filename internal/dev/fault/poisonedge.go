@@ -32,12 +32,17 @@ type Hold struct {
 	devfleet.Listing
 	Tried   []string // the proxies that got the row
 	Proxies []string // all proxies of the router
+	Untried int      // proxies of the router whose home is the row's region, and that did not get the row
 }
+
+// awaitsSecondTry reports whether the router is about to send the row to a second proxy. It spares the
+// last proxy of a home, and all foreign ones.
+func (h Hold) awaitsSecondTry() bool { return len(h.Tried) < 2 && h.Untried > 1 }
 
 var errNoEdges = errors.New("poison-edge: this fleet has no edges")
 
 // poisonEdge publishes a machine at which every edge fails. It waits until each edge is lost, or
-// is behind a router that has lost two and keeps the app waiting.
+// is behind a router that has lost its canaries and keeps the app waiting.
 func (f *Faults) poisonEdge(ctx context.Context, in injection) error {
 	app := poison.HangApp
 	if in.Crash {
@@ -64,7 +69,7 @@ func (f *Faults) poisonEdge(ctx context.Context, in injection) error {
 		lost := edges.Lost()
 		works := func(name string) bool { return !slices.Contains(lost, name) }
 		holds = slices.DeleteFunc(holds, func(h Hold) bool {
-			return h.App != app || len(h.Tried) < 2 || slices.ContainsFunc(h.Tried, works)
+			return h.App != app || h.awaitsSecondTry() || slices.ContainsFunc(h.Tried, works)
 		})
 		for _, name := range edges.Names() {
 			spared := func(h Hold) bool { return slices.Contains(h.Proxies, name) }

@@ -70,6 +70,37 @@ func TestHealRestartsEdgesUntilTheyStayAndTheirFailedRequestsTouchNoRegion(t *te
 	})
 }
 
+// oneLost is twoLost with a router that has tried only the first edge.
+type oneLost struct {
+	twoLost
+	untried int
+}
+
+func (e *oneLost) Holds(ctx context.Context) ([]Hold, error) {
+	holds, err := e.twoLost.Holds(ctx)
+	for i := range holds {
+		holds[i].Tried = e.Lost()
+		holds[i].Proxies = e.Names()
+		holds[i].Untried = e.untried
+	}
+	return holds, err
+}
+
+func TestPoisonEdgeAwaitsASecondEdgeOnlyIfTheHomeCanSpareOne(t *testing.T) {
+	for untried, ends := range []bool{true, true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			w := start(t, spec())
+			edges := &oneLost{twoLost{lost: []string{"a"}}, untried}
+			w.cfg.Edges = edges
+			w.cfg.Routers = edges
+			err := w.Do(t.Context(), Command{Kind: PoisonEdge, Target: Target{Region: "iad"}}, func(string) {})
+			if (err == nil) != ends {
+				t.Errorf("with %d untried edges at home: %v", untried, err)
+			}
+		})
+	}
+}
+
 func TestPoisonEdgeFailsIfItCannotReachTheEdges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, edges := start(t, spec()), &twoLost{}
