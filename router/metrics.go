@@ -47,7 +47,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		},
 		clients: clientwatch.Metrics{
 			Watches: prometheus.NewGauge(prometheus.GaugeOpts{
-				Name: "firebreak_router_watches", Help: "Open watch streams of clients."}),
+				Name: "firebreak_router_watches", Help: "Open watches of clients. The two streams of a proxy with a home count as one."}),
 			Positions: counters("firebreak_router_watch_positions_total", "Positions that reconnecting clients sent to resume their watches, by result: read (accepted) or refused.", "result"),
 			Transit: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 				Name: "firebreak_router_transit_seconds", Help: "Time from a worker's commit of a machine change until a proxy uses it, by region and tier: region, router, edge or total.",

@@ -267,6 +267,16 @@ func TestARouterThatHasLostTheHomeTakesItsLatestHoldsBack(t *testing.T) {
 	h.want("1 3 direct")
 }
 
+func TestARouterThatHasLostTheHomeLeavesTheSuspectsHeld(t *testing.T) {
+	h := warmHomed(t)
+	h.publish("2")
+	h.judge(holding())
+	h.pass(5 * time.Second)
+	h.judge(&routerv1.Verdicts{Outdated: true})
+	h.pass(time.Minute)
+	h.want("1 complete")
+}
+
 func TestAMachineThatIsWithdrawnWhileItWaitsIsNeverServed(t *testing.T) {
 	h := warmHomed(t)
 	h.publish("2")

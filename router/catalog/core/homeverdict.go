@@ -55,7 +55,7 @@ func (c *Core) stepVerdicts(msg *routerv1.Verdicts) {
 	for name := range h.held { // in any order
 		h.due[name] = struct{}{}
 		if lostHome && !v.deniedApps[name] {
-			h.apps[name].forEachChange(func(_ string, ch *change) { ch.unhold(h.clock, h.clock < ch.arrived+unseenFor) })
+			h.apps[name].unholdUnseen(h.clock)
 		}
 	}
 	waited := time.Duration(msg.GetWaitedMs()) * time.Millisecond
@@ -72,6 +72,18 @@ func (c *Core) stepVerdicts(msg *routerv1.Verdicts) {
 			})
 		}
 	}
+}
+
+// unholdUnseen frees the changes that a router may have held without seeing them, because it had just
+// lost the home. The changes that were there when the hold began are the suspects, and stay held.
+func (ha *homeApp) unholdUnseen(now time.Duration) {
+	began := now
+	ha.forEachChange(func(_ string, ch *change) {
+		if ch.held {
+			began = min(began, ch.heldAt)
+		}
+	})
+	ha.forEachChange(func(_ string, ch *change) { ch.unhold(now, began < ch.arrived && now < ch.arrived+unseenFor) })
 }
 
 // judge calls fn with each change of an app that waits.

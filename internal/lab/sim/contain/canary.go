@@ -116,7 +116,7 @@ func longestDisagreement(a, b []record, until time.Duration) (since, length time
 	slices.Sort(times)
 	start := times[0]
 	for i, next := range times[1:] {
-		if dataAt(a, times[i]) == dataAt(b, times[i]) {
+		if x, y := dataAt(a, times[i]), dataAt(b, times[i]); x == y || x == anyData || y == anyData {
 			start = next
 		} else if next-start > length {
 			since = start
@@ -125,6 +125,9 @@ func longestDisagreement(a, b []record, until time.Duration) (since, length time
 	}
 	return since, length
 }
+
+// anyData marks a version that agrees with every other.
+const anyData = "any"
 
 // dataAt returns the version that is current at a time.
 func dataAt(versions []record, at time.Duration) string {

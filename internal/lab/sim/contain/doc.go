@@ -108,8 +108,8 @@
 //     marks. A proxy without a position gets a snapshot when it reconnects, which can come sooner
 //     than a resume. So in that event, proxies with a home restart, but do not resume.
 //   - The timing of the canaries, and queries about new apps: see above.
-//   - Which proxy of a home is the canary. A canary serves a version that its node lacks, and the
-//     others wait for their nodes. If a node lags for more than 1.5 s just then, the runs fail.
+//   - Which proxy of a home is the canary, and whether a new proxy hears its node or the router first.
+//     A proxy keeps a row from the router that its node lacks. Its pools are not compared meanwhile.
 //   - A catalog lists each address and port of an app once. Without a home, a row of r0 with the
 //     address and port of a machine in r1 can replace that endpoint. Forged claims therefore use
 //     their own addresses. TestForeignRowWithTheSameAddressReplacesAnEndpoint shows the limit.

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
 )
 
@@ -55,10 +57,44 @@ func (p *proxy) recordPool(app fleet.App) {
 }
 
 func (p *proxy) setPool(app fleet.App, text string) {
+	if p.lead.isAhead {
+		text = anyData
+	}
 	pools := p.world.homes.pools
 	name := fmt.Sprint(app, " at ", p.name)
 	if now := p.world.Now(); text != dataAt(pools[name], now) {
 		pools[name] = append(pools[name], record{at: now, data: text})
+	}
+}
+
+// lead says whether a proxy has taken rows from the router that its node lacks. It then keeps them, so its
+// pools are not compared: in the other run it may not be the canary, or may hear its node first.
+type lead struct {
+	taken   []takenRow
+	isAhead bool
+}
+
+type takenRow struct {
+	worker string
+	at     claim.Position
+}
+
+// noteTaken notes a row of the home that the proxy tries, or gets while no ready node is its source.
+func (p *proxy) noteTaken(msg *routerv1.WatchResponse) {
+	if p.home() == observed && (msg.GetOnTrial() || p.node == nil || !p.node.isSource) {
+		worker := cmp.Or(msg.GetMachine().GetWorker(), msg.GetGone().GetWorker())
+		p.lead.taken = append(p.lead.taken, takenRow{worker, claim.PositionOf(msg.GetWorkerPosition())})
+	}
+}
+
+// updateLead records all pools when the proxy gets ahead of its node, and when the node catches up.
+func (p *proxy) updateLead() {
+	isAhead := p.node != nil && slices.ContainsFunc(p.lead.taken, func(r takenRow) bool { return p.node.positions[r.worker].Before(r.at) })
+	if isAhead != p.lead.isAhead {
+		p.lead.isAhead = isAhead
+		for _, app := range apps {
+			p.recordPool(app)
+		}
 	}
 }
 
@@ -109,7 +145,7 @@ func (r *Row) compareHomes(with, without *log) error {
 		}
 		r.HomeLag = max(r.HomeLag, lag)
 		for _, version := range a {
-			if !strings.HasPrefix(version.data, notHealthy) {
+			if version.data != anyData && !strings.HasPrefix(version.data, notHealthy) {
 				r.Pools++
 			}
 		}

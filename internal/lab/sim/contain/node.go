@@ -19,6 +19,8 @@ type nodeWatch struct {
 	life    *kernel.Life
 	session *kernel.Session
 
+	isSource bool // the proxy has heard that the node is ready
+
 	// What the node has sent.
 	ready  bool
 	told   map[fleet.App]claims
@@ -113,7 +115,9 @@ func (n *nodeWatch) look() {
 }
 
 func (n *nodeWatch) send(events []core.NodeEvent) {
+	ready := n.ready
 	n.session.Send(true, func() {
+		n.isSource = ready
 		if len(events) > 0 {
 			n.proxy.stepNode(events...)
 		}

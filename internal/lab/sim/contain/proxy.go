@@ -36,6 +36,7 @@ type proxy struct {
 	catalog   map[string]*core.App
 	shown     map[string]string // endpoints as they were last recorded, by app and region
 	lastClaim map[string]string // the last message about each row, without its mark
+	lead      lead
 }
 
 // newProxy starts a proxy. One of the observed region crashes once and starts with nothing, and
@@ -103,6 +104,7 @@ func (p *proxy) crash() {
 	p.life.End()
 	p.leaveNode()
 	clear(p.catalog)
+	p.lead = lead{}
 	for _, app := range apps {
 		p.recordRoutes(app)
 		p.recordPool(app)
@@ -147,6 +149,7 @@ func (p *proxy) receive(from *clientWatch, messages []*routerv1.WatchResponse) {
 	for _, msg := range messages {
 		if from.onlyHome {
 			p.core.StepHome(msg, p.now())
+			p.noteTaken(msg)
 		} else {
 			p.core.Step(msg, p.now())
 		}
@@ -160,6 +163,7 @@ func (p *proxy) receive(from *clientWatch, messages []*routerv1.WatchResponse) {
 // run does what a catalog does after each event.
 func (p *proxy) run() {
 	p.install()
+	p.updateLead()
 	p.check()
 	for _, req := range p.core.TakeHomeRequests() {
 		if p.homeWatch != nil {
