@@ -176,7 +176,7 @@ func (c *Core) apply(name string, ha *homeApp, key, served string, n int) {
 		m.lapsed = false
 	case !withdraws(served, next):
 		m.lapsed = true
-		c.trial.noteChange(name, true, c.home.now)
+		c.trial.noteVersion(name, key, c.home.now)
 	}
 	c.serve(name, ha, key, next)
 }

@@ -20,6 +20,8 @@ type routerView struct {
 	synced     bool // it has sent a whole list
 	blind      bool // it does not see the app's newest machines
 	named      bool // the catalog has told it that the home runs the app
+
+	unpassed map[string]bool // machines of which it has only a version that no canary has passed
 }
 
 // routerIsCurrent reports whether the router has passed the app's newest machines, but for those on trial.
@@ -28,6 +30,7 @@ func (v *routerView) routerIsCurrent() bool { return v.synced && covered(v.told.
 func (v *routerView) beginList() {
 	v.told.listNumber++
 	v.told.listed = true
+	v.unpassed = nil
 	v.routerListed = true
 	v.subscribed = true
 }
@@ -65,6 +68,15 @@ func (ha *homeApp) keepInList(key string) {
 	} else if i, ok := ha.served.find(key); ok {
 		ha.served.claims[i].listNumber = ha.told.listNumber
 	}
+}
+
+// noteUnpassed takes a MachineHeld.
+func (ha *homeApp) noteUnpassed(key string) {
+	ha.keepInList(key)
+	if ha.unpassed == nil {
+		ha.unpassed = map[string]bool{}
+	}
+	ha.unpassed[key] = true
 }
 
 // endList takes the end of the router's list. A live region has no machines beyond it.

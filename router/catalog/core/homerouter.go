@@ -151,7 +151,7 @@ func (c *Core) stepHomeApp(name string, ha *homeApp, resp *routerv1.WatchRespons
 	case *routerv1.WatchResponse_Gone:
 		c.hearRouter(name, ha, keyOf(e.Gone), word)
 	case *routerv1.WatchResponse_Held:
-		ha.keepInList(keyOf(e.Held))
+		ha.noteUnpassed(keyOf(e.Held))
 	case *routerv1.WatchResponse_Synced:
 		h.endList(ha)
 	case *routerv1.WatchResponse_Status:
@@ -202,9 +202,13 @@ func (c *Core) hearRouter(name string, ha *homeApp, key string, word routerWord)
 	if !h.nodeIsSourceOf(ha) {
 		raise(h.positions.required, workerOf(key), word.at)
 	}
-	if word.onTrial {
+	delete(ha.unpassed, key)
+	switch isServed := sameVersion(ha.served.version(key), word.data); {
+	case word.onTrial && isServed:
 		c.trial.noteChange(name, true, h.now)
-	} else if ha.machines[key] == nil && sameVersion(ha.served.version(key), word.data) {
+	case word.onTrial:
+		c.trial.noteVersion(name, key, h.now)
+	case isServed && ha.machines[key] == nil:
 		ha.keepInList(key)
 		return
 	}
@@ -225,7 +229,9 @@ func (c *Core) hearRouter(name string, ha *homeApp, key string, word routerWord)
 		c.try(name, ha, key, word)
 	case takesBack:
 		m.triedIn = 0
-		c.rollBack(name, ha, key)
+		if c.trial.isUnchecked(name, key) { // a router that has restarted also tries rows that run well here
+			c.rollBack(name, ha, key)
+		}
 	}
 }
 
@@ -242,7 +248,8 @@ func (h *home) isRouterNews(ha *homeApp, m *machine, key string, word routerWord
 }
 
 // try serves a version of which the proxy is the canary, although its node may not have that version. It
-// skips one that would undo a withdrawal, or a change for which the router came too late.
+// skips one that would undo a withdrawal, or a change for which the router came too late. It also skips a
+// withdrawal whose replacement has yet to come from its node.
 func (c *Core) try(name string, ha *homeApp, key string, word routerWord) {
 	h := &c.home
 	m := ha.machines[key]
@@ -254,7 +261,7 @@ func (c *Core) try(name string, ha *homeApp, key string, word routerWord) {
 	if seen := h.positions.seen[worker]; word.at.IsKnown() && seen.IsKnown() {
 		isOld = word.at.Before(seen) && (m.lapsed || !serves(m.node.data))
 	}
-	if isOld {
+	if isOld || !serves(word.data) && serves(ha.served.version(key)) && ha.awaitsReplacement() {
 		c.trial.skip(name)
 		return
 	}
@@ -265,7 +272,17 @@ func (c *Core) try(name string, ha *homeApp, key string, word routerWord) {
 	c.serve(name, ha, key, word.data)
 }
 
-// rollBack serves the router's version of a machine in place of one that has failed its trial, or that an
+// awaitsReplacement reports whether the router has passed a machine of which the node has said nothing yet.
+func (ha *homeApp) awaitsReplacement() bool {
+	for key, m := range ha.machines { // in any order
+		if serves(m.routed) && !serves(ha.served.version(key)) && !m.hasQueued(m.routed) && m.latest != fromNode {
+			return true
+		}
+	}
+	return false
+}
+
+// rollBack serves the router's version of a machine in place of one that has failed a check, or that an
 // operator has denied. A machine that the node has withdrawn stays so.
 func (c *Core) rollBack(name string, ha *homeApp, key string) {
 	m := ha.machines[key]

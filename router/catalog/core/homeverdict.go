@@ -49,7 +49,14 @@ func (c *Core) stepVerdicts(msg *routerv1.Verdicts) {
 		key := keyOf(&regionv1.MachineGone{Worker: d.GetWorker(), Id: d.GetId()})
 		v.denied[[2]string{d.GetApp(), key}] = true
 		denying[d.GetApp()] = true
-		c.takeBackDenied(d.GetApp(), key)
+		c.takeBack(d.GetApp(), key)
+	}
+	if c.trial.failing { // the proxy may have loaded a suspect before the hold began
+		for name := range v.heldApps { // in any order
+			for key := range c.trial.apps[name].unchecked { // in any order
+				c.takeBack(name, key)
+			}
+		}
 	}
 	h.router.verdicts = v
 	for name := range h.held { // in any order
@@ -106,13 +113,17 @@ func (ha *homeApp) forEachChange(fn func(key string, ch *change)) {
 	}
 }
 
-// takeBackDenied rolls a machine back if the proxy serves the version that an operator has denied.
-func (c *Core) takeBackDenied(name, key string) {
+// takeBack rolls a machine back if the proxy serves a version that the router has not passed.
+func (c *Core) takeBack(name, key string) {
 	ha := c.home.apps[name]
-	if ha == nil || !ha.routerIsCurrent() {
+	if ha == nil || !ha.synced || ha.blind {
 		return
 	}
-	if m := ha.machines[key]; m != nil && len(m.queue) == 0 && !sameVersion(m.routed, ha.served.version(key)) {
+	served := ha.served.version(key)
+	if ha.unpassed[key] && c.home.nodeIsSourceOf(ha) && len(ha.machine(key).queue) == 0 {
+		ha.machines[key].routed = ""
+	}
+	if m := ha.machines[key]; m != nil && len(m.queue) == 0 && !sameVersion(m.routed, served) {
 		c.rollBack(name, ha, key)
 	}
 }

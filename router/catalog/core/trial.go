@@ -37,6 +37,7 @@ type trial struct {
 	batch    Batch
 	beganAt  time.Time
 	progress progress
+	failing  bool // the last check that ended has failed
 
 	home, abroad proof
 	apps         map[string]tried // whose changes have not survived yet
@@ -67,6 +68,8 @@ type tried struct {
 	check  uint64 // the number of the first check that covers the change
 	atHome bool
 	at     time.Time
+
+	unchecked map[string]uint64 // machines of the home whose version has passed no check here, and the first that covers it
 }
 
 // progress is what the router hears of a check that takes long.
@@ -85,8 +88,21 @@ func (t *trial) noteChange(app string, atHome bool, now time.Time) {
 	if t.apps == nil {
 		t.apps = map[string]tried{}
 	}
-	t.apps[app] = tried{check: t.checks + 1, atHome: atHome || t.apps[app].atHome, at: now}
+	t.apps[app] = tried{check: t.checks + 1, atHome: atHome || t.apps[app].atHome, at: now, unchecked: t.apps[app].unchecked}
 }
+
+// noteVersion records that a machine of the home gets a version which no other proxy has checked.
+func (t *trial) noteVersion(app, key string, now time.Time) {
+	t.noteChange(app, true, now)
+	one := t.apps[app]
+	if one.unchecked == nil {
+		one.unchecked = map[string]uint64{}
+		t.apps[app] = one
+	}
+	one.unchecked[key] = one.check
+}
+
+func (t *trial) isUnchecked(app, key string) bool { return t.apps[app].unchecked[key] != 0 }
 
 func (t *trial) skip(app string) {
 	if t.skipped == nil {
@@ -105,7 +121,7 @@ func (c *Core) TakeSkipped() []string {
 // reset must be called when a router's streams begin or end. The result of a running check is then lost.
 func (t *trial) reset() {
 	*t = trial{
-		checks: t.checks, apps: t.apps, progress: progress{hung: t.progress.hung},
+		checks: t.checks, failing: t.failing, apps: t.apps, progress: progress{hung: t.progress.hung},
 		home: proof{unproven: t.home.isOpen()}, abroad: proof{unproven: t.abroad.isOpen()},
 	}
 }
@@ -172,6 +188,7 @@ func (c *Core) EndCheck(passed bool) {
 		t.abroad.end(passed, t.batch.Watch != 0)
 	}
 	t.checking = false
+	t.failing = !passed
 	t.progress.hung = nil
 	if passed {
 		c.endTries(checksAbroad)
@@ -190,6 +207,7 @@ func (c *Core) endTries(checksAbroad bool) {
 				}
 			}
 		}
+		maps.DeleteFunc(one.unchecked, func(_ string, check uint64) bool { return check <= t.checks })
 		survived := one.atHome && t.beganAt.Sub(one.at) >= surviveFor || !one.atHome && checksAbroad
 		if one.check <= t.checks && survived {
 			delete(t.apps, name)

@@ -121,3 +121,73 @@ func TestAChangeWithoutGoIsSavedOnlyAfterACheck(t *testing.T) {
 		}
 	}
 }
+
+func (h *homed) check(passes bool) {
+	h.AskCheck()
+	h.BeginCheck()
+	h.EndCheck(passes)
+}
+
+// restartRouter connects a router whose last-good file has only machine 1. It has yet to try the others.
+func (h *homed) restartRouter(untried ...string) {
+	h.connect()
+	h.router(in("iad", &routerv1.RegionReset{}), in("iad", withDigit("1")))
+	for _, id := range untried {
+		held := &routerv1.WatchResponse_Held{Held: &routerv1.MachineHeld{Worker: "w1", Id: id}}
+		h.router(&routerv1.WatchResponse{App: "web", Region: "iad", Event: held})
+	}
+	h.router(in("iad", live), in("iad", &routerv1.RegionSynced{}))
+	h.list("ams", "9")
+	h.announce()
+}
+
+func TestAFailedTrialTakesNoMachineBackThatRanBefore(t *testing.T) {
+	h := warmHomed(t)
+	h.deploy("1", "2")
+	h.router(in("iad", withDigit("2")), in("iad", ended("1")))
+	h.loseRouter()
+	h.restartRouter("2", "3")
+	h.publish("3")
+	h.router(onTrial(in("iad", withDigit("2"))), onTrial(in("iad", withDigit("3"))), onTrial(in("iad", ended("1"))))
+	h.check(false)
+	h.router(in("iad", withDigit("1")), in("iad", ended("2")), in("iad", ended("3")))
+	h.judge(holding())
+	h.pass(time.Minute)
+	h.want("2")
+}
+
+func TestAHoldTakesBackOnlyWhatHasPassedNoCheck(t *testing.T) {
+	h := warmHomed(t)
+	h.loseRouter()
+	h.publish("2")
+	h.check(true)
+	h.publish("3")
+	h.restartRouter("2", "3")
+	h.judge(holding())
+	h.want("1 2 3 direct")
+	h.check(false)
+	h.pass(time.Minute)
+	h.want("1 2 direct")
+}
+
+func TestADenialTakesBackAMachineThatCameWithoutARouter(t *testing.T) {
+	h := coldHomed(t)
+	h.watchNode(true, "1", "2")
+	h.pass(time.Minute)
+	h.check(true)
+	h.restartRouter("2")
+	h.judge(&routerv1.Verdicts{DeniedMachines: []*routerv1.DeniedMachine{{App: "web", Worker: "w1", Id: "2"}}})
+	h.pass(time.Minute)
+	h.want("1 complete")
+}
+
+func TestACanaryWithAFrozenNodeKeepsTheOldMachineUntilItHasTheNewOne(t *testing.T) {
+	h := warmHomed(t)
+	h.router(in("iad", withDigit("2")), onTrial(in("iad", ended("1"))))
+	h.want("1 complete")
+	if got := fmt.Sprint(h.TakeSkipped()); got != "[web]" {
+		t.Errorf("skipped %s", got)
+	}
+	h.deploy("1", "2")
+	h.want("2 complete")
+}

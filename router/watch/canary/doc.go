@@ -93,7 +93,7 @@
 //
 // Proxies keep the machines that they have. Once the wait has lasted a second and both proxies are
 // late, the app's answers age and are no longer complete. After 15 s in which other proxies did
-// answer, the wait raises an alarm.
+// answer, the wait raises an alarm. A router that is short of CPU defers it: see Core.Starved.
 //
 // # Limits
 //
