@@ -97,7 +97,7 @@ func (c *Core) updateApp(name string, ha *homeApp) {
 	h.work += len(ha.machines)
 	h.believe(name, ha)
 	c.applyReleased(name, ha)
-	ha.dropAgreed(h)
+	ha.dropAgreed(h, c.trial.apps[name].unchecked)
 	h.sumUp(name, ha)
 	c.nameToRouter(name, ha)
 	if len(ha.machines)+len(ha.served.claims) == 0 && !ha.watched && !ha.nodeOwes && !ha.mentioned {
@@ -189,8 +189,9 @@ func (ha *homeApp) settledMachineServes() bool {
 	})
 }
 
-// dropAgreed forgets the machines on which the served list, the node and the router agree again.
-func (ha *homeApp) dropAgreed(h *home) {
+// dropAgreed forgets the machines on which the served list, the node and the router agree again. It keeps
+// the unchecked ones, which the proxy may have to take back.
+func (ha *homeApp) dropAgreed(h *home, unchecked map[string]uint64) {
 	for key, m := range ha.machines { // in any order
 		i, isServed := ha.served.find(key)
 		served := ""
@@ -200,7 +201,7 @@ func (ha *homeApp) dropAgreed(h *home) {
 		routerAgrees := sameVersion(m.routed, served)
 		m.lapsed = m.lapsed && !routerAgrees
 		awaitsRouter := !routerAgrees && (ha.routerListed || m.lapsed && !h.router.gone)
-		if len(m.queue) > 0 || m.triedIn != 0 || awaitsRouter || ha.nodeListed && m.node.data != served {
+		if len(m.queue) > 0 || m.triedIn != 0 || isServed && unchecked[key] != 0 || awaitsRouter || ha.nodeListed && m.node.data != served {
 			continue
 		}
 		if isServed {

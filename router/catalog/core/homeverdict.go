@@ -116,7 +116,7 @@ func (ha *homeApp) forEachChange(fn func(key string, ch *change)) {
 // takeBack rolls a machine back if the proxy serves a version that the router has not passed.
 func (c *Core) takeBack(name, key string) {
 	ha := c.home.apps[name]
-	if ha == nil || !ha.synced || ha.blind {
+	if ha == nil || !ha.subscribed || ha.blind {
 		return
 	}
 	served := ha.served.version(key)

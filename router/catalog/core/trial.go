@@ -207,7 +207,10 @@ func (c *Core) endTries(checksAbroad bool) {
 				}
 			}
 		}
-		maps.DeleteFunc(one.unchecked, func(_ string, check uint64) bool { return check <= t.checks })
+		if len(one.unchecked) > 0 {
+			maps.DeleteFunc(one.unchecked, func(_ string, check uint64) bool { return check <= t.checks })
+			c.home.due[name] = struct{}{}
+		}
 		survived := one.atHome && t.beganAt.Sub(one.at) >= surviveFor || !one.atHome && checksAbroad
 		if one.check <= t.checks && survived {
 			delete(t.apps, name)

@@ -170,6 +170,18 @@ func TestAHoldTakesBackOnlyWhatHasPassedNoCheck(t *testing.T) {
 	h.want("1 2 direct")
 }
 
+func TestAHoldTakesBackAMachineThatCameBeforeTheFirstRouter(t *testing.T) {
+	h := coldHomed(t)
+	h.watchNode(true, "1", "2")
+	h.pass(time.Minute)
+	h.check(false)
+	h.connect()
+	h.router(in("iad", withDigit("1"))) // a router ends no list of an app that it holds
+	h.judge(holding())
+	h.pass(time.Minute)
+	h.want("1")
+}
+
 func TestADenialTakesBackAMachineThatCameWithoutARouter(t *testing.T) {
 	h := coldHomed(t)
 	h.watchNode(true, "1", "2")
