@@ -82,13 +82,16 @@ func (l *routerLife) checkProtection() {
 
 // checkKept is called when a proxy has lost a machine. It holds the property Kept: no proxy loses
 // a machine that runs, unless it has tried that machine itself, or an operator has denied its
-// version.
+// version. A proxy at home has also tried a version that it loaded without a verdict, if its checks
+// have failed ever since.
 func (p *proxy) checkKept(lost *value) {
 	w, now := p.world, p.world.newest[lost.row]
 	if p.home != "" && p.home != string(lost.row.Region) || !now.orNil().GetRoutable() || now.machine.GetMetadata() == noWeight {
 		return // it need not be in the pool
 	}
-	if !p.tried[lost.row] && !lost.denied && now != nil && now.born == lost.born && w.Now() > now.born+settled {
+	_, unchecked := p.unchecked[lost.row]
+	tried := p.tried[lost.row] || p.followsNode() && p.failing && unchecked
+	if !tried && !lost.denied && now != nil && now.born == lost.born && w.Now() > now.born+settled {
 		w.failf("kept: %s has lost %v, which runs", p.name, lost.row)
 	}
 }

@@ -67,9 +67,11 @@ type proxy struct {
 	bad        int                 // how many of them are bad
 	views      map[string]*core.App
 	checks     int
-	mustReload bool          // it has installed a change on trial since the last check began
-	checkedAt  time.Duration // when the last check began
-	session    int           // rises when its connections begin or end, which drops the result of a running check
+	mustReload bool                         // it has installed a change on trial since the last check began
+	checkedAt  time.Duration                // when the last check began
+	session    int                          // rises when its connections begin or end, which drops the result of a running check
+	failing    bool                         // its last check has failed
+	unchecked  map[canary.Row]time.Duration // when it installed the rows that have passed no check
 	// Of the present connection.
 	tried map[canary.Row]bool // rows that it got on trial
 }
@@ -105,6 +107,7 @@ func (p *proxy) start() {
 		return
 	}
 	p.life, p.core, p.hung, p.has = &kernel.Life{}, core.New(""), false, map[canary.Row]*value{}
+	p.unchecked = map[canary.Row]time.Duration{}
 	p.core.Place = endpoint.Place{Home: p.home, Failover: p.failover, OneHost: true}
 	p.core.AliveWithin = p.patience
 	p.byApp, p.bad = map[string][]*value{}, 0
@@ -385,6 +388,8 @@ func (p *proxy) check() {
 			failure = "it does not work"
 		}
 		p.core.EndCheck(failure == "")
+		p.failing = failure != ""
+		maps.DeleteFunc(p.unchecked, func(_ canary.Row, at time.Duration) bool { return !p.failing && at < p.checkedAt })
 		if number := max(batch.Watch, batch.WatchHome); number != 0 {
 			var skipped []string
 			if c == p.homeConn {
@@ -473,6 +478,7 @@ func (p *proxy) installApp(name string, app *core.App, isNews bool) {
 		}
 		p.world.tracef("%s installs %v: %v", p.name, v.row, v)
 		p.has[v.row] = v
+		p.unchecked[v.row] = p.world.Now()
 		if v.spell != nil {
 			if p.bad == 0 {
 				p.badSince = p.world.Now()
