@@ -121,6 +121,8 @@
 //   - A watch sends up to 256 machines of an app at a time, the serving ones first. If a withdrawal
 //     and its replacement fall into different batches, a proxy may have neither for one trial.
 //   - A withdrawal that crashes proxies costs all of them at home.
+//   - The first canary passes a version that it has skipped because its node has a later one. A proxy
+//     that takes its home from the router loads that version until the later one passes.
 //   - A proxy at home counts as loading its region's rows, also while that region is drained. An
 //     edge counts as loading every app that it watches.
 //   - A new route can pass on a canary that loads its machine, but no routes.
