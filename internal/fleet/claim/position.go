@@ -3,8 +3,8 @@ package claim
 import clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 
 // Position says how far a node had received a worker's writes when it read one of that worker's rows.
-// Of two readings, the one with the later position is not older, unless a write fell between the read of
-// the row and that of its position. The row is then sent again. The zero Position is unknown.
+// Of two readings, the one with the later position is not older, unless a write happened between reading
+// the row and reading its position. The row is then sent again. The zero Position is unknown.
 type Position struct {
 	Boot     uint64 // of the worker's node
 	Sequence uint64 // of its last changeset in that boot

@@ -26,7 +26,7 @@ type Batch struct {
 
 // trial follows the checks of a catalog that is a canary.
 type trial struct {
-	// What waits for a check.
+	// Requests for the next check.
 	asked       uint64
 	askedAtHome uint64
 	own         bool

@@ -30,7 +30,7 @@ const (
 type trial struct {
 	state trialState
 
-	// What was tried, and where.
+	// The tried rows, and the proxies that got them.
 	rows     []Change // of the last try
 	suspects []Change // the rows that the first two got, until one of these changes
 	holders  []*watcher

@@ -40,7 +40,7 @@ type watcher struct {
 
 	owesSince time.Duration // when the first batch after the last passed one was asked; never if there is none
 
-	// What it has reported of its running check.
+	// Its progress reports about the running check.
 	checkingUntil time.Duration
 	hung          bool
 	suspects      map[fleet.App]struct{} // see Hung
