@@ -48,6 +48,12 @@ func TestAPoisonedRegionIsReseededWhileItServes(t *testing.T) {
 		}
 	}
 	f.step("the fleet is ready", func() error { _, err := devfile.Read(dir); return err })
+	f.step("users send requests", func() error { // they begin once an app has run for some seconds
+		if r := f.run("dev", "ctl", "--data", dir, "status"); !regexp.MustCompile(`edges: \d{3,} requests`).MatchString(r.Out) {
+			return fmt.Errorf("%v", r)
+		}
+		return nil
+	})
 	f.step("a copy is there", copied(time.Now()))
 	good := time.Now()
 	f.step("it reaches up to now", copied(good))
@@ -59,6 +65,17 @@ func TestAPoisonedRegionIsReseededWhileItServes(t *testing.T) {
 		t.Fatalf("the plan names no command: %s", plan)
 	}
 	f.must(append(strings.Fields(strings.ReplaceAll(next[1], "'", "")), at...)...)
+	generation := regexp.MustCompile(`--generation (\S+)`).FindStringSubmatch(plan)[1]
+	for _, node := range []string{"iad/iad-1", "iad/iad-2"} { // the command returns before they stop
+		f.step(node+" has restarted", func() error {
+			var answer struct{ Nodes []struct{ Generation string } }
+			r := f.run(append([]string{"status", "--node", node, "-o", "json"}, at...)...)
+			if err := json.Unmarshal([]byte(r.Out), &answer); err != nil || len(answer.Nodes) != 1 || answer.Nodes[0].Generation != generation {
+				return fmt.Errorf("%v", r)
+			}
+			return nil
+		})
+	}
 	f.step("the region has spoken", func() error {
 		if r := f.run(append([]string{"status"}, at...)...); r.Code != 0 || strings.Contains(r.Out, "was reseeded") {
 			return fmt.Errorf("%v", r)
