@@ -253,7 +253,8 @@ func (h *home) isRouterNews(ha *homeApp, m *machine, key string, word routerWord
 func (c *Core) try(name string, ha *homeApp, key string, word routerWord) {
 	h := &c.home
 	m := ha.machines[key]
-	if !h.nodeIsSourceOf(ha) || sameVersion(word.data, m.node.data) || m.hasQueued(word.data) {
+	nodeBringsIt := sameVersion(word.data, m.node.data) && !h.nodeIsBehind(key, m)
+	if !h.nodeIsSourceOf(ha) || nodeBringsIt || m.hasQueued(word.data) {
 		return // release serves it
 	}
 	worker := workerOf(key)

@@ -203,3 +203,15 @@ func TestACanaryWithAFrozenNodeKeepsTheOldMachineUntilItHasTheNewOne(t *testing.
 	h.deploy("1", "2")
 	h.want("2 complete")
 }
+
+func TestACanaryLoadsWhatItTriesWhileItsNodeSeemsBehind(t *testing.T) {
+	h := warmHomed(t)
+	h.at = 5
+	h.watchNode(true, "1")
+	h.at = 7
+	h.router(onTrial(in("iad", withDigit("3"))))
+	h.at = 6
+	h.publish("2")
+	h.router(onTrial(in("iad", withDigit("2"))))
+	h.want("1 2 3 complete")
+}

@@ -202,10 +202,11 @@ func (p *proxy) check() {
 		}
 		p.core.EndCheck(true)
 		asker := p.watch
+		answer := &routerv1.BatchAnswer{Batch: max(batch.Watch, batch.WatchHome)}
 		if batch.WatchHome != 0 {
 			asker = p.homeWatch
+			answer.SkippedApps = p.core.TakeSkipped()
 		}
-		answer := &routerv1.BatchAnswer{Batch: max(batch.Watch, batch.WatchHome)}
 		asker.send(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Answer{Answer: answer}})
 	}
 }
