@@ -15,3 +15,6 @@ func Seal(body []byte) []byte {
 	b = append(b, body...)
 	return binary.BigEndian.AppendUint64(b, xxh3.Hash(b))
 }
+
+// Unchecked returns how many machines of an app the Core remembers as having passed no check.
+func (c *Core) Unchecked(app string) int { return len(c.trial.apps[app].unchecked) }

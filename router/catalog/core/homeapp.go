@@ -208,6 +208,7 @@ func (ha *homeApp) dropAgreed(h *home, unchecked map[string]uint64) {
 			ha.served.claims[i].listNumber = m.listNumber
 		}
 		delete(ha.machines, key)
+		delete(unchecked, key) // of a machine that has ended
 	}
 	if len(ha.machines) == 0 {
 		ha.machines = nil // a map keeps its size

@@ -215,3 +215,16 @@ func TestACanaryLoadsWhatItTriesWhileItsNodeSeemsBehind(t *testing.T) {
 	h.router(onTrial(in("iad", withDigit("2"))))
 	h.want("1 2 3 complete")
 }
+
+func TestAProxyWhoseCheckAlwaysFailsForgetsMachinesThatHaveEnded(t *testing.T) {
+	h := warmHomed(t)
+	h.loseRouter()
+	for id := 1; id < 9; id++ {
+		h.deploy(fmt.Sprint(id), fmt.Sprint(id+1))
+		h.check(false)
+	}
+	h.want("9 direct")
+	if n := h.Unchecked("web"); n != 1 {
+		t.Errorf("it remembers %d machines", n)
+	}
+}
