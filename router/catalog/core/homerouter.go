@@ -248,8 +248,7 @@ func (h *home) isRouterNews(ha *homeApp, m *machine, key string, word routerWord
 }
 
 // try serves a version of which the proxy is the canary, although its node may not have that version. It
-// skips one that would undo a withdrawal, or a change for which the router came too late. It also skips a
-// withdrawal whose replacement has yet to come from its node.
+// skips one that would move the machine back, and a withdrawal whose replacement has yet to come from its node.
 func (c *Core) try(name string, ha *homeApp, key string, word routerWord) {
 	h := &c.home
 	m := ha.machines[key]
@@ -257,20 +256,30 @@ func (c *Core) try(name string, ha *homeApp, key string, word routerWord) {
 	if !h.nodeIsSourceOf(ha) || nodeBringsIt || m.hasQueued(word.data) {
 		return // release serves it
 	}
-	worker := workerOf(key)
-	isOld := ha.hasLapsed
-	if seen := h.positions.seen[worker]; word.at.IsKnown() && seen.IsKnown() {
-		isOld = word.at.Before(seen) && (m.lapsed || !serves(m.node.data))
-	}
-	if isOld || !serves(word.data) && serves(ha.served.version(key)) && ha.awaitsReplacement() {
+	if h.movesBack(ha, key, word) || !serves(word.data) && serves(ha.served.version(key)) && ha.awaitsReplacement() {
 		c.trial.skip(name)
 		return
 	}
 	m.queue = nil
 	m.aheadUntil = h.clock + trustAfter
 	m.aheadAt = word.at
-	raise(h.positions.required, worker, word.at)
+	raise(h.positions.required, workerOf(key), word.at)
 	c.serve(name, ha, key, word.data)
+}
+
+// movesBack reports whether the router's version of a machine would undo a later change that has applied,
+// or a withdrawal. The router may have come too late for that change, or may read a gateway that lags.
+func (h *home) movesBack(ha *homeApp, key string, word routerWord) bool {
+	m := ha.machines[key]
+	worker := workerOf(key)
+	seen := h.positions.seen[worker]
+	switch {
+	case !word.at.IsKnown() || !seen.IsKnown():
+		return ha.hasLapsed
+	case m.lapsed || !serves(m.node.data):
+		return word.at.Before(seen)
+	}
+	return sameVersion(ha.served.version(key), m.node.data) && word.at.Before(m.nodeAt.Later(h.positions.sent[worker]))
 }
 
 // awaitsReplacement reports whether the router has passed a machine of which the node has said nothing yet.

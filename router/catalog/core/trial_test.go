@@ -228,3 +228,17 @@ func TestAProxyWhoseCheckAlwaysFailsForgetsMachinesThatHaveEnded(t *testing.T) {
 		t.Errorf("it remembers %d machines", n)
 	}
 }
+
+func TestATrialFromALaggingGatewayMovesNoMachineBack(t *testing.T) {
+	h := warmHomed(t)
+	h.at = 9
+	h.watchNode(true, "1")
+	h.at = 5
+	h.router(onTrial(in("iad", machine("1", "10.0.0.5"))))
+	if got := h.apps["web"].Endpoints[0].Addresses[0]; got != "10.0.0.1" {
+		t.Errorf("the machine is back at %s", got)
+	}
+	if got := fmt.Sprint(h.TakeSkipped()); got != "[web]" {
+		t.Errorf("skipped %s", got)
+	}
+}
