@@ -55,11 +55,6 @@
 // one file that has passed since the process started and the template last changed. Until then the
 // mistake may be in the template, so the old file stays.
 //
-// # Addresses that fail the check
-//
-// A new address or port fails one update, so that the canaries can take its machine back. From the next
-// update on, the same search leaves that machine out.
-//
 // # Routes, certificates and settings that fail the check
 //
 // The same kind of search finds these, also right after a restart: .NAME.passed next to the file lists what

@@ -96,19 +96,10 @@ func (c *change) checkCopy(ctx context.Context, watched bool) error {
 		if watched && strings.Contains(text, dir) {
 			text += fmt.Sprintf("; %s was a copy of %s for the check, so use absolute paths for files outside it", dir, filepath.Dir(to))
 		}
-		return reworded{text, err}
+		return errors.New(text)
 	}
 	return nil
 }
-
-// reworded is an error with another text.
-type reworded struct {
-	text string
-	err  error
-}
-
-func (r reworded) Error() string { return r.text }
-func (r reworded) Unwrap() error { return r.err }
 
 // linkNeighbours puts links to the other entries of a file's directory into dir.
 func linkNeighbours(file, dir string) {

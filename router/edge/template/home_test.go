@@ -11,7 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/router/internal/scope"
 )
 
-// homeProxy is a proxy in iad. Its check refuses the app bad, and the addresses 10.9.*.
+// homeProxy is a proxy in iad. Its check refuses the app bad.
 type homeProxy struct {
 	*fixture
 	r   *Renderer
@@ -24,7 +24,7 @@ func newHomeProxy(t *testing.T, minInterval time.Duration) *homeProxy {
 	f.set("web", healthy("iad", "a", "10.0.0.1"))
 	routertest.Located(t, f.catalog, "web")
 	r := f.renderer(Config{}, addresses, Spec{
-		To: f.path("to"), Check: "! grep -F -e bad: -e 10.9. {} && test ! -e " + f.path("broken"), Reload: "cp " + f.path("to") + " " + f.path("proxy"), MinInterval: minInterval,
+		To: f.path("to"), Check: "! grep bad: {} && test ! -e " + f.path("broken"), Reload: "cp " + f.path("to") + " " + f.path("proxy"), MinInterval: minInterval,
 	})
 	p := &homeProxy{f, r, r.jobs[0]}
 	t.Cleanup(p.job.close)

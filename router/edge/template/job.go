@@ -40,7 +40,6 @@ type job struct {
 	home        home
 	accepted    accepted
 	deferred    map[machineKey]bool // the machines whose new metadata the files lack
-	unproven    map[machineKey]bool // those whose new address was in a failed check, and in none that passed
 	parts       partHistory
 	directories directories
 	unusedSince map[string]time.Time // of attachments, by path

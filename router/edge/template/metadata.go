@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -30,19 +29,10 @@ type reading struct {
 	values   string   // the keys and values that were read
 }
 
-// accepted describes the last files that passed their check.
+// accepted is the metadata in the last files that passed their check.
 type accepted struct {
 	templates string // the fingerprints of the templates of those files; empty before the first
 	machines  map[machineKey]reading
-	views     map[string]catalog.View // by app; with the machines that were left out
-}
-
-// fallbacks returns the metadata that deferred machines keep. One with a new address has none, because
-// another app may use its old address by now.
-func (j *job) fallbacks() map[machineKey]reading {
-	kept := maps.Clone(j.accepted.machines)
-	maps.DeleteFunc(kept, func(key machineKey, _ reading) bool { return j.unproven[key] })
-	return kept
 }
 
 // noteRead records that a template has read a key and its value.
@@ -78,19 +68,15 @@ func (j *job) templateFingerprints() (fingerprints string) {
 	return fingerprints
 }
 
-// suspects returns the machines whose metadata is new, and the unproven ones. Those of one app with equal
-// metadata form one group. The groups that the last update deferred come last, so that they cannot use up
-// all tries.
+// suspects returns the machines whose metadata is new. Those of one app with equal values form one
+// group. The groups that the last update deferred come last, so that they cannot use up all tries.
 func (j *job) suspects(read map[machineKey]reading) (fresh, known [][]machineKey) {
 	groups := map[string][]machineKey{}
 	for key, r := range read {
-		if before, ok := j.accepted.machines[key]; !j.unproven[key] && (!ok || before.metadata != r.metadata) {
+		if before, ok := j.accepted.machines[key]; !ok || before.metadata != r.metadata {
 			name := key.app + " " + r.values
 			groups[name] = append(groups[name], key)
 		}
-	}
-	for key := range j.unproven {
-		groups[fmt.Sprintf("%q", key)] = []machineKey{key}
 	}
 	for _, group := range groups { // in random order, so that each group gets its turn
 		if slices.ContainsFunc(group, func(key machineKey) bool { return j.deferred[key] }) {
@@ -105,7 +91,7 @@ func (j *job) suspects(read map[machineKey]reading) (fresh, known [][]machineKey
 // withoutNewMetadata returns a copy of a snapshot in which all suspects are deferred.
 func (j *job) withoutNewMetadata(seen *snapshot) *snapshot {
 	trial := *seen
-	trial.before = j.fallbacks()
+	trial.before = j.accepted.machines
 	trial.deferred = map[machineKey]bool{}
 	if j.accepted.templates == "" { // every machine would be a suspect
 		return &trial
@@ -117,15 +103,14 @@ func (j *job) withoutNewMetadata(seen *snapshot) *snapshot {
 	return &trial
 }
 
-// search finds out whose new metadata or address has made the check fail. If it finds some, it sets
+// search finds out whose new metadata has made the check fail. If it finds some, it sets
 // seen.deferred so that the check passes, and returns true.
 func (j *job) search(ctx context.Context, seen *snapshot) bool {
 	fresh, known := j.suspects(seen.read)
 	if len(fresh)+len(known) == 0 {
 		return false
 	}
-	seen.before = j.fallbacks()
-	seen.deferred = map[machineKey]bool{}
+	seen.before, seen.deferred = j.accepted.machines, map[machineKey]bool{}
 	hold := func(groups [][]machineKey) {
 		for _, key := range slices.Concat(groups...) {
 			seen.deferred[key] = true
@@ -133,13 +118,8 @@ func (j *job) search(ctx context.Context, seen *snapshot) bool {
 	}
 	passes := func() bool {
 		changes, errs := j.render(ctx, seen)
-		if errors.Join(errs...) != nil {
-			return false
-		}
-		if changes = needed(changes); len(changes) == 0 {
-			return j.files.check(ctx) == nil // the proxy may fail by itself
-		}
-		return j.files.stage(ctx, changes) == nil
+		changes = needed(changes)
+		return errors.Join(errs...) == nil && (len(changes) == 0 || j.files.stage(ctx, changes) == nil)
 	}
 	if hold(slices.Concat(fresh, known)); !passes() {
 		return false
@@ -183,14 +163,10 @@ func (j *job) update(ctx context.Context, now time.Time) []error {
 		_ = j.install(ctx, changes, errs, now) // errs has it
 	}
 	if errors.Join(errs...) == nil && (!j.postponed || j.files.reloads()) { // the files have passed their check
-		j.accepted = accepted{templates, seen.read, seen.views}
-		j.deferred = seen.deferred
-		maps.DeleteFunc(j.unproven, func(key machineKey, _ bool) bool { return !j.deferred[key] })
-		j.targets[0].refused = j.refused(refusal)
+		j.accepted, j.deferred = accepted{templates, seen.read}, seen.deferred
+		j.targets[0].refused = refused(seen.deferred, refusal)
 		j.acceptParts(seen)
 		j.targets[0].routeProblem = j.routeProblem(seen)
-	} else if templates == j.accepted.templates {
-		j.noteNewAddresses(seen, refusal)
 	}
 	if errors.Join(errs...) == nil && !j.postponed && j.cfg.Catalog != nil && j.cfg.Catalog.Home() != "" {
 		j.home.setLoaded(seen)
@@ -199,20 +175,17 @@ func (j *job) update(ctx context.Context, now time.Time) []error {
 }
 
 // refused returns the alarm about the machines that are deferred, or nil if there are none.
-func (j *job) refused(refusal error) error {
-	if len(j.deferred) == 0 {
+func refused(machines map[machineKey]bool, refusal error) error {
+	if len(machines) == 0 {
 		return nil
 	}
 	var names []string
-	for m := range j.deferred {
+	for m := range machines {
 		names = append(names, fmt.Sprintf("%s/%s/%v of app %s", m.region, m.worker, Text(m.id), m.app))
 	}
 	name := slices.Min(names)
 	if len(names) > 1 {
 		name += fmt.Sprintf(" and %d more", len(names)-1)
-	}
-	if len(j.unproven) > 0 {
-		return fmt.Errorf("machine %s; fix the machine or the template: %w", name, refusal)
 	}
 	return fmt.Errorf("the new metadata of machine %s; fix the metadata or the template: %w", name, refusal)
 }

@@ -164,7 +164,7 @@ func (j *job) retryParts(ctx context.Context, seen *snapshot) {
 		return
 	}
 	trial := *seen
-	trial.before = j.fallbacks()
+	trial.before = j.accepted.machines
 	trial.deferred = j.deferred
 	parts := slices.SortedFunc(maps.Keys(seen.rejected), compareParts)
 	first := rand.IntN(len(parts)) // so that each part gets its turn
