@@ -256,8 +256,11 @@ func (c *Core) try(name string, ha *homeApp, key string, word routerWord) {
 	if !h.nodeIsSourceOf(ha) || nodeBringsIt || m.hasQueued(word.data) {
 		return // release serves it
 	}
-	if h.movesBack(ha, key, word) || !serves(word.data) && serves(ha.served.version(key)) && ha.awaitsReplacement() {
-		c.trial.skip(name)
+	served := ha.served.version(key)
+	if h.movesBack(ha, key, word) || !serves(word.data) && serves(served) && ha.awaitsReplacement() {
+		if !sameVersion(word.data, served) {
+			c.trial.skip(name)
+		}
 		return
 	}
 	m.queue = nil
@@ -267,8 +270,8 @@ func (c *Core) try(name string, ha *homeApp, key string, word routerWord) {
 	c.serve(name, ha, key, word.data)
 }
 
-// movesBack reports whether the router's version of a machine would undo a later change that has applied,
-// or a withdrawal. The router may have come too late for that change, or may read a gateway that lags.
+// movesBack reports whether the router's version of a machine may be older than the served one, or than
+// its withdrawal. That happens if the router is slow, or reads a gateway that lags.
 func (h *home) movesBack(ha *homeApp, key string, word routerWord) bool {
 	m := ha.machines[key]
 	worker := workerOf(key)
@@ -276,10 +279,13 @@ func (h *home) movesBack(ha *homeApp, key string, word routerWord) bool {
 	switch {
 	case !word.at.IsKnown() || !seen.IsKnown():
 		return ha.hasLapsed
-	case m.lapsed || !serves(m.node.data):
+	case m.lapsed, !serves(m.node.data), !h.trustsNode() && h.positions.nodeIsBehind(worker, m.nodeAt):
 		return word.at.Before(seen)
+	case sameVersion(ha.served.version(key), m.node.data):
+		sent := m.nodeAt.Later(h.positions.sent[worker]) // the node has sent each change of the machine up to here
+		return word.at.Before(sent)
 	}
-	return sameVersion(ha.served.version(key), m.node.data) && word.at.Before(m.nodeAt.Later(h.positions.sent[worker]))
+	return false
 }
 
 // awaitsReplacement reports whether the router has passed a machine of which the node has said nothing yet.

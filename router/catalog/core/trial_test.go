@@ -242,3 +242,43 @@ func TestATrialFromALaggingGatewayMovesNoMachineBack(t *testing.T) {
 		t.Errorf("skipped %s", got)
 	}
 }
+
+func TestATrialRevivesNoMachineWhileBothNodeAndGatewayLag(t *testing.T) {
+	h := warmHomed(t)
+	h.at = 9
+	h.watchNode(true, "1")
+	h.pass(time.Minute)
+	h.at = 5
+	h.watchNode(true, "1", "2")
+	h.router(onTrial(in("iad", withDigit("2"))))
+	h.want("1 complete")
+}
+
+func TestACanarySkipsNoVersionThatItServes(t *testing.T) {
+	h := warmHomed(t)
+	h.at = 9
+	h.watchNode(true, "1")
+	h.at = 7
+	h.watchNode(true, "1")
+	h.at = 5
+	h.router(onTrial(in("iad", withDigit("1"))))
+	if skipped := h.TakeSkipped(); len(skipped) > 0 {
+		t.Errorf("skipped %v", skipped)
+	}
+}
+
+func TestALateTrialOfTheServedVersionDelaysNoLaterOne(t *testing.T) {
+	h := warmHomed(t)
+	h.at = 5
+	h.publish("2")
+	h.pass(time.Second)
+	h.at = 6
+	h.change(machine("2", "10.0.0.7"))
+	h.pass(900 * time.Millisecond)
+	h.at = 5
+	h.router(onTrial(in("iad", withDigit("2"))))
+	h.pass(100 * time.Millisecond)
+	if got := h.apps["web"].Endpoints[1].Addresses[0]; got != "10.0.0.7" {
+		t.Errorf("after a second, the machine is still at %s", got)
+	}
+}
