@@ -56,6 +56,9 @@ receiving it. Every router that holds the change sends it to all proxies
 immediately. A bad change can crash or hang all of them. If the proxies failed
 for another reason, you can also just wait: the hold clears automatically.
 
+If an edge's template check refuses the machine's address, that edge keeps its
+old file for all apps until you fix or withdraw the machine.
+
 To release a change that 'canary deny' has blocked, name it with --machine.`,
 		Annotations: jsonhelp.Section(canaryRoutersJSON, canaryDoneJSON, holdJSON),
 		Example: `  firebreak canary release iad/iad-1
