@@ -83,11 +83,16 @@ func TestConsulReloadsWithoutAGap(t *testing.T) {
 	agent.Start()
 	for n := range 20 {
 		agent.Do("PUT", registerService, fmt.Sprintf(`{"Name": "m%d", "Port": 1, "Check": {"TTL": "1h"}}`, n))
+		// Without output, the check would count as pending whenever the source opens a new connection.
+		agent.Do("PUT", fmt.Sprintf("/v1/agent/check/fail/service:m%d?note=broken", n), "")
 	}
 	source, err := consul.New(consul.Config{Address: agent.Address})
 	w.must(err)
 	want, err := source.List(t.Context())
 	w.must(err)
+	if strings.Count(summary(want), "running failing") != 20 {
+		t.Fatalf("before the reloads: %q", summary(want))
+	}
 	for range 5 {
 		reloaded := make(chan struct{})
 		go func() {
