@@ -119,10 +119,14 @@ func TestATerminatingContainerIsTheLastResortWhileItsCheckPasses(t *testing.T) {
 	s.awaitOnly(name(1), regionv1.MachineState_MACHINE_STATE_STOPPING)
 	s.served("it terminates, and there is no other", 1)
 
+	d.flags = "--stop-signal SIGWINCH" // so it cannot exit before the proxies have the first one again
 	s.add(2)
 	s.served("there is a healthy one", 2)
-	s.stopMachine(2)
-	s.served("the healthy one has ended", 1)
+	s.spawn("stop 2", d.podman.Command("stop", "--timeout", "600", name(2)))
+	s.served("both terminate", 1, 2)
+	d.podman.Docker("kill", "--signal", "TERM", name(2))
+	d.podman.Docker("wait", name(2))
+	s.served("the second one has ended", 1)
 
 	s.tell(1, "/fail") // only its check fails, so it would still answer
 	harness.Await(s.t, "no proxy sends it requests", func() error {
