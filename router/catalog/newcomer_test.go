@@ -137,7 +137,7 @@ func TestTheDocumentationHasTheFieldsOfAnEndpoint(t *testing.T) {
 		}
 		return string(b)
 	}
-	source, doc := read("../../internal/fleet/endpoint/endpoint.go")+read("../../internal/fleet/endpoint/service.go"), read("catalog.go")
+	source, doc := read("../../internal/fleet/endpoint/endpoint.go")+read("../../internal/fleet/endpoint/service.go"), read("view.go")
 	source += read("../../internal/fleet/endpoint/hostname.go")
 	for _, name := range []string{"Endpoint", "Service", "HostNames"} {
 		_, fields, _ := strings.Cut(source, "type "+name+" struct {")

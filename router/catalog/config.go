@@ -1,0 +1,122 @@
+package catalog
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// Config configures a Client.
+type Config struct {
+	Routers  []string              // host:port of the routers' gRPC, tried in an order that follows from the names of host and proxy; required without RouterList
+	Cert     string                // file with the proxy's certificate, in PEM; read again when it changes
+	Key      string                // file with the certificate's key
+	CA       string                // file with the fleet's certificate authorities
+	TLS      *tls.Config           // instead of Cert, Key and CA: with the proxy's certificate, and the authorities as RootCAs
+	Client   string                // name of this proxy in the router's lists
+	Ring     string                // name of the delivery ring; empty for none
+	Locality string                // endpoints in regions of this locality come first
+	Dir      string                // directory of the last-good file; empty for none
+	Fleet    string                // empty means the fleet in the certificate
+	AllApps  bool                  // watch every app of the fleet, and each one that comes later: see AllApps
+	Metadata bool                  // keep the machines' metadata, for Endpoint.Metadata
+	Logger   *slog.Logger          // nil discards
+	Metrics  prometheus.Registerer // nil leaves metrics unregistered
+
+	// Home is the region of this proxy. While at least half of an app's machines there are healthy,
+	// the proxy uses no other region for that app. Without a home, all regions share the traffic,
+	// so a bad deploy in any region fails requests here.
+	Home string
+
+	// Failover lists in order the regions that take the traffic which Home cannot. Nil means all
+	// regions, first those of the home's locality. An empty list means none.
+	Failover []string
+
+	// Routes makes the catalog keep the fleet's routes: see Client.Routes. It then watches each app
+	// that has a route, or ran in Home in the last day.
+	Routes bool
+
+	// Domains limits the routes to these domains, and the names below them. Empty means all.
+	Domains []string
+
+	// MaxForeignRoutes is the number of routes at which the catalog refuses further ones from a region other
+	// than Home. It removes no route. Zero means 10,000, which is also the most. It needs Home.
+	MaxForeignRoutes int
+
+	// ProbeMachines makes the catalog try the TCP ports of machines that nobody confirms, and now and then a
+	// routed port in each region. Set it if the proxy runs in the catalog's network: see the package comment.
+	ProbeMachines bool
+
+	// HomeNodes are host:port of the gRPC of some nodes of Home. The catalog learns such addresses
+	// from routers and nodes, and saves them in Dir. So only a first start without a router needs them.
+	HomeNodes []string
+
+	// HomeTLS replaces TLS for the nodes of Home. Set it if TLS verifies peers itself, and accepts only routers.
+	HomeTLS *tls.Config
+
+	// Alive checks that the proxy works with everything that Lookup shows, for example by one
+	// request through itself. It must not depend on a machine that answers. It is called
+	// after changes for which this proxy is the canary, again a second later if they are of its
+	// home, and every 10 s, one call at a time. See AppsOnTrial.
+	// If it hangs or fails, the change does not go to the other proxies. A late return still
+	// counts, so ctx ends only with the connection. With nil the proxy is no canary.
+	Alive       func(ctx context.Context) error
+	AliveWithin time.Duration // usual limit of a round trip and Alive; quicker proxies get changes first; zero means 250 ms, and 5 s is the most
+	NoCanary    bool          // never get a change first: for programs that are no proxies
+
+	// Loaded is for a proxy that does not route by Lookup, but loads a copy. It returns nil if that copy has an
+	// app's machines and routes in Home as the catalog shows them now, and else the reason. It must return within
+	// 2 s. A catalog with Home calls it to answer `firebreak wait`. Loaded may be nil.
+	Loaded func(ctx context.Context, app string) error
+
+	// The fleet expects a catalog that it has seen, and `firebreak status` says when one is
+	// missing. With Unlisted or NoCanary, it expects the catalog only after SetReport.
+	Unlisted bool
+
+	// RouterList replaces Routers by a list that may change. It returns the current list, and a
+	// channel that is closed at the next change. A change ends no connection: the catalog uses the
+	// new list when it loses its router. The function must not block or change a list that it has
+	// returned.
+	RouterList func() (routers []string, changed <-chan struct{})
+
+	// Guard is called for each connection with the peer's certificate chain. The proxy may call
+	// disconnect, which does not block, when it no longer trusts that chain. The catalog calls
+	// release when the connection has ended. Guard may be nil.
+	Guard func(chain []*x509.Certificate, disconnect func()) (release func())
+}
+
+func (c Config) validate() error {
+	var errs []error
+	if len(c.Routers) == 0 && c.RouterList == nil {
+		errs = append(errs, errors.New("no routers are configured"))
+	}
+	switch {
+	case c.TLS != nil && c.Cert+c.Key+c.CA != "":
+		errs = append(errs, errors.New("set either the fields Cert, Key and CA, or the field TLS, not both"))
+	case c.TLS == nil && (c.Cert == "" || c.Key == "" || c.CA == ""):
+		errs = append(errs, errors.New("set either the fields Cert, Key and CA, or the field TLS"))
+	}
+	_, badDomain := c.domains()
+	errs = append(errs, c.validateHome(), badDomain, c.validateMaxForeignRoutes())
+	if c.AliveWithin < 0 || c.AliveWithin > maxAliveWithin {
+		errs = append(errs, fmt.Errorf("AliveWithin is %v: want at most %v, or zero for the default", c.AliveWithin, maxAliveWithin))
+	}
+	return errors.Join(errs...)
+}
+
+func (c Config) withDefaults() Config {
+	if c.Logger == nil {
+		c.Logger = slog.New(slog.DiscardHandler)
+	}
+	c.AllApps = c.AllApps || c.Routes // core.Core.Narrow limits the list
+	if c.Fleet == "" {
+		c.Fleet = fleetOf(c.TLS)
+	}
+	return c
+}
