@@ -4,6 +4,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -43,9 +44,15 @@ func (v Verdict) Mark(m *regionv1.Machine, whyHidden string) *regionv1.Machine {
 	return m
 }
 
-// OnlyStops reports whether the state stopping is the only reason why m gets no traffic.
+// Sleeps reports whether the daemon of m has put it to sleep. See also endpoint.IsAsleep.
+func Sleeps(m *regionv1.Machine) bool {
+	return m.GetState() == regionv1.MachineState_MACHINE_STATE_STOPPING && trait.Asleep(m.GetMetadata())
+}
+
+// OnlyStops reports whether the state stopping is the only reason why m gets no traffic, so that it
+// may still answer. A sleeping machine does not.
 func OnlyStops(m *regionv1.Machine) bool {
-	return m.GetCurrent() && m.GetState() == regionv1.MachineState_MACHINE_STATE_STOPPING &&
+	return m.GetCurrent() && m.GetState() == regionv1.MachineState_MACHINE_STATE_STOPPING && !Sleeps(m) &&
 		m.GetHealth() != regionv1.HealthStatus_HEALTH_STATUS_FAILING && len(m.GetAddresses()) > 0
 }
 

@@ -31,6 +31,7 @@ const (
 	drainedKey     = `"drained"`
 	terminatingKey = `"terminating"`
 	unconfirmedKey = `"unconfirmed"`
+	asleepKey      = `"asleep"`
 )
 
 var trafficKeys = [...]string{weightKey, tagsKey, lastResortKey, drainedKey, terminatingKey, unconfirmedKey}
@@ -67,6 +68,7 @@ type Traits struct {
 	LastResort  *bool `json:"last_resort,omitempty"` // false: it gets no traffic while it fails or stops; nil means true
 	Drained     bool  `json:"drained,omitempty"`     // an operator has drained it; its node keeps this trait
 	Terminating bool  `json:"terminating,omitempty"` // it is stopping, but still passes its check
+	Asleep      bool  `json:"asleep,omitempty"`      // with the state stopping: it does not run, and its daemon can wake it
 	Unconfirmed bool  `json:"unconfirmed,omitempty"` // its source has not confirmed it for a minute
 	Restored    bool  `json:"restored,omitempty"`    // its row is from a checkpoint or a lost disk, and its daemon has not listed it since
 	BootOver    bool  `json:"boot_over,omitempty"`   // its node has stopped it, because its host has rebooted or is shutting down
@@ -87,7 +89,7 @@ func (t Traits) HasLostItsBoot() bool { return t.BootOver || strings.HasPrefix(t
 // keys are the JSON keys of Traits.
 var keys = []string{
 	"weight", "tags", "routes", "source", "name", "result", "output",
-	"home_only", "last_resort", "drained", "terminating", "unconfirmed", "restored", "boot_over", "instance", "boot", "verify", "check", "shared",
+	"home_only", "last_resort", "drained", "terminating", "asleep", "unconfirmed", "restored", "boot_over", "instance", "boot", "verify", "check", "shared",
 }
 
 // Validate returns an error if the weight or a tag is out of its limits.
@@ -187,6 +189,16 @@ func HomeOnly(metadata string) bool {
 // IsUnconfirmed returns the trait Unconfirmed of metadata. Like Traffic, it is cheap if the trait is absent.
 func IsUnconfirmed(metadata string) bool {
 	return strings.Contains(metadata, unconfirmedKey) && Of(metadata).Unconfirmed
+}
+
+// Asleep reports whether a stopping machine with this metadata sleeps. One that also has the trait
+// Terminating still runs. Like Traffic, it is cheap if the trait is absent.
+func Asleep(metadata string) bool {
+	if !strings.Contains(metadata, asleepKey) {
+		return false
+	}
+	t := Of(metadata)
+	return t.Asleep && !t.Terminating
 }
 
 // RefusesLastResort reports whether metadata sets LastResort to false. Like Traffic, it is cheap if the trait is absent.
