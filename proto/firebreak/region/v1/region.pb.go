@@ -539,7 +539,11 @@ type Machine struct {
 	Health            HealthStatus           `protobuf:"varint,14,opt,name=health,proto3,enum=firebreak.region.v1.HealthStatus" json:"health,omitempty"`
 	HealthSinceUnixMs int64                  `protobuf:"varint,15,opt,name=health_since_unix_ms,json=healthSinceUnixMs,proto3" json:"health_since_unix_ms,omitempty"`
 	// Derived, in answers only.
-	Current   bool `protobuf:"varint,20,opt,name=current,proto3" json:"current,omitempty"` // counts among the machines of its app
+	Current bool `protobuf:"varint,20,opt,name=current,proto3" json:"current,omitempty"` // counts among the machines of its app
+	// It is current, has started and has an address, and its checks do not fail. That does not mean that a
+	// proxy should use it: its weight may be 0, it or its region may be home_only, its address may be a
+	// loopback address, and its region may be drained or not needed. Some machines without this mark are
+	// a last resort. A proxy gets finished pools from firebreak.pool.v1.PoolService.
 	Routable  bool `protobuf:"varint,21,opt,name=routable,proto3" json:"routable,omitempty"`
 	Suspect   bool `protobuf:"varint,22,opt,name=suspect,proto3" json:"suspect,omitempty"`     // list it last: its node is dead or restarting, or its worker is being drained
 	Contested bool `protobuf:"varint,23,opt,name=contested,proto3" json:"contested,omitempty"` // it is started, and shown beside another that is

@@ -118,7 +118,8 @@ type RegionServiceClient interface {
 	// AnswerQuestions is called by an edge at a node of its home. The node sends the questions of
 	// AskEdges, each after the answer to the one before.
 	AnswerQuestions(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[AnswerQuestionsRequest, AnswerQuestionsResponse], error)
-	// Watch is two-way: the client says who it is and what it is interested in.
+	// Watch is two-way: the client says who it is and what it is interested in. It sends raw machines:
+	// before you route traffic by them, see Machine.routable.
 	Watch(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WatchRequest, WatchResponse], error)
 	// WatchQuery gives the rows of any SELECT, and then their changes, until the
 	// caller ends it. What cannot be followed rightly is refused with the reason.
@@ -620,7 +621,8 @@ type RegionServiceServer interface {
 	// AnswerQuestions is called by an edge at a node of its home. The node sends the questions of
 	// AskEdges, each after the answer to the one before.
 	AnswerQuestions(grpc.BidiStreamingServer[AnswerQuestionsRequest, AnswerQuestionsResponse]) error
-	// Watch is two-way: the client says who it is and what it is interested in.
+	// Watch is two-way: the client says who it is and what it is interested in. It sends raw machines:
+	// before you route traffic by them, see Machine.routable.
 	Watch(grpc.BidiStreamingServer[WatchRequest, WatchResponse]) error
 	// WatchQuery gives the rows of any SELECT, and then their changes, until the
 	// caller ends it. What cannot be followed rightly is refused with the reason.

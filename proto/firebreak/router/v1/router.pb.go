@@ -12,8 +12,9 @@ package routerv1
 
 import (
 	v1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
-	v12 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
-	v11 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	v13 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
+	v11 "github.com/firebreak-dev/firebreak/proto/firebreak/pool/v1"
+	v12 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -82,8 +83,15 @@ func (Policy) EnumDescriptor() ([]byte, []int) {
 }
 
 type LookupRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	App           string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	App   string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
+	// The region of a proxy; it asks for LookupResponse.pool. An unknown region is NOT_FOUND.
+	Home string `protobuf:"bytes,2,opt,name=home,proto3" json:"home,omitempty"`
+	// The other fields need a home.
+	Failover      *Regions `protobuf:"bytes,3,opt,name=failover,proto3" json:"failover,omitempty"`               // the only other regions that the proxy uses, in order; absent means all
+	Service       string   `protobuf:"bytes,4,opt,name=service,proto3" json:"service,omitempty"`                 // NAME or NAME/udp; empty means http
+	Tag           string   `protobuf:"bytes,5,opt,name=tag,proto3" json:"tag,omitempty"`                         // only machines with this tag; empty for all
+	OneHost       bool     `protobuf:"varint,6,opt,name=one_host,json=oneHost,proto3" json:"one_host,omitempty"` // the proxy and the whole fleet run on one host, so loopback addresses count
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -125,14 +133,52 @@ func (x *LookupRequest) GetApp() string {
 	return ""
 }
 
+func (x *LookupRequest) GetHome() string {
+	if x != nil {
+		return x.Home
+	}
+	return ""
+}
+
+func (x *LookupRequest) GetFailover() *Regions {
+	if x != nil {
+		return x.Failover
+	}
+	return nil
+}
+
+func (x *LookupRequest) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *LookupRequest) GetTag() string {
+	if x != nil {
+		return x.Tag
+	}
+	return ""
+}
+
+func (x *LookupRequest) GetOneHost() bool {
+	if x != nil {
+		return x.OneHost
+	}
+	return false
+}
+
 type LookupResponse struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Regions        []*Found               `protobuf:"bytes,1,rep,name=regions,proto3" json:"regions,omitempty"`    // where the app has machines; nearest first
 	Complete       bool                   `protobuf:"varint,2,opt,name=complete,proto3" json:"complete,omitempty"` // every region that may not be pruned was asked and answered
 	Coverage       []*v1.Coverage         `protobuf:"bytes,3,rep,name=coverage,proto3" json:"coverage,omitempty"`
 	DirectoryAgeMs int64                  `protobuf:"varint,4,opt,name=directory_age_ms,json=directoryAgeMs,proto3" json:"directory_age_ms,omitempty"` // since the last word from global, negative if never in this process
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The whole pool, even an empty one, if the request has a home. A router of release 0.5 ignores the
+	// home, and sends no pool. An answer over 4 MiB is refused with RESOURCE_EXHAUSTED.
+	Pool          *v11.Pool `protobuf:"bytes,5,opt,name=pool,proto3" json:"pool,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LookupResponse) Reset() {
@@ -191,6 +237,13 @@ func (x *LookupResponse) GetDirectoryAgeMs() int64 {
 		return x.DirectoryAgeMs
 	}
 	return 0
+}
+
+func (x *LookupResponse) GetPool() *v11.Pool {
+	if x != nil {
+		return x.Pool
+	}
+	return nil
 }
 
 type Found struct {
@@ -1896,7 +1949,7 @@ func (x *WatchResponse) GetEvent() isWatchResponse_Event {
 	return nil
 }
 
-func (x *WatchResponse) GetMachine() *v11.Machine {
+func (x *WatchResponse) GetMachine() *v12.Machine {
 	if x != nil {
 		if x, ok := x.Event.(*WatchResponse_Machine); ok {
 			return x.Machine
@@ -1905,7 +1958,7 @@ func (x *WatchResponse) GetMachine() *v11.Machine {
 	return nil
 }
 
-func (x *WatchResponse) GetGone() *v11.MachineGone {
+func (x *WatchResponse) GetGone() *v12.MachineGone {
 	if x != nil {
 		if x, ok := x.Event.(*WatchResponse_Gone); ok {
 			return x.Gone
@@ -2013,7 +2066,7 @@ func (x *WatchResponse) GetVerdicts() *Verdicts {
 	return nil
 }
 
-func (x *WatchResponse) GetRouteDecisions() *v12.RouteDecisions {
+func (x *WatchResponse) GetRouteDecisions() *v13.RouteDecisions {
 	if x != nil {
 		if x, ok := x.Event.(*WatchResponse_RouteDecisions); ok {
 			return x.RouteDecisions
@@ -2071,11 +2124,11 @@ type isWatchResponse_Event interface {
 }
 
 type WatchResponse_Machine struct {
-	Machine *v11.Machine `protobuf:"bytes,3,opt,name=machine,proto3,oneof"` // upsert
+	Machine *v12.Machine `protobuf:"bytes,3,opt,name=machine,proto3,oneof"` // upsert
 }
 
 type WatchResponse_Gone struct {
-	Gone *v11.MachineGone `protobuf:"bytes,4,opt,name=gone,proto3,oneof"`
+	Gone *v12.MachineGone `protobuf:"bytes,4,opt,name=gone,proto3,oneof"`
 }
 
 type WatchResponse_Reset_ struct {
@@ -2123,7 +2176,7 @@ type WatchResponse_Verdicts struct {
 }
 
 type WatchResponse_RouteDecisions struct {
-	RouteDecisions *v12.RouteDecisions `protobuf:"bytes,20,opt,name=route_decisions,json=routeDecisions,proto3,oneof"` // only with keeps_routes: before the first machine, and after each change
+	RouteDecisions *v13.RouteDecisions `protobuf:"bytes,20,opt,name=route_decisions,json=routeDecisions,proto3,oneof"` // only with keeps_routes: before the first machine, and after each change
 }
 
 type WatchResponse_RouteQuery struct {
@@ -2816,7 +2869,7 @@ func (*ListAppHealthRequest) Descriptor() ([]byte, []int) {
 type ListAppHealthResponse struct {
 	state         protoimpl.MessageState       `protogen:"open.v1"`
 	App           string                       `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
-	Regions       map[string]*v11.MachineCount `protobuf:"bytes,2,rep,name=regions,proto3" json:"regions,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Regions       map[string]*v12.MachineCount `protobuf:"bytes,2,rep,name=regions,proto3" json:"regions,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Unknown       []string                     `protobuf:"bytes,3,rep,name=unknown,proto3" json:"unknown,omitempty"` // regions that last reported the app, and were not counted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2859,7 +2912,7 @@ func (x *ListAppHealthResponse) GetApp() string {
 	return ""
 }
 
-func (x *ListAppHealthResponse) GetRegions() map[string]*v11.MachineCount {
+func (x *ListAppHealthResponse) GetRegions() map[string]*v12.MachineCount {
 	if x != nil {
 		return x.Regions
 	}
@@ -3825,8 +3878,8 @@ type Process struct {
 	State         string                 `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`                                // alive, suspected, dead, restarting, draining, stopped, unreachable
 	StateAgeMs    int64                  `protobuf:"varint,6,opt,name=state_age_ms,json=stateAgeMs,proto3" json:"state_age_ms,omitempty"` // unless it is alive; zero if unknown
 	Because       string                 `protobuf:"bytes,7,opt,name=because,proto3" json:"because,omitempty"`                            // why it needs attention; empty if it needs none
-	NodeStatus    *v11.StatusResponse    `protobuf:"bytes,8,opt,name=node_status,json=nodeStatus,proto3" json:"node_status,omitempty"`    // without its members, but for one gateway of each region
-	GlobalStatus  *v12.StatusResponse    `protobuf:"bytes,9,opt,name=global_status,json=globalStatus,proto3" json:"global_status,omitempty"`
+	NodeStatus    *v12.StatusResponse    `protobuf:"bytes,8,opt,name=node_status,json=nodeStatus,proto3" json:"node_status,omitempty"`    // without its members, but for one gateway of each region
+	GlobalStatus  *v13.StatusResponse    `protobuf:"bytes,9,opt,name=global_status,json=globalStatus,proto3" json:"global_status,omitempty"`
 	RouterStatus  *StatusResponse        `protobuf:"bytes,10,opt,name=router_status,json=routerStatus,proto3" json:"router_status,omitempty"`
 	EdgeReport    *EdgeReport            `protobuf:"bytes,11,opt,name=edge_report,json=edgeReport,proto3" json:"edge_report,omitempty"`
 	Joined        bool                   `protobuf:"varint,12,opt,name=joined,proto3" json:"joined,omitempty"`          // its certificate is from the fleet's issuer
@@ -3917,14 +3970,14 @@ func (x *Process) GetBecause() string {
 	return ""
 }
 
-func (x *Process) GetNodeStatus() *v11.StatusResponse {
+func (x *Process) GetNodeStatus() *v12.StatusResponse {
 	if x != nil {
 		return x.NodeStatus
 	}
 	return nil
 }
 
-func (x *Process) GetGlobalStatus() *v12.StatusResponse {
+func (x *Process) GetGlobalStatus() *v13.StatusResponse {
 	if x != nil {
 		return x.GlobalStatus
 	}
@@ -5320,14 +5373,20 @@ var File_firebreak_router_v1_router_proto protoreflect.FileDescriptor
 
 const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\n" +
-	" firebreak/router/v1/router.proto\x12\x13firebreak.router.v1\x1a\"firebreak/cluster/v1/cluster.proto\x1a&firebreak/directory/v1/directory.proto\x1a firebreak/region/v1/region.proto\"!\n" +
+	" firebreak/router/v1/router.proto\x12\x13firebreak.router.v1\x1a\"firebreak/cluster/v1/cluster.proto\x1a&firebreak/directory/v1/directory.proto\x1a\x1cfirebreak/pool/v1/pool.proto\x1a firebreak/region/v1/region.proto\"\xb6\x01\n" +
 	"\rLookupRequest\x12\x10\n" +
-	"\x03app\x18\x01 \x01(\tR\x03app\"\xc8\x01\n" +
+	"\x03app\x18\x01 \x01(\tR\x03app\x12\x12\n" +
+	"\x04home\x18\x02 \x01(\tR\x04home\x128\n" +
+	"\bfailover\x18\x03 \x01(\v2\x1c.firebreak.router.v1.RegionsR\bfailover\x12\x18\n" +
+	"\aservice\x18\x04 \x01(\tR\aservice\x12\x10\n" +
+	"\x03tag\x18\x05 \x01(\tR\x03tag\x12\x19\n" +
+	"\bone_host\x18\x06 \x01(\bR\aoneHost\"\xf5\x01\n" +
 	"\x0eLookupResponse\x124\n" +
 	"\aregions\x18\x01 \x03(\v2\x1a.firebreak.router.v1.FoundR\aregions\x12\x1a\n" +
 	"\bcomplete\x18\x02 \x01(\bR\bcomplete\x12:\n" +
 	"\bcoverage\x18\x03 \x03(\v2\x1e.firebreak.cluster.v1.CoverageR\bcoverage\x12(\n" +
-	"\x10directory_age_ms\x18\x04 \x01(\x03R\x0edirectoryAgeMs\"\xb9\x01\n" +
+	"\x10directory_age_ms\x18\x04 \x01(\x03R\x0edirectoryAgeMs\x12+\n" +
+	"\x04pool\x18\x05 \x01(\v2\x17.firebreak.pool.v1.PoolR\x04pool\"\xb9\x01\n" +
 	"\x05Found\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x14\n" +
 	"\x05class\x18\x02 \x01(\rR\x05class\x12\x1a\n" +
@@ -5861,132 +5920,135 @@ var file_firebreak_router_v1_router_proto_goTypes = []any{
 	nil,                               // 70: firebreak.router.v1.ListAppHealthResponse.RegionsEntry
 	nil,                               // 71: firebreak.router.v1.Trouble.ArgsEntry
 	(*v1.Coverage)(nil),               // 72: firebreak.cluster.v1.Coverage
-	(*v1.Value)(nil),                  // 73: firebreak.cluster.v1.Value
-	(*v1.Row)(nil),                    // 74: firebreak.cluster.v1.Row
-	(*v1.Facts)(nil),                  // 75: firebreak.cluster.v1.Facts
-	(*v1.Instance)(nil),               // 76: firebreak.cluster.v1.Instance
-	(*v11.Machine)(nil),               // 77: firebreak.region.v1.Machine
-	(*v11.MachineGone)(nil),           // 78: firebreak.region.v1.MachineGone
-	(*v12.RouteDecisions)(nil),        // 79: firebreak.global.v1.RouteDecisions
-	(*v1.Point)(nil),                  // 80: firebreak.cluster.v1.Point
-	(*v11.StatusResponse)(nil),        // 81: firebreak.region.v1.StatusResponse
-	(*v12.StatusResponse)(nil),        // 82: firebreak.global.v1.StatusResponse
-	(*v1.Certificate)(nil),            // 83: firebreak.cluster.v1.Certificate
-	(*v11.MachineCount)(nil),          // 84: firebreak.region.v1.MachineCount
+	(*v11.Pool)(nil),                  // 73: firebreak.pool.v1.Pool
+	(*v1.Value)(nil),                  // 74: firebreak.cluster.v1.Value
+	(*v1.Row)(nil),                    // 75: firebreak.cluster.v1.Row
+	(*v1.Facts)(nil),                  // 76: firebreak.cluster.v1.Facts
+	(*v1.Instance)(nil),               // 77: firebreak.cluster.v1.Instance
+	(*v12.Machine)(nil),               // 78: firebreak.region.v1.Machine
+	(*v12.MachineGone)(nil),           // 79: firebreak.region.v1.MachineGone
+	(*v13.RouteDecisions)(nil),        // 80: firebreak.global.v1.RouteDecisions
+	(*v1.Point)(nil),                  // 81: firebreak.cluster.v1.Point
+	(*v12.StatusResponse)(nil),        // 82: firebreak.region.v1.StatusResponse
+	(*v13.StatusResponse)(nil),        // 83: firebreak.global.v1.StatusResponse
+	(*v1.Certificate)(nil),            // 84: firebreak.cluster.v1.Certificate
+	(*v12.MachineCount)(nil),          // 85: firebreak.region.v1.MachineCount
 }
 var file_firebreak_router_v1_router_proto_depIdxs = []int32{
-	3,  // 0: firebreak.router.v1.LookupResponse.regions:type_name -> firebreak.router.v1.Found
-	72, // 1: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
-	73, // 2: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
-	5,  // 3: firebreak.router.v1.QueryRequest.regions:type_name -> firebreak.router.v1.Regions
-	0,  // 4: firebreak.router.v1.QueryRequest.policy:type_name -> firebreak.router.v1.Policy
-	74, // 5: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
-	7,  // 6: firebreak.router.v1.QueryResponse.end:type_name -> firebreak.router.v1.QueryEnd
-	72, // 7: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
-	9,  // 8: firebreak.router.v1.WatchRequest.hello:type_name -> firebreak.router.v1.WatchHello
-	19, // 9: firebreak.router.v1.WatchRequest.ack:type_name -> firebreak.router.v1.WatchAck
-	14, // 10: firebreak.router.v1.WatchRequest.report:type_name -> firebreak.router.v1.EdgeReport
-	11, // 11: firebreak.router.v1.WatchRequest.answer:type_name -> firebreak.router.v1.BatchAnswer
-	12, // 12: firebreak.router.v1.WatchRequest.goodbye:type_name -> firebreak.router.v1.Goodbye
-	13, // 13: firebreak.router.v1.WatchRequest.confirmation:type_name -> firebreak.router.v1.Confirmation
-	10, // 14: firebreak.router.v1.WatchRequest.progress:type_name -> firebreak.router.v1.CheckProgress
-	66, // 15: firebreak.router.v1.WatchRequest.route_table:type_name -> firebreak.router.v1.RouteTable
-	5,  // 16: firebreak.router.v1.WatchHello.failover:type_name -> firebreak.router.v1.Regions
-	75, // 17: firebreak.router.v1.EdgeReport.facts:type_name -> firebreak.cluster.v1.Facts
-	17, // 18: firebreak.router.v1.EdgeReport.place:type_name -> firebreak.router.v1.Place
-	18, // 19: firebreak.router.v1.EdgeReport.spills:type_name -> firebreak.router.v1.Spill
-	76, // 20: firebreak.router.v1.EdgeReport.instance:type_name -> firebreak.cluster.v1.Instance
-	15, // 21: firebreak.router.v1.EdgeReport.probe_findings:type_name -> firebreak.router.v1.ProbeFinding
-	16, // 22: firebreak.router.v1.EdgeReport.closed_paths:type_name -> firebreak.router.v1.ClosedPath
-	5,  // 23: firebreak.router.v1.Place.failover:type_name -> firebreak.router.v1.Regions
-	77, // 24: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
-	78, // 25: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
-	26, // 26: firebreak.router.v1.WatchResponse.reset:type_name -> firebreak.router.v1.RegionReset
-	30, // 27: firebreak.router.v1.WatchResponse.synced:type_name -> firebreak.router.v1.RegionSynced
-	32, // 28: firebreak.router.v1.WatchResponse.status:type_name -> firebreak.router.v1.RegionStatus
-	31, // 29: firebreak.router.v1.WatchResponse.app_synced:type_name -> firebreak.router.v1.AppSynced
-	27, // 30: firebreak.router.v1.WatchResponse.bookmark:type_name -> firebreak.router.v1.Bookmark
-	29, // 31: firebreak.router.v1.WatchResponse.list:type_name -> firebreak.router.v1.ListStatus
-	28, // 32: firebreak.router.v1.WatchResponse.left:type_name -> firebreak.router.v1.AppLeft
-	24, // 33: firebreak.router.v1.WatchResponse.batch_end:type_name -> firebreak.router.v1.BatchEnd
-	25, // 34: firebreak.router.v1.WatchResponse.held:type_name -> firebreak.router.v1.MachineHeld
-	23, // 35: firebreak.router.v1.WatchResponse.region_list:type_name -> firebreak.router.v1.RegionList
-	21, // 36: firebreak.router.v1.WatchResponse.verdicts:type_name -> firebreak.router.v1.Verdicts
-	79, // 37: firebreak.router.v1.WatchResponse.route_decisions:type_name -> firebreak.global.v1.RouteDecisions
-	65, // 38: firebreak.router.v1.WatchResponse.route_query:type_name -> firebreak.router.v1.RouteQuery
-	80, // 39: firebreak.router.v1.WatchResponse.worker_position:type_name -> firebreak.cluster.v1.Point
-	22, // 40: firebreak.router.v1.Verdicts.denied_machines:type_name -> firebreak.router.v1.DeniedMachine
-	37, // 41: firebreak.router.v1.RegionList.regions:type_name -> firebreak.router.v1.RegionInfo
-	69, // 42: firebreak.router.v1.RegionList.removals:type_name -> firebreak.router.v1.RegionList.RemovalsEntry
-	72, // 43: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
-	72, // 44: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
-	70, // 45: firebreak.router.v1.ListAppHealthResponse.regions:type_name -> firebreak.router.v1.ListAppHealthResponse.RegionsEntry
-	37, // 46: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	72, // 47: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
-	38, // 48: firebreak.router.v1.RegionInfo.transit:type_name -> firebreak.router.v1.Transit
-	37, // 49: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	14, // 50: firebreak.router.v1.StatusResponse.edge_reports:type_name -> firebreak.router.v1.EdgeReport
-	75, // 51: firebreak.router.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
-	41, // 52: firebreak.router.v1.StatusResponse.roster:type_name -> firebreak.router.v1.RosterEntry
-	49, // 53: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
-	50, // 54: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
-	48, // 55: firebreak.router.v1.FleetResponse.runway:type_name -> firebreak.router.v1.Runway
-	50, // 56: firebreak.router.v1.FleetResponse.warnings:type_name -> firebreak.router.v1.Trouble
-	81, // 57: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
-	82, // 58: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
-	40, // 59: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
-	14, // 60: firebreak.router.v1.Process.edge_report:type_name -> firebreak.router.v1.EdgeReport
-	83, // 61: firebreak.router.v1.Process.certificate:type_name -> firebreak.cluster.v1.Certificate
-	71, // 62: firebreak.router.v1.Trouble.args:type_name -> firebreak.router.v1.Trouble.ArgsEntry
-	51, // 63: firebreak.router.v1.Trouble.steps:type_name -> firebreak.router.v1.Step
-	50, // 64: firebreak.router.v1.Trouble.effects:type_name -> firebreak.router.v1.Trouble
-	54, // 65: firebreak.router.v1.ListCanariesResponse.canaries:type_name -> firebreak.router.v1.Canary
-	55, // 66: firebreak.router.v1.ListCanariesResponse.holds:type_name -> firebreak.router.v1.Hold
-	55, // 67: firebreak.router.v1.ReleaseHoldResponse.holds:type_name -> firebreak.router.v1.Hold
-	55, // 68: firebreak.router.v1.DenyHoldResponse.holds:type_name -> firebreak.router.v1.Hold
-	62, // 69: firebreak.router.v1.ExchangeAcmeEdgesResponse.edges:type_name -> firebreak.router.v1.AcmeEdge
-	65, // 70: firebreak.router.v1.GetRoutesRequest.query:type_name -> firebreak.router.v1.RouteQuery
-	66, // 71: firebreak.router.v1.GetRoutesResponse.table:type_name -> firebreak.router.v1.RouteTable
-	67, // 72: firebreak.router.v1.RouteTable.routes:type_name -> firebreak.router.v1.Route
-	68, // 73: firebreak.router.v1.RouteTable.refused:type_name -> firebreak.router.v1.RefusedClaim
-	67, // 74: firebreak.router.v1.RefusedClaim.claim:type_name -> firebreak.router.v1.Route
-	67, // 75: firebreak.router.v1.RefusedClaim.holder:type_name -> firebreak.router.v1.Route
-	84, // 76: firebreak.router.v1.ListAppHealthResponse.RegionsEntry.value:type_name -> firebreak.region.v1.MachineCount
-	1,  // 77: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
-	4,  // 78: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
-	8,  // 79: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
-	8,  // 80: firebreak.router.v1.RouterService.WatchHome:input_type -> firebreak.router.v1.WatchRequest
-	33, // 81: firebreak.router.v1.RouterService.ListAppHealth:input_type -> firebreak.router.v1.ListAppHealthRequest
-	35, // 82: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
-	39, // 83: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
-	46, // 84: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
-	42, // 85: firebreak.router.v1.RouterService.Forget:input_type -> firebreak.router.v1.ForgetRequest
-	44, // 86: firebreak.router.v1.RouterService.ReportStop:input_type -> firebreak.router.v1.ReportStopRequest
-	52, // 87: firebreak.router.v1.RouterService.ListCanaries:input_type -> firebreak.router.v1.ListCanariesRequest
-	56, // 88: firebreak.router.v1.RouterService.ReleaseHold:input_type -> firebreak.router.v1.ReleaseHoldRequest
-	58, // 89: firebreak.router.v1.RouterService.DenyHold:input_type -> firebreak.router.v1.DenyHoldRequest
-	63, // 90: firebreak.router.v1.RouterService.GetRoutes:input_type -> firebreak.router.v1.GetRoutesRequest
-	60, // 91: firebreak.router.v1.RouterService.ExchangeAcmeEdges:input_type -> firebreak.router.v1.ExchangeAcmeEdgesRequest
-	2,  // 92: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
-	6,  // 93: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
-	20, // 94: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
-	20, // 95: firebreak.router.v1.RouterService.WatchHome:output_type -> firebreak.router.v1.WatchResponse
-	34, // 96: firebreak.router.v1.RouterService.ListAppHealth:output_type -> firebreak.router.v1.ListAppHealthResponse
-	36, // 97: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
-	40, // 98: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
-	47, // 99: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
-	43, // 100: firebreak.router.v1.RouterService.Forget:output_type -> firebreak.router.v1.ForgetResponse
-	45, // 101: firebreak.router.v1.RouterService.ReportStop:output_type -> firebreak.router.v1.ReportStopResponse
-	53, // 102: firebreak.router.v1.RouterService.ListCanaries:output_type -> firebreak.router.v1.ListCanariesResponse
-	57, // 103: firebreak.router.v1.RouterService.ReleaseHold:output_type -> firebreak.router.v1.ReleaseHoldResponse
-	59, // 104: firebreak.router.v1.RouterService.DenyHold:output_type -> firebreak.router.v1.DenyHoldResponse
-	64, // 105: firebreak.router.v1.RouterService.GetRoutes:output_type -> firebreak.router.v1.GetRoutesResponse
-	61, // 106: firebreak.router.v1.RouterService.ExchangeAcmeEdges:output_type -> firebreak.router.v1.ExchangeAcmeEdgesResponse
-	92, // [92:107] is the sub-list for method output_type
-	77, // [77:92] is the sub-list for method input_type
-	77, // [77:77] is the sub-list for extension type_name
-	77, // [77:77] is the sub-list for extension extendee
-	0,  // [0:77] is the sub-list for field type_name
+	5,  // 0: firebreak.router.v1.LookupRequest.failover:type_name -> firebreak.router.v1.Regions
+	3,  // 1: firebreak.router.v1.LookupResponse.regions:type_name -> firebreak.router.v1.Found
+	72, // 2: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
+	73, // 3: firebreak.router.v1.LookupResponse.pool:type_name -> firebreak.pool.v1.Pool
+	74, // 4: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	5,  // 5: firebreak.router.v1.QueryRequest.regions:type_name -> firebreak.router.v1.Regions
+	0,  // 6: firebreak.router.v1.QueryRequest.policy:type_name -> firebreak.router.v1.Policy
+	75, // 7: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
+	7,  // 8: firebreak.router.v1.QueryResponse.end:type_name -> firebreak.router.v1.QueryEnd
+	72, // 9: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
+	9,  // 10: firebreak.router.v1.WatchRequest.hello:type_name -> firebreak.router.v1.WatchHello
+	19, // 11: firebreak.router.v1.WatchRequest.ack:type_name -> firebreak.router.v1.WatchAck
+	14, // 12: firebreak.router.v1.WatchRequest.report:type_name -> firebreak.router.v1.EdgeReport
+	11, // 13: firebreak.router.v1.WatchRequest.answer:type_name -> firebreak.router.v1.BatchAnswer
+	12, // 14: firebreak.router.v1.WatchRequest.goodbye:type_name -> firebreak.router.v1.Goodbye
+	13, // 15: firebreak.router.v1.WatchRequest.confirmation:type_name -> firebreak.router.v1.Confirmation
+	10, // 16: firebreak.router.v1.WatchRequest.progress:type_name -> firebreak.router.v1.CheckProgress
+	66, // 17: firebreak.router.v1.WatchRequest.route_table:type_name -> firebreak.router.v1.RouteTable
+	5,  // 18: firebreak.router.v1.WatchHello.failover:type_name -> firebreak.router.v1.Regions
+	76, // 19: firebreak.router.v1.EdgeReport.facts:type_name -> firebreak.cluster.v1.Facts
+	17, // 20: firebreak.router.v1.EdgeReport.place:type_name -> firebreak.router.v1.Place
+	18, // 21: firebreak.router.v1.EdgeReport.spills:type_name -> firebreak.router.v1.Spill
+	77, // 22: firebreak.router.v1.EdgeReport.instance:type_name -> firebreak.cluster.v1.Instance
+	15, // 23: firebreak.router.v1.EdgeReport.probe_findings:type_name -> firebreak.router.v1.ProbeFinding
+	16, // 24: firebreak.router.v1.EdgeReport.closed_paths:type_name -> firebreak.router.v1.ClosedPath
+	5,  // 25: firebreak.router.v1.Place.failover:type_name -> firebreak.router.v1.Regions
+	78, // 26: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
+	79, // 27: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
+	26, // 28: firebreak.router.v1.WatchResponse.reset:type_name -> firebreak.router.v1.RegionReset
+	30, // 29: firebreak.router.v1.WatchResponse.synced:type_name -> firebreak.router.v1.RegionSynced
+	32, // 30: firebreak.router.v1.WatchResponse.status:type_name -> firebreak.router.v1.RegionStatus
+	31, // 31: firebreak.router.v1.WatchResponse.app_synced:type_name -> firebreak.router.v1.AppSynced
+	27, // 32: firebreak.router.v1.WatchResponse.bookmark:type_name -> firebreak.router.v1.Bookmark
+	29, // 33: firebreak.router.v1.WatchResponse.list:type_name -> firebreak.router.v1.ListStatus
+	28, // 34: firebreak.router.v1.WatchResponse.left:type_name -> firebreak.router.v1.AppLeft
+	24, // 35: firebreak.router.v1.WatchResponse.batch_end:type_name -> firebreak.router.v1.BatchEnd
+	25, // 36: firebreak.router.v1.WatchResponse.held:type_name -> firebreak.router.v1.MachineHeld
+	23, // 37: firebreak.router.v1.WatchResponse.region_list:type_name -> firebreak.router.v1.RegionList
+	21, // 38: firebreak.router.v1.WatchResponse.verdicts:type_name -> firebreak.router.v1.Verdicts
+	80, // 39: firebreak.router.v1.WatchResponse.route_decisions:type_name -> firebreak.global.v1.RouteDecisions
+	65, // 40: firebreak.router.v1.WatchResponse.route_query:type_name -> firebreak.router.v1.RouteQuery
+	81, // 41: firebreak.router.v1.WatchResponse.worker_position:type_name -> firebreak.cluster.v1.Point
+	22, // 42: firebreak.router.v1.Verdicts.denied_machines:type_name -> firebreak.router.v1.DeniedMachine
+	37, // 43: firebreak.router.v1.RegionList.regions:type_name -> firebreak.router.v1.RegionInfo
+	69, // 44: firebreak.router.v1.RegionList.removals:type_name -> firebreak.router.v1.RegionList.RemovalsEntry
+	72, // 45: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
+	72, // 46: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
+	70, // 47: firebreak.router.v1.ListAppHealthResponse.regions:type_name -> firebreak.router.v1.ListAppHealthResponse.RegionsEntry
+	37, // 48: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
+	72, // 49: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
+	38, // 50: firebreak.router.v1.RegionInfo.transit:type_name -> firebreak.router.v1.Transit
+	37, // 51: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
+	14, // 52: firebreak.router.v1.StatusResponse.edge_reports:type_name -> firebreak.router.v1.EdgeReport
+	76, // 53: firebreak.router.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
+	41, // 54: firebreak.router.v1.StatusResponse.roster:type_name -> firebreak.router.v1.RosterEntry
+	49, // 55: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
+	50, // 56: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
+	48, // 57: firebreak.router.v1.FleetResponse.runway:type_name -> firebreak.router.v1.Runway
+	50, // 58: firebreak.router.v1.FleetResponse.warnings:type_name -> firebreak.router.v1.Trouble
+	82, // 59: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
+	83, // 60: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
+	40, // 61: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
+	14, // 62: firebreak.router.v1.Process.edge_report:type_name -> firebreak.router.v1.EdgeReport
+	84, // 63: firebreak.router.v1.Process.certificate:type_name -> firebreak.cluster.v1.Certificate
+	71, // 64: firebreak.router.v1.Trouble.args:type_name -> firebreak.router.v1.Trouble.ArgsEntry
+	51, // 65: firebreak.router.v1.Trouble.steps:type_name -> firebreak.router.v1.Step
+	50, // 66: firebreak.router.v1.Trouble.effects:type_name -> firebreak.router.v1.Trouble
+	54, // 67: firebreak.router.v1.ListCanariesResponse.canaries:type_name -> firebreak.router.v1.Canary
+	55, // 68: firebreak.router.v1.ListCanariesResponse.holds:type_name -> firebreak.router.v1.Hold
+	55, // 69: firebreak.router.v1.ReleaseHoldResponse.holds:type_name -> firebreak.router.v1.Hold
+	55, // 70: firebreak.router.v1.DenyHoldResponse.holds:type_name -> firebreak.router.v1.Hold
+	62, // 71: firebreak.router.v1.ExchangeAcmeEdgesResponse.edges:type_name -> firebreak.router.v1.AcmeEdge
+	65, // 72: firebreak.router.v1.GetRoutesRequest.query:type_name -> firebreak.router.v1.RouteQuery
+	66, // 73: firebreak.router.v1.GetRoutesResponse.table:type_name -> firebreak.router.v1.RouteTable
+	67, // 74: firebreak.router.v1.RouteTable.routes:type_name -> firebreak.router.v1.Route
+	68, // 75: firebreak.router.v1.RouteTable.refused:type_name -> firebreak.router.v1.RefusedClaim
+	67, // 76: firebreak.router.v1.RefusedClaim.claim:type_name -> firebreak.router.v1.Route
+	67, // 77: firebreak.router.v1.RefusedClaim.holder:type_name -> firebreak.router.v1.Route
+	85, // 78: firebreak.router.v1.ListAppHealthResponse.RegionsEntry.value:type_name -> firebreak.region.v1.MachineCount
+	1,  // 79: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
+	4,  // 80: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
+	8,  // 81: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
+	8,  // 82: firebreak.router.v1.RouterService.WatchHome:input_type -> firebreak.router.v1.WatchRequest
+	33, // 83: firebreak.router.v1.RouterService.ListAppHealth:input_type -> firebreak.router.v1.ListAppHealthRequest
+	35, // 84: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
+	39, // 85: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
+	46, // 86: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
+	42, // 87: firebreak.router.v1.RouterService.Forget:input_type -> firebreak.router.v1.ForgetRequest
+	44, // 88: firebreak.router.v1.RouterService.ReportStop:input_type -> firebreak.router.v1.ReportStopRequest
+	52, // 89: firebreak.router.v1.RouterService.ListCanaries:input_type -> firebreak.router.v1.ListCanariesRequest
+	56, // 90: firebreak.router.v1.RouterService.ReleaseHold:input_type -> firebreak.router.v1.ReleaseHoldRequest
+	58, // 91: firebreak.router.v1.RouterService.DenyHold:input_type -> firebreak.router.v1.DenyHoldRequest
+	63, // 92: firebreak.router.v1.RouterService.GetRoutes:input_type -> firebreak.router.v1.GetRoutesRequest
+	60, // 93: firebreak.router.v1.RouterService.ExchangeAcmeEdges:input_type -> firebreak.router.v1.ExchangeAcmeEdgesRequest
+	2,  // 94: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
+	6,  // 95: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
+	20, // 96: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
+	20, // 97: firebreak.router.v1.RouterService.WatchHome:output_type -> firebreak.router.v1.WatchResponse
+	34, // 98: firebreak.router.v1.RouterService.ListAppHealth:output_type -> firebreak.router.v1.ListAppHealthResponse
+	36, // 99: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
+	40, // 100: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
+	47, // 101: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
+	43, // 102: firebreak.router.v1.RouterService.Forget:output_type -> firebreak.router.v1.ForgetResponse
+	45, // 103: firebreak.router.v1.RouterService.ReportStop:output_type -> firebreak.router.v1.ReportStopResponse
+	53, // 104: firebreak.router.v1.RouterService.ListCanaries:output_type -> firebreak.router.v1.ListCanariesResponse
+	57, // 105: firebreak.router.v1.RouterService.ReleaseHold:output_type -> firebreak.router.v1.ReleaseHoldResponse
+	59, // 106: firebreak.router.v1.RouterService.DenyHold:output_type -> firebreak.router.v1.DenyHoldResponse
+	64, // 107: firebreak.router.v1.RouterService.GetRoutes:output_type -> firebreak.router.v1.GetRoutesResponse
+	61, // 108: firebreak.router.v1.RouterService.ExchangeAcmeEdges:output_type -> firebreak.router.v1.ExchangeAcmeEdgesResponse
+	94, // [94:109] is the sub-list for method output_type
+	79, // [79:94] is the sub-list for method input_type
+	79, // [79:79] is the sub-list for extension type_name
+	79, // [79:79] is the sub-list for extension extendee
+	0,  // [0:79] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_router_v1_router_proto_init() }

@@ -44,11 +44,17 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 type RouterServiceClient interface {
-	// Lookup says in which regions an app runs, from memory.
+	// Lookup says in which regions an app runs. With a home, it also gives the pool that a proxy of that
+	// home would use now. It asks the regions for that, so do not call it for each request: a proxy
+	// follows its pools with firebreak.pool.v1.PoolService.
 	Lookup(ctx context.Context, in *LookupRequest, opts ...grpc.CallOption) (*LookupResponse, error)
 	// Query runs one read-only SELECT in each region that matters.
 	Query(ctx context.Context, in *QueryRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[QueryResponse], error)
 	// Watch follows apps across regions. Two-way, as in a region.
+	//
+	// It sends raw machines, whatever the hello's home is. Do not route traffic by Machine.routable: it
+	// leaves out weights, home_only, loopback addresses, drained and silent regions, and spills. A proxy
+	// gets finished pools from firebreak.pool.v1.PoolService, or once from Lookup.
 	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	Watch(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WatchRequest, WatchResponse], error)
 	// WatchHome is Watch for the home region alone, with verdicts: docs/reference/canary.md. It is for a
@@ -273,11 +279,17 @@ func (c *routerServiceClient) ExchangeAcmeEdges(ctx context.Context, in *Exchang
 // All implementations must embed UnimplementedRouterServiceServer
 // for forward compatibility.
 type RouterServiceServer interface {
-	// Lookup says in which regions an app runs, from memory.
+	// Lookup says in which regions an app runs. With a home, it also gives the pool that a proxy of that
+	// home would use now. It asks the regions for that, so do not call it for each request: a proxy
+	// follows its pools with firebreak.pool.v1.PoolService.
 	Lookup(context.Context, *LookupRequest) (*LookupResponse, error)
 	// Query runs one read-only SELECT in each region that matters.
 	Query(*QueryRequest, grpc.ServerStreamingServer[QueryResponse]) error
 	// Watch follows apps across regions. Two-way, as in a region.
+	//
+	// It sends raw machines, whatever the hello's home is. Do not route traffic by Machine.routable: it
+	// leaves out weights, home_only, loopback addresses, drained and silent regions, and spills. A proxy
+	// gets finished pools from firebreak.pool.v1.PoolService, or once from Lookup.
 	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	Watch(grpc.BidiStreamingServer[WatchRequest, WatchResponse]) error
 	// WatchHome is Watch for the home region alone, with verdicts: docs/reference/canary.md. It is for a
