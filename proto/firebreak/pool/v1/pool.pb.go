@@ -30,7 +30,7 @@ const (
 type WatchPoolsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Pools to follow: APP for the service http, or APP/SERVICE, APP+TAG or APP+TAG/SERVICE. The app need
-	// not exist. A stream follows at most 10,000. An invalid name ends the stream with INVALID_ARGUMENT.
+	// not exist. A stream follows at most 10,000. A name that the edge cannot follow comes back as a Refusal.
 	AddPools    []string `protobuf:"bytes,1,rep,name=add_pools,json=addPools,proto3" json:"add_pools,omitempty"`
 	RemovePools []string `protobuf:"bytes,2,rep,name=remove_pools,json=removePools,proto3" json:"remove_pools,omitempty"`
 	// The next three fields count only in the first message.
@@ -124,10 +124,11 @@ type WatchPoolsResponse struct {
 	More bool `protobuf:"varint,1,opt,name=more,proto3" json:"more,omitempty"`
 	// Pools that are new or have changed. The edge sends no pool before it knows the app, which usually
 	// takes milliseconds. Let a request for such a pool wait a moment, or answer 503.
-	Pools         []*Pool  `protobuf:"bytes,2,rep,name=pools,proto3" json:"pools,omitempty"`
-	RemovedPools  []string `protobuf:"bytes,3,rep,name=removed_pools,json=removedPools,proto3" json:"removed_pools,omitempty"` // names that you have removed, and pools that no route uses any more
-	Routes        *Routes  `protobuf:"bytes,4,opt,name=routes,proto3" json:"routes,omitempty"`                                 // set if they have changed
-	Check         *Check   `protobuf:"bytes,5,opt,name=check,proto3" json:"check,omitempty"`                                   // only for a canary, and only in the last part of an update
+	Pools         []*Pool    `protobuf:"bytes,2,rep,name=pools,proto3" json:"pools,omitempty"`
+	RemovedPools  []string   `protobuf:"bytes,3,rep,name=removed_pools,json=removedPools,proto3" json:"removed_pools,omitempty"` // names that you have removed, and pools that no route uses any more
+	Routes        *Routes    `protobuf:"bytes,4,opt,name=routes,proto3" json:"routes,omitempty"`                                 // set if they have changed
+	Check         *Check     `protobuf:"bytes,5,opt,name=check,proto3" json:"check,omitempty"`                                   // only for a canary, and only in the last part of an update
+	Refusals      []*Refusal `protobuf:"bytes,6,rep,name=refusals,proto3" json:"refusals,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -197,6 +198,66 @@ func (x *WatchPoolsResponse) GetCheck() *Check {
 	return nil
 }
 
+func (x *WatchPoolsResponse) GetRefusals() []*Refusal {
+	if x != nil {
+		return x.Refusals
+	}
+	return nil
+}
+
+// Refusal says why the edge does not follow a name of add_pools. The stream goes on.
+type Refusal struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Pool          string                 `protobuf:"bytes,1,opt,name=pool,proto3" json:"pool,omitempty"`
+	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"` // for people
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Refusal) Reset() {
+	*x = Refusal{}
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Refusal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Refusal) ProtoMessage() {}
+
+func (x *Refusal) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
+func (*Refusal) Descriptor() ([]byte, []int) {
+	return file_firebreak_pool_v1_pool_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Refusal) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
+}
+
+func (x *Refusal) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 // Pool is the machines that get the traffic of one service. For each request:
 //
 //  1. Draw one of the regions by its share.
@@ -229,7 +290,7 @@ type Pool struct {
 
 func (x *Pool) Reset() {
 	*x = Pool{}
-	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[2]
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -241,7 +302,7 @@ func (x *Pool) String() string {
 func (*Pool) ProtoMessage() {}
 
 func (x *Pool) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[2]
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -254,7 +315,7 @@ func (x *Pool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pool.ProtoReflect.Descriptor instead.
 func (*Pool) Descriptor() ([]byte, []int) {
-	return file_firebreak_pool_v1_pool_proto_rawDescGZIP(), []int{2}
+	return file_firebreak_pool_v1_pool_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Pool) GetName() string {
@@ -344,7 +405,7 @@ type Region struct {
 
 func (x *Region) Reset() {
 	*x = Region{}
-	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[3]
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -356,7 +417,7 @@ func (x *Region) String() string {
 func (*Region) ProtoMessage() {}
 
 func (x *Region) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[3]
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -369,7 +430,7 @@ func (x *Region) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Region.ProtoReflect.Descriptor instead.
 func (*Region) Descriptor() ([]byte, []int) {
-	return file_firebreak_pool_v1_pool_proto_rawDescGZIP(), []int{3}
+	return file_firebreak_pool_v1_pool_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Region) GetName() string {
@@ -406,7 +467,7 @@ type Endpoint struct {
 
 func (x *Endpoint) Reset() {
 	*x = Endpoint{}
-	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[4]
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -418,7 +479,7 @@ func (x *Endpoint) String() string {
 func (*Endpoint) ProtoMessage() {}
 
 func (x *Endpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[4]
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -431,7 +492,7 @@ func (x *Endpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Endpoint.ProtoReflect.Descriptor instead.
 func (*Endpoint) Descriptor() ([]byte, []int) {
-	return file_firebreak_pool_v1_pool_proto_rawDescGZIP(), []int{4}
+	return file_firebreak_pool_v1_pool_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Endpoint) GetKey() string {
@@ -507,7 +568,7 @@ func (x *Endpoint) GetTags() []string {
 // Without a route, answer 404 if complete is set, and 503 otherwise.
 type Routes struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
-	Complete bool                   `protobuf:"varint,1,opt,name=complete,proto3" json:"complete,omitempty"` // no route is missing; each message has the current value
+	Complete bool                   `protobuf:"varint,1,opt,name=complete,proto3" json:"complete,omitempty"` // false while a new edge still waits for the routes of some region; each message has it
 	// The other fields are changes. Apply them in this order.
 	Replace       bool     `protobuf:"varint,2,opt,name=replace,proto3" json:"replace,omitempty"`                              // drop all sites that you have
 	RemovedSites  []string `protobuf:"bytes,3,rep,name=removed_sites,json=removedSites,proto3" json:"removed_sites,omitempty"` // hosts
@@ -518,7 +579,7 @@ type Routes struct {
 
 func (x *Routes) Reset() {
 	*x = Routes{}
-	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[5]
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -530,7 +591,7 @@ func (x *Routes) String() string {
 func (*Routes) ProtoMessage() {}
 
 func (x *Routes) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[5]
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -543,7 +604,7 @@ func (x *Routes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Routes.ProtoReflect.Descriptor instead.
 func (*Routes) Descriptor() ([]byte, []int) {
-	return file_firebreak_pool_v1_pool_proto_rawDescGZIP(), []int{5}
+	return file_firebreak_pool_v1_pool_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Routes) GetComplete() bool {
@@ -584,7 +645,7 @@ type Site struct {
 
 func (x *Site) Reset() {
 	*x = Site{}
-	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[6]
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -596,7 +657,7 @@ func (x *Site) String() string {
 func (*Site) ProtoMessage() {}
 
 func (x *Site) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[6]
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -609,7 +670,7 @@ func (x *Site) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Site.ProtoReflect.Descriptor instead.
 func (*Site) Descriptor() ([]byte, []int) {
-	return file_firebreak_pool_v1_pool_proto_rawDescGZIP(), []int{6}
+	return file_firebreak_pool_v1_pool_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Site) GetHost() string {
@@ -637,7 +698,7 @@ type Route struct {
 
 func (x *Route) Reset() {
 	*x = Route{}
-	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[7]
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -649,7 +710,7 @@ func (x *Route) String() string {
 func (*Route) ProtoMessage() {}
 
 func (x *Route) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[7]
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -662,7 +723,7 @@ func (x *Route) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Route.ProtoReflect.Descriptor instead.
 func (*Route) Descriptor() ([]byte, []int) {
-	return file_firebreak_pool_v1_pool_proto_rawDescGZIP(), []int{7}
+	return file_firebreak_pool_v1_pool_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Route) GetPath() string {
@@ -701,7 +762,7 @@ type Check struct {
 
 func (x *Check) Reset() {
 	*x = Check{}
-	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[8]
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -713,7 +774,7 @@ func (x *Check) String() string {
 func (*Check) ProtoMessage() {}
 
 func (x *Check) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[8]
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -726,7 +787,7 @@ func (x *Check) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Check.ProtoReflect.Descriptor instead.
 func (*Check) Descriptor() ([]byte, []int) {
-	return file_firebreak_pool_v1_pool_proto_rawDescGZIP(), []int{8}
+	return file_firebreak_pool_v1_pool_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Check) GetId() uint64 {
@@ -753,7 +814,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[9]
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -765,7 +826,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[9]
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -778,7 +839,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_firebreak_pool_v1_pool_proto_rawDescGZIP(), []int{9}
+	return file_firebreak_pool_v1_pool_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Answer) GetCheck() uint64 {
@@ -806,13 +867,17 @@ const file_firebreak_pool_v1_pool_proto_rawDesc = "" +
 	"\x06client\x18\x03 \x01(\tR\x06client\x12\x16\n" +
 	"\x06routes\x18\x04 \x01(\bR\x06routes\x12\x16\n" +
 	"\x06canary\x18\x05 \x01(\bR\x06canary\x121\n" +
-	"\x06answer\x18\x06 \x01(\v2\x19.firebreak.pool.v1.AnswerR\x06answer\"\xdf\x01\n" +
+	"\x06answer\x18\x06 \x01(\v2\x19.firebreak.pool.v1.AnswerR\x06answer\"\x97\x02\n" +
 	"\x12WatchPoolsResponse\x12\x12\n" +
 	"\x04more\x18\x01 \x01(\bR\x04more\x12-\n" +
 	"\x05pools\x18\x02 \x03(\v2\x17.firebreak.pool.v1.PoolR\x05pools\x12#\n" +
 	"\rremoved_pools\x18\x03 \x03(\tR\fremovedPools\x121\n" +
 	"\x06routes\x18\x04 \x01(\v2\x19.firebreak.pool.v1.RoutesR\x06routes\x12.\n" +
-	"\x05check\x18\x05 \x01(\v2\x18.firebreak.pool.v1.CheckR\x05check\"\x93\x03\n" +
+	"\x05check\x18\x05 \x01(\v2\x18.firebreak.pool.v1.CheckR\x05check\x126\n" +
+	"\brefusals\x18\x06 \x03(\v2\x1a.firebreak.pool.v1.RefusalR\brefusals\"5\n" +
+	"\aRefusal\x12\x12\n" +
+	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x93\x03\n" +
 	"\x04Pool\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03app\x18\x02 \x01(\tR\x03app\x123\n" +
@@ -875,36 +940,38 @@ func file_firebreak_pool_v1_pool_proto_rawDescGZIP() []byte {
 	return file_firebreak_pool_v1_pool_proto_rawDescData
 }
 
-var file_firebreak_pool_v1_pool_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_firebreak_pool_v1_pool_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_firebreak_pool_v1_pool_proto_goTypes = []any{
 	(*WatchPoolsRequest)(nil),  // 0: firebreak.pool.v1.WatchPoolsRequest
 	(*WatchPoolsResponse)(nil), // 1: firebreak.pool.v1.WatchPoolsResponse
-	(*Pool)(nil),               // 2: firebreak.pool.v1.Pool
-	(*Region)(nil),             // 3: firebreak.pool.v1.Region
-	(*Endpoint)(nil),           // 4: firebreak.pool.v1.Endpoint
-	(*Routes)(nil),             // 5: firebreak.pool.v1.Routes
-	(*Site)(nil),               // 6: firebreak.pool.v1.Site
-	(*Route)(nil),              // 7: firebreak.pool.v1.Route
-	(*Check)(nil),              // 8: firebreak.pool.v1.Check
-	(*Answer)(nil),             // 9: firebreak.pool.v1.Answer
+	(*Refusal)(nil),            // 2: firebreak.pool.v1.Refusal
+	(*Pool)(nil),               // 3: firebreak.pool.v1.Pool
+	(*Region)(nil),             // 4: firebreak.pool.v1.Region
+	(*Endpoint)(nil),           // 5: firebreak.pool.v1.Endpoint
+	(*Routes)(nil),             // 6: firebreak.pool.v1.Routes
+	(*Site)(nil),               // 7: firebreak.pool.v1.Site
+	(*Route)(nil),              // 8: firebreak.pool.v1.Route
+	(*Check)(nil),              // 9: firebreak.pool.v1.Check
+	(*Answer)(nil),             // 10: firebreak.pool.v1.Answer
 }
 var file_firebreak_pool_v1_pool_proto_depIdxs = []int32{
-	9,  // 0: firebreak.pool.v1.WatchPoolsRequest.answer:type_name -> firebreak.pool.v1.Answer
-	2,  // 1: firebreak.pool.v1.WatchPoolsResponse.pools:type_name -> firebreak.pool.v1.Pool
-	5,  // 2: firebreak.pool.v1.WatchPoolsResponse.routes:type_name -> firebreak.pool.v1.Routes
-	8,  // 3: firebreak.pool.v1.WatchPoolsResponse.check:type_name -> firebreak.pool.v1.Check
-	3,  // 4: firebreak.pool.v1.Pool.regions:type_name -> firebreak.pool.v1.Region
-	4,  // 5: firebreak.pool.v1.Pool.endpoints:type_name -> firebreak.pool.v1.Endpoint
-	4,  // 6: firebreak.pool.v1.Pool.asleep:type_name -> firebreak.pool.v1.Endpoint
-	6,  // 7: firebreak.pool.v1.Routes.sites:type_name -> firebreak.pool.v1.Site
-	7,  // 8: firebreak.pool.v1.Site.routes:type_name -> firebreak.pool.v1.Route
-	0,  // 9: firebreak.pool.v1.PoolService.WatchPools:input_type -> firebreak.pool.v1.WatchPoolsRequest
-	1,  // 10: firebreak.pool.v1.PoolService.WatchPools:output_type -> firebreak.pool.v1.WatchPoolsResponse
-	10, // [10:11] is the sub-list for method output_type
-	9,  // [9:10] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	10, // 0: firebreak.pool.v1.WatchPoolsRequest.answer:type_name -> firebreak.pool.v1.Answer
+	3,  // 1: firebreak.pool.v1.WatchPoolsResponse.pools:type_name -> firebreak.pool.v1.Pool
+	6,  // 2: firebreak.pool.v1.WatchPoolsResponse.routes:type_name -> firebreak.pool.v1.Routes
+	9,  // 3: firebreak.pool.v1.WatchPoolsResponse.check:type_name -> firebreak.pool.v1.Check
+	2,  // 4: firebreak.pool.v1.WatchPoolsResponse.refusals:type_name -> firebreak.pool.v1.Refusal
+	4,  // 5: firebreak.pool.v1.Pool.regions:type_name -> firebreak.pool.v1.Region
+	5,  // 6: firebreak.pool.v1.Pool.endpoints:type_name -> firebreak.pool.v1.Endpoint
+	5,  // 7: firebreak.pool.v1.Pool.asleep:type_name -> firebreak.pool.v1.Endpoint
+	7,  // 8: firebreak.pool.v1.Routes.sites:type_name -> firebreak.pool.v1.Site
+	8,  // 9: firebreak.pool.v1.Site.routes:type_name -> firebreak.pool.v1.Route
+	0,  // 10: firebreak.pool.v1.PoolService.WatchPools:input_type -> firebreak.pool.v1.WatchPoolsRequest
+	1,  // 11: firebreak.pool.v1.PoolService.WatchPools:output_type -> firebreak.pool.v1.WatchPoolsResponse
+	11, // [11:12] is the sub-list for method output_type
+	10, // [10:11] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_pool_v1_pool_proto_init() }
@@ -918,7 +985,7 @@ func file_firebreak_pool_v1_pool_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_pool_v1_pool_proto_rawDesc), len(file_firebreak_pool_v1_pool_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
