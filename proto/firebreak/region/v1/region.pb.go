@@ -32,7 +32,7 @@ const (
 	MachineState_MACHINE_STATE_UNSPECIFIED MachineState = 0
 	MachineState_MACHINE_STATE_STARTING    MachineState = 1
 	MachineState_MACHINE_STATE_STARTED     MachineState = 2
-	MachineState_MACHINE_STATE_STOPPING    MachineState = 3
+	MachineState_MACHINE_STATE_STOPPING    MachineState = 3 // with the metadata {"firebreak": {"asleep": true}}: it sleeps, and a proxy may wake it
 	MachineState_MACHINE_STATE_MOVED       MachineState = 4 // of older versions: read as started
 	MachineState_MACHINE_STATE_ENDED       MachineState = 5 // over; the row stays until it is settled
 )
@@ -4023,6 +4023,7 @@ type MachineCount struct {
 	HostDown      uint32                 `protobuf:"varint,3,opt,name=host_down,json=hostDown,proto3" json:"host_down,omitempty"` // their node is dead
 	Starting      uint32                 `protobuf:"varint,4,opt,name=starting,proto3" json:"starting,omitempty"`
 	OutOfService  uint32                 `protobuf:"varint,5,opt,name=out_of_service,json=outOfService,proto3" json:"out_of_service,omitempty"` // stopping, drained, with weight 0, without an address, or on a drained or expired host
+	Asleep        uint32                 `protobuf:"varint,6,opt,name=asleep,proto3" json:"asleep,omitempty"`                                   // those of out_of_service that only sleep
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4088,6 +4089,13 @@ func (x *MachineCount) GetStarting() uint32 {
 func (x *MachineCount) GetOutOfService() uint32 {
 	if x != nil {
 		return x.OutOfService
+	}
+	return 0
+}
+
+func (x *MachineCount) GetAsleep() uint32 {
+	if x != nil {
+		return x.Asleep
 	}
 	return 0
 }
@@ -8540,13 +8548,14 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\n" +
 	"CountedApp\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x127\n" +
-	"\x05count\x18\x02 \x01(\v2!.firebreak.region.v1.MachineCountR\x05count\"\xa1\x01\n" +
+	"\x05count\x18\x02 \x01(\v2!.firebreak.region.v1.MachineCountR\x05count\"\xb9\x01\n" +
 	"\fMachineCount\x12\x18\n" +
 	"\ahealthy\x18\x01 \x01(\rR\ahealthy\x12\x18\n" +
 	"\afailing\x18\x02 \x01(\rR\afailing\x12\x1b\n" +
 	"\thost_down\x18\x03 \x01(\rR\bhostDown\x12\x1a\n" +
 	"\bstarting\x18\x04 \x01(\rR\bstarting\x12$\n" +
-	"\x0eout_of_service\x18\x05 \x01(\rR\foutOfService\"U\n" +
+	"\x0eout_of_service\x18\x05 \x01(\rR\foutOfService\x12\x16\n" +
+	"\x06asleep\x18\x06 \x01(\rR\x06asleep\"U\n" +
 	"\x11GetMachineRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x120\n" +
 	"\x05after\x18\x02 \x01(\v2\x1a.firebreak.region.v1.AfterR\x05after\"J\n" +
