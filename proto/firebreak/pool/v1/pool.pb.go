@@ -7,8 +7,8 @@
 // Package firebreak.pool.v1 tells a proxy where to send each request. This file imports no other.
 //
 // An edge serves it on the proxy's host, without TLS: at xds.listen (127.0.0.1:7701 after
-// `firebreak join --role edge`), and at pools.socket. The edge has applied all rules about homes, health,
-// drains, spills and routes. It goes on while all routers are down.
+// `firebreak join --role edge`), and at pools.socket (dial unix:PATH). The edge has applied all rules about
+// homes, health, drains, spills and routes. It goes on while all routers are down.
 
 package poolv1
 
@@ -262,7 +262,8 @@ func (x *Refusal) GetReason() string {
 //
 //  1. Draw one of the regions by its share.
 //  2. Draw one of that region's endpoints with backup 0, by its weight.
-//  3. If you cannot connect, try the other endpoints: the lowest backup first.
+//  3. If you cannot connect, try the other endpoints, of any region: the lowest backup first. Once a
+//     request is sent, repeat it only if that is harmless.
 //
 // Without endpoints, answer 404 if no_machines is set, and 503 otherwise. Or wake a machine that is asleep.
 type Pool struct {
@@ -270,14 +271,14 @@ type Pool struct {
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // as you have asked for it, or as a Route names it
 	// Each message has the current value of these five fields.
 	App        string    `protobuf:"bytes,2,opt,name=app,proto3" json:"app,omitempty"`
-	Regions    []*Region `protobuf:"bytes,3,rep,name=regions,proto3" json:"regions,omitempty"`                          // those that get traffic; empty only if the pool has no endpoints
+	Regions    []*Region `protobuf:"bytes,3,rep,name=regions,proto3" json:"regions,omitempty"`                          // those with an endpoint of backup 0; empty only if the pool has no endpoints
 	Complete   bool      `protobuf:"varint,4,opt,name=complete,proto3" json:"complete,omitempty"`                       // every region that may run the app is accounted for; use the pool even if it is not
 	NoMachines bool      `protobuf:"varint,5,opt,name=no_machines,json=noMachines,proto3" json:"no_machines,omitempty"` // it is certain that the app has no machine anywhere; never set for the pool of a route
 	// The age of the oldest part, when this message was sent. Zero means that all is current. Any other
 	// value grows with time until the next message. An old pool is still the best that there is: use it.
 	AgeMs int64 `protobuf:"varint,6,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
 	// The other fields are changes. Apply them in this order.
-	Replace          bool        `protobuf:"varint,7,opt,name=replace,proto3" json:"replace,omitempty"`                                          // drop all endpoints and sleeping machines that you have for this pool
+	Replace          bool        `protobuf:"varint,7,opt,name=replace,proto3" json:"replace,omitempty"`                                          // drop the pool's endpoints and sleeping machines; set when a stream first sends the pool
 	RemovedEndpoints []string    `protobuf:"bytes,8,rep,name=removed_endpoints,json=removedEndpoints,proto3" json:"removed_endpoints,omitempty"` // keys
 	Endpoints        []*Endpoint `protobuf:"bytes,9,rep,name=endpoints,proto3" json:"endpoints,omitempty"`                                       // each replaces the one with its key
 	RemovedAsleep    []string    `protobuf:"bytes,10,rep,name=removed_asleep,json=removedAsleep,proto3" json:"removed_asleep,omitempty"`         // keys
@@ -752,10 +753,13 @@ func (x *Route) GetPool() string {
 //
 // Answer from the code that serves requests, so that a proxy that hangs does not answer. The test must not
 // depend on a machine that answers. A failure, silence or a broken stream keeps the change from other proxies.
+// Answer at once: other proxies wait meanwhile. A message may have a Check and nothing else.
 type Check struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	Pools         []string               `protobuf:"bytes,2,rep,name=pools,proto3" json:"pools,omitempty"` // those with changes on trial: choose an endpoint of each, as for a request
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The pools with changes on trial, often none. This stream has sent each of them. Choose an endpoint of
+	// each as for a request, but send nothing. A pool without endpoints is no failure.
+	Pools         []string `protobuf:"bytes,2,rep,name=pools,proto3" json:"pools,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

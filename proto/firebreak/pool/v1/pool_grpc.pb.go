@@ -7,8 +7,8 @@
 // Package firebreak.pool.v1 tells a proxy where to send each request. This file imports no other.
 //
 // An edge serves it on the proxy's host, without TLS: at xds.listen (127.0.0.1:7701 after
-// `firebreak join --role edge`), and at pools.socket. The edge has applied all rules about homes, health,
-// drains, spills and routes. It goes on while all routers are down.
+// `firebreak join --role edge`), and at pools.socket (dial unix:PATH). The edge has applied all rules about
+// homes, health, drains, spills and routes. It goes on while all routers are down.
 
 package poolv1
 
@@ -34,8 +34,10 @@ const (
 type PoolServiceClient interface {
 	// WatchPools sends the pools and routes that a proxy asks for, and then their changes.
 	//
-	// If the stream ends, keep using what you have, and call again after a short pause. Keep it on the
-	// new stream too: a message says when to drop something.
+	// The edge sends nothing before the first request. Only a canary must keep its sending side open.
+	//
+	// If the stream ends, keep using what you have, and call again after about a second. Name all your pools
+	// again: the edge remembers nothing. Keep each old pool until the new stream replaces it.
 	WatchPools(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WatchPoolsRequest, WatchPoolsResponse], error)
 }
 
@@ -66,8 +68,10 @@ type PoolService_WatchPoolsClient = grpc.BidiStreamingClient[WatchPoolsRequest, 
 type PoolServiceServer interface {
 	// WatchPools sends the pools and routes that a proxy asks for, and then their changes.
 	//
-	// If the stream ends, keep using what you have, and call again after a short pause. Keep it on the
-	// new stream too: a message says when to drop something.
+	// The edge sends nothing before the first request. Only a canary must keep its sending side open.
+	//
+	// If the stream ends, keep using what you have, and call again after about a second. Name all your pools
+	// again: the edge remembers nothing. Keep each old pool until the new stream replaces it.
 	WatchPools(grpc.BidiStreamingServer[WatchPoolsRequest, WatchPoolsResponse]) error
 	mustEmbedUnimplementedPoolServiceServer()
 }
