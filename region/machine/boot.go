@@ -21,9 +21,10 @@ type Boot struct {
 	ShutsDown bool
 }
 
-// Of returns the boot with which a machine ends, or "" if b cannot be compared with it.
+// Of returns the boot with which a machine ends, or "" if b cannot be compared with it. A sleeping
+// machine has no process, so it ends with none.
 func (b Boot) Of(m table.Machine) string {
-	if b.ID == "" || !strings.Contains(m.Metadata, `"boot"`) {
+	if b.ID == "" || !strings.Contains(m.Metadata, `"boot"`) || Sleeps(m) {
 		return ""
 	}
 	return trait.Of(m.Metadata).Boot

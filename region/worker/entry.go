@@ -77,6 +77,8 @@ func stateOf(row *regionv1.Machine, traits trait.Traits) State {
 		return Starting
 	case traits.Terminating:
 		return Terminating
+	case traits.Asleep:
+		return Asleep
 	}
 	return Stopping
 }
@@ -92,13 +94,14 @@ func (e *entry) describe(m *Machine, at place, inherited *history) error {
 	if rebooted {
 		e.lost = nil
 	}
-	stops := m.State == Stopping || m.State == Terminating
-	resumed := e.want.GetState() == stopping && !stops // its program may have been restarted
+	stops := m.State.stops()
+	woke := e.given.State == Asleep && m.State != Asleep // it takes its sockets again
+	resumed := e.want.GetState() == stopping && !stops   // its program may have been restarted
 	moved := e.plain != nil && !sameSockets(e.plain, plain)
 	if rebooted || resumed || moved {
 		e.boots, e.result, e.healthy = e.boots+1, outcome{}, false
 	}
-	if e.plain == nil || moved {
+	if e.plain == nil || moved || woke {
 		e.arrived = e.source.number
 	}
 	if inherited != nil {
@@ -112,7 +115,7 @@ func (e *entry) describe(m *Machine, at place, inherited *history) error {
 		e.healthy = true // replicas must agree, and a new one has not seen it start
 	}
 	switch {
-	case m.State == Stopping || stops && !e.healthy: // its checks may fail now, which is no news
+	case m.State == Stopping || m.State == Asleep || stops && !e.healthy: // its checks may fail now, which is no news
 	case m.Check != check.Check{}:
 		e.probe = probe{m.Check, target, e.boots}
 	case m.Health != Pending:
@@ -154,7 +157,7 @@ func (e *entry) rebuild() {
 	}
 	row := writable(e.plain)
 	switch state := e.given.State; {
-	case state == Stopping || state == Terminating || e.lost != nil:
+	case state.stops() || e.lost != nil:
 		row.State = stopping
 	case state == Started || state == Running && e.healthy:
 		row.State = started
@@ -165,6 +168,7 @@ func (e *entry) rebuild() {
 	traits := e.traits
 	traits.Result, traits.Output = verdict.Summary, verdict.Output
 	traits.Unconfirmed = e.overdue
+	traits.Asleep = e.given.State == Asleep && e.lost == nil
 	traits.Terminating = e.given.State == Terminating && e.lost == nil && e.healthy && verdict.Status != check.Failing
 	if e.rival != "" && verdict.Status == check.Failing {
 		traits.LastResort = new(false)

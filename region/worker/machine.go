@@ -12,7 +12,7 @@ import (
 // slices, so the source must not change them afterwards.
 type Machine struct {
 	ID        string   // unique in the fleet, or only on this host if its source is Local
-	App       string   // any name: see AppName
+	App       string   // any name, unless Config.StrictNames is set: see AppName
 	Addresses []string // IP addresses; if its source is Local, none means the host's
 	Services  []Service
 	Image     string
@@ -93,7 +93,11 @@ const (
 	Started                  // whatever its health
 	Stopping                 // it must get no traffic
 	Terminating              // it got its stop signal: it is stopping, but a last resort while it stays healthy
+	Asleep                   // it does not run, and proxies may ask you to wake it; its Check does not run either
 )
+
+// stops reports whether a machine in this state is published as stopping.
+func (s State) stops() bool { return s == Stopping || s == Terminating || s == Asleep }
 
 // Health is the verdict of the checks that a source runs itself.
 type Health int

@@ -54,8 +54,9 @@ type entry struct {
 
 // rare is the part of a View that most apps do not have.
 type rare struct {
-	unhealthy, candidates []Endpoint // nil if the endpoints are all candidates
-	comingUntil           time.Time  // until when Get waits for a machine that is on its way; zero for none
+	unhealthy, candidates []Endpoint
+	asleep                []Endpoint
+	comingUntil           time.Time // until when Get waits for a machine that is on its way; zero for none
 }
 
 // comingWait is how long Get waits for a machine that is on its way. It starts when the router
@@ -182,10 +183,13 @@ func show(name string, app *core.App) entry {
 		name: name, endpoints: app.Endpoints, idle: app.Idle,
 		complete: app.Complete, whole: app.Whole, covered: app.Covered, wasCovered: app.WasCovered,
 	}
-	if app.Candidates != nil {
-		out.rare = &rare{unhealthy: app.Unhealthy, candidates: app.Candidates}
-	} else if !app.ComingSince.IsZero() { // it has no endpoints, so no candidates
-		out.rare = &rare{comingUntil: app.ComingSince.Add(comingWait)}
+	switch {
+	case app.Candidates != nil:
+		out.rare = &rare{unhealthy: app.Unhealthy, candidates: app.Candidates, asleep: app.Asleep}
+	case !app.ComingSince.IsZero(): // it has no endpoints, so no candidates
+		out.rare = &rare{comingUntil: app.ComingSince.Add(comingWait), asleep: app.Asleep}
+	case len(app.Asleep) > 0:
+		out.rare = &rare{candidates: app.Endpoints, asleep: app.Asleep}
 	}
 	if !app.StaleSince.IsZero() {
 		out.stale = app.StaleSince.UnixNano()

@@ -33,6 +33,10 @@ var ErrNoMachine = errors.New("no machine runs this app")
 // known yet. Answer with status 503.
 var ErrUnavailable = errors.New("no machine of this app can take the request now")
 
+// ErrAsleep is the ErrUnavailable of a request that only a sleeping machine could take. Wake one of
+// View.Asleep, and send the request again once the app has an endpoint.
+var ErrAsleep = fmt.Errorf("%w: its machines are asleep", ErrUnavailable)
+
 // Transport is an http.RoundTripper that sends a request to a machine of its app. Equally
 // good machines share the load by their weights. If a machine refuses the connection or does not
 // accept it within a second, the next one is tried. That machine is then tried last for 5 seconds.
@@ -229,6 +233,8 @@ func (t *Transport) machines(ctx context.Context, app string, service endpoint.S
 	case len(out) > 0:
 		t.order(out)
 		return out, nil
+	case couldWake(view.Asleep, service):
+		return nil, ErrAsleep
 	case !known && !t.catalog.watches(app):
 		return nil, fmt.Errorf("%w: the app is not watched", ErrUnavailable)
 	case !known:
@@ -239,6 +245,8 @@ func (t *Transport) machines(ctx context.Context, app string, service endpoint.S
 		return nil, fmt.Errorf("%w: no machine of the host %s has started and has the service %q", ErrUnavailable, service.Host, service.Names[0])
 	case len(view.Endpoints) > 0:
 		return nil, fmt.Errorf("%w: none has an address and the service %q; the machines have the services %q", ErrUnavailable, service.Names[0], endpoint.Services(view.Candidates))
+	case len(view.Asleep) > 0:
+		return nil, fmt.Errorf("%w: none has started, and no sleeping one has the service, tag or host of the request", ErrUnavailable)
 	case view.Idle > 0:
 		return nil, fmt.Errorf("%w: all %d machines are starting or stopping, have no address, or have weight 0", ErrUnavailable, view.Idle)
 	case !view.Complete:
@@ -247,6 +255,16 @@ func (t *Transport) machines(ctx context.Context, app string, service endpoint.S
 		return nil, fmt.Errorf("%w: its last machine has ended", ErrUnavailable)
 	}
 	return nil, ErrNoMachine
+}
+
+// couldWake reports whether one of the sleeping machines has a service.
+func couldWake(asleep []Endpoint, service endpoint.Selector) bool {
+	for i := range asleep {
+		if _, ok := service.OfAsleep(&asleep[i]); ok {
+			return true
+		}
+	}
+	return false
 }
 
 // relist returns an app's current machines without those that have failed, because another app may have

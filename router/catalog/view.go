@@ -85,6 +85,7 @@ func (c *Client) Lookup(app string) (view View, known bool) {
 		view.Complete, view.Whole, view.Covered, view.WasCovered = e.complete, e.whole, e.covered, e.wasCovered
 		if r := e.rare; r != nil {
 			view.Unhealthy, view.Candidates = r.unhealthy, r.candidates
+			view.Asleep = r.asleep
 			view.Coming = !r.comingUntil.IsZero() && time.Now().Before(r.comingUntil)
 		}
 		if e.stale != 0 {

@@ -146,6 +146,8 @@ func (r *appResolver) whyNone(view catalog.View) string {
 		return fmt.Sprintf("no machine has the tag %q and the service %q", r.service.Tag, r.service.Names[0])
 	case len(view.Endpoints) > 0:
 		return fmt.Sprintf("no machine has an address and the service %q", r.service.Names[0])
+	case len(view.Asleep) > 0:
+		return fmt.Sprintf("no machine has started, and %d are asleep", len(view.Asleep))
 	case view.Idle > 0:
 		return fmt.Sprintf("all %d machines are starting or stopping, have no address, or have weight 0", view.Idle)
 	case !view.Complete:

@@ -5,9 +5,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/watch/canary"
 	"github.com/firebreak-dev/firebreak/router/watch/packed"
 )
@@ -77,7 +79,19 @@ func withdraws(before, after packed.Machine) bool {
 	was := before.Unpack()
 	_, wasCandidate := endpoint.Of(was)
 	_, isCandidate := endpoint.Of(is)
-	return (was.GetRoutable() || wasCandidate && !isCandidate) && sameSockets(was, is)
+	return (was.GetRoutable() || wasCandidate && !isCandidate) && (sameSockets(was, is) || claim.Sleeps(is) && addsNoSocket(was, is))
+}
+
+// addsNoSocket reports whether a machine has kept or dropped its addresses, and likewise its services.
+func addsNoSocket(was, is *regionv1.Machine) bool {
+	kept := &regionv1.Machine{}
+	if len(is.GetAddresses()) > 0 {
+		kept.Addresses = was.GetAddresses()
+	}
+	if len(is.GetServices()) > 0 {
+		kept.Services = was.GetServices()
+	}
+	return sameSockets(kept, is)
 }
 
 // withdraw carries out the order Withdraw.

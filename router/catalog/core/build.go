@@ -74,6 +74,7 @@ func (c *Core) build(name string) *App {
 		c.noteSpillFault(name, a, parts[c.Place.Home])
 	}
 	out.Endpoints, out.Unhealthy, out.Candidates = a.chosen.endpoints, a.chosen.unhealthy, a.chosen.candidates
+	out.Asleep = a.chosen.asleep
 	out.Idle += a.chosen.idle
 	out.Covered = c.complete(a, false) || name == fleet.AllApps && a.wasCovered && a.announced && a.announcedComplete
 	if len(out.Endpoints) == 0 && name != fleet.AllApps {
@@ -102,22 +103,31 @@ func (c *Core) choose(name string, a *app, parts map[string]*part, claims int) c
 		common := Endpoint{App: name, Region: region, Locality: c.localities[region], Suspect: c.drained[region], Silent: p.wasSilent}
 		var idle uint32
 		before := len(candidates)
-		candidates, idle = parts[region].endpoints(candidates, common, &addresses)
+		asleepBefore := len(out.asleep)
+		candidates, idle = parts[region].endpoints(candidates, flagsOfCandidates, common, &addresses)
+		if idle > 0 {
+			out.asleep, _ = parts[region].endpoints(out.asleep, flagAsleep, common, &addresses)
+		}
 		c.demote(name, p, candidates[before:])
-		if names := c.nameHosts(parts[region], candidates[before:]); names != nil {
+		if names := c.nameHosts(parts[region], candidates[before:], out.asleep[asleepBefore:]); names != nil {
 			hostNames[region] = names
 		}
 		out.idle += idle
 	}
 	route.ShareHostNames(hostNames, c.Place.Home)
+	c.place().ArrangeAsleep(out.asleep)
+	out.asleep = keepIfSame(a.chosen.asleep, out.asleep)
 	started := len(candidates)
 	candidates = shrink(c.place().Arrange(candidates))
 	out.endpoints, out.unhealthy = endpoint.Offered(candidates)
 	out.idle += uint32(started - len(out.endpoints))
-	a.ranAtHome = a.ranAtHome || len(endpoint.HomeOf(candidates)) > 0
+	atHome := endpoint.HomeOf(candidates)
+	a.ranAtHome = len(atHome) > 0 || a.ranAtHome && !slices.ContainsFunc(out.asleep, isAtHome)
+	spill := 0
 	if a.ranAtHome {
-		c.setSpill(name, worstSpill(out.endpoints, candidates, hostNames[c.Place.Home]))
+		spill = worstSpill(out.endpoints, candidates, awakeNames(hostNames[c.Place.Home], atHome, out.asleep))
 	}
+	c.setSpill(name, spill)
 	if len(out.endpoints) < len(candidates) || len(candidates) > 0 && &out.endpoints[0] != &candidates[0] {
 		out.candidates = candidates
 	}

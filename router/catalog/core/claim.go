@@ -45,7 +45,9 @@ const (
 	flagMove         // the record has the epoch of the claim that follows, and where it moves: see appendMove
 	flagNoLastResort // it gets no traffic while it fails
 	flagDraining     // with flagSuspect: its worker is being drained, and its node may be up
+	flagAsleep       // with flagIdle: see endpoint.IsAsleep
 
+	flagsOfCandidates   = flagRoutable | flagFailing
 	flagsOfExtraRecords = flagMove | flagRoutes | flagTraits
 
 	weightShift = 16 // position of the weight in the flags of a record with flagTraits
@@ -86,6 +88,10 @@ func (c *Core) claimOf(region string, m *regionv1.Machine) string {
 	if m.GetDraining() && !e.Expired {
 		flags |= flagDraining
 	}
+	asleep := endpoint.IsAsleep(m)
+	if asleep {
+		flags |= flagAsleep
+	}
 	if !c.KeepRoutes && candidate && len(trait.Routes(m.GetMetadata())) > 0 {
 		flags |= flagHasRoute
 	}
@@ -93,7 +99,7 @@ func (c *Core) claimOf(region string, m *regionv1.Machine) string {
 		b = appendStrings(binary.AppendUvarint(b, flagRoutes), labels)
 		b = append(append(b, 0), key...) // no services
 	}
-	if candidate && (e.Weight > 1 || len(e.Tags) > 0) {
+	if (candidate || asleep) && (e.Weight > 1 || len(e.Tags) > 0) {
 		b = appendStrings(binary.AppendUvarint(b, flagTraits|uint64(e.Weight)<<weightShift), e.Tags)
 		b = append(append(b, 0), key...) // no services
 	}
@@ -317,10 +323,10 @@ func (f *fields) stringsIn(room *[]string) []string {
 	return slices.Clip((*room)[len(*room)-n:])
 }
 
-// endpoints appends an endpoint for each claim that can take traffic, and counts the other
-// current machines. common has what the region decides for all. Machines with the same services
+// endpoints appends an endpoint for each claim that has one of the flags `wanted`, and counts the other
+// idle machines. common has what the region decides for all. Machines with the same services
 // share one slice of them. The addresses of all are kept in the spare capacity of room.
-func (p *part) endpoints(out []Endpoint, common Endpoint, room *[]string) (_ []Endpoint, idle uint32) {
+func (p *part) endpoints(out []Endpoint, wanted uint64, common Endpoint, room *[]string) (_ []Endpoint, idle uint32) {
 	var services []Service
 	var tags []string
 	var said fields // the encoded form of services
@@ -338,7 +344,7 @@ func (p *part) endpoints(out []Endpoint, common Endpoint, room *[]string) (_ []E
 			_, _, _ = f.number(), f.string(), f.string() // no services, and the key again
 			flags = f.number()
 		}
-		if flags&(flagRoutable|flagFailing) == 0 {
+		if flags&wanted == 0 {
 			if flags&flagIdle != 0 {
 				idle++
 			}

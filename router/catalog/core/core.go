@@ -46,6 +46,7 @@ type App struct {
 	Endpoints   []Endpoint
 	Unhealthy   []Endpoint // machines that are not among them because their checks fail
 	Candidates  []Endpoint // the machines from which Endpoints were chosen, the best first; nil if Endpoints has them all
+	Asleep      []Endpoint // the idle machines that a proxy may wake, by endpoint.WakeOrder
 	Idle        uint32     // current machines that are not among them, held ones included
 	Complete    bool       // every region is accounted for; if there are no endpoints, the app has no machine
 	Covered     bool       // every region is accounted for
@@ -91,7 +92,7 @@ type app struct {
 	announced         bool // the router sent AppSynced on this stream
 	everAnnounced     bool // the router sent AppSynced on any stream, and the home has answered; see also showHome
 	wasCovered        bool // see App.WasCovered
-	ranAtHome         bool // it has had a started machine in the home, so traffic abroad is a spill
+	ranAtHome         bool // it has had a started machine in the home, and has not gone to sleep there, so traffic abroad is a spill
 	spillFault        spillFault
 	announcedComplete bool     // Complete of the last AppSynced
 	regions           []string // regions in the last AppSynced
@@ -106,6 +107,7 @@ type app struct {
 // change no endpoint, as when a stream resumes. Results share its slices.
 type choice struct {
 	endpoints, unhealthy, candidates []Endpoint
+	asleep                           []Endpoint
 	idle                             uint32
 	regionsVersion                   uint32
 	claims                           int // how many there were

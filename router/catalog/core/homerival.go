@@ -16,7 +16,11 @@ import (
 // unlisted is a served machine of a short-lived host that the node's list lacks.
 type unlisted struct{ app, key string }
 
+// eachSocket is evidence.SocketsOf for a claim.
 func (c claim) eachSocket() (all []evidence.Socket) {
+	if c.isAsleep() {
+		return nil
+	}
 	addresses, services := c.sockets()
 	ports := services.services()
 	for _, address := range addresses.strings(nil) {

@@ -7,9 +7,9 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 )
 
-// nameHosts sets the HostNames of the machines that p.endpoints has appended. It returns the distinct
-// values, including those of the machines that take no traffic. route.ShareHostNames must follow.
-func (c *Core) nameHosts(p *part, machines []Endpoint) (distinct []*endpoint.HostNames) {
+// nameHosts sets the HostNames of the candidates and sleeping machines that p.endpoints has appended.
+// It returns the distinct values, including those of the other machines. route.ShareHostNames must follow.
+func (c *Core) nameHosts(p *part, machines, asleep []Endpoint) (distinct []*endpoint.HostNames) {
 	if !c.KeepRoutes {
 		return nil
 	}
@@ -23,9 +23,13 @@ func (c *Core) nameHosts(p *part, machines []Endpoint) (distinct []*endpoint.Hos
 			byLabels[labels] = names
 			distinct = append(distinct, names)
 		}
-		if flags, _ := cl.machine(); flags&(flagRoutable|flagFailing) != 0 {
+		switch flags, _ := cl.machine(); {
+		case flags&flagsOfCandidates != 0:
 			machines[0].HostNames = names
 			machines = machines[1:]
+		case flags&flagAsleep != 0:
+			asleep[0].HostNames = names
+			asleep = asleep[1:]
 		}
 	}
 	return distinct

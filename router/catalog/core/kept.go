@@ -70,6 +70,9 @@ func (c claim) withNodeOf(m *regionv1.Machine) string {
 	if m.GetDraining() && !m.GetExpired() {
 		flags |= flagDraining
 	}
+	if m.GetExpired() {
+		flags &^= flagAsleep
+	}
 	if m.GetExpired() && flags&flagRoutable != 0 {
 		flags = flags&^flagRoutable | flagExpired | flagFailing
 		if flags&flagNoLastResort != 0 {

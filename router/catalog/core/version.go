@@ -19,7 +19,16 @@ func withdraws(before, after string) bool {
 	}
 	was, is := claim{data: before}, claim{data: after}
 	labels := is.labels()
-	return !serves(after) && sameSockets(before, after) && (labels == "" || labels == was.labels())
+	noNewSocket := sameSockets(before, after) || is.isAsleep() && addsNoSocket(was, is)
+	return !serves(after) && noNewSocket && (labels == "" || labels == was.labels())
+}
+
+// addsNoSocket reports whether a machine has kept or dropped its addresses, and likewise its services.
+func addsNoSocket(was, is claim) bool {
+	const none = "\x00" // an empty list
+	hadAddresses, hadServices := was.sockets()
+	addresses, services := is.sockets()
+	return (addresses == none || addresses == hadAddresses) && (services == none || services == hadServices)
 }
 
 // sameSockets reports whether two versions that exist have the same addresses and services.

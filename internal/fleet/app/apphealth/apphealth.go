@@ -16,6 +16,7 @@ const (
 	HostDown
 	Starting
 	OutOfService
+	Asleep
 )
 
 // Host is the state of a machine's host. The zero value is a host in service.
@@ -29,13 +30,18 @@ type Machine struct {
 	State    claim.State
 	Excluded bool // it is drained, has weight 0, or has started without a valid address
 	Failing  bool // its checks fail
+	Asleep   bool // it is stopping, and has that trait
 	Host     Host
 }
 
 // Condition applies the rule.
 func (m Machine) Condition() Condition {
 	switch {
-	case m.Excluded, m.Host.Retired, m.State != claim.Starting && m.State != claim.Started:
+	case m.Excluded, m.Host.Retired:
+		return OutOfService
+	case m.Asleep:
+		return Asleep
+	case m.State != claim.Starting && m.State != claim.Started:
 		return OutOfService
 	case m.Host.Down:
 		return HostDown
@@ -54,6 +60,7 @@ type Count struct {
 	HostDown     uint32 `json:"host_down" doc:"machines whose host's node is dead"`
 	Starting     uint32 `json:"starting" doc:"machines that are starting, or in a crash loop"`
 	OutOfService uint32 `json:"out_of_service" doc:"machines that are meant to get no traffic: stopping, drained, with weight 0, without an address, or on a drained or expired host"`
+	Asleep       uint32 `json:"asleep,omitempty" doc:"those of out_of_service that only sleep"`
 }
 
 // Add counts one machine.
@@ -69,6 +76,9 @@ func (c *Count) Add(condition Condition) {
 		c.Starting++
 	case OutOfService:
 		c.OutOfService++
+	case Asleep:
+		c.OutOfService++
+		c.Asleep++
 	}
 }
 
@@ -85,5 +95,8 @@ func (c Count) IsDegraded() bool { return c.Failing+c.HostDown > 0 }
 
 // Plus returns the sum of two counts.
 func (c Count) Plus(o Count) Count {
-	return Count{c.Healthy + o.Healthy, c.Failing + o.Failing, c.HostDown + o.HostDown, c.Starting + o.Starting, c.OutOfService + o.OutOfService}
+	return Count{
+		Healthy: c.Healthy + o.Healthy, Failing: c.Failing + o.Failing, HostDown: c.HostDown + o.HostDown,
+		Starting: c.Starting + o.Starting, OutOfService: c.OutOfService + o.OutOfService, Asleep: c.Asleep + o.Asleep,
+	}
 }

@@ -66,15 +66,10 @@ func Endpoints(targets []endpoint.Target) iter.Seq[Entry] {
 // Asleep yields the entries of the sleeping machines that a selector chooses. A machine that lists no
 // port may get any when it wakes, so it counts for every service.
 func Asleep(machines []endpoint.Endpoint, s endpoint.Selector, locality string) iter.Seq[Entry] {
-	anyService := s
-	anyService.Names = nil
 	return func(yield func(Entry) bool) {
 		for i := range machines {
 			e := &machines[i]
-			service, selected := s.Of(e)
-			if len(e.Services) == 0 && len(s.Names) > 0 {
-				service, selected = anyService.Of(e)
-			}
+			service, selected := s.OfAsleep(e)
 			if selected && !yield(entryOf(e, service, firstAddress(e, service), endpoint.WakeOrder(e, locality))) {
 				return
 			}

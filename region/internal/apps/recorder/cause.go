@@ -28,7 +28,11 @@ func (r *Recorder) stateOf(ctx context.Context, s machineindex.Summary) apphisto
 	if s.Starting > 0 {
 		causes = append(causes, fmt.Sprintf("%d starting%s", s.Starting, r.usualResult(ctx, s.Examples[apphealth.Starting])))
 	}
-	if s.All() == 0 && s.OutOfService > 0 {
+	switch {
+	case s.All() > 0:
+	case s.Asleep > 0:
+		causes = append(causes, fmt.Sprintf("%d asleep", s.Asleep))
+	case s.OutOfService > 0:
 		causes = append(causes, "all are stopping, drained, expired, or without an address or weight")
 	}
 	cause := printable.Clip(strings.Join(causes, "; "), apphistory.MaxText)

@@ -23,7 +23,8 @@ type entry struct {
 
 type common struct {
 	claim.Row
-	kind Kind
+	kind   Kind
+	asleep bool
 }
 
 func newEntry(row Row) *entry {
@@ -33,7 +34,7 @@ func newEntry(row Row) *entry {
 	}
 	row.ID = ""
 	row.App = ""
-	e.rest = unique.Make(common{row.Row, row.Kind})
+	e.rest = unique.Make(common{row.Row, row.Kind, row.Asleep})
 	return e
 }
 

@@ -55,7 +55,7 @@ func (x *Index) Conditions(app fleet.App, hostOf func(fleet.Worker) apphealth.Ho
 			if state == claim.Ended || x.isHidden(k) || x.isDisplaced(k) {
 				continue
 			}
-			m := apphealth.Machine{State: state, Excluded: x.excluded[e], Failing: x.failing[k], Host: hostOf(k.Worker)}
+			m := apphealth.Machine{State: state, Excluded: x.excluded[e], Failing: x.failing[k], Asleep: e.rest.Value().asleep, Host: hostOf(k.Worker)}
 			if !yield(k, m.Condition()) {
 				return
 			}

@@ -4,6 +4,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
+	"github.com/firebreak-dev/firebreak/region/machine"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
@@ -25,13 +26,14 @@ type Row struct {
 	Image    string
 	Routed   bool
 	Excluded bool // see IsExcluded
+	Asleep   bool
 }
 
 // RowOf returns a machine as an Owned row. For oneHost, see SocketsOf.
 func RowOf(region fleet.Region, m table.Machine, oneHost bool) Row {
 	return Row{
 		Row: m.Claim(region), Sockets: SocketsOf(m, oneHost), Image: m.Image,
-		Routed: len(trait.Routes(m.Metadata)) > 0, Excluded: IsExcluded(m),
+		Routed: len(trait.Routes(m.Metadata)) > 0, Excluded: IsExcluded(m), Asleep: machine.Sleeps(m),
 	}
 }
 

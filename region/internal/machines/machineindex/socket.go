@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/firebreak-dev/firebreak/region/machine"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
 
@@ -23,8 +24,11 @@ type Sockets string
 var socketSeed = maphash.MakeSeed()
 
 // SocketsOf returns the sockets of a machine. A loopback address belongs to its worker alone, unless
-// the whole region runs on one host.
+// the whole region runs on one host. A sleeping machine has none, as in evidence.SocketsOf.
 func SocketsOf(m table.Machine, oneHost bool) Sockets {
+	if machine.Sleeps(m) {
+		return ""
+	}
 	type place struct {
 		worker  string
 		address netip.Addr

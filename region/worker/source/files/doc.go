@@ -12,7 +12,7 @@
 //	tags = ["blue"]
 //	home_only = true       # only proxies of this region use it
 //	last_resort = false    # no traffic while it fails, even if its app has no healthy machine
-//	state = "stopping"     # default: "running"
+//	state = "stopping"     # or "asleep"; default: "running"
 //	enable = true          # false withdraws the machine
 //
 //	[[service]]            # more ports

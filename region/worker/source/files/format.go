@@ -169,9 +169,11 @@ func (p *parser) state(text string) worker.State {
 	switch strings.ToLower(text) {
 	case "stopping":
 		return worker.Stopping
+	case "asleep":
+		return worker.Asleep
 	case "", "running":
 	default:
-		p.add("state", fmt.Errorf(`%q: want "running" or "stopping"; remove the file to withdraw the machine`, text))
+		p.add("state", fmt.Errorf(`%q: want "running", "stopping" or "asleep"; remove the file to withdraw the machine`, text))
 	}
 	return worker.Running
 }

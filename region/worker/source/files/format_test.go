@@ -86,7 +86,7 @@ func TestErrorsNameTheLineAndTheRemedy(t *testing.T) {
 		"home_only = 'true'":                  "home_only",
 		"[metadata]\nhome_only = true":        "metadata.home_only: move this line",
 		"port = 80\nweight = -1":              "a.toml:2:1: weight: -1",
-		"port = 80\nstate = 'down'":           `want "running" or "stopping"`,
+		"port = 80\nstate = 'down'":           `want "running", "stopping" or "asleep"`,
 		"port = 80\naddress = 'localhost'":    "write an IP address",
 		"port = 80\ncheck = 'http://a:80/up'": "write http:/up",
 		"port = 80\ncheck = true":             "check: want",

@@ -1,0 +1,56 @@
+package core
+
+import (
+	"slices"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+)
+
+func (c claim) isAsleep() bool {
+	flags, _ := c.machine()
+	return flags&flagAsleep != 0
+}
+
+func isAtHome(e Endpoint) bool { return endpoint.AtHome(&e) }
+
+// awakeNames returns the home's host names, without those that have sleeping machines and no candidate.
+// Their traffic leaves the home by plan, so it is no spill.
+func awakeNames(ofHome []*HostNames, atHome, asleep []Endpoint) []*HostNames {
+	if len(ofHome) == 0 || len(asleep) == 0 {
+		return ofHome
+	}
+	sleeps := map[*HostNames]bool{}
+	for i := range asleep {
+		sleeps[asleep[i].HostNames] = true
+	}
+	for i := range atHome {
+		delete(sleeps, atHome[i].HostNames)
+	}
+	return slices.DeleteFunc(slices.Clone(ofHome), func(names *HostNames) bool { return sleeps[names] })
+}
+
+// keepIfSame returns the earlier list of sleeping machines if the next one equals it. So a reader
+// can tell by the slice that nothing has changed.
+func keepIfSame(earlier, next []Endpoint) []Endpoint {
+	if slices.EqualFunc(earlier, next, sameSleeper) {
+		return earlier
+	}
+	return shrink(next)
+}
+
+// sameSleeper compares the fields that a sleeping machine of one app can have.
+func sameSleeper(a, b Endpoint) bool {
+	return a.Machine == b.Machine && a.Worker == b.Worker && a.Region == b.Region && a.Locality == b.Locality &&
+		a.Distance == b.Distance && a.Weight == b.Weight && a.Metadata == b.Metadata &&
+		a.Suspect == b.Suspect && a.Restarting == b.Restarting && a.Silent == b.Silent &&
+		a.Warning == b.Warning && a.Contested == b.Contested && a.Moving == b.Moving &&
+		slices.Equal(a.Addresses, b.Addresses) && slices.Equal(a.Services, b.Services) && slices.Equal(a.Tags, b.Tags) &&
+		sameHostNames(a.HostNames, b.HostNames)
+}
+
+func sameHostNames(a, b *HostNames) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return slices.Equal(a.Own, b.Own) && slices.Equal(a.Region, b.Region) && slices.Equal(a.App, b.App)
+}
