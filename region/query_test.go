@@ -1,6 +1,7 @@
 package region_test
 
 import (
+	"fmt"
 	"testing"
 
 	"google.golang.org/grpc"
@@ -44,4 +45,44 @@ func TestAnswerAboutAnAppCarriesTheAgeOfThatAppsNewestEnd(t *testing.T) {
 	if _, err := n.newestEnd("No App"); status.Code(err) != codes.InvalidArgument {
 		t.Errorf("a name that is none = %v, want INVALID_ARGUMENT", err)
 	}
+}
+
+func TestSQLShowsAMissingObjectAsJSONAndTheAPIAsEmpty(t *testing.T) {
+	t.Parallel()
+	n := newCluster(t, "w1").nodes["w1"]
+	labeled := mach("m2", "db")
+	labeled.Metadata = `{"team":"shop"}`
+	n.publish(mach("m1", "web"), labeled)
+	for sql, want := range map[string]string{
+		`SELECT metadata ->> '$.team', json_type(resources) FROM fleet_current ORDER BY id`:  "[[? object] [shop object]]",
+		`SELECT metadata ->> '$.team', json_type(resources) FROM fleet_machines ORDER BY id`: "[[? object] [shop object]]",
+		`SELECT count(capacity ->> '$.cpus') FROM fleet_workers`:                             "[[0]]",
+		`SELECT length(metadata) FROM main.fleet_machines WHERE id = 'm1'`:                   "[[0]]",
+	} {
+		if rows, _, err := n.query(sql); err != nil || fmt.Sprint(rows) != want {
+			t.Errorf("%s gives %v, %v; want %s", sql, rows, err, want)
+		}
+	}
+	eventually(t, "the API has the machine", func() bool { return len(n.list("web")) == 1 })
+	if m := n.list("web")[0]; m.Metadata != "" || m.Resources != "" {
+		t.Errorf("the API shows %v", m)
+	}
+}
+
+func TestWatchOfAQuerySeesAMissingObjectAsJSON(t *testing.T) {
+	t.Parallel()
+	n := newCluster(t, "w1").nodes["w1"]
+	request := &regionv1.WatchQueryRequest{Sql: `SELECT id, metadata ->> '$.team' FROM fleet_machines WHERE resources = '{}'`}
+	s, err := n.daemon.WatchQuery(minute(t), request, grpc.WaitForReady(true))
+	for err == nil {
+		var r *regionv1.WatchQueryResponse
+		r, err = s.Recv()
+		switch r.GetEvent().(type) {
+		case *regionv1.WatchQueryResponse_Synced:
+			n.publish(mach("m1", "web"))
+		case *regionv1.WatchQueryResponse_Change:
+			return
+		}
+	}
+	t.Fatal(err)
 }

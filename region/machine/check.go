@@ -7,13 +7,12 @@
 package machine
 
 import (
-	"encoding/json"
 	"fmt"
-	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/fleet/jsoncolumn"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/table"
@@ -82,13 +81,13 @@ func (in *Input) checkFields(p *regionv1.Machine) error {
 	if n := len(m.Metadata); n > fleet.MaxMetadata {
 		return fmt.Errorf("metadata of %d bytes is over the limit of %d", n, fleet.MaxMetadata)
 	}
-	if err := CheckObject("metadata", m.Metadata); err != nil {
+	if err := jsoncolumn.Check("metadata", m.Metadata); err != nil {
 		return err
 	}
 	if _, err := trait.Parse(m.Metadata); err != nil {
 		return err
 	}
-	if err := CheckObject("resources", m.Resources); err != nil {
+	if err := jsoncolumn.Check("resources", m.Resources); err != nil {
 		return err
 	}
 	return checkSize(*m)
@@ -159,15 +158,4 @@ func CheckAddresses(in []string) ([]string, error) {
 		out = append(out, a)
 	}
 	return out, nil
-}
-
-// CheckObject returns an error unless text is empty or a JSON object.
-func CheckObject(what, text string) error {
-	if text == "" {
-		return nil
-	}
-	if !json.Valid([]byte(text)) || !strings.HasPrefix(strings.TrimLeft(text, " \t\r\n"), "{") {
-		return fmt.Errorf("%s is not a JSON object", what)
-	}
-	return nil
 }

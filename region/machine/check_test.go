@@ -83,6 +83,8 @@ func TestBadMachinesAreRefusedWithTheLimitOrRule(t *testing.T) {
 		{"metadata that is a list", func(m *regionv1.Machine) { m.Metadata = `[1]` }, "not a JSON object"},
 		{"metadata that is a word", func(m *regionv1.Machine) { m.Metadata = `{} x` }, "not a JSON object"},
 		{"resources that are no JSON", func(m *regionv1.Machine) { m.Resources = `{` }, "not a JSON object"},
+		{"deep metadata", func(m *regionv1.Machine) { m.Metadata = deep }, "metadata is nested 1001 levels deep, over the limit of 1000"},
+		{"deep resources", func(m *regionv1.Machine) { m.Resources = deep }, "resources is nested 1001"},
 		{"giant row", func(m *regionv1.Machine) { m.Image = strings.Repeat("x", 64<<10) }, "limit of 65536"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -94,6 +96,8 @@ func TestBadMachinesAreRefusedWithTheLimitOrRule(t *testing.T) {
 		})
 	}
 }
+
+var deep = `{"a":` + strings.Repeat("[", 1000) + strings.Repeat("]", 1000) + "}"
 
 // The error names the owner and this node. It has code PERMISSION_DENIED and exit code
 // 6.

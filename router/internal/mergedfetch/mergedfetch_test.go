@@ -144,6 +144,24 @@ func TestOnlyTheRegionsOfAnAppAreAsked(t *testing.T) {
 	f.expect("SELECT count(*) FROM fleet_current WHERE app = 'web'", "[[2]]")
 }
 
+// These regions show what they store, as those of release 0.5 do.
+func TestNoStoredObjectBreaksAQueryOfJSON(t *testing.T) {
+	f := newFleet(t)
+	f.exec("ams iad nrt", `CREATE TABLE fleet_machines (id TEXT, metadata TEXT, resources TEXT);
+		CREATE VIEW fleet_current AS SELECT * FROM fleet_machines;
+		CREATE TABLE fleet_workers (capacity TEXT); INSERT INTO fleet_workers VALUES ('');
+		CREATE TABLE own (metadata TEXT); INSERT INTO own VALUES ('text')`)
+	f.exec("iad", `INSERT INTO fleet_machines VALUES ('a', '{"team":1}', '{"cpus":2}'), ('b', '', '')`)
+	f.exec("ams", `INSERT INTO fleet_machines VALUES ('c', '{"a":`+strings.Repeat("[", 1000)+strings.Repeat("]", 1000)+`}', '')`)
+	for _, table := range []string{"fleet_machines", "fleet_current"} {
+		f.expect("SELECT count(*), sum(metadata ->> '$.team'), sum(resources ->> '$.cpus') FROM "+table, "[[3 1 2]]")
+		f.expect("SELECT count(*) FROM "+table+" WHERE metadata = '{}'", "[[2]]")
+		f.expect("SELECT metadata ->> '$.team' FROM (SELECT metadata FROM "+table+" ORDER BY metadata LIMIT 1)", "[[1]]")
+	}
+	f.expect("SELECT count(*), count(capacity ->> '$.cpus') FROM fleet_workers", "[[3 0]]")
+	f.expect("SELECT count(*) FROM own WHERE metadata = 'text'", "[[3]]")
+}
+
 func TestEachStepOfAMigrationShowsAtOnce(t *testing.T) {
 	f := newFleet(t)
 	f.expect("SELECT * FROM t", "no such table: t")

@@ -10,6 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/mergedsql"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/jsoncolumn"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/apphint"
 )
 
@@ -84,15 +85,21 @@ func selectColumns(t mergedsql.Table, own []mergedsql.Column) (columns []string)
 		case find(own, c.Name) < 0:
 			columns = append(columns, "NULL")
 		default:
-			columns = append(columns, qualified(c))
+			columns = append(columns, valueOf(t, c))
 		}
 	}
 	return columns
 }
 
-// qualified names a column with its table. Without that, SQLite would read the name of a dropped
-// column as a string.
-func qualified(c mergedsql.Column) string { return "t." + schema.Quote(c.Name) }
+// valueOf returns the SQL for a column's value. It names the table, or else SQLite would read the name
+// of a dropped column as a string. Nodes of release 0.5 show JSON objects as they are stored.
+func valueOf(t mergedsql.Table, c mergedsql.Column) string {
+	value := "t." + schema.Quote(c.Name)
+	if jsoncolumn.Is(t.Name, c.Name) {
+		return jsoncolumn.Select(value)
+	}
+	return value
+}
 
 // filter returns clauses that select at least the rows of the scans.
 func (r *Request) filter(t mergedsql.Table, scans []mergedsql.Scan, own []mergedsql.Column) string {
@@ -108,7 +115,7 @@ func (r *Request) filter(t mergedsql.Table, scans []mergedsql.Scan, own []merged
 			case isRegion(t, c.Column):
 				exact = exact && decidable(c)
 			case comparesAlike(own, column) && len(r.Args)+len(c.Values) <= maxArgs:
-				terms = append(terms, r.condition(column, c))
+				terms = append(terms, r.condition(valueOf(t, column), c))
 			default:
 				exact = false
 			}
@@ -122,8 +129,7 @@ func (r *Request) filter(t mergedsql.Table, scans []mergedsql.Scan, own []merged
 	return where + firstRows(t, scans[0], own)
 }
 
-func (r *Request) condition(column mergedsql.Column, c mergedsql.Condition) string {
-	left := qualified(column)
+func (r *Request) condition(left string, c mergedsql.Condition) string {
 	if c.Collation != "" {
 		left += " COLLATE " + schema.Quote(c.Collation)
 	}
@@ -143,7 +149,7 @@ func firstRows(t mergedsql.Table, s mergedsql.Scan, own []mergedsql.Column) stri
 		if !comparesAlike(own, t.Columns[o.Column]) {
 			return ""
 		}
-		clauses += before + qualified(t.Columns[o.Column])
+		clauses += before + valueOf(t, t.Columns[o.Column])
 		if o.Descending {
 			clauses += " DESC"
 		}

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/mattn/go-sqlite3"
+
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
@@ -146,7 +148,9 @@ func (t *Transaction) Exec(ctx context.Context, s Statement) (out Affected, err 
 // the write lock.
 func (t *Transaction) Query(ctx context.Context, s Statement, row func(columns []string, r store.Row) error) error {
 	return t.statement(ctx, func(ctx context.Context, x *tx) error {
-		p, err := x.c.PrepareUser(s.SQL, "SELECT", "WITH", "VALUES")
+		p, _, err := prepareOverlaid(s.SQL, t.db.cfg.Overlays, func(sql string) (*sqlite3.SQLiteStmt, error) {
+			return x.c.PrepareUser(sql, "SELECT", "WITH", "VALUES")
+		})
 		if err != nil {
 			return err
 		}

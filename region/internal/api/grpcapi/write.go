@@ -14,6 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/throttle"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/jsoncolumn"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/internal/machines/ledger"
@@ -215,7 +216,7 @@ func (s *Server) SetHealth(ctx context.Context, req *regionv1.SetHealthRequest) 
 func (s *Server) SetWorker(ctx context.Context, req *regionv1.SetWorkerRequest) (*regionv1.SetWorkerResponse, error) {
 	addresses, err := machine.CheckAddresses(req.GetAddresses())
 	if err == nil {
-		err = machine.CheckObject("capacity", req.GetCapacity())
+		err = jsoncolumn.Check("capacity", req.GetCapacity())
 	}
 	if err != nil {
 		return nil, grpcError(&invalidError{err})
