@@ -106,9 +106,14 @@ func (p *plainJSON) single(v json.RawMessage, f protoreflect.FieldDescriptor) js
 				return quote(string(f.Enum().Values().Get(i).Name()))
 			}
 		}
-		p.refuse("unknown %s %q: want one of %s", f.Name(), word, strings.Join(words[1:], ", "))
+		p.refuse("unknown %s %q: want one of %s%s", f.Name(), word, strings.Join(words[1:], ", "), enumHints[f.Enum().Name()])
 	}
 	return v
+}
+
+// enumHints end the refusal of an unknown value.
+var enumHints = map[protoreflect.Name]string{
+	"MachineState": `; publish a stopped machine that can be woken as stopping, with the metadata {"firebreak": {"asleep": true}}`,
 }
 
 func (p *plainJSON) refuse(format string, args ...any) {

@@ -25,6 +25,7 @@ func TestBodiesTakeTheWordsOfTheCommandLine(t *testing.T) {
 	}
 	for body, why := range map[string]string{
 		`{"machines": [{"id": "m-1", "state": "runs"}]}`:                      `unknown state "runs": want one of starting, started, stopping`,
+		`{"machines": [{"id": "m-1", "state": "stopped"}]}`:                   `as stopping, with the metadata {"firebreak": {"asleep": true}}`,
 		`{"machines": [{"id": "m-1", "state": "Started"}]}`:                   `unknown state "Started"`,
 		`{"machines": [{"id": "m-1", "adresses": []}]}`:                       `Machine has no field "adresses": it accepts worker, id, app, `,
 		`{"machines": [{"id": "m-1", "state": "started", "id": "m-2"}]}`:      `duplicate`,

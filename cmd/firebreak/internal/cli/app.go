@@ -54,8 +54,11 @@ func (a listedApp) healthText() string {
 	if sum == (apphealth.Count{}) {
 		return "unknown"
 	}
-	if sum.OutOfService > 0 {
-		notes = append(notes, fmt.Sprintf("%d out of service", sum.OutOfService))
+	if sum.Asleep > 0 {
+		notes = append(notes, fmt.Sprintf("%d asleep", sum.Asleep))
+	}
+	if sum.OutOfService > sum.Asleep {
+		notes = append(notes, fmt.Sprintf("%d out of service", sum.OutOfService-sum.Asleep))
 	}
 	text := fmt.Sprintf("%d of %d", sum.Healthy, sum.All())
 	if len(notes) > 0 {
@@ -71,9 +74,10 @@ func appCommand(e *env) *cobra.Command {
 		Long: `List the apps that have machines, with the number of machines and their regions.
 
 HEALTHY counts the started machines on live hosts whose checks do not fail. Its
-total leaves out machines that are out of service: those that are stopping or
-drained, have weight 0 or no address, or are on a retired host. Health is
-unknown in a region that does not answer, is stale, or runs an older release.
+total leaves out machines that are asleep, or out of service: those that are
+stopping or drained, have weight 0 or no address, or are on a retired host.
+Health is unknown in a region that does not answer, is stale, or runs an older
+release.
 
 Exits with 4 if the answer is partial: current data from some region is missing.
 The apps that it last reported are still listed, unless the router runs an older

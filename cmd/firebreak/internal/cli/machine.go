@@ -43,7 +43,7 @@ func (m *machineFlags) register(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVarP(&m.file, "file", "f", "", "NDJSON file with one machine per line")
 	f.StringVar(&m.one.App, "app", "", "app of the machine")
-	f.StringVar(&m.one.State, "state", "started", "state of the machine: starting, started or stopping")
+	f.StringVar(&m.one.State, "state", "started", "state of the machine: starting, started, stopping or asleep")
 	f.StringSliceVar(&m.one.Addresses, "address", nil, "IP address of the machine")
 	f.StringSliceVar(&m.ports, "port", nil, "port on which the machine serves, such as 80, 53/udp or http=443/https")
 	f.StringSliceVar(&m.one.Routes, "route", nil, "public URLs of the app, as HOST[/PATH][=SERVICE] (repeatable)")
@@ -52,7 +52,7 @@ func (m *machineFlags) register(c *cobra.Command) {
 	f.StringArrayVar(&m.one.Tags, "tag", nil, "tag by which proxies can select the machine (repeatable)")
 	f.BoolVar(&m.homeOnly, "home-only", false, "let only edges whose home is this region use the machine")
 	f.BoolVar(&m.lastResort, "last-resort", true, "let proxies use the machine while its checks fail, if the app has no healthy one")
-	cmdflag.Offer(c, "state", "starting", "started", "stopping")
+	cmdflag.Offer(c, "state", "starting", "started", "stopping", "asleep")
 }
 
 // anyGiven reports whether a flag describes a machine.

@@ -111,7 +111,7 @@ func printMachineTable(p *printer, machines []machineadmin.Machine) error {
 	var rows [][]string
 	for _, m := range machines {
 		place := alarm.NodePath(m.Region, m.Worker)
-		rows = append(rows, []string{place, m.ID, m.App, m.State, m.Health, m.Serves(), m.Marks()})
+		rows = append(rows, []string{place, m.ID, m.App, m.StateText(), m.Health, m.Serves(), m.Marks()})
 	}
 	heading := []string{"WORKER", "ID", "APP", "STATE", "HEALTH", "SERVES", "MARKS"}
 	return p.table(withTraitColumns(heading, rows, machines))

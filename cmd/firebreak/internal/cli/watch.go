@@ -92,7 +92,7 @@ func printAppEvent(p *printer, ev appwatch.Event, uncovered map[string]bool) err
 	switch ev.Event {
 	case "machine":
 		m := ev.Machine
-		text = fmt.Sprintf("+ %s/%s %s %s %s %s", ev.Region, m.Worker, m.ID, m.State, m.Serves(), m.Marks())
+		text = fmt.Sprintf("+ %s/%s %s %s %s %s", ev.Region, m.Worker, m.ID, m.StateText(), m.Serves(), m.Marks())
 		text = strings.TrimRight(text, " ")
 	case "gone":
 		text = fmt.Sprintf("- %s/%s %s", ev.Region, ev.Worker, ev.ID)

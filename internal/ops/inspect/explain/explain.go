@@ -82,6 +82,7 @@ func (a *Answer) trafficSummary() string {
 	routable := 0
 	probed := 0
 	restored := 0
+	asleep := 0
 	var failing, terminating, expired, unreachable bool // such machines get traffic
 	for _, m := range a.Machines {
 		isDemoted := m.probed && a.Pool != nil
@@ -93,6 +94,9 @@ func (a *Answer) trafficSummary() string {
 		}
 		if m.IsRestored() && !m.Drained {
 			restored++
+		}
+		if m.Asleep {
+			asleep++
 		}
 		unreachable = unreachable || m.Traffic && isDemoted
 		failing = failing || m.Traffic && !m.Routable && !m.Terminating
@@ -120,6 +124,9 @@ func (a *Answer) trafficSummary() string {
 		text += "; no healthy machine is available, so edges try those on expired hosts"
 	case unreachable:
 		text += "; no healthy machine is available, so the edge tries those to which it could not connect"
+	}
+	if asleep > 0 {
+		text += fmt.Sprintf("; %d asleep", asleep)
 	}
 	if restored > 0 {
 		text += fmt.Sprintf("; %d restored, which only edges that had them keep", restored)

@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/machine"
@@ -77,6 +78,7 @@ type Derived struct {
 	Output string `json:"output,omitempty"` // of that check
 
 	Terminating bool `json:"terminating,omitempty"`
+	Asleep      bool `json:"asleep,omitempty"`
 }
 
 // FromProto converts a machine that a node has sent.
@@ -97,6 +99,7 @@ func FromProto(m *regionpb.Machine) Machine {
 			Drained: isDrained(m), DisplacedBy: m.GetDisplacedBy(), Expired: m.GetExpired(), Unwritable: m.GetUnwritable(),
 			Source: traits.Source, Result: traits.Result, Output: traits.Output,
 			Terminating: traits.Terminating && m.GetState() == regionpb.MachineState_MACHINE_STATE_STOPPING,
+			Asleep:      claim.Sleeps(m),
 		},
 	}
 	if traits.HomeOnly {
@@ -124,6 +127,10 @@ func rawJSON(s string) json.RawMessage {
 // node.
 func (m Machine) Proto() (*regionpb.Machine, error) {
 	metadata, err := m.metadataWithTraits()
+	if m.State == stateAsleep && err == nil {
+		m.State = "stopping"
+		metadata, err = trait.Edit(metadata, func(t *trait.Traits) { t.Asleep = true })
+	}
 	if err != nil {
 		return nil, fmt.Errorf("machine %q: %w", m.ID, err)
 	}
@@ -135,6 +142,9 @@ func (m Machine) Proto() (*regionpb.Machine, error) {
 		return nil, errors.New("the field 'why' cannot be published: it is set when a machine is withdrawn")
 	}
 	state, err := ParseState(cmp.Or(m.State, "started"))
+	if err != nil {
+		err = fmt.Errorf("%w, or %s for a stopped machine that can be woken", err, stateAsleep)
+	}
 	health, herr := parseEnum("health", m.Health, healthPrefix, regionpb.HealthStatus_value)
 	if err := errors.Join(err, herr); err != nil {
 		return nil, err
@@ -149,6 +159,17 @@ func (m Machine) Proto() (*regionpb.Machine, error) {
 	}
 	out.Addresses = in.Machine.Addresses // in the normalized form
 	return out, nil
+}
+
+// stateAsleep is what people read and write for the state stopping with the trait Asleep.
+const stateAsleep = "asleep"
+
+// StateText returns the state as people read it.
+func (m Machine) StateText() string {
+	if m.Derived != nil && m.Asleep {
+		return stateAsleep
+	}
+	return m.State
 }
 
 // Serves returns the addresses and ports as one text.

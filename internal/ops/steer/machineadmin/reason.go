@@ -54,6 +54,8 @@ func (m Machine) precise(why string) string {
 		return why
 	case m.StoppedWithHost():
 		return m.Result
+	case m.Asleep:
+		return "it is asleep"
 	case m.Terminating && m.refusesLastResort():
 		return "it has been told to stop" + refuses
 	case m.Terminating && !m.Drained && m.Current:

@@ -88,7 +88,9 @@ func sentence(v claim.Verdict, all []claim.Verdict, m Machine) string {
 	case v.Runs():
 		return say(" serves it, epoch %d", r.Epoch)
 	case m.Drained, m.StoppedWithHost(), m.Terminating:
-		return say(" has a copy, epoch %d, which is %v: %s", r.Epoch, r.State, idle)
+		return say(" has a copy, epoch %d, which is %s: %s", r.Epoch, m.StateText(), idle)
+	case m.Asleep:
+		return say(" has a copy, epoch %d, which is asleep: it gets traffic once its daemon has woken it", r.Epoch)
 	case r.State == claim.Starting:
 		return say(" is starting a copy, epoch %d, which gets traffic once it is published as started", r.Epoch)
 	}

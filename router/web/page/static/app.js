@@ -61,7 +61,7 @@ export function app(place) {
     return h('section', {'data-key': region},
       h('h2', {}, regionLink(region), ' ', covers(r.coverage) ? state('up', 'answers') : state('down', coverageWords[r.coverage?.state] ?? 'loading')),
       list.length > 0 && table(`Machines in ${region}`, ['Machine', 'Traffic', 'State', 'Health', 'Worker', 'Addresses and ports'], shown.map(m => ({key: key(m), cells: [
-        machineLink(m.id), traffic(m), word(m.state), word(m.health) || h('span', {class: 'quiet'}, 'not checked'), workerLink(region, m), serves(m)]}))),
+        machineLink(m.id), traffic(m), stateWord(m), word(m.health) || h('span', {class: 'quiet'}, 'not checked'), workerLink(region, m), serves(m)]}))),
       undrain(shown),
       list.length > shown.length && h('button', {type: 'button', onclick: () => { more.add(region); draw(); }}, `Show all ${count(list.length)}`));
   };
@@ -86,11 +86,25 @@ export function traffic(m, yes = 'yes') {
   const why = [...m.why_not, m.contested && 'contested: another worker claims it', m.unconfirmed && 'unconfirmed by its source or daemon'].filter(Boolean).join('; ');
   if (m.state === 'MACHINE_STATE_ENDED') return state('off', ['ended', word(m.why) && `: ${word(m.why)}`]);
   if (isDrained(m)) return state('off', yes === 'yes' ? 'none: drained' : 'is drained');
+  if (m.current && isAsleep(m)) return state('off', yes === 'yes' ? 'none: asleep' : 'is asleep');
   if (onlyFails(m)) return state('down', [yes === 'yes' ? '' : 'is ', 'a last resort at most: ', name(why)]);
   if (!m.routable) return state('down', [yes === 'yes' ? 'none' : 'gets no traffic', why && ': ', why && name(why)]);
   if (m.expired) return state('off', [yes === 'yes' ? '' : 'is ', 'a last resort at most: its host has expired']);
   if (m.suspect) return state('doubt', `${yes}, as a last resort: its node does not answer`);
   return why ? state('doubt', [yes, ', ', why]) : state('up', yes);
+}
+
+// stateWord is a machine's state as people say it.
+export const stateWord = m => isAsleep(m) ? 'asleep' : word(m.state);
+
+function isAsleep(m) {
+  if (m.state !== 'MACHINE_STATE_STOPPING') return false;
+  try {
+    const traits = JSON.parse(m.metadata).firebreak;
+    return traits.asleep === true && traits.terminating !== true;
+  } catch {
+    return false; // it has no traits
+  }
 }
 
 const isDrained = m => m.why_not.includes('it is drained');

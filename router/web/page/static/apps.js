@@ -15,7 +15,7 @@ const statuses = {
   unknown: ['doubt', 'unknown', 'One of its regions was not counted'],
   starting: ['off', 'starting', 'A machine is starting'],
   healthy: ['up', 'healthy', 'All its machines are healthy'],
-  out_of_service: ['off', 'out of service', 'All its machines are stopping or drained, or have no weight or address'],
+  out_of_service: ['off', 'out of service', 'All its machines are asleep, stopping or drained, or have no weight or address'],
 };
 
 export function apps(place) {
@@ -73,15 +73,17 @@ function filters(numbers, chosen, link) {
 
 const allOf = c => c.healthy + c.failing + c.host_down + c.starting;
 const share = c => `${count(c.healthy)} of ${count(allOf(c))}`;
-const reasons = c => [[c.failing, 'failing'], [c.host_down, 'with host down'], [c.starting, 'starting'], [c.out_of_service, 'out of service']]
+const reasons = c => [[c.failing, 'failing'], [c.host_down, 'with host down'], [c.starting, 'starting'], [c.asleep, 'asleep'], [c.out_of_service - (c.asleep ?? 0), 'out of service']]
   .filter(([n]) => n > 0).map(([n, words]) => `${count(n)} ${words}`);
+
+const idleWord = c => c.asleep > 0 && c.asleep === c.out_of_service ? 'asleep' : 'out of service';
 
 function row(app, routes) {
   const [mark, word, meaning] = statuses[app.status], unknown = app.regions.filter(r => !r.count);
   const notes = [...reasons(app.counted), ...unknown.length > 0 ? [`at least ${count(unknown.reduce((n, r) => n + r.at_least, 0))} not counted`] : []];
   return {key: app.app, cells: [
     appLink(app.app),
-    h('span', {title: meaning}, state(mark, word)),
+    h('span', {title: meaning}, state(mark, app.status === 'out_of_service' ? idleWord(app.counted) : word)),
     [allOf(app.counted) > 0 ? share(app.counted) : unknown.length > 0 ? 'unknown' : '–', ' ', h('p', {class: 'quiet'}, notes.join(', '))],
     few(app.regions.map(regionItem), regionsShown),
     routes,
@@ -98,7 +100,7 @@ function routesOf(app, routes, error) {
 
 function regionItem({region, count: c, held}) {
   const figure = !c ? state('doubt', held ? 'withdrawn, held by the brake' : 'unknown')
-    : allOf(c) === 0 ? state('off', 'out of service')
+    : allOf(c) === 0 ? state('off', idleWord(c))
     : 2 * c.healthy < allOf(c) ? state('down', share(c))
     : c.failing + c.host_down > 0 ? state('doubt', share(c)) : share(c);
   return h('li', {title: c && reasons(c).join(', ') || null}, regionLink(region), ' ', figure);

@@ -1,7 +1,7 @@
 // One machine: every worker's claim of it, and what happens to it while one looks.
 import {appLink, facts, gaps, h, moment, name, workerLink, plural, regionLink, word} from './dom.js';
 import {follow, get} from './api.js';
-import {serves, since, traffic, undrain} from './app.js';
+import {serves, since, stateWord, traffic, undrain} from './app.js';
 
 export async function machine(place) {
   const id = new URLSearchParams(location.search).get('id') ?? place.places[0] ?? '';
@@ -32,8 +32,9 @@ export async function machine(place) {
   const note = (before, m) => {
     if (!before) return;
     const old = before.machines.find(o => same(o, m));
-    if (!old) return tell(m, `now claims this machine (${word(m.state)})`);
-    for (const key of ['state', 'health', 'routable', 'app', 'image', 'epoch'])
+    if (!old) return tell(m, `now claims this machine (${stateWord(m)})`);
+    if (stateWord(old) !== stateWord(m)) tell(m, `state: ${stateWord(old) || 'none'} → ${stateWord(m) || 'none'}`);
+    for (const key of ['health', 'routable', 'app', 'image', 'epoch'])
       if (old[key] !== m[key]) tell(m, `${key === 'routable' ? 'gets traffic' : key}: ${word(String(old[key])) || 'none'} → ${word(String(m[key])) || 'none'}`);
   };
 
@@ -64,7 +65,7 @@ export async function machine(place) {
         h('h2', {}, regionLink(m.region), '/', workerLink(m.region, m), ' ', traffic(m, 'gets traffic')),
         undrain([m]),
         facts([
-          ['App', appLink(m.app)], ['State', [word(m.state), word(m.why) && ` (${word(m.why)})`]], ['Health', [word(m.health) || 'not checked', ' ', since(m.health_since_unix_ms)]],
+          ['App', appLink(m.app)], ['State', [stateWord(m), word(m.why) && ` (${word(m.why)})`]], ['Health', [word(m.health) || 'not checked', ' ', since(m.health_since_unix_ms)]],
           ['Addresses and ports', serves(m)], ['Image', m.image && name(m.image)], ['Claim', `epoch ${m.epoch}${m.grant !== '0' ? `, granted up to ${m.grant}` : ''}`], ['Moved to', m.moved_to && name(m.moved_to)],
         ]),
         text('Resources', m.resources), text('Metadata', m.metadata))),

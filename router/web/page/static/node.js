@@ -1,7 +1,7 @@
 // One node: its alarms, the facts that it reports of itself, and its machines.
-import {appLink, bytes, count, delay, duration, expiry, facts, h, inOrder, machineLink, moment, name, number, nodeLink, plural, regionLink, span, state, table, word} from './dom.js';
+import {appLink, bytes, count, delay, duration, expiry, facts, h, inOrder, machineLink, moment, name, number, nodeLink, plural, regionLink, span, state, table} from './dom.js';
 import {get} from './api.js';
-import {traffic} from './app.js';
+import {stateWord, traffic} from './app.js';
 import {watchFleet} from './fleet.js';
 import {alarmsAt} from './alarms.js';
 
@@ -68,7 +68,7 @@ function regionNode(region, s, alarms, machines) {
     ]),
     machines && h('section', {},
       h('h2', {}, machines.machines.length ? plural(machines.machines.length, 'machine') : 'No machines'),
-      machines.machines.length > 0 && table(`Machines of ${s.node}`, ['Machine', 'App', 'State', 'Traffic'], machines.machines.slice(0, 500).map(m => ({key: m.id, cells: [machineLink(m.id), appLink(m.app), word(m.state), traffic(m)]})))),
+      machines.machines.length > 0 && table(`Machines of ${s.node}`, ['Machine', 'App', 'State', 'Traffic'], machines.machines.slice(0, 500).map(m => ({key: m.id, cells: [machineLink(m.id), appLink(m.app), stateWord(m), traffic(m)]})))),
     h('section', {},
       h('h2', {}, 'Peers, as this node sees them'),
       table('Members', ['Node', 'State', number('Changes behind'), 'Connected', 'Address'], s.members.filter(m => m.state !== 'expired').sort((a, b) => inOrder(a.node, b.node)).map(m => ({key: m.node, cells: [
