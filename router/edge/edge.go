@@ -1,5 +1,5 @@
 // Package edge is the process that runs beside a proxy. It embeds a catalog, and tells the
-// proxy the same map in the proxy's own language: files from templates, DNS or xDS. It has no
+// proxy the same map in the proxy's own language: files from templates, DNS, xDS or a stream of pools. It has no
 // map of its own, so it inherits the catalog's guarantees: every endpoint stays while routers,
 // global nodes and regions are down, and over its own restart.
 //
@@ -7,13 +7,13 @@
 //
 //	catalog.Client.Run    takes it from a router, and replaces the app's endpoints
 //	endpoint.Select       gives each endpoint an address, a port and a rank
-//	template, nameserver, xds
+//	template, nameserver, xds, poolstream
 //
 // The edge reports its facts to the router that it follows, for `firebreak status`. As a
 // canary, it answers the router once its proxy has taken a change.
 //
-// An edge can be a canary if it has an xDS client, or a template with a check or a reload. An edge that
-// also fails without the change is not a canary until it works again.
+// An edge can be a canary if it has an xDS client, a client of WatchPools that answers checks, or a template
+// with a check or a reload. An edge that also fails without the change is not a canary until it works again.
 //
 // With "*", an edge follows at most 250,000 apps. While a region has more than 50,000 (10,000 if
 // its gateway runs an older release), no further app of that region is added, and the router raises
@@ -25,7 +25,8 @@
 //	template     writes a proxy's configuration files, checks them, and reloads the proxy
 //	nameserver   answers DNS queries about apps
 //	xds          serves Envoy and proxyless gRPC
-//	backend      what those three share: which apps are offered, and safe names for machines
+//	poolstream   sends finished pools and routes to a proxy in any language
+//	backend      what those four share: which apps are offered, and safe names for machines
 //	progress     tracks how far a proxy has taken the catalog's changes
 //	proxyconfig  the configurations that ship for each proxy
 //
@@ -70,6 +71,8 @@ import (
 	"github.com/firebreak-dev/firebreak/router/edge/internal/acmerelay"
 	"github.com/firebreak-dev/firebreak/router/edge/internal/certwatch"
 	"github.com/firebreak-dev/firebreak/router/edge/nameserver"
+	"github.com/firebreak-dev/firebreak/router/edge/poolstream"
+	"github.com/firebreak-dev/firebreak/router/edge/progress"
 	"github.com/firebreak-dev/firebreak/router/edge/template"
 	"github.com/firebreak-dev/firebreak/router/edge/xds"
 )
@@ -101,6 +104,7 @@ type Config struct {
 
 	XDS       string // host:port; empty for none
 	XDSLimits xds.Limits
+	Pools     Pools
 
 	Admin string // host:port on loopback; empty for none
 
@@ -123,19 +127,22 @@ type Addresses struct{ DNS, XDS, Admin, Metrics string }
 // Edge is one edge process. Safe for concurrent use.
 type Edge struct {
 	// Set by New, then constant.
-	cfg       Config
-	routes    bool // the catalog keeps routes
-	catalog   *catalog.Client
-	facts     *facts.Monitor
-	templates *template.Renderer
-	https     *certwatch.Watcher
-	dns       *nameserver.Server // nil for none, as are the next four
-	resolver  *nameserver.Server
-	xds       *xds.Server
-	admin     *adminport.Server
-	metrics   *httpd.Server
-	peers     *acmerelay.Peers // nil unless Caddy passes challenges on
-	node      io.Closer        // the connection to the region node; nil for none
+	cfg        Config
+	routes     bool // the catalog keeps routes
+	catalog    *catalog.Client
+	facts      *facts.Monitor
+	templates  *template.Renderer
+	https      *certwatch.Watcher
+	pools      *poolstream.Server
+	checkers   *progress.Checkers // nil if a template reaches the proxy, or nothing does
+	dns        *nameserver.Server // nil for none, as are the next five
+	resolver   *nameserver.Server
+	xds        *xds.Server
+	poolSocket *poolstream.Socket
+	admin      *adminport.Server
+	metrics    *httpd.Server
+	peers      *acmerelay.Peers // nil unless Caddy passes challenges on
+	node       io.Closer        // the connection to the region node; nil for none
 
 	lag      proxyLag
 	refusals refusalAges
@@ -149,13 +156,13 @@ func New(cfg Config) (*Edge, error) {
 		return nil, errors.New("edge config: identity is missing")
 	}
 	cfg.Logger, cfg.Registry = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), cmp.Or(cfg.Registry, prometheus.NewRegistry())
-	e := &Edge{cfg: cfg, routes: cfg.Proxy.Kind != "" || template.NeedRoutes(cfg.Templates)}
+	e := &Edge{cfg: cfg, routes: cfg.servesRoutes() || template.NeedRoutes(cfg.Templates)}
 	e.https = e.newCertificateWatcher()
 	if err := errors.Join(e.openCatalog(), e.openFacts(), cfg.Registry.Register(gauges{e})); err != nil {
 		return nil, err
 	}
 	var opened []io.Closer
-	for _, open := range []func() (io.Closer, error){e.openDNS, e.openResolver, e.openAdmin, e.openTemplates, e.openXDS, e.openMetrics} {
+	for _, open := range []func() (io.Closer, error){e.openDNS, e.openResolver, e.openAdmin, e.openTemplates, e.openPools, e.openXDS, e.openMetrics} {
 		c, err := open()
 		if err != nil {
 			for _, c := range slices.Backward(opened) {
@@ -173,8 +180,8 @@ func New(cfg Config) (*Edge, error) {
 func (e *Edge) openCatalog() (err error) {
 	cfg, id := e.cfg, e.cfg.Identity.ID()
 	var alive func(context.Context) error
-	if template.ReachesProxy(cfg.Templates) || cfg.XDS != "" {
-		alive = e.alive
+	if template.ReachesProxy(cfg.Templates) || cfg.servesStreams() {
+		alive = e.check
 	}
 	e.catalog, err = catalog.New(catalog.Config{
 		Routers: cfg.Routers, TLS: cfg.Identity.Client(identity.HasRole(id.Fleet, identity.Router)), Fleet: id.Fleet, Client: id.Name,
@@ -189,7 +196,7 @@ func (e *Edge) openCatalog() (err error) {
 		return err
 	}
 	cfg.Apps.Watch(e.catalog)
-	if cfg.Apps.All() || cfg.Proxy.Kind != "" { // such a catalog decides itself which apps of its file stay
+	if cfg.Apps.All() || cfg.servesRoutes() { // such a catalog decides itself which apps of its file stay
 		return nil
 	}
 	for _, app := range e.catalog.Apps() { // keep the apps of the last-good file up to date, until they expire unused
@@ -202,7 +209,7 @@ func (e *Edge) openCatalog() (err error) {
 
 // awaitedApps returns the apps that need an answer before the edge is ready. Routes need the list of apps.
 func (e *Edge) awaitedApps() []string {
-	if e.cfg.Proxy.Kind == "" {
+	if !e.cfg.servesRoutes() {
 		return e.cfg.Apps
 	}
 	return append([]string{catalog.AllApps}, e.cfg.Apps...)
@@ -258,10 +265,8 @@ func (e *Edge) openXDS() (_ io.Closer, err error) {
 	if e.cfg.XDS == "" {
 		return nil, nil
 	}
-	onlyCheck := !template.ReachesProxy(e.cfg.Templates)
-	e.catalog.SetChecking(!onlyCheck) // no client is connected yet
 	e.xds, err = xds.Open(xds.Config{
-		OnlyCheck: onlyCheck, Listen: e.cfg.XDS, Limits: e.cfg.XDSLimits, Apps: e.cfg.Apps, Partial: e.cfg.Partial,
+		Checkers: e.checkers, Also: e.pools.Register, Listen: e.cfg.XDS, Limits: e.cfg.XDSLimits, Apps: e.cfg.Apps, Partial: e.cfg.Partial,
 		Proxy: e.cfg.Proxy, Catalog: e.catalog, Logger: e.cfg.Logger, Metrics: e.cfg.Registry,
 		CertificateCopies: template.CertificateCopies(e.cfg.Templates),
 	})
@@ -318,6 +323,9 @@ func (e *Edge) Run(ctx context.Context) error {
 	}
 	if e.xds != nil {
 		start(e.xds.Run)
+	}
+	if e.poolSocket != nil {
+		start(e.poolSocket.Run)
 	}
 	g.Go(func() error { return e.lag.run(ctx, e.alive) })
 	if err := g.Wait(); err != nil {

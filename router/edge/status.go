@@ -38,10 +38,28 @@ func (e *Edge) alive(ctx context.Context) error {
 	return g.Wait()
 }
 
+// check is the edge's check as a canary. Unlike alive, it makes the clients of WatchPools test themselves.
+func (e *Edge) check(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return e.alive(ctx) })
+	g.Go(func() error { return e.pools.Alive(ctx) })
+	return g.Wait()
+}
+
 // loaded returns nil if the proxy has an app as the catalog shows it.
 func (e *Edge) loaded(ctx context.Context, app string) error {
-	if err := e.templates.Loaded(app); err != nil || e.xds == nil {
+	if err := e.templates.Loaded(app); err != nil {
 		return err
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return e.poolsLoaded(ctx) })
+	g.Go(func() error { return e.xdsLoaded(ctx) })
+	return g.Wait()
+}
+
+func (e *Edge) xdsLoaded(ctx context.Context) error {
+	if e.xds == nil {
+		return nil
 	}
 	if e.cfg.Proxy.Kind == "envoy" && !e.xds.HasClients() {
 		return errors.New("its Envoy is not connected, and may serve old machines")

@@ -50,11 +50,32 @@ func (x *HostIndex) Key(s Selector) string {
 	if staysHome && !leavesOut(x.candidates[:x.home], s, s.Host) {
 		return ""
 	}
+	return keyOf(groups)
+}
+
+func keyOf(groups []int) string {
 	key := []byte{'+'}
 	for _, group := range groups {
 		key = binary.AppendUvarint(key, uint64(group))
 	}
 	return string(key)
+}
+
+// Serving returns the machines that serve a host, or all for an empty host. Unlike Select and Key, it and
+// ServingKey also work for sleeping machines, which are in another order.
+func (x *HostIndex) Serving(host string) []Endpoint {
+	if host == "" || len(x.candidates) == 0 {
+		return x.candidates
+	}
+	return x.machinesOf(x.withBackups(host))
+}
+
+// ServingKey returns a text that is equal for two hosts that the same machines serve. It is empty if all do.
+func (x *HostIndex) ServingKey(host string) string {
+	if groups := x.withBackups(host); len(groups) < len(x.groups) {
+		return keyOf(groups)
+	}
+	return ""
 }
 
 // Abroad is like the function Abroad, for the machines that serve a host.

@@ -227,7 +227,7 @@ func (r *Region) check() []configfile.Problem {
 	r.Postgres.check(&f, "postgres")
 	Postgres(r.PostgresReadOnly).check(&f, "postgres_read_only")
 	r.Checkpoint.check(&f)
-	f.socket(r.Socket)
+	f.socket("socket", r.Socket)
 	return f
 }
 
@@ -255,9 +255,9 @@ func (h HTTP) check(f *findings, what string) {
 // maxSocket is the longest path of a unix socket on Linux, in bytes.
 const maxSocket = 107
 
-func (f *findings) socket(path string) {
+func (f *findings) socket(key, path string) {
 	if len(path) > maxSocket {
-		f.add("socket", fmt.Errorf("path of %d bytes is over the limit of %d", len(path), maxSocket))
+		f.add(key, fmt.Errorf("path of %d bytes is over the limit of %d", len(path), maxSocket))
 	}
 }
 

@@ -111,6 +111,7 @@ func TestBadValuesAreRefusedWithTheirPlace(t *testing.T) {
 		{"edge", "xds.listen", `listen = "localhost:7753"`, "dns.listen also uses port 7753"},
 		{"router", "http.listen", `listen = "127.0.0.1:7601"`, "grpc.listen also uses port 7601"},
 		{"edge", "dns.domain", `domain = "a..b"`, "want a domain name"},
+		{"edge", "certificate_only", `certificate_only = true`, "serves nothing"},
 		{"edge", "dns.ttl", `ttl = -1`, "0 to 3600"},
 		{"edge", "dns.rate", `rate = 0`, "at least 1"},
 		{"edge", "xds.max_requests", `max_requests = -1`, "want 1 to"},

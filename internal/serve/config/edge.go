@@ -16,19 +16,21 @@ import (
 // Edge is the configuration of an edge.
 type Edge struct {
 	Common
-	Home          string     `toml:"home,omitempty" aka:"region" doc:"this edge's region; without one, a bad deploy in any region fails requests here"`
-	Failover      *[]string  `toml:"failover" doc:"regions, in order, for the traffic that the home cannot serve; unset means all, [] none"`
-	Routers       []string   `toml:"routers" doc:"gRPC host:port of the routers"`
-	Apps          []string   `toml:"apps" doc:"apps to list in templates and for Envoy, or \"*\" for all; the edge starts watching any other app at its first lookup"`
-	Partial       bool       `toml:"partial" doc:"at startup, write output files and serve Envoy clusters even if a region is unreachable"`
-	ProbeMachines *bool      `toml:"probe_machines" doc:"try the ports of machines that nobody confirms, and avoid those that this host cannot reach; unset means true if proxy.kind is set"`
-	ShortLived    bool       `toml:"short_lived" doc:"for containers and autoscaled hosts: the fleet forgets this edge when it stops, or is unreachable for ten minutes"`
-	Socket        string     `toml:"socket" doc:"unix socket of the local region node, for SQL in templates"`
-	Proxy         Proxy      `toml:"proxy,omitempty"`
-	DNS           DNS        `toml:"dns"`
-	XDS           XDS        `toml:"xds"`
-	Metrics       Metrics    `toml:"metrics"`
-	Templates     []Template `toml:"template" doc:"one [[template]] per output file"`
+	Home            string     `toml:"home,omitempty" aka:"region" doc:"this edge's region; without one, a bad deploy in any region fails requests here"`
+	Failover        *[]string  `toml:"failover" doc:"regions, in order, for the traffic that the home cannot serve; unset means all, [] none"`
+	Routers         []string   `toml:"routers" doc:"gRPC host:port of the routers"`
+	Apps            []string   `toml:"apps" doc:"apps to list in templates and for Envoy, or \"*\" for all; the edge starts watching any other app at its first lookup"`
+	Partial         bool       `toml:"partial" doc:"at startup, write output files and serve Envoy clusters even if a region is unreachable"`
+	ProbeMachines   *bool      `toml:"probe_machines" doc:"try the ports of machines that nobody confirms, and avoid those that this host cannot reach; unset means true if proxy.kind is set"`
+	ShortLived      bool       `toml:"short_lived" doc:"for containers and autoscaled hosts: the fleet forgets this edge when it stops, or is unreachable for ten minutes"`
+	CertificateOnly bool       `toml:"certificate_only,omitempty" doc:"serve nothing, and only renew the certificate for a Go proxy, which then is this edge in the fleet"`
+	Socket          string     `toml:"socket" doc:"unix socket of the local region node, for SQL in templates"`
+	Proxy           Proxy      `toml:"proxy,omitempty"`
+	DNS             DNS        `toml:"dns"`
+	XDS             XDS        `toml:"xds"`
+	Pools           Pools      `toml:"pools,omitempty"`
+	Metrics         Metrics    `toml:"metrics"`
+	Templates       []Template `toml:"template" doc:"one [[template]] per output file"`
 }
 
 // FailoverList returns the value of failover. It is nil only if the key is not set.
@@ -60,9 +62,15 @@ type DNS struct {
 
 // XDS configures the xDS server of an edge.
 type XDS struct {
-	Listen         string `toml:"listen" doc:"loopback host:port for Envoy and proxyless gRPC; empty disables it"`
+	Listen         string `toml:"listen" doc:"loopback host:port for Envoy, proxyless gRPC and the call WatchPools; empty disables it"`
 	MaxConnections int    `toml:"max_connections" doc:"maximum connections per Envoy and cluster; 0 means the default"`
 	MaxRequests    int    `toml:"max_requests" doc:"maximum concurrent requests per client and cluster; 0 means the default"`
+}
+
+// Pools configures the call WatchPools of an edge.
+type Pools struct {
+	Socket string `toml:"socket" doc:"unix socket for the call WatchPools, which the edge also serves at xds.listen; empty disables it"`
+	Routes bool   `toml:"routes" doc:"keep routes for the clients of WatchPools; an edge with proxy.kind always does"`
 }
 
 // Metrics configures the listener at which a Prometheus on another host reads an edge.
@@ -122,12 +130,19 @@ func (e *Edge) check() []configfile.Problem {
 	e.Proxy.check(&f)
 	e.DNS.check(&f)
 	e.XDS.check(&f)
+	f.socket("pools.socket", e.Pools.Socket)
+	if e.Pools.Routes && e.XDS.Listen == "" && e.Pools.Socket == "" {
+		f.add("pools.routes", errors.New("has no effect: also set pools.socket or xds.listen"))
+	}
 	e.Metrics.check(&f)
 	for i, t := range e.Templates {
 		t.check(&f, fmt.Sprintf("template[%d]", i+1))
 	}
-	if e.DNS.Listen == "" && e.XDS.Listen == "" && len(e.Templates) == 0 {
-		f.add("template", errors.New("is missing: an edge needs a [[template]], dns.listen or xds.listen"))
+	switch idle := e.DNS.Listen == "" && e.XDS.Listen == "" && e.Pools.Socket == "" && len(e.Templates) == 0; {
+	case idle && !e.CertificateOnly:
+		f.add("template", errors.New("is missing: an edge needs a [[template]], dns.listen, xds.listen or pools.socket"))
+	case !idle && e.CertificateOnly:
+		f.add("certificate_only", errors.New("is set, so this edge serves nothing: remove this key, or the edge's templates and listeners"))
 	}
 	return f
 }

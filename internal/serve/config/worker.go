@@ -67,7 +67,7 @@ func (w *Worker) Sources() (names []string) {
 func (w *Worker) check() []configfile.Problem {
 	var f findings
 	f.need("socket", w.Socket)
-	f.socket(w.Socket)
+	f.socket("socket", w.Socket)
 	if ip, err := netip.ParseAddr(w.Address); w.Address != "" && (err != nil || ip.IsUnspecified()) {
 		f.add("address", fmt.Errorf("%q: want one IP address of this host, without a port", w.Address))
 	}

@@ -5,5 +5,6 @@
 //	issuertest     a real issuer and its agents, over a network in memory
 //	nodetest       a mock region node, for tests of the worker daemon in virtual time
 //	routertest     a mock router, for tests of catalogs and edges
+//	pooltest       a proxy's side of WatchPools, for tests of edges
 //	corrosiontest  a mock of Corrosion's agent, with its known faults
 package inprocess

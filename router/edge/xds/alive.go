@@ -57,13 +57,6 @@ func (s *Server) Loaded(ctx context.Context) error {
 // HasClients reports whether a proxy is connected.
 func (s *Server) HasClients() bool { return len(s.connected()) > 0 }
 
-// updateChecking tells the catalog whether Alive tests anything. The caller holds s.mu.
-func (s *Server) updateChecking() {
-	if s.cfg.OnlyCheck {
-		s.cfg.Catalog.SetChecking(len(s.clients) > 0)
-	}
-}
-
 // markDone tells Alive how far the client has replied. It has heard of no change after the cursor.
 func (c *client) markDone(cursor catalog.Cursor) {
 	var err error

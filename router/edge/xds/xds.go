@@ -43,7 +43,8 @@ type Config struct {
 
 	CertificateCopies []string // the directories in which templates keep the certificates in use
 
-	OnlyCheck bool // Alive is the catalog's only check, so the catalog is a canary only while a client is connected
+	Checkers *progress.Checkers          // counts the clients; may be nil
+	Also     func(grpc.ServiceRegistrar) // registers another service on the listener; may be nil
 }
 
 // Limits are the circuit breakers of a cluster: a client fails the requests beyond them. Zero
@@ -102,6 +103,9 @@ func (s *Server) Run(ctx context.Context) error {
 	)
 	discoveryv3.RegisterAggregatedDiscoveryServiceServer(srv, service{Server: s})
 	endpointservice.RegisterEndpointDiscoveryServiceServer(srv, service{Server: s})
+	if s.cfg.Also != nil {
+		s.cfg.Also(srv)
+	}
 	defer srv.Stop()
 	defer context.AfterFunc(ctx, srv.Stop)()
 	if err := srv.Serve(s.listener); err != nil && ctx.Err() == nil {
@@ -159,20 +163,20 @@ func (s *Server) serve(stream stream, standardType string) error {
 	full := len(s.clients) >= maxStreams
 	if !full {
 		s.clients[c] = struct{}{}
-		s.updateChecking()
 	}
 	s.mu.Unlock()
 	if full {
 		return status.Errorf(codes.ResourceExhausted, "more than %d xDS streams: use ADS, which needs only one stream per proxy", maxStreams)
 	}
+	s.cfg.Checkers.Add(1)
 	s.metrics.streams.Inc()
-	defer c.done.Set(progress.All, nil) // after updateChecking, so that a client that crashes approves nothing
+	defer c.done.Set(progress.All, nil) // after Checkers.Add, so that a client that crashes approves nothing
 	defer func() {
 		s.metrics.streams.Dec()
+		s.cfg.Checkers.Add(-1)
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		delete(s.clients, c)
-		s.updateChecking()
 	}()
 	return c.run(stream.Context())
 }

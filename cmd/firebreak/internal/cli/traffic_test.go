@@ -116,7 +116,9 @@ var trafficCases = []trafficCase{{
 // where traffic goes. The fleet and the servers are real; no machine is dialed.
 func TestEveryInterfaceGivesTheSameMachines(t *testing.T) {
 	t.Parallel()
-	f := newTrafficFleet(t, "", trafficCases)
+	random := seededCases(t)
+	f := newTrafficFleet(t, "", slices.Concat(trafficCases, random))
+	f.checkSeeded(t, random)
 	for _, c := range trafficCases {
 		t.Run(c.app, func(t *testing.T) {
 			f.checkEdge(t, c)
@@ -154,6 +156,7 @@ func (f *trafficFleet) checkEdge(t *testing.T, c trafficCase) {
 	check("template", f.render(t, c), strings.TrimSuffix(best+" | "+strings.ReplaceAll(rest, "| ", ""), " | "))
 	check("SRV", c.ranked(f.srv(t, c)), c.want)
 	check("A and AAAA", f.hosts(t, c.app), c.hosts)
+	check("WatchPools", f.pool(t, c).String(), c.want)
 	if strings.HasSuffix(c.service, "/udp") {
 		return
 	}

@@ -30,6 +30,7 @@ import (
 	"github.com/firebreak-dev/firebreak/router"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/nameserver"
+	"github.com/firebreak-dev/firebreak/router/edge/poolstream"
 	"github.com/firebreak-dev/firebreak/router/edge/template"
 	"github.com/firebreak-dev/firebreak/router/edge/xds"
 	"github.com/firebreak-dev/firebreak/router/resolver"
@@ -107,7 +108,7 @@ func (f *trafficFleet) startEdge(router, home string) {
 		t.Fatal(err)
 	}
 	f.Go(names.Run)
-	discovery, err := xds.Open(xds.Config{Listen: "127.0.0.1:0", Catalog: f.catalog})
+	discovery, err := xds.Open(xds.Config{Listen: "127.0.0.1:0", Catalog: f.catalog, Also: poolstream.New(poolstream.Config{Catalog: f.catalog}).Register})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -295,8 +296,8 @@ func (f *trafficFleet) resolve(t *testing.T, c trafficCase) string {
 	return strings.Join(out, " ")
 }
 
-// priorities returns the healthy endpoints that an xDS client gets, with "|" between priorities.
-func (f *trafficFleet) priorities(t *testing.T, c trafficCase, agent string) string {
+// assignment returns the endpoints that an xDS client gets.
+func (f *trafficFleet) assignment(t *testing.T, c trafficCase, agent string) *endpointv3.ClusterLoadAssignment {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	must := func(err error) {
@@ -316,9 +317,14 @@ func (f *trafficFleet) priorities(t *testing.T, c trafficCase, agent string) str
 	must(err)
 	var cluster endpointv3.ClusterLoadAssignment
 	must(resp.GetResources()[0].UnmarshalTo(&cluster))
+	return &cluster
+}
+
+// priorities returns the healthy endpoints that an xDS client gets, with "|" between priorities.
+func (f *trafficFleet) priorities(t *testing.T, c trafficCase, agent string) string {
 	var out []string
 	priority := uint32(0)
-	for _, group := range cluster.GetEndpoints() {
+	for _, group := range f.assignment(t, c, agent).GetEndpoints() {
 		for _, e := range group.GetLbEndpoints() {
 			if e.GetHealthStatus() != corev3.HealthStatus_HEALTHY {
 				continue

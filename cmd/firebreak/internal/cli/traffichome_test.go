@@ -1,6 +1,7 @@
 package cli_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -30,8 +31,10 @@ var homeCases = []trafficCase{{
 
 func TestEveryInterfacePrefersTheHome(t *testing.T) {
 	t.Parallel()
-	f := newTrafficFleet(t, "iad", homeCases)
+	random := seededCases(t)
+	f := newTrafficFleet(t, "iad", slices.Concat(homeCases, random))
 	comesTo(t, ok, words("explain ranks --edge edge", f.flags...)...)
+	f.checkSeeded(t, random)
 	for _, c := range homeCases {
 		t.Run(c.app, func(t *testing.T) { f.checkEdge(t, c) })
 	}

@@ -38,6 +38,9 @@ func open(ctx context.Context, f config.File, s process) (role, error) {
 	case *config.Router:
 		return openRouter(ctx, f, s)
 	case *config.Edge:
+		if f.CertificateOnly {
+			return openCertificateKeeper(s)
+		}
 		return openEdge(f, s)
 	}
 	return nil, fmt.Errorf("unknown configuration type %T", f)
@@ -122,7 +125,7 @@ func openEdge(f *config.Edge, s process) (role, error) {
 		Proxy: backend.Proxy(f.Proxy), Templates: templates, Socket: f.Socket, Admin: f.Admin,
 		Metrics: f.Metrics.Listen, MetricsAdvertise: f.Metrics.Advertise,
 		XDS: f.XDS.Listen, XDSLimits: xds.Limits{Connections: uint32(f.XDS.MaxConnections), Requests: uint32(f.XDS.MaxRequests)},
-		DNS: dns, DNSDomain: f.DNS.Domain, DNSTTL: uint32(f.DNS.TTL), DNSRate: f.DNS.Rate, ResolverPort: uint16(f.DNS.PrivatePort),
+		Pools: edge.Pools(f.Pools), DNS: dns, DNSDomain: f.DNS.Domain, DNSTTL: uint32(f.DNS.TTL), DNSRate: f.DNS.Rate, ResolverPort: uint16(f.DNS.PrivatePort),
 		Logger: s.log, Registry: s.registry, Version: s.version,
 	})
 }

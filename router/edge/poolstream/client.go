@@ -1,0 +1,127 @@
+package poolstream
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc"
+
+	poolv1 "github.com/firebreak-dev/firebreak/proto/firebreak/pool/v1"
+	"github.com/firebreak-dev/firebreak/router/edge/progress"
+)
+
+// maxClientText is how many bytes of a client's name or failure reach logs and alarms.
+const maxClientText = 200
+
+type stream = grpc.BidiStreamingServer[poolv1.WatchPoolsRequest, poolv1.WatchPoolsResponse]
+
+// client is one stream.
+type client struct {
+	// Set by newClient, then constant.
+	server *Server
+	stream stream
+	name   string
+	checks *checks // nil unless it is a canary
+
+	sent progress.Mark // the changes of the catalog that are sent
+
+	// Owned by run.
+	mirror    *mirror
+	changedAt time.Time // when a change was last sent
+}
+
+func newClient(s *Server, stream stream, first *poolv1.WatchPoolsRequest) *client {
+	c := &client{
+		server: s, stream: stream, name: cmp.Or(shorten(first.GetClient()), "without a name"),
+		mirror: newMirror(s.cfg.Catalog, first.GetRoutes()),
+	}
+	if first.GetCanary() {
+		c.checks = newChecks(c.name)
+	}
+	return c
+}
+
+// run serves the stream. It returns nil if a canary has said goodbye.
+func (c *client) run(ctx context.Context, first *poolv1.WatchPoolsRequest) error {
+	defer c.mirror.close()
+	c.mirror.request(first)
+	requests := make(chan *poolv1.WatchPoolsRequest)
+	ended := make(chan error, 1)
+	go func() { ended <- c.receive(ctx, requests) }() // only the return of run can end a Recv
+	for {
+		changed := c.server.cfg.Catalog.Changed()
+		if err := c.update(); err != nil {
+			return err
+		}
+		select {
+		case req := <-requests:
+			c.mirror.request(req)
+		case <-changed:
+		case <-c.checks.wakeup():
+		case err := <-ended:
+			if err != nil || c.checks != nil {
+				return err
+			}
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// receive passes requests on until the client closes its side, and returns nil then.
+func (c *client) receive(ctx context.Context, requests chan<- *poolv1.WatchPoolsRequest) error {
+	for {
+		req, err := c.stream.Recv()
+		if err != nil {
+			return ignoreEOF(err)
+		}
+		if c.checks != nil && req.GetAnswer() != nil {
+			c.checks.answer(req.GetAnswer())
+		}
+		select {
+		case requests <- req:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// update sends what the client lacks, and the check that is due.
+func (c *client) update() error {
+	id, onTrial := c.checks.take() // first, so that the update has all changes that the check is about
+	u := c.mirror.update()
+	if !u.isEmpty() {
+		c.changedAt = time.Now()
+		c.server.metrics.updates.Inc()
+	}
+	if id != 0 {
+		u.setCheck(id, c.mirror.poolsOf(onTrial))
+	}
+	for _, part := range u.parts {
+		if err := c.stream.Send(part); err != nil {
+			return err
+		}
+	}
+	c.sent.Set(c.mirror.cursor, nil)
+	return nil
+}
+
+// mayHaveCrashed reports whether the client is a canary whose broken stream may be the fault of a change.
+func (c *client) mayHaveCrashed() bool {
+	return c.checks != nil && (c.checks.isOpen() || time.Since(c.changedAt) < crashCountsFor)
+}
+
+func ignoreEOF(err error) error {
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
+}
+
+func shorten(text string) string {
+	return strings.Join(strings.Fields(strings.ToValidUTF8(text[:min(len(text), maxClientText)], "")), " ")
+}

@@ -1,0 +1,17 @@
+// Package poolstream serves firebreak.pool.v1.PoolService: the pools and routes of a catalog, for a
+// proxy in any language. pool.proto describes the call. Packages endpoint and route decide what it says.
+//
+// It guarantees:
+//
+//   - A pool is sent only once its app is known. So a proxy keeps its own copy when a new edge knows less.
+//   - The proxy is told to drop its routes only once the edge has stopped waiting for regions.
+//   - An update has only what has changed. A route and its pool arrive in the same update.
+//   - Nothing is queued. A slow client gets the latest state when it reads again, and delays no other.
+//
+// # As a canary
+//
+// A client that calls itself a canary gets a Check for each call of Server.Alive. The check hangs while
+// the client does not answer, and fails if the stream breaks. Other clients decide nothing.
+//
+// This package is not a supported API: any release may change it.
+package poolstream

@@ -1,0 +1,176 @@
+package poolstream
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	poolv1 "github.com/firebreak-dev/firebreak/proto/firebreak/pool/v1"
+	"github.com/firebreak-dev/firebreak/router/catalog"
+	"github.com/firebreak-dev/firebreak/router/edge/backend"
+)
+
+const (
+	maxNamed = 10_000 // pools that one stream follows by name
+	maxName  = 2048   // bytes; a tag may have 1,024
+)
+
+// mirror knows what one client has, and makes the updates that keep it equal to the catalog. Not safe for
+// concurrent use.
+type mirror struct {
+	catalog *catalog.Client
+	routes  *routes // nil unless the client follows them
+
+	pools  map[string]map[string]*pool // by app, and then by name
+	named  map[string]func()           // by the name of a pool: ends the catalog's watch of its app
+	cursor catalog.Cursor              // the client has the changes up to here
+	stale  time.Time                   // since when the whole catalog was outdated at the last update; zero if it was not
+
+	// For the next update.
+	next  *update
+	dirty map[string]struct{} // apps
+}
+
+func newMirror(c *catalog.Client, followRoutes bool) *mirror {
+	m := &mirror{
+		catalog: c, pools: map[string]map[string]*pool{}, named: map[string]func(){},
+		next: &update{}, dirty: map[string]struct{}{},
+	}
+	if followRoutes {
+		m.routes = &routes{}
+	}
+	return m
+}
+
+// close ends the catalog's watches.
+func (m *mirror) close() {
+	for _, release := range m.named {
+		release()
+	}
+}
+
+// request applies the names of a request.
+func (m *mirror) request(req *poolv1.WatchPoolsRequest) {
+	for _, name := range req.GetRemovePools() {
+		if release := m.named[name]; release != nil && !slices.Contains(req.GetAddPools(), name) {
+			release()
+			delete(m.named, name)
+			app, _, _ := backend.SplitName(name)
+			m.removePool(app, name)
+		}
+	}
+	for _, name := range req.GetAddPools() {
+		if err := m.follow(name); err != nil {
+			m.next.refuse(name, err)
+		}
+	}
+}
+
+// follow adds a pool that the client has named.
+func (m *mirror) follow(name string) error {
+	switch {
+	case m.named[name] != nil:
+		return nil
+	case len(name) > maxName:
+		return fmt.Errorf("the name is over the limit of %d bytes", maxName)
+	case strings.HasSuffix(name, "/"):
+		return errors.New("the service is empty: want APP, APP/SERVICE, APP+TAG or APP+TAG/SERVICE")
+	case len(m.named) >= maxNamed:
+		return fmt.Errorf("pool limit reached (%d): remove the pools that you no longer use", maxNamed)
+	}
+	app, tag, service := backend.SplitName(name)
+	if err := fleet.App(app).Check(); err != nil {
+		return err
+	}
+	release, err := m.catalog.Hold(app)
+	if err != nil {
+		return err
+	}
+	m.named[name] = release
+	m.addPool(&pool{name: name, app: app, selector: endpoint.Parse(service).Tagged(tag)})
+	return nil
+}
+
+func (m *mirror) addPool(p *pool) {
+	if m.pools[p.app] == nil {
+		m.pools[p.app] = map[string]*pool{}
+	}
+	m.pools[p.app][p.name] = p
+	m.dirty[p.app] = struct{}{}
+}
+
+func (m *mirror) removePool(app, name string) {
+	delete(m.pools[app], name)
+	if len(m.pools[app]) == 0 {
+		delete(m.pools, app)
+	}
+	m.next.removePool(name)
+}
+
+// update returns what the client lacks, and assumes that it arrives.
+func (m *mirror) update() *update {
+	m.markChanges()
+	views := views{catalog: m.catalog, byApp: map[string]catalog.View{}}
+	if m.routes != nil {
+		m.updateRoutes(views)
+	}
+	for _, app := range slices.Sorted(maps.Keys(m.dirty)) {
+		view := newIndexedView(views.of(app))
+		for _, name := range slices.Sorted(maps.Keys(m.pools[app])) {
+			m.pools[app][name].update(m.next, view, m.catalog.Locality())
+		}
+	}
+	u := m.next
+	m.next = &update{}
+	m.dirty = map[string]struct{}{}
+	return u
+}
+
+// markChanges marks the apps that have changed since the last update.
+func (m *mirror) markChanges() {
+	apps, all, next := m.catalog.ChangedApps(m.cursor)
+	m.cursor = next
+	noApp, _ := m.catalog.Lookup("") // its age is that of the catalog, which is part of every app's age
+	if stale := staleSince(noApp); all || differ(stale, m.stale) {
+		m.stale = stale
+		apps = slices.Collect(maps.Keys(m.pools))
+	}
+	for _, app := range apps {
+		if m.pools[app] != nil {
+			m.dirty[app] = struct{}{}
+		}
+	}
+}
+
+// poolsOf returns the sorted names of the pools of some apps, as far as the client has them.
+func (m *mirror) poolsOf(apps map[string]struct{}) (names []string) {
+	for app := range apps {
+		for name, p := range m.pools[app] {
+			if p.isSent() {
+				names = append(names, name)
+			}
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// views looks each app up once, so that the routes and the pools of an update agree.
+type views struct {
+	catalog *catalog.Client
+	byApp   map[string]catalog.View
+}
+
+func (v views) of(app string) catalog.View {
+	view, found := v.byApp[app]
+	if !found {
+		view, _ = v.catalog.Lookup(app)
+		v.byApp[app] = view
+	}
+	return view
+}
