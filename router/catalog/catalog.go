@@ -25,6 +25,7 @@ type Client struct {
 	table          *table
 	identity       *identity.Source     // nil if Config.TLS was given
 	revoked        *revocation.Follower // likewise
+	joined         *joinDir             // nil without Config.JoinDir
 	wanted         *wanted
 	file           *statefile.Writer // of the last-good file
 	routesFile     *statefile.Writer
@@ -54,9 +55,13 @@ func New(cfg Config) (*Client, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, fmt.Errorf("catalog config: %w", err)
 	}
+	joined, err := openJoinDir(cfg.JoinDir)
+	if err != nil {
+		return nil, fmt.Errorf("catalog: %w", err)
+	}
+	cfg = joined.complete(cfg)
 	var source *identity.Source
 	if cfg.TLS == nil {
-		var err error
 		source, err = identity.Open(identity.Config{Files: identity.Files{Cert: cfg.Cert, Key: cfg.Key, CA: cfg.CA}, Logger: cfg.Logger})
 		if err != nil {
 			return nil, fmt.Errorf("catalog: %w", err)
@@ -70,7 +75,7 @@ func New(cfg Config) (*Client, error) {
 	narrowed := cfg.Routes && !cfg.AllApps
 	cfg = cfg.withDefaults()
 	c := &Client{
-		cfg: cfg, narrowed: narrowed, metrics: newMetrics(cfg.Metrics), table: newTable(), identity: source,
+		cfg: cfg, narrowed: narrowed, metrics: newMetrics(cfg.Metrics), table: newTable(), identity: source, joined: joined,
 		wanted: newWanted(), reported: make(chan struct{}, 1), checking: make(chan struct{}, 1),
 		core: core.New(cfg.Locality), staleSince: time.Now(),
 	}

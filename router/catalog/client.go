@@ -37,6 +37,9 @@ func (c *Client) Run(ctx context.Context) error {
 			return nil
 		})
 	}
+	if c.joined != nil {
+		g.Go(func() error { return c.followJoinDir(ctx) })
+	}
 	if w := c.home.watcher; w != nil {
 		g.Go(func() error { return w.Run(ctx) })
 		g.Go(func() error { return w.Book.Run(ctx) })

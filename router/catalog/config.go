@@ -12,27 +12,47 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Config configures a Client.
+// Config configures a Client. Most proxies need only the first five fields.
 type Config struct {
-	Routers  []string              // host:port of the routers' gRPC, tried in an order that follows from the names of host and proxy; required without RouterList
-	Cert     string                // file with the proxy's certificate, in PEM; read again when it changes
-	Key      string                // file with the certificate's key
-	CA       string                // file with the fleet's certificate authorities
-	TLS      *tls.Config           // instead of Cert, Key and CA: with the proxy's certificate, and the authorities as RootCAs
-	Client   string                // name of this proxy in the router's lists
-	Ring     string                // name of the delivery ring; empty for none
-	Locality string                // endpoints in regions of this locality come first
-	Dir      string                // directory of the last-good file; empty for none
-	Fleet    string                // empty means the fleet in the certificate
-	AllApps  bool                  // watch every app of the fleet, and each one that comes later: see AllApps
-	Metadata bool                  // keep the machines' metadata, for Endpoint.Metadata
-	Logger   *slog.Logger          // nil discards
-	Metrics  prometheus.Registerer // nil leaves metrics unregistered
+	// JoinDir is the --dir of `firebreak join --certificate-only`. The catalog reads its certificate, the
+	// fleet's CAs and the routers' addresses there, and again when `firebreak run` has replaced them.
+	// Without JoinDir, set Routers, and either Cert, Key and CA, or TLS.
+	JoinDir string
 
 	// Home is the region of this proxy. While at least half of an app's machines there are healthy,
 	// the proxy uses no other region for that app. Without a home, all regions share the traffic,
 	// so a bad deploy in any region fails requests here.
 	Home string
+
+	// Dir is the directory of the last-good file, from which a proxy starts while no router answers.
+	// Empty means none.
+	Dir string
+
+	// Alive checks that the proxy works with everything that Lookup shows, for example by one
+	// request through itself. It must not depend on a machine that answers. It is called
+	// after changes for which this proxy is the canary, again a second later if they are of its
+	// home, and every 10 s, one call at a time. See AppsOnTrial.
+	// If it hangs or fails, the change does not go to the other proxies. A late return still
+	// counts, so ctx ends only with the connection. With nil the proxy is no canary.
+	Alive func(ctx context.Context) error
+
+	// Logger gets the catalog's log, such as why it has lost a router. Nil discards it.
+	Logger *slog.Logger
+
+	// For a proxy without JoinDir. With it, only Routers may be set, and replaces the addresses there.
+	Routers []string    // host:port of the routers' gRPC, tried in an order that follows from the names of host and proxy
+	Cert    string      // file with the proxy's certificate, in PEM; read again when it changes
+	Key     string      // file with the certificate's key
+	CA      string      // file with the fleet's certificate authorities
+	TLS     *tls.Config // instead of Cert, Key and CA: with the proxy's certificate, and the authorities as RootCAs
+
+	Client   string                // name of this proxy in the router's lists
+	Ring     string                // name of the delivery ring; empty for none
+	Locality string                // endpoints in regions of this locality come first
+	Fleet    string                // empty means the fleet in the certificate
+	AllApps  bool                  // watch every app of the fleet, and each one that comes later: see AllApps
+	Metadata bool                  // keep the machines' metadata, for Endpoint.Metadata
+	Metrics  prometheus.Registerer // nil leaves metrics unregistered
 
 	// Failover lists in order the regions that take the traffic which Home cannot. Nil means all
 	// regions, first those of the home's locality. An empty list means none.
@@ -60,13 +80,6 @@ type Config struct {
 	// HomeTLS replaces TLS for the nodes of Home. Set it if TLS verifies peers itself, and accepts only routers.
 	HomeTLS *tls.Config
 
-	// Alive checks that the proxy works with everything that Lookup shows, for example by one
-	// request through itself. It must not depend on a machine that answers. It is called
-	// after changes for which this proxy is the canary, again a second later if they are of its
-	// home, and every 10 s, one call at a time. See AppsOnTrial.
-	// If it hangs or fails, the change does not go to the other proxies. A late return still
-	// counts, so ctx ends only with the connection. With nil the proxy is no canary.
-	Alive       func(ctx context.Context) error
 	AliveWithin time.Duration // usual limit of a round trip and Alive; quicker proxies get changes first; zero means 250 ms, and 5 s is the most
 	NoCanary    bool          // never get a change first: for programs that are no proxies
 
@@ -76,7 +89,8 @@ type Config struct {
 	Loaded func(ctx context.Context, app string) error
 
 	// The fleet expects a catalog that it has seen, and `firebreak status` says when one is
-	// missing. With Unlisted or NoCanary, it expects the catalog only after SetReport.
+	// missing. With Unlisted or NoCanary, it expects the catalog only after SetReport. It always
+	// expects one with JoinDir.
 	Unlisted bool
 
 	// RouterList replaces Routers by a list that may change. It returns the current list, and a
@@ -93,14 +107,17 @@ type Config struct {
 
 func (c Config) validate() error {
 	var errs []error
-	if len(c.Routers) == 0 && c.RouterList == nil {
+	if len(c.Routers) == 0 && c.RouterList == nil && c.JoinDir == "" {
 		errs = append(errs, errors.New("no routers are configured"))
 	}
 	switch {
+	case c.JoinDir != "" && (c.TLS != nil || c.Cert+c.Key+c.CA != ""):
+		errs = append(errs, errors.New("JoinDir has the certificate: leave out the fields Cert, Key, CA and TLS"))
+	case c.JoinDir != "":
 	case c.TLS != nil && c.Cert+c.Key+c.CA != "":
 		errs = append(errs, errors.New("set either the fields Cert, Key and CA, or the field TLS, not both"))
 	case c.TLS == nil && (c.Cert == "" || c.Key == "" || c.CA == ""):
-		errs = append(errs, errors.New("set either the fields Cert, Key and CA, or the field TLS"))
+		errs = append(errs, errors.New("set either the fields Cert, Key and CA, or the field TLS, or the field JoinDir"))
 	}
 	_, badDomain := c.domains()
 	errs = append(errs, c.validateHome(), badDomain, c.validateMaxForeignRoutes())

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
 	"os"
 	"os/exec"
 	"strconv"
@@ -92,7 +93,16 @@ func TestTheLastErrorNamesRouterAndReason(t *testing.T) {
 	}
 }
 
-func TestTheExampleRoutesAndSaysWhatAnEmptyAnswerMeans(t *testing.T) {
+// proxy returns a reverse proxy that sends a request for web.example.com to a machine of the app web.
+func proxy(machines *catalog.Client) http.Handler {
+	return &httputil.ReverseProxy{
+		Rewrite:      func(r *httputil.ProxyRequest) { r.SetXForwarded() },
+		Transport:    machines.Transport(),
+		ErrorHandler: catalog.Refuse,
+	}
+}
+
+func TestAProxyRoutesAndSaysWhatAnEmptyAnswerMeans(t *testing.T) {
 	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "hello of web") }))
 	defer backend.Close()
 	host, port, _ := net.SplitHostPort(backend.Listener.Addr().String())

@@ -19,7 +19,8 @@ type Report struct {
 	Alarms          []Alarm   // routers keep 16, and 1 KiB of each
 
 	// Permanent makes the fleet expect this proxy until an operator takes it out. Otherwise it
-	// is expected until Run ends, or for ten minutes after it was last seen.
+	// is expected until Run ends, or for ten minutes after it was last seen. With Config.JoinDir, the join
+	// token decides that, and the catalog reports the certificate itself.
 	Permanent bool
 	MapAge    time.Duration    // how long the proxy has routed by an old map; zero while the map is current
 	Metrics   string           // host:port where it serves /metrics to certificates of the fleet; empty for none
@@ -51,6 +52,9 @@ func (c *Client) SetReport(r Report) {
 // currentReport returns the report to send now, or nil. A proxy that has set none sends a
 // minimal one, so that the fleet expects it.
 func (c *Client) currentReport() *routerv1.EdgeReport {
+	if c.joined != nil {
+		return joinedReport(c.report.Load(), c.identity, time.Now())
+	}
 	if r := proto.CloneOf(c.report.Load()); r != nil {
 		if r.Facts != nil {
 			r.Facts.ClockUnixMs = time.Now().UnixMilli() // the report may have waited for a connection

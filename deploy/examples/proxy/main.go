@@ -21,13 +21,14 @@ import (
 
 func main() {
 	listen := flag.String("listen", "127.0.0.1:8080", "address to listen on")
-	routers := flag.String("routers", "", "comma-separated router addresses (host:port)")
+	joinDir := flag.String("join-dir", "", "the --dir of 'firebreak join --certificate-only'")
 	apps := flag.String("apps", "", "comma-separated apps to serve")
 	home := flag.String("home", "", "region of this proxy; other regions get only the traffic that it cannot serve")
 	prefer := flag.String("prefer", "", "tag of the machines to use; an app without such machines uses all")
-	cert := flag.String("cert", "", "client certificate file")
-	key := flag.String("key", "", "private key file")
-	ca := flag.String("ca", "", "file with the fleet's CA certificates")
+	routers := flag.String("routers", "", "without --join-dir: comma-separated router addresses (host:port)")
+	cert := flag.String("cert", "", "without --join-dir: client certificate file")
+	key := flag.String("key", "", "without --join-dir: private key file")
+	ca := flag.String("ca", "", "without --join-dir: file with the fleet's CA certificates")
 	dir := flag.String("dir", "", "directory that keeps the last known endpoints across restarts")
 	flag.Parse()
 	listener, err := net.Listen("tcp", *listen)
@@ -36,8 +37,8 @@ func main() {
 	}
 	p := newProxy(listener.Addr().String(), preferring(*prefer))
 	c, err := catalog.New(catalog.Config{
-		Routers: strings.Split(*routers, ","), Home: *home, Cert: *cert, Key: *key, CA: *ca, Dir: *dir, Logger: slog.Default(),
-		Alive: p.alive,
+		JoinDir: *joinDir, Home: *home, Dir: *dir, Alive: p.alive, Logger: slog.Default(),
+		Routers: list(*routers), Cert: *cert, Key: *key, CA: *ca, // only without JoinDir
 	})
 	if err != nil {
 		log.Fatal(err)
@@ -45,10 +46,15 @@ func main() {
 	p.handler = p.forward(c)
 	go p.follow(context.Background(), c)
 	go func() { log.Fatal(c.Run(context.Background())) }()
-	for _, app := range strings.Split(*apps, ",") {
+	for _, app := range list(*apps) {
 		c.Watch(app)
 	}
 	log.Fatal(http.Serve(listener, p.handler))
+}
+
+// list splits the value of a flag at its commas.
+func list(value string) []string {
+	return strings.FieldsFunc(value, func(r rune) bool { return r == ',' })
 }
 
 // proxy is safe for concurrent use once handler is set.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/cmdflag"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/jsonhelp"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/ops/setup/installation"
 	"github.com/firebreak-dev/firebreak/internal/ops/setup/join"
 	"github.com/firebreak-dev/firebreak/internal/ops/setup/proxywiring"
@@ -79,6 +80,10 @@ has moved and the original is permanently gone, --moved keeps name and data.
 An edge's token can name its home region. If the edge has already joined without
 a home, join adds that home to edge.toml and restarts the edge.
 
+--certificate-only joins a Go proxy, with an edge's token and --dir. The process
+then opens no port, and only renews the files in that directory, which the proxy
+reads. Run both as the same user: see docs/guides/route.md.
+
 --proxy makes the installed proxy serve routes on ports 80 and 443. It needs
 systemd, and an edge's token unless the host has an edge. join checks the proxy
 and its ports before it uses the token. It adds [proxy] and a template to
@@ -138,7 +143,7 @@ func joinCommand(e *env) *cobra.Command {
 	var proxy proxywiring.Options
 	var given renewal.Given
 	var file, checkpoints string
-	var moved, newAuthority bool
+	var moved, newAuthority, certificateOnly bool
 	var timeout time.Duration
 	c := e.withOutputFlag(&cobra.Command{
 		Use: "join [TOKEN]", Short: "Join this host to a fleet",
@@ -156,6 +161,10 @@ func joinCommand(e *env) *cobra.Command {
 			cfg.Checkpoints = checkpoints
 			cfg.NewAuthority = newAuthority
 			cfg.Proxy = proxy
+			cfg.CertificateOnly = certificateOnly
+			if certificateOnly && (flags.Dir == "" || proxy.Any()) {
+				return exit.Usagef("--certificate-only is for a Go proxy: give it a directory of its own with --dir, and leave out --proxy and its flags")
+			}
 			if err := checkPrivateValue(proxy, args); err != nil {
 				return err
 			}
@@ -188,6 +197,7 @@ func joinCommand(e *env) *cobra.Command {
 	})
 	flags.Add(c, "keep all files below this directory, and do not use systemd")
 	cmdflag.Given(c, &given.Globals, &given.Seeds)
+	cmdflag.CertificateOnly(c, &certificateOnly)
 	addSourceFlags(c, &sources)
 	addProxyFlags(c, &proxy)
 	c.Flags().StringVar(&checkpoints, "checkpoints", "", "where a new region node keeps its checkpoints: a directory, or s3://BUCKET/PREFIX")

@@ -18,6 +18,11 @@ func (h *Host) Add(c *cobra.Command, dirUsage string) {
 	f.StringVar(&h.Dir, "dir", "", dirUsage)
 }
 
+// CertificateOnly adds the flag with which a Go proxy joins.
+func CertificateOnly(c *cobra.Command, value *bool) {
+	c.Flags().BoolVar(value, "certificate-only", false, "join as an edge that only renews the certificate of a Go proxy")
+}
+
 // Given adds the flags for further addresses of global nodes and seeds.
 func Given(c *cobra.Command, globals, seeds *[]string) {
 	f := c.Flags()

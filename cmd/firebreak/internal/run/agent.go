@@ -65,6 +65,8 @@ func (s process) neighbours(n role) renewal.Neighbours {
 		return renewal.Neighbours{Tell: n.SilentGateways}
 	case *edge.Edge:
 		return renewal.Neighbours{Ask: func() []string { return slices.Concat(routers(), n.HomeNodes()) }}
+	case *certificateKeeper:
+		return renewal.Neighbours{Ask: routers}
 	}
 	return renewal.Neighbours{Tell: routers}
 }

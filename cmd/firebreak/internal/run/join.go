@@ -39,6 +39,8 @@ type joinFlags struct {
 	token, file string
 	settings    string
 	given       renewal.Given
+
+	certificateOnly bool
 }
 
 func (j *joinFlags) add(c *cobra.Command) {
@@ -49,6 +51,7 @@ func (j *joinFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&j.settings, "settings", "", "with --join: a TOML `FILE` whose keys replace those of the written configuration")
 	j.Add(c, "with --join: the directory for all files (default "+installation.StateDir+")")
 	cmdflag.Given(c, &j.given.Globals, &j.given.Seeds)
+	cmdflag.CertificateOnly(c, &j.certificateOnly)
 	for _, name := range sourceFlags {
 		c.Flags().String(name, "", "")
 		flag := c.Flags().Lookup(name)
@@ -91,6 +94,8 @@ func (j *joinFlags) checkArgs(c *cobra.Command, args []string) error {
 		return errors.New("--global and --seed require --join")
 	case f.Changed("settings"):
 		return errors.New("--settings requires --join")
+	case j.certificateOnly:
+		return errors.New("--certificate-only requires --join")
 	case len(args) == 0:
 		cmdflag.Require(c, "role", "config")
 	}
@@ -113,7 +118,7 @@ func (j *joinFlags) enroll(
 	if j.token != "" && j.token != fromVariable {
 		args = append([]string{j.token}, args...)
 	}
-	cfg.Config = join.Config{Name: j.Name, Locality: j.Locality, Given: j.given}
+	cfg.Config = join.Config{Name: j.Name, Locality: j.Locality, Given: j.given, CertificateOnly: j.certificateOnly}
 	cfg.Note = func(text string) { log.Info("joining", "step", text) }
 	if cfg.Layout, err = installation.Open(cmp.Or(j.Dir, installation.StateDir)); err != nil {
 		return cfg, err

@@ -21,6 +21,7 @@ type Plan struct {
 	Fleet, Region, Name, Locality string
 	Home                          string // of an edge; may be empty
 	RoutesOnly                    bool   // the edge lists no apps
+	CertificateOnly               bool   // the edge serves nothing, and opens no port
 	Checkpoints                   string // of a region node; empty means a directory beside its data
 	Address                       Address
 
@@ -37,8 +38,8 @@ var firstPort = map[config.Role]int{
 // heading begins every file that Draft has made.
 const heading = "# Written when this host joined its fleet."
 
-// Draft returns the text of a new configuration file and its values. Without a home, the text has
-// only keys that the previous release knows too.
+// Draft returns the text of a new configuration file and its values. Without a home and CertificateOnly,
+// the text has only keys that the previous release knows too.
 func (l Layout) Draft(p Plan) ([]byte, config.File, error) {
 	var t fileText
 	port, local := firstPort[p.Role], p.Address.loopback()
@@ -49,7 +50,9 @@ func (l Layout) Draft(p Plan) ([]byte, config.File, error) {
 	t.home(p.Home)
 	t.key("locality", p.Locality)
 	t.key("data", l.dataDir(p.Role))
-	t.key("admin", hostPort(local, port+2))
+	if !p.CertificateOnly {
+		t.key("admin", hostPort(local, port+2))
+	}
 	if p.Role != config.RoleEdge {
 		t.key("control", filepath.Join(l.Config, string(p.Role)+"-control.toml"))
 	}
@@ -74,6 +77,10 @@ func (l Layout) Draft(p Plan) ([]byte, config.File, error) {
 		t.table("http", "listen", hostPort(local, port+3))
 	case config.RoleEdge:
 		t.list("routers", p.Routers)
+		if p.CertificateOnly {
+			t.line("certificate_only = true # releases before 0.6 refuse to start with this key")
+			break
+		}
 		if !p.RoutesOnly {
 			t.line(`apps = ["*"]`)
 		}

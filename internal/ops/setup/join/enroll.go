@@ -66,9 +66,26 @@ func (cfg Config) noteCheckpoints(f config.File) {
 	}
 }
 
+// checkCertificateOnly refuses that option for another role, and for an edge that serves a proxy. f is nil
+// before the first join.
+func (cfg Config) checkCertificateOnly(f config.File) error {
+	edge, joined := f.(*config.Edge)
+	switch {
+	case !cfg.CertificateOnly:
+	case cfg.Token.Role != config.RoleEdge:
+		return exit.Usagef("--certificate-only needs a token for the role edge, not %s", cfg.Token.Role)
+	case joined && !edge.CertificateOnly:
+		return exit.Usagef("%s has an edge that serves a proxy: give the Go proxy another --dir and --name", cfg.Layout.Config)
+	}
+	return nil
+}
+
 func (cfg Config) enroll(ctx context.Context) (Enrolled, error) {
 	f, err := cfg.Layout.Load(cfg.Token.Role)
 	if err != nil {
+		return Enrolled{}, err
+	}
+	if err := cfg.checkCertificateOnly(f); err != nil {
 		return Enrolled{}, err
 	}
 	if f != nil {
@@ -133,7 +150,7 @@ func (cfg Config) Plan(ctx context.Context) (p installation.Plan, f config.File,
 	p = installation.Plan{
 		Role: t.Role, Fleet: t.Fleet, Region: t.Region, Name: cmp.Or(t.Name, cfg.Name), Locality: cfg.Locality,
 		Home: t.Home, Generation: "1-0000000000000001", Globals: t.Globals, Routers: t.Globals, RoutesOnly: cfg.Proxy.Any(),
-		Checkpoints: cfg.Checkpoints,
+		Checkpoints: cfg.Checkpoints, CertificateOnly: cfg.CertificateOnly,
 	}
 	if cfg.Checkpoints != "" && t.Role != config.RoleRegion {
 		return p, nil, exit.Usagef("the token is not for a region node: leave out --checkpoints")

@@ -38,6 +38,9 @@ type Config struct {
 	// Checkpoints is checkpoint.dir of a region node that joins for the first time. Empty means its own disk.
 	Checkpoints string
 
+	// CertificateOnly makes a new edge serve nothing. It only renews the certificate for a Go proxy.
+	CertificateOnly bool
+
 	// NewAuthority lets a role move to the token's CA while the global nodes of its old CA still accept it.
 	NewAuthority bool
 	// Alone says that the other hosts may be lost, so Start does not wait for them. NewAuthority implies it.

@@ -97,7 +97,7 @@ const previous = "/run/guide/previous/firebreak"
 
 func TestGuidesForRealHostsWorkAsPasted(t *testing.T) {
 	onHosts(t, "global-1", tokenPages, "\nhello from m-1\n",
-		"; 12 processes that joined with a token no longer trust it", "\nexit code 6\n", "\nno request failed\n")
+		"; 13 processes that joined with a token no longer trust it", "\nexit code 6\n", "\nno request failed\n")
 }
 
 func TestGuideForYourOwnAuthorityWorksAsPasted(t *testing.T) {

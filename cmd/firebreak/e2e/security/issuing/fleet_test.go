@@ -68,13 +68,13 @@ func newFleetOf(t *testing.T, program string, initFlags ...string) *fleet {
 }
 
 // container starts a new host with run --join, as a container does. It does not wait for the host.
-func (f *fleet) container(token, role, name string) process {
+func (f *fleet) container(token, role, name string, flags ...string) process {
 	f.t.Helper()
 	h := f.AddHost(name)
 	if f.polite {
 		h.Wrapper = []string{"nice"}
 	}
-	cmd := h.Command(append([]string{"run", "--join"}, h.Flags()...)...)
+	cmd := h.Command(slices.Concat([]string{"run", "--join"}, h.Flags(), flags)...)
 	cmd.Env = append(cmd.Env, "FIREBREAK_TOKEN="+token)
 	h.Launch(f.t, role, cmd)
 	return process{h, role}

@@ -72,11 +72,15 @@ func TestTenRenewalsUnderTrafficWithGlobalDownDuringOne(t *testing.T) {
 	}
 	harness.Await(t, "the edge has both regions", func() error { return both(t.Context()) })
 
+	proxy := f.goProxy("p")
+	proxy.awaitNewMachine(a, "early")
+
 	router, moves := f.routerClient(), 0
 	peer := f.client(b.Files("region"), client.Settings{Node: a.IP + ":7401"}) // each call has the newest certificates of both
 	writer := f.client(f.operator, client.Settings{Node: b.IP + ":7401"})
 	stop := traffic(t, map[string]func(context.Context) error{
-		"the edge resolves the app": both,
+		"the edge resolves the app":       both,
+		"the Go proxy forwards a request": func(ctx context.Context) error { return proxy.get(ctx, "early") },
 		"the router reads both regions": func(ctx context.Context) error {
 			return router.AskRouter(ctx, func(ctx context.Context, conn *client.Conn) error {
 				got, err := conn.Router().Lookup(ctx, &routerv1.LookupRequest{App: "web"})
@@ -109,7 +113,7 @@ func TestTenRenewalsUnderTrafficWithGlobalDownDuringOne(t *testing.T) {
 		},
 	})
 
-	others := []process{{f.first, "router"}, a, b, x, edge}
+	others := []process{{f.first, "router"}, a, b, x, edge, proxy.process}
 	renewed := func(times int) {
 		for n := 1; n <= times; n++ { // all of them together take longer than one wait may
 			harness.AwaitCommands(t, fmt.Sprint(n, " renewals"), func() error {
@@ -127,6 +131,10 @@ func TestTenRenewalsUnderTrafficWithGlobalDownDuringOne(t *testing.T) {
 	f.logs("certificate renewal failed", others...)
 	f.first.Start(t, "global")
 	renewed(10)
+	proxy.awaitNewMachine(b, "late") // its first certificate has long expired
+	proxy.awaitCanary()
 	f.settled(len(others) + 1)
 	stop()
+	proxy.leave()
+	f.settled(len(others))
 }
