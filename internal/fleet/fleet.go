@@ -16,6 +16,7 @@
 //	alarm       what is wrong with a fleet, and what an operator should do
 //	certexpiry  whether a certificate needs attention
 //	release     the release number, and which releases work together
+//	jsoncolumn  keeps the JSON objects in the built-in tables readable for SQLite
 //	instant     the time as pure cores receive it
 package fleet
 
