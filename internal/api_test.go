@@ -6,6 +6,7 @@ import (
 	"go/types"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -30,6 +31,7 @@ func TestLibrariesKeepTheirAPI(t *testing.T) {
 			t.Fatal(err)
 		}
 		current = append(current, api(p)...)
+		checkNameable(t, p)
 	}
 	for _, line := range current {
 		if strings.Contains(line, module) {
@@ -53,6 +55,20 @@ func TestLibrariesKeepTheirAPI(t *testing.T) {
 		}
 	}
 }
+
+// checkNameable fails if the API of p shows one of its unexported types, which users cannot name.
+func checkNameable(t *testing.T, p *types.Package) {
+	for _, line := range api(p) {
+		_, kind, _ := strings.Cut(line, " ")
+		for _, word := range qualifiedName.FindAllString(kind, -1) {
+			if o, ok := p.Scope().Lookup(word).(*types.TypeName); ok && !o.Exported() {
+				t.Errorf("a library shows its unexported type %s: %s", word, line)
+			}
+		}
+	}
+}
+
+var qualifiedName = regexp.MustCompile(`[\w.]+`)
 
 // api returns a line for each exported name, field and method of p.
 func api(p *types.Package) (lines []string) {

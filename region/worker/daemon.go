@@ -28,6 +28,11 @@ type Config struct {
 	Sources []Source                     // at least one, with different names
 	Address string                       // this host's IP address, for Local sources; empty means the node's
 
+	// StrictNames leaves out each machine whose app name AppName would change, or that has two services
+	// of the same name. A Problem says why. Set it if tenants choose the names: otherwise the apps
+	// "acme/web-api" and "acme-web/api" on two hosts become one, and get each other's requests.
+	StrictNames bool
+
 	// Compare is the time between two full comparisons of the sources with the node's rows. They
 	// find lost events, and undo changes made by hand. Zero means 30s; negative means never.
 	Compare time.Duration
@@ -110,6 +115,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return n.listen(ctx, d.events, d.cfg) })
 	g.Go(func() error { return d.loop.run(ctx, n) })
+	g.Go(func() error { return d.loop.names.run(ctx, n) })
 	for _, f := range d.feeds {
 		g.Go(func() error { return f.run(ctx) })
 	}
@@ -146,16 +152,34 @@ func (d *Daemon) Sync(ctx context.Context) error {
 }
 
 // TakeOver publishes a copy of a machine that another worker runs, as a starting machine of the
-// first source, and returns the copy's epoch. Above is zero, or the epoch that Move returned in
-// another region. List the machine within a minute, or it ends. The old copy serves until this
+// first source, and returns the copy's epoch. Above is zero, or the epoch that [Daemon.Move] returned
+// in another region. List the machine within a minute, or it ends. The old copy serves until this
 // one is started.
 func (d *Daemon) TakeOver(ctx context.Context, m Machine, above uint64) (epoch uint64, err error) {
+	return d.handOver(ctx, func(l *loop) (uint64, error) { return l.takeOver(ctx, m, above) })
+}
+
+// Move lets a worker of another region take over a started machine of this worker. The id is the
+// published one, and to is "REGION/WORKER". Pass the epoch to [Daemon.TakeOver] on that worker. This
+// copy serves until the new one is started. Then stop it yourself: Source.Stop is called only for a
+// take-over within the region, which needs no Move. It is safe to repeat the call.
+func (d *Daemon) Move(ctx context.Context, id, to string) (epoch uint64, err error) {
+	return d.handOver(ctx, func(l *loop) (uint64, error) { return l.move(ctx, id, to) })
+}
+
+// handOver runs a step of a hand-over in the loop, once the node has the list: it refuses such steps before.
+func (d *Daemon) handOver(ctx context.Context, step func(*loop) (uint64, error)) (epoch uint64, err error) {
 	done := make(chan struct{})
-	takeOver := func(_ context.Context, l *loop) {
+	run := func(_ context.Context, l *loop) {
 		defer close(done)
-		epoch, err = l.takeOver(ctx, m, above)
+		if err = l.offline; err == nil {
+			err = l.update(ctx)
+		}
+		if err == nil {
+			epoch, err = step(l)
+		}
 	}
-	if !send(ctx, d.events, takeOver) {
+	if !send(ctx, d.events, run) {
 		return 0, ctx.Err()
 	}
 	<-done

@@ -36,11 +36,21 @@
 // "-" and "_" becomes one "-", and "-" and "_" are trimmed at both ends. A name over 63 bytes is
 // cut, and ends in a hash. If two names on one host map to the same app, the one that is already
 // published keeps it, and machines with the other name are left out. If both are new, a name that
-// needed no change wins; if both needed one, both are left out. Hosts do not compare their names.
+// needed no change wins; if both needed one, both are left out.
+//
+// Two names on different hosts may still become one app. [Config.StrictNames] prevents that. Without it,
+// the daemon logs each changed name once, up to 1,000 names. It then looks once whether another worker
+// of the region has another name for that app, and logs a warning with both.
 //
 // A machine without an address gets the configured address, or else the one that the node
 // advertises. A machine with only a loopback address is left out, unless the host's address is a
 // loopback address too.
+//
+// # Drains and moves
+//
+// To take the traffic from a machine, list it as [Stopping], or with weight 0. To move it within the
+// region, call [Daemon.TakeOver] on the new worker. For another region, first call [Daemon.Move] on the
+// old worker. A move keeps the machine's id, so it needs a source that is not Local.
 //
 // # Failures
 //

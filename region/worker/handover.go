@@ -77,6 +77,9 @@ func (h *host) expireReserved(now time.Time) {
 func (h *host) newCopy(m Machine, now time.Time) (*entry, error) {
 	s := h.sources[0]
 	e := &entry{id: h.place.machineID(s, m.ID), source: s, born: now}
+	if err := h.checkNames(&m, h.publishedNames()); err != nil {
+		return nil, err
+	}
 	m.State = Starting
 	if err := e.describe(&m, h.place, nil); err != nil {
 		return nil, err

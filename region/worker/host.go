@@ -31,6 +31,9 @@ type host struct {
 	limits  limits
 	lists   uint64 // of all sources so far; they are numbered from 1
 
+	strictNames bool       // see Config.StrictNames
+	ambiguous   []*Machine // newly described machines that StrictNames would refuse; the loop logs and clears them
+
 	unsettled map[string]*entry // has at least the entries that are not settled: see settled.go
 
 	generation uint64    // of the region when rows was read

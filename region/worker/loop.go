@@ -55,6 +55,7 @@ type loop struct {
 	events  chan event
 	changed func() // has the sources listed again
 	metrics *metrics
+	names   *nameLog
 	status  atomic.Pointer[loopStatus]
 
 	// Owned by run.
@@ -78,9 +79,10 @@ type loop struct {
 
 func newLoop(cfg Config, events chan event, changed func()) *loop {
 	l := &loop{
-		cfg: cfg, events: events, changed: changed, metrics: newMetrics(cfg.Metrics),
+		cfg: cfg, events: events, changed: changed, metrics: newMetrics(cfg.Metrics), names: newNameLog(cfg.Logger),
 		host: newHost(cfg.Sources), checks: newChecks(), offline: errors.New("the node has not answered yet"),
 	}
+	l.host.strictNames = cfg.StrictNames
 	l.status.Store(&loopStatus{unready: l.offline, awaited: l.host.awaited()})
 	return l
 }
@@ -220,6 +222,10 @@ func (l *loop) update(ctx context.Context) error {
 		return err
 	}
 	l.host.advance(time.Now())
+	for _, m := range l.host.ambiguous {
+		l.names.add(m, l.host.place.worker)
+	}
+	l.host.ambiguous = nil
 	if err := l.write(ctx); err != nil || l.backlog {
 		return err
 	}

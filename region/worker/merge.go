@@ -14,10 +14,12 @@ func (h *host) merge(s *sourceState, now time.Time) {
 	s.leftOut, s.ignored = nil, nil
 	s.notes = notesOf(s.list)
 	names := h.appNames(s)
-	count := make(map[string]int, len(s.list))
+	ids := make([]string, len(s.list))         // as they are published
+	count := make(map[string]int, len(s.list)) // by such an id, because a long one is cut
 	for i := range s.list {
+		ids[i] = h.place.machineID(s, s.list[i].ID)
 		if !errors.Is(s.list[i].Err, ErrDisabled) {
-			count[s.list[i].ID]++
+			count[ids[i]]++
 		}
 	}
 	before := sync.OnceValue(func() processes { return h.checkedProcesses(s) })
@@ -26,12 +28,12 @@ func (h *host) merge(s *sourceState, now time.Time) {
 	taken := 0
 	for i := range s.list {
 		m := &s.list[i]
-		id := h.place.machineID(s, m.ID)
+		id := ids[i]
 		if _, seen := listed[id]; seen || s.disproved[id] {
 			continue
 		}
 		if errors.Is(m.Err, ErrDisabled) {
-			if count[m.ID] == 0 { // no other machine has its id
+			if count[id] == 0 { // no other machine has its id
 				listed[id] = false
 				h.reportDisabled(s, id, m)
 			}
@@ -41,11 +43,11 @@ func (h *host) merge(s *sourceState, now time.Time) {
 			keptPrefixes = append(keptPrefixes, m.KeepPrefix)
 		}
 		err, keep := m.Err, m.Keep
-		if count[m.ID] > 1 {
+		if count[id] > 1 {
 			err, keep = errors.New("its source lists two machines with this id: rename one"), true
 		}
 		if err == nil {
-			err = names.check(m.App)
+			err = h.checkNames(m, names)
 		}
 		if err == nil {
 			err = h.take(s, id, m, before, now)
@@ -123,6 +125,9 @@ func (h *host) take(s *sourceState, id string, m *Machine, before func() process
 	}
 	if err := e.describe(m, h.place, before().inheritedBy(e, m)); err != nil {
 		return err
+	}
+	if checkStrictNames(m) != nil {
+		h.ambiguous = append(h.ambiguous, m)
 	}
 	e.confirmed = s.number
 	h.put(e)

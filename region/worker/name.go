@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 )
 
 // AppName returns the name under which an app is published. A valid name stays as it is. In others,
@@ -20,6 +21,33 @@ func AppName(name string) string {
 		return !(r >= 'a' && r <= 'z' || r >= '0' && r <= '9' || r == '-' || r == '_')
 	})
 	return cut(strings.Trim(strings.Join(words, "-"), "-_"), fleet.MaxAppName)
+}
+
+// checkStrictNames returns an error if a name of a machine may be mistaken for another.
+func checkStrictNames(m *Machine) error {
+	if app := AppName(m.App); app != m.App && app != "" { // plainRow refuses a name of which nothing is left
+		return fmt.Errorf("the app name %.80q would become %s, which other names may become too: "+
+			"rename the app, with at most %d of the characters a-z, 0-9, - and _, and a letter or digit at both ends", m.App, app, fleet.MaxAppName)
+	}
+	return checkServiceNames(m.Services)
+}
+
+// checkServiceNames returns an error if proxies cannot tell two ports apart. They ignore letter case,
+// and a service without a name counts as "http".
+func checkServiceNames(services []Service) error {
+	if len(services) < 2 {
+		return nil
+	}
+	named := map[string]Service{}
+	for _, s := range services {
+		name := endpoint.Format(endpoint.Service{Name: s.Name, Protocol: s.Protocol})
+		if first, ok := named[name]; ok && first.Port != s.Port {
+			return fmt.Errorf("the services %.40q at port %d and %.40q at port %d both count as %.40q: rename one",
+				first.Name, first.Port, s.Name, s.Port, name)
+		}
+		named[name] = s
+	}
+	return nil
 }
 
 // hashRoom is the length of the hash, with its hyphen, at the end of a text that was cut.
@@ -94,6 +122,7 @@ func (h *host) appNames(s *sourceState) appNames {
 	for i := range s.list {
 		switch name := s.list[i].App; {
 		case s.list[i].Err != nil:
+		case h.strictNames && !s.list[i].Keep && AppName(name) != name: // it is left out, so it keeps no app
 		case inUse[name]:
 			names.add(name, published)
 		case AppName(name) == name:
@@ -103,6 +132,27 @@ func (h *host) appNames(s *sourceState) appNames {
 		}
 	}
 	return names
+}
+
+// publishedNames returns the names of the machines that are published.
+func (h *host) publishedNames() appNames {
+	names := appNames{}
+	for _, e := range h.entries {
+		if !e.missing {
+			names.add(e.given.App, published)
+		}
+	}
+	return names
+}
+
+// checkNames returns an error if a machine may not be published because of its names.
+func (h *host) checkNames(m *Machine, names appNames) error {
+	if h.strictNames {
+		if err := checkStrictNames(m); err != nil {
+			return err
+		}
+	}
+	return names.check(m.App)
 }
 
 func needsMapping(list []Machine) bool {

@@ -123,6 +123,22 @@ func (n node) rows(ctx context.Context, worker string) (rows []*regionv1.Machine
 	return rows, nil
 }
 
+// rowsOfApp returns machines of an app in this region. It stops reading once it has limit of them.
+func (n node) rowsOfApp(ctx context.Context, app string, limit int) (rows []*regionv1.Machine, err error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	stream, err := n.ListMachines(ctx, &regionv1.ListMachinesRequest{App: app})
+	for err == nil && len(rows) < limit {
+		var part *regionv1.ListMachinesResponse
+		part, err = stream.Recv()
+		rows = append(rows, part.GetMachines()...)
+	}
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, fmt.Errorf("read the machines of app %s: %w", app, err)
+	}
+	return rows, nil
+}
+
 // confirm answers the node's request for a full list: its rows have been compared with what runs.
 func (n node) confirm(ctx context.Context) error {
 	stream, err := n.Reconcile(ctx)

@@ -2,7 +2,6 @@ package worker
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -11,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/jsoncolumn"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -84,6 +84,9 @@ func (at place) plainRow(s *sourceState, id string, m *Machine) (*regionv1.Machi
 	if err := cmp.Or(errs...); err != nil || m.Check == (check.Check{}) {
 		return row, netip.AddrPort{}, err
 	}
+	if m.State == Asleep { // it may have no address until it wakes
+		return row, netip.AddrPort{}, m.Check.Validate()
+	}
 	target, ok := recheck.SocketOf(row, m.Check.Service, false)
 	if !ok && m.Check.Kind == check.Command {
 		target, _ = recheck.SocketOf(row, m.Check.Service, true)
@@ -138,8 +141,8 @@ func checkText(s *sourceState, m *Machine) error {
 	if i := slices.IndexFunc(texts, func(t string) bool { return !utf8.ValidString(t) }); i >= 0 {
 		return fmt.Errorf("the text %.80q is not valid UTF-8", texts[i])
 	}
-	if m.Metadata != "" && (!json.Valid([]byte(m.Metadata)) || strings.TrimSpace(m.Metadata)[0] != '{') {
-		return errors.New("metadata is not a JSON object")
+	if err := cmp.Or(jsoncolumn.Check("metadata", m.Metadata), jsoncolumn.Check("resources", m.Resources)); err != nil {
+		return err
 	}
 	metadata, err := trait.Set(m.Metadata, givenTraits(s, m))
 	if limit := fleet.MaxMetadata - resultRoom; len(metadata) > limit {

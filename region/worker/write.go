@@ -115,12 +115,6 @@ func paced(ctx context.Context) context.Context {
 
 // takeOver implements [Daemon.TakeOver].
 func (l *loop) takeOver(ctx context.Context, m Machine, above uint64) (epoch uint64, err error) {
-	if l.offline != nil {
-		return 0, l.offline
-	}
-	if err := l.update(ctx); err != nil { // the node refuses a take-over until it has the list
-		return 0, err
-	}
 	e, err := l.host.newCopy(m, time.Now())
 	if err != nil {
 		return 0, fmt.Errorf("take over machine %q: %w", m.ID, err)
@@ -139,6 +133,17 @@ func (l *loop) takeOver(ctx context.Context, m Machine, above uint64) (epoch uin
 	l.host.put(e)
 	l.host.published(e, time.Now())
 	return answer.GetTaken()[0].GetEpoch(), nil
+}
+
+// move implements [Daemon.Move].
+func (l *loop) move(ctx context.Context, id, to string) (epoch uint64, err error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	answer, err := l.node.Move(ctx, &regionv1.MoveRequest{Id: id, To: to})
+	if err != nil {
+		return 0, fmt.Errorf("move machine %q to %s: %w", id, to, err)
+	}
+	return answer.GetEpoch(), nil
 }
 
 // stopSuperseded has the sources stop the machines that lost a hand-over. Their rows say by now

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -92,6 +93,50 @@ func TestWorkerDaemonsHandAMachineOver(t *testing.T) {
 		}
 		alone(step.worker)
 	}
+}
+
+// TestWorkerDaemonsMoveAMachineToAnotherRegion moves a machine with the guide's program, which
+// imports only supported packages, while a catalog watches it.
+func TestWorkerDaemonsMoveAMachineToAnotherRegion(t *testing.T) {
+	w := newWorld(t, 1, "iad", "ams")
+	program, err := gobuild.Program(t.Context(), "deploy/examples/workerd")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	tell := func(region fleet.Region, line string) string {
+		t.Helper()
+		cmd := exec.CommandContext(t.Context(), program, "--socket", w.Socket(w.Plan().In(region)[0]), "--db", filepath.Join(dir, string(region)))
+		cmd.Stdin = strings.NewReader(line)
+		cmd.Stderr = os.Stderr
+		out, err := cmd.Output()
+		if err != nil {
+			t.Fatalf("%s in %s: %v", line, region, err)
+		}
+		return string(out)
+	}
+	edge := w.startCatalog("web")
+	servedOnlyBy := func(region string) {
+		t.Helper()
+		w.until("only "+region+" serves", func(context.Context) error {
+			if view, _ := edge.Lookup("web"); len(view.Endpoints) != 1 || view.Endpoints[0].Region != region {
+				return fmt.Errorf("view %+v", view)
+			}
+			return nil
+		})
+	}
+	const machine = `"id": "a", "app": "web", "addresses": ["192.0.2.1"], "services": [{"port": 80}]`
+	tell("iad", "{"+machine+"}")
+	servedOnlyBy("iad")
+
+	var epoch int
+	if _, err := fmt.Sscanf(tell("iad", ">a ams/ams-1"), "epoch %d", &epoch); err != nil {
+		t.Fatal(err)
+	}
+	tell("ams", fmt.Sprintf(`+{%s, "above": %d}`, machine, epoch))
+	servedOnlyBy("ams") // although iad still lists its copy
+	tell("iad", "-a")
+	servedOnlyBy("ams")
 }
 
 func machines(ctx context.Context, c regionv1.RegionServiceClient, app string) ([]string, error) {
