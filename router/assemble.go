@@ -51,10 +51,15 @@ func (r *Router) assemble() {
 	r.statements = mergedsql.New(cfg.Data)
 	r.assembleHub(start)
 	r.assembleRegions()
+	r.changes = history.New(history.Config{Dir: cfg.Data, Router: string(cfg.Node), Logger: cfg.Logger})
+	r.apps = applookup.NewFinder(applookup.Config{
+		Locality: cfg.Locality, Directory: r.directory, Regions: r.regions, Changes: r.changes,
+		CheckDenied: r.checkDenied, Now: r.now, Lookups: r.metrics.lookups,
+	})
 	r.queries = sqlquery.NewExecutor(sqlquery.Config{
 		Directory: r.directory, Regions: r.regions, Statements: r.statements, CheckDenied: r.checkDenied, Now: r.now,
+		AppStatuses: r.apps.Statuses,
 	})
-	r.changes = history.New(history.Config{Dir: cfg.Data, Router: string(cfg.Node), Logger: cfg.Logger})
 	r.monitor = r.newMonitor()
 	r.follower = r.newFollower()
 	r.canarySaver = r.canaries.OpenFile(r.lastGoodFile(canariesName, "cannot save the list of canaries (proxies that try changes first)"))
@@ -158,17 +163,13 @@ func (r *Router) newStatus() *ownstatus.Describer {
 // newService creates the API, and the parts that only the API uses.
 func (r *Router) newService() *grpcservice.Service {
 	cfg := r.cfg
-	apps := applookup.NewFinder(applookup.Config{
-		Locality: cfg.Locality, Directory: r.directory, Regions: r.regions, Changes: r.changes,
-		CheckDenied: r.checkDenied, Now: r.now, Lookups: r.metrics.lookups,
-	})
 	routes := routetable.NewReader(routetable.Config{
 		Fleet: cfg.Fleet, Node: cfg.Node, Version: cfg.Version, Network: cfg.Network, Identity: cfg.Identity,
 		Directory: r.directory, Decisions: &r.decisions, Snapshots: r.monitor,
 		EdgeReports: r.clients.Reports, GetRoutes: r.clients.GetRoutes, Query: r.queries.Query,
 	})
 	return grpcservice.NewService(grpcservice.Config{
-		Directory: r.directory, Regions: r.regions, Apps: apps, Queries: r.queries, Clients: r.clients,
+		Directory: r.directory, Regions: r.regions, Apps: r.apps, Queries: r.queries, Clients: r.clients,
 		Canaries: r.canaries, Routes: routes, Monitor: r.monitor, Status: r.status, Changes: r.changes,
 	})
 }

@@ -27,6 +27,7 @@ import (
 	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/internal/applookup"
 	"github.com/firebreak-dev/firebreak/router/internal/canarykeeper"
 	"github.com/firebreak-dev/firebreak/router/internal/clientwatch"
 	"github.com/firebreak-dev/firebreak/router/internal/directorycopy"
@@ -75,6 +76,7 @@ type Router struct {
 
 	// Questions.
 	statements *mergedsql.Engine // runs merged and reduce statements
+	apps       *applookup.Finder
 	queries    *sqlquery.Executor
 	decisions  routetable.Decisions
 	changes    *history.Log

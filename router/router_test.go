@@ -107,7 +107,7 @@ func query(ctx context.Context, c routerv1.RouterServiceClient, req *routerv1.Qu
 	}
 }
 
-func TestLookupAnswersFromMemoryAndAsksNobody(t *testing.T) {
+func TestALookupOfAListedAppAsksNobody(t *testing.T) {
 	w := newWorld(t, "ams", "iad", "nrt")
 	w.regions["iad"].set("web", 3)
 	w.global.report("iad", "web")
@@ -121,9 +121,6 @@ func TestLookupAnswersFromMemoryAndAsksNobody(t *testing.T) {
 		want := map[string]string{"ams": "pruned", "iad": "live", "nrt": "pruned"}
 		if diff := cmp.Diff(want, states(resp.GetCoverage())); diff != "" {
 			t.Fatal(diff)
-		}
-		if none := lookup(t, c, "no-such"); !none.GetComplete() || len(none.GetRegions()) != 0 {
-			t.Fatalf("unknown app: %v", none)
 		}
 	}
 	for name, r := range w.regions {
@@ -158,10 +155,14 @@ func TestLaggingDirectoryNeverSaysNotFound(t *testing.T) {
 }
 
 func TestUnconfirmedRegionIsAskedAndOthersAreNot(t *testing.T) {
-	w := newWorld(t, "ams", "iad")
+	w := newWorld(t, "ams", "iad", "nrt")
+	for _, app := range []string{"web", "other"} {
+		w.regions["nrt"].set(app, 1)
+		w.global.report("nrt", app)
+	}
 	w.global.hidden["iad"] = true
 	c, _, _ := w.router(t.TempDir(), w.global.addr)
-	want := map[string]string{"ams": "pruned", "iad": "live"}
+	want := map[string]string{"ams": "pruned", "iad": "live", "nrt": "live"}
 	answered := func(app string) func() bool {
 		return func() bool {
 			resp, err := c.Lookup(t.Context(), &routerv1.LookupRequest{App: app})
@@ -174,7 +175,7 @@ func TestUnconfirmedRegionIsAskedAndOthersAreNot(t *testing.T) {
 		eventually(t, "an answer from iad", answered("other"))
 	}
 	if n, most := w.regions["iad"].questions()-iad, 2+int(time.Since(begun)/time.Second); n > most { // answers are cached for 2 s, and a lookup waits for 1 s
-		t.Errorf("five lookups of one unknown app cost the region %d questions", n)
+		t.Errorf("five lookups of one app cost the region %d questions", n)
 	}
 	if n := w.regions["ams"].questions() - ams; n != 0 {
 		t.Errorf("a confirmed region was asked %d times because another is not", n)

@@ -2,6 +2,7 @@ package directory
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -26,6 +27,22 @@ type AppStatus struct {
 // MayPrune reports whether the region provably does not run the app, so that it need not be
 // asked.
 func (s AppStatus) MayPrune() bool { return s.Part.State == coverage.Pruned || s.Unreported }
+
+// Unasked returns the status for an app that the directory has in no region. The app may be newer than
+// the region's last confirmation, so Pruned becomes PrunedStale until the region itself has answered.
+func (s AppStatus) Unasked() AppStatus {
+	if s.Part.State == coverage.Pruned {
+		s.Part.State = coverage.PrunedStale
+		s.Part.AsOf = time.Time{}
+		s.Part.Detail = "not asked yet: the router has reached its limit for apps that the directory lacks"
+	}
+	return s
+}
+
+// Lists reports whether the directory has an app in any of the regions.
+func Lists(statuses []AppStatus) bool {
+	return slices.ContainsFunc(statuses, func(s AppStatus) bool { return s.Class > 0 })
+}
 
 // AppStatus returns the region's status for app at the time now. The coverage is Live if a
 // fresh confirmation proves that the region runs the app, and Stale without one or if too

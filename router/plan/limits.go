@@ -105,6 +105,9 @@ type LookupAnswer struct {
 	At        instant.Instant
 }
 
+// SaysNone reports whether the region is sure that it has no machine of the app.
+func (a LookupAnswer) SaysNone() bool { return a.Machines == 0 && a.Part.State.Covered() }
+
 // LookupCache keeps lookup answers for a short time, so that many lookups of one app cost
 // the region one request. The zero value is empty.
 type LookupCache struct {

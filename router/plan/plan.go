@@ -57,10 +57,14 @@ func ForRegions(wanted []fleet.Region, known func(fleet.Region) bool) Plan {
 }
 
 // ForLookup plans a lookup of an app. Only regions that the directory can neither confirm
-// nor rule out have to be asked.
+// nor rule out have to be asked. If it has the app nowhere, it rules out none: the app may be new.
 func ForLookup(statuses []directory.AppStatus) Plan {
 	var p Plan
+	listed := directory.Lists(statuses)
 	for _, s := range statuses {
+		if !listed {
+			s = s.Unasked()
+		}
 		if s.Class == 0 && s.Part.State == coverage.PrunedStale {
 			p.Ask = append(p.Ask, s.Region)
 		} else {

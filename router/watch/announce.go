@@ -67,13 +67,16 @@ func (s *Session) Announce(known []fleet.Region, listAge time.Duration, status f
 		if !j.waits || !j.ready() && !s.hasHadItsTime(j, now) {
 			continue
 		}
+		if !j.announced {
+			s.sendUnanswered(j, status)
+		}
 		parts := make([]coverage.Part, 0, len(known))
 		for _, region := range known {
 			if sh := j.share(region); sh != nil {
 				parts = append(parts, sh.reportedPart())
 				continue
 			}
-			st := status(region, app)
+			st := j.doubt(status(region, app))
 			if !st.MayPrune() {
 				s.unproven.add(app, region).told = true
 			}

@@ -38,6 +38,7 @@ type watchedApp struct {
 	hasNews  bool                // such an event came since lastNews was set
 
 	listedIn []fleet.Region // the regions whose list has come since the last Announce, while it waits
+	asked    []fleet.Region // the regions whose own word it needs: see AskRegions
 
 	waits     bool // AppSynced is due
 	isToCheck bool // it is in Session.toCheck
@@ -143,6 +144,8 @@ func (s *Session) UpdateStatus(app fleet.App, st directory.AppStatus, may func()
 		sh.braked = st.Braked
 		s.sendShareStatus(app, sh)
 	}
+	j.noteAnswer(sh)
+	st = j.doubt(st)
 	switch {
 	case st.Class > 0:
 		s.unproven.remove(app, st.Region)
@@ -151,7 +154,7 @@ func (s *Session) UpdateStatus(app fleet.App, st directory.AppStatus, may func()
 			return Subscribe
 		}
 	case !st.MayPrune():
-		s.unproven.add(app, st.Region)
+		s.unproven.add(app, st.Region).asked = j.asks(st.Region)
 		if sh == nil && st.Part.State == coverage.PrunedStale {
 			if may() {
 				s.subscribe(j, st.Region)

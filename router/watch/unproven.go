@@ -21,6 +21,7 @@ type unprovenRegion struct {
 type unprovenApp struct {
 	told   bool // the client was told that the region may run the app
 	queued bool // in queue
+	asked  bool // no proof of the directory rules it out: see Session.AskRegions
 }
 
 func newUnproven() *Unproven { return &Unproven{regions: map[fleet.Region]*unprovenRegion{}} }
@@ -61,12 +62,17 @@ func (d *Unproven) remove(app fleet.App, region fleet.Region) (told bool) {
 // Regions returns the regions, sorted.
 func (d *Unproven) Regions() []fleet.Region { return slices.Sorted(maps.Keys(d.regions)) }
 
-// Apps returns the apps of a region, sorted.
-func (d *Unproven) Apps(region fleet.Region) []fleet.App {
+// Apps returns the apps that a proof of the directory would rule out in a region, sorted.
+func (d *Unproven) Apps(region fleet.Region) (apps []fleet.App) {
 	if r := d.regions[region]; r != nil {
-		return slices.Sorted(maps.Keys(r.apps))
+		for app, one := range r.apps { // in any order
+			if !one.asked {
+				apps = append(apps, app)
+			}
+		}
 	}
-	return nil
+	slices.Sort(apps)
+	return apps
 }
 
 // Next removes the first app from a region's queue and returns it.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"io"
 	"maps"
 	"net/http"
 	"slices"
@@ -21,51 +20,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/httpapi"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlvalue"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/internal/appwatch"
 )
-
-// follow watches an app, or fleet.AllApps, and calls tell for each message, until ctx ends or tell returns an
-// error. It returns that error.
-func (h *handler) follow(ctx context.Context, app string, hello *routerv1.WatchHello, tell func(*routerv1.WatchResponse) error) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	s := &localWatch{ServerStream: httpapi.ServerStream{Ctx: ctx}, requests: []*routerv1.WatchRequest{
-		{Part: &routerv1.WatchRequest_Hello{Hello: hello}},
-	}}
-	if app != fleet.AllApps {
-		s.requests = append(s.requests, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_AddApp{AddApp: app}})
-	}
-	s.send = func(resp *routerv1.WatchResponse) error {
-		err := tell(resp)
-		if err != nil {
-			cancel(err) // ends Recv, which waits for ctx
-		}
-		return err
-	}
-	err := h.Watch(s)
-	if cause := context.Cause(ctx); cause != nil {
-		err = cause
-	}
-	return err
-}
-
-// localWatch implements the server side of a watch stream, for a client in this process.
-type localWatch struct {
-	httpapi.ServerStream
-	requests []*routerv1.WatchRequest
-	send     func(*routerv1.WatchResponse) error
-}
-
-func (s *localWatch) Recv() (*routerv1.WatchRequest, error) {
-	if len(s.requests) > 0 {
-		next := s.requests[0]
-		s.requests = s.requests[1:]
-		return next, nil
-	}
-	<-s.Ctx.Done()
-	return nil, io.EOF
-}
-
-func (s *localWatch) Send(resp *routerv1.WatchResponse) error { return s.send(resp) }
 
 // lookupApp looks an app up. It returns an error if a watch would return nothing, because
 // the name is invalid or the app is denied.
@@ -88,7 +44,7 @@ func (h *handler) watch(w http.ResponseWriter, r *http.Request) {
 	defer stop()
 	b := eventBatch{sendEvent: func(name string, data []byte) error { return out.Send("", name, data) }}
 	hello := &routerv1.WatchHello{Client: "http " + r.RemoteAddr, AllApps: app == fleet.AllApps}
-	err := h.follow(r.Context(), app, hello, func(resp *routerv1.WatchResponse) error {
+	err := appwatch.Follow(r.Context(), h, app, hello, func(resp *routerv1.WatchResponse) error {
 		name, data, err := event(resp, app == fleet.AllApps)
 		if err != nil || name == "bookmark" {
 			return err
@@ -131,62 +87,9 @@ func event(resp *routerv1.WatchResponse, withApp bool) (name string, b []byte, e
 	return name, b, err
 }
 
-// appState is the state of an app as collected from a watch.
-type appState struct {
-	found    map[[3]string]Claim // region, worker, id
-	parts    []coverage.Part
-	complete bool
-}
-
-// collectApp watches an app until all regions have sent their machines. If ctx ends
-// earlier, it returns the machines so far and marks the regions that have not sent all of
-// theirs. With newest, it also gets changes that no proxy has survived.
-func (h *handler) collectApp(ctx context.Context, app string, newest bool) (*appState, error) {
-	g := &appState{found: map[[3]string]Claim{}}
-	whole, told := false, map[string]bool{}
-	err := h.follow(ctx, app, &routerv1.WatchHello{Client: "http", Newest: newest}, func(resp *routerv1.WatchResponse) error {
-		region := resp.GetRegion()
-		switch e := resp.GetEvent().(type) {
-		case *routerv1.WatchResponse_Machine:
-			g.found[[3]string{region, e.Machine.GetWorker(), e.Machine.GetId()}] = Claim{region, e.Machine}
-		case *routerv1.WatchResponse_Gone:
-			delete(g.found, [3]string{region, e.Gone.GetWorker(), e.Gone.GetId()})
-		case *routerv1.WatchResponse_Synced:
-			told[region] = true
-		case *routerv1.WatchResponse_AppSynced:
-			g.parts, g.complete, whole = coverage.FromProtos(e.AppSynced.GetCoverage()), e.AppSynced.GetComplete(), true
-			return errCollected
-		}
-		return nil
-	})
-	switch {
-	case whole:
-		return g, nil
-	case ctx.Err() == nil:
-		return nil, err
-	}
-	self, err := h.Status(context.WithoutCancel(ctx), &routerv1.StatusRequest{}) // answered from memory
-	for _, r := range self.GetRegions() {
-		p := coverage.Part{Region: fleet.Region(r.GetRegion()), State: coverage.Live}
-		if !told[r.GetRegion()] {
-			p.State, p.Detail = coverage.Timeout, "it did not send all its machines in time: try again"
-		}
-		g.parts = append(g.parts, p)
-	}
-	return g, err
-}
-
-// errCollected ends the watch when all regions have sent their machines.
-var errCollected = status.Error(codes.Aborted, "all regions have sent their machines")
-
 // app returns all machines of an app, with the reasons why they get traffic or not.
 func (h *handler) app(ctx context.Context, r *http.Request) (any, error) {
 	return h.explain(ctx, r, false)
-}
-
-// where returns the machines to which requests can be sent.
-func (h *handler) where(ctx context.Context, r *http.Request) (any, error) {
-	return h.explain(ctx, r, true)
 }
 
 // found is a region that has the app according to the directory.
@@ -204,21 +107,23 @@ func (h *handler) explain(ctx context.Context, r *http.Request, routable bool) (
 	if err != nil {
 		return nil, err
 	}
-	g, err := h.collectApp(ctx, app, !routable)
+	g, err := appwatch.Collect(ctx, h, app, !routable)
 	if err != nil {
 		return nil, err
 	}
 	regions := []found{}
+	var infos []*routerv1.RegionInfo
 	for _, f := range l.GetRegions() {
 		low, _ := appreport.Class(f.GetClass()).Bounds()
 		regions = append(regions, found{f.GetRegion(), f.GetLocality(), low, f.GetHeld(), f.GetDraining()})
+		infos = append(infos, &routerv1.RegionInfo{Region: f.GetRegion(), Locality: f.GetLocality(), Draining: f.GetDraining()})
 	}
 	more := map[string]any{"app": app, "regions": regions, "locality": h.locality, "directory_age_ms": l.GetDirectoryAgeMs()}
-	if len(g.found) == 0 {
+	if len(g.Found) == 0 {
 		more["near"] = h.NearApps(app)
 	}
 	service := r.URL.Query().Get("service")
-	machines := g.machines(regions)
+	machines := g.Machines(infos)
 	switch edge := r.URL.Query().Get("edge"); {
 	case routable:
 	case edge == "":
@@ -230,46 +135,30 @@ func (h *handler) explain(ctx context.Context, r *http.Request, routable bool) (
 		q.Protocol = r.URL.Query().Get("protocol")
 		q.Host = r.URL.Query().Get("host")
 		q.SkipsHome = r.URL.Query().Get("skips_home") == "true"
-		more["pool"], err = h.pool(ctx, q, machines, g.parts)
+		more["pool"], err = h.pool(ctx, q, machines, g.Parts)
 		if err != nil {
 			return nil, err
 		}
 	}
-	c := Claims{Coverage: g.parts, Complete: g.complete}
+	c := Claims{Coverage: g.Parts, Complete: g.Complete}
 	chosen, idle := endpoint.Choose(machines, endpoint.Place{Locality: h.locality}, service, tag)
 	for _, m := range chosen {
 		key := [3]string{m.Region, m.GetWorker(), m.GetId()}
 		if routable {
-			c.Found = append(c.Found, Claim{m.Region, m.Machine})
+			c.Found = append(c.Found, Claim{Region: m.Region, Machine: m.Machine})
 		} else {
-			c.Found = append(c.Found, g.found[key]) // with all its addresses
+			c.Found = append(c.Found, g.Found[key]) // with all its addresses
 		}
-		delete(g.found, key)
+		delete(g.Found, key)
 	}
 	if routable {
 		c.Complete, more["idle"] = c.Complete && (len(c.Found) > 0 || idle == 0), idle
 	} else {
-		c.Found = append(c.Found, slices.SortedFunc(maps.Values(g.found), func(a, b Claim) int {
+		c.Found = append(c.Found, slices.SortedFunc(maps.Values(g.Found), func(a, b Claim) int {
 			return cmp.Or(cmp.Compare(a.Region, b.Region), cmp.Compare(a.GetWorker(), b.GetWorker()), cmp.Compare(a.GetId(), b.GetId()))
 		})...)
 	}
 	return claims(c, more, nil)
-}
-
-// machines returns the machines with what is known of their regions, in no order.
-func (g *appState) machines(regions []found) (out []endpoint.Machine) {
-	covered, byName := map[string]bool{}, map[string]found{}
-	for _, r := range regions {
-		byName[r.Region] = r
-	}
-	for _, p := range g.parts {
-		covered[string(p.Region)] = p.State.Covered()
-	}
-	for _, c := range g.found {
-		r := byName[c.Region]
-		out = append(out, endpoint.Machine{Machine: c.Machine, Region: c.Region, Locality: r.Locality, Silent: !covered[c.Region], Drained: r.Draining})
-	}
-	return out
 }
 
 // query streams the rows of a SELECT.

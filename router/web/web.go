@@ -19,8 +19,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route/routeview"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpapi"
-	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/internal/appwatch"
 	"github.com/firebreak-dev/firebreak/router/monitor/history"
 	"github.com/firebreak-dev/firebreak/router/monitor/overview"
 )
@@ -62,10 +62,7 @@ type Claims struct {
 }
 
 // Claim is a claim with its region.
-type Claim struct {
-	Region string
-	*regionv1.Machine
-}
+type Claim = appwatch.Claim
 
 // Apps is a list of apps.
 type Apps struct {

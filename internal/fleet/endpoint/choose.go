@@ -37,18 +37,11 @@ func (m Machine) Endpoint() (_ Endpoint, candidate bool) {
 // service, the best first, and counts the other current machines. The service is written as for
 // Parse; empty means any. So does an empty tag.
 func Choose(machines []Machine, place Place, service, tag string) (chosen []Machine, idle int) {
-	var candidates []Endpoint
 	byKey := map[[3]string]Machine{}
 	for _, m := range machines {
-		e, candidate := m.Endpoint()
-		if candidate && (tag == "" || HasTag(&e, tag)) {
-			candidates = append(candidates, e)
-			byKey[[3]string{e.Region, e.Worker, e.Machine}] = m
-		}
-		if candidate || m.GetCurrent() {
-			idle++
-		}
+		byKey[[3]string{m.Region, m.GetWorker(), m.GetId()}] = m
 	}
+	candidates, current := candidatesOf(machines, tag)
 	targets := targetsOf(place.Arrange(candidates), place.Locality, service)
 	total := 0.0
 	for _, t := range Best(targets) {
@@ -65,7 +58,27 @@ func Choose(machines []Machine, place Place, service, tag string) (chosen []Mach
 		}
 		chosen = append(chosen, m)
 	}
-	return chosen, idle - len(chosen)
+	return chosen, current - len(chosen)
+}
+
+// Targets is Choose, and returns the pool as Select does.
+func Targets(machines []Machine, place Place, service, tag string) []Target {
+	candidates, _ := candidatesOf(machines, tag)
+	return targetsOf(place.Arrange(candidates), place.Locality, service)
+}
+
+// candidatesOf returns the candidates that have a tag, and counts all candidates and other current machines.
+func candidatesOf(machines []Machine, tag string) (candidates []Endpoint, current int) {
+	for _, m := range machines {
+		e, candidate := m.Endpoint()
+		if candidate && (tag == "" || HasTag(&e, tag)) {
+			candidates = append(candidates, e)
+		}
+		if candidate || m.GetCurrent() {
+			current++
+		}
+	}
+	return candidates, current
 }
 
 func targetsOf(candidates []Endpoint, locality, service string) (targets []Target) {

@@ -44,7 +44,8 @@
 // A request that names no service means http, with these exceptions:
 //
 //   - The resolver and xDS for a gRPC client use each machine's service grpc, else http.
-//   - Lookup and /api/v1/where return every machine that gets traffic for some service.
+//   - The catalog's Lookup, and /api/v1/where without a home, return every machine that gets traffic
+//     for some service.
 //   - A and AAAA records have all machines if none has the service http: see AppendHosts.
 //   - explain shows all machines if none has a port.
 package endpoint

@@ -2,7 +2,7 @@
 // machines of each app are healthy, and what has happened to an app.
 //
 // A lookup uses the copy of the directory, and asks only the regions that the copy can neither
-// confirm nor rule out. The other two questions go to every region. Each answer says how each region
+// confirm nor rule out. If the copy has the app nowhere, it asks all. The other two questions go to every region. Each answer says how each region
 // was covered.
 package applookup
 
@@ -82,7 +82,7 @@ func (f *Finder) Lookup(ctx context.Context, req *routerv1.LookupRequest) (*rout
 	p := plan.ForLookup(statuses)
 	parts := p.NotAsked
 	var newestEnd time.Time
-	for _, a := range f.askUnproven(ctx, app, p.Ask) {
+	for _, a := range f.askUnproven(ctx, app, p.Ask, directory.Lists(statuses)) {
 		parts = append(parts, a.Part)
 		if a.NewestEnd.After(newestEnd) {
 			newestEnd = a.NewestEnd
@@ -108,6 +108,31 @@ func (f *Finder) Lookup(ctx context.Context, req *routerv1.LookupRequest) (*rout
 	return resp, nil
 }
 
+// Statuses returns each region's status for an app. If the directory has the app nowhere, a region is
+// pruned only if it says so itself now.
+func (f *Finder) Statuses(ctx context.Context, app fleet.App) []directory.AppStatus {
+	statuses := f.cfg.Directory.AppStatuses(app)
+	if directory.Lists(statuses) {
+		return statuses
+	}
+	var regions []fleet.Region
+	var pruned []*directory.AppStatus
+	for i, st := range statuses {
+		if st.MayPrune() {
+			regions = append(regions, st.Region)
+			pruned = append(pruned, &statuses[i])
+		}
+	}
+	for i, a := range f.askUnproven(ctx, app, regions, false) {
+		if a.SaysNone() {
+			pruned[i].Part.AsOf = a.Part.AsOf
+		} else {
+			*pruned[i] = pruned[i].Unasked()
+		}
+	}
+	return statuses
+}
+
 func foundIn(st directory.AppStatus) *routerv1.Found {
 	return &routerv1.Found{
 		Region: string(st.Region), Class: uint32(st.Class), Locality: st.Locality,
@@ -116,8 +141,8 @@ func foundIn(st directory.AppStatus) *routerv1.Found {
 }
 
 // askUnproven asks regions, in parallel, whether they run an app. They are the regions that
-// the directory can neither confirm nor rule out.
-func (f *Finder) askUnproven(ctx context.Context, app fleet.App, regions []fleet.Region) []plan.LookupAnswer {
+// the directory can neither confirm nor rule out. listed says that it has the app in some other region.
+func (f *Finder) askUnproven(ctx context.Context, app fleet.App, regions []fleet.Region, listed bool) []plan.LookupAnswer {
 	if len(regions) == 0 {
 		return nil
 	}
@@ -126,19 +151,20 @@ func (f *Finder) askUnproven(ctx context.Context, app fleet.App, regions []fleet
 	out := make([]plan.LookupAnswer, len(regions))
 	var wg sync.WaitGroup
 	for i, region := range regions {
-		wg.Go(func() { out[i] = f.askOneUnproven(ctx, app, region) })
+		wg.Go(func() { out[i] = f.askOneUnproven(ctx, app, region, listed) })
 	}
 	wg.Wait()
 	return out
 }
 
-func (f *Finder) askOneUnproven(ctx context.Context, app fleet.App, region fleet.Region) plan.LookupAnswer {
+func (f *Finder) askOneUnproven(ctx context.Context, app fleet.App, region fleet.Region, listed bool) plan.LookupAnswer {
 	c := f.cfg.Regions.Client(region)
-	if a, ok := c.CachedAnswer(app); ok {
+	if a, ok := c.CachedAnswer(app); ok && (listed || !a.SaysNone()) { // the app may have been published since
 		return a
 	}
+	st, _ := f.cfg.Directory.AppStatus(region, app)
 	if !c.AllowUnprovenLookup() {
-		st, _ := f.cfg.Directory.AppStatus(region, app)
+		st = st.Unasked()
 		st.Part.Region, st.Part.State = region, coverage.PrunedStale
 		st.Part.Detail = "not queried: the router's rate limit for lookups in this region was reached"
 		return plan.LookupAnswer{Part: st.Part}
@@ -152,6 +178,9 @@ func (f *Finder) askOneUnproven(ctx context.Context, app fleet.App, region fleet
 		a.Machines = int(count.Int)
 	} else if got.Part.State.Covered() || got.Part.State == coverage.Stale {
 		a.Part.State, a.Part.Detail = coverage.Refused, "it did not return a valid number of machines"
+	}
+	if a.SaysNone() && st.MayPrune() {
+		a.Part.State = coverage.Pruned // the directory was right
 	}
 	if got.Code != codes.Canceled {
 		c.CacheAnswer(app, a)

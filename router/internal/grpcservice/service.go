@@ -68,11 +68,6 @@ func (s *Service) ListAppHealth(req *routerv1.ListAppHealthRequest, stream route
 	return s.cfg.Apps.ListAppHealth(req, stream)
 }
 
-// Lookup returns the regions that run an app.
-func (s *Service) Lookup(ctx context.Context, req *routerv1.LookupRequest) (*routerv1.LookupResponse, error) {
-	return s.cfg.Apps.Lookup(ctx, req)
-}
-
 // GetRoutes asks an edge that follows this router for its routes.
 func (s *Service) GetRoutes(ctx context.Context, req *routerv1.GetRoutesRequest) (*routerv1.GetRoutesResponse, error) {
 	return s.cfg.Clients.GetRoutes(ctx, req)

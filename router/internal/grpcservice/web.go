@@ -43,6 +43,11 @@ func (v webRouter) Snapshot(ctx context.Context, after uint64) (*overview.Snapsh
 	return v.cfg.Monitor.Snapshot(ctx, after)
 }
 
+// Lookup implements [web.Router]. HTTP has no limit on the size of an answer.
+func (v webRouter) Lookup(ctx context.Context, req *routerv1.LookupRequest) (*routerv1.LookupResponse, error) {
+	return v.lookup(ctx, req)
+}
+
 // AppHealth implements [web.Router].
 func (v webRouter) AppHealth(ctx context.Context) *applist.List { return v.cfg.Apps.AppHealth(ctx) }
 
@@ -131,9 +136,9 @@ func (v webRouter) machineClaims(ctx context.Context, regions []fleet.Region, as
 
 // checkRegion returns an error if there is no such region. The error suggests similar
 // names.
-func (v webRouter) checkRegion(region string) error {
+func (s *Service) checkRegion(region string) error {
 	var names []string
-	for _, n := range v.cfg.Directory.Names() {
+	for _, n := range s.cfg.Directory.Names() {
 		names = append(names, string(n))
 	}
 	if slices.Contains(names, region) {

@@ -23,6 +23,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/ownquery"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/directory"
 	"github.com/firebreak-dev/firebreak/router/internal/directorycopy"
 	"github.com/firebreak-dev/firebreak/router/internal/mergedfetch"
 	"github.com/firebreak-dev/firebreak/router/internal/regionclient"
@@ -42,6 +43,9 @@ type Config struct {
 	Statements  *mergedsql.Engine     // runs merged and reduce statements
 	CheckDenied func(fleet.App) error // returns an error if the control file denies the app
 	Now         func() instant.Instant
+
+	// AppStatuses says which regions may run an app. It may ask them.
+	AppStatuses func(context.Context, fleet.App) []directory.AppStatus
 }
 
 // Executor runs the queries of all users. Safe for concurrent use.
@@ -62,7 +66,7 @@ func (e *Executor) Query(caller context.Context, req *routerv1.QueryRequest, sen
 	if err != nil {
 		return err
 	}
-	p, listAge, err := e.planQuery(req)
+	p, listAge, err := e.planQuery(caller, req)
 	if err != nil {
 		return err
 	}
@@ -143,7 +147,7 @@ func checkQuery(req *routerv1.QueryRequest) (plan.Policy, error) {
 
 // planQuery decides which regions to ask. It also returns the age of the list of regions on
 // which the answer rests; that is 0 if the caller named the regions.
-func (e *Executor) planQuery(req *routerv1.QueryRequest) (plan.Plan, time.Duration, error) {
+func (e *Executor) planQuery(caller context.Context, req *routerv1.QueryRequest) (plan.Plan, time.Duration, error) {
 	_, ever := e.cfg.Directory.Age()
 	names := e.cfg.Directory.Names()
 	if len(names) == 0 {
@@ -159,7 +163,9 @@ func (e *Executor) planQuery(req *routerv1.QueryRequest) (plan.Plan, time.Durati
 		if err := e.cfg.CheckDenied(app); err != nil {
 			return plan.Plan{}, 0, err
 		}
-		return plan.ForApp(e.cfg.Directory.AppStatuses(app)), ever, nil
+		ctx, cancel := withQueryTime(caller, req.GetTimeoutMs())
+		defer cancel()
+		return plan.ForApp(e.cfg.AppStatuses(ctx, app)), ever, nil
 	case *routerv1.QueryRequest_Region:
 		return plan.ForRegions([]fleet.Region{fleet.Region(w.Region)}, known), 0, nil
 	case *routerv1.QueryRequest_Regions:

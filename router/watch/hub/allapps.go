@@ -51,7 +51,7 @@ func (c *Client) addNewApps(p directoryChange) {
 }
 
 func (c *Client) addImplicit(app fleet.App) {
-	if c.add(app); c.session.Watches(app) {
+	if c.add(app, false); c.session.Watches(app) {
 		c.implicit[app] = true
 	}
 }

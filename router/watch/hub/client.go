@@ -135,7 +135,7 @@ func (c *Client) Handle(req *routerv1.WatchRequest) error {
 		}
 		delete(c.implicit, app)
 		if !c.session.Watches(app) {
-			c.add(app)
+			c.add(app, true)
 		}
 	case *routerv1.WatchRequest_RemoveApp:
 		app := fleet.App(part.RemoveApp)

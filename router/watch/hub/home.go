@@ -70,9 +70,14 @@ func (c *Client) regions() []fleet.Region {
 	return all
 }
 
+// leavesOut reports whether the client hears of a region on another stream.
+func (c *Client) leavesOut(region fleet.Region) bool {
+	return c.part == canary.Abroad && region == c.home
+}
+
 // watchStatus is appStatus as this client's subscriptions follow it.
 func (c *Client) watchStatus(region fleet.Region, app fleet.App) directory.AppStatus {
-	if c.part == canary.Abroad && region == c.home {
+	if c.leavesOut(region) {
 		return c.pruned(region)
 	}
 	st := c.appStatus(region, app)

@@ -89,14 +89,17 @@ func (r *router) receive(messages ...*regionv1.WatchResponse) {
 func (r *router) connect(machines ...*regionv1.Machine) {
 	r.feed.Update(func(core *watch.Region) { core.Connected(1, r.now) })
 	live := &regionv1.WatchStatus{Coverage: &clusterv1.Coverage{State: clusterv1.CoverageState_COVERAGE_STATE_LIVE}}
-	r.receive(
-		&regionv1.WatchResponse{Event: &regionv1.WatchResponse_Status{Status: live}},
-		&regionv1.WatchResponse{Interest: 1, Event: &regionv1.WatchResponse_Snapshot{Snapshot: &regionv1.WatchSnapshot{}}},
-	)
+	r.receive(&regionv1.WatchResponse{Event: &regionv1.WatchResponse_Status{Status: live}})
+	r.list(1, machines...)
+}
+
+// list passes the gateway's first list for an interest.
+func (r *router) list(interest uint64, machines ...*regionv1.Machine) {
+	r.receive(&regionv1.WatchResponse{Interest: interest, Event: &regionv1.WatchResponse_Snapshot{Snapshot: &regionv1.WatchSnapshot{}}})
 	for _, m := range machines {
-		r.receive(&regionv1.WatchResponse{Interest: 1, Event: &regionv1.WatchResponse_Machine{Machine: m}})
+		r.receive(&regionv1.WatchResponse{Interest: interest, Event: &regionv1.WatchResponse_Machine{Machine: m}})
 	}
-	r.receive(&regionv1.WatchResponse{Interest: 1, Event: &regionv1.WatchResponse_Synced{Synced: &regionv1.WatchSynced{}}})
+	r.receive(&regionv1.WatchResponse{Interest: interest, Event: &regionv1.WatchResponse_Synced{Synced: &regionv1.WatchSynced{}}})
 }
 
 var m1 = &regionv1.Machine{
@@ -140,12 +143,18 @@ func newInRegion(t *testing.T, allApps bool, apps ...string) (r *router, canary,
 	r.empty = true
 	canary = r.join("p1", &routerv1.WatchHello{Answers: true, Checks: true, AllApps: allApps}, apps...)
 	other = r.join("p2", &routerv1.WatchHello{}, "web")
+	asked := uint64(r.watched()) // the region has none of these apps yet
+	r.connect()
+	for interest := uint64(2); interest <= asked; interest++ {
+		r.list(interest)
+	}
 	_, answerPing := step(canary)
 	answerPing()
+	step(other)
 	r.empty = false
 	r.DirectoryChanged("iad", "web")
 	step(other)
-	r.connect(m1)
+	r.list(asked+1, m1)
 	return r, canary, other
 }
 

@@ -12,14 +12,18 @@ import (
 	"github.com/firebreak-dev/firebreak/router/watch/position"
 )
 
-// add starts to watch an app, unless it is denied.
-func (c *Client) add(app fleet.App) {
+// add starts to watch an app, unless it is denied. byName says that the client has asked for it.
+func (c *Client) add(app fleet.App, byName bool) {
 	if slices.Contains(c.hub.cfg.DeniedApps(), string(app)) {
 		c.denied[app] = true
 		return
 	}
 	c.session.AddApp(app, c.hub.cfg.Now())
 	c.inbox.addApp(app)
+	if byName && !directory.Lists(c.appStatuses(app)) {
+		c.session.AskRegions(app, slices.DeleteFunc(slices.Clone(c.regions()), c.leavesOut))
+		delete(c.resumeFrom, app) // the directory's proof may end the client's machines before a region answers
+	}
 	c.hub.Canaries(func(core *canary.Core) { core.AddApp(c.id, app) })
 	for _, region := range c.regions() {
 		c.updateSubscription(region, app)
@@ -52,6 +56,13 @@ func (c *Client) recheck(p directoryChange) {
 }
 
 func (c *Client) updateSubscription(region fleet.Region, app fleet.App) {
+	if c.session.Asks(app) && c.endsAsking(region, app) {
+		c.session.StopAsking(app)
+		for _, each := range c.regions() {
+			c.updateSubscription(each, app)
+		}
+		return
+	}
 	st := c.watchStatus(region, app)
 	switch c.session.UpdateStatus(app, st, func() bool { return c.hub.cfg.Feed(st.Region).mayWatchUnproven(app) }) {
 	case watch.Subscribe:
@@ -62,6 +73,12 @@ func (c *Client) updateSubscription(region fleet.Region, app fleet.App) {
 	if st.Class == 0 || c.scope != nil {
 		c.dropIfLeft(app)
 	}
+}
+
+// endsAsking reports whether the directory has an app in a region by now, or has lost that region.
+func (c *Client) endsAsking(region fleet.Region, app fleet.App) bool {
+	st, known := c.hub.cfg.Directory.AppStatus(region, app)
+	return st.Class > 0 || !known
 }
 
 // feed returns the feed of a region, and joins it the first time.
@@ -105,10 +122,10 @@ func (c *Client) unsubscribe(region fleet.Region, app fleet.App) {
 }
 
 // recheckGone updates the subscription of apps that lost a machine. A region that withdrew
-// an app stays subscribed until its last machine has ended.
+// an app stays subscribed until its last machine has ended, and one that is asked until it has answered.
 func (c *Client) recheckGone(region fleet.Region, events []watch.Event) {
 	for _, e := range events {
-		if e.Kind == watch.Gone || e.Kind == watch.Status {
+		if e.Kind == watch.Gone || e.Kind == watch.Status || e.Kind == watch.Synced && c.session.Asks(e.App) {
 			c.updateSubscription(region, e.App)
 		}
 	}
@@ -132,14 +149,13 @@ func (c *Client) sendRegionStates() {
 }
 
 // retryUnproven updates the subscriptions of apps that the directory does not have in the
-// region but could not rule out so far. If it can rule apps out in this region now, it
-// updates all of them, otherwise as many as may be watched there.
+// region but could not rule out so far. It updates all that the directory can rule
+// out now, and as many of the others as may be watched there.
 func (c *Client) retryUnproven(region fleet.Region) {
 	if c.appStatus(region, "").MayPrune() {
 		for _, app := range c.session.Unproven().Apps(region) {
 			c.updateSubscription(region, app)
 		}
-		return
 	}
 	for tried := 0; tried < unprovenBurst; tried++ {
 		app, ok := c.session.Unproven().Next(region)

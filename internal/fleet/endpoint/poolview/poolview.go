@@ -1,6 +1,8 @@
 // Package poolview puts the pool of one proxy into words, for `firebreak explain --edge` and the
-// router's page. Package endpoint decides the pool. This package also words what the probes of edges
-// have found: machines that do not answer them, and closed paths to regions.
+// router's page, and into a message for Lookup. Package endpoint decides the pool.
+//
+// This package also words what the probes of edges have found: machines that do not answer them, and
+// closed paths to regions.
 package poolview
 
 import (
@@ -65,7 +67,7 @@ type Query struct {
 	SkipsHome bool
 	Host      string
 
-	hostNames map[string]*endpoint.HostNames // by keyOf; set by Of
+	hostNames map[string]*endpoint.HostNames // by keyOf; set by sortOut
 }
 
 // Of returns the pool that the proxy makes of an app's machines.
@@ -73,10 +75,7 @@ func Of(q Query, machines []endpoint.Machine) Pool {
 	if q.Service == "" && slices.ContainsFunc(machines, func(m endpoint.Machine) bool { return len(m.GetServices()) > 0 }) {
 		q.Service = "http"
 	}
-	machines, cutOff := q.withFindings(machines)
-	q.hostNames = q.nameHosts(machines)
-	started := slices.DeleteFunc(machines, func(m endpoint.Machine) bool { return !q.counts(m) })
-	usable := slices.DeleteFunc(slices.Clone(started), func(m endpoint.Machine) bool { return q.whyBarred(m) != "" })
+	started, usable, cutOff := q.sortOut(machines)
 	chosen, _ := endpoint.Choose(usable, q.Place, q.Service, q.Tag)
 	p := Pool{Edge: q.Edge, Home: q.Place.Home, Service: q.Service, Machines: []Machine{}}
 	listed := map[string]bool{}
@@ -99,6 +98,16 @@ func Of(q Query, machines []endpoint.Machine) Pool {
 		p.Warnings = append(p.Warnings, cutOffWarning([]string{q.Edge}))
 	}
 	return p
+}
+
+// sortOut returns the machines that count, and those of them that the proxy may use. cutOff is that of
+// withFindings.
+func (q *Query) sortOut(machines []endpoint.Machine) (started, usable []endpoint.Machine, cutOff bool) {
+	machines, cutOff = q.withFindings(machines)
+	q.hostNames = q.nameHosts(machines)
+	started = slices.DeleteFunc(machines, func(m endpoint.Machine) bool { return !q.counts(m) })
+	usable = slices.DeleteFunc(slices.Clone(started), func(m endpoint.Machine) bool { return q.whyBarred(m) != "" })
+	return started, usable, cutOff
 }
 
 func keyOf(m endpoint.Machine) string { return m.Region + "\x00" + m.GetWorker() + "\x00" + m.GetId() }
