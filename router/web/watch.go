@@ -20,7 +20,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/httpapi"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlvalue"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
-	"github.com/firebreak-dev/firebreak/router/internal/appwatch"
+	"github.com/firebreak-dev/firebreak/router/internal/applookup/appstate"
 )
 
 // lookupApp looks an app up. It returns an error if a watch would return nothing, because
@@ -44,7 +44,7 @@ func (h *handler) watch(w http.ResponseWriter, r *http.Request) {
 	defer stop()
 	b := eventBatch{sendEvent: func(name string, data []byte) error { return out.Send("", name, data) }}
 	hello := &routerv1.WatchHello{Client: "http " + r.RemoteAddr, AllApps: app == fleet.AllApps}
-	err := appwatch.Follow(r.Context(), h, app, hello, func(resp *routerv1.WatchResponse) error {
+	err := appstate.Follow(r.Context(), h, app, hello, func(resp *routerv1.WatchResponse) error {
 		name, data, err := event(resp, app == fleet.AllApps)
 		if err != nil || name == "bookmark" {
 			return err
@@ -107,7 +107,7 @@ func (h *handler) explain(ctx context.Context, r *http.Request, routable bool) (
 	if err != nil {
 		return nil, err
 	}
-	g, err := appwatch.Collect(ctx, h, app, !routable)
+	g, err := appstate.Collect(ctx, h, app, !routable)
 	if err != nil {
 		return nil, err
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/route/routeview"
 	"github.com/firebreak-dev/firebreak/internal/serve/httpapi"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
-	"github.com/firebreak-dev/firebreak/router/internal/appwatch"
+	"github.com/firebreak-dev/firebreak/router/internal/applookup/appstate"
 	"github.com/firebreak-dev/firebreak/router/monitor/history"
 	"github.com/firebreak-dev/firebreak/router/monitor/overview"
 )
@@ -62,7 +62,7 @@ type Claims struct {
 }
 
 // Claim is a claim with its region.
-type Claim = appwatch.Claim
+type Claim = appstate.Claim
 
 // Apps is a list of apps.
 type Apps struct {

@@ -2,8 +2,12 @@
 // machines of each app are healthy, and what has happened to an app.
 //
 // A lookup uses the copy of the directory, and asks only the regions that the copy can neither
-// confirm nor rule out. If the copy has the app nowhere, it asks all. The other two questions go to every region. Each answer says how each region
-// was covered.
+// confirm nor rule out. If the copy has the app nowhere, it asks all. The other two questions go to every
+// region. Each answer says how each region was covered.
+//
+// Below this package:
+//
+//	appstate  an app's machines as a watch has them, and the pool that a proxy makes of them
 package applookup
 
 import (

@@ -12,7 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/home"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
-	"github.com/firebreak-dev/firebreak/router/internal/appwatch"
+	"github.com/firebreak-dev/firebreak/router/internal/applookup/appstate"
 	"github.com/firebreak-dev/firebreak/router/internal/directorycopy"
 	"github.com/firebreak-dev/firebreak/router/plan"
 )
@@ -63,7 +63,7 @@ func (s *Service) lookup(ctx context.Context, req *routerv1.LookupRequest) (*rou
 	if err != nil {
 		return nil, err
 	}
-	state, err := appwatch.Collect(ctx, s, req.GetApp(), false)
+	state, err := appstate.Collect(ctx, s, req.GetApp(), false)
 	if err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-package appwatch_test
+package appstate_test
 
 import (
 	"fmt"
@@ -11,12 +11,12 @@ import (
 	poolv1 "github.com/firebreak-dev/firebreak/proto/firebreak/pool/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
-	"github.com/firebreak-dev/firebreak/router/internal/appwatch"
+	"github.com/firebreak-dev/firebreak/router/internal/applookup/appstate"
 )
 
 // script is a router that sends these messages.
 type script struct {
-	appwatch.Router
+	appstate.Router
 	messages []*routerv1.WatchResponse
 }
 
@@ -93,7 +93,7 @@ func TestPool(t *testing.T) {
 			part.Proto(), coverage.Part{Region: "iad", State: coverage.Live}.Proto(), coverage.Part{Region: "nrt", State: coverage.Live}.Proto(),
 		}}
 		end := &routerv1.WatchResponse{Event: &routerv1.WatchResponse_AppSynced{AppSynced: synced}}
-		state, err := appwatch.Collect(t.Context(), script{messages: append(tc.messages, end)}, "web", false)
+		state, err := appstate.Collect(t.Context(), script{messages: append(tc.messages, end)}, "web", false)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,6 +1,6 @@
-// Package appwatch reads an app through a watch inside the router, so the HTTP API and Lookup see the
+// Package appstate reads an app through a watch inside the router, so the HTTP API and Lookup see the
 // same machines as a proxy. It also makes the pool that Lookup returns.
-package appwatch
+package appstate
 
 import (
 	"context"
