@@ -2,6 +2,7 @@
 // machines answer.
 //
 //	proxies    proxies, resolvers and gRPC clients follow an edge while the fleet changes and fails
+//	python     the example proxy in Python follows an edge's pools
 //	routes     all five proxies serve routes alike
 //	sources    the worker daemon follows each real source while machines start and fail
 //	homefirst  an accident outside a region does not hurt that region's proxies
