@@ -175,4 +175,5 @@ apps | one object for each app:
     host_down | their node is dead
     starting |
     out_of_service |
+    asleep | those of out_of_service that only sleep
 `
