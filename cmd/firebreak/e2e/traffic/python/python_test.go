@@ -29,6 +29,8 @@ func TestTheExampleHasUnder80Lines(t *testing.T) {
 	}
 }
 
+const lastGood = "edge/catalog.last-good"
+
 // story is the apps of the test. Each step finds them as the step before has left them.
 type story struct {
 	*world
@@ -59,6 +61,7 @@ func TestTheExampleServesWhileTheFleetChangesAndFails(t *testing.T) {
 	s.awaitCanary()
 	s.loseAllRouters()
 	s.restartEdge()
+	s.restartEdgeWithoutItsFile()
 	stop()
 	s.checkRequests()
 	t.Log(s.log.Results().Count())
@@ -186,11 +189,22 @@ func (s *story) loseAllRouters() {
 
 // The routers are still down. The proxy calls the edge again, and learns what it has missed.
 func (s *story) restartEdge() {
-	harness.AwaitText(s.t, s.web[0].row.Id, func() string { return s.edge.Read("edge/catalog.last-good") })
+	harness.AwaitText(s.t, s.web[0].row.Id, func() string { return s.edge.Read(lastGood) })
 	s.edge.Stop("edge")
 	s.edge.AwaitLog(s.t, "proxy", "the stream from the edge ended")
 	s.awaitOnly(s.web...)
 	s.replaceWeb("web-without-edge")
+	s.edge.Start(s.t, "edge")
+	s.awaitOnly(s.web...)
+	s.awaitOnly(s.cart)
+}
+
+// This edge has never heard of web's old machine, so only Pool.replace can remove it. It cannot learn of
+// cart either, so the proxy must keep that pool.
+func (s *story) restartEdgeWithoutItsFile() {
+	s.edge.Stop("edge")
+	harness.Check(s.t, os.Remove(s.edge.Path(lastGood)))
+	s.replaceWeb("web-without-file")
 	s.edge.Start(s.t, "edge")
 	s.awaitOnly(s.web...)
 	s.awaitOnly(s.cart)
