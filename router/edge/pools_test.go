@@ -64,7 +64,11 @@ func TestAProxyThatCrashesOnAChangeFailsItsTrial(t *testing.T) {
 		t.Fatalf("check %v of %v", check, p.Pools)
 	}
 	p.Disconnect()
-	if answer := stream.Next().GetAnswer(); answer.GetBatch() != 1 || !strings.Contains(answer.GetFailure(), "may have crashed") {
+	answer := stream.Next().GetAnswer()
+	for answer != nil && answer.GetBatch() == 0 { // it only says that the edge has no canary now
+		answer = stream.Next().GetAnswer()
+	}
+	if !strings.Contains(answer.GetFailure(), "may have crashed") {
 		t.Errorf("after the crash: %v", answer)
 	}
 }

@@ -2,9 +2,12 @@ package poolstream
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	poolv1 "github.com/firebreak-dev/firebreak/proto/firebreak/pool/v1"
@@ -22,18 +25,13 @@ const (
 
 // Alive suits catalog.Config.Alive. It returns once every canary has answered a new check, or one has failed it.
 func (s *Server) Alive(ctx context.Context) error {
-	asked := map[*checks]catalog.Cursor{}
+	g, ctx := errgroup.WithContext(ctx)
 	for _, c := range s.connected() {
 		if c.checks != nil {
-			asked[c.checks] = c.checks.ask(catalog.AppsOnTrial(ctx))
+			g.Go(func() error { return c.checks.ask(catalog.AppsOnTrial(ctx)).wait(ctx) })
 		}
 	}
-	for checks, id := range asked {
-		if _, err := checks.answered.Wait(ctx, id); err != nil {
-			return err
-		}
-	}
-	return nil
+	return g.Wait()
 }
 
 // Loaded returns nil if every client has what the catalog shows now. A canary must confirm that. For
@@ -42,50 +40,82 @@ func (s *Server) Loaded(ctx context.Context) error {
 	due := progress.Due(ctx, s.cfg.Catalog)
 	ctx, cancel := context.WithTimeout(ctx, loadWithin)
 	defer cancel()
+	g, ctx := errgroup.WithContext(ctx)
 	for _, c := range s.connected() {
-		mark, cursor := &c.sent, due
-		if c.checks != nil {
-			mark, cursor = &c.checks.answered, c.checks.ask(nil)
-		}
-		switch reached, err := mark.Wait(ctx, cursor); {
-		case !reached:
-			return fmt.Errorf("its proxy %q does not take its updates", c.name)
-		case err != nil:
-			return err
-		}
+		g.Go(func() error { return c.loaded(ctx, due) })
 	}
-	return nil
+	return g.Wait()
 }
 
-// checks are the checks of one canary. Their ids count up from 1. Safe for concurrent use.
+func (c *client) loaded(ctx context.Context, due catalog.Cursor) (err error) {
+	if c.checks != nil {
+		err = c.checks.ask(nil).wait(ctx)
+	} else {
+		_, err = c.sent.Wait(ctx, due)
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("its proxy %q does not take its updates", c.name)
+	}
+	return err
+}
+
+// check is one question to a canary.
+type check struct {
+	id      uint64
+	onTrial map[string]struct{} // apps
+	done    chan struct{}       // closed once err is set
+	err     error
+}
+
+// finish sets the result. c may be nil.
+func (c *check) finish(err error) {
+	if c != nil {
+		c.err = err
+		close(c.done)
+	}
+}
+
+func (c *check) wait(ctx context.Context) error {
+	select {
+	case <-c.done:
+		return c.err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// checks are the checks of one canary, which gets one at a time. Safe for concurrent use.
 type checks struct {
 	// Set by newChecks, then constant.
 	client string
-	asked  chan struct{} // of size 1: take has something
+	due    chan struct{} // of size 1: take may have something
 
-	answered progress.Mark // its cursor is an id
-
-	mu         sync.Mutex
-	lastAsked  uint64
-	lastTaken  uint64
-	lastAnswer uint64
-	onTrial    map[string]struct{} // apps of the checks that are not taken
+	mu     sync.Mutex
+	lastID uint64
+	open   *check // sent, and not answered; nil for none
+	next   *check // not sent yet; nil for none; after end, it has the result of all further checks
 }
 
-func newChecks(client string) *checks {
-	return &checks{client: client, asked: make(chan struct{}, 1), onTrial: map[string]struct{}{}}
-}
+func newChecks(client string) *checks { return &checks{client: client, due: make(chan struct{}, 1)} }
 
-// ask asks for a check, and returns its id. Checks that wait for a slow client become one.
-func (c *checks) ask(onTrial []string) catalog.Cursor {
-	defer wakeup.Send(c.asked)
+// ask returns a check that is not sent yet. All callers share it until it is.
+func (c *checks) ask(onTrial []string) *check {
+	defer wakeup.Send(c.due)
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	next := c.nextLocked()
 	for _, app := range onTrial {
-		c.onTrial[app] = struct{}{}
+		next.onTrial[app] = struct{}{}
 	}
-	c.lastAsked++
-	return catalog.Cursor(c.lastAsked)
+	return next
+}
+
+func (c *checks) nextLocked() *check {
+	if c.next == nil {
+		c.lastID++
+		c.next = &check{id: c.lastID, onTrial: map[string]struct{}{}, done: make(chan struct{})}
+	}
+	return c.next
 }
 
 // wakeup returns the channel that says when to call take. c may be nil.
@@ -93,50 +123,51 @@ func (c *checks) wakeup() <-chan struct{} {
 	if c == nil {
 		return nil
 	}
-	return c.asked
+	return c.due
 }
 
-// take returns the check to send, or the id zero. c may be nil.
-func (c *checks) take() (id uint64, onTrial map[string]struct{}) {
+// take returns the check to send now, or nil. It must not be called after end. c may be nil.
+func (c *checks) take() *check {
 	if c == nil {
-		return 0, nil
+		return nil
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.lastTaken == c.lastAsked {
-		return 0, nil
+	if c.open != nil {
+		return nil
 	}
-	onTrial = c.onTrial
-	c.onTrial = map[string]struct{}{}
-	c.lastTaken = c.lastAsked
-	return c.lastTaken, onTrial
+	c.open = c.next
+	c.next = nil
+	return c.open
 }
 
-// answer takes an answer. It ignores one to a check that is answered, or was not sent.
+// answer finishes the open check. It ignores an answer to any other.
 func (c *checks) answer(a *poolv1.Answer) {
 	var err error
 	if a.GetFailure() != "" {
 		err = fmt.Errorf("proxy %q: %s", c.client, shorten(a.GetFailure()))
 	}
+	defer wakeup.Send(c.due)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if id := a.GetCheck(); id > c.lastAnswer && id <= c.lastTaken {
-		c.lastAnswer = id
-		c.answered.Set(catalog.Cursor(id), err)
+	if c.open != nil && c.open.id == a.GetCheck() {
+		c.open.finish(err)
+		c.open = nil
 	}
 }
 
-// isOpen reports whether a check has no answer.
-func (c *checks) isOpen() bool {
+// isAwaited reports whether a check has no answer.
+func (c *checks) isAwaited() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.lastAnswer < c.lastAsked
+	return c.open != nil || c.next != nil
 }
 
-// end answers all open and later checks with err.
+// end finishes the open check and all later ones with err.
 func (c *checks) end(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.lastAnswer = uint64(progress.All)
-	c.answered.Set(progress.All, err)
+	c.open.finish(err)
+	c.open = nil
+	c.nextLocked().finish(err)
 }

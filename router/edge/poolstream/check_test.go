@@ -59,6 +59,20 @@ func TestACanarysAnswerDecidesTheCheck(t *testing.T) {
 	wantPass(t, result)
 }
 
+func TestOneCanaryFailsTheCheckWhileAnotherIsSilent(t *testing.T) {
+	t.Parallel()
+	e, silent := canary(t)
+	p := pooltest.Connect(t, e.target, &request{Client: "p2", Canary: true, AddPools: []string{"web"}})
+	await(p, "web", "10.0.0.1:80")
+	result := begin(t.Context(), e.Alive)
+	silent.NextCheck()
+	p.Answer(p.NextCheck(), "broken")
+	if err := p.Stream.CloseSend(); err != nil { // a goodbye takes no failure back
+		t.Fatal(err)
+	}
+	wantFailure(t, result, `proxy "p2": broken`)
+}
+
 func TestASilentCanaryHangsTheCheck(t *testing.T) {
 	t.Parallel()
 	e, p := canary(t)

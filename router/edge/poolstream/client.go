@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -27,7 +28,8 @@ type client struct {
 	name   string
 	checks *checks // nil unless it is a canary
 
-	sent progress.Mark // the changes of the catalog that are sent
+	sent   progress.Mark // the changes of the catalog that are sent
+	closed atomic.Bool   // it has closed its sending side
 
 	// Owned by run.
 	mirror    *mirror
@@ -48,7 +50,9 @@ func newClient(s *Server, stream stream, first *poolv1.WatchPoolsRequest) *clien
 // run serves the stream. It returns nil if a canary has said goodbye.
 func (c *client) run(ctx context.Context, first *poolv1.WatchPoolsRequest) error {
 	defer c.mirror.close()
-	c.mirror.request(first)
+	if err := c.mirror.request(first); err != nil {
+		return err
+	}
 	requests := make(chan *poolv1.WatchPoolsRequest)
 	ended := make(chan error, 1)
 	go func() { ended <- c.receive(ctx, requests) }() // only the return of run can end a Recv
@@ -59,7 +63,9 @@ func (c *client) run(ctx context.Context, first *poolv1.WatchPoolsRequest) error
 		}
 		select {
 		case req := <-requests:
-			c.mirror.request(req)
+			if err := c.mirror.request(req); err != nil {
+				return err
+			}
 		case <-changed:
 		case <-c.checks.wakeup():
 		case err := <-ended:
@@ -77,6 +83,7 @@ func (c *client) receive(ctx context.Context, requests chan<- *poolv1.WatchPools
 	for {
 		req, err := c.stream.Recv()
 		if err != nil {
+			c.closed.Store(errors.Is(err, io.EOF))
 			return ignoreEOF(err)
 		}
 		if c.checks != nil && req.GetAnswer() != nil {
@@ -92,14 +99,14 @@ func (c *client) receive(ctx context.Context, requests chan<- *poolv1.WatchPools
 
 // update sends what the client lacks, and the check that is due.
 func (c *client) update() error {
-	id, onTrial := c.checks.take() // first, so that the update has all changes that the check is about
+	check := c.checks.take() // first, so that the update has all changes that the check is about
 	u := c.mirror.update()
 	if !u.isEmpty() {
 		c.changedAt = time.Now()
 		c.server.metrics.updates.Inc()
 	}
-	if id != 0 {
-		u.setCheck(id, c.mirror.poolsOf(onTrial))
+	if check != nil {
+		u.setCheck(check.id, c.mirror.poolsOf(check.onTrial))
 	}
 	for _, part := range u.parts {
 		if err := c.stream.Send(part); err != nil {
@@ -112,7 +119,7 @@ func (c *client) update() error {
 
 // mayHaveCrashed reports whether the client is a canary whose broken stream may be the fault of a change.
 func (c *client) mayHaveCrashed() bool {
-	return c.checks != nil && (c.checks.isOpen() || time.Since(c.changedAt) < crashCountsFor)
+	return c.checks != nil && !c.closed.Load() && (c.checks.isAwaited() || time.Since(c.changedAt) < crashCountsFor)
 }
 
 func ignoreEOF(err error) error {

@@ -8,6 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	poolv1 "github.com/firebreak-dev/firebreak/proto/firebreak/pool/v1"
@@ -16,8 +19,9 @@ import (
 )
 
 const (
-	maxNamed = 10_000 // pools that one stream follows by name
-	maxName  = 2048   // bytes; a tag may have 1,024
+	maxNamed = 10_000  // pools that one stream follows by name
+	maxAdded = 100_000 // names in one request; this bounds the refusals
+	maxName  = 2048    // bytes; a tag may have 1,024
 )
 
 // mirror knows what one client has, and makes the updates that keep it equal to the catalog. Not safe for
@@ -55,9 +59,14 @@ func (m *mirror) close() {
 }
 
 // request applies the names of a request.
-func (m *mirror) request(req *poolv1.WatchPoolsRequest) {
+func (m *mirror) request(req *poolv1.WatchPoolsRequest) error {
+	if len(req.GetAddPools()) > maxAdded {
+		return status.Errorf(codes.InvalidArgument, "the request adds %d pools, and a stream follows at most %d", len(req.GetAddPools()), maxNamed)
+	}
+	added := slices.Sorted(slices.Values(req.GetAddPools()))
 	for _, name := range req.GetRemovePools() {
-		if release := m.named[name]; release != nil && !slices.Contains(req.GetAddPools(), name) {
+		_, returns := slices.BinarySearch(added, name)
+		if release := m.named[name]; release != nil && !returns {
 			release()
 			delete(m.named, name)
 			app, _, _ := backend.SplitName(name)
@@ -69,6 +78,7 @@ func (m *mirror) request(req *poolv1.WatchPoolsRequest) {
 			m.next.refuse(name, err)
 		}
 	}
+	return nil
 }
 
 // follow adds a pool that the client has named.
@@ -78,14 +88,15 @@ func (m *mirror) follow(name string) error {
 		return nil
 	case len(name) > maxName:
 		return fmt.Errorf("the name is over the limit of %d bytes", maxName)
-	case strings.HasSuffix(name, "/"):
-		return errors.New("the service is empty: want APP, APP/SERVICE, APP+TAG or APP+TAG/SERVICE")
 	case len(m.named) >= maxNamed:
 		return fmt.Errorf("pool limit reached (%d): remove the pools that you no longer use", maxNamed)
 	}
 	app, tag, service := backend.SplitName(name)
 	if err := fleet.App(app).Check(); err != nil {
 		return err
+	}
+	if target, _, _ := strings.Cut(name, "/"); strings.HasSuffix(name, "/") || target != app && target != app+"+"+tag { // SplitName drops a port
+		return errors.New("want APP, APP/SERVICE, APP+TAG or APP+TAG/SERVICE")
 	}
 	release, err := m.catalog.Hold(app)
 	if err != nil {

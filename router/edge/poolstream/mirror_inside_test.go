@@ -27,7 +27,9 @@ func FuzzRequest(f *testing.F) {
 		}
 		m := newMirror(c, req.GetRoutes())
 		defer m.close()
-		m.request(&req)
+		if m.request(&req) != nil {
+			return
+		}
 		answered := 0
 		for _, part := range m.update().parts {
 			if encoded, err := proto.Marshal(part); err != nil || len(encoded) > 2*partBytes {

@@ -5,8 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 	poolv1 "github.com/firebreak-dev/firebreak/proto/firebreak/pool/v1"
@@ -18,8 +16,8 @@ import (
 type routes struct {
 	table    *route.Table // nil before the first update
 	complete bool
-	sites    map[string]*poolv1.Site // by host
-	apps     map[string]routedApp    // those with a route that is not vacant
+	sent     map[route.Pattern]target
+	apps     map[string]routedApp // those with a route that is not vacant
 }
 
 // routedApp has the pools of one app's routes. Routes with the same machines share a pool, so the
@@ -46,7 +44,7 @@ func (m *mirror) updateRoutes(views views) {
 		changed = m.updatePools(app, views.of(app)) || changed
 	}
 	if changed || complete != r.complete {
-		r.sendSites(m.next, complete)
+		r.send(m.next, complete)
 	}
 }
 
@@ -135,43 +133,53 @@ func nameOf(p backend.Pool) string {
 	return name
 }
 
-// sendSites adds the sites that have changed to u. The client may have sites from an earlier stream. It keeps
+// send adds the routes that have changed to u. The client may have routes from an earlier stream. It keeps
 // them until the table is complete, because they may be those of a region that the edge has not heard yet.
-func (r *routes) sendSites(u *update, complete bool) {
+func (r *routes) send(u *update, complete bool) {
 	change := routesChange{complete: complete, replace: complete && !r.complete}
-	before := r.sites
+	before := r.sent
 	if change.replace {
 		before = nil
 	}
-	sites := make(map[string]*poolv1.Site, len(r.table.Sites()))
-	for _, s := range r.table.Sites() {
-		site := r.siteOf(s)
-		sites[s.Host] = site
-		if !proto.Equal(site, before[s.Host]) {
-			change.sites = append(change.sites, site)
+	r.sent = make(map[route.Pattern]target, len(before))
+	for _, site := range r.table.Sites() {
+		for _, rt := range site.Routes {
+			pattern := route.Pattern{Host: site.Host, Path: rt.Path} // the route may be inherited from a wildcard
+			to := r.targetOf(rt)
+			r.sent[pattern] = to
+			if to != before[pattern] {
+				change.routes = append(change.routes, to.proto(pattern))
+			}
 		}
 	}
-	for host := range before {
-		if sites[host] == nil {
-			change.removed = append(change.removed, host)
+	for pattern := range before {
+		if _, stays := r.sent[pattern]; !stays {
+			change.removed = append(change.removed, target{}.proto(pattern))
 		}
 	}
-	slices.Sort(change.removed)
-	if change.replace || len(change.sites)+len(change.removed) > 0 {
+	if change.replace || len(change.routes)+len(change.removed) > 0 {
 		u.changeRoutes(change)
 	}
-	r.sites = sites
 	r.complete = complete
 }
 
-func (r *routes) siteOf(s route.Site) *poolv1.Site {
-	site := &poolv1.Site{Host: s.Host}
-	for _, rt := range s.Routes {
-		out := &poolv1.Route{Path: rt.Path, App: rt.App}
-		if !rt.Vacant() {
-			out.Pool = nameOf(r.apps[rt.App].shared[backend.PoolOf(rt)])
-		}
-		site.Routes = append(site.Routes, out)
+// target is where a route leads.
+type target struct {
+	app  string
+	pool backend.Pool // zero for a vacant route
+}
+
+func (r *routes) targetOf(rt route.Route) target {
+	if rt.Vacant() {
+		return target{app: rt.App}
 	}
-	return site
+	return target{app: rt.App, pool: r.apps[rt.App].shared[backend.PoolOf(rt)]}
+}
+
+func (t target) proto(from route.Pattern) *poolv1.Route {
+	out := &poolv1.Route{Host: from.Host, Path: from.Path, App: t.app}
+	if t.pool.App != "" {
+		out.Pool = nameOf(t.pool)
+	}
+	return out
 }

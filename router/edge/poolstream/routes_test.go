@@ -30,10 +30,10 @@ func TestRoutesWithTheSameMachinesShareAPool(t *testing.T) {
 	r := routertest.Start(t)
 	r.Set("web", healthy("iad", "a", "10.0.0.1", routed("a.test", "*.b.test/api")))
 	p := pooltest.Connect(t, start(t, r, catalog.Config{Routes: true}).target, &request{Routes: true})
-	p.Until(func() bool { return p.RoutesComplete && len(p.Sites) == 2 })
+	p.Until(func() bool { return p.RoutesComplete && len(p.Routes) == 2 })
 	name := p.Match("a.test", "/").GetPool()
 	if len(p.Pools) != 1 || p.Match("x.b.test", "/api/v1").GetPool() != name || p.Pools[name].String() != "10.0.0.1:80" {
-		t.Fatal(p.Sites, p.Pools)
+		t.Fatal(p.Routes, p.Pools)
 	}
 	r.Set("web")
 	p.Until(func() bool { return len(p.Pools) == 0 })
@@ -45,28 +45,52 @@ func TestRoutesWithTheSameMachinesShareAPool(t *testing.T) {
 func TestAProxyKeepsWhatANewEdgeHasNotHeardYet(t *testing.T) {
 	t.Parallel()
 	r := routertest.Start(t)
-	r.Set("far", healthy("ams", "a", "10.0.0.1", routed("far.test")))
+	r.Set("far", healthy("ams", "a", "10.0.0.1", routed("a.test/far")))
 	first := &request{Routes: true, AddPools: []string{"far"}}
 	p := pooltest.Connect(t, start(t, r, catalog.Config{Routes: true}).target, first)
-	p.Until(func() bool { return p.Sites["far.test"] != nil && p.Pools["far"] != nil })
+	p.Until(func() bool { return p.Routes["a.test"]["/far"] != nil && p.Pools["far"] != nil })
 
 	r = routertest.Start(t)
 	r.Silence("ams")
-	r.Set("near", healthy("iad", "b", "10.0.0.2", routed("near.test")))
+	r.Set("near", healthy("iad", "b", "10.0.0.2", routed("a.test")))
 	e := start(t, r, catalog.Config{Routes: true})
 	if _, err := e.catalog.Get(t.Context(), "far"); err != nil {
 		t.Fatal(err)
 	}
 	p.Reconnect(e.target, first)
-	p.Until(func() bool { return p.Sites["near.test"] != nil })
-	if p.RoutesComplete || p.Pools[p.Match("far.test", "/").GetPool()].String() != "10.0.0.1:80" || p.Pools["far"].String() != "10.0.0.1:80" {
-		t.Fatal(p.RoutesComplete, p.Sites, p.Pools)
+	p.Until(func() bool { return p.Routes["a.test"][""] != nil })
+	if p.RoutesComplete || p.Pools[p.Match("a.test", "/far/x").GetPool()].String() != "10.0.0.1:80" || p.Pools["far"].String() != "10.0.0.1:80" {
+		t.Fatal(p.RoutesComplete, p.Routes, p.Pools)
 	}
 	r.Silence("")
 	await(p, "far", "")
 	p.Until(func() bool { return p.RoutesComplete })
-	if p.Sites["far.test"] != nil || p.Sites["near.test"] == nil {
-		t.Error(p.Sites)
+	if p.Routes["a.test"]["/far"] != nil || p.Routes["a.test"][""] == nil {
+		t.Error(p.Routes)
+	}
+}
+
+func TestAHostWithManyLongPathsFitsAClientsLimit(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too large for the race detector")
+	}
+	t.Parallel()
+	r := routertest.Start(t)
+	host := strings.Repeat(strings.Repeat("h", 60)+".", 4) + "test"
+	var machines []routertest.Machine
+	for i := range 900 {
+		var routes []string
+		for j := range 10 {
+			routes = append(routes, fmt.Sprintf("%s/%0190d", host, 10*i+j))
+		}
+		machines = append(machines, healthy("iad", fmt.Sprint("m", i), fmt.Sprintf("10.0.%d.%d", i/250, i%250+1), routed(routes...)))
+	}
+	r.Set("web", machines...)
+	e := start(t, r, catalog.Config{Routes: true})
+	routertest.Eventually(t, 9000, func() int { return len(e.catalog.Routes().All()) })
+	p := pooltest.Connect(t, e.target, &request{Routes: true})
+	if parts := p.Next(); len(parts) < 4 || len(p.Routes[host]) != 9000 {
+		t.Errorf("%d messages with %d routes", len(parts), len(p.Routes[host]))
 	}
 }
 

@@ -73,14 +73,14 @@ func (s *Server) WatchPools(stream stream) error {
 	defer s.metrics.streams.Dec()
 	err = c.run(stream.Context(), first)
 	s.cfg.Logger.Info("a proxy no longer follows pools", "client", c.name, "err", err)
-	s.end(c, err)
+	s.end(c)
 	return err
 }
 
-// end removes a client whose stream has ended with err, and releases those who wait for it.
-func (s *Server) end(c *client, err error) {
+// end removes a client whose stream has ended, and releases those who wait for it.
+func (s *Server) end(c *client) {
 	c.sent.Set(progress.All, nil)
-	if err != nil && c.mayHaveCrashed() {
+	if c.mayHaveCrashed() {
 		c.checks.end(fmt.Errorf("proxy %q disconnected without a goodbye, and may have crashed", c.name))
 		time.AfterFunc(crashCountsFor, func() { s.remove(c) })
 		return

@@ -125,6 +125,9 @@ func TestASleepingMachineIsListedApartUntilItWakes(t *testing.T) {
 }
 
 func TestAChangeAmong20000MachinesSendsOneEndpoint(t *testing.T) {
+	if testing.Short() {
+		t.Skip("too large for the race detector")
+	}
 	t.Parallel()
 	r := routertest.StartScripted(t)
 	e := start(t, r, catalog.Config{Home: "iad", NoCanary: true})
@@ -167,7 +170,7 @@ func TestANameThatCannotBeFollowedDoesNotEndTheStream(t *testing.T) {
 	t.Parallel()
 	r := routertest.Start(t)
 	r.Set("web", healthy("iad", "a", "10.0.0.1"))
-	bad := []string{"", "*", "Web Shop", "web+", "web/", "@web/http/http", "web+" + strings.Repeat("x", 3000)}
+	bad := []string{"", "*", "Web Shop", "web+", "web/", "web:80", "@web/http/http", "web+" + strings.Repeat("x", 3000)}
 	names := append([]string{"web"}, bad...)
 	for i := range 10_000 {
 		names = append(names, fmt.Sprint("web+", i))

@@ -33,8 +33,7 @@ func (c poolChange) isEmpty() bool { return !c.replace && c.endpoints.isEmpty() 
 // routesChange is what an update says about the routes.
 type routesChange struct {
 	complete, replace bool
-	removed           []string
-	sites             []*poolv1.Site
+	removed, routes   []*poolv1.Route
 }
 
 func (u *update) isEmpty() bool { return len(u.parts) == 0 }
@@ -106,13 +105,13 @@ func (u *update) changeRoutes(c routesChange) {
 		return part.Routes
 	}
 	routesFor(0).Replace = c.replace
-	for _, host := range c.removed {
-		r := routesFor(len(host))
-		r.RemovedSites = append(r.RemovedSites, host)
+	for _, route := range c.removed {
+		r := routesFor(proto.Size(route))
+		r.Removed = append(r.Removed, route)
 	}
-	for _, site := range c.sites {
-		r := routesFor(proto.Size(site))
-		r.Sites = append(r.Sites, site)
+	for _, route := range c.routes {
+		r := routesFor(proto.Size(route))
+		r.Routes = append(r.Routes, route)
 	}
 }
 

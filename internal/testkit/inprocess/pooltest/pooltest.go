@@ -2,7 +2,6 @@
 package pooltest
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"path"
@@ -20,7 +19,7 @@ import (
 // Proxy has pools and routes, and keeps them from one stream to the next. Not safe for concurrent use.
 type Proxy struct {
 	Pools          map[string]*Pool
-	Sites          map[string]*poolv1.Site
+	Routes         map[string]map[string]*poolv1.Route // by host, and then by path
 	RoutesComplete bool
 	Refused        map[string]string // reasons by name
 
@@ -39,7 +38,7 @@ type Pool struct {
 // Connect returns a proxy that has sent its first request. target is host:port or unix:PATH.
 func Connect(t testing.TB, target string, first *poolv1.WatchPoolsRequest) *Proxy {
 	t.Helper()
-	p := &Proxy{t: t, Pools: map[string]*Pool{}, Sites: map[string]*poolv1.Site{}, Refused: map[string]string{}}
+	p := &Proxy{t: t, Pools: map[string]*Pool{}, Routes: map[string]map[string]*poolv1.Route{}, Refused: map[string]string{}}
 	p.Reconnect(target, first)
 	return p
 }
@@ -143,25 +142,34 @@ func applyList(list map[string]*poolv1.Endpoint, removed []string, changed []*po
 func (p *Proxy) applyRoutes(routes *poolv1.Routes) {
 	p.RoutesComplete = routes.GetComplete()
 	if routes.GetReplace() {
-		clear(p.Sites)
+		clear(p.Routes)
 	}
-	for _, host := range routes.GetRemovedSites() {
-		delete(p.Sites, host)
+	for _, r := range routes.GetRemoved() {
+		delete(p.Routes[r.GetHost()], r.GetPath())
+		if len(p.Routes[r.GetHost()]) == 0 {
+			delete(p.Routes, r.GetHost())
+		}
 	}
-	for _, site := range routes.GetSites() {
-		p.Sites[site.GetHost()] = site
+	for _, r := range routes.GetRoutes() {
+		if p.Routes[r.GetHost()] == nil {
+			p.Routes[r.GetHost()] = map[string]*poolv1.Route{}
+		}
+		p.Routes[r.GetHost()][r.GetPath()] = r
 	}
 }
 
 // Match returns the route of a host name in lower case and a decoded path, or nil.
 func (p *Proxy) Match(host, urlPath string) *poolv1.Route {
-	_, parent, _ := strings.Cut(host, ".")
-	for _, r := range cmp.Or(p.Sites[host], p.Sites["*."+parent]).GetRoutes() {
-		if strings.HasPrefix(path.Clean(urlPath)+"/", r.GetPath()+"/") {
-			return r
-		}
+	routes := p.Routes[host]
+	if routes == nil {
+		_, parent, _ := strings.Cut(host, ".")
+		routes = p.Routes["*."+parent]
 	}
-	return nil
+	prefix := path.Clean(urlPath)
+	for routes[prefix] == nil && prefix != "" {
+		prefix = prefix[:strings.LastIndex(prefix, "/")]
+	}
+	return routes[prefix]
 }
 
 // String returns the sorted addresses of each rank, with "|" between ranks. It is "unknown" for a nil Pool.

@@ -37,7 +37,7 @@ type WatchPoolsRequest struct {
 	Client string `protobuf:"bytes,3,opt,name=client,proto3" json:"client,omitempty"`  // a name for the edge's log and alarms
 	Routes bool   `protobuf:"varint,4,opt,name=routes,proto3" json:"routes,omitempty"` // also follow all routes, and their pools; the edge needs pools.routes = true
 	// The proxy answers each Check. A bad change then stops at this proxy, and spares the others. Keep the
-	// sending side open: a canary that closes it says goodbye, and the stream ends.
+	// sending side open: a canary that closes it says goodbye. It should then wait for the stream's end.
 	Canary        bool    `protobuf:"varint,5,opt,name=canary,proto3" json:"canary,omitempty"`
 	Answer        *Answer `protobuf:"bytes,6,opt,name=answer,proto3" json:"answer,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -273,7 +273,7 @@ type Pool struct {
 	App        string    `protobuf:"bytes,2,opt,name=app,proto3" json:"app,omitempty"`
 	Regions    []*Region `protobuf:"bytes,3,rep,name=regions,proto3" json:"regions,omitempty"`                          // those with an endpoint of backup 0; empty only if the pool has no endpoints
 	Complete   bool      `protobuf:"varint,4,opt,name=complete,proto3" json:"complete,omitempty"`                       // every region that may run the app is accounted for; use the pool even if it is not
-	NoMachines bool      `protobuf:"varint,5,opt,name=no_machines,json=noMachines,proto3" json:"no_machines,omitempty"` // it is certain that the app has no machine anywhere; never set for the pool of a route
+	NoMachines bool      `protobuf:"varint,5,opt,name=no_machines,json=noMachines,proto3" json:"no_machines,omitempty"` // it is certain that the app has no machine that this proxy may use; never set for a route's pool
 	// The age of the oldest part, when this message was sent. Zero means that all is current. Any other
 	// value grows with time until the next message. An old pool is still the best that there is: use it.
 	AgeMs int64 `protobuf:"varint,6,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
@@ -559,21 +559,22 @@ func (x *Endpoint) GetTags() []string {
 	return nil
 }
 
-// Routes says which pool serves a URL. For each request:
+// Routes says which pool serves a URL. Keep them by host, and then by path. For each request:
 //
 //  1. Put the Host header in lower case, and remove its port and a final dot.
-//  2. Take the site of that name. If there is none, replace the first label with *, and take that site.
+//  2. Take the routes of that host. Only if it has none, replace its first label with *, and take those.
 //  3. Decode the URL's path, merge repeated slashes, and resolve . and .. in it.
-//  4. Take the site's first route that includes that path.
+//  4. Of the routes that include that path, take the one with the longest path.
 //
 // Without a route, answer 404 if complete is set, and 503 otherwise.
 type Routes struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Complete bool                   `protobuf:"varint,1,opt,name=complete,proto3" json:"complete,omitempty"` // false while a new edge still waits for the routes of some region; each message has it
 	// The other fields are changes. Apply them in this order.
-	Replace       bool     `protobuf:"varint,2,opt,name=replace,proto3" json:"replace,omitempty"`                              // drop all sites that you have
-	RemovedSites  []string `protobuf:"bytes,3,rep,name=removed_sites,json=removedSites,proto3" json:"removed_sites,omitempty"` // hosts
-	Sites         []*Site  `protobuf:"bytes,4,rep,name=sites,proto3" json:"sites,omitempty"`                                   // each replaces the one with its host
+	// Drop all routes that you have. After the update, also drop the pools that only they had named.
+	Replace       bool     `protobuf:"varint,2,opt,name=replace,proto3" json:"replace,omitempty"`
+	Removed       []*Route `protobuf:"bytes,3,rep,name=removed,proto3" json:"removed,omitempty"` // with only host and path
+	Routes        []*Route `protobuf:"bytes,4,rep,name=routes,proto3" json:"routes,omitempty"`   // each replaces the one with its host and path
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -622,66 +623,14 @@ func (x *Routes) GetReplace() bool {
 	return false
 }
 
-func (x *Routes) GetRemovedSites() []string {
+func (x *Routes) GetRemoved() []*Route {
 	if x != nil {
-		return x.RemovedSites
+		return x.Removed
 	}
 	return nil
 }
 
-func (x *Routes) GetSites() []*Site {
-	if x != nil {
-		return x.Sites
-	}
-	return nil
-}
-
-type Site struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Host          string                 `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`     // in lower case; may begin with "*."
-	Routes        []*Route               `protobuf:"bytes,2,rep,name=routes,proto3" json:"routes,omitempty"` // the longest path first
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Site) Reset() {
-	*x = Site{}
-	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[7]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Site) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Site) ProtoMessage() {}
-
-func (x *Site) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[7]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Site.ProtoReflect.Descriptor instead.
-func (*Site) Descriptor() ([]byte, []int) {
-	return file_firebreak_pool_v1_pool_proto_rawDescGZIP(), []int{7}
-}
-
-func (x *Site) GetHost() string {
-	if x != nil {
-		return x.Host
-	}
-	return ""
-}
-
-func (x *Site) GetRoutes() []*Route {
+func (x *Routes) GetRoutes() []*Route {
 	if x != nil {
 		return x.Routes
 	}
@@ -690,16 +639,17 @@ func (x *Site) GetRoutes() []*Route {
 
 type Route struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"` // "/api" includes /api and /api/x, but not /apix; empty includes all paths
-	App           string                 `protobuf:"bytes,2,opt,name=app,proto3" json:"app,omitempty"`
-	Pool          string                 `protobuf:"bytes,3,opt,name=pool,proto3" json:"pool,omitempty"` // the name of a Pool; empty if no machine claims the route, so answer 503
+	Host          string                 `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"` // in lower case; may begin with "*."
+	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"` // "/api" includes /api and /api/x, but not /apix; empty includes all paths
+	App           string                 `protobuf:"bytes,3,opt,name=app,proto3" json:"app,omitempty"`
+	Pool          string                 `protobuf:"bytes,4,opt,name=pool,proto3" json:"pool,omitempty"` // the name of a Pool; empty if no machine claims the route, so answer 503
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Route) Reset() {
 	*x = Route{}
-	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[8]
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -711,7 +661,7 @@ func (x *Route) String() string {
 func (*Route) ProtoMessage() {}
 
 func (x *Route) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[8]
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -724,7 +674,14 @@ func (x *Route) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Route.ProtoReflect.Descriptor instead.
 func (*Route) Descriptor() ([]byte, []int) {
-	return file_firebreak_pool_v1_pool_proto_rawDescGZIP(), []int{8}
+	return file_firebreak_pool_v1_pool_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Route) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
 }
 
 func (x *Route) GetPath() string {
@@ -766,7 +723,7 @@ type Check struct {
 
 func (x *Check) Reset() {
 	*x = Check{}
-	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[9]
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -778,7 +735,7 @@ func (x *Check) String() string {
 func (*Check) ProtoMessage() {}
 
 func (x *Check) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[9]
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -791,7 +748,7 @@ func (x *Check) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Check.ProtoReflect.Descriptor instead.
 func (*Check) Descriptor() ([]byte, []int) {
-	return file_firebreak_pool_v1_pool_proto_rawDescGZIP(), []int{9}
+	return file_firebreak_pool_v1_pool_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Check) GetId() uint64 {
@@ -810,7 +767,7 @@ func (x *Check) GetPools() []string {
 
 type Answer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Check         uint64                 `protobuf:"varint,1,opt,name=check,proto3" json:"check,omitempty"`    // the id of the Check; it also answers all earlier ones
+	Check         uint64                 `protobuf:"varint,1,opt,name=check,proto3" json:"check,omitempty"`    // the id of the Check; the next one comes only after this answer
 	Failure       string                 `protobuf:"bytes,2,opt,name=failure,proto3" json:"failure,omitempty"` // why the proxy does not work; empty if it does
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -818,7 +775,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[10]
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -830,7 +787,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[10]
+	mi := &file_firebreak_pool_v1_pool_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -843,7 +800,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_firebreak_pool_v1_pool_proto_rawDescGZIP(), []int{10}
+	return file_firebreak_pool_v1_pool_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Answer) GetCheck() uint64 {
@@ -908,19 +865,17 @@ const file_firebreak_pool_v1_pool_proto_rawDesc = "" +
 	"\x06region\x18\x06 \x01(\tR\x06region\x12\x16\n" +
 	"\x06worker\x18\a \x01(\tR\x06worker\x12\x18\n" +
 	"\amachine\x18\b \x01(\tR\amachine\x12\x12\n" +
-	"\x04tags\x18\t \x03(\tR\x04tags\"\x92\x01\n" +
+	"\x04tags\x18\t \x03(\tR\x04tags\"\xa4\x01\n" +
 	"\x06Routes\x12\x1a\n" +
 	"\bcomplete\x18\x01 \x01(\bR\bcomplete\x12\x18\n" +
-	"\areplace\x18\x02 \x01(\bR\areplace\x12#\n" +
-	"\rremoved_sites\x18\x03 \x03(\tR\fremovedSites\x12-\n" +
-	"\x05sites\x18\x04 \x03(\v2\x17.firebreak.pool.v1.SiteR\x05sites\"L\n" +
-	"\x04Site\x12\x12\n" +
-	"\x04host\x18\x01 \x01(\tR\x04host\x120\n" +
-	"\x06routes\x18\x02 \x03(\v2\x18.firebreak.pool.v1.RouteR\x06routes\"A\n" +
+	"\areplace\x18\x02 \x01(\bR\areplace\x122\n" +
+	"\aremoved\x18\x03 \x03(\v2\x18.firebreak.pool.v1.RouteR\aremoved\x120\n" +
+	"\x06routes\x18\x04 \x03(\v2\x18.firebreak.pool.v1.RouteR\x06routes\"U\n" +
 	"\x05Route\x12\x12\n" +
-	"\x04path\x18\x01 \x01(\tR\x04path\x12\x10\n" +
-	"\x03app\x18\x02 \x01(\tR\x03app\x12\x12\n" +
-	"\x04pool\x18\x03 \x01(\tR\x04pool\"-\n" +
+	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12\x10\n" +
+	"\x03app\x18\x03 \x01(\tR\x03app\x12\x12\n" +
+	"\x04pool\x18\x04 \x01(\tR\x04pool\"-\n" +
 	"\x05Check\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x05pools\x18\x02 \x03(\tR\x05pools\"8\n" +
@@ -944,7 +899,7 @@ func file_firebreak_pool_v1_pool_proto_rawDescGZIP() []byte {
 	return file_firebreak_pool_v1_pool_proto_rawDescData
 }
 
-var file_firebreak_pool_v1_pool_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_firebreak_pool_v1_pool_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_firebreak_pool_v1_pool_proto_goTypes = []any{
 	(*WatchPoolsRequest)(nil),  // 0: firebreak.pool.v1.WatchPoolsRequest
 	(*WatchPoolsResponse)(nil), // 1: firebreak.pool.v1.WatchPoolsResponse
@@ -953,22 +908,21 @@ var file_firebreak_pool_v1_pool_proto_goTypes = []any{
 	(*Region)(nil),             // 4: firebreak.pool.v1.Region
 	(*Endpoint)(nil),           // 5: firebreak.pool.v1.Endpoint
 	(*Routes)(nil),             // 6: firebreak.pool.v1.Routes
-	(*Site)(nil),               // 7: firebreak.pool.v1.Site
-	(*Route)(nil),              // 8: firebreak.pool.v1.Route
-	(*Check)(nil),              // 9: firebreak.pool.v1.Check
-	(*Answer)(nil),             // 10: firebreak.pool.v1.Answer
+	(*Route)(nil),              // 7: firebreak.pool.v1.Route
+	(*Check)(nil),              // 8: firebreak.pool.v1.Check
+	(*Answer)(nil),             // 9: firebreak.pool.v1.Answer
 }
 var file_firebreak_pool_v1_pool_proto_depIdxs = []int32{
-	10, // 0: firebreak.pool.v1.WatchPoolsRequest.answer:type_name -> firebreak.pool.v1.Answer
+	9,  // 0: firebreak.pool.v1.WatchPoolsRequest.answer:type_name -> firebreak.pool.v1.Answer
 	3,  // 1: firebreak.pool.v1.WatchPoolsResponse.pools:type_name -> firebreak.pool.v1.Pool
 	6,  // 2: firebreak.pool.v1.WatchPoolsResponse.routes:type_name -> firebreak.pool.v1.Routes
-	9,  // 3: firebreak.pool.v1.WatchPoolsResponse.check:type_name -> firebreak.pool.v1.Check
+	8,  // 3: firebreak.pool.v1.WatchPoolsResponse.check:type_name -> firebreak.pool.v1.Check
 	2,  // 4: firebreak.pool.v1.WatchPoolsResponse.refusals:type_name -> firebreak.pool.v1.Refusal
 	4,  // 5: firebreak.pool.v1.Pool.regions:type_name -> firebreak.pool.v1.Region
 	5,  // 6: firebreak.pool.v1.Pool.endpoints:type_name -> firebreak.pool.v1.Endpoint
 	5,  // 7: firebreak.pool.v1.Pool.asleep:type_name -> firebreak.pool.v1.Endpoint
-	7,  // 8: firebreak.pool.v1.Routes.sites:type_name -> firebreak.pool.v1.Site
-	8,  // 9: firebreak.pool.v1.Site.routes:type_name -> firebreak.pool.v1.Route
+	7,  // 8: firebreak.pool.v1.Routes.removed:type_name -> firebreak.pool.v1.Route
+	7,  // 9: firebreak.pool.v1.Routes.routes:type_name -> firebreak.pool.v1.Route
 	0,  // 10: firebreak.pool.v1.PoolService.WatchPools:input_type -> firebreak.pool.v1.WatchPoolsRequest
 	1,  // 11: firebreak.pool.v1.PoolService.WatchPools:output_type -> firebreak.pool.v1.WatchPoolsResponse
 	11, // [11:12] is the sub-list for method output_type
@@ -989,7 +943,7 @@ func file_firebreak_pool_v1_pool_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_pool_v1_pool_proto_rawDesc), len(file_firebreak_pool_v1_pool_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
