@@ -18,3 +18,10 @@ func TestASleepingMachineOutlivesItsBoot(t *testing.T) {
 		}
 	}
 }
+
+func TestTheEndOfABootPutsNoMachineToSleep(t *testing.T) {
+	m := table.Machine{State: claim.Started, Metadata: `{"firebreak":{"asleep":true,"boot":"1"}}`}
+	if got := (machine.Boot{ID: "2"}).Apply(m); machine.Sleeps(got) {
+		t.Errorf("it sleeps: %s", got.Metadata)
+	}
+}

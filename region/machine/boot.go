@@ -48,6 +48,7 @@ func (b Boot) Apply(m table.Machine) table.Machine {
 	m.Metadata, _ = trait.Edit(m.Metadata, func(t *trait.Traits) { // cannot fail: Of has parsed the traits
 		t.BootOver = true
 		t.Terminating = false
+		t.Asleep = false
 		t.Result = result
 		t.Output = ""
 	})

@@ -132,6 +132,13 @@ func (x *index) ClaimsOf(w fleet.Worker) int {
 	return x.machineIndex.ClaimsOf(w)
 }
 
+// AwakeOf is ClaimsOf without the machines that sleep.
+func (x *index) AwakeOf(w fleet.Worker) int {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.machineIndex.AwakeOf(w)
+}
+
 // States returns the number of machine rows in each state.
 func (x *index) States() map[claim.State]int {
 	x.mu.Lock()

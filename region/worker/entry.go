@@ -30,6 +30,7 @@ type entry struct {
 	boots   int     // restarts that were seen
 	result  outcome // of its own check, or else of its source's
 	healthy bool    // it has been healthy since its last start
+	waking  bool    // its row went from asleep to starting, and still is starting
 
 	// Numbers of lists: see host.lists.
 	arrived   uint64 // the first that had it at its sockets; 0 if its row had them before

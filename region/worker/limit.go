@@ -4,6 +4,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -19,6 +20,7 @@ const (
 // each time; while it is empty, the app's new machines must last for a while to be published.
 //
 // A write that takes traffic away is free. There are at most three of these after each other write.
+// Falling asleep and waking are free too, because a request may wait for them. Only the node limits them.
 type limits struct {
 	machines, apps buckets
 	unsteady       map[string]string // id → source, of machines that were delayed and whose bucket is still low
@@ -59,6 +61,7 @@ func (l *limits) wrote(e *entry, before *regionv1.Machine, now time.Time) {
 	if !isFree(e, before) {
 		l.machines.take(e.id, now)
 	}
+	e.waking = e.want.State == starting && (e.waking || claim.Sleeps(before))
 }
 
 func (l *limits) ended(e *entry, now time.Time) {
@@ -79,16 +82,21 @@ func (l *limits) forget(now time.Time) {
 func (l *limits) delays() bool { return l.waiting || len(l.unsteady) > 0 }
 
 // mayLoop reports whether a write could be part of a loop, which the node should delay. It cannot if
-// it takes traffic away, or if the machine has had few writes. Those of a trusted source are not counted.
+// it takes traffic away, or if the machine has had few writes. Free writes are not counted.
 func (l *limits) mayLoop(e *entry, row *regionv1.Machine, now time.Time) bool {
 	if row != nil && traffic(e.want) < traffic(row) {
 		return false
 	}
-	return e.source.Trusted || l.machines.tokens(e.id, now) < burst/2
+	return isFree(e, row) || l.machines.tokens(e.id, now) < burst/2
 }
 
 func isFree(e *entry, row *regionv1.Machine) bool {
-	return e.source.Trusted || row != nil && traffic(e.want) < traffic(row)
+	return e.source.Trusted || row != nil && traffic(e.want) < traffic(row) || sleepsOrWakes(e, row)
+}
+
+// sleepsOrWakes reports whether a write puts a machine to sleep, or is a step from there to started.
+func sleepsOrWakes(e *entry, row *regionv1.Machine) bool {
+	return row != nil && (claim.Sleeps(row) != claim.Sleeps(e.want) || e.waking && e.want.State == started)
 }
 
 // traffic orders rows by how much traffic they get: none, only as a last resort, or their share.

@@ -10,7 +10,7 @@ import (
 func Of(m *regionv1.Machine) Evidence {
 	e := Evidence{Node: nodeOf(m)}
 	if m.GetState() == regionv1.MachineState_MACHINE_STATE_STOPPING {
-		e.BootOver = trait.Of(m.GetMetadata()).HasLostItsBoot()
+		e.BootOver = trait.HasLostItsBoot(m.GetMetadata())
 	}
 	if trait.IsUnconfirmed(m.GetMetadata()) {
 		e.Silence = Lasting

@@ -206,6 +206,11 @@ func RefusesLastResort(metadata string) bool {
 	return strings.Contains(metadata, lastResortKey) && !Of(metadata).IsLastResort()
 }
 
+// HasLostItsBoot is that method of the traits in metadata. Like Traffic, it is cheap if the answer is no.
+func HasLostItsBoot(metadata string) bool {
+	return (strings.Contains(metadata, `"boot_over"`) || strings.Contains(metadata, OldBootOver)) && Of(metadata).HasLostItsBoot()
+}
+
 // IsRestored returns the trait Restored of metadata. Like Traffic, it is cheap if the trait is absent.
 func IsRestored(metadata string) bool {
 	return strings.Contains(metadata, `"restored"`) && Of(metadata).Restored

@@ -11,7 +11,27 @@ func (c claim) isAsleep() bool {
 	return flags&flagAsleep != 0
 }
 
-func isAtHome(e Endpoint) bool { return endpoint.AtHome(&e) }
+// canWakeAtHome reports whether a sleeping machine is in the home, on a worker that is up or only restarts.
+func canWakeAtHome(e *Endpoint) bool { return endpoint.AtHome(e) && (!e.Suspect || e.Restarting) }
+
+// fellAsleepAtHome reports whether the home has a sleeping machine that it did not have before. A spare
+// that has slept all along does not explain why the home's other machines are gone. The machine need
+// not have been a candidate just before, because a daemon may first publish it as stopping.
+func fellAsleepAtHome(before, now []Endpoint) bool {
+	type name struct{ worker, machine string }
+	slept := make(map[name]bool, len(before))
+	for i := range before {
+		if e := &before[i]; canWakeAtHome(e) {
+			slept[name{e.Worker, e.Machine}] = true
+		}
+	}
+	for i := range now {
+		if e := &now[i]; canWakeAtHome(e) && !slept[name{e.Worker, e.Machine}] {
+			return true
+		}
+	}
+	return false
+}
 
 // awakeNames returns the home's host names, without those that have sleeping machines and no candidate.
 // Their traffic leaves the home by plan, so it is no spill.
@@ -21,7 +41,9 @@ func awakeNames(ofHome []*HostNames, atHome, asleep []Endpoint) []*HostNames {
 	}
 	sleeps := map[*HostNames]bool{}
 	for i := range asleep {
-		sleeps[asleep[i].HostNames] = true
+		if canWakeAtHome(&asleep[i]) {
+			sleeps[asleep[i].HostNames] = true
+		}
 	}
 	for i := range atHome {
 		delete(sleeps, atHome[i].HostNames)

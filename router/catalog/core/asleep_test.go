@@ -118,3 +118,33 @@ func TestAMachineThatFallsAsleepWaitsForNoCanary(t *testing.T) {
 		t.Errorf("asleep: %s", got)
 	}
 }
+
+func TestASpareThatSleptAllAlongHidesNoSpill(t *testing.T) {
+	c := startedWithRoutes()
+	c.feed(labelled("iad", 1, "shop.x"), labelled("ams", 2, "shop.x"), labelled("iad", 3, "shop.x", asleep))
+	c.feed(in("iad", withdrawn(machine("m1", ""))))
+	c.feed(labelled("ams", 4, "shop.x"))
+	if got := c.firstSpill(); got != "web 100" {
+		t.Errorf("after a withdrawal, the spill is %q", got)
+	}
+	c.feed(labelled("iad", 1, "shop.x"))
+	c.feed(labelled("iad", 1, "shop.x", asleep, func(m *regionv1.Machine) { m.Metadata = "" })) // only stopping
+	c.feed(labelled("iad", 1, "shop.x", asleep))
+	if got := c.firstSpill(); got != "none" {
+		t.Errorf("after it has stopped and then fallen asleep, the spill is %q", got)
+	}
+}
+
+func TestASleepingMachineOfADeadHostHidesNoSpill(t *testing.T) {
+	for _, stagingRuns := range []bool{false, true} {
+		c := startedWithRoutes()
+		c.feed(labelled("iad", 1, "shop.x"), labelled("ams", 2, "shop.x"))
+		if stagingRuns {
+			c.feed(labelled("iad", 3, "staging.x"))
+		}
+		c.feed(labelled("iad", 1, "shop.x", asleep, routertest.Suspect))
+		if got := c.firstSpill(); got != "web 100" {
+			t.Errorf("staging runs: %v: the spill is %q", stagingRuns, got)
+		}
+	}
+}

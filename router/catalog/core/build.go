@@ -101,12 +101,12 @@ func (c *Core) choose(name string, a *app, parts map[string]*part, claims int) c
 			continue
 		}
 		common := Endpoint{App: name, Region: region, Locality: c.localities[region], Suspect: c.drained[region], Silent: p.wasSilent}
-		var idle uint32
+		var idle, asleep uint32
 		before := len(candidates)
 		asleepBefore := len(out.asleep)
-		candidates, idle = parts[region].endpoints(candidates, flagsOfCandidates, common, &addresses)
-		if idle > 0 {
-			out.asleep, _ = parts[region].endpoints(out.asleep, flagAsleep, common, &addresses)
+		candidates, idle, asleep = parts[region].endpoints(candidates, flagsOfCandidates, common, &addresses)
+		if asleep > 0 {
+			out.asleep, _, _ = parts[region].endpoints(slices.Grow(out.asleep, int(asleep)), flagAsleep, common, &addresses)
 		}
 		c.demote(name, p, candidates[before:])
 		if names := c.nameHosts(parts[region], candidates[before:], out.asleep[asleepBefore:]); names != nil {
@@ -122,7 +122,7 @@ func (c *Core) choose(name string, a *app, parts map[string]*part, claims int) c
 	out.endpoints, out.unhealthy = endpoint.Offered(candidates)
 	out.idle += uint32(started - len(out.endpoints))
 	atHome := endpoint.HomeOf(candidates)
-	a.ranAtHome = len(atHome) > 0 || a.ranAtHome && !slices.ContainsFunc(out.asleep, isAtHome)
+	a.ranAtHome = len(atHome) > 0 || a.ranAtHome && !fellAsleepAtHome(a.chosen.asleep, out.asleep)
 	spill := 0
 	if a.ranAtHome {
 		spill = worstSpill(out.endpoints, candidates, awakeNames(hostNames[c.Place.Home], atHome, out.asleep))

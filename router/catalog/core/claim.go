@@ -324,9 +324,9 @@ func (f *fields) stringsIn(room *[]string) []string {
 }
 
 // endpoints appends an endpoint for each claim that has one of the flags `wanted`, and counts the other
-// idle machines. common has what the region decides for all. Machines with the same services
+// idle machines, and those of them that sleep. common has what the region decides for all. Machines with the same services
 // share one slice of them. The addresses of all are kept in the spare capacity of room.
-func (p *part) endpoints(out []Endpoint, wanted uint64, common Endpoint, room *[]string) (_ []Endpoint, idle uint32) {
+func (p *part) endpoints(out []Endpoint, wanted uint64, common Endpoint, room *[]string) (_ []Endpoint, idle, asleep uint32) {
 	var services []Service
 	var tags []string
 	var said fields // the encoded form of services
@@ -348,6 +348,9 @@ func (p *part) endpoints(out []Endpoint, wanted uint64, common Endpoint, room *[
 			if flags&flagIdle != 0 {
 				idle++
 			}
+			if flags&flagAsleep != 0 {
+				asleep++
+			}
 			continue
 		}
 		e.Restarting = flags&flagRestarting != 0 && !common.Suspect
@@ -366,5 +369,5 @@ func (p *part) endpoints(out []Endpoint, wanted uint64, common Endpoint, room *[
 		e.Services = services
 		out = append(out, e)
 	}
-	return out, idle
+	return out, idle, asleep
 }

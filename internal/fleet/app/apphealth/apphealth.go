@@ -39,12 +39,12 @@ func (m Machine) Condition() Condition {
 	switch {
 	case m.Excluded, m.Host.Retired:
 		return OutOfService
+	case m.State != claim.Starting && m.State != claim.Started && !m.Asleep:
+		return OutOfService
+	case m.Host.Down: // nobody can wake a machine there
+		return HostDown
 	case m.Asleep:
 		return Asleep
-	case m.State != claim.Starting && m.State != claim.Started:
-		return OutOfService
-	case m.Host.Down:
-		return HostDown
 	case m.State == claim.Starting:
 		return Starting
 	case m.Failing:

@@ -34,7 +34,7 @@ import (
 type Index interface {
 	Workers() []table.Worker
 	MachineRows(id fleet.MachineID) []claim.Row
-	ClaimsOf(w fleet.Worker) int
+	AwakeOf(w fleet.Worker) int
 }
 
 // Config configures a Recorder. All fields are required.
@@ -219,7 +219,7 @@ func (r *Recorder) current() bulkRemoval {
 	removal := r.last
 	r.mu.Unlock()
 	if removal.Ended == 0 || r.cfg.Now().Sub(removal.At) > bulkRemovalShownFor ||
-		!fleet.IsBulkRemoval(removal.Total-r.cfg.Index.ClaimsOf(r.cfg.Self.Worker), removal.Total) {
+		!fleet.IsBulkRemoval(removal.Total-r.cfg.Index.AwakeOf(r.cfg.Self.Worker), removal.Total) {
 		return bulkRemoval{}
 	}
 	return removal

@@ -24,7 +24,7 @@ type worker struct {
 
 func (w *worker) Workers() []table.Worker               { return []table.Worker{{Worker: "w1", State: w.state}} }
 func (*worker) MachineRows(fleet.MachineID) []claim.Row { return nil }
-func (w *worker) ClaimsOf(fleet.Worker) int             { return w.claims }
+func (w *worker) AwakeOf(fleet.Worker) int              { return w.claims }
 
 func (w *worker) open(dir string) *bulkremoval.Recorder {
 	return bulkremoval.Open(bulkremoval.Config{

@@ -49,7 +49,7 @@ func (l *Ledger) claimsIfBulk(ctx context.Context, ends int) (map[fleet.MachineI
 	if ends <= fleet.UncheckedEnds {
 		return nil, nil
 	}
-	if err := l.cfg.Index.CatchUp(ctx); err != nil || !fleet.IsBulkRemoval(ends, l.cfg.Index.ClaimsOf(l.cfg.Worker)) {
+	if err := l.cfg.Index.CatchUp(ctx); err != nil || !fleet.IsBulkRemoval(ends, l.cfg.Index.AwakeOf(l.cfg.Worker)) {
 		return nil, err
 	}
 	return l.ownClaims(ctx)
@@ -123,10 +123,39 @@ func (l *Ledger) endMachine(tx store.Tx, id fleet.MachineID, why claim.EndReason
 
 // ShrinkError refuses a full list that would end too many machines without
 // allow_shrink.
-type ShrinkError struct{ Ends, Claims int }
+type ShrinkError struct {
+	Ends, Claims int
+	OnlyAwake    bool // the numbers leave out sleeping machines
+}
 
 func (e *ShrinkError) Error() string {
-	return fmt.Sprintf("the list would withdraw %d of the %d machines of this worker: if that is intended, pass allow_shrink (--allow-shrink). The option is required if the list is empty, or if it withdraws both more than half of the machines and more than %d machines", e.Ends, e.Claims, fleet.UncheckedEnds)
+	machines := "machines"
+	if e.OnlyAwake {
+		machines = "awake machines"
+	}
+	return fmt.Sprintf("the list would withdraw %d of the %d %s of this worker: if that is intended, pass allow_shrink (--allow-shrink). The option is required if the list is empty, or if it withdraws both more than half of the machines and more than %d machines", e.Ends, e.Claims, machines, fleet.UncheckedEnds)
+}
+
+// checkShrink returns a *ShrinkError if a list ends most of the claims, or most of those that are awake.
+func checkShrink(had map[fleet.MachineID]table.Machine, list []machine.Input) error {
+	ends := len(unlisted(had, list))
+	if ends > 0 && len(list) == 0 || fleet.IsBulkRemoval(ends, len(had)) {
+		return &ShrinkError{Ends: ends, Claims: len(had)}
+	}
+	if ends <= fleet.UncheckedEnds {
+		return nil
+	}
+	awake := withoutSleeping(had)
+	if n := len(unlisted(awake, list)); fleet.IsBulkRemoval(n, len(awake)) {
+		return &ShrinkError{Ends: n, Claims: len(awake), OnlyAwake: true}
+	}
+	return nil
+}
+
+func withoutSleeping(claims map[fleet.MachineID]table.Machine) map[fleet.MachineID]table.Machine {
+	awake := maps.Clone(claims)
+	maps.DeleteFunc(awake, func(_ fleet.MachineID, m table.Machine) bool { return machine.Sleeps(m) })
+	return awake
 }
 
 // LostAddressError refuses a list that has no addresses for running machines that have
@@ -138,11 +167,11 @@ func (e *LostAddressError) Error() string {
 		"If every machine that this node lists for the worker is still running, confirm them: %s", e.IDs[0], len(e.IDs), fleet.Command("machine", "confirm"))
 }
 
-// BulkRemoval describes a call that ended most machines of a worker. Machines that were
-// stopping do not count.
+// BulkRemoval describes a call that ended most of a worker's awake machines. Machines that were
+// stopping do not count as ended. Sleeping ones do not count at all, because platforms remove them in batches.
 type BulkRemoval struct {
 	Ended []table.Machine // as they were before, sorted by id; empty if the call was no bulk removal
-	Total int             // machines that the worker had before
+	Total int             // awake machines that the worker had before
 }
 
 func bulkRemovalOf(had map[fleet.MachineID]table.Machine, ids []fleet.MachineID) BulkRemoval {
@@ -152,10 +181,14 @@ func bulkRemovalOf(had map[fleet.MachineID]table.Machine, ids []fleet.MachineID)
 			ended = append(ended, m)
 		}
 	}
-	if !fleet.IsBulkRemoval(len(ended), len(had)) {
+	if len(ended) <= fleet.UncheckedEnds {
 		return BulkRemoval{}
 	}
-	return BulkRemoval{ended, len(had)}
+	awake := len(withoutSleeping(had))
+	if !fleet.IsBulkRemoval(len(ended), awake) {
+		return BulkRemoval{}
+	}
+	return BulkRemoval{ended, awake}
 }
 
 // Reconciled is the result of a full list.
@@ -192,8 +225,8 @@ func (l *Ledger) Reconcile(ctx context.Context, list []machine.Input, allowShrin
 	for i := range list { // the list may be a copy of the node's own
 		list[i].Machine.Metadata = machine.WithoutRestored(list[i].Machine.Metadata)
 	}
-	if n := len(unlisted(had, list)); !allowShrink && n > 0 && (len(list) == 0 || fleet.IsBulkRemoval(n, len(had))) {
-		return out, &ShrinkError{Ends: n, Claims: len(had)}
+	if err := checkShrink(had, list); err != nil && !allowShrink {
+		return out, err
 	}
 	writes := l.writes.Load()
 	stopBefore := l.StopRequired()

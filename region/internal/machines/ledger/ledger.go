@@ -40,8 +40,8 @@ type Index interface {
 	// RemovableEnds returns the ended machines of a worker whose rows may be deleted
 	// once every node has received them.
 	RemovableEnds(w fleet.Worker) []fleet.MachineID
-	// ClaimsOf returns the number of machines that a worker claims.
-	ClaimsOf(w fleet.Worker) int
+	// AwakeOf returns the number of machines that a worker claims, without those that sleep.
+	AwakeOf(w fleet.Worker) int
 	// CatchUp returns once the index contains everything that is in the store now.
 	CatchUp(ctx context.Context) error
 	// WaitPosition returns once the index contains everything up to p.

@@ -34,11 +34,16 @@ func TestASleepingMachineHoldsNoSocket(t *testing.T) {
 	}
 }
 
-func TestASleepingMachineOfADeadHostIsNoFault(t *testing.T) {
+func TestASleepingMachineCountsAsAsleepOnlyOnALiveHost(t *testing.T) {
 	x := machineindex.New()
 	x.Put(sleeper("a", "shop"))
-	got := x.Summarize("shop", func(fleet.Worker) apphealth.Host { return apphealth.Host{Down: true} }).Count
-	if want := (apphealth.Count{OutOfService: 1, Asleep: 1}); got != want {
-		t.Errorf("got %+v, want %+v", got, want)
+	for host, want := range map[apphealth.Host]apphealth.Count{
+		{}:                          {OutOfService: 1, Asleep: 1},
+		{Down: true}:                {HostDown: 1},
+		{Down: true, Retired: true}: {OutOfService: 1},
+	} {
+		if got := x.Summarize("shop", func(fleet.Worker) apphealth.Host { return host }).Count; got != want {
+			t.Errorf("%+v: got %+v, want %+v", host, got, want)
+		}
 	}
 }

@@ -36,6 +36,7 @@ type Index struct {
 	removable groups[fleet.Worker] // see RemovableEnds
 	counts    map[fleet.App]int    // current claims; apps without any are absent
 	claimed   map[fleet.Worker]int // claims in workers; workers without any are absent
+	sleeping  map[fleet.Worker]int // those of them that sleep; likewise
 	states    map[claim.State]int
 	handovers map[fleet.MachineID][]claim.Verdict // see OpenHandovers
 
@@ -59,6 +60,7 @@ func New() *Index {
 		removable: groups[fleet.Worker]{},
 		counts:    map[fleet.App]int{},
 		claimed:   map[fleet.Worker]int{},
+		sleeping:  map[fleet.Worker]int{},
 		states:    map[claim.State]int{},
 		handovers: map[fleet.MachineID][]claim.Verdict{},
 		excluded:  map[*entry]bool{},
@@ -147,6 +149,9 @@ func (x *Index) add(e *entry) {
 	if row.IsClaim() {
 		x.claimed[row.Location.Worker]++
 	}
+	if e.rest.Value().asleep {
+		x.sleeping[row.Location.Worker]++
+	}
 	if isRemovable(row) {
 		x.removable.add(row.Location.Worker, e)
 	}
@@ -177,6 +182,12 @@ func (x *Index) remove(k Key) {
 		x.claimed[k.Worker]--
 		if x.claimed[k.Worker] == 0 {
 			delete(x.claimed, k.Worker)
+		}
+	}
+	if e.kind() != Shown && e.rest.Value().asleep {
+		x.sleeping[k.Worker]--
+		if x.sleeping[k.Worker] == 0 {
+			delete(x.sleeping, k.Worker)
 		}
 	}
 	x.apps.remove(old.App, e)
@@ -307,6 +318,9 @@ func (x *Index) WorkerKeys(w fleet.Worker) []Key { return x.workers.keys(w) }
 
 // ClaimsOf returns the number of machines that a worker claims.
 func (x *Index) ClaimsOf(w fleet.Worker) int { return x.claimed[w] }
+
+// AwakeOf is ClaimsOf without the machines that sleep.
+func (x *Index) AwakeOf(w fleet.Worker) int { return x.claimed[w] - x.sleeping[w] }
 
 // Ends returns the sorted ids of all ended machines of a worker.
 func (x *Index) Ends(w fleet.Worker) []fleet.MachineID { return x.workers.ends(w) }
