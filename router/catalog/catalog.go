@@ -52,6 +52,7 @@ type Client struct {
 // New returns a Client with the content of the last-good file, if there is one. Run keeps
 // it up to date.
 func New(cfg Config) (*Client, error) {
+	cfg.Home = cmp.Or(cfg.Home, joinedHome(cfg.JoinDir))
 	if err := cfg.validate(); err != nil {
 		return nil, fmt.Errorf("catalog config: %w", err)
 	}
@@ -115,7 +116,7 @@ func (c *Client) Apps() []string {
 // Locality returns Config.Locality.
 func (c *Client) Locality() string { return c.cfg.Locality }
 
-// Home returns Config.Home.
+// Home returns Config.Home, or its default.
 func (c *Client) Home() string { return c.cfg.Home }
 
 // ErrConnecting is the result of Err until the first attempt to connect has ended.

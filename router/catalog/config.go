@@ -21,7 +21,8 @@ type Config struct {
 
 	// Home is the region of this proxy. While at least half of an app's machines there are healthy,
 	// the proxy uses no other region for that app. Without a home, all regions share the traffic,
-	// so a bad deploy in any region fails requests here.
+	// so a bad deploy in any region fails requests here. Empty means the --region of the token with
+	// which JoinDir was joined, if it had one.
 	Home string
 
 	// Dir is the directory of the last-good file, from which a proxy starts while no router answers.

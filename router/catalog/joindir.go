@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -49,6 +50,21 @@ func openJoinDir(dir string) (*joinDir, error) {
 	}
 	d.routers.Store(&routerList{changed: make(chan struct{})})
 	return d, nil
+}
+
+// homeKey finds the key home of an edge's configuration file.
+var homeKey = regexp.MustCompile(`(?m)^[ \t]*home[ \t]*=[ \t]*["']([^"'\n]*)["']`)
+
+// joinedHome returns the region of the token with which dir was joined, or "" if it had none.
+func joinedHome(dir string) string {
+	if dir == "" {
+		return ""
+	}
+	text, _ := os.ReadFile(filepath.Join(dir, "edge.toml")) // a container may get only the directory tls
+	if found := homeKey.FindSubmatch(text); found != nil {
+		return string(found[1])
+	}
+	return ""
 }
 
 // complete returns cfg with the files and routers of the directory. d may be nil.

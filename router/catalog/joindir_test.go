@@ -69,6 +69,25 @@ func TestACatalogFollowsANewRouterInItsJoinDir(t *testing.T) {
 	until(t, c, "two machines", func(v catalog.View) bool { return len(v.Endpoints) == 2 })
 }
 
+func TestTheHomeDefaultsToThatOfTheJoin(t *testing.T) {
+	for _, test := range []struct{ joined, given, want string }{{"iad", "", "iad"}, {"iad", "ams", "ams"}, {"", "", ""}} {
+		dir := t.TempDir()
+		writeJoinDir(t, dir, newEdge(t).ca.Files(edgeID), "127.0.0.1:1")
+		layout, err := installation.Open(dir)
+		must(t, err)
+		text, _, err := layout.Draft(installation.Plan{
+			Role: config.RoleEdge, Fleet: "acme", Name: "p", Home: test.joined, Routers: []string{"127.0.0.1:1"}, CertificateOnly: true,
+		})
+		must(t, err)
+		must(t, os.WriteFile(layout.ConfigFile(config.RoleEdge), text, 0o600))
+		c, err := catalog.New(catalog.Config{JoinDir: dir, Home: test.given})
+		must(t, err)
+		if got := c.Home(); got != test.want {
+			t.Errorf("%+v: got %q", test, got)
+		}
+	}
+}
+
 func TestAWrongJoinDirIsExplained(t *testing.T) {
 	for want, cfg := range map[string]catalog.Config{
 		"--certificate-only":   {JoinDir: t.TempDir()},

@@ -21,14 +21,18 @@ type goProxy struct {
 	fleet *fleet
 }
 
-// goProxy joins and starts a proxy of the apps early and late, as in a container.
+// goProxy starts the process that joins for a proxy, as in a container.
 func (f *fleet) goProxy(name string) goProxy {
 	f.t.Helper()
-	p := goProxy{f.container(f.Operator.Token(f.t, "--role", "edge", "--region", "iad"), "edge", name, "--certificate-only"), f}
-	f.logs("joined and ready", p.process)
-	p.Launch(f.t, "proxy", p.Exec(harness.Build(f.t, "deploy/examples/proxy"),
-		"--listen", p.IP+":8080", "--join-dir", p.Dir, "--dir", p.Dir, "--home", "iad", "--apps", "early,late"))
-	return p
+	return goProxy{f.container(f.Operator.Token(f.t, "--role", "edge", "--region", "iad"), "edge", name, "--certificate-only"), f}
+}
+
+// start starts the proxy of the apps early and late, once it has joined. Its home is that of its token.
+func (p goProxy) start() {
+	t := p.fleet.t
+	t.Helper()
+	p.Launch(t, "proxy", p.Exec(harness.Build(t, "deploy/examples/proxy"),
+		"--listen", p.IP+":8080", "--join-dir", p.Dir, "--dir", p.Dir, "--apps", "early,late"))
 }
 
 // get sends a request for an app through the proxy. The app must answer with its name.

@@ -57,7 +57,8 @@ func TestTenRenewalsUnderTrafficWithGlobalDownDuringOne(t *testing.T) {
 	token := f.Operator.Token(t, "--region", "iad")
 	a, b := f.container(token, "region", "a"), f.container(token, "region", "b")
 	x, edge := f.container(f.Operator.Token(t, "--region", "fra"), "region", "x"), f.container(f.Operator.Token(t, "--role", "edge"), "edge", "e")
-	f.logs("joined and ready", a, b, x, edge)
+	proxy := f.goProxy("p") // with the others: a late renewal would keep the global node down while their certificates expire
+	f.logs("joined and ready", a, b, x, edge, proxy.process)
 	f.publish(a, "m-1", "web", "192.0.2.1")
 	f.publish(x, "m-2", "web", "192.0.2.2")
 	serves := func(ctx context.Context, address string) error {
@@ -72,7 +73,7 @@ func TestTenRenewalsUnderTrafficWithGlobalDownDuringOne(t *testing.T) {
 	}
 	harness.Await(t, "the edge has both regions", func() error { return both(t.Context()) })
 
-	proxy := f.goProxy("p")
+	proxy.start()
 	proxy.awaitNewMachine(a, "early")
 
 	router, moves := f.routerClient(), 0
