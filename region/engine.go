@@ -15,7 +15,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/engine/subscription"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/jsoncolumn"
 	"github.com/firebreak-dev/firebreak/region/internal/database/schemafile"
 	"github.com/firebreak-dev/firebreak/region/table"
 	"github.com/firebreak-dev/firebreak/region/watch"
@@ -33,7 +32,7 @@ func (n *Node) openStore(ctx context.Context) (err error) {
 	}
 	n.db, err = sqlite.Open(ctx, sqlite.Config{
 		Path: n.cfg.dbPath(), Fleet: n.cfg.Fleet, Cluster: n.cfg.cluster(), Node: record.Node(n.cfg.Node),
-		Definitions: true, Tables: table.All(), Views: table.Views(), Overlays: table.Overlays(),
+		Definitions: true, Tables: table.All(), Views: table.Views(),
 		Durability: n.cfg.Durability, SetAside: true, MaxWithheld: n.cfg.MaxWithheld, Program: n.cfg.Version,
 		Budget:   budget,
 		Progress: n.watchdog.Loop("store", loopTimeout).Mark, Trip: n.cfg.Trip,
@@ -91,7 +90,7 @@ func (n *Node) openMesh() (err error) {
 // openLive opens the engine for live queries.
 func (n *Node) openLive() (err error) {
 	n.liveQueries, err = subscription.New(subscription.Config{
-		DB: n.db, Path: filepath.Join(n.cfg.Data, "watches"), Overlaid: jsoncolumn.Is,
+		DB: n.db, Path: filepath.Join(n.cfg.Data, "watches"),
 		Progress: n.watchdog.Loop("live", loopTimeout).Mark, Logger: n.log, Metrics: n.cfg.Registry,
 	})
 	return err

@@ -57,7 +57,7 @@ func TestSQLShowsAMissingObjectAsJSONAndTheAPIAsEmpty(t *testing.T) {
 		`SELECT metadata ->> '$.team', json_type(resources) FROM fleet_current ORDER BY id`:  "[[? object] [shop object]]",
 		`SELECT metadata ->> '$.team', json_type(resources) FROM fleet_machines ORDER BY id`: "[[? object] [shop object]]",
 		`SELECT count(capacity ->> '$.cpus') FROM fleet_workers`:                             "[[0]]",
-		`SELECT length(metadata) FROM main.fleet_machines WHERE id = 'm1'`:                   "[[0]]",
+		`SELECT metadata FROM fleet_machines WHERE id = 'm1'`:                                "[[{}]]",
 	} {
 		if rows, _, err := n.query(sql); err != nil || fmt.Sprint(rows) != want {
 			t.Errorf("%s gives %v, %v; want %s", sql, rows, err, want)
@@ -69,20 +69,16 @@ func TestSQLShowsAMissingObjectAsJSONAndTheAPIAsEmpty(t *testing.T) {
 	}
 }
 
-func TestWatchOfAQuerySeesAMissingObjectAsJSON(t *testing.T) {
+// A daemon of release 0.5 that lists {} reads empty text back, and so publishes it at each comparison.
+func TestPublishingAnEmptyObjectAgainWritesNothing(t *testing.T) {
 	t.Parallel()
 	n := newCluster(t, "w1").nodes["w1"]
-	request := &regionv1.WatchQueryRequest{Sql: `SELECT id, metadata ->> '$.team' FROM fleet_machines WHERE resources = '{}'`}
-	s, err := n.daemon.WatchQuery(minute(t), request, grpc.WaitForReady(true))
-	for err == nil {
-		var r *regionv1.WatchQueryResponse
-		r, err = s.Recv()
-		switch r.GetEvent().(type) {
-		case *regionv1.WatchQueryResponse_Synced:
-			n.publish(mach("m1", "web"))
-		case *regionv1.WatchQueryResponse_Change:
-			return
-		}
+	m := mach("m1", "web")
+	n.publish(m)
+	m.Metadata = "{}"
+	m.Resources = "{}"
+	answer, err := n.daemon.Publish(minute(t), &regionv1.PublishRequest{Machines: []*regionv1.Machine{m}})
+	if err != nil || answer.GetWritten().GetChanged() != 0 {
+		t.Errorf("got %v, %v; want no changed row", answer, err)
 	}
-	t.Fatal(err)
 }

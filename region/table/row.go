@@ -8,6 +8,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/fleet/jsoncolumn"
 )
 
 // These are the states of a worker.
@@ -54,7 +55,7 @@ func (m Machine) Row() store.Row {
 		record.Of(string(m.Worker)), record.Of(string(m.ID)),
 		record.Of(string(m.App)), record.Of(m.State.String()), record.Of(m.Why.String()),
 		encodeList(m.Services), encodeList(m.Addresses),
-		record.Of(m.Image), record.Of(m.Resources), record.Of(m.Metadata),
+		record.Of(m.Image), encodeObject(m.Resources), encodeObject(m.Metadata),
 		encodeUint(m.Epoch), record.Of(0), record.Of(m.MovedTo),
 	}
 }
@@ -72,7 +73,7 @@ func ClaimOf(region fleet.Region, r store.Row) (claim.Row, error) {
 }
 
 // MetadataOf returns the metadata in a row that ClaimOf accepts.
-func MetadataOf(r store.Row) string { return r[9].Data }
+func MetadataOf(r store.Row) string { return decodeObject(r[9]) }
 
 // MachineOf decodes a row of fleet_machines. Invalid values, written by another version
 // or forged, are decoded so that the machine gets no traffic, but its row is still
@@ -84,7 +85,7 @@ func MachineOf(r store.Row) (Machine, error) {
 	}
 	m := Machine{
 		Worker: c.Location.Worker, ID: c.ID, App: c.App, State: c.State, Why: c.EndReason,
-		Image: r[7].Data, Resources: r[8].Data, Metadata: MetadataOf(r), Epoch: c.Epoch, MovedTo: c.MovedTo,
+		Image: r[7].Data, Resources: decodeObject(r[8]), Metadata: MetadataOf(r), Epoch: c.Epoch, MovedTo: c.MovedTo,
 	}
 	m.Services, _ = decodeList(r[5].Data, cutService)
 	var ok bool
@@ -132,7 +133,7 @@ func (w Worker) Draining() bool { return w.State == WorkerDraining }
 func (w Worker) Row() store.Row {
 	return store.Row{
 		record.Of(string(w.Worker)), record.Of(w.Locality), encodeList(w.Addresses),
-		record.Of(w.Capacity), record.Of(w.State), record.Of(w.Gateway),
+		encodeObject(w.Capacity), record.Of(w.State), record.Of(w.Gateway),
 	}
 }
 
@@ -141,7 +142,7 @@ func WorkerOf(r store.Row) (Worker, error) {
 	if len(r) != 6 {
 		return Worker{}, fmt.Errorf("table %s: row has %d values, want 6", Workers, len(r))
 	}
-	w := Worker{Worker: fleet.Worker(r[0].Data), Locality: r[1].Data, Capacity: r[3].Data, State: r[4].Data, Gateway: r[5].Data}
+	w := Worker{Worker: fleet.Worker(r[0].Data), Locality: r[1].Data, Capacity: decodeObject(r[3]), State: r[4].Data, Gateway: r[5].Data}
 	w.Addresses, _ = decodeList(r[2].Data, cutString)
 	return w, nil
 }
@@ -153,6 +154,10 @@ func ProbeOf(r store.Row) (_ fleet.Worker, at int64) {
 	}
 	return fleet.Worker(r[0].Data), r[1].Int
 }
+
+func encodeObject(object string) record.Value { return record.Of(jsoncolumn.Encode(object)) }
+
+func decodeObject(v record.Value) string { return jsoncolumn.Decode(v.Data) }
 
 // encodeUint stores n, limited to the largest integer of SQLite.
 func encodeUint(n uint64) record.Value { return record.Of(int64(min(n, math.MaxInt64))) }

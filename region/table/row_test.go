@@ -32,13 +32,31 @@ func TestRowsReadBack(t *testing.T) {
 	if got, err := table.HealthOf(h.Row()); err != nil || got != h {
 		t.Errorf("health = %+v, %v", got, err)
 	}
-	w := table.Worker{Worker: "w1", Locality: "us-east", Addresses: []string{"10.0.0.9"}, Capacity: `{}`, State: table.WorkerDraining, Gateway: "10.0.0.9:7000"}
+	w := table.Worker{Worker: "w1", Locality: "us-east", Addresses: []string{"10.0.0.9"}, Capacity: `{"cpu":8}`, State: table.WorkerDraining, Gateway: "10.0.0.9:7000"}
 	gotWorker, err := table.WorkerOf(w.Row())
 	if err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(w, gotWorker); diff != "" {
 		t.Errorf("worker (-want +got):\n%s", diff)
+	}
+}
+
+func TestMissingObjectIsStoredAsJSONAndReadAsEmpty(t *testing.T) {
+	machine := table.Machine{}.Row()
+	worker := table.Worker{}.Row()
+	if got := machine[8].Data + machine[9].Data + worker[3].Data; got != "{}{}{}" {
+		t.Errorf("the three objects are stored as %q", got)
+	}
+	for _, stored := range []string{"{}", ""} { // release 0.5 stores empty text
+		machine[8] = record.Of(stored)
+		machine[9] = record.Of(stored)
+		worker[3] = record.Of(stored)
+		m, _ := table.MachineOf(machine)
+		w, _ := table.WorkerOf(worker)
+		if got := m.Resources + m.Metadata + w.Capacity; got != "" {
+			t.Errorf("%q is read as %q", stored, got)
+		}
 	}
 }
 
@@ -75,7 +93,7 @@ func TestMachineRecordLeavesOutDefaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(cells) != 2 {
-		t.Errorf("a plain machine has %d cells, want app and state alone", len(cells))
+	if len(cells) != 4 {
+		t.Errorf("a plain machine has %d cells, want app, state and the two objects alone", len(cells))
 	}
 }

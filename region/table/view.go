@@ -25,17 +25,8 @@ FROM "fleet_machines" AS m WHERE m."state" <> 'ended' AND NOT EXISTS (
       ORDER BY json_extract(w."capacity", '$.firebreak.term') DESC, w."worker" DESC LIMIT 1))`}
 }
 
-// Overlays returns the SELECT that queries read in place of each table with JSON objects, by the
-// table's name. See package jsoncolumn.
-func Overlays() map[string]string {
-	overlays := map[string]string{}
-	for _, t := range []schema.Table{machines(), workers()} {
-		overlays[t.Name] = "SELECT " + readableColumns(t) + " FROM main." + schema.Quote(t.Name) + " AS m"
-	}
-	return overlays
-}
-
-// readableColumns lists the columns of a table with the alias m, so that SQLite can read all its JSON.
+// readableColumns lists the columns of a table with the alias m, so that SQLite can read all its JSON,
+// also in rows that release 0.5 wrote.
 func readableColumns(t schema.Table) string {
 	var list []string
 	for _, c := range slices.Concat(t.Key, t.Columns) {

@@ -141,50 +141,31 @@ func planOf(t *testing.T, db *sql.DB, explain string) (plan string) {
 	return plan
 }
 
-// The limit of Check is that of SQLite, and no stored text breaks a query.
-func TestSQLiteReadsEveryObjectThatQueriesGet(t *testing.T) {
+// The limit of Check is that of SQLite, and no text that release 0.5 has stored breaks a query of the view.
+func TestSQLiteReadsEveryObjectInTheView(t *testing.T) {
 	nested := func(depth int, open, end string) string {
 		return `{"a":` + strings.Repeat(open, depth-1) + "1" + strings.Repeat(end, depth-1) + "}"
 	}
 	db := openTables(t)
 	for _, text := range []string{
-		"", "{}", " {\t}\r\n", "{not json", `{"a":1e999,"a":-0}`, `{"\u0000":"\ud800\/"}`, "{\"a\":\"\xff\x7f\u2028\"}",
+		"", "{}", " {\t}\r\n", `{"a":1e999,"a":-0}`, `{"\u0000":"\ud800\/"}`, "{\"a\":\"\xff\x7f\u2028\"}",
 		`{"a":"\"` + strings.Repeat("[", 2000) + `\\"}`, `{"a":[` + strings.Repeat("[],", 2000) + "1]}",
 		nested(1000, "[", "]"), nested(1001, "[", "]"), nested(1000, `{"a":`, "}"), nested(1001, `{"a":`, "}"),
 	} {
-		exec(t, db, `DELETE FROM fleet_machines; DELETE FROM fleet_workers`)
-		insertMachine(t, db, table.Machine{Worker: "w", ID: "m", State: claim.Started, Metadata: text, Resources: text})
-		exec(t, db, `INSERT INTO fleet_workers (worker, capacity) VALUES ('w', ?)`, text)
+		exec(t, db, `DELETE FROM fleet_machines`)
+		exec(t, db, `INSERT INTO fleet_machines (worker, id, app, state, metadata, resources) VALUES ('w', 'm', 'web', 'started', ?1, ?1)`, text)
 		want := text
 		if text == "" || jsoncolumn.Check("it", text) != nil {
 			want = "{}"
 		}
-		machines := "(" + table.Overlays()[table.Machines] + ")"
-		for _, from := range [][2]string{
-			{"metadata", table.Current}, {"resources", table.Current}, {"metadata", machines}, {"resources", machines},
-			{"capacity", "(" + table.Overlays()[table.Workers] + ")"},
-		} {
+		for _, column := range []string{"metadata", "resources"} {
 			var got string
 			var ignored any
-			err := db.QueryRow(fmt.Sprintf(`SELECT %[1]s, %[1]s ->> '$.a', json(%[1]s), (SELECT count(*) FROM json_tree(%[1]s)) FROM %[2]s`, from[0], from[1])).
+			err := db.QueryRow(fmt.Sprintf(`SELECT %[1]s, %[1]s ->> '$.a', json(%[1]s), (SELECT count(*) FROM json_tree(%[1]s)) FROM fleet_current`, column)).
 				Scan(&got, &ignored, &ignored, &ignored)
 			if err != nil || got != want {
-				t.Errorf("%s of %.20s: %.30q of %d bytes is shown as %.30q, %v", from[0], from[1], text, len(text), got, err)
+				t.Errorf("%s: %.30q of %d bytes is shown as %.30q, %v", column, text, len(text), got, err)
 			}
-		}
-	}
-}
-
-// An overlay must cost no scan where the table needs none.
-func TestOverlayKeepsTheKeyOfItsTable(t *testing.T) {
-	db := openTables(t)
-	with := "EXPLAIN QUERY PLAN WITH fleet_machines AS NOT MATERIALIZED (" + table.Overlays()[table.Machines] + ") "
-	for _, query := range []string{
-		`SELECT * FROM fleet_machines WHERE worker = 'w' AND id = 'm'`,
-		`SELECT count(metadata) FROM fleet_health LEFT JOIN fleet_machines USING (worker, id)`,
-	} {
-		if plan := planOf(t, db, with+query); !strings.Contains(plan, "SEARCH m USING PRIMARY KEY (worker=? AND id=?)") {
-			t.Errorf("%s does not use the key:\n%s", query, plan)
 		}
 	}
 }

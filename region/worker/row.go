@@ -65,7 +65,8 @@ func sameSockets(a, b *regionv1.Machine) bool {
 // target of its check.
 func (at place) plainRow(s *sourceState, id string, m *Machine) (*regionv1.Machine, netip.AddrPort, error) {
 	row := &regionv1.Machine{
-		Id: id, App: AppName(m.App), Image: m.Image, Resources: m.Resources, Metadata: m.Metadata,
+		Id: id, App: AppName(m.App), Image: m.Image,
+		Resources: jsoncolumn.Decode(m.Resources), Metadata: jsoncolumn.Decode(m.Metadata), // as the node will show them
 	}
 	var err, appErr error
 	if row.App == "" {

@@ -78,10 +78,6 @@ type Config struct {
 	Progress func()                // called by the feed's loop to tell the watchdog that it works; may be nil
 	Logger   *slog.Logger          // nil discards
 	Metrics  prometheus.Registerer // nil leaves metrics unregistered
-
-	// Overlaid reports whether queries may see another value in a column than the feed has: see
-	// [sqlite.Overlays]. Nil means never.
-	Overlaid func(table, column string) bool
 }
 
 func (c Config) withDefaults() Config {

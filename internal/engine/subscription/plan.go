@@ -87,12 +87,6 @@ func (e *Engine) newPlan(ctx context.Context, sql string, args []record.Value) (
 	p := &plan{sql: stmt, args: args, columns: d.Columns, tables: d.Tables, wholeRow: true, schema: version}
 	p.identify(ctx, &e.descriptions, sh, tables)
 	p.planRowQuery(ctx, &e.descriptions, sh, tables)
-	if q := p.rows; q != nil && q.equality != nil && e.cfg.Overlaid != nil {
-		t := tables[q.table]
-		if e.cfg.Overlaid(t.Name, slices.Concat(t.Key, t.Columns)[q.equality.column].Name) {
-			q.equality = nil // the stored value does not tell whether a row matches
-		}
-	}
 	if e.mutate != nil {
 		e.mutate(p, sh)
 	}

@@ -1,12 +1,13 @@
 // Package jsoncolumn keeps the JSON objects in the built-in tables readable for SQLite, whose JSON
 // functions fail a whole query on one value that they cannot read.
 //
-// A row stores empty text for a missing object, because nodes of every release must agree on its bytes.
-// Earlier releases also accepted objects that are nested too deeply. So [Check] refuses new objects
-// that SQLite cannot read, and queries get each stored value through [Select].
+// A row stores {} for a missing object, which is empty text everywhere else: see [Encode] and [Decode].
+// [Check] refuses objects that are nested too deeply. Releases up to 0.5 stored both empty text and such
+// objects, so the view and merged queries read each value through [Select].
 package jsoncolumn
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -14,6 +15,17 @@ import (
 
 // MaxDepth is how deeply objects and lists may be nested. It is SQLite's JSON_MAX_DEPTH.
 const MaxDepth = 1000
+
+// Encode returns the text that a row stores for an object.
+func Encode(object string) string { return cmp.Or(object, "{}") }
+
+// Decode returns the object that stored text stands for. It is empty if the object is missing.
+func Decode(stored string) string {
+	if stored == "{}" {
+		return ""
+	}
+	return stored
+}
 
 // Check returns an error unless text is empty, or a JSON object that SQLite reads. The error calls it what.
 func Check(what, text string) error {
@@ -63,7 +75,9 @@ func Is(table, column string) bool {
 }
 
 // Select returns an SQL expression for the object in a column, which is given as SQL. It is {} in
-// place of text that SQLite cannot read. The cast keeps the column's type.
+// place of empty text, and of an object that is nested too deeply. Every release has checked the syntax,
+// and each level takes two bytes, so only long text is parsed. The cast keeps the column's type.
 func Select(column string) string {
-	return fmt.Sprintf(`CAST(iif(json_valid(%[1]s), %[1]s, '{}') AS TEXT)`, column)
+	isShort := fmt.Sprintf(`length(CAST(%s AS BLOB)) BETWEEN 1 AND %d`, column, 2*MaxDepth) // bytes need no counting
+	return fmt.Sprintf(`CAST(CASE WHEN %s OR json_valid(%[2]s) THEN %[2]s ELSE '{}' END AS TEXT)`, isShort, column)
 }

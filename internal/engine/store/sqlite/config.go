@@ -50,7 +50,6 @@ type Config struct {
 	Definitions bool                  // users can define further replicated tables
 	Stagger     time.Duration         // period over which the nodes spread schema changes that block writes; zero means 30s
 	Views       []string              // CREATE VIEW statements, run at every open
-	Overlays    Overlays              // what queries read in place of some tables
 	Peers       bool                  // writes wait for Begin, because peers may have later rows of this node
 	Durability  Durability            // zero means Fsync
 	Budget      Budget                // for writes of this node; zero means no limit

@@ -56,9 +56,9 @@ func (e *LimitError) Error() string {
 var errCut = errors.New("cut")
 
 // Query runs a statement that reads, on a consistent view of the database. It calls row first with
-// the column names and a nil row, then with each row. Values are as they are stored, unless the
-// table is in [Overlays]. Statements that write, attach files or read internal tables are refused. A
-// query is interrupted when it exceeds a limit or ctx ends.
+// the column names and a nil row, then with each row. Values are as they are stored. Statements
+// that write, attach files or read internal tables are refused. A query is interrupted when it
+// exceeds a limit or ctx ends.
 func (db *DB) Query(ctx context.Context, q Query, row func(columns []string, r store.Row) error) (Result, error) {
 	res, err := db.query(ctx, q, row)
 	label := "answered"
@@ -95,7 +95,7 @@ func (db *DB) query(ctx context.Context, q Query, row func([]string, store.Row) 
 	}
 	defer pool.Put(c)
 	var res Result
-	if native.LimitHeap(q.Memory, func() { res, err = db.read(ctx, c, q, limit, cut, row) }) {
+	if native.LimitHeap(q.Memory, func() { res, err = read(ctx, c, q, limit, cut, row) }) {
 		err = &LimitError{"memory", fmt.Sprintf("%d MiB", q.Memory>>20)}
 	}
 	if err != nil && c.Temp.Over() {
@@ -105,13 +105,13 @@ func (db *DB) query(ctx context.Context, q Query, row func([]string, store.Row) 
 }
 
 // read runs a query on a connection, where its statement stays prepared.
-func (db *DB) read(ctx context.Context, c *dbfile.Conn, q Query, limit Limits, cut bool, row func([]string, store.Row) error) (res Result, err error) {
+func read(ctx context.Context, c *dbfile.Conn, q Query, limit Limits, cut bool, row func([]string, store.Row) error) (res Result, err error) {
 	c.Temp.Over() // clears the flag of an earlier query
-	u, sql, err := prepareOverlaid(q.SQL, db.cfg.Overlays, c.PrepareRead)
+	stmt := Statement{SQL: q.SQL, Args: q.Args, Named: q.Named}
+	u, err := c.PrepareRead(stmt.SQL)
 	if err != nil {
 		return res, err
 	}
-	stmt := Statement{SQL: sql, Args: q.Args, Named: q.Named}
 	defer func() {
 		if err != nil {
 			_ = u.Stmt.Close()

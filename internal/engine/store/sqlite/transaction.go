@@ -8,8 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/mattn/go-sqlite3"
-
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
@@ -148,9 +146,7 @@ func (t *Transaction) Exec(ctx context.Context, s Statement) (out Affected, err 
 // the write lock.
 func (t *Transaction) Query(ctx context.Context, s Statement, row func(columns []string, r store.Row) error) error {
 	return t.statement(ctx, func(ctx context.Context, x *tx) error {
-		p, _, err := prepareOverlaid(s.SQL, t.db.cfg.Overlays, func(sql string) (*sqlite3.SQLiteStmt, error) {
-			return x.c.PrepareUser(sql, "SELECT", "WITH", "VALUES")
-		})
+		p, err := x.c.PrepareUser(s.SQL, "SELECT", "WITH", "VALUES")
 		if err != nil {
 			return err
 		}
