@@ -162,7 +162,8 @@ func (d *Daemon) TakeOver(ctx context.Context, m Machine, above uint64) (epoch u
 // Move lets a worker of another region take over a started machine of this worker. The id is the
 // published one, and to is "REGION/WORKER". Pass the epoch to [Daemon.TakeOver] on that worker. This
 // copy serves until the new one is started. Then stop it yourself: Source.Stop is called only for a
-// take-over within the region, which needs no Move. It is safe to repeat the call.
+// take-over within the region, which needs no Move. It is safe to repeat the call. Move refuses a
+// machine of a Local source.
 func (d *Daemon) Move(ctx context.Context, id, to string) (epoch uint64, err error) {
 	return d.handOver(ctx, func(l *loop) (uint64, error) { return l.move(ctx, id, to) })
 }

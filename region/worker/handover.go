@@ -2,6 +2,7 @@ package worker
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -71,6 +72,14 @@ func (h *host) expireReserved(now time.Time) {
 			h.drop(e, now)
 		}
 	}
+}
+
+// isLocal reports whether a machine is from a Local source. The id is the published one, or the source's.
+func (h *host) isLocal(id string) bool {
+	if e := h.entries[id]; e != nil {
+		return e.source.Local
+	}
+	return slices.ContainsFunc(h.sources, func(s *sourceState) bool { return h.entries[h.place.machineID(s, id)] != nil })
 }
 
 // newCopy returns the entry of a machine that the first source takes over.

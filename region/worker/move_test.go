@@ -1,6 +1,8 @@
 package worker_test
 
 import (
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -34,5 +36,19 @@ func TestMoveOutlastsTheDaemonsWritesAndNamesItsRefusals(t *testing.T) {
 		got, _ := n.GetMachine(t.Context(), &regionv1.GetMachineRequest{Id: "m"})
 		all := got.GetClaims()
 		return len(all) == 1 && all[0].GetServices()[0].GetPort() == 81 && all[0].GetMovedTo() == "ams/w9"
+	})
+}
+
+func TestMoveRefusesAMachineOfALocalSource(t *testing.T) {
+	play(t, func(s *scene) {
+		local := (&source{name: "test"}).set(web("m", 80)).Source()
+		local.Local = true
+		s.startWith(worker.Config{Address: "127.0.0.1"}, local)
+		published := slices.Collect(maps.Keys(s.node.Rows()))
+		for _, id := range []string{"m", published[0]} {
+			if _, err := s.daemon.Move(s.Context(), id, "ams/w9"); err == nil || !strings.Contains(err.Error(), "its source is Local") {
+				s.Errorf("move of %s: %v", id, err)
+			}
+		}
 	})
 }

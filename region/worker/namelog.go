@@ -15,6 +15,7 @@ const (
 	maxLoggedNames = 1000            // in the life of a daemon
 	compareAfter   = 2 * time.Second // so that hosts which publish at the same time see each other's rows
 	maxCompared    = 1000            // rows of one app
+	maxAttempts    = 3               // to compare one name; the other names wait meanwhile
 )
 
 // nameLog logs each name that Config.StrictNames would refuse, once. It also warns if another worker
@@ -63,20 +64,37 @@ func (n *nameLog) isNew(key string) bool {
 	return true
 }
 
-// run compares each mapped name with the other workers' names, until ctx ends.
+// run compares each mapped name with the other workers' names, until ctx ends. It logs only the first
+// name that it gives up on, because a node that is down fails them all.
 func (n *nameLog) run(ctx context.Context, node node) error {
+	logged := false
 	for {
 		select {
 		case m := <-n.mapped:
-			for pause := time.Until(m.at.Add(compareAfter)); backoff.Wait(ctx, pause) == nil; pause = sourceRetry {
-				if n.compare(ctx, node, m) == nil {
-					break
-				}
+			if err := n.compareWithRetries(ctx, node, m); err != nil && ctx.Err() == nil && !logged {
+				n.log.Warn("cannot compare an app's name with the other workers' names; further failures are not logged",
+					"name", shorten(m.name), "err", err)
+				logged = true
 			}
 		case <-ctx.Done():
 			return nil
 		}
 	}
+}
+
+// compareWithRetries returns the last error if all attempts fail.
+func (n *nameLog) compareWithRetries(ctx context.Context, node node, m mappedName) (err error) {
+	pause := time.Until(m.at.Add(compareAfter))
+	for range maxAttempts {
+		if err := backoff.Wait(ctx, pause); err != nil {
+			return err
+		}
+		if err = n.compare(ctx, node, m); err == nil {
+			break
+		}
+		pause = sourceRetry
+	}
+	return err
 }
 
 // compare warns of the first machine of another worker that has the same app under another name.

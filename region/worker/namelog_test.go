@@ -1,6 +1,8 @@
 package worker_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -8,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"google.golang.org/grpc"
 
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/worker"
@@ -39,7 +43,9 @@ func (l *logText) has(t *testing.T, times int, part string) {
 func (s *scene) startWith(cfg worker.Config, from worker.Source) *logText {
 	s.stop()
 	log := &logText{}
-	cfg.Node = s.node
+	if cfg.Node == nil {
+		cfg.Node = s.node
+	}
 	cfg.Sources = []worker.Source{from}
 	cfg.Logger = slog.New(slog.NewTextHandler(log, nil))
 	s.daemon, s.stop = run(s.T, cfg)
@@ -98,6 +104,30 @@ func TestNameThatAnotherWorkerMapsToTheSameAppIsWarnedOf(t *testing.T) {
 		log.has(s.T, 1, "app=acme-web-api name=acme/web-api other_name=acme-web/api other_worker=w9")
 		log.has(s.T, 1, "app=shop name=Shop other_name=shop other_worker=w9")
 		log.has(s.T, 2, "two names map to one app")
+	})
+}
+
+// unlistable is a node that lists the machines of no app whose name starts with "bad".
+type unlistable struct{ regionv1.RegionServiceClient }
+
+func (n unlistable) ListMachines(ctx context.Context, r *regionv1.ListMachinesRequest, _ ...grpc.CallOption) (regionv1.RegionService_ListMachinesClient, error) {
+	if strings.HasPrefix(r.GetApp(), "bad") {
+		return nil, errors.New("no answer")
+	}
+	return n.RegionServiceClient.ListMachines(ctx, r)
+}
+
+func TestNameThatCannotBeComparedIsGivenUp(t *testing.T) {
+	play(t, func(s *scene) {
+		from := (&source{name: "test"}).set(ofApp("a", "Bad1"), ofApp("b", "Bad2"), ofApp("c", "Shop"))
+		log := s.startWith(worker.Config{Node: unlistable{s.node}}, from.Source())
+		_, err := s.node.Publish(s.Context(), &regionv1.PublishRequest{Machines: []*regionv1.Machine{{Worker: "w9", Id: "y", App: "shop"}}})
+		if err != nil {
+			s.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		log.has(s.T, 1, "cannot compare")
+		log.has(s.T, 1, "app=shop name=Shop other_name=shop")
 	})
 }
 

@@ -137,6 +137,10 @@ func (l *loop) takeOver(ctx context.Context, m Machine, above uint64) (epoch uin
 
 // move implements [Daemon.Move].
 func (l *loop) move(ctx context.Context, id, to string) (epoch uint64, err error) {
+	if l.host.isLocal(id) {
+		return 0, fmt.Errorf("move machine %q to %s: its source is Local, so its id names this worker: "+
+			"start a new machine there, or list it in a source that is not Local", id, to)
+	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	answer, err := l.node.Move(ctx, &regionv1.MoveRequest{Id: id, To: to})
