@@ -60,13 +60,13 @@ func TestAStandbyTakesOverFromAnEvictedGateway(t *testing.T) {
 	c.together()
 	w5.publish(mach("m1", "web"))
 	globals.Store([]string{global.GRPC})
-	finds := func(app string) func() bool {
+	hasApps := func(n uint64) func() bool { // a lookup would also find an app that the region has not reported
 		return func() bool {
-			found, err := router.Lookup(minute(t), &routerv1.LookupRequest{App: app})
-			return err == nil && len(found.GetRegions()) == 1
+			list, _ := router.ListRegions(minute(t), &routerv1.ListRegionsRequest{})
+			return len(list.GetRegions()) == 1 && list.GetRegions()[0].GetApps() == n
 		}
 	}
-	eventually(t, "the router finds the region", finds("web"))
+	eventually(t, "the router finds the region", hasApps(1))
 
 	w1.stop()
 	if got := w2.evictAs(nodeID("w3"), "w1"); got != codes.PermissionDenied {
@@ -90,7 +90,7 @@ func TestAStandbyTakesOverFromAnEvictedGateway(t *testing.T) {
 	w2.stop()
 	w3.stop()
 	w5.publish(mach("m2", "db"))
-	eventually(t, "w4 reports", finds("db"))
+	eventually(t, "w4 reports", hasApps(2))
 	eventually(t, "the router asks w4", func() bool {
 		rows, err := router.Query(minute(t), &routerv1.QueryRequest{Sql: "SELECT id FROM fleet_machines"})
 		for err == nil {

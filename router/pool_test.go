@@ -77,7 +77,7 @@ func TestALookupWithAHomeGivesTheFinishedPool(t *testing.T) {
 			fetched = &poolv1.Pool{}
 			return protojson.Unmarshal(raw, fetched) == nil && called.GetComplete() && fetched.GetComplete()
 		})
-		if diff := cmp.Diff([]string{tc.want, tc.want}, []string{endpointsOf(called), endpointsOf(fetched)}); diff != "" || called.GetNoMachines() {
+		if diff := cmp.Diff([]string{tc.want, tc.want}, []string{endpointsOf(called), endpointsOf(fetched)}); diff != "" || called.GetNoMachines() != (tc.req.GetFailover() == none) {
 			t.Errorf("%s, by gRPC and HTTP: no_machines is %v; %s", tc.path, called.GetNoMachines(), diff)
 		}
 	}
@@ -86,6 +86,9 @@ func TestALookupWithAHomeGivesTheFinishedPool(t *testing.T) {
 		resp, _ := c.Lookup(t.Context(), &routerv1.LookupRequest{App: "wib", Home: "iad"})
 		return resp.GetPool().GetNoMachines()
 	})
+	if n := w.regions["nrt"].questions(); n > 0 {
+		t.Errorf("nrt got %d queries besides the watches", n)
+	}
 	if resp := lookup(t, c, "web"); resp.GetPool() != nil {
 		t.Errorf("a pool without a home: %v", resp)
 	}

@@ -65,6 +65,10 @@ func TestAnAppThatWasJustPublishedIsNeverNone(t *testing.T) {
 			})
 			return found, complete
 		},
+		"pool": func(app string) (bool, bool) {
+			resp, _ := c.Lookup(t.Context(), &routerv1.LookupRequest{App: app, Home: "ams"})
+			return len(resp.GetRegions()) > 0, resp.GetComplete()
+		},
 		"where":   overHTTP("/api/v1/where/"),
 		"explain": overHTTP("/api/v1/apps/"),
 	} {

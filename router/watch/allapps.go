@@ -41,6 +41,9 @@ func (s *Session) AnnounceAllApps() {
 	s.send(fleet.AllApps, "", &routerv1.WatchResponse{Event: &routerv1.WatchResponse_AppSynced{AppSynced: &routerv1.AppSynced{Complete: s.all.complete}}})
 }
 
+// HasSentAllApps reports whether the client was last told that its list of all apps is complete.
+func (s *Session) HasSentAllApps() bool { return s.all.complete && !s.all.due }
+
 // Watches reports whether an app is watched.
 func (s *Session) Watches(app fleet.App) bool { return s.apps[app] != nil }
 

@@ -43,6 +43,7 @@ type watchedApp struct {
 	waits     bool // AppSynced is due
 	isToCheck bool // it is in Session.toCheck
 	announced bool // the client got AppSynced
+	unlisted  bool // see IsUnlisted
 }
 
 // regionShare is one region's share of an app.
@@ -148,6 +149,7 @@ func (s *Session) UpdateStatus(app fleet.App, st directory.AppStatus, may func()
 	st = j.doubt(st)
 	switch {
 	case st.Class > 0:
+		j.unlisted = false
 		s.unproven.remove(app, st.Region)
 		if sh == nil {
 			s.subscribe(j, st.Region).braked = st.Braked

@@ -17,7 +17,11 @@ import (
 // between AddApp and UpdateStatus.
 func (s *Session) AskRegions(app fleet.App, regions []fleet.Region) {
 	s.apps[app].asked = slices.Clone(regions)
+	s.apps[app].unlisted = true
 }
+
+// IsUnlisted reports whether the directory has had an app nowhere since AskRegions.
+func (s *Session) IsUnlisted(app fleet.App) bool { return s.apps[app].unlisted }
 
 // Asks reports whether the session still waits for a region's own word about an app.
 func (s *Session) Asks(app fleet.App) bool {
@@ -26,7 +30,10 @@ func (s *Session) Asks(app fleet.App) bool {
 }
 
 // StopAsking returns an app to the directory's word. Call UpdateStatus for each region afterwards.
-func (s *Session) StopAsking(app fleet.App) { s.apps[app].asked = nil }
+func (s *Session) StopAsking(app fleet.App) {
+	s.apps[app].asked = nil
+	s.apps[app].unlisted = false
+}
 
 func (j *watchedApp) asks(region fleet.Region) bool { return slices.Contains(j.asked, region) }
 

@@ -23,19 +23,10 @@ import (
 	"github.com/firebreak-dev/firebreak/router/internal/applookup/appstate"
 )
 
-// lookupApp looks an app up. It returns an error if a watch would return nothing, because
-// the name is invalid or the app is denied.
-func (h *handler) lookupApp(ctx context.Context, name string) (*routerv1.LookupResponse, error) {
-	if err := fleet.App(name).Check(); err != nil {
-		return nil, status.Error(codes.InvalidArgument, err.Error())
-	}
-	return h.Lookup(ctx, &routerv1.LookupRequest{App: name})
-}
-
 // watch streams an app's machines and each region's coverage.
 func (h *handler) watch(w http.ResponseWriter, r *http.Request) {
 	app := r.URL.Query().Get("app")
-	if _, err := h.lookupApp(r.Context(), app); err != nil && app != fleet.AllApps {
+	if err := h.CheckApp(fleet.App(app)); err != nil && app != fleet.AllApps {
 		httpapi.Fail(w, err)
 		return
 	}
@@ -103,11 +94,7 @@ type found struct {
 
 func (h *handler) explain(ctx context.Context, r *http.Request, routable bool) (any, error) {
 	app, tag := endpoint.SplitTag(r.PathValue("app"))
-	l, err := h.lookupApp(ctx, app)
-	if err != nil {
-		return nil, err
-	}
-	g, err := appstate.Collect(ctx, h, app, !routable)
+	l, g, err := h.Collect(ctx, fleet.App(app), !routable)
 	if err != nil {
 		return nil, err
 	}

@@ -46,6 +46,11 @@ type Router interface {
 	// after the app after. If lost is set, it lists only apps of which no region answers.
 	// It asks no region.
 	Apps(text, after string, most int, lost bool) Apps
+	// CheckApp returns an error if a watch of an app would return nothing.
+	CheckApp(app fleet.App) error
+	// Collect looks an app up, and returns its machines. With newest, it also gets changes that no proxy
+	// has survived.
+	Collect(ctx context.Context, app fleet.App, newest bool) (*routerv1.LookupResponse, *AppState, error)
 	// AppHealth asks every region for the healthy machines of all apps.
 	AppHealth(ctx context.Context) *applist.List
 	// NearApps returns the names of apps that are spelled similarly.
@@ -60,6 +65,9 @@ type Claims struct {
 	Coverage []coverage.Part
 	Complete bool
 }
+
+// AppState is an app's machines, and the coverage of its regions.
+type AppState = appstate.State
 
 // Claim is a claim with its region.
 type Claim = appstate.Claim

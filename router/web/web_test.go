@@ -13,11 +13,14 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/directory"
+	"github.com/firebreak-dev/firebreak/router/internal/applookup/appstate"
 	"github.com/firebreak-dev/firebreak/router/monitor/health"
 	"github.com/firebreak-dev/firebreak/router/monitor/history"
 	"github.com/firebreak-dev/firebreak/router/monitor/overview"
@@ -34,12 +37,11 @@ type router struct {
 
 func (r *router) History() *history.Log { return r.changes }
 
-func (r *router) Status(context.Context, *routerv1.StatusRequest) (*routerv1.StatusResponse, error) {
-	return &routerv1.StatusResponse{Regions: []*routerv1.RegionInfo{{Region: "ams"}, {Region: "iad"}}}, nil
-}
+func (r *router) CheckApp(fleet.App) error { return nil }
 
-func (r *router) Lookup(context.Context, *routerv1.LookupRequest) (*routerv1.LookupResponse, error) {
-	return &routerv1.LookupResponse{}, nil
+func (r *router) Collect(ctx context.Context, app fleet.App, _ bool) (*routerv1.LookupResponse, *web.AppState, error) {
+	state, err := appstate.Collect(ctx, r, string(app), &routerv1.WatchHello{}, []directory.AppStatus{{Region: "ams", Class: 1}, {Region: "iad", Class: 1}})
+	return &routerv1.LookupResponse{}, state, err
 }
 
 func (r *router) NearApps(string) []string { return nil }
@@ -83,6 +85,7 @@ func TestSlowRegionsAreMarkedAndTheOthersTold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &router{watch: []*routerv1.WatchResponse{
 			{Region: "ams", Event: &routerv1.WatchResponse_Machine{Machine: &regionv1.Machine{Id: "m1", Worker: "w1", Routable: true}}},
+			{App: "web", Region: "ams", Event: &routerv1.WatchResponse_Status{Status: &routerv1.RegionStatus{Coverage: coverage.Part{Region: "ams", State: coverage.Live}.Proto()}}},
 			{Region: "ams", Event: &routerv1.WatchResponse_Synced{Synced: &routerv1.RegionSynced{}}},
 		}}
 		for _, path := range []string{"/api/v1/apps/web", "/api/v1/where/web"} {

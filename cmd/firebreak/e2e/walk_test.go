@@ -80,6 +80,15 @@ func TestWalkOfOneUpdate(t *testing.T) {
 		return err
 	})
 	routes := w.Router(w.Plan().Of(devfleet.Router)[0])
+	w.until("9 router's copy of the directory", func(ctx context.Context) error {
+		list, err := routes.ListRegions(ctx, &routerv1.ListRegionsRequest{})
+		for _, r := range list.GetRegions() {
+			if r.GetRegion() == "iad" && r.GetApps() > 0 {
+				return nil
+			}
+		}
+		return fmt.Errorf("regions %v, %v", list.GetRegions(), err)
+	})
 	w.until("9 router, complete", func(ctx context.Context) error { return lookup(ctx, routes, "web", "iad") })
 	w.until("10 catalog", func(context.Context) error {
 		view, ok := edge.Lookup("web")

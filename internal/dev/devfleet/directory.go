@@ -108,7 +108,8 @@ const unknownApp = "no-such-app"
 // router checks the routes of a router, and its answer over all regions.
 func (l *Look) router(ctx context.Context, n Node) []Check {
 	apps := append(slices.Clone(l.Apps), unknownApp)
-	checks := []Check{NewCheck("router "+string(n.Name)+" routes", l.lookups(ctx, n, apps), fmt.Sprintf("%d apps, every answer complete", len(apps)))}
+	wrong := append(l.lookups(ctx, n, apps), l.copyLacks(ctx, n)...)
+	checks := []Check{NewCheck("router "+string(n.Name)+" routes", wrong, fmt.Sprintf("%d apps, every answer complete", len(apps)))}
 	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
 	defer cancel()
 	machines, err := l.World.Query(ctx, n)
@@ -123,6 +124,43 @@ func (l *Look) router(ctx context.Context, n Node) []Check {
 		differs = append(differs, d)
 	}
 	return append(checks, NewCheck("router "+string(n.Name)+" query", differs, fmt.Sprintf("%d machines across all regions, coverage complete", len(l.Truth))))
+}
+
+// appCounter is a world whose routers say how many apps their copy of the directory has in each region.
+type appCounter interface {
+	CountApps(ctx context.Context, router Node) (map[fleet.Region]int, error)
+}
+
+// copyLacks returns the regions of which a router's copy of the directory has too few apps. Lookups do not
+// show that, because the router asks the regions about an app that its copy lacks.
+func (l *Look) copyLacks(ctx context.Context, n Node) (differs []string) {
+	w, ok := l.World.(appCounter)
+	if !ok {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
+	defer cancel()
+	got, err := w.CountApps(ctx, n)
+	if err != nil {
+		return []string{err.Error()}
+	}
+	want := appsOfRegions(l.Truth)
+	for _, r := range slices.Sorted(maps.Keys(want)) {
+		if got[r] < want[r] {
+			differs = append(differs, fmt.Sprintf("its copy of the directory has %d of %d apps in %s", got[r], want[r], r))
+		}
+	}
+	return differs
+}
+
+func appsOfRegions(truth Snapshot) map[fleet.Region]int {
+	apps := map[fleet.Region]int{}
+	for _, regions := range truth.Edges() {
+		for r := range regions {
+			apps[r]++
+		}
+	}
+	return apps
 }
 
 // lookups looks up apps at a node, and returns the differences from the truth.
@@ -192,12 +230,7 @@ func Listed(ctx context.Context, w World) error {
 }
 
 func unlisted(ctx context.Context, w World) error {
-	want := map[fleet.Region]int{}
-	for _, regions := range w.Truth().Snapshot().Edges() {
-		for r := range regions {
-			want[r]++
-		}
-	}
+	want := appsOfRegions(w.Truth().Snapshot())
 	for _, n := range w.Plan().Of(Global) {
 		d, err := w.Directory(ctx, n)
 		if err != nil {

@@ -189,3 +189,13 @@ func (c *Client) uncovered(end *routerv1.QueryEnd) error {
 	}
 	return errors.Join(errs...)
 }
+
+// CountApps returns how many apps a router's copy of the directory has in each region.
+func (c *Client) CountApps(ctx context.Context, router devfleet.Node) (map[fleet.Region]int, error) {
+	list, err := c.Router(router).ListRegions(ctx, &routerv1.ListRegionsRequest{})
+	apps := map[fleet.Region]int{}
+	for _, r := range list.GetRegions() {
+		apps[fleet.Region(r.GetRegion())] = int(r.GetApps())
+	}
+	return apps, err
+}

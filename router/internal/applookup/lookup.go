@@ -33,6 +33,7 @@ import (
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/directory"
+	"github.com/firebreak-dev/firebreak/router/internal/applookup/appstate"
 	"github.com/firebreak-dev/firebreak/router/internal/directorycopy"
 	"github.com/firebreak-dev/firebreak/router/internal/regionclient"
 	"github.com/firebreak-dev/firebreak/router/monitor/history"
@@ -64,44 +65,72 @@ type Finder struct {
 // NewFinder returns a Finder.
 func NewFinder(cfg Config) *Finder { return &Finder{cfg: cfg} }
 
+// Check returns an error if an app's name is invalid, the app is denied, or no region is known.
+func (f *Finder) Check(app fleet.App) error {
+	if err := app.Check(); err != nil {
+		return status.Error(codes.InvalidArgument, err.Error())
+	}
+	if err := f.cfg.CheckDenied(app); err != nil {
+		return err
+	}
+	if len(f.cfg.Directory.Counted()) == 0 {
+		return directorycopy.ErrNoRegion
+	}
+	return nil
+}
+
 // Lookup returns the regions that run an app.
 func (f *Finder) Lookup(ctx context.Context, req *routerv1.LookupRequest) (*routerv1.LookupResponse, error) {
 	app := fleet.App(req.GetApp())
-	if err := app.Check(); err != nil {
-		return nil, status.Error(codes.InvalidArgument, err.Error())
-	}
-	if err := f.cfg.CheckDenied(app); err != nil {
+	if err := f.Check(app); err != nil {
 		return nil, err
 	}
 	statuses := f.cfg.Directory.AppStatuses(app)
-	if len(statuses) == 0 {
-		return nil, directorycopy.ErrNoRegion
+	p := plan.ForLookup(statuses)
+	parts := p.NotAsked
+	machines := map[fleet.Region]int{}
+	var newestEnd time.Time
+	for _, a := range f.askUnproven(ctx, app, p.Ask, directory.Lists(statuses)) {
+		parts = append(parts, a.Part)
+		machines[a.Part.Region] = a.Machines
+		if a.NewestEnd.After(newestEnd) {
+			newestEnd = a.NewestEnd
+		}
 	}
-	resp := &routerv1.LookupResponse{}
+	parts = plan.RecheckPruned(parts, newestEnd, f.cfg.Now().Time())
+	_, ever := f.cfg.Directory.Age()
+	return f.answer(statuses, machines, parts, len(statuses) > 0 && coverage.Complete(parts, ever)), nil
+}
+
+// Collect is Lookup for a caller that needs the machines too. It asks the regions only through a watch.
+func (f *Finder) Collect(ctx context.Context, r appstate.Router, app fleet.App, hello *routerv1.WatchHello) (*routerv1.LookupResponse, *appstate.State, error) {
+	if err := f.Check(app); err != nil {
+		return nil, nil, err
+	}
+	statuses := f.cfg.Directory.AppStatuses(app)
+	state, err := appstate.Collect(ctx, r, string(app), hello, statuses)
+	if err != nil {
+		return nil, nil, err
+	}
+	machines := map[fleet.Region]int{}
+	for _, c := range state.Found { // in any order
+		if c.GetCurrent() {
+			machines[fleet.Region(c.Region)]++
+		}
+	}
+	return f.answer(statuses, machines, state.Parts, state.Complete), state, nil
+}
+
+// answer lists the regions in which the directory has an app, and those that have shown machines of it.
+func (f *Finder) answer(statuses []directory.AppStatus, machines map[fleet.Region]int, parts []coverage.Part, complete bool) *routerv1.LookupResponse {
+	resp := &routerv1.LookupResponse{Coverage: coverage.Protos(parts), Complete: complete}
 	for _, st := range statuses {
+		st.Class = cmp.Or(st.Class, appreport.Class(bits.Len64(uint64(max(machines[st.Region], 0)))))
 		if st.Class > 0 {
 			resp.Regions = append(resp.Regions, foundIn(st))
 		}
 	}
-	p := plan.ForLookup(statuses)
-	parts := p.NotAsked
-	var newestEnd time.Time
-	for _, a := range f.askUnproven(ctx, app, p.Ask, directory.Lists(statuses)) {
-		parts = append(parts, a.Part)
-		if a.NewestEnd.After(newestEnd) {
-			newestEnd = a.NewestEnd
-		}
-		if a.Machines > 0 {
-			st, _ := f.cfg.Directory.AppStatus(a.Part.Region, "")
-			st.Region = a.Part.Region // it may have been removed meanwhile
-			st.Class = appreport.Class(bits.Len64(uint64(a.Machines)))
-			resp.Regions = append(resp.Regions, foundIn(st))
-		}
-	}
-	parts = plan.RecheckPruned(parts, newestEnd, f.cfg.Now().Time())
-	here, ever := f.cfg.Directory.Age()
-	resp.Coverage = coverage.Protos(parts)
-	resp.Complete = coverage.Complete(parts, ever)
+	here, _ := f.cfg.Directory.Age()
 	resp.DirectoryAgeMs = directorycopy.AgeMS(here)
 	for _, found := range resp.GetRegions() {
 		low, _ := appreport.Class(found.GetClass()).Bounds()
@@ -109,7 +138,7 @@ func (f *Finder) Lookup(ctx context.Context, req *routerv1.LookupRequest) (*rout
 	}
 	f.sortByLocality(resp.Regions)
 	f.cfg.Lookups.WithLabelValues(strconv.FormatBool(resp.Complete)).Inc()
-	return resp, nil
+	return resp
 }
 
 // Statuses returns each region's status for an app. If the directory has the app nowhere, a region is
@@ -150,24 +179,29 @@ func (f *Finder) askUnproven(ctx context.Context, app fleet.App, regions []fleet
 	if len(regions) == 0 {
 		return nil
 	}
+	if !listed {
+		ctx = regionclient.Unlisted(ctx)
+	}
+	at, limited := ctx.Deadline()
+	hurried := limited && time.Until(at) < lookupTime
 	ctx, cancel := context.WithTimeout(ctx, lookupTime)
 	defer cancel()
 	out := make([]plan.LookupAnswer, len(regions))
 	var wg sync.WaitGroup
 	for i, region := range regions {
-		wg.Go(func() { out[i] = f.askOneUnproven(ctx, app, region, listed) })
+		wg.Go(func() { out[i] = f.askOneUnproven(ctx, app, region, listed, hurried) })
 	}
 	wg.Wait()
 	return out
 }
 
-func (f *Finder) askOneUnproven(ctx context.Context, app fleet.App, region fleet.Region, listed bool) plan.LookupAnswer {
+func (f *Finder) askOneUnproven(ctx context.Context, app fleet.App, region fleet.Region, listed, hurried bool) plan.LookupAnswer {
 	c := f.cfg.Regions.Client(region)
 	if a, ok := c.CachedAnswer(app); ok && (listed || !a.SaysNone()) { // the app may have been published since
 		return a
 	}
 	st, _ := f.cfg.Directory.AppStatus(region, app)
-	if !c.AllowUnprovenLookup() {
+	if !c.AllowUnprovenLookup(ctx) {
 		st = st.Unasked()
 		st.Part.Region, st.Part.State = region, coverage.PrunedStale
 		st.Part.Detail = "not queried: the router's rate limit for lookups in this region was reached"
@@ -186,10 +220,16 @@ func (f *Finder) askOneUnproven(ctx context.Context, app fleet.App, region fleet
 	if a.SaysNone() && st.MayPrune() {
 		a.Part.State = coverage.Pruned // the directory was right
 	}
-	if got.Code != codes.Canceled {
+	if holdsForOthers(got, hurried) {
 		c.CacheAnswer(app, a)
 	}
 	return a
+}
+
+// holdsForOthers reports whether other callers may get the same answer. hurried says that this caller
+// has allowed less than lookupTime.
+func holdsForOthers(got regionclient.Answer, hurried bool) bool {
+	return !got.Skipped && got.Code != codes.Canceled && (!hurried || got.Part.State != coverage.Timeout)
 }
 
 // sortByLocality sorts the regions of the router's own locality first and draining regions

@@ -9,10 +9,9 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/home"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
-	"github.com/firebreak-dev/firebreak/router/internal/applookup/appstate"
 	"github.com/firebreak-dev/firebreak/router/internal/directorycopy"
 	"github.com/firebreak-dev/firebreak/router/plan"
 )
@@ -56,20 +55,12 @@ func (s *Service) lookup(ctx context.Context, req *routerv1.LookupRequest) (*rou
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	// A silent region must not use up the time before the others have sent their machines.
-	short, cancelShort := context.WithTimeout(ctx, limit/2)
-	defer cancelShort()
-	resp, err := s.cfg.Apps.Lookup(short, req)
-	if err != nil {
-		return nil, err
-	}
-	state, err := appstate.Collect(ctx, s, req.GetApp(), false)
+	hello := &routerv1.WatchHello{Client: "lookup", Home: req.GetHome(), Failover: req.GetFailover()}
+	resp, state, err := s.cfg.Apps.Collect(ctx, s, fleet.App(req.GetApp()), hello)
 	if err != nil {
 		return nil, err
 	}
 	resp.Pool = state.Pool(req, s.cfg.Directory.RegionInfos())
-	resp.Complete = state.Complete // the answer is only as good as the pool
-	resp.Coverage = coverage.Protos(state.Parts)
 	return resp, nil
 }
 

@@ -24,6 +24,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/spelling"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/internal/applookup/appstate"
 	"github.com/firebreak-dev/firebreak/router/internal/directorycopy"
 	"github.com/firebreak-dev/firebreak/router/internal/regionclient"
 	"github.com/firebreak-dev/firebreak/router/monitor/history"
@@ -46,6 +47,14 @@ func (v webRouter) Snapshot(ctx context.Context, after uint64) (*overview.Snapsh
 // Lookup implements [web.Router]. HTTP has no limit on the size of an answer.
 func (v webRouter) Lookup(ctx context.Context, req *routerv1.LookupRequest) (*routerv1.LookupResponse, error) {
 	return v.lookup(ctx, req)
+}
+
+// CheckApp implements [web.Router].
+func (v webRouter) CheckApp(app fleet.App) error { return v.cfg.Apps.Check(app) }
+
+// Collect implements [web.Router].
+func (v webRouter) Collect(ctx context.Context, app fleet.App, newest bool) (*routerv1.LookupResponse, *appstate.State, error) {
+	return v.cfg.Apps.Collect(ctx, v, app, &routerv1.WatchHello{Client: "http", Newest: newest})
 }
 
 // AppHealth implements [web.Router].

@@ -27,6 +27,7 @@ type Answer struct {
 	NewestEnd time.Time // when the newest ended machine of the app ended there; zero for none
 	Message   any       // response to another call than Query: see AskStatus
 	Code      codes.Code
+	Skipped   bool // a limit of the router has kept the request from the region
 	gaveUp    bool // the gateway itself has said that the request takes too long
 }
 
@@ -65,10 +66,10 @@ func (c *Client) ask(ctx context.Context, try request) (a Answer) {
 	case limits.inFlight <- struct{}{}:
 		defer func() { <-limits.inFlight }()
 	default:
-		return failed(coverage.Refused, "too many requests to this region are in progress")
+		return skipped(coverage.Refused, "too many requests to this region are in progress")
 	}
 	if !c.allow(limits) {
-		return failed(coverage.Unreachable, "skipped for now after several failures in a row")
+		return skipped(coverage.Unreachable, "skipped for now after several failures in a row")
 	}
 	begun := c.now()
 	a = c.askGateways(ctx, try)
@@ -235,6 +236,12 @@ func fromRegion(c *clusterv1.Coverage, asked time.Time) coverage.Part {
 
 func failed(s coverage.State, detail string) Answer {
 	return Answer{Part: coverage.Part{State: s, Detail: detail}, Code: codes.Unavailable}
+}
+
+func skipped(s coverage.State, detail string) Answer {
+	a := failed(s, detail)
+	a.Skipped = true
+	return a
 }
 
 // classify converts the error of a call to an answer with the matching coverage.

@@ -13,19 +13,34 @@ import (
 )
 
 // bulkhead has the limits of one kind of request to a region. The router's own requests have one
-// and users' queries another, so that no dashboard can make a lookup wait or fail.
+// and users' queries another, so that no dashboard can make a lookup wait or fail. A third is for
+// names that anyone can make up: see Unlisted.
 type bulkhead struct {
 	inFlight chan struct{} // one element per running request, at most maxAsks
 	hedges   *rate.Limiter
-	breaker  plan.Breaker // guarded by Client.mu
+	lookups  *rate.Limiter // see Client.AllowUnprovenLookup
+	breaker  plan.Breaker  // guarded by Client.mu
 }
 
 func newBulkhead() *bulkhead {
-	return &bulkhead{inFlight: make(chan struct{}, maxAsks), hedges: rate.NewLimiter(hedgeRate, hedgeBurst)}
+	return &bulkhead{
+		inFlight: make(chan struct{}, maxAsks), hedges: rate.NewLimiter(hedgeRate, hedgeBurst), lookups: rate.NewLimiter(lookupRate, lookupBurst),
+	}
+}
+
+type unlistedKey struct{}
+
+// Unlisted returns a context for questions about an app that the directory has nowhere. They neither
+// fill the limits of other requests, nor open their circuit breakers.
+func Unlisted(ctx context.Context) context.Context {
+	return context.WithValue(ctx, unlistedKey{}, true)
 }
 
 // bulkheadOf returns the limits of a request.
 func (c *Client) bulkheadOf(ctx context.Context) *bulkhead {
+	if ctx.Value(unlistedKey{}) != nil {
+		return c.unlisted
+	}
 	if ownquery.Marked(ctx) {
 		return c.own
 	}

@@ -99,3 +99,27 @@ func TestLateLookupsAndQueriesAtASilentGatewayAreHedged(t *testing.T) {
 		}
 	})
 }
+
+func TestUnlistedNamesNeitherFillNorTripTheLimitsOfOthers(t *testing.T) {
+	for _, other := range []func(context.Context) context.Context{ownquery.Mark, context.WithoutCancel} {
+		for _, after := range []time.Duration{0, 5 * time.Second} { // their slots are full, or their breaker is open
+			synctest.Test(t, func(t *testing.T) {
+				c := twoGateways(time.Hour)
+				unlisted := Unlisted(ownquery.Mark(t.Context()))
+				for range maxAsks {
+					go askSlowly(unlisted, c, time.Hour, codes.OK)
+				}
+				time.Sleep(after)
+				synctest.Wait()
+				for c.AllowUnprovenLookup(unlisted) {
+				}
+				if a := c.ask(unlisted, nil); !a.Skipped {
+					t.Errorf("after %v, another unlisted name: %v", after, a.Part)
+				}
+				if got, _ := askSlowly(other(t.Context()), c, 0, codes.OK); got != coverage.Live || !c.AllowUnprovenLookup(t.Context()) {
+					t.Errorf("after %v, another request is %v, or has no token", after, got)
+				}
+			})
+		}
+	}
+}

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/zeebo/xxh3"
-	"golang.org/x/time/rate"
 	"google.golang.org/grpc"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -49,8 +48,7 @@ type Client struct {
 	ping    func(ctx context.Context, g Gateway, within time.Duration) bool
 
 	// Set by newClient; safe for concurrent use.
-	own, users      *bulkhead
-	unprovenLookups *rate.Limiter // of apps that the directory cannot rule out
+	own, users, unlisted *bulkhead
 
 	mu          sync.Mutex // guards the fields below; never held during I/O
 	conns       map[string]*grpc.ClientConn
@@ -67,7 +65,7 @@ func newClient(c *Client) *Client {
 	c.failed = map[string]instant.Instant{}
 	c.own = newBulkhead()
 	c.users = newBulkhead()
-	c.unprovenLookups = rate.NewLimiter(lookupRate, lookupBurst)
+	c.unlisted = newBulkhead()
 	return c
 }
 
@@ -201,12 +199,12 @@ func (c *Client) allow(b *bulkhead) bool {
 	return !c.own.breaker.Open(c.now()) && b.breaker.Allow(c.now())
 }
 
-// recordOutcome tells the circuit breaker the outcome of a request. A success closes both
+// recordOutcome tells the circuit breaker the outcome of a request. A success closes all
 // breakers.
 func (c *Client) recordOutcome(b *bulkhead, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, each := range []*bulkhead{c.own, c.users} {
+	for _, each := range []*bulkhead{c.own, c.users, c.unlisted} {
 		if ok || each == b {
 			each.breaker.Record(ok, c.now(), rand.Float64())
 		}
@@ -235,7 +233,9 @@ func (c *Client) hedgeAfter() time.Duration {
 
 // AllowUnprovenLookup reports whether the rate limit lets one more lookup through, for an app that
 // the directory cannot rule out in the region.
-func (c *Client) AllowUnprovenLookup() bool { return c.unprovenLookups.Allow() }
+func (c *Client) AllowUnprovenLookup(ctx context.Context) bool {
+	return c.bulkheadOf(ctx).lookups.Allow()
+}
 
 // CachedAnswer returns the region's recent answer to a lookup of an app, if there is one.
 func (c *Client) CachedAnswer(app fleet.App) (plan.LookupAnswer, bool) {

@@ -16,22 +16,18 @@ import (
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/directory"
 	"github.com/firebreak-dev/firebreak/router/internal/mergedfetch"
 	"github.com/firebreak-dev/firebreak/router/internal/regionclient"
 	"github.com/firebreak-dev/firebreak/router/plan"
 )
 
-// queryMerged fetches the rows that the statement needs, and runs it once.
-func (e *Executor) queryMerged(caller context.Context, req *routerv1.QueryRequest, p plan.Plan, policy plan.Policy, u *queryResult) (mergedfetch.Input, error) {
-	ctx, cancel := withQueryTime(caller, req.GetTimeoutMs())
-	defer cancel()
+// queryMerged fetches the rows that the statement needs, and runs it once. ctx limits the wait for the regions.
+func (e *Executor) queryMerged(ctx, caller context.Context, req *routerv1.QueryRequest, p plan.Plan, policy plan.Policy, u *queryResult) (mergedfetch.Input, error) {
 	args := sqlvalue.FromRow(&clusterv1.Row{Values: req.GetArgs()})
 	in, err := e.fetcher.Fetch(ctx, mergedfetch.Query{
 		SQL: req.GetSql(), Args: args, Scope: p, Policy: policy,
-		Prune: func(region fleet.Region, app fleet.App) (coverage.Part, bool) {
-			st, known := e.cfg.Directory.AppStatus(region, app)
-			return st.Part, known && st.Part.State == coverage.Pruned
-		},
+		Prune: newPrune(e.cfg.Directory.AppStatuses),
 		Ask: func(ctx context.Context, region fleet.Region, r *mergedfetch.Request) mergedfetch.Answer {
 			ask := &regionv1.QueryRequest{
 				Sql: r.SQL, Args: sqlvalue.ToRow(r.Args).GetValues(), App: cmp.Or(req.GetApp(), string(r.App)), TimeoutMs: millisecondsLeft(ctx),
@@ -52,6 +48,23 @@ func (e *Executor) queryMerged(caller context.Context, req *routerv1.QueryReques
 	}
 	maxRows := int(min(req.GetMaxRows(), math.MaxInt32))
 	return in, e.runStatement(caller, req, mergedsql.Statement{SQL: req.GetSql(), Args: args, Tables: in.Tables, MaxRows: maxRows}, u)
+}
+
+// newPrune returns mergedfetch.Query.Prune for one statement. If the directory has an app nowhere, it
+// rules out no region: the app may be new.
+func newPrune(statusesOf func(fleet.App) []directory.AppStatus) func(fleet.Region, fleet.App) (coverage.Part, bool) {
+	known := map[fleet.App][]directory.AppStatus{}
+	return func(region fleet.Region, app fleet.App) (coverage.Part, bool) {
+		if known[app] == nil {
+			known[app] = statusesOf(app)
+		}
+		for _, st := range known[app] {
+			if st.Region == region {
+				return st.Part, st.Part.State == coverage.Pruned && directory.Lists(known[app])
+			}
+		}
+		return coverage.Part{}, false
+	}
 }
 
 // runStatement runs a statement at the router, and sends its result. The request's timeout begins

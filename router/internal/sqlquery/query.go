@@ -66,7 +66,9 @@ func (e *Executor) Query(caller context.Context, req *routerv1.QueryRequest, sen
 	if err != nil {
 		return err
 	}
-	p, listAge, err := e.planQuery(caller, req)
+	ctx, cancel := withQueryTime(caller, req.GetTimeoutMs())
+	defer cancel()
+	p, listAge, err := e.planQuery(ctx, req)
 	if err != nil {
 		return err
 	}
@@ -78,13 +80,13 @@ func (e *Executor) Query(caller context.Context, req *routerv1.QueryRequest, sen
 	end := &routerv1.QueryEnd{}
 	if req.GetMerged() {
 		var in mergedfetch.Input
-		in, err = e.queryMerged(caller, req, p, policy, u)
+		in, err = e.queryMerged(ctx, caller, req, p, policy, u)
 		end.Notices = in.Notices
 		if in.Named {
 			listAge = 0
 		}
 	} else {
-		err = e.queryEach(caller, req, p, policy, u)
+		err = e.queryEach(ctx, caller, req, p, policy, u)
 	}
 	if err != nil {
 		return err
@@ -104,10 +106,9 @@ func (e *Executor) Query(caller context.Context, req *routerv1.QueryRequest, sen
 	return u.end(end)
 }
 
-// queryEach runs the statement in each region, and then the reduce statement, if there is one.
-func (e *Executor) queryEach(caller context.Context, req *routerv1.QueryRequest, p plan.Plan, policy plan.Policy, u *queryResult) error {
-	ctx, cancel := withQueryTime(caller, req.GetTimeoutMs())
-	defer cancel()
+// queryEach runs the statement in each region, and then the reduce statement, if there is one. ctx limits
+// the wait for the regions.
+func (e *Executor) queryEach(ctx, caller context.Context, req *routerv1.QueryRequest, p plan.Plan, policy plan.Policy, u *queryResult) error {
 	u.parts = p.NotAsked
 	if err := e.fanOut(ctx, req, p.Ask, policy, u); err != nil {
 		return err
@@ -147,7 +148,7 @@ func checkQuery(req *routerv1.QueryRequest) (plan.Policy, error) {
 
 // planQuery decides which regions to ask. It also returns the age of the list of regions on
 // which the answer rests; that is 0 if the caller named the regions.
-func (e *Executor) planQuery(caller context.Context, req *routerv1.QueryRequest) (plan.Plan, time.Duration, error) {
+func (e *Executor) planQuery(ctx context.Context, req *routerv1.QueryRequest) (plan.Plan, time.Duration, error) {
 	_, ever := e.cfg.Directory.Age()
 	names := e.cfg.Directory.Names()
 	if len(names) == 0 {
@@ -163,7 +164,8 @@ func (e *Executor) planQuery(caller context.Context, req *routerv1.QueryRequest)
 		if err := e.cfg.CheckDenied(app); err != nil {
 			return plan.Plan{}, 0, err
 		}
-		ctx, cancel := withQueryTime(caller, req.GetTimeoutMs())
+		at, _ := ctx.Deadline()
+		ctx, cancel := context.WithTimeout(ctx, time.Until(at)/2) // a silent region must leave time for the others' rows
 		defer cancel()
 		return plan.ForApp(e.cfg.AppStatuses(ctx, app)), ever, nil
 	case *routerv1.QueryRequest_Region:

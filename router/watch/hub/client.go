@@ -9,6 +9,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/watch"
 	"github.com/firebreak-dev/firebreak/router/watch/canary"
@@ -47,7 +48,9 @@ type Client struct {
 	hub        *Hub
 	id         watch.Subscriber
 	role       watch.Role
+	name       string // see Connection.Name
 	home       fleet.Region
+	place      endpoint.Place
 	part       canary.Part
 	inbox      *inbox
 	scope      *scope // nil unless the client watches only the apps that it serves
@@ -88,7 +91,9 @@ func (h *Hub) Join(conn Connection) *Client {
 	}
 	hello.Home, hello.Failover = homeOf(conn.Hello)
 	hello.Part = partOf(conn)
+	c.name = conn.Name
 	c.home = hello.Home
+	c.place = endpoint.PlaceOf(&routerv1.Place{Home: conn.Hello.GetHome(), Failover: conn.Hello.GetFailover()})
 	c.part = hello.Part
 	c.flagsPart = c.part == canary.Abroad
 	if c.part == canary.AtHome {

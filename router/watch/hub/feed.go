@@ -1,6 +1,8 @@
 package hub
 
 import (
+	"maps"
+
 	"golang.org/x/time/rate"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -9,9 +11,12 @@ import (
 )
 
 // Limits of the apps that are watched in a region although the directory does not have them there.
+// Names that it has nowhere count apart, and also for each client: anyone can make them up.
 const (
 	unprovenRate  = 100 // a second
 	unprovenBurst = 200
+	clientRate    = 25
+	clientBurst   = 100
 )
 
 // Feed is the watch of one region, for all clients. The caller keeps a stream to a gateway, and
@@ -26,6 +31,8 @@ type Feed struct {
 	core     *watch.Region
 	inboxes  map[watch.Subscriber]*inbox
 	unproven *rate.Limiter
+	unlisted *rate.Limiter
+	askers   map[string]*rate.Limiter // each client's part of unlisted, by Connection.Name
 }
 
 // NewFeed returns the feed of a region, with the last known machines of an earlier run. It calls
@@ -34,6 +41,7 @@ func (h *Hub) NewFeed(name fleet.Region, known []watch.LastKnown, updated func()
 	f := &Feed{
 		hub: h, name: name, updated: updated, mu: h.cfg.NewLock(), core: watch.NewRegion(name),
 		inboxes: map[watch.Subscriber]*inbox{}, unproven: rate.NewLimiter(unprovenRate, unprovenBurst),
+		unlisted: rate.NewLimiter(unprovenRate, unprovenBurst), askers: map[string]*rate.Limiter{},
 	}
 	if !h.cfg.NoCanary {
 		f.core.UseCanaries()
@@ -142,8 +150,31 @@ func (f *Feed) interests() (watched, limit int) {
 func (f *Feed) mayWatchUnproven(app fleet.App) (may bool) {
 	now := f.hub.cfg.Now()
 	f.Read(func(core *watch.Region) {
-		room := max(core.MaxInterests()/2, appsOfAnyGateway) // the rest is for apps that the directory has there
-		may = core.Watches(app) || core.AppCount() < room && f.unproven.AllowN(now.MonoTime(), 1)
+		may = core.Watches(app) || core.AppCount() < unprovenRoom(core) && f.unproven.AllowN(now.MonoTime(), 1)
 	})
 	return may
 }
+
+// mayWatchUnlisted is mayWatchUnproven for a name that a client has asked for, and that the directory has
+// nowhere. Such names leave some room for the other apps.
+func (f *Feed) mayWatchUnlisted(app fleet.App, client string) (may bool) {
+	now := f.hub.cfg.Now().MonoTime()
+	f.Read(func(core *watch.Region) {
+		may = core.Watches(app)
+		if may || core.AppCount() >= unprovenRoom(core)-unprovenBurst {
+			return
+		}
+		own := f.askers[client]
+		if own == nil {
+			maps.DeleteFunc(f.askers, func(_ string, l *rate.Limiter) bool { return l.TokensAt(now) >= clientBurst })
+			own = rate.NewLimiter(clientRate, clientBurst)
+			f.askers[client] = own
+		}
+		may = own.TokensAt(now) >= 1 && f.unlisted.AllowN(now, 1) && own.AllowN(now, 1)
+	})
+	return may
+}
+
+// unprovenRoom returns up to how many watched apps a region takes unproven ones. The rest is for apps
+// that the directory has there.
+func unprovenRoom(core *watch.Region) int { return max(core.MaxInterests()/2, appsOfAnyGateway) }

@@ -3,6 +3,7 @@ package hub_test
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -28,19 +29,34 @@ type router struct {
 	empty  bool // the directory proves that the region has no app
 
 	draining, homeOnly bool
+
+	ams *hub.Feed // if set, a second region, in which the directory has all apps whose names begin with app-
 }
 
 func newRouter(t *testing.T) *router {
 	r := &router{t: t, now: instant.Of(time.Unix(1_700_000_000, 0), time.Hour)}
 	r.Hub = hub.New(hub.Config{
 		Directory: r, Now: func() instant.Instant { return r.now }, Reschedule: func() {},
-		Feed: func(fleet.Region) *hub.Feed { return r.feed }, DeniedApps: func() []string { return r.denied },
+		Feed: r.feedOf, DeniedApps: func() []string { return r.denied },
 	})
 	r.feed = r.NewFeed("iad", nil, func() {})
 	return r
 }
 
-func (*router) Regions() []fleet.Region       { return []fleet.Region{"iad"} }
+func (r *router) feedOf(region fleet.Region) *hub.Feed {
+	if region == "ams" && r.ams != nil {
+		return r.ams
+	}
+	return r.feed
+}
+
+func (r *router) Regions() []fleet.Region {
+	if r.ams != nil {
+		return []fleet.Region{"ams", "iad"}
+	}
+	return []fleet.Region{"iad"}
+}
+
 func (*router) Apps(fleet.Region) []fleet.App { return []fleet.App{"web"} }
 func (*router) AppCount(fleet.Region) int     { return 1 }
 func (*router) ListAge() time.Duration        { return 0 }
@@ -49,7 +65,9 @@ func (r *router) AppStatus(region fleet.Region, app fleet.App) (directory.AppSta
 	status := directory.AppStatus{Region: region, Part: coverage.Part{Region: region, State: coverage.PrunedStale}}
 	status.Draining = r.draining
 	status.HomeOnly = r.homeOnly
-	if r.empty {
+	if region == "ams" && r.ams != nil && strings.HasPrefix(string(app), "app-") {
+		status.Class = 1
+	} else if r.empty {
 		status.Part.State = coverage.Pruned
 	} else if app == "web" {
 		status.Class = 1
@@ -188,22 +206,33 @@ func TestANewAppDoesNotWaitForACanaryOfOtherApps(t *testing.T) {
 	}
 }
 
+func names(prefix string, n int) (out []string) {
+	for i := range n {
+		out = append(out, fmt.Sprint(prefix, "-", i))
+	}
+	return out
+}
+
 func TestUnprovenAppsAreWatchedAtALimitedRate(t *testing.T) {
 	r := newRouter(t)
-	var apps []string
-	for i := range 500 {
-		apps = append(apps, fmt.Sprint("app-", i))
+	r.ams = r.NewFeed("ams", nil, func() {})
+	for _, scanner := range []string{"s1", "s2", "s3"} {
+		r.join(scanner, &routerv1.WatchHello{}, names(scanner, 500)...)
 	}
-	c := r.join("p1", &routerv1.WatchHello{}, apps...)
-	if got := r.watched(); got != 200 {
-		t.Errorf("%d apps are watched at once, want the burst of 200", got)
+	unlisted := r.watched()
+	if unlisted != 200 {
+		t.Errorf("%d names are watched that the directory has nowhere, want the burst of 200", unlisted)
+	}
+	c := r.join("p1", &routerv1.WatchHello{}, names("app", 500)...)
+	if got := r.watched() - unlisted; got != 200 {
+		t.Errorf("%d apps of ams are watched at once, want their own burst of 200", got)
 	}
 	r.now = r.now.Add(hub.TickEvery)
-	if err := c.Tick(); err != nil || r.watched() != 250 {
+	if err := c.Tick(); err != nil || r.watched()-unlisted != 250 {
 		t.Errorf("%d apps after half a second, want 50 more: %v", r.watched(), err)
 	}
 	r.join("p2", &routerv1.WatchHello{}, "web")
-	if got := r.watched(); got != 251 {
+	if got := r.watched() - unlisted; got != 251 {
 		t.Errorf("%d apps, want one more: the limit is not for an app that the directory has", got)
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/router/watch"
 )
 
@@ -17,8 +16,6 @@ const routedPatience = 2 * time.Second
 // scope narrows a watch of all apps to those of the home, and those with a route. The router keeps no
 // history for this: a client adds by name each app that it still serves.
 type scope struct {
-	place endpoint.Place // constant
-
 	states    map[fleet.Region]watch.RoutedState // of the lists that the client watches, as last seen
 	waitUntil time.Duration                      // end of routedPatience, by the monotonic clock
 }
@@ -29,11 +26,7 @@ func newScope(conn Connection) *scope {
 	if conn.OnlyHome || !hello.GetAllApps() || !hello.GetServedOnly() {
 		return nil
 	}
-	s := &scope{place: endpoint.Place{Home: hello.GetHome()}, states: map[fleet.Region]watch.RoutedState{}}
-	if hello.GetFailover() != nil {
-		s.place.Failover = append([]string{}, hello.GetFailover().GetRegions()...)
-	}
-	return s
+	return &scope{states: map[fleet.Region]watch.RoutedState{}}
 }
 
 // updateScope follows the regions' lists of routed apps. It reports whether the client has all routed
@@ -80,7 +73,7 @@ func (c *Client) followRouted(region fleet.Region) (state watch.RoutedState) {
 
 // mayUse is safe for concurrent use.
 func (c *Client) mayUse(region fleet.Region) bool {
-	return c.scope.place.MayUse(string(region), c.appStatus(region, "").HomeOnly)
+	return c.place.MayUse(string(region), c.appStatus(region, "").HomeOnly)
 }
 
 // takesAll reports whether a client that watches all apps gets every app of a region.

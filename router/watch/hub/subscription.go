@@ -20,14 +20,22 @@ func (c *Client) add(app fleet.App, byName bool) {
 	}
 	c.session.AddApp(app, c.hub.cfg.Now())
 	c.inbox.addApp(app)
-	if byName && !directory.Lists(c.appStatuses(app)) {
-		c.session.AskRegions(app, slices.DeleteFunc(slices.Clone(c.regions()), c.leavesOut))
+	starts := c.inbox.allApps && !c.session.HasSentAllApps() // it is ready only once every app is covered
+	if byName && !starts && !directory.Lists(c.appStatuses(app)) {
+		c.session.AskRegions(app, c.regionsToAsk())
 		delete(c.resumeFrom, app) // the directory's proof may end the client's machines before a region answers
 	}
 	c.hub.Canaries(func(core *canary.Core) { core.AddApp(c.id, app) })
 	for _, region := range c.regions() {
 		c.updateSubscription(region, app)
 	}
+}
+
+// regionsToAsk returns the regions whose machines the client may use. One that has no home, and does not
+// follow the regions' settings, is no proxy: it shows every machine.
+func (c *Client) regionsToAsk() []fleet.Region {
+	isProxy := c.home != "" || c.regionList.wanted
+	return slices.DeleteFunc(slices.Clone(c.regions()), func(r fleet.Region) bool { return c.leavesOut(r) || isProxy && !c.mayUse(r) })
 }
 
 func (c *Client) remove(app fleet.App) {
@@ -64,7 +72,7 @@ func (c *Client) updateSubscription(region fleet.Region, app fleet.App) {
 		return
 	}
 	st := c.watchStatus(region, app)
-	switch c.session.UpdateStatus(app, st, func() bool { return c.hub.cfg.Feed(st.Region).mayWatchUnproven(app) }) {
+	switch c.session.UpdateStatus(app, st, func() bool { return c.mayWatch(st.Region, app) }) {
 	case watch.Subscribe:
 		c.subscribe(app, st)
 	case watch.Unsubscribe:
@@ -73,6 +81,14 @@ func (c *Client) updateSubscription(region fleet.Region, app fleet.App) {
 	if st.Class == 0 || c.scope != nil {
 		c.dropIfLeft(app)
 	}
+}
+
+// mayWatch applies the region's limit for an app that the directory does not have there.
+func (c *Client) mayWatch(region fleet.Region, app fleet.App) bool {
+	if c.session.IsUnlisted(app) {
+		return c.hub.cfg.Feed(region).mayWatchUnlisted(app, c.name)
+	}
+	return c.hub.cfg.Feed(region).mayWatchUnproven(app)
 }
 
 // endsAsking reports whether the directory has an app in a region by now, or has lost that region.

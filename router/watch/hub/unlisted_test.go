@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
@@ -73,21 +74,22 @@ func TestAnUnlistedAppGetsItsMachines(t *testing.T) {
 }
 
 func TestAScannerGetsIncompleteAnswersAndReachesTheRegionAtALimitedRate(t *testing.T) {
-	var names []string
-	for i := range 500 {
-		names = append(names, fmt.Sprint("app-", i))
-	}
-	p := newProxy(t, append(names, "web")...)
-	p.want("app-200", "incomplete, 0", 200)
+	p := newProxy(t, append(names("app", 500), "web")...)
+	p.want("app-100", "incomplete, 0", 100)
 	p.router.now = p.router.now.Add(hub.TickEvery)
 	if err := p.client.Tick(); err != nil {
 		t.Fatal(err)
 	}
-	p.want("app-499", "incomplete, 0", 250)
+	p.want("app-499", "incomplete, 0", 112)
 
 	p.router.empty = false // an app that the directory has does not queue
 	p.router.DirectoryChanged("iad", "web")
-	p.want("web", "incomplete, 0", 251)
+	p.want("web", "incomplete, 0", 113)
+
+	p.router.join("p2", &routerv1.WatchHello{}, "db")
+	if got := p.router.watched(); got != 114 {
+		t.Errorf("%d apps are watched, want the name of another client too", got)
+	}
 }
 
 // The app has ended while the proxy was away, and now the router cannot reach the region.
@@ -101,4 +103,40 @@ func TestTheDirectoryStillEndsTheOldMachinesOfAnUnlistedApp(t *testing.T) {
 	next.core = p.core
 	next.router.feed.Update(func(region *watch.Region) { region.Lost("no route", next.router.now) })
 	next.want("web", "incomplete, 0", 1)
+}
+
+// The region never answers.
+func TestOnlyRegionsThatTheProxyMayUseAreAsked(t *testing.T) {
+	for name, tc := range map[string]struct {
+		hello    *routerv1.WatchHello
+		homeOnly bool
+		asked    int
+	}{
+		"abroad":                    {&routerv1.WatchHello{Home: "ams"}, false, 1},
+		"outside the failover list": {&routerv1.WatchHello{Home: "ams", Failover: &routerv1.Regions{}}, false, 0},
+		"home-only, abroad":         {&routerv1.WatchHello{Home: "ams"}, true, 0},
+		"home-only, at home":        {&routerv1.WatchHello{Home: "iad"}, true, 1},
+		"home-only, without a home": {&routerv1.WatchHello{RegionList: true}, true, 0},
+		"home-only, for no proxy":   {&routerv1.WatchHello{}, true, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newProxy(t)
+			p.router.homeOnly = tc.homeOnly
+			p.client = p.router.join("p2", tc.hello, "web")
+			p.want("web", []string{"complete, 0", "waits"}[tc.asked], tc.asked)
+		})
+	}
+}
+
+// The region never answers.
+func TestAProxyOfAllAppsStartsWithoutAskingAboutItsSavedApps(t *testing.T) {
+	p := newProxy(t)
+	p.client = p.router.join("p2", &routerv1.WatchHello{AllApps: true}, names("ended", 3000)...)
+	p.want(fleet.AllApps, "complete, 0", 0)
+
+	if err := p.client.Handle(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_AddApp{AddApp: "new"}}); err != nil {
+		t.Fatal(err)
+	}
+	p.want("new", "waits", 1)
+	p.want(fleet.AllApps, "complete, 0", 1)
 }

@@ -26,6 +26,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/region"
 	"github.com/firebreak-dev/firebreak/router"
 	"github.com/firebreak-dev/firebreak/router/catalog"
@@ -44,6 +45,7 @@ type trafficFleet struct {
 	routerHTTP, regionHTTP string   // the region is iad
 	dns, xds               string
 	catalog                *catalog.Client
+	routerAPI              routerv1.RouterServiceClient
 }
 
 // newTrafficFleet publishes the machines of the cases, and waits until the catalog has them.
@@ -51,12 +53,14 @@ func newTrafficFleet(t *testing.T, home string, cases []trafficCase) *trafficFle
 	f := &trafficFleet{fleet: newFleet(t)}
 	g, _ := f.Global("g1")
 	operator := f.as(identity.Operator)
+	reports := 0 // one for each app in each region
 	for name, locality := range map[string]string{"iad": "near", "ams": "far", "ewr": "near", "ord": "near"} {
 		addRegion(t, name+" --generation 1-0000000000000007", words("--node "+g.GRPC, operator...)...)
 		w := f.workerWith(name, name+"-1", func(c *region.Config) { c.Globals, c.Locality, c.HTTP = []string{g.GRPC}, locality, "127.0.0.1:0" })
 		rows := ""
 		for _, c := range cases {
 			rows += c.rows(name)
+			reports += min(len(c.rows(name)), 1)
 		}
 		if got := run(t, rows, words("machine publish -f - --socket "+w.socket)...); !ok(got) {
 			t.Fatal(got)
@@ -79,6 +83,14 @@ func newTrafficFleet(t *testing.T, home string, cases []trafficCase) *trafficFle
 	}
 	f.Go(r.Run)
 	f.flags, f.routerHTTP = append(operator, "--router", r.Addresses().GRPC), r.Addresses().HTTP
+	f.routerAPI = f.RouterClient(r.Addresses().GRPC)
+	routertest.Eventually(t, reports, func() (n int) { // answers are partial while the directory has an app in only some regions
+		list, _ := f.routerAPI.ListRegions(t.Context(), &routerv1.ListRegionsRequest{})
+		for _, info := range list.GetRegions() {
+			n += int(info.GetApps())
+		}
+		return n
+	})
 	comesTo(t, func(o outcome) bool {
 		return ok(o) && strings.Count(o.out, `"near"`)+strings.Count(o.out, `"far"`) == 4
 	}, words("where ranks --json", f.flags...)...)

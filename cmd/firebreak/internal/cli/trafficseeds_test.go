@@ -13,8 +13,10 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint/poolview"
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/pooltest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
 	"github.com/firebreak-dev/firebreak/internal/testkit/seeded"
 	poolv1 "github.com/firebreak-dev/firebreak/proto/firebreak/pool/v1"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
 // seededCases returns apps with random machines, and without expected results.
@@ -42,7 +44,21 @@ func (f *trafficFleet) pool(t *testing.T, c trafficCase) *pooltest.Pool {
 	return p.Pools[name]
 }
 
-// checkSeeded checks that WatchPools, the catalog, xDS and explain give the same pools.
+// poolOfLookup returns the complete pool that the router gives for the edge's home.
+func (f *trafficFleet) poolOfLookup(t *testing.T, c trafficCase) *pooltest.Pool {
+	p := &pooltest.Pool{Endpoints: map[string]*poolv1.Endpoint{}}
+	routertest.Eventually(t, true, func() bool {
+		resp, _ := f.routerAPI.Lookup(t.Context(), &routerv1.LookupRequest{App: c.app, Home: f.catalog.Home(), Service: c.name(), Tag: c.tag})
+		p.Last = resp.GetPool()
+		return p.Last.GetComplete()
+	})
+	for _, e := range p.Last.GetEndpoints() {
+		p.Endpoints[e.GetMachine()] = e
+	}
+	return p
+}
+
+// checkSeeded checks that WatchPools, the catalog, xDS, Lookup and explain give the same pools.
 func (f *trafficFleet) checkSeeded(t *testing.T, cases []trafficCase) {
 	for _, c := range cases {
 		t.Run(c.app, func(t *testing.T) {
@@ -60,6 +76,10 @@ func (f *trafficFleet) checkSeeded(t *testing.T, cases []trafficCase) {
 			checkShares("xDS", f.sharesOfEnvoy(t, c))
 			if f.catalog.Home() != "" {
 				checkShares("explain", f.explainedShares(t, c, pool))
+				looked := f.poolOfLookup(t, c)
+				check("Lookup", looked.String(), c.want)
+				check("Lookup's no_machines", fmt.Sprint(looked.Last.GetNoMachines()), fmt.Sprint(pool.Last.GetNoMachines()))
+				checkShares("Lookup", looked.Shares())
 			}
 		})
 	}

@@ -147,14 +147,16 @@ func (f *directoryFleet) addApps(ctx context.Context, d time.Duration) error {
 		return err
 	}
 	report, err := openloop.Run(ctx, openloop.Config{Rate: newAppRate, Duration: d, All: true}, func(ctx context.Context, i uint64, _ time.Time) error {
-		app := fmt.Sprint("new-", i)
-		f.gateways[int(i)%len(f.gateways)].add(fleet.App(app))
-		return await(ctx, "a new app", func() error {
-			found, err := f.Router(f.router).Lookup(ctx, &routerv1.LookupRequest{App: app})
-			if err == nil && len(found.GetRegions()) == 0 {
-				err = errors.New("the router does not know it")
+		g := f.gateways[int(i)%len(f.gateways)]
+		apps := g.add(fleet.App(fmt.Sprint("new-", i)))
+		return await(ctx, "a new app", func() error { // a lookup would ask the regions
+			list, err := f.Router(f.router).ListRegions(ctx, &routerv1.ListRegionsRequest{})
+			for _, r := range list.GetRegions() {
+				if r.GetRegion() == string(g.node.Region) && r.GetApps() >= uint64(apps) {
+					return nil
+				}
 			}
-			return err
+			return errors.Join(err, errors.New("the router does not know it"))
 		})
 	})
 	if err != nil {

@@ -82,13 +82,15 @@ func runUntilRelease(ctx context.Context, r *bench.Run, all ...func(context.Cont
 }
 
 // add gives the region an app with one machine.
-func (g *playedGateway) add(app fleet.App) {
+// add reports a new app, and returns the number of apps.
+func (g *playedGateway) add(app fleet.App) int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.counts = maps.Clone(g.counts)
 	g.counts[app] = 1
 	close(g.changed)
 	g.changed = make(chan struct{})
+	return len(g.counts)
 }
 
 func (g *playedGateway) Status(context.Context, *regionv1.StatusRequest) (*regionv1.StatusResponse, error) {

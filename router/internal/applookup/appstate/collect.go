@@ -6,11 +6,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+	"github.com/firebreak-dev/firebreak/router/directory"
 )
 
 // Claim is a worker's claim of a machine, with its region.
@@ -33,11 +33,11 @@ var errCollected = status.Error(codes.Aborted, "all regions have sent their mach
 
 // Collect watches an app until all regions have sent their machines. If ctx ends
 // earlier, it returns the machines so far and marks the regions that have not sent all of
-// theirs. With newest, it also gets changes that no proxy has survived.
-func Collect(ctx context.Context, r Router, app string, newest bool) (*State, error) {
+// theirs. known is what the directory says about the app.
+func Collect(ctx context.Context, r Router, app string, hello *routerv1.WatchHello, known []directory.AppStatus) (*State, error) {
 	s := &State{Found: map[[3]string]Claim{}, statuses: map[string]*routerv1.RegionStatus{}}
 	whole, told := false, map[string]bool{}
-	err := Follow(ctx, r, app, &routerv1.WatchHello{Client: "http", Newest: newest}, func(resp *routerv1.WatchResponse) error {
+	err := Follow(ctx, r, app, hello, func(resp *routerv1.WatchResponse) error {
 		region := resp.GetRegion()
 		switch e := resp.GetEvent().(type) {
 		case *routerv1.WatchResponse_Machine:
@@ -62,15 +62,23 @@ func Collect(ctx context.Context, r Router, app string, newest bool) (*State, er
 	case ctx.Err() == nil:
 		return nil, err
 	}
-	self, err := r.Status(context.WithoutCancel(ctx), &routerv1.StatusRequest{}) // answered from memory
-	for _, info := range self.GetRegions() {
-		p := coverage.Part{Region: fleet.Region(info.GetRegion()), State: coverage.Live}
-		if !told[info.GetRegion()] {
-			p.State, p.Detail = coverage.Timeout, "it did not send all its machines in time: try again"
-		}
-		s.Parts = append(s.Parts, p)
+	for _, st := range known {
+		s.Parts = append(s.Parts, s.partSoFar(st, told[string(st.Region)], directory.Lists(known)))
 	}
-	return s, err
+	return s, nil
+}
+
+// partSoFar returns a region's coverage in a watch that was cut short. synced says that the region has sent
+// all its machines, and listed that the directory has the app somewhere.
+func (s *State) partSoFar(st directory.AppStatus, synced, listed bool) coverage.Part {
+	if last := s.statuses[string(st.Region)]; last != nil {
+		if p := coverage.FromProto(last.GetCoverage()); synced || p.State != coverage.Live {
+			return p
+		}
+	} else if listed && st.MayPrune() {
+		return st.Part
+	}
+	return coverage.Part{Region: st.Region, State: coverage.Timeout, Detail: "it did not send all its machines in time: try again"}
 }
 
 // Machines returns the machines with what is known of their regions, in no order.

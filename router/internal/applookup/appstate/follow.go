@@ -14,7 +14,6 @@ import (
 // Router is the part of the router's API that this package calls.
 type Router interface {
 	Watch(routerv1.RouterService_WatchServer) error
-	Status(context.Context, *routerv1.StatusRequest) (*routerv1.StatusResponse, error)
 }
 
 // Follow watches an app, or fleet.AllApps, and calls tell for each message, until ctx ends or tell returns an

@@ -5,6 +5,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint/poolview"
+	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	poolv1 "github.com/firebreak-dev/firebreak/proto/firebreak/pool/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
@@ -31,7 +32,11 @@ func (s *State) Pool(req *routerv1.LookupRequest, regions []*routerv1.RegionInfo
 	pool.Name = nameOf(req)
 	pool.App = req.GetApp()
 	pool.Complete = s.Complete
-	pool.NoMachines = s.Complete && !s.holdsMachines() && !slices.ContainsFunc(machines, counts)
+	usable, idle := s.countFor(q, machines)
+	pool.NoMachines = s.Complete && usable == 0
+	if len(pool.GetEndpoints()) == 0 {
+		pool.Idle = idle
+	}
 	pool.AgeMs = s.ageMS(machines)
 	return pool
 }
@@ -57,14 +62,28 @@ func counts(m endpoint.Machine) bool {
 	return candidate
 }
 
-// holdsMachines reports whether a trial or a denial keeps a machine out of the list.
-func (s *State) holdsMachines() bool {
-	for _, status := range s.statuses { // in any order
-		if status.GetHeld() > 0 {
-			return true
+// countFor counts the machines that the proxy may use, now or later, and those of them that are neither
+// candidates nor asleep. A trial or a denial may keep some out of the list.
+func (s *State) countFor(q poolview.Query, machines []endpoint.Machine) (usable, idle uint32) {
+	mayUse := func(region string, homeOnly bool) bool {
+		return q.Place.MayUse(region, homeOnly || slices.Contains(q.HomeOnly, region))
+	}
+	for region, status := range s.statuses { // in any order
+		if mayUse(region, false) {
+			usable += status.GetHeld()
+			idle += status.GetHeld()
 		}
 	}
-	return false
+	for _, m := range machines {
+		if !counts(m) || !mayUse(m.Region, trait.HomeOnly(m.GetMetadata())) {
+			continue
+		}
+		usable++
+		if _, candidate := m.Endpoint(); !candidate && !endpoint.IsAsleep(m.Machine) {
+			idle++
+		}
+	}
+	return usable, idle
 }
 
 // ageMS returns the age of the oldest part that has a machine, or of any part if none has one. It is at
