@@ -110,8 +110,10 @@ func (ch *checker) finish(err error) *routerv1.BatchAnswer {
 	if err != nil {
 		c.metrics.checks.WithLabelValues("failed").Inc()
 		c.cfg.Logger.Warn("the proxy's own health check (Alive) failed", "err", err)
-		text := cmp.Or(err.Error(), "no reason given")
-		answer.Failure = strings.ToValidUTF8(text[:min(len(text), maxFailure)], "?")
+		if !answer.Unchecked { // the router has lost this canary already, and must take it back when it returns
+			text := cmp.Or(err.Error(), "no reason given")
+			answer.Failure = strings.ToValidUTF8(text[:min(len(text), maxFailure)], "?")
+		}
 		return answer
 	}
 	c.metrics.checks.WithLabelValues("ok").Inc()

@@ -3,7 +3,6 @@ package edge_test
 import (
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/pooltest"
@@ -38,7 +37,7 @@ func TestAnEdgeServesItsSavedPoolsAndRoutesWithoutARouter(t *testing.T) {
 	await("unix:" + cfg.Pools.Socket)
 }
 
-func TestAProxyThatCrashesOnAChangeFailsItsTrial(t *testing.T) {
+func TestAProxyThatCrashesOnAChangeCountsAsLost(t *testing.T) {
 	t.Parallel()
 	r := routertest.StartScripted(t)
 	cfg := config(t, r)
@@ -68,7 +67,7 @@ func TestAProxyThatCrashesOnAChangeFailsItsTrial(t *testing.T) {
 	for answer != nil && answer.GetBatch() == 0 { // it only says that the edge has no canary now
 		answer = stream.Next().GetAnswer()
 	}
-	if !strings.Contains(answer.GetFailure(), "may have crashed") {
+	if !answer.GetUnchecked() || answer.GetFailure() != "" { // after a failure, the router would try the home's last proxy
 		t.Errorf("after the crash: %v", answer)
 	}
 }

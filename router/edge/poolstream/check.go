@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// crashCountsFor is how long a canary whose stream broke just after a change still fails checks. A proxy
-	// can crash before the check of that change begins.
+	// crashCountsFor is how long a canary whose stream broke just after a change still fails checks. The
+	// catalog would otherwise keep that change as a good one, before the router has taken it back.
 	crashCountsFor = time.Second
 
 	loadWithin = 1500 * time.Millisecond // catalog.Config.Loaded has 2 s

@@ -11,7 +11,8 @@
 // # As a canary
 //
 // A client that calls itself a canary gets a Check for each call of Server.Alive. The check hangs while
-// the client does not answer, and fails if the stream breaks. Other clients decide nothing.
+// the client does not answer, and fails if the stream breaks. The router then counts the proxy as lost. Other
+// clients decide nothing.
 //
 // This package is not a supported API: any release may change it.
 package poolstream

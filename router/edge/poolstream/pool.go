@@ -51,6 +51,9 @@ func (p *pool) update(u *update, indexed indexedView, locality string) {
 		Name: p.name, App: p.app, Regions: poolwire.Regions(targets), Complete: view.Covered,
 		NoMachines: view.Complete && !backend.HasMachines(view) && !p.ofRoute,
 	}
+	if len(targets) == 0 {
+		head.Idle = idleAwake(view)
+	}
 	change := poolChange{replace: !p.isSent(), endpoints: diff(p.endpoints, endpoints), asleep: diff(p.asleep, asleep)}
 	p.endpoints = endpoints
 	p.asleep = asleep
@@ -63,6 +66,11 @@ func (p *pool) update(u *update, indexed indexedView, locality string) {
 	change.head = proto.CloneOf(head)
 	change.head.AgeMs = (view.Age + time.Millisecond - 1).Milliseconds() // zero only if it is current
 	u.changePool(change)
+}
+
+// idleAwake counts the machines that are neither candidates nor asleep.
+func idleAwake(view catalog.View) uint32 {
+	return uint32(max(0, int(view.Idle)+len(view.Endpoints)-len(view.Candidates)-len(view.Asleep)))
 }
 
 // maySend reports whether a view may replace what the client has, perhaps from an earlier stream.

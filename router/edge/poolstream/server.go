@@ -81,8 +81,12 @@ func (s *Server) WatchPools(stream stream) error {
 func (s *Server) end(c *client) {
 	c.sent.Set(progress.All, nil)
 	if c.mayHaveCrashed() {
+		resume := s.cfg.Checkers.Suspend() // the other processes of the proxy may be about to crash too
 		c.checks.end(fmt.Errorf("proxy %q disconnected without a goodbye, and may have crashed", c.name))
-		time.AfterFunc(crashCountsFor, func() { s.remove(c) })
+		time.AfterFunc(crashCountsFor, func() {
+			s.remove(c)
+			resume()
+		})
 		return
 	}
 	s.remove(c)

@@ -115,12 +115,14 @@ func TestASleepingMachineIsListedApartUntilItWakes(t *testing.T) {
 	r := routertest.Start(t)
 	r.Set("web", healthy("iad", "a", "10.0.0.1", asleep))
 	p := start(t, r, catalog.Config{}).follow("web")
-	if pool := await(p, "web", ""); pool.Asleep["iad/iad-1/a"].GetWorker() != "iad-1" || pool.Last.GetNoMachines() {
+	if pool := await(p, "web", ""); pool.Asleep["iad/iad-1/a"].GetWorker() != "iad-1" || pool.Last.GetNoMachines() || pool.Last.GetIdle() != 0 {
 		t.Fatal(pool.Last)
 	}
+	r.Set("web", healthy("iad", "a", "10.0.0.1", routertest.Starting))
+	p.Until(func() bool { return p.Pools["web"].Last.GetIdle() == 1 && len(p.Pools["web"].Asleep) == 0 })
 	r.Set("web", healthy("iad", "a", "10.0.0.1"))
-	if pool := await(p, "web", "10.0.0.1:80"); len(pool.Asleep) > 0 {
-		t.Error(pool.Asleep)
+	if pool := await(p, "web", "10.0.0.1:80"); pool.Last.GetIdle() != 0 {
+		t.Error(pool.Last)
 	}
 }
 

@@ -269,7 +269,7 @@ func (x *Refusal) GetReason() string {
 type Pool struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // as you have asked for it, or as a Route names it
-	// Each message has the current value of these five fields.
+	// Each message has the current value of these six fields.
 	App        string    `protobuf:"bytes,2,opt,name=app,proto3" json:"app,omitempty"`
 	Regions    []*Region `protobuf:"bytes,3,rep,name=regions,proto3" json:"regions,omitempty"`                          // those with an endpoint of backup 0; empty only if the pool has no endpoints
 	Complete   bool      `protobuf:"varint,4,opt,name=complete,proto3" json:"complete,omitempty"`                       // every region that may run the app is accounted for; use the pool even if it is not
@@ -277,13 +277,16 @@ type Pool struct {
 	// The age of the oldest part, when this message was sent. Zero means that all is current. Any other
 	// value grows with time until the next message. An old pool is still the best that there is: use it.
 	AgeMs int64 `protobuf:"varint,6,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	// Set only while the pool has no endpoints: how many machines of the app are awake, but get no traffic.
+	// Most of them are starting or stopping. So let a request wait a moment before you wake another machine.
+	Idle uint32 `protobuf:"varint,12,opt,name=idle,proto3" json:"idle,omitempty"`
 	// The other fields are changes. Apply them in this order.
 	Replace          bool        `protobuf:"varint,7,opt,name=replace,proto3" json:"replace,omitempty"`                                          // drop the pool's endpoints and sleeping machines; set when a stream first sends the pool
 	RemovedEndpoints []string    `protobuf:"bytes,8,rep,name=removed_endpoints,json=removedEndpoints,proto3" json:"removed_endpoints,omitempty"` // keys
 	Endpoints        []*Endpoint `protobuf:"bytes,9,rep,name=endpoints,proto3" json:"endpoints,omitempty"`                                       // each replaces the one with its key
 	RemovedAsleep    []string    `protobuf:"bytes,10,rep,name=removed_asleep,json=removedAsleep,proto3" json:"removed_asleep,omitempty"`         // keys
 	// Machines that their daemons have put to sleep. Send them no traffic. To wake one, call your own daemon
-	// on its worker. It then leaves this list, and becomes an endpoint once it is ready.
+	// on its worker. It then counts as idle, and becomes an endpoint once it is ready.
 	Asleep        []*Endpoint `protobuf:"bytes,11,rep,name=asleep,proto3" json:"asleep,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -357,6 +360,13 @@ func (x *Pool) GetNoMachines() bool {
 func (x *Pool) GetAgeMs() int64 {
 	if x != nil {
 		return x.AgeMs
+	}
+	return 0
+}
+
+func (x *Pool) GetIdle() uint32 {
+	if x != nil {
+		return x.Idle
 	}
 	return 0
 }
@@ -838,7 +848,7 @@ const file_firebreak_pool_v1_pool_proto_rawDesc = "" +
 	"\brefusals\x18\x06 \x03(\v2\x1a.firebreak.pool.v1.RefusalR\brefusals\"5\n" +
 	"\aRefusal\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x93\x03\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xa7\x03\n" +
 	"\x04Pool\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03app\x18\x02 \x01(\tR\x03app\x123\n" +
@@ -846,7 +856,8 @@ const file_firebreak_pool_v1_pool_proto_rawDesc = "" +
 	"\bcomplete\x18\x04 \x01(\bR\bcomplete\x12\x1f\n" +
 	"\vno_machines\x18\x05 \x01(\bR\n" +
 	"noMachines\x12\x15\n" +
-	"\x06age_ms\x18\x06 \x01(\x03R\x05ageMs\x12\x18\n" +
+	"\x06age_ms\x18\x06 \x01(\x03R\x05ageMs\x12\x12\n" +
+	"\x04idle\x18\f \x01(\rR\x04idle\x12\x18\n" +
 	"\areplace\x18\a \x01(\bR\areplace\x12+\n" +
 	"\x11removed_endpoints\x18\b \x03(\tR\x10removedEndpoints\x129\n" +
 	"\tendpoints\x18\t \x03(\v2\x1b.firebreak.pool.v1.EndpointR\tendpoints\x12%\n" +
