@@ -89,6 +89,9 @@ func TestWatchOfASelectPrintsRowsChangesAndLosses(t *testing.T) {
 	if got := n.ok("", "watch", "SELECT id FROM machines ORDER BY id", "--once"); got != "= id\n+ m1\n+ m2\n= synced\n" {
 		t.Error(got)
 	}
+	if got := n.run("", "watch", "SELECT id FROM machines", "--for", "500ms"); !ok(got) || strings.Contains(got.err, "lost") {
+		t.Errorf("the end of --for is no loss: %v", got)
+	}
 	watch := n.background("watch", "SELECT id, port FROM machines WHERE app = ?", "--arg", "web", "-o", "json")
 	watch.says(`{"event":"row","row_id":1,"cells":["m1",80]}` + "\n" + `{"event":"synced","change":0}`)
 	n.Exec("INSERT INTO machines (id, app) VALUES ('m3', 'web')")

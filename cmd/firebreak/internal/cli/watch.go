@@ -43,8 +43,9 @@ then the same as for 'firebreak where'.`,
 			ctx := c.Context()
 			if limit > 0 {
 				var cancel context.CancelFunc
-				ctx, cancel = context.WithTimeout(ctx, limit)
+				ctx, cancel = context.WithCancel(ctx) // a server would end the stream with an error just before a deadline
 				defer cancel()
+				defer time.AfterFunc(limit, cancel).Stop()
 			}
 			if isSelect(args[0]) {
 				return watchSelect(ctx, e, args[0], values, once)
