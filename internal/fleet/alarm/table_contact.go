@@ -173,7 +173,7 @@ var contactRows = []Row{
 			"Its proxy misses the changes that come through routers.", stillFollowsHome, homeIsSilentToo,
 		},
 		Steps: []Step{
-			{Text: "Start the edge. If it is running, its log says why it cannot reach a router."},
+			{Text: "Start the edge, or the Go proxy of this name. If it is running, its log says why it cannot reach a router."},
 			leaveStep,
 			{Text: "If the process is permanently gone", Command: firebreak("edge", "forget", "{edge}"), Destroys: true},
 		},
