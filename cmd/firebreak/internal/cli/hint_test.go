@@ -64,6 +64,7 @@ func promised() map[string][]string {
 		"guides/from-corrosion.md":      {"follow corrosion"},
 		"guides/own-authority.md":       {"--role global", "--role router"},
 		"guides/replace-authority.md":   {"authority add", "tls issue"},
+		"guides/route.md":               {"--certificate-only"},
 		"guides/schema.md":              {"rename", "drop", "--regions"},
 		"guides/two-providers.md":       {"--address wg0", "clear-text"},
 		"guides/upgrade.md":             {"restart"},

@@ -7,7 +7,7 @@
 // Package firebreak.pool.v1 tells a proxy where to send each request. This file imports no other.
 //
 // An edge serves it on the proxy's host, without TLS: at xds.listen (127.0.0.1:7701 after
-// `firebreak join --role edge`), and at pools.socket (dial unix:PATH). The edge has applied all rules about
+// `firebreak join`), and at pools.socket (dial unix:PATH). The edge has applied all rules about
 // homes, health, drains, spills and routes. It goes on while all routers are down.
 
 package poolv1
