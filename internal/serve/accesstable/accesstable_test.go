@@ -2,6 +2,7 @@ package accesstable_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -120,6 +121,8 @@ var want = map[string]string{
 	"/firebreak.admin.v1.AdminService/ResetClock":      "operator local",
 	"/firebreak.admin.v1.AdminService/EvictWorker":     "node gateway global operator local",
 
+	"/firebreak.pool.v1.PoolService/WatchPools": "", // only an edge serves it, to its own host and without certificates
+
 	"/grpc.health.v1.Health/Check":                                   "node gateway global router operator client local",
 	"/grpc.health.v1.Health/List":                                    "node gateway global router operator client local",
 	"/grpc.health.v1.Health/Watch":                                   "node gateway global router operator client local",
@@ -138,14 +141,14 @@ func TestEveryMethodHasItsCallers(t *testing.T) {
 		if !all[m] {
 			t.Errorf("%s does not exist", m)
 		}
-		got := ""
+		var allowed []string
 		for _, r := range everyRole {
 			if accesstable.Allowed(r, m) {
-				got += " " + accesstable.RoleName(r)
+				allowed = append(allowed, accesstable.RoleName(r))
 			}
 		}
-		if got != " "+callers {
-			t.Errorf("%s: callers%s, want %s", m, got, callers)
+		if got := strings.Join(allowed, " "); got != callers {
+			t.Errorf("%s: callers %q, want %q", m, got, callers)
 		}
 	}
 }
