@@ -107,8 +107,8 @@ const unknownApp = "no-such-app"
 
 // router checks the routes of a router, and its answer over all regions.
 func (l *Look) router(ctx context.Context, n Node) []Check {
-	apps := append(slices.Clone(l.Apps), unknownApp)
-	wrong := append(l.lookups(ctx, n, apps), l.copyLacks(ctx, n)...)
+	apps := l.appsToLookUp()
+	wrong := append(l.lookups(ctx, n, apps), l.copyDiffers(ctx, n)...)
 	checks := []Check{NewCheck("router "+string(n.Name)+" routes", wrong, fmt.Sprintf("%d apps, every answer complete", len(apps)))}
 	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
 	defer cancel()
@@ -126,14 +126,33 @@ func (l *Look) router(ctx context.Context, n Node) []Check {
 	return append(checks, NewCheck("router "+string(n.Name)+" query", differs, fmt.Sprintf("%d machines across all regions, coverage complete", len(l.Truth))))
 }
 
+// maxAbsent is how many apps without machines one look asks a real router about. The router asks the regions
+// about each, and answers as incomplete beyond 50 a second.
+const maxAbsent = 16
+
+// appsToLookUp returns the apps that run, and some that do not. copyDiffers notices the other ones.
+func (l *Look) appsToLookUp() []fleet.App {
+	_, counts := l.World.(appCounter)
+	running := l.Truth.Edges()
+	absent := 0
+	apps := slices.DeleteFunc(slices.Clone(l.Apps), func(app fleet.App) bool {
+		if len(running[app]) > 0 {
+			return false
+		}
+		absent++
+		return counts && absent > maxAbsent
+	})
+	return append(apps, unknownApp)
+}
+
 // appCounter is a world whose routers say how many apps their copy of the directory has in each region.
 type appCounter interface {
 	CountApps(ctx context.Context, router Node) (map[fleet.Region]int, error)
 }
 
-// copyLacks returns the regions of which a router's copy of the directory has too few apps. Lookups do not
-// show that, because the router asks the regions about an app that its copy lacks.
-func (l *Look) copyLacks(ctx context.Context, n Node) (differs []string) {
+// copyDiffers returns the regions of which a router's copy of the directory has too few or too many apps. Lookups
+// do not show too few, because the router asks the regions about an app that its copy lacks.
+func (l *Look) copyDiffers(ctx context.Context, n Node) (differs []string) {
 	w, ok := l.World.(appCounter)
 	if !ok {
 		return nil
@@ -145,9 +164,13 @@ func (l *Look) copyLacks(ctx context.Context, n Node) (differs []string) {
 		return []string{err.Error()}
 	}
 	want := appsOfRegions(l.Truth)
-	for _, r := range slices.Sorted(maps.Keys(want)) {
-		if got[r] < want[r] {
-			differs = append(differs, fmt.Sprintf("its copy of the directory has %d of %d apps in %s", got[r], want[r], r))
+	braked := map[fleet.Region]int{}
+	for at := range l.braked {
+		braked[at.Region]++
+	}
+	for _, r := range l.World.Plan().Spec.Regions {
+		if got[r] < want[r] || got[r] > want[r]+braked[r] {
+			differs = append(differs, fmt.Sprintf("its copy of the directory has %d apps in %s, want %d", got[r], r, want[r]))
 		}
 	}
 	return differs
