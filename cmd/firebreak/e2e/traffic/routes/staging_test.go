@@ -38,6 +38,10 @@ func (f *front) testStaging(t *testing.T) {
 	allowed := answers{www: "first second abroad", store: "second third 404", staging: "staging 404"}
 	first := start(home, "first", www)
 	f.http.await(t, request{host: www}, "first")
+	// The worker from before this route answers 404 for another 100 ms. It is told to stop before the next reload.
+	next := "next-" + strings.TrimSuffix(f.domain, ".test")
+	f.world.publish(t, home, asAdmin(startMachine(t, next, "", "next."+f.domain+"=admin")))
+	f.http.await(t, request{host: "next." + f.domain}, next)
 	var socket net.Conn
 	harness.Await(t, "a WebSocket", func() (err error) {
 		if socket, err = f.http.dial(www); err != nil {
