@@ -54,6 +54,7 @@ type Config struct {
 	DeniedApps func() []string          // apps that no client gets; nil means none
 	NewLock    func() Locker            // nil if one goroutine makes all calls
 	NoCanary   bool                     // every change goes to all clients at once, and that cannot be switched
+	NoAsking   bool                     // the directory alone says that an app runs nowhere; only for simulations
 }
 
 // Hub has the canaries and the clients of one router. Safe for concurrent use, given

@@ -21,7 +21,7 @@ func (c *Client) add(app fleet.App, byName bool) {
 	c.session.AddApp(app, c.hub.cfg.Now())
 	c.inbox.addApp(app)
 	starts := c.inbox.allApps && !c.session.HasSentAllApps() // it is ready only once every app is covered
-	if byName && !starts && !directory.Lists(c.appStatuses(app)) {
+	if byName && !starts && !c.hub.cfg.NoAsking && !directory.Lists(c.appStatuses(app)) {
 		c.session.AskRegions(app, c.regionsToAsk())
 		delete(c.resumeFrom, app) // the directory's proof may end the client's machines before a region answers
 	}

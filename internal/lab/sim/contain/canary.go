@@ -29,10 +29,10 @@ type history struct {
 	routes    map[string][]record // the versions of each machine at each proxy; empty data means gone
 }
 
-// exchange is a message between a router and a gateway, or the state from which a proxy resumes.
+// exchange is a message between a router and a gateway, or the state in which a proxy connects.
 type exchange struct {
 	record
-	mayDiffer bool // see feed.mayDiffer and proxy.loseConnection
+	mayDiffer bool // see feed.mayDiffer, router.recordNaming and proxy.loseConnection
 }
 
 func (l *log) history(t topic) *history {

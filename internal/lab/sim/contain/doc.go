@@ -62,9 +62,10 @@
 //
 // # Routers with canaries
 //
-// The proxies of three routers have no home. One of these has no canaries. A second has them, and
-// a third also has a proxy that watches all apps. All regions share the canaries, so r0 can change
-// when a row of r1 passes them. For each app of r1, the runs of these two routers must agree:
+// The proxies of three routers have no home. One of these has no canaries, and asks no region about
+// an app that the directory has nowhere. A second does both, and a third also has a proxy that watches
+// all apps. All regions share the canaries, so r0 can change when a row of r1 passes them. For each
+// app of r1, the runs of these two routers must agree:
 //
 //   - The router and the gateways exchange the same messages at the same virtual times. Only the
 //     ids of interests are left out.
@@ -72,12 +73,14 @@
 //     if proxies hang. The command prints the longest period.
 //   - A proxy has the same endpoints at the end.
 //
-// Three things may differ. Once one does, the first two rules no longer apply to that app at that
+// Four things may differ. Once one does, the first two rules no longer apply to that app at that
 // router, and the command counts the skipped messages.
 //
 //   - When the router ends its watch of an app that the directory no longer has in r1. It waits
 //     until the end of the last machine has passed the canaries.
 //   - The rows and the position from which a proxy resumes, because a change may be on trial.
+//   - Whether the router asks r1 about an app that a proxy names, and that the directory lacks in r1.
+//     It does so unless the directory has the app in r0.
 //   - For a proxy that watches all apps, a router queries r1 about each new app of r0 while r1
 //     has not confirmed its own list, for at most 100 apps a second.
 //
@@ -108,6 +111,8 @@
 //     marks. A proxy without a position gets a snapshot when it reconnects, which can come sooner
 //     than a resume. So in that event, proxies with a home restart, but do not resume.
 //   - The timing of the canaries, and queries about new apps: see above.
+//   - A lookup asks every region about an app that the directory has nowhere. So r1 gets such questions
+//     once r0 has lost an app, at most 50 a second from each router. They are counted, but not sent.
 //   - Which proxy of a home is the canary, and whether a new proxy hears its node or the router first.
 //     A proxy keeps a row from the router that its node lacks. Its pools are not compared meanwhile.
 //   - A catalog lists each address and port of an app once. Without a home, a row of r0 with the

@@ -73,11 +73,26 @@ func (c *client) ask() {
 		}
 	}
 	q := &question{world: w, name: fmt.Sprintf("%s %d of %s", what, c.asked, app)}
+	if !directory.Lists(statuses) {
+		q.countUnlisted(&p, statuses)
+	}
 	for _, part := range p.NotAsked {
 		q.add(answer{part: part, rows: []string{fmt.Sprint("class ", w.appStatus(part.Region, app).Class)}})
 	}
 	for _, region := range p.Ask {
 		c.askRegion(region, app, q.add)
+	}
+}
+
+// countUnlisted takes out of a plan the regions that it asks only because the directory has the app nowhere.
+// That depends on all regions, so these questions count as crossing. The directory's word is still compared.
+func (q *question) countUnlisted(p *plan.Plan, statuses []directory.AppStatus) {
+	for _, st := range statuses {
+		if i := slices.Index(p.Ask, st.Region); i >= 0 && st.Part.State == coverage.Pruned {
+			q.world.touch(atQueries, q.name, "asks", st.Region)
+			p.Ask = slices.Delete(slices.Clone(p.Ask), i, i+1)
+			p.NotAsked = append(p.NotAsked, st.Part)
+		}
 	}
 }
 

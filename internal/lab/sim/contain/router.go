@@ -1,6 +1,7 @@
 package contain
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -29,7 +30,7 @@ type router struct {
 func newRouter(w *world, name string, useCanaries bool) *router {
 	r := &router{world: w, name: name, useCanaries: useCanaries, timer: &kernel.Life{}}
 	r.hub = hub.New(hub.Config{
-		Directory: r, Now: w.Instant, NoCanary: !useCanaries, Reschedule: func() { r.advanceAfter(0) },
+		Directory: r, Now: w.Instant, NoCanary: !useCanaries, NoAsking: !useCanaries, Reschedule: func() { r.advanceAfter(0) },
 		Feed: func(region fleet.Region) *hub.Feed { return r.feeds[slices.Index(regions, region)].Feed },
 	})
 	for _, region := range regions {
@@ -92,10 +93,24 @@ func (r *router) accept(p *proxy, onlyHome bool, positions []byte) *clientWatch 
 	}
 	c.client = r.hub.Join(hub.Connection{Hello: hello, OnlyHome: onlyHome, Name: p.name, Positions: from, Wake: c.wake})
 	for _, app := range p.apps {
+		r.recordNaming(p, app)
 		c.request(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_AddApp{AddApp: string(app)}})
 	}
 	c.tick()
 	return c
+}
+
+// recordNaming records whether the faulted region has an app that a proxy names, if the observed region
+// lacks it. That decides whether the router asks there.
+func (r *router) recordNaming(p *proxy, app fleet.App) {
+	w := r.world
+	if !r.useCanaries || r.allApps || w.appStatus(observed, app).Class > 0 {
+		return
+	}
+	data := fmt.Sprint("listed elsewhere: ", w.appStatus(faulted, app).Class > 0)
+	naming := record{at: w.Now(), stream: atCanaryRouters, who: p.name, what: "names " + string(app), data: data}
+	h := w.history(topic{r.name, app})
+	h.exchanges = append(h.exchanges, exchange{record: naming, mayDiffer: true})
 }
 
 func (c *clientWatch) close() {
