@@ -285,9 +285,9 @@ func TestWatchFindsWhatTheDirectoryLacks(t *testing.T) {
 	got, idle := watch(t, c, "web"), watch(t, c, "none")
 	eventually(t, "its machines", func() bool { return len(got.known()) == 2 && got.stands("web@iad") == "live" })
 	eventually(t, "an app that is nowhere is complete, by the region's own word", func() bool { return idle.complete("none") })
-	if n := w.regions["ams"].interests("web"); n != 0 {
-		t.Error("a region that is proven is watched")
-	}
+	// The directory has web nowhere, so the router asks ams too, but only until it has answered.
+	eventually(t, "every region has answered", func() bool { return got.complete("web") })
+	eventually(t, "a region without the app is left", func() bool { return w.regions["ams"].interests("web") == 0 })
 	w.global.report("iad", "web") // it has caught up
 	eventually(t, "no region is watched for nothing", func() bool { return w.regions["iad"].interests("none") == 0 })
 	if n := w.regions["iad"].interests("web"); n != 1 || len(got.known()) != 2 {
