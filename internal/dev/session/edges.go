@@ -48,6 +48,11 @@ func (s *session) openEdges(ctx context.Context, plan devfleet.Plan, routers []s
 	return nil
 }
 
+// firstEdges returns the first edge of each region that has one.
+func (s *session) firstEdges() visitor.Programs {
+	return s.edges[:min(len(s.edges), len(s.fleet.Plan().Spec.Regions))]
+}
+
 // close closes the listeners of hosts and edges, also if nothing ran.
 func (s *session) close() {
 	if s.world != nil {

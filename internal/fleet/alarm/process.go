@@ -68,7 +68,8 @@ type Report struct {
 
 	HomeFallback string // an edge: why it takes its home's machines from a router; empty if it does not
 
-	Spills []Spill // of an edge
+	Spills   []Spill  // of an edge
+	Requests Requests // of an edge
 }
 
 // Check is what the canary of an edge's router knows of the edge's check.

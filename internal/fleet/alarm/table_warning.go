@@ -29,7 +29,7 @@ const (
 )
 
 // warningRows are not in the Table, so no process can raise them as alarms.
-var warningRows = slices.Concat(appWarningRows, []Row{settingsMissingRow}, reportedWarningRows)
+var warningRows = slices.Concat([]Row{requestsFailRow}, appWarningRows, []Row{settingsMissingRow}, reportedWarningRows)
 
 // WarningRows returns the rows of all warnings, the most urgent first.
 func WarningRows() []Row { return slices.Clone(warningRows) }

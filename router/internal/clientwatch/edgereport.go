@@ -133,6 +133,7 @@ func boundedReport(ctx context.Context, r *routerv1.EdgeReport) *routerv1.EdgeRe
 	}
 	out.ProbeFindings, out.ProbeFindingCount = boundedFindings(r)
 	out.ClosedPaths = boundedPaths(r.GetClosedPaths())
+	out.Requests = boundedRequests(r.GetRequests())
 	if from, ok := peer.FromContext(ctx); ok {
 		out.Metrics = health.WithHost(out.Metrics, from.Addr.String())
 	}
@@ -146,6 +147,17 @@ func boundedReport(ctx context.Context, r *routerv1.EdgeReport) *routerv1.EdgeRe
 	}
 	out.Alarms, out.AlarmKinds = alarms.Texts(), alarms.Kinds()
 	return out
+}
+
+// boundedRequests returns a client's counts within the limits, or nil if they cover no time.
+func boundedRequests(r *routerv1.Requests) *routerv1.Requests {
+	if r.GetWindowMs() == 0 {
+		return nil
+	}
+	return &routerv1.Requests{
+		Sent: r.GetSent(), Failed: min(r.GetFailed(), r.GetSent()), WindowMs: r.GetWindowMs(),
+		WorstApp: printable.Clip(r.GetWorstApp(), maxWordBytes),
+	}
 }
 
 // boundedPlace returns a client's place within the limits.

@@ -70,7 +70,16 @@ type Region struct {
 
 	Transit []Transit `json:"transit"` // empty if no change was timed in the last 30 minutes
 
+	Requests *Requests `json:"requests,omitempty" doc:"recent requests at the edges whose home is this region; absent if none of them counts requests"`
+
 	MembersComplete bool `json:"-"` // Fleet.Nodes has all its nodes
+}
+
+// Requests counts the requests that the edges of one home have answered in the last few seconds.
+type Requests struct {
+	Sent     uint64 `json:"sent"`
+	Failed   uint64 `json:"failed"`
+	WindowMS int64  `json:"window_ms"` // the longest time that the counts of an edge cover
 }
 
 // Transit is how long changes of a region's machines took in one tier, from the worker's commit to

@@ -51,8 +51,25 @@ func Summarize(v *health.View, address string) *Fleet {
 		f.Coverage, f.Regions = append(f.Coverage, part), append(f.Regions, regionOf(r, part, nodes))
 	}
 	f.addClosedPaths()
+	f.addRequests(v.Processes)
 	f.Complete = router != nil && health.IsCurrent(router) && !slices.ContainsFunc(f.Coverage, func(p coverage.Part) bool { return !p.State.Covered() })
 	return f
+}
+
+// addRequests sets the requests of each region whose edges count them.
+func (f *Fleet) addRequests(processes []health.Process) {
+	var edges []alarm.Process
+	for _, p := range processes {
+		if p.Role == alarm.RoleEdge {
+			edges = append(edges, p.Process)
+		}
+	}
+	byHome := alarm.RequestsByHome(edges)
+	for i, r := range f.Regions {
+		if sum, ok := byHome[r.Name]; ok {
+			f.Regions[i].Requests = &Requests{Sent: sum.Sent, Failed: sum.Failed, WindowMS: sum.Window.Milliseconds()}
+		}
+	}
 }
 
 // reasonsOf returns the text of each process's first alarm, by its role and path.

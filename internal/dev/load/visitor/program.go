@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
@@ -78,6 +79,7 @@ func (p *Program) Run(ctx context.Context) error {
 	defer p.self.CloseIdleConnections()
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return p.serve(ctx, http.HandlerFunc(p.handle)) })
+	g.Go(func() error { return p.reportRequests(ctx) })
 	g.Go(func() error {
 		for l := p.life.Load(); ; {
 			if err := l.run(ctx); err != nil {
@@ -91,6 +93,14 @@ func (p *Program) Run(ctx context.Context) error {
 		}
 	})
 	return g.Wait()
+}
+
+// reportRequests tells the router how many of the recent requests have failed, until ctx ends.
+func (p *Program) reportRequests(ctx context.Context) error {
+	for backoff.Wait(ctx, reportEvery) == nil {
+		p.life.Load().client.SetReport(catalog.Report{Requests: p.recent.advance()})
+	}
+	return nil
 }
 
 // Restart kills the program and starts it with an empty catalog, as a supervisor does. It returns

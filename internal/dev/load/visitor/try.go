@@ -25,9 +25,19 @@ const (
 	httpPort  = "http"          // name of the service that is asked
 )
 
-// RoundTrip passes a request on to a machine of its app.
-func (e *Edge) RoundTrip(req *http.Request) (resp *http.Response, err error) {
-	endpoints := e.choose((&url.URL{Host: req.Host}).Hostname())
+// RoundTrip passes a request on to a machine of its app, and counts the result.
+func (e *Edge) RoundTrip(req *http.Request) (*http.Response, error) {
+	app := (&url.URL{Host: req.Host}).Hostname()
+	resp, err := e.send(req, app)
+	if req.Context().Err() == nil { // a client that hangs up proves nothing
+		e.recent.add(app, err != nil || resp.StatusCode >= http.StatusInternalServerError)
+	}
+	return resp, err
+}
+
+// send tries the machines of an app until one answers.
+func (e *Edge) send(req *http.Request, app string) (resp *http.Response, err error) {
+	endpoints := e.choose(app)
 	if len(endpoints) == 0 {
 		return nil, errNoMachine
 	}

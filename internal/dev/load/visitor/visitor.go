@@ -49,6 +49,8 @@ type Edge struct {
 	proxy     *httputil.ReverseProxy
 	transport *http.Transport
 
+	recent recentRequests
+
 	mu  sync.Mutex
 	rnd *rand.Rand
 }

@@ -1,0 +1,39 @@
+package visitor
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/router/catalog"
+)
+
+func TestARequestCountsForFiveReports(t *testing.T) {
+	var r recentRequests
+	r.add("api", true)
+	r.add("shop", true)
+	r.add("shop", true)
+	r.add("web", false)
+	want := catalog.Requests{Window: 5 * time.Second, Sent: 4, Failed: 3, WorstApp: "shop"}
+	for i := range 5 {
+		if got := r.advance(); got != want {
+			t.Errorf("report %d is %+v, want %+v", i+1, got, want)
+		}
+	}
+	if got := r.advance(); got != (catalog.Requests{Window: want.Window}) {
+		t.Errorf("the sixth report is %+v, want no requests", got)
+	}
+}
+
+func TestRequestsForRandomNamesTakeBoundedMemory(t *testing.T) {
+	var r recentRequests
+	for i := range 1000 {
+		r.add(fmt.Sprint("app-", i), true)
+	}
+	if n := len(r.periods[0].failedByApp); n != maxFailingApps {
+		t.Errorf("%d apps are remembered, want %d", n, maxFailingApps)
+	}
+	if got := r.advance(); got.Failed != 1000 {
+		t.Errorf("%d requests failed, want 1000", got.Failed)
+	}
+}
