@@ -145,7 +145,7 @@ func (s *operatorService) checkClosed(l *shard) error {
 	var heard bool
 	l.withDirectory(func(c *directory.Core) { silent, heard = c.Age(s.now()) })
 	up := s.now().Mono
-	force := fleet.Command("region", "remove", string(l.region), "--force")
+	force := fleet.Command("leave", "region/"+string(l.region), "--force")
 	switch {
 	case heard && silent < silentBeforeRemoval:
 		return status.Errorf(codes.FailedPrecondition,

@@ -96,7 +96,7 @@ func TestHTTPAnswersAcrossRegionsWithCoverage(t *testing.T) {
 	w.regions["iad"].change(func() { w.regions["iad"].alarms = []string{"the disk is full: make room"} })
 	for path, want := range map[string][]string{
 		"/api/v1/status":              {`"node":"r1"`},
-		"/api/v1/fleet":               {`"fleet":"test"`, `"region":"iad"`, `"state":"dead"`, `the disk is full`, `firebreak worker evict iad/iad-w2`, `"coverage":{"ams":{"state":"live"`},
+		"/api/v1/fleet":               {`"fleet":"test"`, `"region":"iad"`, `"state":"dead"`, `the disk is full`, `firebreak leave iad/iad-w2 --no-revoke`, `"coverage":{"ams":{"state":"live"`},
 		"/api/v1/regions":             {`"machines":2`, `"complete":true`},
 		"/api/v1/nodes":               {`"name":"iad-w2"`, `"role":"router"`, `"complete":true`},
 		"/api/v1/alarms":              {`make room`, `"where":["iad/iad-w1"]`, `"complete":true`},

@@ -49,18 +49,23 @@ func (c *Client) Gateways(ctx context.Context) ([]Gateways, error) {
 	regions, err := c.Regions(ctx)
 	var out []Gateways
 	for _, r := range regions {
-		one := Gateways{Region: r.GetRegion()}
-		switch r.GetCoverage().GetState() {
-		case clusterpb.CoverageState_COVERAGE_STATE_LIVE, clusterpb.CoverageState_COVERAGE_STATE_PRUNED:
-		default:
-			one.AgeMS = max(0, r.GetCoverage().GetAgeMs())
-		}
-		for _, address := range r.GetGateways() {
-			one.Endpoints = append(one.Endpoints, Endpoint{Role: Region, Region: one.Region, Address: address})
-		}
-		out = append(out, one)
+		out = append(out, GatewaysOf(r))
 	}
 	return out, err
+}
+
+// GatewaysOf returns the gateways of a region that a router has listed.
+func GatewaysOf(r *routerpb.RegionInfo) Gateways {
+	one := Gateways{Region: r.GetRegion()}
+	switch r.GetCoverage().GetState() {
+	case clusterpb.CoverageState_COVERAGE_STATE_LIVE, clusterpb.CoverageState_COVERAGE_STATE_PRUNED:
+	default:
+		one.AgeMS = max(0, r.GetCoverage().GetAgeMs())
+	}
+	for _, address := range r.GetGateways() {
+		one.Endpoints = append(one.Endpoints, Endpoint{Role: Region, Region: one.Region, Address: address})
+	}
+	return one
 }
 
 // Globals returns the global node that the user has named, or the global nodes that a router knows,

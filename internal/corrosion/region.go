@@ -57,7 +57,7 @@ func judgeNodes(s *regionpb.StatusResponse, heard map[string]bool) (problems, om
 			problem("node %s is not ready, or its writes have not reached %s yet: raise --grace, or see 'firebreak status'", m.GetNode(), s.GetNode())
 		default:
 			problem("node %s does not answer, and may have writes that %s lacks: start it. "+
-				"If it will not come back, run 'firebreak worker evict %[1]s' with the same --node or --socket", m.GetNode(), s.GetNode())
+				"If it will not come back, run 'firebreak leave %[1]s --no-revoke' with the same --node or --socket", m.GetNode(), s.GetNode())
 		}
 	}
 	if !s.GetFit() {

@@ -52,7 +52,7 @@ func TestCompareFailsWhileANodeMayHaveUnseenWrites(t *testing.T) {
 	w2.Stop()
 	w1 = start("w1")
 	m = m.at(w1.Socket)
-	m.compare(back).ends(1, "node w2 does not answer", "firebreak worker evict w2", "node w1 is not ready")
+	m.compare(back).ends(1, "node w2 does not answer", "firebreak leave w2 --no-revoke", "node w1 is not ready")
 
 	w2 = start("w2", w1.Gossip)
 	fleettest.Eventually(t, "w2 is heard", func() bool {

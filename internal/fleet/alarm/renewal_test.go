@@ -100,7 +100,7 @@ func TestRemediesOfAJoinedProcessAreATokenAndLeave(t *testing.T) {
 		{stopped(joined(alarm.RoleRegion, "edge", "w1", valid)), "leave region/edge/w1 --allow-shrink"},
 		{stopped(joined(alarm.RoleGlobal, "", "g2", valid)), "leave global/g2"},
 		{stopped(joined(alarm.RoleRouter, "", "r2", valid)), "leave router/r2"},
-		{byHand, "router forget r2"},
+		{byHand, "leave router/r2 --no-revoke"},
 	} {
 		var commands []string
 		for _, line := range linesOf(global, c.p) {

@@ -63,10 +63,10 @@ var takeOutSteps = []Step{
 	{Text: leaveStep.Text, Command: firebreak("leave", "{leave}", "--node", "{node?}"), Destroys: true},
 	{Text: "If the host and its machines are permanently gone", Command: firebreak("leave", "{leave_worker}", "--allow-shrink", "--node", "{node?}"), Destroys: true},
 	{Text: "To replace {member} with a new host, create the new host's join token with --replace.", Destroys: true},
-	{Text: "If its host is permanently gone", Command: firebreak("worker", "evict", "{evict}", "--node", "{node?}", "--socket", "{socket?}"), Destroys: true},
-	{Text: "If this global node never joined the other global nodes", Command: firebreak("global", "forget", "{unlisted}"), Destroys: true},
+	{Text: "If its host is permanently gone", Command: firebreak("leave", "{evict}", "--no-revoke", "--node", "{node?}", "--socket", "{socket?}"), Destroys: true},
+	{Text: "If this global node never joined the other global nodes", Command: firebreak("leave", "global/{unlisted}", "--no-revoke"), Destroys: true},
 	{Text: "If the process is permanently gone, remove {configured} from the configuration of {observer}."},
-	{Text: "If the process is permanently gone", Command: firebreak("router", "forget", "{forget}"), Destroys: true},
+	{Text: "If the process is permanently gone", Command: firebreak("leave", "router/{forget}", "--no-revoke"), Destroys: true},
 }
 
 func downRow(cause Cause, title, first, remedy string, more ...Step) Row {
@@ -175,7 +175,7 @@ var contactRows = []Row{
 		Steps: []Step{
 			{Text: "Start the edge, or the Go proxy of this name. If it is running, its log says why it cannot reach a router."},
 			leaveStep,
-			{Text: "If the process is permanently gone", Command: firebreak("edge", "forget", "{edge}"), Destroys: true},
+			{Text: "If the process is permanently gone", Command: firebreak("leave", "edge/{edge}", "--no-revoke"), Destroys: true},
 		},
 		FollowsHere: []Kind{Certificate, Restarts},
 	},
@@ -185,7 +185,7 @@ var contactRows = []Row{
 			"The proxy has crashed, is hung, or is cut off from the network.", stillFollowsHome, homeIsSilentToo,
 			"The proxy is registered as short-lived, so this alarm clears ten minutes after the proxy was last seen.",
 		},
-		Steps:       []Step{leaveStep, {Text: "To stop expecting this proxy, and clear the alarm now", Command: firebreak("edge", "forget", "{edge}"), Destroys: true}},
+		Steps:       []Step{leaveStep, {Text: "To stop expecting this proxy, and clear the alarm now", Command: firebreak("leave", "edge/{edge}", "--no-revoke"), Destroys: true}},
 		FollowsHere: []Kind{Certificate, Restarts},
 	},
 	{

@@ -117,7 +117,7 @@ var nodeRows = []Row{
 		Text: []string{"Node {region}/{worker} has not answered since this node started, so this node may be missing some of its rows.", "Routers treat this node's answers as stale."},
 		Steps: []Step{
 			{Text: "Start {region}/{worker}."},
-			{Text: "If the missing node's host is permanently gone", Command: firebreak("worker", "evict", "{region}/{worker}"), Destroys: true},
+			{Text: "If the missing node's host is permanently gone", Command: firebreak("leave", "{region}/{worker}", "--no-revoke"), Destroys: true},
 		},
 		Subject:     []string{"region", "worker"},
 		FollowsNear: []Kind{Reseed, NodeSilent, Alone, NodeUnreachable},

@@ -46,8 +46,8 @@ var hostRows = []Row{
 		},
 		Steps: []Step{
 			{Text: "Free up space on the disk that holds {path}, or repair the disk."},
-			{Text: "Until then, to send traffic to the other workers of {region} first, however few they are", Command: firebreak("worker", "drain"), Host: "{place}"},
-			{Text: "To send no traffic at all to a machine in {region}, drain that machine. To see how", Command: firebreak("machine", "drain", "--help")},
+			{Text: "Until then, to send traffic to the other workers of {region} first, however few they are", Command: firebreak("drain", "{place}"), Host: "{place}"},
+			{Text: "To send no traffic at all to a machine in {region}, drain that machine. To see how", Command: firebreak("drain", "--help")},
 		},
 	},
 	{

@@ -37,7 +37,7 @@ var (
 		{Text: "Or, if all machines that the node lists for the worker are still running, confirm them", Command: firebreak("machine", "confirm"), Host: "{region}/{worker}"},
 	}
 	withdrawCopy = Step{Text: "Stop the machine on worker {worker}, and withdraw it there", Command: firebreak("machine", "withdraw", "{machine}"), Host: "{region}/{worker}", Destroys: true}
-	evictSilent  = Step{Text: "Worker {silent} does not answer. If its host is permanently gone", Command: firebreak("worker", "evict", "{region}/{silent}"), Destroys: true}
+	evictSilent  = Step{Text: "Worker {silent} does not answer. If its host is permanently gone", Command: firebreak("leave", "{region}/{silent}", "--no-revoke"), Destroys: true}
 )
 
 const listIsOld = "Until the node accepts a full machine list, the region's view of this worker may be out of date."

@@ -42,10 +42,10 @@ const edgesContinue = "Edges continue with the region's last known machines ({ma
 // Those of the region's own edges that do not probe keep their traffic at home while it is silent.
 var drainStep = Step{
 	Text:    "If its machines are down too, only edges that probe them (see 'probe_machines') fail over by themselves. To move the traffic of the others, until you undrain the region",
-	Command: firebreak("region", "drain", "{drain}"),
+	Command: firebreak("drain", "region/{drain}"),
 }
 
-var removeStep = Step{Text: "If the region is permanently closed", Command: firebreak("region", "remove", "{remove}"), Destroys: true}
+var removeStep = Step{Text: "If the region is permanently closed", Command: firebreak("leave", "region/{remove}"), Destroys: true}
 
 // nodeKinds are the alarms of nodes that keep their region from being covered.
 var nodeKinds = []Kind{Reseed, NodeSilent, Alone, NodeUnreachable, NodeDenied, Disk, SlowDisk, NodeUnready}

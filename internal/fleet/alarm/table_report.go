@@ -77,7 +77,7 @@ var reportRows = []Row{
 		Text: []string{"Within 10 minutes, region {region} withdrew {count} of the {total} apps that had been there for at least {age}."},
 		Steps: []Step{
 			{Text: "If the withdrawals were not intended, check the region's worker daemons."},
-			{Text: "If you are emptying the region on purpose", Command: firebreak("region", "drain", "{region}")},
+			{Text: "If you are emptying the region on purpose", Command: firebreak("drain", "region/{region}")},
 		},
 		Subject:     []string{"region"},
 		FollowsNear: []Kind{Reseed},

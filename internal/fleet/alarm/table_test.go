@@ -50,7 +50,7 @@ func TestCommandsAreOnlyInStepsAndSkipNoGuard(t *testing.T) {
 }
 
 func TestAnArgumentStaysOneWordAndIsNoFlag(t *testing.T) {
-	for edge, want := range map[string]string{"e1": "firebreak edge forget e1", "a b; c": "firebreak edge forget 'a b; c'", "--all": "firebreak edge forget -- --all", "": ""} {
+	for edge, want := range map[string]string{"e1": "firebreak leave edge/e1 --no-revoke", "a b; c": "firebreak leave 'edge/a b; c' --no-revoke", "--all": "firebreak leave edge/--all --no-revoke", "": ""} {
 		got := ""
 		for _, s := range alarm.New(alarm.EdgeGone, []string{"e"}, alarm.Args{"edge": edge}).Steps {
 			got += s.Line()

@@ -100,6 +100,7 @@ func commands(e *env) []*cobra.Command {
 		// These change machines and tables.
 		machineCommand(e), schemaCommand(e), sqlCommand(e), execCommand(e), importCommand(e), followCommand(e),
 		// These change the fleet itself.
+		drainCommand(e), undrainCommand(e),
 		regionCommand(e), workerCommand(e), nodeCommand(e), clockCommand(e), withheldCommand(e), canaryCommand(e),
 		rosterCommand(e, "edge", "edge-iad-1"), rosterCommand(e, "router", "router-2"),
 		globalCommand(e), routeCommand(e),
@@ -132,6 +133,7 @@ func (e *env) root(extra []*cobra.Command) *cobra.Command {
 	root.InitDefaultHelpCmd()
 	if help, _, err := root.Find([]string{"help"}); err == nil {
 		help.Run, help.RunE = nil, runHelp // cobra's help command would exit with 0 for unknown commands
+		help.Flags().Bool("all", false, "list all commands, and not only the everyday ones")
 	}
 	root.InitDefaultCompletionCmd()
 	groupCommands(root)

@@ -39,6 +39,9 @@ func (e *env) completeNames(c *cobra.Command) {
 		}
 		return look(ctx, e.client), cobra.ShellCompDirectiveNoFileComp
 	}
+	if c.Parent() == c.Root() && slices.Contains([]string{"drain", "undrain"}, c.Name()) {
+		known["NAME"] = drainNames
+	}
 	names := argumentNames(c.Use)
 	if slices.ContainsFunc(names, func(n string) bool { return known[n] != nil || known[argumentName(n)] != nil }) {
 		c.ValidArgsFunction = func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
@@ -81,6 +84,10 @@ func appNames(ctx context.Context, c *client.Client) []string {
 
 func workerNames(ctx context.Context, c *client.Client) []string {
 	return column(ctx, c, `SELECT DISTINCT worker FROM fleet_machines`)
+}
+
+func drainNames(ctx context.Context, c *client.Client) []string {
+	return slices.Concat(regionNames(ctx, c), workerNames(ctx, c), machineNames(ctx, c))
 }
 
 func machineNames(ctx context.Context, c *client.Client) []string {

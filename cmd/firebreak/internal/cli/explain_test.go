@@ -98,7 +98,7 @@ func TestExplainSaysWhyEachMachineGetsTrafficOrNot(t *testing.T) {
 	s.workers["ams"].stop()
 	comesTo(t, func(o outcome) bool {
 		return o.code == exit.Partial && row(o.out, "ams", "1 or more", "unknown", "it cannot be reached") && strings.Contains(o.out, "1 or more in ams, which is unreachable since ") &&
-			row(o.out, " *Start the region's nodes: ams-1.") && row(o.out, " *If the region is permanently closed: firebreak region remove ams$")
+			row(o.out, " *Start the region's nodes: ams-1.") && row(o.out, " *If the region is permanently closed: firebreak leave region/ams$")
 	}, ask...)
 	watched, _ := begin(t, words("watch web", s.flags...)...) // the router keeps the machines of watched apps
 	reads(t, watched, "good")

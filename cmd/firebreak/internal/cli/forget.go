@@ -21,7 +21,7 @@ func rosterCommand(e *env, role, example string) *cobra.Command {
 	noun, note := role, ""
 	if role == alarm.RoleGlobal {
 		noun = "global node"
-		note = "\n\nUse this only for a global node that the other global nodes have never seen.\nOtherwise, use 'firebreak worker evict'."
+		note = "\n\nUse this only for a global node that the other global nodes have never seen.\n'firebreak leave' removes any global node."
 	}
 	c := &cobra.Command{Use: role, Short: "Remove dead " + noun + "s from the list of expected processes"}
 	c.AddCommand(e.withTargetFlags(&cobra.Command{
@@ -33,7 +33,7 @@ NAME is the name in its certificate. The command tells one router, which tells
 the others. If the process does come back, it is added to the roster again.` + note + `
 
 Exits with 1 if the process is running, and with 3 if it is not in the roster.`,
-		Annotations: jsonhelp.Section("role, name | the process that was removed from the roster"),
+		Annotations: jsonhelp.Section(forgetJSON),
 		Example:     "  firebreak " + role + " forget " + example,
 		Args:        cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error { return forget(c.Context(), e, role, args[0]) },
@@ -65,3 +65,7 @@ type forgotten struct {
 	Role string `json:"role"`
 	Name string `json:"name"`
 }
+
+const forgetJSON = `
+role, name | the process that was removed from the roster
+`

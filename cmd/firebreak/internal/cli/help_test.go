@@ -3,6 +3,8 @@ package cli_test
 import (
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -20,17 +22,48 @@ func TestEveryCommandIsInAGroup(t *testing.T) {
 	}
 }
 
-func TestHelpBeginsWithTheCommandsForNewcomers(t *testing.T) {
+// listedIn returns the commands that the program lists for some arguments, and its whole output.
+func listedIn(t *testing.T, args string) (names []string, text string) {
+	t.Helper()
+	var out strings.Builder
 	root := tree()
-	var first []string
-	for _, c := range root.Commands() {
-		if c.GroupID == root.Groups()[0].ID {
-			first = append(first, c.Name())
+	root.SetOut(&out)
+	root.SetArgs(words(args))
+	if err := root.Execute(); err != nil {
+		t.Fatalf("%s: %v", args, err)
+	}
+	for _, m := range regexp.MustCompile(`(?m)^  ([a-z]+) +[A-Z][a-z]`).FindAllStringSubmatch(out.String(), -1) {
+		names = append(names, m[1])
+	}
+	return names, out.String()
+}
+
+func TestHelpListsTheCommandsOfAFirstWeek(t *testing.T) {
+	want := words("dev init token join status ui explain events query drain undrain leave revoke")
+	if c, _, err := tree().Find([]string{"restore"}); err == nil && c.HasParent() {
+		want = append(want, "restore")
+	}
+	for _, args := range []string{"", "--help", "help"} {
+		names, text := listedIn(t, args)
+		if !slices.Equal(names, want) || !strings.Contains(text, "'firebreak help --all'") || !strings.Contains(text, "Exit codes:") {
+			t.Errorf("%q lists %q:\n%s", args, names, text)
 		}
 	}
-	if got, want := strings.Join(first, " "), "dev init join status where"; got != want {
-		t.Errorf("the first group has %s, want %s", got, want)
+}
+
+func TestOtherCommandsKeepTheirHelpCompletionAndSuggestions(t *testing.T) {
+	names, _ := listedIn(t, "help --all")
+	_, completions := listedIn(t, "__complete wi")
+	for _, c := range tree().Commands() {
+		if !c.Hidden && !slices.Contains(names, c.Name()) {
+			t.Errorf("help --all lacks %s", c.Name())
+		}
 	}
+	if !strings.Contains(completions, "withheld") {
+		t.Errorf("completions: %s", completions)
+	}
+	wantText(t, run(t, "", "canry"), 2, "canary")
+	wantText(t, run(t, "", "help", "--all", "canary"), 0, "release")
 }
 
 func TestEveryCommandThatPrintsJSONDescribesItsKeys(t *testing.T) {

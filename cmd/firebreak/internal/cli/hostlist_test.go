@@ -93,7 +93,7 @@ func TestDeadHostsLeaveAlsoIfTheirWholeRegionIsGone(t *testing.T) {
 	f.check(f.enroll(successor, line))
 	f.start(successor)
 	f.sees(hasLine(`new .* unready`), "host list")
-	f.ends(exit.NotFound, "leave w2 w9 --allow-shrink --force")
+	f.ends(exit.NotFound, "leave iad/w2 iad/w9 --allow-shrink --force")
 	f.ends(0, "leave iad/w2 iad/w3 --allow-shrink --force", "iad/w2 has left", "iad/w3 has left")
 	f.sees(hasLine(`HOST.*\nnew .* ready\n\z`), "host list --region iad")
 }

@@ -22,13 +22,22 @@ import (
 func leaveCommand(e *env) *cobra.Command {
 	var cfg tokenadmin.LeaveConfig
 	var role, dir string
+	var noRevoke bool
 	c := e.withTargetFlags(&cobra.Command{
-		Use: "leave [NAME...]", Short: "Remove this host or others from the fleet",
-		Long: `Remove a host from the fleet, whether it is dead or still running. NAME is as
-for 'firebreak revoke'. If the host is a worker that answers, the command first
-drains it. The command revokes the host's certificate. It then evicts a worker
-or global node, or forgets a router or edge. It revokes nothing until all checks
-have passed, for every NAME. If it stops halfway, run it again.
+		Use: "leave [NAME...]", Short: "Remove a host or a region from the fleet",
+		Long: `Remove a host from the fleet, whether it is dead or still running, or remove a
+region that was shut down. NAME is a worker, edge, router, global node or
+region. If it fits two of them, write REGION/NAME, ROLE/NAME or region/NAME.
+
+If the host is a worker that answers, the command first drains it. The command
+revokes the host's certificate. It then evicts a worker or global node, or
+forgets a router or edge. It revokes nothing until all checks have passed, for
+every NAME. If it stops halfway, run it again.
+
+--no-revoke only evicts or forgets one process, which must be down. For a worker,
+router or edge, that needs no global node. The bare name of a process that did
+not join with a token implies --no-revoke. Its full name does not, and then
+revokes all certificates of that name for good.
 
 The command refuses to remove:
 
@@ -40,6 +49,8 @@ The command refuses to remove:
     - a worker whose whole region does not answer, unless you add both
       --allow-shrink and --force. Be sure that the hosts are gone, and not
       only cut off: a new host then starts the region without their data
+    - a region whose gateways are connected, or, without --force, one that was
+      connected within the last day
 
 Without NAME, the command removes this host: all of its roles, or only the one
 that --role names. That needs no operator certificate. The command also stops
@@ -60,31 +71,34 @@ The worker daemon stops and leaves with its node; its service files stay. --role
 worker disables only the daemon. Add --allow-shrink to also withdraw the
 machines that the daemon has published from its sources.
 
-For a process that did not join with a token, use 'worker evict',
-'router forget' or 'edge forget' instead.
-
-Exits with 1 if the worker has machines or --force is needed, and with 3 if NAME
-is unknown.`,
-		Annotations: jsonhelp.Section(leaveJSON, revokeJSON),
+Exits with 1 if the worker has machines or --force is needed, with 2 if NAME is
+ambiguous, and with 3 if it is unknown. Exits with 4 if a bare NAME was not
+found, but some region did not answer.`,
+		Annotations: jsonhelp.Section(leaveJSON, revokeJSON, "For a region:"+regionRemoveJSON,
+			"For a worker or global node that is not revoked:"+evictJSON, "For a router or edge that is not revoked:"+forgetJSON),
 		Example: `  firebreak leave iad/iad-3 --allow-shrink
   firebreak leave fra/fra-1 fra/fra-2 --allow-shrink --force
-  firebreak leave edge/edge-iad-1
+  firebreak leave edge-iad-1
+  firebreak leave region/fra --force
   firebreak leave --role region --wait 10m`,
 		Args: cobra.ArbitraryArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
 			switch {
+			case len(args) == 0 && noRevoke:
+				return exit.Usagef("NAME is missing: --no-revoke applies only when you remove another host by its NAME")
 			case len(args) == 0:
 				return leaveThisHost(c, e, role, dir, cfg)
 			case role != "" || dir != "" || c.Flags().Changed("copy-of"):
 				return exit.With(exit.Usage,
 					errors.New("--copy-of, --role and --dir apply only to this host: omit NAME, or omit these flags"))
 			}
-			return leaveByName(c.Context(), e, args, cfg)
+			return e.leave(c.Context(), args, cfg, !noRevoke)
 		},
 	}, aRouter|aNode)
 	f := c.Flags()
 	f.BoolVar(&cfg.Force, "force", false,
-		"allow removing the last gateway of a region, the last router or the last global node")
+		"allow removing the last gateway of a region, the last router, the last global node, or a region that ran within a day")
+	f.BoolVar(&noRevoke, "no-revoke", false, "only evict or forget the process, and leave its certificate valid")
 	f.BoolVar(&cfg.AllowShrink, "allow-shrink", false,
 		"remove the worker even if it has machines; they no longer get traffic")
 	cmdflag.Positive(f, &cfg.Wait, "wait", 0, "drain the worker, and wait at most this long for its machines to move")

@@ -305,7 +305,7 @@ unwritable | true if its node cannot write, so that its health may be outdated
 draining | true if its worker is being drained
 contested | true if it is started on more than one worker
 unconfirmed | true if its source has not confirmed it for a minute, or its daemon has not since a restore or an eviction
-drained | true if 'firebreak machine drain' has taken its traffic
+drained | true if 'firebreak drain' has taken its traffic
 terminating | true if it has been told to stop, but still passes its check
 asleep | true if its state is stopping because its daemon has put it to sleep
 displaced_by | id of the machine that has its address and port now

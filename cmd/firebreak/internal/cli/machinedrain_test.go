@@ -65,7 +65,7 @@ func TestDrainOutlastsRestartsOfNodeAndDaemon(t *testing.T) {
 	}
 	w := startNode()
 	stopDaemon := f.runDaemon(w, "first")
-	w.says("drain web", 0, "web.w1.iad is drained", "firebreak machine undrain web.w1.iad")
+	w.says("drain web", 0, "web.w1.iad is drained", "firebreak undrain web.w1.iad")
 
 	stopDaemon()
 	w.stop()
@@ -116,11 +116,11 @@ func TestDrainFindsTheWorkerAndIsShownWithItsUndo(t *testing.T) {
 
 	drained := me.acts(ok, "machine", "drain", "b", "a.iad-1.iad")
 	wantText(t, drained, 0, "a.iad-1.iad is drained", "b is drained")
-	const undo = "To send traffic to drained machines again: firebreak machine undrain b\n"
+	const undo = "To send traffic to drained machines again: firebreak undrain machine/b\n"
 	ams.says("list", 0, "  drained", undo)
 	wantText(t, me.runs("machine", "get", "b"), 0, "gets no traffic: it is drained", undo)
 	explained := me.sees(func(o outcome) bool { return strings.Contains(o.out, "0 of 2 machines") }, "explain", "web")
-	wantText(t, explained, 0, "it is drained", "again: firebreak machine undrain ")
+	wantText(t, explained, 0, "it is drained", "again: firebreak undrain ")
 	me.sees(func(o outcome) bool { return strings.Contains(o.out, "drained machine b") }, "events")
 	wantText(t, me.runs(lastCommand(t, drained.out)...), 0, "a.iad-1.iad is no longer drained", "b is no longer drained")
 

@@ -37,7 +37,7 @@ when the region is restored from a backup. For an existing region, the command
 prints the current one.
 
 Add a region just before you start its nodes: until they report, every answer is
-partial. 'firebreak region remove' removes the region again.`,
+partial. 'firebreak leave' removes the region again.`,
 		Annotations: jsonhelp.Section(regionAddJSON),
 		Example:     "  firebreak region add fra",
 		Args:        cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
@@ -98,21 +98,22 @@ type regionChange func(ctx context.Context, conn *client.Conn, region string) (s
 // withRegionChange completes a command that changes one region.
 func withRegionChange(e *env, c *cobra.Command, change regionChange) *cobra.Command {
 	c.Args, c.ValidArgsFunction = cobra.ExactArgs(1), cobra.NoFileCompletions
-	c.RunE = func(c *cobra.Command, args []string) error {
-		region := args[0]
-		if err := fleet.Region(region).Check(); err != nil {
-			return exit.With(exit.Usage, err)
-		}
-		return e.client.AskGlobal(c.Context(), func(ctx context.Context, conn *client.Conn) error {
-			said, fields, err := change(ctx, conn, region)
-			if err != nil {
-				return client.NotFound(err)
-			}
-			fields["region"] = region
-			return e.print(fields, e.line("%s", said))
-		})
-	}
+	c.RunE = func(c *cobra.Command, args []string) error { return e.changeRegion(c.Context(), args[0], change) }
 	return e.withTargetFlags(c, aRouter|aNode)
+}
+
+func (e *env) changeRegion(ctx context.Context, region string, change regionChange) error {
+	if err := fleet.Region(region).Check(); err != nil {
+		return exit.With(exit.Usage, err)
+	}
+	return e.client.AskGlobal(ctx, func(ctx context.Context, conn *client.Conn) error {
+		said, fields, err := change(ctx, conn, region)
+		if err != nil {
+			return client.NotFound(err)
+		}
+		fields["region"] = region
+		return e.print(fields, e.line("%s", said))
+	})
 }
 
 func regionRemoveCommand(e *env) *cobra.Command {
@@ -131,13 +132,18 @@ Exits with 1 if the region is running or may be down only temporarily, and with
 3 if it is not in the list.`,
 		Annotations: jsonhelp.Section(regionRemoveJSON),
 		Example:     "  firebreak region remove fra --force",
-	}, func(ctx context.Context, conn *client.Conn, region string) (string, map[string]any, error) {
-		r, err := conn.Operator().RemoveRegion(ctx, &globalpb.RemoveRegionRequest{Region: region, Force: force})
-		return fmt.Sprintf("region %s is removed; the directory had %d apps there", region, r.GetApps()),
-			map[string]any{"apps": r.GetApps()}, err
-	})
+	}, regionRemoval(&force))
 	c.Flags().BoolVar(&force, "force", false, "remove the region even if it was connected within the last day")
 	return c
+}
+
+// regionRemoval returns the change that removes a region. It reads force when it runs.
+func regionRemoval(force *bool) regionChange {
+	return func(ctx context.Context, conn *client.Conn, region string) (string, map[string]any, error) {
+		r, err := conn.Operator().RemoveRegion(ctx, &globalpb.RemoveRegionRequest{Region: region, Force: *force})
+		return fmt.Sprintf("region %s is removed; the directory had %d apps there", region, r.GetApps()),
+			map[string]any{"apps": r.GetApps()}, err
+	}
 }
 
 func regionReleaseCommand(e *env) *cobra.Command {

@@ -135,9 +135,9 @@ func TestARegionIsRemovedAtAnyGlobalNodeOnceItsGatewaysAreGone(t *testing.T) {
 	}
 	end()
 	once(t, func(o outcome) bool {
-		return o.code == exit.Failed && strings.Contains(o.err, "firebreak region remove ams --force")
+		return o.code == exit.Failed && strings.Contains(o.err, "firebreak leave region/ams --force")
 	}, words("region remove ams", at2...)...)
-	once(t, ok, words("region remove ams --force", at2...)...)
+	once(t, ok, words("leave region/ams --force", at2...)...)
 	comesTo(t, func(o outcome) bool { return ok(o) && !strings.Contains(o.out, "ams") }, words("region list", at1...)...)
 	for _, line := range []string{"region remove ams --force", "region release ams", "region drain nowhere"} {
 		if got := run(t, "", words(line, at1...)...); got.code != exit.NotFound {

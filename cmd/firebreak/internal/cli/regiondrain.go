@@ -25,16 +25,23 @@ traffic. It warns if none is left.`,
 		Annotations: jsonhelp.Section(regionDrainJSON),
 		Example:     "  firebreak region drain fra",
 	}
-	said := "region %s is being drained; it has %d apps"
 	if undo {
 		c = &cobra.Command{
 			Use: "undrain REGION", Short: "Undo 'region drain'",
 			Annotations: jsonhelp.Section(regionDrainJSON),
 			Example:     "  firebreak region undrain fra",
 		}
+	}
+	return withRegionChange(e, c, e.regionDrain(undo))
+}
+
+// regionDrain returns the change that drains a region, or ends its drain.
+func (e *env) regionDrain(undo bool) regionChange {
+	said := "region %s is being drained; it has %d apps"
+	if undo {
 		said = "region %s is no longer being drained; it has %d apps"
 	}
-	drain := func(ctx context.Context, conn *client.Conn, region string) (string, map[string]any, error) {
+	return func(ctx context.Context, conn *client.Conn, region string) (string, map[string]any, error) {
 		r, err := conn.Operator().DrainRegion(ctx, &globalpb.DrainRegionRequest{Region: region, Undo: undo})
 		if err != nil {
 			return "", nil, err
@@ -54,7 +61,6 @@ traffic. It warns if none is left.`,
 		}
 		return text + summary.text(), fields, nil
 	}
-	return withRegionChange(e, c, drain)
 }
 
 // drainSummary says which regions can take the traffic of a drained one.

@@ -41,7 +41,7 @@ func TestStatusOfAGlobalNodeShowsARegionThatIsDown(t *testing.T) {
 		}})
 	})
 	got := run(t, "", words("status --node "+addr, f.as(identity.Operator)...)...)
-	if got.code != 4 || !strings.Contains(got.out, "region ams (critical, for 25s)") || strings.Contains(got.out, "region remove") || !strings.Contains(got.out, "region fra") || strings.Contains(got.out, "region iad") {
+	if got.code != 4 || !strings.Contains(got.out, "region ams (critical, for 25s)") || strings.Contains(got.out, "leave region/") || !strings.Contains(got.out, "region fra") || strings.Contains(got.out, "region iad") {
 		t.Error(got)
 	}
 }
@@ -72,7 +72,7 @@ func TestStatusOfARouterAsksTheNodesToo(t *testing.T) {
 	addr := f.ServeRouter(&fakeRouter{status: &routerpb.StatusResponse{Node: "r1", Ready: true, Regions: []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{first, third}, Coverage: live}}}})
 	me := f.as(identity.Operator)
 	got := run(t, "", words("status --router "+addr, me...)...)
-	if got.code != 4 || !strings.Contains(got.out, "w2") || strings.Count(got.out, "Process not running: iad/w3 (warning, for 40s)") != 1 || strings.Count(got.out, "Process not answering: iad/w4") != 1 || !strings.Contains(got.out, "firebreak worker evict w3 --node "+first) {
+	if got.code != 4 || !strings.Contains(got.out, "w2") || strings.Count(got.out, "Process not running: iad/w3 (warning, for 40s)") != 1 || strings.Count(got.out, "Process not answering: iad/w4") != 1 || !strings.Contains(got.out, "firebreak leave w3 --no-revoke --node "+first) {
 		t.Error(got)
 	}
 	got = run(t, "", words("status -o json --router "+addr, me...)...)
@@ -100,7 +100,7 @@ func TestANodeThatWasEvictedIsNoAlarm(t *testing.T) {
 	if err := dev.Write(dir); err != nil {
 		t.Fatal(err)
 	}
-	if got := run(t, "", "status", "--dev", dir); got.code != 4 || !strings.Contains(got.out, "firebreak worker evict w2 --node "+dev.Nodes[0].GRPC+"\n") {
+	if got := run(t, "", "status", "--dev", dir); got.code != 4 || !strings.Contains(got.out, "firebreak leave w2 --no-revoke --node "+dev.Nodes[0].GRPC+"\n") {
 		t.Errorf("dead: %v", got)
 	}
 	region.members = nil

@@ -71,7 +71,7 @@ func workerWithCopiesIsSilent(s *scene) {
 	w1.does("destroy silent-dead")
 	w2.stop()
 	w1.misses(w2)
-	const hint = "worker evict"
+	const hint = "--no-revoke"
 	old := s.showsWith(alarm.OldCopyRuns, hint, "status").isGuarded(1, "--allow-shrink")
 	dead := s.showsWith(alarm.DestroyedCopyRuns, hint, "status").isGuarded(1, "--allow-shrink")
 	s.showsWith(alarm.MachineContested, hint, "status").isGuarded(2, "--allow-shrink").run(2, "evicted", "--allow-shrink").ends()

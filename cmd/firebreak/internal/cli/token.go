@@ -119,7 +119,7 @@ func roleOfToken(flag string, o tokenadmin.Order) (config.Role, error) {
 // describeToken says on standard error what a new token is good for.
 func describeToken(p *printer, t tokenadmin.Created) {
 	if t.NewRegion {
-		p.note("region %s is new; if that is a typo, run 'firebreak token revoke %s' and 'firebreak region remove %[1]s'",
+		p.note("region %s is new; if that is a typo, run 'firebreak token revoke %s' and 'firebreak leave region/%[1]s'",
 			t.Region, t.ID)
 	}
 	if t.UnknownHome {

@@ -53,7 +53,7 @@ are down are named, and do not change the exit code.
 With --served, --gone or --ready, the arguments are machines. On their worker,
 NAME is short for the id NAME.WORKER.REGION, and no certificate is needed.
 --served waits until each edge whose home is this region sends them traffic, and
---gone until none does, as after 'firebreak machine drain'. At least one edge
+--gone until none does, as after 'firebreak drain'. At least one edge
 must confirm that. The command exits with 1 if an edge is down, hangs, or runs
 release 0.5, unless --ignore-edge names it. --gone exits with 3 if the region
 has no such machine.`,

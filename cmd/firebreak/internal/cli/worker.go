@@ -50,16 +50,20 @@ is missing. Exits with 3 if the worker is unknown.`,
 		Example:     `  firebreak worker evict iad/iad-3 --allow-shrink`,
 		Args:        cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
-			w, err := workeradmin.Evict(c.Context(), e.client, args[0], shrink)
-			if err != nil {
-				return err
-			}
-			return e.print(w, e.line("%s is evicted; %d machines were removed with it", w.Worker, w.Machines))
+			return e.printEvicted(workeradmin.Evict(c.Context(), e.client, args[0], shrink))
 		},
 	}, aRouter|aNode)
 	c.Flags().BoolVar(&shrink, "allow-shrink", false,
 		"remove the worker even if it has machines; they no longer get traffic")
 	return c
+}
+
+// printEvicted prints the result of an eviction, or returns its error.
+func (p *printer) printEvicted(w workeradmin.Evicted, err error) error {
+	if err != nil {
+		return err
+	}
+	return p.print(w, p.line("%s is evicted; %d machines were removed with it", w.Worker, w.Machines))
 }
 
 func workerDrainCommand(e *env) *cobra.Command {

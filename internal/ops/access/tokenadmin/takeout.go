@@ -40,7 +40,7 @@ func (l leaver) takeOut(ctx context.Context) (machines uint64, err error) {
 	case identity.Node:
 		peers := l.peers(client.Region)
 		if len(peers) == 0 && l.process.ID == l.ID {
-			l.cfg.Note("region %s has no other node: to remove the whole region, run 'firebreak region remove %[1]s'", l.Region)
+			l.cfg.Note("region %s has no other node: to remove the whole region, run 'firebreak leave region/%[1]s'", l.Region)
 		}
 		if !l.leavesWithoutRegion() {
 			_, err = l.insist(ctx, client.Region, peers, evict)

@@ -36,11 +36,14 @@ type Drained struct {
 func UndrainCommand(ids ...string) string { return commandFor("undrain", ids) }
 
 func commandFor(verb string, ids []string) string {
-	args := []string{"machine", verb}
-	if slices.ContainsFunc(ids, func(id string) bool { return strings.HasPrefix(id, "-") }) {
-		args = append(args, "--")
+	args := []string{verb}
+	for _, id := range ids {
+		if fleet.Worker(id).Check() == nil || strings.HasPrefix(id, "-") || strings.Contains(id, "/") {
+			id = "machine/" + id // it could also be a worker, a region or a flag
+		}
+		args = append(args, id)
 	}
-	return fleet.Command(append(args, ids...)...)
+	return fleet.Command(args...)
 }
 
 // SetDrained drains machines, or undrains them. It asks the client's node. A client without one asks
@@ -116,13 +119,14 @@ func findOwners(ctx context.Context, c *client.Client, ids []string, drained boo
 	if err != nil {
 		return nil, err
 	}
+	regions, silent := answering(ctx, c, regions)
 	found, errs := client.AllAtMost(maxSearches, ids, func(id string) ([]client.Endpoint, error) {
 		claims, gaps := claimsIn(ctx, c, regions, id)
 		if err := refuseShared(claims); err != nil {
 			return nil, err
 		}
 		owners := ownersOf(id, claims, nodes, drained)
-		return owners, checkOwners(id, owners, drained, errors.Join(gaps...))
+		return owners, checkOwners(id, owners, drained, errors.Join(append(gaps, silent)...))
 	})
 	out := map[client.Endpoint][]string{}
 	for i, owners := range found {
@@ -131,6 +135,27 @@ func findOwners(ctx context.Context, c *client.Client, ids []string, drained boo
 		}
 	}
 	return out, cmp.Or(errs...)
+}
+
+// answering returns the regions that answer within half of the timeout, and the errors of the others.
+// A dead region must leave time for the change itself.
+func answering(ctx context.Context, c *client.Client, all []client.Gateways) (some []client.Gateways, silent error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout()/2)
+	defer cancel()
+	first, errs := client.All(all, func(r client.Gateways) (at client.Endpoint, err error) {
+		err = c.AskFirst(ctx, client.Region, r.Endpoints, func(_ context.Context, conn *client.Conn) error {
+			at = conn.At
+			return nil
+		})
+		return at, err
+	})
+	for i, r := range all {
+		if errs[i] == nil {
+			r.Endpoints = []client.Endpoint{first[i]}
+			some = append(some, r)
+		}
+	}
+	return some, errors.Join(errs...)
 }
 
 // refuseShared returns an error for a machine that only its cluster can change.

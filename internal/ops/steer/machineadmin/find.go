@@ -161,3 +161,24 @@ func CheckLocation(c *client.Client, p claim.Location) error {
 	}
 	return fmt.Errorf("unknown region %q: the regions are %s", p.Region, strings.Join(regions, ", "))
 }
+
+// Exists reports whether a machine has a name: as its id in one of the regions, or as its id or short
+// name at the client's node or the node of this host. A node that does not answer counts as having none.
+func Exists(ctx context.Context, c *client.Client, regions []client.Gateways, name string) bool {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout()/2)
+	defer cancel()
+	var claims []regionClaim
+	_ = c.AskNode(ctx, client.Region, func(ctx context.Context, conn *client.Conn) error {
+		byID, s, err := askClaims(ctx, conn.Region(), name)
+		if err != nil {
+			return err
+		}
+		byName, _, err := askClaims(ctx, conn.Region(), name+"."+s.GetNode()+"."+s.GetRegion())
+		claims = claimsOf(s.GetRegion(), append(byID, byName...))
+		return err
+	})
+	abroad, _ := claimsIn(ctx, c, regions, name)
+	return slices.ContainsFunc(append(claims, abroad...), func(at regionClaim) bool {
+		return at.GetState() != regionpb.MachineState_MACHINE_STATE_ENDED || isDrained(at.Machine)
+	})
+}

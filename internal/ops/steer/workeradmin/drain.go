@@ -3,6 +3,7 @@ package workeradmin
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
@@ -33,8 +34,22 @@ type DrainConfig struct {
 
 // Drain marks the worker of the client's region node as draining, and counts its machines.
 func Drain(ctx context.Context, c *client.Client, cfg DrainConfig) error {
-	c = c.WithTimeout(c.Timeout() + cfg.Wait)
-	return c.AskNode(ctx, client.Region, func(ctx context.Context, conn *client.Conn) error {
+	return DrainAt(ctx, c, client.Endpoint{}, cfg)
+}
+
+// DrainAt is Drain for the named node at an address. Without an address, it asks the client's node.
+func DrainAt(ctx context.Context, c *client.Client, node client.Endpoint, cfg DrainConfig) (err error) {
+	if node.Address == "" {
+		if node, err = c.Node(client.Region); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout()+cfg.Wait)
+	defer cancel()
+	return c.Ask(ctx, client.Region, node, func(ctx context.Context, conn *client.Conn) error {
+		if node.Name != "" && (conn.At.Name != node.Name || conn.At.Region != node.Region) {
+			return fmt.Errorf("another process, %v, answers at the address of worker %s", conn.At, node.Name)
+		}
 		reply, err := conn.Region().SetWorker(ctx, &regionpb.SetWorkerRequest{Draining: !cfg.Undo, OnlyDraining: true})
 		if err != nil {
 			return err

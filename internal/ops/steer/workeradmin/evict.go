@@ -34,12 +34,7 @@ func Evict(ctx context.Context, c *client.Client, name string, allowShrink bool)
 	if !hasRegion {
 		region, worker = "", name
 	}
-	evict := func(ctx context.Context, conn *client.Conn) error {
-		req := &adminpb.EvictWorkerRequest{Worker: worker, AllowShrink: allowShrink}
-		reply, err := conn.Admin().EvictWorker(ctx, req)
-		out = Evicted{worker, reply.GetBoot(), reply.GetMachines()}
-		return client.NotFound(err)
-	}
+	evict := out.request(worker, allowShrink)
 	if !c.HasNode() {
 		err = askRegionOf(ctx, c, region, worker, evict)
 		return out, err
@@ -51,6 +46,21 @@ func Evict(ctx context.Context, c *client.Client, name string, allowShrink bool)
 	}
 	err = c.AskNode(ctx, client.AnyRole, evict)
 	return out, err
+}
+
+// EvictGlobal removes a global node. It asks the client's node, or else a global node that a router knows.
+func EvictGlobal(ctx context.Context, c *client.Client, name string) (out Evicted, err error) {
+	err = c.AskGlobal(ctx, out.request(name, false))
+	return out, err
+}
+
+// request returns the call that evicts a node's peer, and stores the answer in e.
+func (e *Evicted) request(worker string, allowShrink bool) client.Call {
+	return func(ctx context.Context, conn *client.Conn) error {
+		reply, err := conn.Admin().EvictWorker(ctx, &adminpb.EvictWorkerRequest{Worker: worker, AllowShrink: allowShrink})
+		*e = Evicted{worker, reply.GetBoot(), reply.GetMachines()}
+		return client.NotFound(err)
+	}
 }
 
 // checkNodeIsIn returns an error unless the client's node belongs to a region.

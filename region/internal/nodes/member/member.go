@@ -110,7 +110,7 @@ func New(cfg Config) *Tracker {
 		suspectsGauge: promauto.With(cfg.Metrics).NewGauge(prometheus.GaugeOpts{
 			Name: "firebreak_region_suspect_workers",
 			Help: "Workers whose node is dead or restarting. " +
-				"Start the node, or run 'firebreak worker evict' if it will not come back.",
+				"Start the node, or run 'firebreak leave' if it will not come back.",
 		}),
 		wake:          make(chan struct{}, 1),
 		lastSuspect:   map[fleet.Worker]time.Time{},

@@ -122,7 +122,7 @@ func (f *fleet) removeFirst(survivor *host) {
 		return err
 	}
 	harness.AwaitCommands(f.t, survivor.Name+" sees first as down", func() error { return survivor.ask("global", "7501", seesItDown) })
-	f.recover("leave global/first", "leave router/first", "worker evict first", "router forget first")
+	f.recover("leave global/first", "leave router/first", "leave first")
 }
 
 // refusal runs a command that must fail with a text, and returns its error.

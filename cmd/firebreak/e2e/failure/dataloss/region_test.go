@@ -200,7 +200,7 @@ CREATE TABLE volumes (worker TEXT NOT NULL, id TEXT NOT NULL, disk TEXT, loud TE
 
 	// The last gateway cannot leave, so the global node must first know the new one.
 	f.Operator.Observe(t, regexp.QuoteMeta(fresh.IP+":7401"), "region", "list", "--json")
-	f.recover("leave")
+	f.recover("leave iad/" + h.Name + " --allow-shrink")
 }
 
 func TestANodeThatMissedAReseedStaysOut(t *testing.T) {

@@ -31,21 +31,27 @@ type remedy struct {
 	prints  string // a part of its output
 }
 
+// The first words of the commands that remove a node and a region.
+const (
+	evict        = "leave"
+	removeRegion = "leave region/"
+)
+
 // remedies has the cases for each of some fleets, in order.
 var remedies = map[string][]remedy{
 	"g1 iad/w1 iad/w2 iad/w3 r1": {
-		{cause: alarm.NodeStopped, command: "worker evict", fault: stop, victim: "iad/w3", guard: "--allow-shrink", ends: true},
-		{cause: alarm.NodeStopped, command: "worker evict", fault: stop, victim: "iad/w2", via: "iad/w1", socket: true, guard: "--allow-shrink", ends: true},
-		{cause: alarm.NodeDown, command: "worker evict", fault: kill, victim: "iad/w1", via: "iad/w2", guard: "--allow-shrink", ends: true},
+		{cause: alarm.NodeStopped, command: evict, fault: stop, victim: "iad/w3", guard: "--allow-shrink", ends: true},
+		{cause: alarm.NodeStopped, command: evict, fault: stop, victim: "iad/w2", via: "iad/w1", socket: true, guard: "--allow-shrink", ends: true},
+		{cause: alarm.NodeDown, command: evict, fault: kill, victim: "iad/w1", via: "iad/w2", guard: "--allow-shrink", ends: true},
 	},
 	"g1 g2 iad/w1 r1 r2": {
-		{cause: alarm.NodeDown, command: "worker evict", fault: kill, victim: "g2", ends: true},
-		{cause: alarm.NodeStopped, command: "worker evict", fault: stop, victim: "g2", via: "g1", ends: true},
-		{cause: alarm.NodeQuiet, command: "router forget", fault: suspend, victim: "r2", ends: true},
+		{cause: alarm.NodeDown, command: evict, fault: kill, victim: "g2", ends: true},
+		{cause: alarm.NodeStopped, command: evict, fault: stop, victim: "g2", via: "g1", ends: true},
+		{cause: alarm.NodeQuiet, command: "leave router/", fault: suspend, victim: "r2", ends: true},
 	},
 	"g1 iad/w1 r1 r2 e1 e2": {
-		{cause: alarm.EdgeGone, command: "edge forget", fault: stop, victim: "e1", ends: true},
-		{cause: alarm.ProxyGone, command: "edge forget", fault: kill, victim: "e2", ends: true},
+		{cause: alarm.EdgeGone, command: "leave edge/", fault: stop, victim: "e1", ends: true},
+		{cause: alarm.ProxyGone, command: "leave edge/", fault: kill, victim: "e2", ends: true},
 		{cause: alarm.CertificateHost, command: "tls issue", fault: certifyOtherHost, victim: "e1", prints: "--host"},
 		{cause: alarm.CertificateExpires, command: "tls renew", fault: certifyFor(soonTTL), victim: "g1", prints: "Usage:"},
 		{cause: alarm.CallerExpires, command: "tls renew", fault: callWithOldCertificate, victim: "r1", place: "operator prometheus", prints: "Usage:"},
@@ -53,12 +59,12 @@ var remedies = map[string][]remedy{
 	},
 	"g1 iad/w1 ams/w1 r1": {
 		{cause: alarm.RegionNotHeard, command: "status", fault: kill, victim: "ams/w1", place: "region ams", via: "g1", prints: "Start the region's nodes"},
-		{cause: alarm.RegionDown, command: "region drain", fault: kill, victim: "ams/w1", place: "region ams", prints: "left to take traffic: iad"},
-		{cause: alarm.RegionDown, command: "region remove", fault: kill, victim: "ams/w1", place: "region ams", guard: "--force", ends: true},
+		{cause: alarm.RegionDown, command: "drain region/", fault: kill, victim: "ams/w1", place: "region ams", prints: "left to take traffic: iad"},
+		{cause: alarm.RegionDown, command: removeRegion, fault: kill, victim: "ams/w1", place: "region ams", guard: "--force", ends: true},
 	},
 	"g1 iad/w1 fra/w1 r1": {
-		{cause: alarm.NodeDown, command: "global forget", fault: killStrayGlobal, victim: "g1", place: "g9", ends: true},
-		{cause: alarm.RegionQuiet, command: "region remove", fault: suspend, victim: "fra/w1", place: "region fra", guard: "--force", ends: true},
+		{cause: alarm.NodeDown, command: "leave global/", fault: killStrayGlobal, victim: "g1", place: "g9", ends: true},
+		{cause: alarm.RegionQuiet, command: removeRegion, fault: suspend, victim: "fra/w1", place: "region fra", guard: "--force", ends: true},
 	},
 }
 
@@ -93,7 +99,9 @@ func TestEveryCommandOfTheTableHasACase(t *testing.T) {
 		isAlarm := slices.ContainsFunc(alarm.FindingRows(), func(a alarm.Row) bool { return a.Cause == row.Cause })
 		hasCase := slices.ContainsFunc(all, func(r remedy) bool { return r.cause == row.Cause })
 		for _, step := range row.Steps {
-			if slices.Contains(ofJoined, row.Cause) || len(step.Command) > 1 && slices.Contains([]string{"leave", "token", "authority", "access"}, step.Command[1]) {
+			isOfJoined := len(step.Command) > 1 && slices.Contains([]string{"leave", "token", "authority", "access"}, step.Command[1]) &&
+				!slices.Contains(step.Command, "--no-revoke") && !(remedy{command: removeRegion}).isFor(step)
+			if slices.Contains(ofJoined, row.Cause) || isOfJoined {
 				continue
 			}
 			if len(step.Command) > 0 && !isAlarm && !(hasCase && slices.ContainsFunc(all, func(r remedy) bool { return r.isFor(step) })) {
@@ -128,7 +136,7 @@ func (f *fleet) try(r remedy) {
 		return err
 	})
 	steps := s.Attention[0].Steps
-	if r.command == "region remove" {
+	if r.command == removeRegion {
 		f.awaitDisconnected(victim.id.Region)
 	} else if r.ends && r.place == "" {
 		f.awaitMissed(victim)
@@ -139,9 +147,9 @@ func (f *fleet) try(r remedy) {
 			f.await("the alarm has ended at "+router.String(), router, status.isQuiet)
 		}
 	}
-	if r.command != "region remove" { // a region does not come back by itself
+	if r.command != removeRegion { // a region does not come back by itself
 		end()
-		if r.command == "worker evict" && isNode(victim) { // its daemon would do this
+		if r.command == evict && isNode(victim) { // its daemon would do this
 			f.await("its machine is back", f.router, has(r.victim, alarm.UnconfirmedAfterEviction))
 			victim.awaitReady()
 			f.must("machine", "confirm", "--socket", victim.path("socket"))

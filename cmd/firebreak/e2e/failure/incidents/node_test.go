@@ -44,7 +44,7 @@ func TestNewGlobalNodeOffersToRemoveNoRegion(t *testing.T) {
 		return nil
 	})
 	for _, one := range s.all() {
-		if strings.Contains(one.What, "region remove") {
+		if strings.Contains(one.What, "leave region/") {
 			t.Errorf("it offers to remove a region: %s", one.What)
 		}
 	}

@@ -218,8 +218,8 @@ func (s *scene) lostData() {
 }
 
 func (s *scene) drainRegion() {
-	defer s.paste(s.first, "firebreak region undrain "+string(s.region.name))
-	s.paste(s.first, "firebreak region drain "+string(s.region.name))
+	defer s.paste(s.first, "firebreak undrain region/"+string(s.region.name))
+	s.paste(s.first, "firebreak drain region/"+string(s.region.name))
 	s.awaitRequest("requests leave the region", judge.Result.LeftRegion)
 	s.hold()
 }

@@ -186,7 +186,7 @@ func (f *guideRegion) useBalancers() {
 }
 
 func (f *guideRegion) reinstall() {
-	f.pasteBlock("region remove")
+	f.pasteBlock("leave region/fra")
 	f.deleteNamespace()
 	harness.Check(f.t, f.global.network.Configure("route add "+kubetest.Pods+" via "+kubetest.NodeIP))
 	f.install()

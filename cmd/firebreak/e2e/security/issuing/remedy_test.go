@@ -27,7 +27,7 @@ func (f *fleet) printed(p process, command string, causes ...alarm.Cause) (args 
 				continue
 			}
 			for _, step := range t.GetSteps() {
-				if strings.HasPrefix(strings.Join(step.GetCommand(), " "), "firebreak "+command) {
+				if strings.Contains(strings.Join(step.GetCommand(), " "), " "+command) {
 					args = step.GetCommand()[1:]
 				}
 			}
@@ -91,8 +91,8 @@ func TestCommandsForHostsThatAreGoneOrRevokedWorkAsPrinted(t *testing.T) {
 	f.printed(router, "leave", alarm.NodeRevoked)
 	f.awaitDownAt(stays, stolen) // a node evicts no peer that it still hears
 	f.first.Kill("global")
-	f.Operator.Run(t, f.printed(stolen, "worker evict", alarm.NodeRevoked)...)
-	f.Operator.Run(t, f.printed(router, "router forget", alarm.NodeRevoked)...)
+	f.Operator.Run(t, f.printed(stolen, "--no-revoke", alarm.NodeRevoked)...)
+	f.Operator.Run(t, f.printed(router, "--no-revoke", alarm.NodeRevoked)...)
 	f.first.Start(t, "global")
 	f.settled(left - 1)
 }

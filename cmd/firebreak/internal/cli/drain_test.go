@@ -1,0 +1,125 @@
+package cli_test
+
+import (
+	"net"
+	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
+)
+
+// verbFleet has the regions ams and iad with one worker each, and the machine m1 in iad.
+func verbFleet(t *testing.T) (*served, person) {
+	s := newServed(t, "ams", "iad")
+	s.workers["iad"].says("publish m1 --app web --address 10.0.0.1", 0)
+	s.workers["ams"].says("publish m2.ams-1.ams --app web --address 10.0.0.2", 0)
+	me := s.person()
+	me.sees(says("2 of 2 machines"), "explain", "web")
+	me.sees(reaches("iad-1"), "status", "-o", "json")
+	me.sees(reaches("ams-1"), "status", "-o", "json")
+	me.awaitGlobal()
+	return s, me
+}
+
+// verbCase is a command, its exit code, and a part of its output.
+type verbCase struct {
+	line string
+	code int
+	says string
+}
+
+func (p person) tries(cases ...verbCase) {
+	p.t.Helper()
+	for _, c := range cases {
+		if got := p.runs(words(c.line, longTimeout)...); got.code != c.code || !says(c.says)(got) {
+			p.t.Errorf("%s: want exit %d and %q, got %v", c.line, c.code, c.says, got)
+		}
+	}
+}
+
+func TestOneVerbDrainsAMachineAWorkerOrARegion(t *testing.T) {
+	s, me := verbFleet(t)
+	me.tries(
+		verbCase{"drain m1 m2.ams-1.ams", 0, "To undo this: firebreak undrain machine/m1 m2.ams-1.ams"},
+		verbCase{"undrain machine/m1 m2.ams-1.ams --json", 0, `"drained":false,"changed":2`},
+		verbCase{"drain iad-1", 0, "worker iad-1 is draining; 1 machines"},
+		verbCase{"drain iad/iad-1 --wait 1ms", exit.Failed, "still has machines"},
+		verbCase{"undrain region/iad/iad-1 --json", 0, `{"worker":"iad-1","draining":false`},
+		verbCase{"drain ams", 0, "region ams is being drained"},
+		verbCase{"undrain region/ams --json", 0, `"draining":false`},
+		verbCase{"undrain ams --node " + s.global, 0, "region ams is no longer"},
+		verbCase{"drain m1 --node " + s.global, exit.NotFound, "to a router"},
+		verbCase{"drain nothing", exit.NotFound, "no worker or region of that name"},
+		verbCase{"drain region/nothing", exit.NotFound, "nothing"},
+		verbCase{"drain r1", exit.NotFound, "no machine"},
+		verbCase{"drain m1 ams", exit.Usage, "a command of its own"},
+		verbCase{"drain m1 --wait 1s", exit.Usage, "only to a worker"},
+		verbCase{"drain machine/", exit.Usage, "empty"},
+	)
+	me.on(s.workers["ams"]).tries(verbCase{"drain m2", 0, "m2.ams-1.ams is drained"})
+
+	s.workers["iad"].says("publish ams --app db --address 10.0.0.3", 0)
+	s.workers["iad"].says("publish iad-1.iad-1.iad --app db --address 10.0.0.4", 0)
+	me.tries(verbCase{"drain m1 ams", exit.Usage, "give one of machine/ams, region/ams"})
+	me.on(s.workers["iad"]).tries(verbCase{"drain iad-1", exit.Usage, "give one of iad/iad-1, machine/iad-1"})
+	if got := me.runs("machine", "list", "--socket", s.workers["iad"].socket); !ok(got) || says("drain")(got) || says("drain")(me.runs("region", "list")) {
+		t.Errorf("a refused command has changed something: %v", got)
+	}
+	me.tries(verbCase{"drain machine/ams", 0, "ams is drained"})
+}
+
+func TestVerbsWorkWhileARegionIsDead(t *testing.T) {
+	s, me := verbFleet(t)
+	s.workers["ams"].stop()
+	me.sees(says("Start the region's nodes"), "status")
+	me.tries(
+		verbCase{"drain ams", 0, "region ams is being drained"},
+		verbCase{"drain m1", 0, "m1 is drained"},
+		verbCase{"drain iad-1", 0, "is draining"},
+		verbCase{"drain ams-1", exit.Unanswered, "ams-1"},
+		verbCase{"drain nothing", exit.Partial, "not every region answered"},
+		verbCase{"leave nothing", exit.Partial, "ams, which did not answer"},
+		verbCase{"leave iad", exit.Failed, "stop its nodes first"},
+		verbCase{"leave ams iad", exit.Usage, "a command of its own"},
+		verbCase{"leave ams", exit.Failed, "firebreak leave region/ams --force"},
+		verbCase{"leave ams --force", 0, "region ams is removed"},
+	)
+}
+
+// A region whose packets are dropped takes as long as the command lets it.
+func TestARegionThatHangsLeavesTimeToDrainAMachineElsewhere(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t)
+	w := f.worker("iad", "w1")
+	w.says("publish m1 --app web", 0)
+	hung, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer hung.Close()
+	router := f.ServeRouter(&fakeRouter{
+		known: []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{w.grpc}}, {Region: "ams", Gateways: []string{hung.Addr().String()}}},
+		fleet: &routerpb.FleetResponse{Processes: []*routerpb.Process{{Role: "region", Region: "iad", Name: "w1", Address: w.grpc}}},
+	})
+	wantText(t, run(t, "", words("drain m1 --router "+router, f.as(identity.Operator)...)...), 0, "m1 is drained")
+}
+
+func TestVerbsWorkAtAWorkersSocket(t *testing.T) {
+	t.Parallel()
+	w := newFleet(t).worker("iad", "w1")
+	w.says("publish web.w1.iad --app web", 0)
+	at := " --socket " + w.socket
+	person{t, t.TempDir()}.tries(
+		verbCase{"drain web" + at, 0, "web.w1.iad is drained"},
+		verbCase{"drain w1" + at, 0, "worker w1 is draining"},
+		verbCase{"undrain iad/w1" + at, 0, "gets traffic normally"},
+		verbCase{"drain ams/w1" + at, exit.NotFound, "ams/w1"},
+		verbCase{"drain iad" + at, exit.Usage, "only a global node"},
+		verbCase{"drain region/ams" + at, exit.Usage, "only a global node"},
+		verbCase{"leave iad" + at, exit.Usage, "only a global node"},
+		verbCase{"leave w9" + at, exit.NotFound, "no peer"},
+		verbCase{"leave w9 --no-revoke" + at, exit.NotFound, "w9"},
+		verbCase{"leave --no-revoke", exit.Usage, "NAME is missing"},
+	)
+}
