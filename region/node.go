@@ -47,6 +47,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/singleflight"
+
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint"
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh/gossip"
 	"github.com/firebreak-dev/firebreak/internal/engine/replication/runner"
@@ -155,6 +157,8 @@ type Node struct {
 	// A standby sets these two when it takes over. After it has stepped down, its reporter has no sessions.
 	gateway  atomic.Bool
 	reporter atomic.Pointer[reporter.Reporter] // nil unless the node is a gateway that may know global nodes
+
+	globalAttempt singleflight.Group // of tryGlobals
 
 	coverageChanged     watch.Broadcast // fired when watches may have to send a new status
 	instructionsChanged watch.Broadcast // fired when the instructions for the daemon may have changed

@@ -30,7 +30,7 @@ func (n *Node) assembleStatus(peers *status.Peers) error {
 		},
 		DB: n.db, Index: n.hub, Facts: n.facts, Peers: peers, CatchUp: n.readiness.CatchUp,
 		Describe: n.describe, Members: n.members.List, Alarms: n.alarms, BulkRemoved: n.bulkRemovals.Ended,
-		ShortApps: n.recorder.ShortApps,
+		ShortApps: n.recorder.ShortApps, TryGlobals: n.tryGlobals,
 	})
 	apps := status.AppGauges{Active: func() bool { return n.gateway.Load() && n.readiness.IsFit() }, Counts: n.hub.HealthByApp}
 	if err := errors.Join(cfg.Registry.Register(n.status), cfg.Registry.Register(apps)); err != nil {

@@ -443,8 +443,19 @@ groups:
             An app there is short of healthy machines, or has lost all of them. The other regions need the
             capacity for its traffic. 'firebreak status' names the app and the cause.
           runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakappspills
+      - alert: FirebreakRequestsFail
+        expr: max by (kind) (firebreak:warnings{kind=~"path|unserved|requests"})
+        for: 2m
+        keep_firing_for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Requests fail at some edges ({{ $labels.kind }})."
+          description: >-
+            An edge cannot connect to a region, a route has lost its machines, or a proxy counts failures.
+            'firebreak status' names the edge and the cause.
+          runbook_url: https://github.com/firebreak-dev/firebreak/blob/main/docs/guides/alerts.md#firebreakrequestsfail
       - alert: FirebreakWarning
-        expr: max by (kind) (firebreak:warnings{kind!~"spill|short"})
+        expr: max by (kind) (firebreak:warnings{kind!~"spill|short|path|unserved|requests"})
         for: 15m
         keep_firing_for: 5m
         labels: {severity: info}

@@ -44,7 +44,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 			Name: "firebreak_catalog_unreachable_machines", Help: "Unconfirmed machines that count as failing or gone, because this proxy's host could not connect to them.",
 		}),
 		closedPaths: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "firebreak_catalog_closed_paths", Help: "Regions in which this proxy's host has not connected to a healthy machine's routed port for a minute.",
+			Name: "firebreak_catalog_closed_paths", Help: "Regions in which this proxy's host has not connected to a healthy machine's routed port for 30 s.",
 		}),
 	}
 	for _, result := range outcomeNames {

@@ -52,6 +52,10 @@ func (e *Edge) routeAlarms() alarm.Findings {
 	return routeview.Findings(e.cfg.Home, e.refusals.lasting(backend.Routes(e.catalog), time.Now()))
 }
 
+func (e *Edge) routeWarnings() alarm.Findings {
+	return routeview.VacancyWarning(e.cfg.Home, backend.Routes(e.catalog), time.Now())
+}
+
 // servesAllApps reports whether the edge gives a proxy every app, with or without a route.
 func (e *Edge) servesAllApps() bool {
 	feedsProxy := len(e.cfg.Templates) > 0 || e.xds != nil && e.xds.HasClients() || e.dns != nil && e.dns.HasSentSRV()

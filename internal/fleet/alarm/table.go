@@ -21,7 +21,7 @@ type Cause string
 // Severity says how soon a person has to act.
 type Severity string
 
-// The severities, the worst first.
+// The severities, the worst first. People read them as [Severity.Word] says.
 const (
 	Critical Severity = "critical" // traffic or data is hurt now
 	Warning  Severity = "warning"  // the fleet works, and the next fault hurts more

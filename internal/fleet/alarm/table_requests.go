@@ -22,7 +22,7 @@ const (
 )
 
 var requestsFailRow = Row{
-	Cause: RequestsFail, Kind: FailedRequests, Severity: Warning, Alert: "FirebreakWarning", Title: "Requests fail",
+	Cause: RequestsFail, Kind: FailedRequests, Severity: Warning, Alert: "FirebreakRequestsFail", Title: "Requests fail",
 	Text: []string{
 		"At the edges of {region}, {failed} of {sent} requests failed in the last {window}.",
 		`App "{app}" has the most failures.`,

@@ -93,7 +93,9 @@ func TestTheReferencePageIsMadeFromTheTable(t *testing.T) {
 		t.Fatal(err)
 	}
 	head, _, _ := strings.Cut(string(page), pageStart)
-	want := head + pageStart + tableText(alarm.Table()) + "\n## Kinds and causes of warnings\n" + tableText(alarm.WarningRows())
+	alarms := tableText(alarm.Table(), func(r alarm.Row) alarm.Level { return r.Severity.Word() })
+	warnings := tableText(alarm.WarningRows(), func(alarm.Row) alarm.Level { return alarm.LevelWarning })
+	want := head + pageStart + alarms + "\n## Kinds and causes of warnings\n" + warnings
 	if os.Getenv("REWRITE") != "" {
 		if err := os.WriteFile(pagePath, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
@@ -104,15 +106,15 @@ func TestTheReferencePageIsMadeFromTheTable(t *testing.T) {
 }
 
 // tableText returns one row for each cause. It leaves out texts and steps, which firebreak status prints.
-func tableText(table []alarm.Row) string {
+func tableText(table []alarm.Row, level func(alarm.Row) alarm.Level) string {
 	var rows []string
 	for _, r := range table {
 		alert := ""
 		if r.Alert != "" {
 			alert = fmt.Sprintf(" [%s](../guides/alerts.md#%s)", strings.TrimPrefix(r.Alert, "Firebreak"), strings.ToLower(r.Alert))
 		}
-		rows = append(rows, fmt.Sprintf("| `%s` | `%s` | %s | %s |%s |\n", r.Kind, r.Cause, r.Title, r.Severity, alert))
+		rows = append(rows, fmt.Sprintf("| `%s` | `%s` | %s | %s |%s |\n", r.Kind, r.Cause, r.Title, level(r), alert))
 	}
 	slices.Sort(rows)
-	return "\n| kind | cause | title | severity | Prometheus alert |\n|---|---|---|---|---|\n" + strings.Join(rows, "")
+	return "\n| kind | cause | title | level | Prometheus alert |\n|---|---|---|---|---|\n" + strings.Join(rows, "")
 }

@@ -7,6 +7,10 @@ const (
 	Spills Kind = "spill" // edges send traffic out of their home, and nobody has asked for that
 	Short  Kind = "short" // fewer than half of an app's machines in a region are healthy
 	Chain  Kind = "chain" // a proxy's certificate lacks its intermediate
+	Path   Kind = "path"  // edges cannot connect to the machines of a region
+
+	Unserved Kind = "unserved" // a route has lost all its machines
+	Globals  Kind = "globals"  // the one node that status has asked reaches no global node
 
 	HTTPS    Kind = "https"    // a route lacks a certificate, or will soon
 	Settings Kind = "settings" // a route has settings at some edges only
@@ -20,6 +24,10 @@ const (
 	SpillWithdrawn Cause = "spill-withdrawn"
 	AppShort       Cause = "app-short"
 	ChainMissing   Cause = "chain-missing"
+	PathClosed     Cause = "path-closed"
+	RouteUnserved  Cause = "route-unserved"
+
+	GlobalsUnreached Cause = "globals-unreached"
 
 	HTTPSMissing    Cause = "https-missing"
 	HTTPSNotIssued  Cause = "https-not-issued"
@@ -29,7 +37,10 @@ const (
 )
 
 // warningRows are not in the Table, so no process can raise them as alarms.
-var warningRows = slices.Concat([]Row{requestsFailRow}, appWarningRows, []Row{settingsMissingRow}, reportedWarningRows)
+// A closed path causes spills and failed requests, so it comes first.
+var warningRows = slices.Concat(
+	[]Row{pathClosedRow, requestsFailRow}, appWarningRows, reportedWarningRows, []Row{globalsUnreachedRow, settingsMissingRow},
+)
 
 // WarningRows returns the rows of all warnings, the most urgent first.
 func WarningRows() []Row { return slices.Clone(warningRows) }
@@ -44,6 +55,23 @@ var (
 	explainApp  = Step{Text: "To see each machine", Command: firebreak("explain", "{app}")}
 	addCapacity = Step{Text: "If the other regions lack the capacity, add machines there."}
 )
+
+// pathClosedRow is the warning about the closed paths that edges report.
+var pathClosedRow = Row{
+	Cause: PathClosed, Kind: Path, Severity: Warning, Alert: "FirebreakRequestsFail", Title: "Path closed",
+	Text:  []string{"The {fault}."},
+	Steps: []Step{{Text: "{remedy}."}},
+}
+
+// globalsUnreachedRow is the warning of a status that asks one region node. A router raises an alarm instead.
+var globalsUnreachedRow = Row{
+	Cause: GlobalsUnreached, Kind: Globals, Severity: Warning, Alert: "FirebreakWarning", Title: "No global node answers",
+	Text: []string{
+		"This node cannot connect to any global node.",
+		"Its region keeps serving and deploying. If no other node can either, no host can join, and no certificate is renewed.",
+	},
+	Steps: []Step{{Text: "Check the global nodes, and the network to them. If they are lost, see docs/runbooks/global-gone.md."}},
+}
 
 // appWarningRows are the warnings that an observer finds. Each is about some apps of one region.
 var appWarningRows = []Row{
@@ -90,6 +118,14 @@ var limitDomains = Step{Text: "If this edge should not serve a name, list the ot
 
 // reportedWarningRows are the warnings that a process finds in its own work.
 var reportedWarningRows = []Row{
+	{
+		Cause: RouteUnserved, Kind: Unserved, Severity: Warning, Alert: "FirebreakRequestsFail", Title: "Route without machines",
+		Text: []string{`No machine of app "{app}" claims the route {route} any more, so its requests get 503.`, othersToo},
+		Steps: []Step{
+			{Text: "Start the app again, with this route."},
+			{Text: "If the route has ended on purpose, wait a day, or remove it", Command: firebreak("route", "remove", "{route}", "--home", "{home?}")},
+		},
+	},
 	{
 		Cause: HTTPSMissing, Kind: HTTPS, Severity: Warning, Alert: "FirebreakWarning", Title: "Route without a certificate",
 		Text: []string{"The edge has no certificate for {hosts}, so it serves no HTTPS there."},

@@ -33,12 +33,17 @@ func (w *Warner) Find(fleet Fleet) []Alarm {
 		troubles := w.troublesOf(r, spills[r.Name], before, fleet.Now)
 		out = append(out, warningsOfApps(r, troubles, fleet.Now)...)
 	}
+	return MergeWarnings(out, settingsWarnings(fleet.Processes), reportedWarnings(fleet.Processes))
+}
+
+// MergeWarnings returns one list, with the most urgent warnings first.
+func MergeWarnings(lists ...[]Alarm) []Alarm {
 	urgency := func(t Alarm) int {
 		return slices.IndexFunc(warningRows, func(r Row) bool { return r.Cause == t.Cause })
 	}
-	slices.SortStableFunc(out, func(a, b Alarm) int { return cmp.Compare(urgency(a), urgency(b)) })
-	out = append(out, settingsWarnings(fleet.Processes)...)
-	return append(out, reportedWarnings(fleet.Processes)...)
+	all := slices.Concat(lists...)
+	slices.SortStableFunc(all, func(a, b Alarm) int { return cmp.Compare(urgency(a), urgency(b)) })
+	return all
 }
 
 // reportedWarnings returns one warning for all processes that report the same.
@@ -52,7 +57,12 @@ func reportedWarnings(processes []Process) []Alarm {
 			all = append(all, alarmAt(p, found.Cause, found.Args))
 		}
 	}
-	all = mergeEqual(all)
+	all = MergeWarnings(mergeEqual(all))
+	for i, t := range all {
+		if t.Cause == RouteUnserved {
+			all[i].Title = t.Heading() + ": " + t.Args["routes"] + " at " + Abbreviate(t.Where)
+		}
+	}
 	return all[:min(len(all), maxReportedWarnings)]
 }
 
@@ -65,9 +75,4 @@ func WarningsFromProto(all []*clusterv1.Alarm) (out Findings) {
 		}
 	}
 	return out
-}
-
-// WarningsLead reports whether warnings come before the alarms, which is so if those can all wait.
-func WarningsLead(alarms []Alarm) bool {
-	return !slices.ContainsFunc(alarms, func(t Alarm) bool { return t.Severity != Notice })
 }

@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	// WarnAfter is how long a spill or a shortage lasts before it is a warning.
-	WarnAfter = time.Minute
+	// WarnAfter is how long a spill or a shortage lasts before it is a warning. With the time that
+	// checks and routers need, status shows it within a minute.
+	WarnAfter = 30 * time.Second
 
 	// drainSettlesIn is how long after the start of a worker's drain a new spill is put down to it.
 	drainSettlesIn = time.Hour

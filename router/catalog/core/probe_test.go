@@ -389,13 +389,13 @@ func TestAConfirmedMachineWithoutARouteSeesNoProbe(t *testing.T) {
 	}
 }
 
-func TestAClosedPathIsReportedAfterAMinuteAndMovesNoTraffic(t *testing.T) {
+func TestAClosedPathIsReportedWithinAMinuteAndMovesNoTraffic(t *testing.T) {
 	p := newProbed(t, listening("1", withRoute), listening("2", withRoute), listening("3", withRoute))
 	p.silent["10.0.0.9"] = true
 	p.closed["10.0.0.2:80"] = true
-	p.keepsPool("1 2 3", 55*time.Second)
+	p.keepsPool("1 2 3", 25*time.Second)
 	p.wantReport()
-	p.keepsPool("1 2 3", time.Minute)
+	p.keepsPool("1 2 3", 35*time.Second)
 	p.wantReport("closed ams web 10.0.0.9:80 refused=false", "closed iad web 10.0.0.2:80 refused=true")
 	clear(p.silent)
 	clear(p.closed)

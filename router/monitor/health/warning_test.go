@@ -97,7 +97,7 @@ func TestOnlyASpillThatFollowsFromAFaultIsAWarning(t *testing.T) {
 			c.spill.Percent = 100
 			r.spills(c.spill)
 			r.warns(0, "")
-			r.warns(55*time.Second, "")
+			r.warns(25*time.Second, "")
 			r.warns(5*time.Second, c.want)
 		})
 	}

@@ -21,6 +21,7 @@ import (
 type Fleet struct {
 	Name     string            `json:"fleet"`
 	AtMS     int64             `json:"at_unix_ms"`
+	Headline string            `json:"headline" doc:"one sentence that names the most urgent alarms and warnings; the first line of firebreak status"`
 	Router   Router            `json:"router"`
 	Complete bool              `json:"complete"` // every region is covered, and the list of regions is current
 	Coverage coverage.ByRegion `json:"coverage"`

@@ -11,6 +11,9 @@ import (
 // least one.
 const maxClosedPaths = 2000
 
+// maxPathWarnings limits the warnings about them.
+const maxPathWarnings = 50
+
 // addClosedPaths sets the closed paths of the connected edges. It leaves out regions that the fleet does
 // not have.
 func (f *Fleet) addClosedPaths() {
@@ -31,4 +34,16 @@ func (f *Fleet) addClosedPaths() {
 		share := max(1, maxClosedPaths/len(blocked))
 		e.ClosedPaths = e.ClosedPaths[:min(len(e.ClosedPaths), share)]
 	}
+}
+
+// pathWarnings returns one warning for all edges of a home that cannot reach a region.
+func (f *Fleet) pathWarnings() (out []alarm.Alarm) {
+	var edges []poolview.EdgePaths
+	for _, e := range f.Edges {
+		edges = append(edges, poolview.EdgePaths{Edge: e.Name, Home: e.Home, Closed: e.ClosedPaths})
+	}
+	for _, w := range poolview.PathWarnings(edges) {
+		out = append(out, w.Warning())
+	}
+	return out[:min(len(out), maxPathWarnings)]
 }

@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
@@ -36,5 +37,21 @@ func TestEachOfManyEdgesKeepsOneClosedPath(t *testing.T) {
 	}
 	if got := pathsOf(answers...); got[0] != 1 || got[maxClosedPaths] != 1 {
 		t.Errorf("the first edge has %d closed paths, and the last %d", got[0], got[maxClosedPaths])
+	}
+}
+
+func TestAClosedPathIsOneWarningAndTheHeadline(t *testing.T) {
+	report := &routerv1.EdgeReport{ClosedPaths: []*routerv1.ClosedPath{{Region: "fra", App: "shop", Worker: "b1", Address: "10.0.1.5:32769"}}}
+	v := &health.View{Regions: []health.Region{{Region: alarm.Region{Name: "fra"}}}}
+	for _, name := range []string{"a1", "a2", "a3"} {
+		edge := alarm.Process{Role: alarm.RoleEdge, Name: name, Home: "iad", Answers: name != "a3"}
+		v.Processes = append(v.Processes, health.Process{Process: edge, Status: report})
+	}
+	f := Summarize(v, "")
+	if want := "Path closed: edges a1, a2 cannot reach region fra."; f.Headline != want || len(f.Alarms) > 0 {
+		t.Fatalf("the headline is %q, want %q; the alarms are %v", f.Headline, want, f.Alarms)
+	}
+	if got := f.Warnings[0].What; !strings.HasPrefix(got, "The edges a1, a2 in iad cannot reach b1 in fra at 10.0.1.5:32769") || !strings.Contains(got, "firewall") {
+		t.Errorf("the warning says %q", got)
 	}
 }

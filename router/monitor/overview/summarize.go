@@ -30,7 +30,7 @@ func Summarize(v *health.View, address string) *Fleet {
 	f := &Fleet{
 		Name: router.GetFleet(), AtMS: v.At.UnixMilli(), Regions: []Region{}, Nodes: []Node{}, Edges: []Edge{},
 		Router: Router{router.GetNode(), router.GetVersion(), router.GetGlobalNode(), router.GetDirectoryAgeMs(), router.GetWatches()},
-		Alarms: alarm.Lines(v.Troubles), Troubles: v.Troubles, Warnings: v.Warnings, Runway: runwayOf(v), Joins: v.Joins, HasMembers: v.HasMembers,
+		Alarms: alarm.Lines(v.Troubles), Troubles: v.Troubles, Runway: runwayOf(v), Joins: v.Joins, HasMembers: v.HasMembers,
 	}
 	reasons := reasonsOf(v.Troubles)
 	for _, p := range v.Processes {
@@ -51,6 +51,8 @@ func Summarize(v *health.View, address string) *Fleet {
 		f.Coverage, f.Regions = append(f.Coverage, part), append(f.Regions, regionOf(r, part, nodes))
 	}
 	f.addClosedPaths()
+	f.Warnings = alarm.MergeWarnings(f.pathWarnings(), v.Warnings)
+	f.Headline = alarm.Headline(f.Alarms, f.Warnings)
 	f.addRequests(v.Processes)
 	f.Complete = router != nil && health.IsCurrent(router) && !slices.ContainsFunc(f.Coverage, func(p coverage.Part) bool { return !p.State.Covered() })
 	return f

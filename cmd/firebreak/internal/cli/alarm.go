@@ -22,10 +22,16 @@ func printAttention(p *printer, found []alarm.Alarm) error {
 // maxEffectsShown limits the effects that are printed below one alarm.
 const maxEffectsShown = 8
 
-// printAlarms prints each alarm as a paragraph. Every command ends its line, so that it can be copied.
+// printAlarms prints a heading, and each alarm.
 func printAlarms(p *printer, found []alarm.Alarm) error {
-	lines := []string{"NEEDS ATTENTION"}
-	for i, t := range found {
+	fmt.Fprintln(p.out, "NEEDS ATTENTION")
+	return printTrouble(p, alarm.Trouble(found, nil))
+}
+
+// printTrouble prints each entry as a paragraph. Every command ends its line, so that it can be copied.
+func printTrouble(p *printer, all []alarm.Entry) error {
+	var lines []string
+	for i, t := range all {
 		if i > 0 {
 			lines = append(lines, "")
 		}
@@ -33,7 +39,7 @@ func printAlarms(p *printer, found []alarm.Alarm) error {
 		for _, effect := range t.Effects[:min(len(t.Effects), maxEffectsShown)] {
 			if effect.Kind == t.Kind { // a part of it, with a remedy of its own
 				lines = append(lines, "  another alarm of this kind:")
-				lines = append(lines, alarmText(effect, "  ")...)
+				lines = append(lines, alarmText(alarm.Entry{Alarm: effect, Level: effect.Severity.Word()}, "  ")...)
 			} else {
 				lines = append(lines, "  also: "+effect.Title)
 			}
@@ -52,8 +58,8 @@ func printAlarms(p *printer, found []alarm.Alarm) error {
 }
 
 // alarmText returns the title, text and steps of an alarm. That of an older router has only a text.
-func alarmText(t alarm.Alarm, indent string) []string {
-	notes := string(t.Severity)
+func alarmText(t alarm.Entry, indent string) []string {
+	notes := string(t.Level)
 	if t.AgeMS >= 1000 {
 		notes += ", for " + coverage.AgeText(t.AgeMS)
 	}
@@ -78,7 +84,7 @@ const alarmJSON = `
 An alarm:
 id | stays the same while the alarm lasts, even if it gets worse
 kind, cause | see docs/reference/alarms.md. The values of 'kind' are stable; 'cause' is empty for an alarm from another release
-severity | critical: traffic or data is affected. warning: the next failure will do more damage. notice: it can wait
+severity | critical: traffic or data is affected. warning, printed as major: the next failure will do more damage. notice, printed as minor: it can wait
 where | the places that have the alarm: "region NAME", REGION/NODE, or the name of another process
 role, region | role and region of the first entry in 'where'
 since_unix_ms, age_ms | when the alarm began or was first seen, and how long ago

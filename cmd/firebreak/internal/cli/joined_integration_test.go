@@ -46,7 +46,7 @@ func TestHostsJoinAreReplacedAndLeave(t *testing.T) {
 	f.join("--role edge", "w2")
 	r2 := f.join("--role router", "r2")
 	f.isCalmWith(7)
-	f.ends(0, "status", "With all global nodes down, the fleet would keep running for")
+	f.ends(0, "status -v", "With all global nodes down, the fleet would keep running for")
 	f.ends(exit.Usage, "revoke w2", "edge/w2, iad/w2")
 	f.ends(exit.NotFound, "revoke w9")
 	f.ends(exit.NotFound, "revoke ida/w2")
@@ -184,7 +184,7 @@ func TestTheAuthorityIsReplacedAfterAGlobalNodeWasStolen(t *testing.T) {
 
 	f.lengthenCertificates(next) // so that no certificate expires without a global node
 	f.hosts["g2"].stop()
-	if got := f.sees(says("NO GLOBAL NODE ANSWERS. The fleet can keep running for"), "status"); !strings.HasPrefix(got.out, "NO GLOBAL") {
-		t.Errorf("the runway is not the first line: %v", got)
+	if got := f.sees(says("NO GLOBAL NODE ANSWERS. The fleet can keep running for"), "status"); !strings.Contains(strings.ToLower(strings.SplitN(got.out, "\n", 2)[0]), "global") {
+		t.Errorf("the first line does not name the global nodes: %v", got)
 	}
 }

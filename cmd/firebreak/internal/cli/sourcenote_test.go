@@ -34,9 +34,9 @@ func TestStatusNamesAGuessedPortAndExplainAServiceWithoutPods(t *testing.T) {
 	running.Go(func() { _ = d.Run(t.Context()) })
 	t.Cleanup(running.Wait)
 
-	const warning = "warning: node iad/iad-1: app web: 9090 is a guess."
+	const notice = "notice: node iad/iad-1: app web: 9090 is a guess."
 	status := words("status", s.flags...)
-	comesTo(t, func(o outcome) bool { return ok(o) && strings.Contains(o.out, warning) }, status...)
+	comesTo(t, func(o outcome) bool { return ok(o) && strings.Contains(o.out, notice) }, status...)
 	comesTo(t, func(o outcome) bool {
 		return strings.Contains(o.out, "The service http of web-1 is port 9090 (admin), not 80 (web).")
 	}, words("explain web", s.flags...)...)
@@ -49,5 +49,5 @@ func TestStatusNamesAGuessedPortAndExplainAServiceWithoutPods(t *testing.T) {
 
 	chosen.Store(true)
 	d.Changed()
-	comesTo(t, func(o outcome) bool { return ok(o) && !strings.Contains(o.out, warning) }, status...)
+	comesTo(t, func(o outcome) bool { return ok(o) && !strings.Contains(o.out, notice) }, status...)
 }

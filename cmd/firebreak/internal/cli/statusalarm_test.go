@@ -72,7 +72,7 @@ func TestStatusOfARouterAsksTheNodesToo(t *testing.T) {
 	addr := f.ServeRouter(&fakeRouter{status: &routerpb.StatusResponse{Node: "r1", Ready: true, Regions: []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{first, third}, Coverage: live}}}})
 	me := f.as(identity.Operator)
 	got := run(t, "", words("status --router "+addr, me...)...)
-	if got.code != 4 || !strings.Contains(got.out, "w2") || strings.Count(got.out, "Process not running: iad/w3 (warning, for 40s)") != 1 || strings.Count(got.out, "Process not answering: iad/w4") != 1 || !strings.Contains(got.out, "firebreak leave w3 --no-revoke --node "+first) {
+	if got.code != 4 || !strings.Contains(got.out, "w2") || strings.Count(got.out, "Process not running: iad/w3 (major, for 40s)") != 1 || strings.Count(got.out, "Process not answering: iad/w4 (") != 1 || !strings.Contains(got.out, "firebreak leave w3 --no-revoke --node "+first) {
 		t.Error(got)
 	}
 	got = run(t, "", words("status -o json --router "+addr, me...)...)
@@ -185,7 +185,7 @@ func TestStatusIsWhatTheRouterSaysOfTheWholeFleet(t *testing.T) {
 	addr := f.ServeRouter(&fakeRouter{fleet: fleet})
 	me := f.as(identity.Operator)
 	got := run(t, "", words("status --router "+addr, me...)...)
-	if got.code != 0 || !strings.Contains(got.out, "w7") || !strings.Contains(got.out, "g1") {
+	if got.code != 0 || !strings.HasPrefix(got.out, "Nothing needs attention.\n") || !strings.Contains(got.out, "w7") || !strings.Contains(got.out, "g1") {
 		t.Errorf("all is well: %v", got)
 	}
 	fleet.Processes[1].State = "unreachable"
@@ -193,7 +193,7 @@ func TestStatusIsWhatTheRouterSaysOfTheWholeFleet(t *testing.T) {
 		Kind: "node-silent", Where: []string{"g1"}, SinceUnixMs: time.Now().Add(-time.Hour).UnixMilli(), What: "Start g1. If not: x", Commands: []string{"firebreak status"}, Danger: "If not: x",
 	}}
 	got = run(t, "", words("status --router "+addr, me...)...)
-	if got.code != 4 || !strings.HasPrefix(got.out, "NEEDS ATTENTION") || !strings.Contains(got.out, "Start g1.") || !strings.Contains(got.err, "needs attention: g1") {
+	if got.code != 4 || !strings.HasPrefix(got.out, "Needs attention: g1.\n") || !strings.Contains(got.out, "Start g1.") || !strings.Contains(got.err, "needs attention: g1") {
 		t.Errorf("a global node is gone: %v", got)
 	}
 	got = run(t, "", words("status -o json --router "+addr, me...)...)

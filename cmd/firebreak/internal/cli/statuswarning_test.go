@@ -24,10 +24,10 @@ import (
 
 // warnsFirst accepts a status that succeeds, and begins with a warning.
 func warnsFirst(title string) func(outcome) bool {
-	return func(o outcome) bool { return ok(o) && strings.HasPrefix(o.out, "warning: "+title+" (") }
+	return func(o outcome) bool { return ok(o) && strings.HasPrefix(o.out, title+".\n\n"+title+" (warning") }
 }
 
-// newQuickToWarn starts the regions ams and iad, whose nodes do not wait the minute before a warning.
+// newQuickToWarn starts the regions ams and iad, whose nodes do not wait before a warning.
 func newQuickToWarn(t *testing.T) (_ *served, routerMetrics *prometheus.Registry) {
 	f := newFleet(t)
 	g, _ := f.Global("g1")
@@ -98,5 +98,22 @@ func TestTroubleOfAnAppLeadsStatusAndFailsOnlyStrict(t *testing.T) {
 	}, "status")
 
 	publish("iad", "starting", "passing", 1, 2, 3) // a deploy replaces all machines at once
+	me.sees(ok, "status", "--strict")
+}
+
+func TestARouteThatLosesItsLastMachineLeadsStatusUntilItIsRemoved(t *testing.T) {
+	t.Parallel()
+	f := newServed(t, "iad")
+	me := f.person()
+	me.awaitGlobal()
+	f.workers["iad"].says("publish m1 --app shop --address 10.0.0.1 --port http=80 --route shop.test", 0)
+	f.startEdgeOf("e1", f.flags[1], routedEdge("iad"))
+	me.sees(hasRow("shop.test", "shop", "http", "active", "iad", "e1"), "route", "list")
+
+	f.workers["iad"].says("withdraw m1", 0)
+	got := me.sees(warnsFirst("Route without machines: shop.test at e1"), "status")
+	_, rest, _ := strings.Cut(got.out, "remove it: firebreak ")
+	command, _, _ := strings.Cut(rest, "\n")
+	me.acts(ok, words(command)...)
 	me.sees(ok, "status", "--strict")
 }

@@ -10,7 +10,7 @@ import (
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-// ClosedPath says that an edge has not connected to a healthy machine of a region for a minute.
+// ClosedPath says that an edge has not connected to a healthy machine of a region for 30 s.
 type ClosedPath struct {
 	Region  string `json:"region"`
 	App     string `json:"app"`
@@ -73,6 +73,15 @@ func PathWarnings(edges []EdgePaths) (all []PathWarning) {
 	return all
 }
 
+// Warning returns the warning as status and the page list it.
+func (w PathWarning) Warning() alarm.Alarm {
+	t := alarm.New(alarm.PathClosed, w.Edges, alarm.Args{"fault": w.Fault(), "remedy": w.Remedy(), "home": w.Home, "to": w.Region})
+	t.ID = fmt.Sprintf("%s:%s:%s:%s:%t", alarm.RoleEdge, w.Home, alarm.PathClosed, w.Region, w.paths[0].Refused)
+	t.Role = alarm.RoleEdge
+	t.Title = fmt.Sprintf("%s: %s cannot reach region %s", t.Heading(), edgeNames(w.Edges), w.Region)
+	return t
+}
+
 // Text returns the whole warning, without a final period.
 func (w PathWarning) Text() string { return w.Fault() + ". " + w.Remedy() }
 
@@ -86,7 +95,7 @@ func (w PathWarning) Fault() string {
 	if w.paths[0].Refused {
 		outcome = "have been refused"
 	}
-	return fmt.Sprintf("%s cannot reach %s in %s at %s (app %s): connections %s for a minute, so requests that go there fail",
+	return fmt.Sprintf("%s cannot reach %s in %s at %s (app %s): connections %s for 30 s, so requests that go there fail",
 		who, w.list(hostOf), w.Region, w.list(func(p ClosedPath) string { return p.Address }),
 		w.list(func(p ClosedPath) string { return p.App }), outcome)
 }

@@ -117,7 +117,7 @@ func TestAPoolNamesTheClosedPathsToItsRegions(t *testing.T) {
 	want := []string{
 		"fra 100 % 1/1: it takes traffic that the home cannot serve; but the edge's path to it is closed",
 		"m3 100 %",
-		"edge a1 in iad cannot reach b1 in fra at 10.0.1.5:32769 (app shop): connections have had no answer for a minute, " +
+		"edge a1 in iad cannot reach b1 in fra at 10.0.1.5:32769 (app shop): connections have had no answer for 30 s, " +
 			"so requests that go there fail. In the firewall, open the apps' ports on the workers of fra to the edges' hosts, " +
 			"but only on a private network, because proxies send plain HTTP. " +
 			"To keep an edge's traffic out of fra instead, list only other regions under 'failover' in edge.toml, and restart the edge",

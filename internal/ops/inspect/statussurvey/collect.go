@@ -45,7 +45,7 @@ func round(ctx context.Context, c *client.Client, endpoints []client.Endpoint, n
 func OfView(v *health.View) Survey {
 	summary := overview.Summarize(v, "")
 	s := Survey{Processes: processesOf(summary.Proto(&routerpb.FleetRequest{Edges: true})), Alarms: summary.Alarms}
-	s.Urgent = summary.Warnings
+	s.Warnings = summary.Warnings
 	s.Runway = summary.Runway
 	for i, p := range slices.DeleteFunc(slices.Clone(v.Processes), overview.HasExpired) { // both lists have the edges last
 		one := &s.Processes[i]

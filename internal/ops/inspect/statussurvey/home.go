@@ -5,15 +5,15 @@ import (
 	"slices"
 )
 
-// Warnings returns the warnings about the edges and nodes that answer and report their settings.
-func (s Survey) Warnings() []Warning {
+// Advice returns the risks in the settings of the edges and nodes that answer. They are no trouble, so
+// status prints them as notices.
+func (s Survey) Advice() (all []Warning) {
 	localities := map[string]string{}
 	for _, p := range s.Processes {
 		for _, r := range p.Regions {
 			localities[r.Region] = cmp.Or(localities[r.Region], r.Locality)
 		}
 	}
-	all := append([]Warning{}, s.pathWarnings()...)
 	for _, p := range s.Processes {
 		if p.Settings == nil || !p.Answers {
 			continue

@@ -15,7 +15,7 @@ func TestNodesWithAnotherLocalityThanTheirRegionAreNamed(t *testing.T) {
 		{Regions: []statussurvey.Region{{Region: "iad", Locality: "us"}}},
 		node("w1", "us"), node("w2", "eu"), node("w3", ""),
 		{Region: "iad", Name: "known-by-peers", Answers: true},
-	}}.Warnings()
+	}}.Advice()
 	if len(got) != 1 || !slices.Equal(got[0].Nodes, []string{"iad/w2", "iad/w3"}) {
 		t.Errorf("got %+v", got)
 	}

@@ -12,10 +12,3 @@ func ClosedPaths(all []Process) []poolview.PathWarning {
 	}
 	return poolview.PathWarnings(edges)
 }
-
-func (s Survey) pathWarnings() (all []Warning) {
-	for _, w := range ClosedPaths(s.Processes) {
-		all = append(all, Warning{Edges: w.Edges, Text: w.Text(), HasSubject: true})
-	}
-	return all
-}

@@ -16,6 +16,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/monitor/overview"
 )
@@ -24,8 +25,11 @@ import (
 type Survey struct {
 	Processes []Process
 	Alarms    []alarm.Alarm    // as alarm.Lines arranges them
-	Urgent    []alarm.Alarm    // the warnings that alarm.Warner finds
+	Warnings  []alarm.Alarm    // the most urgent first
 	Runway    *overview.Runway // nil if no process renews its certificate, or if only a part was asked
+
+	only    string                 // the one node that was asked; empty for a whole fleet
+	globals regionpb.GlobalContact // of that node
 
 	denied  bool  // a process has refused the client
 	expired error // not nil if the client's CA has expired
@@ -50,6 +54,9 @@ func Take(ctx context.Context, c *client.Client) (Survey, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout())
 	defer cancel()
 	s := Collect(ctx, c, endpoints, narrow)
+	if narrow && !c.HasRouter() {
+		s.addScope(ctx, c, endpoints[0])
+	}
 	if source, _ := c.Identity(); source != nil { // a socket needs none
 		s.expired = source.CheckAuthority()
 	}
@@ -81,7 +88,7 @@ func askRouter(ctx context.Context, c *client.Client) (Survey, error) {
 		return Survey{}, err
 	}
 	s := Survey{Processes: processesOf(reply), Alarms: overview.TroublesFromProto(reply.GetTroubles(), time.Now())}
-	s.Urgent = overview.TroublesFromProto(reply.GetWarnings(), time.Now())
+	s.Warnings = overview.TroublesFromProto(reply.GetWarnings(), time.Now())
 	s.Runway = overview.RunwayFromProto(reply.GetRunway())
 	others, _ := c.Routers() // AskRouter has returned its error
 	others = slices.DeleteFunc(others, func(p client.Endpoint) bool {

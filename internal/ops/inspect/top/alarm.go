@@ -11,15 +11,15 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/ops/manual"
 )
 
-// alarmLines lists the alarms of the fleet, and then its warnings.
+// alarmLines lists the alarms and warnings of the fleet.
 func (t *Top) alarmLines(columns int) []line {
-	all := slices.Concat(t.fleet.Alarms, t.fleet.Warnings)
+	all := alarm.Trouble(t.fleet.Alarms, t.fleet.Warnings)
 	if len(all) == 0 {
 		return nil
 	}
 	out := []line{{headStyle, "NEEDS ATTENTION"}}
 	for _, a := range all {
-		out = append(out, linesOfAlarm(a, columns)...)
+		out = append(out, linesOfAlarm(a.Alarm, columns)...)
 	}
 	if slices.ContainsFunc(out, func(l line) bool { return manual.IsNamedIn(l.text) }) {
 		for _, text := range wrap(strings.ReplaceAll(manual.Location, "\n", " "), columns) {

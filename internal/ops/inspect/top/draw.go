@@ -118,21 +118,15 @@ func (t *Top) headLines() []line {
 		up += r.NodesUp
 		all += r.NodesUp + r.NodesDoubt + r.NodesDown
 	}
-	verdict, style := fmt.Sprintf("all %d regions answer, and nothing needs attention", len(f.Regions)), goodStyle
-	if len(f.Regions) == 1 {
-		verdict = "its only region answers, and nothing needs attention"
-	}
-	switch n := len(f.Alarms) + len(f.Warnings); {
-	case n == 1:
-		verdict, style = "1 thing needs attention", oddStyle
-	case n > 1:
-		verdict, style = fmt.Sprintf("%d things need attention", n), oddStyle
+	verdict, style := alarm.Headline(f.Alarms, f.Warnings), oddStyle
+	if verdict == alarm.Calm {
+		style = goodStyle
 	}
 	if open > 0 {
 		style = badStyle
 	}
 	out := []line{
-		{style, fmt.Sprintf("%s %s: %s", timeOfDay(f.AtMS), f.Name, verdict)},
+		{style, fmt.Sprintf("%s %s: %s", timeOfDay(f.AtMS), f.Name, printable.Line(verdict))},
 		{"", fmt.Sprintf("%d machines, %d of %d nodes up, according to router %s", machines, up, all, f.Router.Name)},
 	}
 	if r := f.Runway; r != nil && r.GlobalDown {

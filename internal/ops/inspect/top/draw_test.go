@@ -58,9 +58,9 @@ func TestTopFitsItsTerminal(t *testing.T) {
 func TestTopShowsAlarmFirstAndWholeCommands(t *testing.T) {
 	got := shownText(crowded(60).picture(80, 28))
 	for _, want := range []string{
-		"acme: 2 things need attention", "60000 machines, 299 of 300 nodes up",
+		"acme: Needs attention: region-02/w5; Withdrawals held", "60000 machines, 299 of 300 nodes up",
 		"\nWithdrawals held: region region-01, for 2m5s\n  Region region-01 withdrew", "\n  - If the apps are really gone:\n      firebreak region release region-01\n",
-		"\n    also: Replication paused: region-01/w1\nregion-02/w5\n  machine", `\x1b]0;evil\a\u202e runs twice`, "region-01  does not answer", "w5 dead 1m1s", "… ", "more regions", "app app-39 came to region-00",
+		"\n    also: Replication paused: region-01/w1\n", "\nregion-02/w5\n  machine", `\x1b]0;evil\a\u202e runs twice`, "region-01  does not answer", "w5 dead 1m1s", "… ", "more regions", "app app-39 came to region-00",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in\n%s", want, got)
@@ -74,10 +74,10 @@ func TestTopShowsAlarmFirstAndWholeCommands(t *testing.T) {
 	}
 }
 
-func TestTopCountsAndShowsAWarning(t *testing.T) {
+func TestTopNamesAWarningInItsHeadline(t *testing.T) {
 	top := crowded(3)
 	top.fleet.Warnings = []alarm.Alarm{alarm.New(alarm.ChainMissing, []string{"e1"}, alarm.Args{"file": "shop.crt"})}
-	if got := shownText(top.picture(0, 0)); !strings.Contains(got, "3 things need attention") || !strings.Contains(got, "Certificate lacks its chain: e1") {
+	if got := shownText(top.picture(0, 0)); !strings.Contains(got, "; Certificate lacks its chain: e1.\n") || !strings.Contains(got, "Certificate lacks its chain: e1") {
 		t.Error(got)
 	}
 }

@@ -407,6 +407,59 @@ func (RecoverStep) EnumDescriptor() ([]byte, []int) {
 	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{6}
 }
 
+// The result of StatusRequest.try_globals.
+type GlobalContact int32
+
+const (
+	GlobalContact_GLOBAL_CONTACT_UNSPECIFIED GlobalContact = 0 // not tried, as by release 0.5
+	GlobalContact_GLOBAL_CONTACT_ANSWERS     GlobalContact = 1 // at least one global node
+	GlobalContact_GLOBAL_CONTACT_NO_ANSWER   GlobalContact = 2
+	GlobalContact_GLOBAL_CONTACT_NO_ADDRESS  GlobalContact = 3 // the node knows no global node
+)
+
+// Enum value maps for GlobalContact.
+var (
+	GlobalContact_name = map[int32]string{
+		0: "GLOBAL_CONTACT_UNSPECIFIED",
+		1: "GLOBAL_CONTACT_ANSWERS",
+		2: "GLOBAL_CONTACT_NO_ANSWER",
+		3: "GLOBAL_CONTACT_NO_ADDRESS",
+	}
+	GlobalContact_value = map[string]int32{
+		"GLOBAL_CONTACT_UNSPECIFIED": 0,
+		"GLOBAL_CONTACT_ANSWERS":     1,
+		"GLOBAL_CONTACT_NO_ANSWER":   2,
+		"GLOBAL_CONTACT_NO_ADDRESS":  3,
+	}
+)
+
+func (x GlobalContact) Enum() *GlobalContact {
+	p := new(GlobalContact)
+	*p = x
+	return p
+}
+
+func (x GlobalContact) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (GlobalContact) Descriptor() protoreflect.EnumDescriptor {
+	return file_firebreak_region_v1_region_proto_enumTypes[7].Descriptor()
+}
+
+func (GlobalContact) Type() protoreflect.EnumType {
+	return &file_firebreak_region_v1_region_proto_enumTypes[7]
+}
+
+func (x GlobalContact) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use GlobalContact.Descriptor instead.
+func (GlobalContact) EnumDescriptor() ([]byte, []int) {
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{7}
+}
+
 type QueryChangeKind int32
 
 const (
@@ -443,11 +496,11 @@ func (x QueryChangeKind) String() string {
 }
 
 func (QueryChangeKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_firebreak_region_v1_region_proto_enumTypes[7].Descriptor()
+	return file_firebreak_region_v1_region_proto_enumTypes[8].Descriptor()
 }
 
 func (QueryChangeKind) Type() protoreflect.EnumType {
-	return &file_firebreak_region_v1_region_proto_enumTypes[7]
+	return &file_firebreak_region_v1_region_proto_enumTypes[8]
 }
 
 func (x QueryChangeKind) Number() protoreflect.EnumNumber {
@@ -456,7 +509,7 @@ func (x QueryChangeKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use QueryChangeKind.Descriptor instead.
 func (QueryChangeKind) EnumDescriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{7}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{8}
 }
 
 // Service is one port that a machine serves.
@@ -6866,9 +6919,10 @@ func (x *MergedCheckpoint) GetDamage() string {
 
 type StatusRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`                       // another node of the region, which is asked for it; empty: the one that is called
-	Nodes         bool                   `protobuf:"varint,2,opt,name=nodes,proto3" json:"nodes,omitempty"`                    // tell of every node of the region that answers in time
-	CatchUp       bool                   `protobuf:"varint,3,opt,name=catch_up,json=catchUp,proto3" json:"catch_up,omitempty"` // first wait a few seconds for what the other nodes have: see Member.caught_up. Ignored if `node` names another node
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`                                // another node of the region, which is asked for it; empty: the one that is called
+	Nodes         bool                   `protobuf:"varint,2,opt,name=nodes,proto3" json:"nodes,omitempty"`                             // tell of every node of the region that answers in time
+	CatchUp       bool                   `protobuf:"varint,3,opt,name=catch_up,json=catchUp,proto3" json:"catch_up,omitempty"`          // first wait a few seconds for what the other nodes have: see Member.caught_up. Ignored if `node` names another node
+	TryGlobals    bool                   `protobuf:"varint,4,opt,name=try_globals,json=tryGlobals,proto3" json:"try_globals,omitempty"` // connect to the global nodes, for at most 2 s, and set global_contact. Ignored if `node` names another node
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6924,6 +6978,13 @@ func (x *StatusRequest) GetCatchUp() bool {
 	return false
 }
 
+func (x *StatusRequest) GetTryGlobals() bool {
+	if x != nil {
+		return x.TryGlobals
+	}
+	return false
+}
+
 type StatusResponse struct {
 	state                 protoimpl.MessageState `protogen:"open.v1"`
 	Fleet                 string                 `protobuf:"bytes,1,opt,name=fleet,proto3" json:"fleet,omitempty"`
@@ -6973,6 +7034,7 @@ type StatusResponse struct {
 	Newcomer         bool          `protobuf:"varint,44,opt,name=newcomer,proto3" json:"newcomer,omitempty"`                                  // it is short-lived, started on an empty disk, and has met no node that was ready
 	ShortApps        []*ShortApp   `protobuf:"bytes,45,rep,name=short_apps,json=shortApps,proto3" json:"short_apps,omitempty"`                // of a gateway, and only with members: the first 100 by name
 	ShortAppCount    uint32        `protobuf:"varint,46,opt,name=short_app_count,json=shortAppCount,proto3" json:"short_app_count,omitempty"` // of all such apps
+	GlobalContact    GlobalContact `protobuf:"varint,47,opt,name=global_contact,json=globalContact,proto3,enum=firebreak.region.v1.GlobalContact" json:"global_contact,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -7320,6 +7382,13 @@ func (x *StatusResponse) GetShortAppCount() uint32 {
 		return x.ShortAppCount
 	}
 	return 0
+}
+
+func (x *StatusResponse) GetGlobalContact() GlobalContact {
+	if x != nil {
+		return x.GlobalContact
+	}
+	return GlobalContact_GLOBAL_CONTACT_UNSPECIFIED
 }
 
 // ShortApp is an app that has had fewer than half of its machines healthy for a minute.
@@ -8739,11 +8808,13 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12$\n" +
 	"\x0emoment_unix_ms\x18\x02 \x01(\x03R\fmomentUnixMs\x12\x14\n" +
 	"\x05added\x18\x03 \x01(\bR\x05added\x12\x16\n" +
-	"\x06damage\x18\x04 \x01(\tR\x06damage\"T\n" +
+	"\x06damage\x18\x04 \x01(\tR\x06damage\"u\n" +
 	"\rStatusRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05nodes\x18\x02 \x01(\bR\x05nodes\x12\x19\n" +
-	"\bcatch_up\x18\x03 \x01(\bR\acatchUp\"\x9d\r\n" +
+	"\bcatch_up\x18\x03 \x01(\bR\acatchUp\x12\x1f\n" +
+	"\vtry_globals\x18\x04 \x01(\bR\n" +
+	"tryGlobals\"\xe8\r\n" +
 	"\x0eStatusResponse\x12\x14\n" +
 	"\x05fleet\x18\x01 \x01(\tR\x05fleet\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12\x12\n" +
@@ -8794,7 +8865,8 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\bnewcomer\x18, \x01(\bR\bnewcomer\x12<\n" +
 	"\n" +
 	"short_apps\x18- \x03(\v2\x1d.firebreak.region.v1.ShortAppR\tshortApps\x12&\n" +
-	"\x0fshort_app_count\x18. \x01(\rR\rshortAppCountB\x0f\n" +
+	"\x0fshort_app_count\x18. \x01(\rR\rshortAppCount\x12I\n" +
+	"\x0eglobal_contact\x18/ \x01(\x0e2\".firebreak.region.v1.GlobalContactR\rglobalContactB\x0f\n" +
 	"\r_own_machinesB\x15\n" +
 	"\x13_oldest_shared_bootJ\x04\b(\x10)\"u\n" +
 	"\bShortApp\x12\x10\n" +
@@ -8911,7 +8983,12 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x11RECOVER_STEP_HOLD\x10\x01\x12\x16\n" +
 	"\x12RECOVER_STEP_MERGE\x10\x02\x12\x18\n" +
 	"\x14RECOVER_STEP_RELEASE\x10\x03\x12\x1b\n" +
-	"\x17RECOVER_STEP_START_OVER\x10\x04*\x8e\x01\n" +
+	"\x17RECOVER_STEP_START_OVER\x10\x04*\x88\x01\n" +
+	"\rGlobalContact\x12\x1e\n" +
+	"\x1aGLOBAL_CONTACT_UNSPECIFIED\x10\x00\x12\x1a\n" +
+	"\x16GLOBAL_CONTACT_ANSWERS\x10\x01\x12\x1c\n" +
+	"\x18GLOBAL_CONTACT_NO_ANSWER\x10\x02\x12\x1d\n" +
+	"\x19GLOBAL_CONTACT_NO_ADDRESS\x10\x03*\x8e\x01\n" +
 	"\x0fQueryChangeKind\x12!\n" +
 	"\x1dQUERY_CHANGE_KIND_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18QUERY_CHANGE_KIND_INSERT\x10\x01\x12\x1c\n" +
@@ -8969,7 +9046,7 @@ func file_firebreak_region_v1_region_proto_rawDescGZIP() []byte {
 	return file_firebreak_region_v1_region_proto_rawDescData
 }
 
-var file_firebreak_region_v1_region_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
+var file_firebreak_region_v1_region_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
 var file_firebreak_region_v1_region_proto_msgTypes = make([]protoimpl.MessageInfo, 117)
 var file_firebreak_region_v1_region_proto_goTypes = []any{
 	(MachineState)(0),               // 0: firebreak.region.v1.MachineState
@@ -8979,320 +9056,322 @@ var file_firebreak_region_v1_region_proto_goTypes = []any{
 	(ProblemKind)(0),                // 4: firebreak.region.v1.ProblemKind
 	(WaitScope)(0),                  // 5: firebreak.region.v1.WaitScope
 	(RecoverStep)(0),                // 6: firebreak.region.v1.RecoverStep
-	(QueryChangeKind)(0),            // 7: firebreak.region.v1.QueryChangeKind
-	(*Service)(nil),                 // 8: firebreak.region.v1.Service
-	(*Machine)(nil),                 // 9: firebreak.region.v1.Machine
-	(*GetAppHistoryRequest)(nil),    // 10: firebreak.region.v1.GetAppHistoryRequest
-	(*GetAppHistoryResponse)(nil),   // 11: firebreak.region.v1.GetAppHistoryResponse
-	(*AppSample)(nil),               // 12: firebreak.region.v1.AppSample
-	(*RecordedSpan)(nil),            // 13: firebreak.region.v1.RecordedSpan
-	(*SchemaFile)(nil),              // 14: firebreak.region.v1.SchemaFile
-	(*PlanSchemaRequest)(nil),       // 15: firebreak.region.v1.PlanSchemaRequest
-	(*PlanSchemaResponse)(nil),      // 16: firebreak.region.v1.PlanSchemaResponse
-	(*SchemaPlan)(nil),              // 17: firebreak.region.v1.SchemaPlan
-	(*SchemaStep)(nil),              // 18: firebreak.region.v1.SchemaStep
-	(*ApplySchemaRequest)(nil),      // 19: firebreak.region.v1.ApplySchemaRequest
-	(*ApplySchemaResponse)(nil),     // 20: firebreak.region.v1.ApplySchemaResponse
-	(*AddSchemaRequest)(nil),        // 21: firebreak.region.v1.AddSchemaRequest
-	(*AddSchemaResponse)(nil),       // 22: firebreak.region.v1.AddSchemaResponse
-	(*SchemaStatusRequest)(nil),     // 23: firebreak.region.v1.SchemaStatusRequest
-	(*SchemaStatusResponse)(nil),    // 24: firebreak.region.v1.SchemaStatusResponse
-	(*SchemaIdle)(nil),              // 25: firebreak.region.v1.SchemaIdle
-	(*SchemaHistoryRequest)(nil),    // 26: firebreak.region.v1.SchemaHistoryRequest
-	(*SchemaHistoryResponse)(nil),   // 27: firebreak.region.v1.SchemaHistoryResponse
-	(*SchemaChange)(nil),            // 28: firebreak.region.v1.SchemaChange
-	(*After)(nil),                   // 29: firebreak.region.v1.After
-	(*PublishRequest)(nil),          // 30: firebreak.region.v1.PublishRequest
-	(*PublishResponse)(nil),         // 31: firebreak.region.v1.PublishResponse
-	(*Taken)(nil),                   // 32: firebreak.region.v1.Taken
-	(*MoveRequest)(nil),             // 33: firebreak.region.v1.MoveRequest
-	(*MoveResponse)(nil),            // 34: firebreak.region.v1.MoveResponse
-	(*DestroyRequest)(nil),          // 35: firebreak.region.v1.DestroyRequest
-	(*DestroyResponse)(nil),         // 36: firebreak.region.v1.DestroyResponse
-	(*InstructionsRequest)(nil),     // 37: firebreak.region.v1.InstructionsRequest
-	(*ReportProblemsRequest)(nil),   // 38: firebreak.region.v1.ReportProblemsRequest
-	(*SourceNote)(nil),              // 39: firebreak.region.v1.SourceNote
-	(*ReportProblemsResponse)(nil),  // 40: firebreak.region.v1.ReportProblemsResponse
-	(*Problem)(nil),                 // 41: firebreak.region.v1.Problem
-	(*InstructionsResponse)(nil),    // 42: firebreak.region.v1.InstructionsResponse
-	(*ListInstruction)(nil),         // 43: firebreak.region.v1.ListInstruction
-	(*SupersededInstruction)(nil),   // 44: firebreak.region.v1.SupersededInstruction
-	(*Written)(nil),                 // 45: firebreak.region.v1.Written
-	(*PublishStreamRequest)(nil),    // 46: firebreak.region.v1.PublishStreamRequest
-	(*PublishStreamResponse)(nil),   // 47: firebreak.region.v1.PublishStreamResponse
-	(*WithdrawRequest)(nil),         // 48: firebreak.region.v1.WithdrawRequest
-	(*WithdrawResponse)(nil),        // 49: firebreak.region.v1.WithdrawResponse
-	(*DrainMachinesRequest)(nil),    // 50: firebreak.region.v1.DrainMachinesRequest
-	(*DrainMachinesResponse)(nil),   // 51: firebreak.region.v1.DrainMachinesResponse
-	(*EndBootRequest)(nil),          // 52: firebreak.region.v1.EndBootRequest
-	(*EndBootResponse)(nil),         // 53: firebreak.region.v1.EndBootResponse
-	(*ReconcileRequest)(nil),        // 54: firebreak.region.v1.ReconcileRequest
-	(*ReconcileOptions)(nil),        // 55: firebreak.region.v1.ReconcileOptions
-	(*ReconcileResponse)(nil),       // 56: firebreak.region.v1.ReconcileResponse
-	(*SetHealthRequest)(nil),        // 57: firebreak.region.v1.SetHealthRequest
-	(*Health)(nil),                  // 58: firebreak.region.v1.Health
-	(*SetHealthResponse)(nil),       // 59: firebreak.region.v1.SetHealthResponse
-	(*SetWorkerRequest)(nil),        // 60: firebreak.region.v1.SetWorkerRequest
-	(*SetWorkerResponse)(nil),       // 61: firebreak.region.v1.SetWorkerResponse
-	(*CountMachinesRequest)(nil),    // 62: firebreak.region.v1.CountMachinesRequest
-	(*CountMachinesResponse)(nil),   // 63: firebreak.region.v1.CountMachinesResponse
-	(*CountedApp)(nil),              // 64: firebreak.region.v1.CountedApp
-	(*MachineCount)(nil),            // 65: firebreak.region.v1.MachineCount
-	(*GetMachineRequest)(nil),       // 66: firebreak.region.v1.GetMachineRequest
-	(*GetMachineResponse)(nil),      // 67: firebreak.region.v1.GetMachineResponse
-	(*ListMachinesRequest)(nil),     // 68: firebreak.region.v1.ListMachinesRequest
-	(*ListMachinesResponse)(nil),    // 69: firebreak.region.v1.ListMachinesResponse
-	(*QueryRequest)(nil),            // 70: firebreak.region.v1.QueryRequest
-	(*QueryResponse)(nil),           // 71: firebreak.region.v1.QueryResponse
-	(*QueryEnd)(nil),                // 72: firebreak.region.v1.QueryEnd
-	(*WaitRequest)(nil),             // 73: firebreak.region.v1.WaitRequest
-	(*WaitResponse)(nil),            // 74: firebreak.region.v1.WaitResponse
-	(*EdgeQuestion)(nil),            // 75: firebreak.region.v1.EdgeQuestion
-	(*EdgeAnswer)(nil),              // 76: firebreak.region.v1.EdgeAnswer
-	(*AskEdgesRequest)(nil),         // 77: firebreak.region.v1.AskEdgesRequest
-	(*AskEdgesResponse)(nil),        // 78: firebreak.region.v1.AskEdgesResponse
-	(*ListEdgesRequest)(nil),        // 79: firebreak.region.v1.ListEdgesRequest
-	(*ListEdgesResponse)(nil),       // 80: firebreak.region.v1.ListEdgesResponse
-	(*ListedEdge)(nil),              // 81: firebreak.region.v1.ListedEdge
-	(*AnswerQuestionsRequest)(nil),  // 82: firebreak.region.v1.AnswerQuestionsRequest
-	(*AnswerQuestionsResponse)(nil), // 83: firebreak.region.v1.AnswerQuestionsResponse
-	(*Lack)(nil),                    // 84: firebreak.region.v1.Lack
-	(*WatchRequest)(nil),            // 85: firebreak.region.v1.WatchRequest
-	(*WatchHello)(nil),              // 86: firebreak.region.v1.WatchHello
-	(*WatchInterest)(nil),           // 87: firebreak.region.v1.WatchInterest
-	(*WatchKey)(nil),                // 88: firebreak.region.v1.WatchKey
-	(*WatchAck)(nil),                // 89: firebreak.region.v1.WatchAck
-	(*WatchResponse)(nil),           // 90: firebreak.region.v1.WatchResponse
-	(*ChangeTimes)(nil),             // 91: firebreak.region.v1.ChangeTimes
-	(*RoutedApps)(nil),              // 92: firebreak.region.v1.RoutedApps
-	(*WatchSnapshot)(nil),           // 93: firebreak.region.v1.WatchSnapshot
-	(*WatchSynced)(nil),             // 94: firebreak.region.v1.WatchSynced
-	(*WatchBookmark)(nil),           // 95: firebreak.region.v1.WatchBookmark
-	(*MachineGone)(nil),             // 96: firebreak.region.v1.MachineGone
-	(*WatchRow)(nil),                // 97: firebreak.region.v1.WatchRow
-	(*WatchResync)(nil),             // 98: firebreak.region.v1.WatchResync
-	(*WatchStatus)(nil),             // 99: firebreak.region.v1.WatchStatus
-	(*WatchRefused)(nil),            // 100: firebreak.region.v1.WatchRefused
-	(*PrepareReseedRequest)(nil),    // 101: firebreak.region.v1.PrepareReseedRequest
-	(*PrepareReseedResponse)(nil),   // 102: firebreak.region.v1.PrepareReseedResponse
-	(*TableChange)(nil),             // 103: firebreak.region.v1.TableChange
-	(*ReseedRequest)(nil),           // 104: firebreak.region.v1.ReseedRequest
-	(*ReseedResponse)(nil),          // 105: firebreak.region.v1.ReseedResponse
-	(*RecoverRequest)(nil),          // 106: firebreak.region.v1.RecoverRequest
-	(*RecoverResponse)(nil),         // 107: firebreak.region.v1.RecoverResponse
-	(*MergedCheckpoint)(nil),        // 108: firebreak.region.v1.MergedCheckpoint
-	(*StatusRequest)(nil),           // 109: firebreak.region.v1.StatusRequest
-	(*StatusResponse)(nil),          // 110: firebreak.region.v1.StatusResponse
-	(*ShortApp)(nil),                // 111: firebreak.region.v1.ShortApp
-	(*ReportContactRequest)(nil),    // 112: firebreak.region.v1.ReportContactRequest
-	(*ReportContactResponse)(nil),   // 113: firebreak.region.v1.ReportContactResponse
-	(*Member)(nil),                  // 114: firebreak.region.v1.Member
-	(*WatchQueryRequest)(nil),       // 115: firebreak.region.v1.WatchQueryRequest
-	(*WatchQueryResponse)(nil),      // 116: firebreak.region.v1.WatchQueryResponse
-	(*QueryWatch)(nil),              // 117: firebreak.region.v1.QueryWatch
-	(*QueryRow)(nil),                // 118: firebreak.region.v1.QueryRow
-	(*QueryResync)(nil),             // 119: firebreak.region.v1.QueryResync
-	(*QueryChange)(nil),             // 120: firebreak.region.v1.QueryChange
-	(*Statement)(nil),               // 121: firebreak.region.v1.Statement
-	(*ExecRequest)(nil),             // 122: firebreak.region.v1.ExecRequest
-	(*ExecResponse)(nil),            // 123: firebreak.region.v1.ExecResponse
-	(*StatementResult)(nil),         // 124: firebreak.region.v1.StatementResult
-	(*v1.Coverage)(nil),             // 125: firebreak.cluster.v1.Coverage
-	(*v1.Point)(nil),                // 126: firebreak.cluster.v1.Point
-	(*v1.Value)(nil),                // 127: firebreak.cluster.v1.Value
-	(*v1.Row)(nil),                  // 128: firebreak.cluster.v1.Row
-	(*v1.Generation)(nil),           // 129: firebreak.cluster.v1.Generation
-	(*v1.Checkpoints)(nil),          // 130: firebreak.cluster.v1.Checkpoints
-	(*v1.Facts)(nil),                // 131: firebreak.cluster.v1.Facts
+	(GlobalContact)(0),              // 7: firebreak.region.v1.GlobalContact
+	(QueryChangeKind)(0),            // 8: firebreak.region.v1.QueryChangeKind
+	(*Service)(nil),                 // 9: firebreak.region.v1.Service
+	(*Machine)(nil),                 // 10: firebreak.region.v1.Machine
+	(*GetAppHistoryRequest)(nil),    // 11: firebreak.region.v1.GetAppHistoryRequest
+	(*GetAppHistoryResponse)(nil),   // 12: firebreak.region.v1.GetAppHistoryResponse
+	(*AppSample)(nil),               // 13: firebreak.region.v1.AppSample
+	(*RecordedSpan)(nil),            // 14: firebreak.region.v1.RecordedSpan
+	(*SchemaFile)(nil),              // 15: firebreak.region.v1.SchemaFile
+	(*PlanSchemaRequest)(nil),       // 16: firebreak.region.v1.PlanSchemaRequest
+	(*PlanSchemaResponse)(nil),      // 17: firebreak.region.v1.PlanSchemaResponse
+	(*SchemaPlan)(nil),              // 18: firebreak.region.v1.SchemaPlan
+	(*SchemaStep)(nil),              // 19: firebreak.region.v1.SchemaStep
+	(*ApplySchemaRequest)(nil),      // 20: firebreak.region.v1.ApplySchemaRequest
+	(*ApplySchemaResponse)(nil),     // 21: firebreak.region.v1.ApplySchemaResponse
+	(*AddSchemaRequest)(nil),        // 22: firebreak.region.v1.AddSchemaRequest
+	(*AddSchemaResponse)(nil),       // 23: firebreak.region.v1.AddSchemaResponse
+	(*SchemaStatusRequest)(nil),     // 24: firebreak.region.v1.SchemaStatusRequest
+	(*SchemaStatusResponse)(nil),    // 25: firebreak.region.v1.SchemaStatusResponse
+	(*SchemaIdle)(nil),              // 26: firebreak.region.v1.SchemaIdle
+	(*SchemaHistoryRequest)(nil),    // 27: firebreak.region.v1.SchemaHistoryRequest
+	(*SchemaHistoryResponse)(nil),   // 28: firebreak.region.v1.SchemaHistoryResponse
+	(*SchemaChange)(nil),            // 29: firebreak.region.v1.SchemaChange
+	(*After)(nil),                   // 30: firebreak.region.v1.After
+	(*PublishRequest)(nil),          // 31: firebreak.region.v1.PublishRequest
+	(*PublishResponse)(nil),         // 32: firebreak.region.v1.PublishResponse
+	(*Taken)(nil),                   // 33: firebreak.region.v1.Taken
+	(*MoveRequest)(nil),             // 34: firebreak.region.v1.MoveRequest
+	(*MoveResponse)(nil),            // 35: firebreak.region.v1.MoveResponse
+	(*DestroyRequest)(nil),          // 36: firebreak.region.v1.DestroyRequest
+	(*DestroyResponse)(nil),         // 37: firebreak.region.v1.DestroyResponse
+	(*InstructionsRequest)(nil),     // 38: firebreak.region.v1.InstructionsRequest
+	(*ReportProblemsRequest)(nil),   // 39: firebreak.region.v1.ReportProblemsRequest
+	(*SourceNote)(nil),              // 40: firebreak.region.v1.SourceNote
+	(*ReportProblemsResponse)(nil),  // 41: firebreak.region.v1.ReportProblemsResponse
+	(*Problem)(nil),                 // 42: firebreak.region.v1.Problem
+	(*InstructionsResponse)(nil),    // 43: firebreak.region.v1.InstructionsResponse
+	(*ListInstruction)(nil),         // 44: firebreak.region.v1.ListInstruction
+	(*SupersededInstruction)(nil),   // 45: firebreak.region.v1.SupersededInstruction
+	(*Written)(nil),                 // 46: firebreak.region.v1.Written
+	(*PublishStreamRequest)(nil),    // 47: firebreak.region.v1.PublishStreamRequest
+	(*PublishStreamResponse)(nil),   // 48: firebreak.region.v1.PublishStreamResponse
+	(*WithdrawRequest)(nil),         // 49: firebreak.region.v1.WithdrawRequest
+	(*WithdrawResponse)(nil),        // 50: firebreak.region.v1.WithdrawResponse
+	(*DrainMachinesRequest)(nil),    // 51: firebreak.region.v1.DrainMachinesRequest
+	(*DrainMachinesResponse)(nil),   // 52: firebreak.region.v1.DrainMachinesResponse
+	(*EndBootRequest)(nil),          // 53: firebreak.region.v1.EndBootRequest
+	(*EndBootResponse)(nil),         // 54: firebreak.region.v1.EndBootResponse
+	(*ReconcileRequest)(nil),        // 55: firebreak.region.v1.ReconcileRequest
+	(*ReconcileOptions)(nil),        // 56: firebreak.region.v1.ReconcileOptions
+	(*ReconcileResponse)(nil),       // 57: firebreak.region.v1.ReconcileResponse
+	(*SetHealthRequest)(nil),        // 58: firebreak.region.v1.SetHealthRequest
+	(*Health)(nil),                  // 59: firebreak.region.v1.Health
+	(*SetHealthResponse)(nil),       // 60: firebreak.region.v1.SetHealthResponse
+	(*SetWorkerRequest)(nil),        // 61: firebreak.region.v1.SetWorkerRequest
+	(*SetWorkerResponse)(nil),       // 62: firebreak.region.v1.SetWorkerResponse
+	(*CountMachinesRequest)(nil),    // 63: firebreak.region.v1.CountMachinesRequest
+	(*CountMachinesResponse)(nil),   // 64: firebreak.region.v1.CountMachinesResponse
+	(*CountedApp)(nil),              // 65: firebreak.region.v1.CountedApp
+	(*MachineCount)(nil),            // 66: firebreak.region.v1.MachineCount
+	(*GetMachineRequest)(nil),       // 67: firebreak.region.v1.GetMachineRequest
+	(*GetMachineResponse)(nil),      // 68: firebreak.region.v1.GetMachineResponse
+	(*ListMachinesRequest)(nil),     // 69: firebreak.region.v1.ListMachinesRequest
+	(*ListMachinesResponse)(nil),    // 70: firebreak.region.v1.ListMachinesResponse
+	(*QueryRequest)(nil),            // 71: firebreak.region.v1.QueryRequest
+	(*QueryResponse)(nil),           // 72: firebreak.region.v1.QueryResponse
+	(*QueryEnd)(nil),                // 73: firebreak.region.v1.QueryEnd
+	(*WaitRequest)(nil),             // 74: firebreak.region.v1.WaitRequest
+	(*WaitResponse)(nil),            // 75: firebreak.region.v1.WaitResponse
+	(*EdgeQuestion)(nil),            // 76: firebreak.region.v1.EdgeQuestion
+	(*EdgeAnswer)(nil),              // 77: firebreak.region.v1.EdgeAnswer
+	(*AskEdgesRequest)(nil),         // 78: firebreak.region.v1.AskEdgesRequest
+	(*AskEdgesResponse)(nil),        // 79: firebreak.region.v1.AskEdgesResponse
+	(*ListEdgesRequest)(nil),        // 80: firebreak.region.v1.ListEdgesRequest
+	(*ListEdgesResponse)(nil),       // 81: firebreak.region.v1.ListEdgesResponse
+	(*ListedEdge)(nil),              // 82: firebreak.region.v1.ListedEdge
+	(*AnswerQuestionsRequest)(nil),  // 83: firebreak.region.v1.AnswerQuestionsRequest
+	(*AnswerQuestionsResponse)(nil), // 84: firebreak.region.v1.AnswerQuestionsResponse
+	(*Lack)(nil),                    // 85: firebreak.region.v1.Lack
+	(*WatchRequest)(nil),            // 86: firebreak.region.v1.WatchRequest
+	(*WatchHello)(nil),              // 87: firebreak.region.v1.WatchHello
+	(*WatchInterest)(nil),           // 88: firebreak.region.v1.WatchInterest
+	(*WatchKey)(nil),                // 89: firebreak.region.v1.WatchKey
+	(*WatchAck)(nil),                // 90: firebreak.region.v1.WatchAck
+	(*WatchResponse)(nil),           // 91: firebreak.region.v1.WatchResponse
+	(*ChangeTimes)(nil),             // 92: firebreak.region.v1.ChangeTimes
+	(*RoutedApps)(nil),              // 93: firebreak.region.v1.RoutedApps
+	(*WatchSnapshot)(nil),           // 94: firebreak.region.v1.WatchSnapshot
+	(*WatchSynced)(nil),             // 95: firebreak.region.v1.WatchSynced
+	(*WatchBookmark)(nil),           // 96: firebreak.region.v1.WatchBookmark
+	(*MachineGone)(nil),             // 97: firebreak.region.v1.MachineGone
+	(*WatchRow)(nil),                // 98: firebreak.region.v1.WatchRow
+	(*WatchResync)(nil),             // 99: firebreak.region.v1.WatchResync
+	(*WatchStatus)(nil),             // 100: firebreak.region.v1.WatchStatus
+	(*WatchRefused)(nil),            // 101: firebreak.region.v1.WatchRefused
+	(*PrepareReseedRequest)(nil),    // 102: firebreak.region.v1.PrepareReseedRequest
+	(*PrepareReseedResponse)(nil),   // 103: firebreak.region.v1.PrepareReseedResponse
+	(*TableChange)(nil),             // 104: firebreak.region.v1.TableChange
+	(*ReseedRequest)(nil),           // 105: firebreak.region.v1.ReseedRequest
+	(*ReseedResponse)(nil),          // 106: firebreak.region.v1.ReseedResponse
+	(*RecoverRequest)(nil),          // 107: firebreak.region.v1.RecoverRequest
+	(*RecoverResponse)(nil),         // 108: firebreak.region.v1.RecoverResponse
+	(*MergedCheckpoint)(nil),        // 109: firebreak.region.v1.MergedCheckpoint
+	(*StatusRequest)(nil),           // 110: firebreak.region.v1.StatusRequest
+	(*StatusResponse)(nil),          // 111: firebreak.region.v1.StatusResponse
+	(*ShortApp)(nil),                // 112: firebreak.region.v1.ShortApp
+	(*ReportContactRequest)(nil),    // 113: firebreak.region.v1.ReportContactRequest
+	(*ReportContactResponse)(nil),   // 114: firebreak.region.v1.ReportContactResponse
+	(*Member)(nil),                  // 115: firebreak.region.v1.Member
+	(*WatchQueryRequest)(nil),       // 116: firebreak.region.v1.WatchQueryRequest
+	(*WatchQueryResponse)(nil),      // 117: firebreak.region.v1.WatchQueryResponse
+	(*QueryWatch)(nil),              // 118: firebreak.region.v1.QueryWatch
+	(*QueryRow)(nil),                // 119: firebreak.region.v1.QueryRow
+	(*QueryResync)(nil),             // 120: firebreak.region.v1.QueryResync
+	(*QueryChange)(nil),             // 121: firebreak.region.v1.QueryChange
+	(*Statement)(nil),               // 122: firebreak.region.v1.Statement
+	(*ExecRequest)(nil),             // 123: firebreak.region.v1.ExecRequest
+	(*ExecResponse)(nil),            // 124: firebreak.region.v1.ExecResponse
+	(*StatementResult)(nil),         // 125: firebreak.region.v1.StatementResult
+	(*v1.Coverage)(nil),             // 126: firebreak.cluster.v1.Coverage
+	(*v1.Point)(nil),                // 127: firebreak.cluster.v1.Point
+	(*v1.Value)(nil),                // 128: firebreak.cluster.v1.Value
+	(*v1.Row)(nil),                  // 129: firebreak.cluster.v1.Row
+	(*v1.Generation)(nil),           // 130: firebreak.cluster.v1.Generation
+	(*v1.Checkpoints)(nil),          // 131: firebreak.cluster.v1.Checkpoints
+	(*v1.Facts)(nil),                // 132: firebreak.cluster.v1.Facts
 }
 var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	0,   // 0: firebreak.region.v1.Machine.state:type_name -> firebreak.region.v1.MachineState
 	2,   // 1: firebreak.region.v1.Machine.why:type_name -> firebreak.region.v1.EndWhy
-	8,   // 2: firebreak.region.v1.Machine.services:type_name -> firebreak.region.v1.Service
+	9,   // 2: firebreak.region.v1.Machine.services:type_name -> firebreak.region.v1.Service
 	1,   // 3: firebreak.region.v1.Machine.health:type_name -> firebreak.region.v1.HealthStatus
-	12,  // 4: firebreak.region.v1.GetAppHistoryResponse.samples:type_name -> firebreak.region.v1.AppSample
-	13,  // 5: firebreak.region.v1.GetAppHistoryResponse.spans:type_name -> firebreak.region.v1.RecordedSpan
-	125, // 6: firebreak.region.v1.GetAppHistoryResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
-	14,  // 7: firebreak.region.v1.PlanSchemaRequest.files:type_name -> firebreak.region.v1.SchemaFile
-	17,  // 8: firebreak.region.v1.PlanSchemaResponse.plan:type_name -> firebreak.region.v1.SchemaPlan
-	18,  // 9: firebreak.region.v1.SchemaPlan.steps:type_name -> firebreak.region.v1.SchemaStep
-	14,  // 10: firebreak.region.v1.ApplySchemaRequest.files:type_name -> firebreak.region.v1.SchemaFile
-	17,  // 11: firebreak.region.v1.ApplySchemaResponse.plan:type_name -> firebreak.region.v1.SchemaPlan
-	14,  // 12: firebreak.region.v1.AddSchemaRequest.files:type_name -> firebreak.region.v1.SchemaFile
-	17,  // 13: firebreak.region.v1.AddSchemaResponse.plan:type_name -> firebreak.region.v1.SchemaPlan
-	18,  // 14: firebreak.region.v1.SchemaStatusResponse.pending:type_name -> firebreak.region.v1.SchemaStep
-	25,  // 15: firebreak.region.v1.SchemaStatusResponse.idle:type_name -> firebreak.region.v1.SchemaIdle
-	28,  // 16: firebreak.region.v1.SchemaHistoryResponse.changes:type_name -> firebreak.region.v1.SchemaChange
-	126, // 17: firebreak.region.v1.After.points:type_name -> firebreak.cluster.v1.Point
-	9,   // 18: firebreak.region.v1.PublishRequest.machines:type_name -> firebreak.region.v1.Machine
-	45,  // 19: firebreak.region.v1.PublishResponse.written:type_name -> firebreak.region.v1.Written
-	32,  // 20: firebreak.region.v1.PublishResponse.taken:type_name -> firebreak.region.v1.Taken
-	45,  // 21: firebreak.region.v1.MoveResponse.written:type_name -> firebreak.region.v1.Written
-	45,  // 22: firebreak.region.v1.DestroyResponse.written:type_name -> firebreak.region.v1.Written
-	41,  // 23: firebreak.region.v1.ReportProblemsRequest.problems:type_name -> firebreak.region.v1.Problem
-	39,  // 24: firebreak.region.v1.ReportProblemsRequest.notes:type_name -> firebreak.region.v1.SourceNote
+	13,  // 4: firebreak.region.v1.GetAppHistoryResponse.samples:type_name -> firebreak.region.v1.AppSample
+	14,  // 5: firebreak.region.v1.GetAppHistoryResponse.spans:type_name -> firebreak.region.v1.RecordedSpan
+	126, // 6: firebreak.region.v1.GetAppHistoryResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
+	15,  // 7: firebreak.region.v1.PlanSchemaRequest.files:type_name -> firebreak.region.v1.SchemaFile
+	18,  // 8: firebreak.region.v1.PlanSchemaResponse.plan:type_name -> firebreak.region.v1.SchemaPlan
+	19,  // 9: firebreak.region.v1.SchemaPlan.steps:type_name -> firebreak.region.v1.SchemaStep
+	15,  // 10: firebreak.region.v1.ApplySchemaRequest.files:type_name -> firebreak.region.v1.SchemaFile
+	18,  // 11: firebreak.region.v1.ApplySchemaResponse.plan:type_name -> firebreak.region.v1.SchemaPlan
+	15,  // 12: firebreak.region.v1.AddSchemaRequest.files:type_name -> firebreak.region.v1.SchemaFile
+	18,  // 13: firebreak.region.v1.AddSchemaResponse.plan:type_name -> firebreak.region.v1.SchemaPlan
+	19,  // 14: firebreak.region.v1.SchemaStatusResponse.pending:type_name -> firebreak.region.v1.SchemaStep
+	26,  // 15: firebreak.region.v1.SchemaStatusResponse.idle:type_name -> firebreak.region.v1.SchemaIdle
+	29,  // 16: firebreak.region.v1.SchemaHistoryResponse.changes:type_name -> firebreak.region.v1.SchemaChange
+	127, // 17: firebreak.region.v1.After.points:type_name -> firebreak.cluster.v1.Point
+	10,  // 18: firebreak.region.v1.PublishRequest.machines:type_name -> firebreak.region.v1.Machine
+	46,  // 19: firebreak.region.v1.PublishResponse.written:type_name -> firebreak.region.v1.Written
+	33,  // 20: firebreak.region.v1.PublishResponse.taken:type_name -> firebreak.region.v1.Taken
+	46,  // 21: firebreak.region.v1.MoveResponse.written:type_name -> firebreak.region.v1.Written
+	46,  // 22: firebreak.region.v1.DestroyResponse.written:type_name -> firebreak.region.v1.Written
+	42,  // 23: firebreak.region.v1.ReportProblemsRequest.problems:type_name -> firebreak.region.v1.Problem
+	40,  // 24: firebreak.region.v1.ReportProblemsRequest.notes:type_name -> firebreak.region.v1.SourceNote
 	3,   // 25: firebreak.region.v1.SourceNote.kind:type_name -> firebreak.region.v1.SourceNoteKind
 	4,   // 26: firebreak.region.v1.Problem.kind:type_name -> firebreak.region.v1.ProblemKind
-	43,  // 27: firebreak.region.v1.InstructionsResponse.list:type_name -> firebreak.region.v1.ListInstruction
-	44,  // 28: firebreak.region.v1.InstructionsResponse.superseded:type_name -> firebreak.region.v1.SupersededInstruction
-	126, // 29: firebreak.region.v1.Written.points:type_name -> firebreak.cluster.v1.Point
-	126, // 30: firebreak.region.v1.Written.standing:type_name -> firebreak.cluster.v1.Point
-	9,   // 31: firebreak.region.v1.PublishStreamRequest.machine:type_name -> firebreak.region.v1.Machine
-	45,  // 32: firebreak.region.v1.PublishStreamResponse.written:type_name -> firebreak.region.v1.Written
+	44,  // 27: firebreak.region.v1.InstructionsResponse.list:type_name -> firebreak.region.v1.ListInstruction
+	45,  // 28: firebreak.region.v1.InstructionsResponse.superseded:type_name -> firebreak.region.v1.SupersededInstruction
+	127, // 29: firebreak.region.v1.Written.points:type_name -> firebreak.cluster.v1.Point
+	127, // 30: firebreak.region.v1.Written.standing:type_name -> firebreak.cluster.v1.Point
+	10,  // 31: firebreak.region.v1.PublishStreamRequest.machine:type_name -> firebreak.region.v1.Machine
+	46,  // 32: firebreak.region.v1.PublishStreamResponse.written:type_name -> firebreak.region.v1.Written
 	2,   // 33: firebreak.region.v1.WithdrawRequest.why:type_name -> firebreak.region.v1.EndWhy
-	45,  // 34: firebreak.region.v1.WithdrawResponse.written:type_name -> firebreak.region.v1.Written
-	45,  // 35: firebreak.region.v1.DrainMachinesResponse.written:type_name -> firebreak.region.v1.Written
-	45,  // 36: firebreak.region.v1.EndBootResponse.written:type_name -> firebreak.region.v1.Written
-	55,  // 37: firebreak.region.v1.ReconcileRequest.options:type_name -> firebreak.region.v1.ReconcileOptions
-	9,   // 38: firebreak.region.v1.ReconcileRequest.machine:type_name -> firebreak.region.v1.Machine
-	45,  // 39: firebreak.region.v1.ReconcileResponse.written:type_name -> firebreak.region.v1.Written
-	58,  // 40: firebreak.region.v1.SetHealthRequest.health:type_name -> firebreak.region.v1.Health
+	46,  // 34: firebreak.region.v1.WithdrawResponse.written:type_name -> firebreak.region.v1.Written
+	46,  // 35: firebreak.region.v1.DrainMachinesResponse.written:type_name -> firebreak.region.v1.Written
+	46,  // 36: firebreak.region.v1.EndBootResponse.written:type_name -> firebreak.region.v1.Written
+	56,  // 37: firebreak.region.v1.ReconcileRequest.options:type_name -> firebreak.region.v1.ReconcileOptions
+	10,  // 38: firebreak.region.v1.ReconcileRequest.machine:type_name -> firebreak.region.v1.Machine
+	46,  // 39: firebreak.region.v1.ReconcileResponse.written:type_name -> firebreak.region.v1.Written
+	59,  // 40: firebreak.region.v1.SetHealthRequest.health:type_name -> firebreak.region.v1.Health
 	1,   // 41: firebreak.region.v1.Health.status:type_name -> firebreak.region.v1.HealthStatus
-	45,  // 42: firebreak.region.v1.SetHealthResponse.written:type_name -> firebreak.region.v1.Written
-	45,  // 43: firebreak.region.v1.SetWorkerResponse.written:type_name -> firebreak.region.v1.Written
-	64,  // 44: firebreak.region.v1.CountMachinesResponse.apps:type_name -> firebreak.region.v1.CountedApp
-	125, // 45: firebreak.region.v1.CountMachinesResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
-	65,  // 46: firebreak.region.v1.CountedApp.count:type_name -> firebreak.region.v1.MachineCount
-	29,  // 47: firebreak.region.v1.GetMachineRequest.after:type_name -> firebreak.region.v1.After
-	9,   // 48: firebreak.region.v1.GetMachineResponse.claims:type_name -> firebreak.region.v1.Machine
-	29,  // 49: firebreak.region.v1.ListMachinesRequest.after:type_name -> firebreak.region.v1.After
-	9,   // 50: firebreak.region.v1.ListMachinesResponse.machines:type_name -> firebreak.region.v1.Machine
-	127, // 51: firebreak.region.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
-	29,  // 52: firebreak.region.v1.QueryRequest.after:type_name -> firebreak.region.v1.After
-	128, // 53: firebreak.region.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
-	72,  // 54: firebreak.region.v1.QueryResponse.end:type_name -> firebreak.region.v1.QueryEnd
-	125, // 55: firebreak.region.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
-	126, // 56: firebreak.region.v1.WaitRequest.points:type_name -> firebreak.cluster.v1.Point
+	46,  // 42: firebreak.region.v1.SetHealthResponse.written:type_name -> firebreak.region.v1.Written
+	46,  // 43: firebreak.region.v1.SetWorkerResponse.written:type_name -> firebreak.region.v1.Written
+	65,  // 44: firebreak.region.v1.CountMachinesResponse.apps:type_name -> firebreak.region.v1.CountedApp
+	126, // 45: firebreak.region.v1.CountMachinesResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
+	66,  // 46: firebreak.region.v1.CountedApp.count:type_name -> firebreak.region.v1.MachineCount
+	30,  // 47: firebreak.region.v1.GetMachineRequest.after:type_name -> firebreak.region.v1.After
+	10,  // 48: firebreak.region.v1.GetMachineResponse.claims:type_name -> firebreak.region.v1.Machine
+	30,  // 49: firebreak.region.v1.ListMachinesRequest.after:type_name -> firebreak.region.v1.After
+	10,  // 50: firebreak.region.v1.ListMachinesResponse.machines:type_name -> firebreak.region.v1.Machine
+	128, // 51: firebreak.region.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	30,  // 52: firebreak.region.v1.QueryRequest.after:type_name -> firebreak.region.v1.After
+	129, // 53: firebreak.region.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
+	73,  // 54: firebreak.region.v1.QueryResponse.end:type_name -> firebreak.region.v1.QueryEnd
+	126, // 55: firebreak.region.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
+	127, // 56: firebreak.region.v1.WaitRequest.points:type_name -> firebreak.cluster.v1.Point
 	5,   // 57: firebreak.region.v1.WaitRequest.scope:type_name -> firebreak.region.v1.WaitScope
-	84,  // 58: firebreak.region.v1.WaitResponse.lacks:type_name -> firebreak.region.v1.Lack
-	75,  // 59: firebreak.region.v1.AskEdgesRequest.question:type_name -> firebreak.region.v1.EdgeQuestion
-	76,  // 60: firebreak.region.v1.AskEdgesResponse.answers:type_name -> firebreak.region.v1.EdgeAnswer
-	81,  // 61: firebreak.region.v1.ListEdgesResponse.edges:type_name -> firebreak.region.v1.ListedEdge
-	76,  // 62: firebreak.region.v1.AnswerQuestionsRequest.answer:type_name -> firebreak.region.v1.EdgeAnswer
-	75,  // 63: firebreak.region.v1.AnswerQuestionsResponse.question:type_name -> firebreak.region.v1.EdgeQuestion
-	126, // 64: firebreak.region.v1.Lack.point:type_name -> firebreak.cluster.v1.Point
-	86,  // 65: firebreak.region.v1.WatchRequest.hello:type_name -> firebreak.region.v1.WatchHello
-	87,  // 66: firebreak.region.v1.WatchRequest.add:type_name -> firebreak.region.v1.WatchInterest
-	89,  // 67: firebreak.region.v1.WatchRequest.ack:type_name -> firebreak.region.v1.WatchAck
-	88,  // 68: firebreak.region.v1.WatchInterest.key:type_name -> firebreak.region.v1.WatchKey
-	29,  // 69: firebreak.region.v1.WatchInterest.after:type_name -> firebreak.region.v1.After
-	127, // 70: firebreak.region.v1.WatchKey.key:type_name -> firebreak.cluster.v1.Value
-	93,  // 71: firebreak.region.v1.WatchResponse.snapshot:type_name -> firebreak.region.v1.WatchSnapshot
-	94,  // 72: firebreak.region.v1.WatchResponse.synced:type_name -> firebreak.region.v1.WatchSynced
-	9,   // 73: firebreak.region.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
-	96,  // 74: firebreak.region.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
-	97,  // 75: firebreak.region.v1.WatchResponse.row:type_name -> firebreak.region.v1.WatchRow
-	97,  // 76: firebreak.region.v1.WatchResponse.deleted:type_name -> firebreak.region.v1.WatchRow
-	98,  // 77: firebreak.region.v1.WatchResponse.resync:type_name -> firebreak.region.v1.WatchResync
-	99,  // 78: firebreak.region.v1.WatchResponse.status:type_name -> firebreak.region.v1.WatchStatus
-	100, // 79: firebreak.region.v1.WatchResponse.refused:type_name -> firebreak.region.v1.WatchRefused
-	95,  // 80: firebreak.region.v1.WatchResponse.bookmark:type_name -> firebreak.region.v1.WatchBookmark
-	92,  // 81: firebreak.region.v1.WatchResponse.routed_apps:type_name -> firebreak.region.v1.RoutedApps
-	91,  // 82: firebreak.region.v1.WatchResponse.times:type_name -> firebreak.region.v1.ChangeTimes
-	126, // 83: firebreak.region.v1.WatchResponse.worker_position:type_name -> firebreak.cluster.v1.Point
-	128, // 84: firebreak.region.v1.WatchRow.row:type_name -> firebreak.cluster.v1.Row
-	125, // 85: firebreak.region.v1.WatchStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
-	126, // 86: firebreak.region.v1.WatchStatus.worker_positions:type_name -> firebreak.cluster.v1.Point
-	103, // 87: firebreak.region.v1.PrepareReseedResponse.changes:type_name -> firebreak.region.v1.TableChange
-	129, // 88: firebreak.region.v1.ReseedRequest.generation:type_name -> firebreak.cluster.v1.Generation
-	129, // 89: firebreak.region.v1.ReseedRequest.back:type_name -> firebreak.cluster.v1.Generation
+	85,  // 58: firebreak.region.v1.WaitResponse.lacks:type_name -> firebreak.region.v1.Lack
+	76,  // 59: firebreak.region.v1.AskEdgesRequest.question:type_name -> firebreak.region.v1.EdgeQuestion
+	77,  // 60: firebreak.region.v1.AskEdgesResponse.answers:type_name -> firebreak.region.v1.EdgeAnswer
+	82,  // 61: firebreak.region.v1.ListEdgesResponse.edges:type_name -> firebreak.region.v1.ListedEdge
+	77,  // 62: firebreak.region.v1.AnswerQuestionsRequest.answer:type_name -> firebreak.region.v1.EdgeAnswer
+	76,  // 63: firebreak.region.v1.AnswerQuestionsResponse.question:type_name -> firebreak.region.v1.EdgeQuestion
+	127, // 64: firebreak.region.v1.Lack.point:type_name -> firebreak.cluster.v1.Point
+	87,  // 65: firebreak.region.v1.WatchRequest.hello:type_name -> firebreak.region.v1.WatchHello
+	88,  // 66: firebreak.region.v1.WatchRequest.add:type_name -> firebreak.region.v1.WatchInterest
+	90,  // 67: firebreak.region.v1.WatchRequest.ack:type_name -> firebreak.region.v1.WatchAck
+	89,  // 68: firebreak.region.v1.WatchInterest.key:type_name -> firebreak.region.v1.WatchKey
+	30,  // 69: firebreak.region.v1.WatchInterest.after:type_name -> firebreak.region.v1.After
+	128, // 70: firebreak.region.v1.WatchKey.key:type_name -> firebreak.cluster.v1.Value
+	94,  // 71: firebreak.region.v1.WatchResponse.snapshot:type_name -> firebreak.region.v1.WatchSnapshot
+	95,  // 72: firebreak.region.v1.WatchResponse.synced:type_name -> firebreak.region.v1.WatchSynced
+	10,  // 73: firebreak.region.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
+	97,  // 74: firebreak.region.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
+	98,  // 75: firebreak.region.v1.WatchResponse.row:type_name -> firebreak.region.v1.WatchRow
+	98,  // 76: firebreak.region.v1.WatchResponse.deleted:type_name -> firebreak.region.v1.WatchRow
+	99,  // 77: firebreak.region.v1.WatchResponse.resync:type_name -> firebreak.region.v1.WatchResync
+	100, // 78: firebreak.region.v1.WatchResponse.status:type_name -> firebreak.region.v1.WatchStatus
+	101, // 79: firebreak.region.v1.WatchResponse.refused:type_name -> firebreak.region.v1.WatchRefused
+	96,  // 80: firebreak.region.v1.WatchResponse.bookmark:type_name -> firebreak.region.v1.WatchBookmark
+	93,  // 81: firebreak.region.v1.WatchResponse.routed_apps:type_name -> firebreak.region.v1.RoutedApps
+	92,  // 82: firebreak.region.v1.WatchResponse.times:type_name -> firebreak.region.v1.ChangeTimes
+	127, // 83: firebreak.region.v1.WatchResponse.worker_position:type_name -> firebreak.cluster.v1.Point
+	129, // 84: firebreak.region.v1.WatchRow.row:type_name -> firebreak.cluster.v1.Row
+	126, // 85: firebreak.region.v1.WatchStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
+	127, // 86: firebreak.region.v1.WatchStatus.worker_positions:type_name -> firebreak.cluster.v1.Point
+	104, // 87: firebreak.region.v1.PrepareReseedResponse.changes:type_name -> firebreak.region.v1.TableChange
+	130, // 88: firebreak.region.v1.ReseedRequest.generation:type_name -> firebreak.cluster.v1.Generation
+	130, // 89: firebreak.region.v1.ReseedRequest.back:type_name -> firebreak.cluster.v1.Generation
 	6,   // 90: firebreak.region.v1.RecoverRequest.step:type_name -> firebreak.region.v1.RecoverStep
-	108, // 91: firebreak.region.v1.RecoverResponse.checkpoints:type_name -> firebreak.region.v1.MergedCheckpoint
-	129, // 92: firebreak.region.v1.StatusResponse.generation:type_name -> firebreak.cluster.v1.Generation
-	114, // 93: firebreak.region.v1.StatusResponse.members:type_name -> firebreak.region.v1.Member
-	110, // 94: firebreak.region.v1.StatusResponse.nodes:type_name -> firebreak.region.v1.StatusResponse
-	130, // 95: firebreak.region.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
-	129, // 96: firebreak.region.v1.StatusResponse.put_aside:type_name -> firebreak.cluster.v1.Generation
-	131, // 97: firebreak.region.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
-	39,  // 98: firebreak.region.v1.StatusResponse.source_notes:type_name -> firebreak.region.v1.SourceNote
-	111, // 99: firebreak.region.v1.StatusResponse.short_apps:type_name -> firebreak.region.v1.ShortApp
-	127, // 100: firebreak.region.v1.WatchQueryRequest.args:type_name -> firebreak.cluster.v1.Value
-	29,  // 101: firebreak.region.v1.WatchQueryRequest.after:type_name -> firebreak.region.v1.After
-	117, // 102: firebreak.region.v1.WatchQueryResponse.opened:type_name -> firebreak.region.v1.QueryWatch
-	118, // 103: firebreak.region.v1.WatchQueryResponse.row:type_name -> firebreak.region.v1.QueryRow
-	120, // 104: firebreak.region.v1.WatchQueryResponse.change:type_name -> firebreak.region.v1.QueryChange
-	119, // 105: firebreak.region.v1.WatchQueryResponse.resync:type_name -> firebreak.region.v1.QueryResync
-	128, // 106: firebreak.region.v1.QueryRow.cells:type_name -> firebreak.cluster.v1.Row
-	7,   // 107: firebreak.region.v1.QueryChange.kind:type_name -> firebreak.region.v1.QueryChangeKind
-	118, // 108: firebreak.region.v1.QueryChange.row:type_name -> firebreak.region.v1.QueryRow
-	127, // 109: firebreak.region.v1.Statement.args:type_name -> firebreak.cluster.v1.Value
-	121, // 110: firebreak.region.v1.ExecRequest.statements:type_name -> firebreak.region.v1.Statement
-	124, // 111: firebreak.region.v1.ExecResponse.results:type_name -> firebreak.region.v1.StatementResult
-	45,  // 112: firebreak.region.v1.ExecResponse.written:type_name -> firebreak.region.v1.Written
-	128, // 113: firebreak.region.v1.StatementResult.rows:type_name -> firebreak.cluster.v1.Row
-	30,  // 114: firebreak.region.v1.RegionService.Publish:input_type -> firebreak.region.v1.PublishRequest
-	46,  // 115: firebreak.region.v1.RegionService.PublishStream:input_type -> firebreak.region.v1.PublishStreamRequest
-	48,  // 116: firebreak.region.v1.RegionService.Withdraw:input_type -> firebreak.region.v1.WithdrawRequest
-	52,  // 117: firebreak.region.v1.RegionService.EndBoot:input_type -> firebreak.region.v1.EndBootRequest
-	54,  // 118: firebreak.region.v1.RegionService.Reconcile:input_type -> firebreak.region.v1.ReconcileRequest
-	57,  // 119: firebreak.region.v1.RegionService.SetHealth:input_type -> firebreak.region.v1.SetHealthRequest
-	60,  // 120: firebreak.region.v1.RegionService.SetWorker:input_type -> firebreak.region.v1.SetWorkerRequest
-	50,  // 121: firebreak.region.v1.RegionService.DrainMachines:input_type -> firebreak.region.v1.DrainMachinesRequest
-	33,  // 122: firebreak.region.v1.RegionService.Move:input_type -> firebreak.region.v1.MoveRequest
-	35,  // 123: firebreak.region.v1.RegionService.Destroy:input_type -> firebreak.region.v1.DestroyRequest
-	37,  // 124: firebreak.region.v1.RegionService.Instructions:input_type -> firebreak.region.v1.InstructionsRequest
-	38,  // 125: firebreak.region.v1.RegionService.ReportProblems:input_type -> firebreak.region.v1.ReportProblemsRequest
-	62,  // 126: firebreak.region.v1.RegionService.CountMachines:input_type -> firebreak.region.v1.CountMachinesRequest
-	66,  // 127: firebreak.region.v1.RegionService.GetMachine:input_type -> firebreak.region.v1.GetMachineRequest
-	10,  // 128: firebreak.region.v1.RegionService.GetAppHistory:input_type -> firebreak.region.v1.GetAppHistoryRequest
-	68,  // 129: firebreak.region.v1.RegionService.ListMachines:input_type -> firebreak.region.v1.ListMachinesRequest
-	70,  // 130: firebreak.region.v1.RegionService.Query:input_type -> firebreak.region.v1.QueryRequest
-	73,  // 131: firebreak.region.v1.RegionService.Wait:input_type -> firebreak.region.v1.WaitRequest
-	77,  // 132: firebreak.region.v1.RegionService.AskEdges:input_type -> firebreak.region.v1.AskEdgesRequest
-	79,  // 133: firebreak.region.v1.RegionService.ListEdges:input_type -> firebreak.region.v1.ListEdgesRequest
-	82,  // 134: firebreak.region.v1.RegionService.AnswerQuestions:input_type -> firebreak.region.v1.AnswerQuestionsRequest
-	85,  // 135: firebreak.region.v1.RegionService.Watch:input_type -> firebreak.region.v1.WatchRequest
-	115, // 136: firebreak.region.v1.RegionService.WatchQuery:input_type -> firebreak.region.v1.WatchQueryRequest
-	122, // 137: firebreak.region.v1.RegionService.Exec:input_type -> firebreak.region.v1.ExecRequest
-	109, // 138: firebreak.region.v1.RegionService.Status:input_type -> firebreak.region.v1.StatusRequest
-	112, // 139: firebreak.region.v1.RegionService.ReportContact:input_type -> firebreak.region.v1.ReportContactRequest
-	101, // 140: firebreak.region.v1.RegionService.PrepareReseed:input_type -> firebreak.region.v1.PrepareReseedRequest
-	104, // 141: firebreak.region.v1.RegionService.Reseed:input_type -> firebreak.region.v1.ReseedRequest
-	106, // 142: firebreak.region.v1.RegionService.Recover:input_type -> firebreak.region.v1.RecoverRequest
-	15,  // 143: firebreak.region.v1.RegionService.PlanSchema:input_type -> firebreak.region.v1.PlanSchemaRequest
-	19,  // 144: firebreak.region.v1.RegionService.ApplySchema:input_type -> firebreak.region.v1.ApplySchemaRequest
-	21,  // 145: firebreak.region.v1.RegionService.AddSchema:input_type -> firebreak.region.v1.AddSchemaRequest
-	23,  // 146: firebreak.region.v1.RegionService.SchemaStatus:input_type -> firebreak.region.v1.SchemaStatusRequest
-	26,  // 147: firebreak.region.v1.RegionService.SchemaHistory:input_type -> firebreak.region.v1.SchemaHistoryRequest
-	31,  // 148: firebreak.region.v1.RegionService.Publish:output_type -> firebreak.region.v1.PublishResponse
-	47,  // 149: firebreak.region.v1.RegionService.PublishStream:output_type -> firebreak.region.v1.PublishStreamResponse
-	49,  // 150: firebreak.region.v1.RegionService.Withdraw:output_type -> firebreak.region.v1.WithdrawResponse
-	53,  // 151: firebreak.region.v1.RegionService.EndBoot:output_type -> firebreak.region.v1.EndBootResponse
-	56,  // 152: firebreak.region.v1.RegionService.Reconcile:output_type -> firebreak.region.v1.ReconcileResponse
-	59,  // 153: firebreak.region.v1.RegionService.SetHealth:output_type -> firebreak.region.v1.SetHealthResponse
-	61,  // 154: firebreak.region.v1.RegionService.SetWorker:output_type -> firebreak.region.v1.SetWorkerResponse
-	51,  // 155: firebreak.region.v1.RegionService.DrainMachines:output_type -> firebreak.region.v1.DrainMachinesResponse
-	34,  // 156: firebreak.region.v1.RegionService.Move:output_type -> firebreak.region.v1.MoveResponse
-	36,  // 157: firebreak.region.v1.RegionService.Destroy:output_type -> firebreak.region.v1.DestroyResponse
-	42,  // 158: firebreak.region.v1.RegionService.Instructions:output_type -> firebreak.region.v1.InstructionsResponse
-	40,  // 159: firebreak.region.v1.RegionService.ReportProblems:output_type -> firebreak.region.v1.ReportProblemsResponse
-	63,  // 160: firebreak.region.v1.RegionService.CountMachines:output_type -> firebreak.region.v1.CountMachinesResponse
-	67,  // 161: firebreak.region.v1.RegionService.GetMachine:output_type -> firebreak.region.v1.GetMachineResponse
-	11,  // 162: firebreak.region.v1.RegionService.GetAppHistory:output_type -> firebreak.region.v1.GetAppHistoryResponse
-	69,  // 163: firebreak.region.v1.RegionService.ListMachines:output_type -> firebreak.region.v1.ListMachinesResponse
-	71,  // 164: firebreak.region.v1.RegionService.Query:output_type -> firebreak.region.v1.QueryResponse
-	74,  // 165: firebreak.region.v1.RegionService.Wait:output_type -> firebreak.region.v1.WaitResponse
-	78,  // 166: firebreak.region.v1.RegionService.AskEdges:output_type -> firebreak.region.v1.AskEdgesResponse
-	80,  // 167: firebreak.region.v1.RegionService.ListEdges:output_type -> firebreak.region.v1.ListEdgesResponse
-	83,  // 168: firebreak.region.v1.RegionService.AnswerQuestions:output_type -> firebreak.region.v1.AnswerQuestionsResponse
-	90,  // 169: firebreak.region.v1.RegionService.Watch:output_type -> firebreak.region.v1.WatchResponse
-	116, // 170: firebreak.region.v1.RegionService.WatchQuery:output_type -> firebreak.region.v1.WatchQueryResponse
-	123, // 171: firebreak.region.v1.RegionService.Exec:output_type -> firebreak.region.v1.ExecResponse
-	110, // 172: firebreak.region.v1.RegionService.Status:output_type -> firebreak.region.v1.StatusResponse
-	113, // 173: firebreak.region.v1.RegionService.ReportContact:output_type -> firebreak.region.v1.ReportContactResponse
-	102, // 174: firebreak.region.v1.RegionService.PrepareReseed:output_type -> firebreak.region.v1.PrepareReseedResponse
-	105, // 175: firebreak.region.v1.RegionService.Reseed:output_type -> firebreak.region.v1.ReseedResponse
-	107, // 176: firebreak.region.v1.RegionService.Recover:output_type -> firebreak.region.v1.RecoverResponse
-	16,  // 177: firebreak.region.v1.RegionService.PlanSchema:output_type -> firebreak.region.v1.PlanSchemaResponse
-	20,  // 178: firebreak.region.v1.RegionService.ApplySchema:output_type -> firebreak.region.v1.ApplySchemaResponse
-	22,  // 179: firebreak.region.v1.RegionService.AddSchema:output_type -> firebreak.region.v1.AddSchemaResponse
-	24,  // 180: firebreak.region.v1.RegionService.SchemaStatus:output_type -> firebreak.region.v1.SchemaStatusResponse
-	27,  // 181: firebreak.region.v1.RegionService.SchemaHistory:output_type -> firebreak.region.v1.SchemaHistoryResponse
-	148, // [148:182] is the sub-list for method output_type
-	114, // [114:148] is the sub-list for method input_type
-	114, // [114:114] is the sub-list for extension type_name
-	114, // [114:114] is the sub-list for extension extendee
-	0,   // [0:114] is the sub-list for field type_name
+	109, // 91: firebreak.region.v1.RecoverResponse.checkpoints:type_name -> firebreak.region.v1.MergedCheckpoint
+	130, // 92: firebreak.region.v1.StatusResponse.generation:type_name -> firebreak.cluster.v1.Generation
+	115, // 93: firebreak.region.v1.StatusResponse.members:type_name -> firebreak.region.v1.Member
+	111, // 94: firebreak.region.v1.StatusResponse.nodes:type_name -> firebreak.region.v1.StatusResponse
+	131, // 95: firebreak.region.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
+	130, // 96: firebreak.region.v1.StatusResponse.put_aside:type_name -> firebreak.cluster.v1.Generation
+	132, // 97: firebreak.region.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
+	40,  // 98: firebreak.region.v1.StatusResponse.source_notes:type_name -> firebreak.region.v1.SourceNote
+	112, // 99: firebreak.region.v1.StatusResponse.short_apps:type_name -> firebreak.region.v1.ShortApp
+	7,   // 100: firebreak.region.v1.StatusResponse.global_contact:type_name -> firebreak.region.v1.GlobalContact
+	128, // 101: firebreak.region.v1.WatchQueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	30,  // 102: firebreak.region.v1.WatchQueryRequest.after:type_name -> firebreak.region.v1.After
+	118, // 103: firebreak.region.v1.WatchQueryResponse.opened:type_name -> firebreak.region.v1.QueryWatch
+	119, // 104: firebreak.region.v1.WatchQueryResponse.row:type_name -> firebreak.region.v1.QueryRow
+	121, // 105: firebreak.region.v1.WatchQueryResponse.change:type_name -> firebreak.region.v1.QueryChange
+	120, // 106: firebreak.region.v1.WatchQueryResponse.resync:type_name -> firebreak.region.v1.QueryResync
+	129, // 107: firebreak.region.v1.QueryRow.cells:type_name -> firebreak.cluster.v1.Row
+	8,   // 108: firebreak.region.v1.QueryChange.kind:type_name -> firebreak.region.v1.QueryChangeKind
+	119, // 109: firebreak.region.v1.QueryChange.row:type_name -> firebreak.region.v1.QueryRow
+	128, // 110: firebreak.region.v1.Statement.args:type_name -> firebreak.cluster.v1.Value
+	122, // 111: firebreak.region.v1.ExecRequest.statements:type_name -> firebreak.region.v1.Statement
+	125, // 112: firebreak.region.v1.ExecResponse.results:type_name -> firebreak.region.v1.StatementResult
+	46,  // 113: firebreak.region.v1.ExecResponse.written:type_name -> firebreak.region.v1.Written
+	129, // 114: firebreak.region.v1.StatementResult.rows:type_name -> firebreak.cluster.v1.Row
+	31,  // 115: firebreak.region.v1.RegionService.Publish:input_type -> firebreak.region.v1.PublishRequest
+	47,  // 116: firebreak.region.v1.RegionService.PublishStream:input_type -> firebreak.region.v1.PublishStreamRequest
+	49,  // 117: firebreak.region.v1.RegionService.Withdraw:input_type -> firebreak.region.v1.WithdrawRequest
+	53,  // 118: firebreak.region.v1.RegionService.EndBoot:input_type -> firebreak.region.v1.EndBootRequest
+	55,  // 119: firebreak.region.v1.RegionService.Reconcile:input_type -> firebreak.region.v1.ReconcileRequest
+	58,  // 120: firebreak.region.v1.RegionService.SetHealth:input_type -> firebreak.region.v1.SetHealthRequest
+	61,  // 121: firebreak.region.v1.RegionService.SetWorker:input_type -> firebreak.region.v1.SetWorkerRequest
+	51,  // 122: firebreak.region.v1.RegionService.DrainMachines:input_type -> firebreak.region.v1.DrainMachinesRequest
+	34,  // 123: firebreak.region.v1.RegionService.Move:input_type -> firebreak.region.v1.MoveRequest
+	36,  // 124: firebreak.region.v1.RegionService.Destroy:input_type -> firebreak.region.v1.DestroyRequest
+	38,  // 125: firebreak.region.v1.RegionService.Instructions:input_type -> firebreak.region.v1.InstructionsRequest
+	39,  // 126: firebreak.region.v1.RegionService.ReportProblems:input_type -> firebreak.region.v1.ReportProblemsRequest
+	63,  // 127: firebreak.region.v1.RegionService.CountMachines:input_type -> firebreak.region.v1.CountMachinesRequest
+	67,  // 128: firebreak.region.v1.RegionService.GetMachine:input_type -> firebreak.region.v1.GetMachineRequest
+	11,  // 129: firebreak.region.v1.RegionService.GetAppHistory:input_type -> firebreak.region.v1.GetAppHistoryRequest
+	69,  // 130: firebreak.region.v1.RegionService.ListMachines:input_type -> firebreak.region.v1.ListMachinesRequest
+	71,  // 131: firebreak.region.v1.RegionService.Query:input_type -> firebreak.region.v1.QueryRequest
+	74,  // 132: firebreak.region.v1.RegionService.Wait:input_type -> firebreak.region.v1.WaitRequest
+	78,  // 133: firebreak.region.v1.RegionService.AskEdges:input_type -> firebreak.region.v1.AskEdgesRequest
+	80,  // 134: firebreak.region.v1.RegionService.ListEdges:input_type -> firebreak.region.v1.ListEdgesRequest
+	83,  // 135: firebreak.region.v1.RegionService.AnswerQuestions:input_type -> firebreak.region.v1.AnswerQuestionsRequest
+	86,  // 136: firebreak.region.v1.RegionService.Watch:input_type -> firebreak.region.v1.WatchRequest
+	116, // 137: firebreak.region.v1.RegionService.WatchQuery:input_type -> firebreak.region.v1.WatchQueryRequest
+	123, // 138: firebreak.region.v1.RegionService.Exec:input_type -> firebreak.region.v1.ExecRequest
+	110, // 139: firebreak.region.v1.RegionService.Status:input_type -> firebreak.region.v1.StatusRequest
+	113, // 140: firebreak.region.v1.RegionService.ReportContact:input_type -> firebreak.region.v1.ReportContactRequest
+	102, // 141: firebreak.region.v1.RegionService.PrepareReseed:input_type -> firebreak.region.v1.PrepareReseedRequest
+	105, // 142: firebreak.region.v1.RegionService.Reseed:input_type -> firebreak.region.v1.ReseedRequest
+	107, // 143: firebreak.region.v1.RegionService.Recover:input_type -> firebreak.region.v1.RecoverRequest
+	16,  // 144: firebreak.region.v1.RegionService.PlanSchema:input_type -> firebreak.region.v1.PlanSchemaRequest
+	20,  // 145: firebreak.region.v1.RegionService.ApplySchema:input_type -> firebreak.region.v1.ApplySchemaRequest
+	22,  // 146: firebreak.region.v1.RegionService.AddSchema:input_type -> firebreak.region.v1.AddSchemaRequest
+	24,  // 147: firebreak.region.v1.RegionService.SchemaStatus:input_type -> firebreak.region.v1.SchemaStatusRequest
+	27,  // 148: firebreak.region.v1.RegionService.SchemaHistory:input_type -> firebreak.region.v1.SchemaHistoryRequest
+	32,  // 149: firebreak.region.v1.RegionService.Publish:output_type -> firebreak.region.v1.PublishResponse
+	48,  // 150: firebreak.region.v1.RegionService.PublishStream:output_type -> firebreak.region.v1.PublishStreamResponse
+	50,  // 151: firebreak.region.v1.RegionService.Withdraw:output_type -> firebreak.region.v1.WithdrawResponse
+	54,  // 152: firebreak.region.v1.RegionService.EndBoot:output_type -> firebreak.region.v1.EndBootResponse
+	57,  // 153: firebreak.region.v1.RegionService.Reconcile:output_type -> firebreak.region.v1.ReconcileResponse
+	60,  // 154: firebreak.region.v1.RegionService.SetHealth:output_type -> firebreak.region.v1.SetHealthResponse
+	62,  // 155: firebreak.region.v1.RegionService.SetWorker:output_type -> firebreak.region.v1.SetWorkerResponse
+	52,  // 156: firebreak.region.v1.RegionService.DrainMachines:output_type -> firebreak.region.v1.DrainMachinesResponse
+	35,  // 157: firebreak.region.v1.RegionService.Move:output_type -> firebreak.region.v1.MoveResponse
+	37,  // 158: firebreak.region.v1.RegionService.Destroy:output_type -> firebreak.region.v1.DestroyResponse
+	43,  // 159: firebreak.region.v1.RegionService.Instructions:output_type -> firebreak.region.v1.InstructionsResponse
+	41,  // 160: firebreak.region.v1.RegionService.ReportProblems:output_type -> firebreak.region.v1.ReportProblemsResponse
+	64,  // 161: firebreak.region.v1.RegionService.CountMachines:output_type -> firebreak.region.v1.CountMachinesResponse
+	68,  // 162: firebreak.region.v1.RegionService.GetMachine:output_type -> firebreak.region.v1.GetMachineResponse
+	12,  // 163: firebreak.region.v1.RegionService.GetAppHistory:output_type -> firebreak.region.v1.GetAppHistoryResponse
+	70,  // 164: firebreak.region.v1.RegionService.ListMachines:output_type -> firebreak.region.v1.ListMachinesResponse
+	72,  // 165: firebreak.region.v1.RegionService.Query:output_type -> firebreak.region.v1.QueryResponse
+	75,  // 166: firebreak.region.v1.RegionService.Wait:output_type -> firebreak.region.v1.WaitResponse
+	79,  // 167: firebreak.region.v1.RegionService.AskEdges:output_type -> firebreak.region.v1.AskEdgesResponse
+	81,  // 168: firebreak.region.v1.RegionService.ListEdges:output_type -> firebreak.region.v1.ListEdgesResponse
+	84,  // 169: firebreak.region.v1.RegionService.AnswerQuestions:output_type -> firebreak.region.v1.AnswerQuestionsResponse
+	91,  // 170: firebreak.region.v1.RegionService.Watch:output_type -> firebreak.region.v1.WatchResponse
+	117, // 171: firebreak.region.v1.RegionService.WatchQuery:output_type -> firebreak.region.v1.WatchQueryResponse
+	124, // 172: firebreak.region.v1.RegionService.Exec:output_type -> firebreak.region.v1.ExecResponse
+	111, // 173: firebreak.region.v1.RegionService.Status:output_type -> firebreak.region.v1.StatusResponse
+	114, // 174: firebreak.region.v1.RegionService.ReportContact:output_type -> firebreak.region.v1.ReportContactResponse
+	103, // 175: firebreak.region.v1.RegionService.PrepareReseed:output_type -> firebreak.region.v1.PrepareReseedResponse
+	106, // 176: firebreak.region.v1.RegionService.Reseed:output_type -> firebreak.region.v1.ReseedResponse
+	108, // 177: firebreak.region.v1.RegionService.Recover:output_type -> firebreak.region.v1.RecoverResponse
+	17,  // 178: firebreak.region.v1.RegionService.PlanSchema:output_type -> firebreak.region.v1.PlanSchemaResponse
+	21,  // 179: firebreak.region.v1.RegionService.ApplySchema:output_type -> firebreak.region.v1.ApplySchemaResponse
+	23,  // 180: firebreak.region.v1.RegionService.AddSchema:output_type -> firebreak.region.v1.AddSchemaResponse
+	25,  // 181: firebreak.region.v1.RegionService.SchemaStatus:output_type -> firebreak.region.v1.SchemaStatusResponse
+	28,  // 182: firebreak.region.v1.RegionService.SchemaHistory:output_type -> firebreak.region.v1.SchemaHistoryResponse
+	149, // [149:183] is the sub-list for method output_type
+	115, // [115:149] is the sub-list for method input_type
+	115, // [115:115] is the sub-list for extension type_name
+	115, // [115:115] is the sub-list for extension extendee
+	0,   // [0:115] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_region_v1_region_proto_init() }
@@ -9349,7 +9428,7 @@ func file_firebreak_region_v1_region_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_region_v1_region_proto_rawDesc), len(file_firebreak_region_v1_region_proto_rawDesc)),
-			NumEnums:      8,
+			NumEnums:      9,
 			NumMessages:   117,
 			NumExtensions: 0,
 			NumServices:   1,

@@ -44,6 +44,8 @@ type Config struct {
 	BulkRemoved func() int
 	// ShortApps returns the first apps that are short of healthy machines, and the number of all.
 	ShortApps func() ([]*regionv1.ShortApp, uint32)
+	// TryGlobals connects to the global nodes. It returns within seconds.
+	TryGlobals func() regionv1.GlobalContact
 }
 
 // Service answers requests for status, and is a [prometheus.Collector]. Safe for concurrent
@@ -68,6 +70,9 @@ func (s *Service) Status(ctx context.Context, req *regionv1.StatusRequest) (*reg
 	out, err := s.withMembers(ctx, req.GetCatchUp())
 	if err == nil && req.GetNodes() {
 		out.Nodes = s.cfg.Peers.OfAll(ctx)
+	}
+	if err == nil && req.GetTryGlobals() {
+		out.GlobalContact = s.cfg.TryGlobals()
 	}
 	return out, err
 }

@@ -14,12 +14,12 @@ func (n *node) expectShort(want bool, when string) {
 	}
 }
 
-func TestAnAppIsNamedOnceItHasBeenShortForAMinute(t *testing.T) {
+func TestAnAppIsNamedOnceItHasBeenShortForHalfAMinute(t *testing.T) {
 	withNode(t, func(n *node) {
-		n.counts(apphealth.Count{Healthy: 1, Failing: 3}, 55*time.Second)
-		n.expectShort(false, "before the minute")
+		n.counts(apphealth.Count{Healthy: 1, Failing: 3}, 25*time.Second)
+		n.expectShort(false, "before that")
 		n.counts(apphealth.Count{Healthy: 1, HostDown: 2}, 10*time.Second)
-		n.expectShort(true, "after a minute with two causes")
+		n.expectShort(true, "after 35 s with two causes")
 		n.setBehind(true)
 		n.counts(apphealth.Count{Healthy: 1, HostDown: 2}, 10*time.Second)
 		n.expectShort(false, "at a node that has fallen behind")
@@ -28,8 +28,8 @@ func TestAnAppIsNamedOnceItHasBeenShortForAMinute(t *testing.T) {
 		n.expectShort(true, "when it has caught up")
 		n.counts(apphealth.Count{}, 2*time.Second)
 		n.expectShort(false, "after the app has left")
-		n.counts(apphealth.Count{Failing: 1}, 55*time.Second)
-		n.expectShort(false, "in the first minute of the next fault")
+		n.counts(apphealth.Count{Failing: 1}, 25*time.Second)
+		n.expectShort(false, "at the start of the next fault")
 	})
 }
 
@@ -47,7 +47,7 @@ func TestDeploysDrainsAndJobsAreNoShortage(t *testing.T) {
 		}
 		for range 30 {
 			n.counts(apphealth.Count{}, 2*time.Second)
-			n.counts(apphealth.Count{Failing: 1}, 50*time.Second)
+			n.counts(apphealth.Count{Failing: 1}, 20*time.Second)
 			n.expectShort(false, "one job after the other")
 		}
 	})

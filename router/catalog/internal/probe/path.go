@@ -11,7 +11,7 @@ const (
 	// PathEvery is the time between two calls of SetPaths.
 	PathEvery = 15 * time.Second
 	// closedAfter is how long the probes of a path must fail before it counts as closed.
-	closedAfter = time.Minute
+	closedAfter = 30 * time.Second
 )
 
 // Sample is the routed port of a healthy machine. It stands for the path from the proxy to its region.
@@ -30,7 +30,7 @@ type path struct {
 	closed       ClosedPath // zero unless the path is closed
 }
 
-// ClosedPath is a region in which no sample has accepted a connection for a minute.
+// ClosedPath is a region in which no sample has accepted a connection for closedAfter.
 type ClosedPath struct {
 	Region  string
 	Sample       // the last one

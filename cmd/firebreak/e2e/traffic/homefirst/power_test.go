@@ -128,7 +128,7 @@ func (p *probing) awaitNoFindings() {
 func (p *probing) closePath() (awaitWarning func()) {
 	p.iptables(p.abroad.host, "--append", "INPUT", "--in-interface", "eth0", "--protocol", "tcp", "--dport", "8000:8999", "--jump", "DROP")
 	closedAt := time.Now()
-	warning := fmt.Sprintf(`warning: .* in b cannot reach a-1 in a at %s:%d .*firewall`, regexp.QuoteMeta(p.abroad.IP), appPorts["web"])
+	warning := fmt.Sprintf(`(?s)^Path closed: .* in b cannot reach a-1 in a at %s:%d .*firewall`, regexp.QuoteMeta(p.abroad.IP), appPorts["web"])
 	return func() {
 		p.Operator.Observe(p.t, warning, "status") // it fails unless the exit code is 0
 		p.t.Logf("status warns after %.0f s", time.Since(closedAt).Seconds())

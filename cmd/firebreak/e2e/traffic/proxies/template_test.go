@@ -23,6 +23,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/dev/realproxy"
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/judge"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -158,7 +159,7 @@ func TestABadTemplateIsReportedEverywhereAndBadNamesStayText(t *testing.T) {
 	w.contains(status, to, "no new worker")
 	w.write("nginx/nginx.conf.tmpl", good)
 	w.eventually(func() string {
-		if text := status(); strings.Contains(text, "NEEDS ATTENTION") && strings.Contains(text, "template") || !strings.Contains(text, realproxy.EdgeName) {
+		if text := status(); !strings.HasPrefix(text, alarm.Calm) && strings.Contains(text, "template") || !strings.Contains(text, realproxy.EdgeName) {
 			return text
 		}
 		return ""

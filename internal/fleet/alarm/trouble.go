@@ -1,0 +1,77 @@
+package alarm
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Calm is the headline of a fleet without trouble.
+const Calm = "Nothing needs attention."
+
+// maxInHeadline limits the titles in a headline. Three are enough for two faults and one of their effects.
+const maxInHeadline = 3
+
+// Level is the word by which people read how bad some trouble is.
+type Level string
+
+// The levels. The first three are the severities of alarms.
+const (
+	LevelCritical Level = "critical"
+	LevelMajor    Level = "major"
+	LevelMinor    Level = "minor"
+	LevelWarning  Level = "warning"
+)
+
+// byUrgency has warnings before minor alarms, because many warnings are about traffic.
+var byUrgency = []Level{LevelCritical, LevelMajor, LevelWarning, LevelMinor}
+
+// Word returns the level of an alarm with this severity. JSON and metrics have the severity itself.
+func (s Severity) Word() Level {
+	switch s {
+	case Warning:
+		return LevelMajor
+	case Notice:
+		return LevelMinor
+	}
+	return Level(s)
+}
+
+// Entry is an alarm or a warning in a list of both.
+type Entry struct {
+	Alarm
+	Level Level
+}
+
+// Trouble lists all that needs attention, the most urgent first. An alarm of an older release has no
+// level, and comes first.
+func Trouble(alarms, warnings []Alarm) []Entry {
+	var all []Entry
+	for _, a := range alarms {
+		all = append(all, Entry{a, a.Severity.Word()})
+	}
+	for _, w := range warnings {
+		all = append(all, Entry{w, LevelWarning})
+	}
+	slices.SortStableFunc(all, func(a, b Entry) int {
+		return cmp.Compare(slices.Index(byUrgency, a.Level), slices.Index(byUrgency, b.Level))
+	})
+	return all
+}
+
+// Headline returns the sentence with which status, top and the page begin.
+func Headline(alarms, warnings []Alarm) string {
+	all := Trouble(alarms, warnings)
+	if len(all) == 0 {
+		return Calm
+	}
+	var parts []string
+	for _, e := range all[:min(len(all), maxInHeadline)] {
+		parts = append(parts, cmp.Or(e.Title, "Needs attention: "+Abbreviate(e.Where)))
+	}
+	if more := len(all) - len(parts); more > 0 {
+		parts = append(parts, fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(parts, "; ") + "."
+}

@@ -1,0 +1,51 @@
+package statussurvey
+
+import (
+	"context"
+	"slices"
+
+	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+)
+
+// Headline returns the first line of status. Unless a router has answered, it says what the survey covers.
+func (s Survey) Headline() string {
+	line := alarm.Headline(s.Alarms, s.Warnings)
+	if err := s.Err(); err != nil && line == alarm.Calm {
+		line = "Not all is well: " + err.Error() + "."
+	}
+	if s.only == "" {
+		return line
+	}
+	line += " This covers only " + s.only + ", not the fleet."
+	switch s.globals {
+	case regionpb.GlobalContact_GLOBAL_CONTACT_ANSWERS:
+		line += " A global node answers it."
+	case regionpb.GlobalContact_GLOBAL_CONTACT_NO_ADDRESS:
+		line += " It has the address of no global node."
+	}
+	return line
+}
+
+// addScope notes that the survey covers only one node. It lets a region node try the global nodes.
+func (s *Survey) addScope(ctx context.Context, c *client.Client, at client.Endpoint) {
+	i := slices.IndexFunc(s.Processes, func(p Process) bool { return p.Answers && !p.Unasked })
+	if i < 0 {
+		return
+	}
+	node := s.Processes[i]
+	s.only = alarm.NodePath(node.Region, node.Name)
+	if node.Role != alarm.RoleRegion {
+		return
+	}
+	// Without an answer, the contact stays unknown, as with a node of an older release.
+	_ = c.Ask(ctx, client.Region, at, func(ctx context.Context, conn *client.Conn) error {
+		reply, err := conn.Region().Status(ctx, &regionpb.StatusRequest{TryGlobals: true})
+		s.globals = reply.GetGlobalContact()
+		return err
+	})
+	if s.globals == regionpb.GlobalContact_GLOBAL_CONTACT_NO_ANSWER {
+		s.Warnings = slices.Insert(s.Warnings, 0, alarm.New(alarm.GlobalsUnreached, []string{s.only}, nil))
+	}
+}
