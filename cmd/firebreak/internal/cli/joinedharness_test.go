@@ -192,5 +192,5 @@ func (f *joinedFleet) start(h *joinedHost) {
 // isCalmWith waits until nothing needs attention, and status lists a number of processes.
 func (f *joinedFleet) isCalmWith(n int) {
 	f.t.Helper()
-	f.sees(func(o outcome) bool { return ok(o) && strings.Count(o.out, " ready") == n }, "status", "-v")
+	f.sees(func(o outcome) bool { return ok(o) && strings.Count(o.out, " ready") == n }, "status -v")
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/jsonhelp"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
@@ -126,6 +127,10 @@ func printFleet(p *printer, all []statussurvey.Process, verbose bool) error {
 }
 
 func printNotices(p *printer, s statussurvey.Survey) {
+	for _, region := range s.DrainedRegions() {
+		fmt.Fprintf(p.out, "\nnotice: region %s is drained, so proxies prefer other regions. To end that: %s\n",
+			printable.Line(region), printable.Line(fleet.Command("region", "undrain", region)))
+	}
 	for _, advice := range s.Advice() {
 		who := "edge"
 		if len(advice.Nodes) > 0 {

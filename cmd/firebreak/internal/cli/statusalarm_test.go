@@ -47,13 +47,16 @@ func TestStatusOfAGlobalNodeShowsARegionThatIsDown(t *testing.T) {
 }
 
 // Gateways report drained workers that the command does not ask.
-func TestStatusOfARouterNamesDrainedWorkers(t *testing.T) {
+func TestStatusOfARouterNamesDrainedWorkersAndRegions(t *testing.T) {
 	f := newFleet(t)
 	gateway := f.ServeRegion(&fakeRegion{ready: true, draining: []string{"w1", "w5"}})
-	addr := f.ServeRouter(&fakeRouter{status: &routerpb.StatusResponse{Node: "r1", Ready: true, Regions: []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{gateway}, Coverage: live}}}})
+	addr := f.ServeRouter(&fakeRouter{status: &routerpb.StatusResponse{Node: "r1", Ready: true, Regions: []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{gateway}, Coverage: live, Draining: true}}}})
 	me := f.as(identity.Operator)
 	got := run(t, "", words("status --router "+addr, me...)...)
-	if !regexp.MustCompile(`(?m)w1 .* ready, draining (.*\n)+region +iad +w5 +draining`).MatchString(got.out) || got.code != 0 {
+	if !strings.Contains(got.out, "notice: region iad is drained") {
+		t.Errorf("the region's drain is missing: %v", got)
+	}
+	if !regexp.MustCompile(`(?m)w1 .* ready, draining(.*\n)+region +iad +w5 +draining`).MatchString(got.out) || got.code != 0 {
 		t.Error(got)
 	}
 	if got := run(t, "", words("status -o json --router "+addr, me...)...); !strings.Contains(got.out, `"draining":["w1","w5"]`) {

@@ -103,17 +103,18 @@ func TestTroubleOfAnAppLeadsStatusAndFailsOnlyStrict(t *testing.T) {
 
 func TestARouteThatLosesItsLastMachineLeadsStatusUntilItIsRemoved(t *testing.T) {
 	t.Parallel()
-	f := newServed(t, "iad")
-	me := f.person()
-	me.awaitGlobal()
-	f.workers["iad"].says("publish m1 --app shop --address 10.0.0.1 --port http=80 --route shop.test", 0)
-	f.startEdgeOf("e1", f.flags[1], routedEdge("iad"))
-	me.sees(hasRow("shop.test", "shop", "http", "active", "iad", "e1"), "route", "list")
+	s := newServed(t, "iad")
+	comesTo(t, ok, words("region list", s.flags...)...)
+	s.workers["iad"].says("publish m1 --app shop --address 10.0.0.1 --port http=80 --route shop.test", 0)
+	s.startEdgeOf("e1", s.flags[1], routedEdge("iad"))
+	comesTo(t, hasRow("shop.test", "shop", "http", "active", "iad", "e1"), words("route list", s.flags...)...)
 
-	f.workers["iad"].says("withdraw m1", 0)
-	got := me.sees(warnsFirst("Route without machines: shop.test at e1"), "status")
+	s.workers["iad"].says("withdraw m1", 0)
+	got := comesTo(t, warnsFirst("Route without machines: shop.test at e1"), words("status", s.flags...)...)
 	_, rest, _ := strings.Cut(got.out, "remove it: firebreak ")
 	command, _, _ := strings.Cut(rest, "\n")
-	me.acts(ok, words(command)...)
-	me.sees(ok, "status", "--strict")
+	if got := run(t, "", words(command, s.flags...)...); !ok(got) {
+		t.Fatalf("%s: %v", command, got)
+	}
+	comesTo(t, ok, words("status --strict", s.flags...)...)
 }

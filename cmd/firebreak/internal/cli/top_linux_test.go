@@ -19,7 +19,7 @@ import (
 
 func TestTopLeavesTheTerminalAsItWas(t *testing.T) {
 	s := newServed(t, "iad")
-	comesTo(t, func(o outcome) bool { return ok(o) && strings.Contains(o.out, "its only region answers") }, words("top", s.flags...)...)
+	comesTo(t, func(o outcome) bool { return ok(o) && strings.Contains(o.out, "Nothing needs attention.") }, words("top", s.flags...)...)
 	var told overview.Fleet
 	if got := run(t, "", words("top --json", s.flags...)...); json.Unmarshal([]byte(got.out), &told) != nil || told.Name != "acme" || len(told.Regions) != 1 {
 		t.Errorf("as JSON: %v", got)

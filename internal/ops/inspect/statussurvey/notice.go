@@ -37,3 +37,16 @@ func (s Survey) Notices() []Notice {
 	}
 	return all
 }
+
+// DrainedRegions returns the regions that an operator has drained, by name.
+func (s Survey) DrainedRegions() (all []string) {
+	for _, p := range s.Processes {
+		for _, r := range p.Regions {
+			if p.Answers && r.Drained {
+				all = append(all, r.Region)
+			}
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}

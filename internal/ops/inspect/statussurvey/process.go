@@ -127,6 +127,7 @@ type Region struct {
 	Gateways []string       `json:"gateways"`
 	Coverage coverage.Entry `json:"coverage"`
 	HomeOnly bool           `json:"-"` // only routers report it
+	Drained  bool           `json:"-"`
 }
 
 // Behind returns how many changesets the node lacks, as far as known.
