@@ -136,6 +136,6 @@ func (p *Process) fillRegions(regions []*globalpb.RegionInfo) {
 		case c.AgeMS > coverage.MaxAge.Milliseconds():
 			c.State = "stale"
 		}
-		p.Regions = append(p.Regions, Region{i.GetRegion(), i.GetRecord().GetLocality(), i.GetApps(), []string{}, c, false, i.GetRecord().GetDraining()})
+		p.Regions = append(p.Regions, Region{i.GetRegion(), i.GetRecord().GetLocality(), i.GetApps(), []string{}, c, false, false})
 	}
 }
