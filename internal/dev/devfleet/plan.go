@@ -154,7 +154,7 @@ type Plan struct {
 	Spec        Spec                                  `json:"spec"`
 	Generations map[fleet.Region]appreport.Generation `json:"generations"`
 	Nodes       []Node                                `json:"nodes"`            // globals, region nodes by place, routers
-	Guests      []Node                                `json:"guests,omitempty"` // workers without a daemon; no fault or check is about them
+	Guests      []Node                                `json:"guests,omitempty"` // workers without a daemon; no check is about them
 }
 
 // NewPlan names the nodes and gives the regions generations. Ports come later.

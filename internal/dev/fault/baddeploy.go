@@ -10,8 +10,11 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 )
 
-// DeployApp is the app of the fault BadDeploy.
-const DeployApp fleet.App = "bad-deploy"
+// DeployApp is the app of the fault BadDeploy. Its machines change only by faults.
+const DeployApp fleet.App = "checkout"
+
+// DeployRoute is the route of DeployApp. Browsers and curl send every name below localhost to their own host.
+const DeployRoute = "checkout.localhost"
 
 // The id of a machine of DeployApp is one of these, followed by the number of its worker.
 const (
@@ -35,9 +38,9 @@ func (f *Faults) badDeploy(ctx context.Context, in injection) error {
 		switch {
 		case hasID(running, broken): // since an earlier fault
 		case slices.Contains(targets, worker):
-			err = f.deploy(ctx, worker, working, broken)
+			err = deploy(ctx, w, worker, working, broken)
 		case !hasID(running, working):
-			err = f.deploy(ctx, worker, broken, working)
+			err = deploy(ctx, w, worker, broken, working)
 		}
 		if err != nil {
 			return err
@@ -46,22 +49,33 @@ func (f *Faults) badDeploy(ctx context.Context, in injection) error {
 	return nil
 }
 
-// rollBack replaces each broken machine with a working one.
-func (f *Faults) rollBack(ctx context.Context, say func(string)) error {
-	running := Deployed(f.cfg.World.Truth().Snapshot())
-	replaced := 0
-	for worker := range f.cfg.World.Plan().Places() {
+// DeployWorking gives every worker a working machine of DeployApp, in place of a broken one.
+func DeployWorking(ctx context.Context, w devfleet.World) error {
+	running := Deployed(w.Truth().Snapshot())
+	for worker := range w.Plan().Places() {
 		working, broken := deployIDs(worker)
-		if !hasID(running, broken) {
+		if hasID(running, working) {
 			continue
 		}
-		if err := f.deploy(ctx, worker, broken, working); err != nil {
+		if err := deploy(ctx, w, worker, broken, working); err != nil {
 			return err
 		}
-		replaced++
 	}
-	if replaced > 0 {
-		say(fmt.Sprintf("rolled %s of app %s back to the working version", devfleet.Plural(replaced, "machine"), DeployApp))
+	return nil
+}
+
+// rollBack restores DeployApp if it runs anywhere. It also replaces machines that MassDelete has
+// withdrawn, because nothing else starts them again.
+func (f *Faults) rollBack(ctx context.Context, say func(string)) error {
+	running := Deployed(f.cfg.World.Truth().Snapshot())
+	if len(running) == 0 && !f.cfg.KeepDeployed {
+		return nil
+	}
+	if err := DeployWorking(ctx, f.cfg.World); err != nil {
+		return err
+	}
+	if broken := slices.DeleteFunc(running, func(m devfleet.Machine) bool { return !Broken(m) }); len(broken) > 0 {
+		say(fmt.Sprintf("rolled %s of app %s back to the working version", devfleet.Plural(len(broken), "machine"), DeployApp))
 	}
 	return nil
 }
@@ -71,8 +85,8 @@ func deployIDs(worker int) (working, broken fleet.MachineID) {
 }
 
 // deploy starts a machine of DeployApp, and stops the previous one if that runs.
-func (f *Faults) deploy(ctx context.Context, worker int, previous, next fleet.MachineID) error {
-	return f.cfg.World.Offer(ctx, worker, devfleet.Change{ID: next, App: DeployApp}, devfleet.Change{ID: previous, Gone: true})
+func deploy(ctx context.Context, w devfleet.World, worker int, previous, next fleet.MachineID) error {
+	return w.Offer(ctx, worker, devfleet.Change{ID: next, App: DeployApp}, devfleet.Change{ID: previous, Gone: true})
 }
 
 // Deployed returns the machines of DeployApp.

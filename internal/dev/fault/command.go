@@ -139,8 +139,22 @@ func (c Command) Check(p devfleet.Plan) error {
 	return nil
 }
 
-// Resolve returns the nodes of a target. A region of a flat fleet is the
-// part of it that would be that region.
+// nodes returns the nodes that a fault hits. A fault of a region's hosts or network hits its guest too.
+func (c Command) nodes(p devfleet.Plan) ([]devfleet.Node, error) {
+	nodes, err := c.Target.Resolve(p)
+	if err != nil || c.kind().targets != anyNodes {
+		return nodes, err
+	}
+	for _, guest := range p.Guests {
+		if guest.Where() == c.Target.Region {
+			nodes = append(nodes, guest)
+		}
+	}
+	return nodes, nil
+}
+
+// Resolve returns the nodes of a target, and a guest only if it is named. A region of a flat fleet
+// is the part of it that would be that region.
 func (t Target) Resolve(p devfleet.Plan) ([]devfleet.Node, error) {
 	switch {
 	case t.Tier != "":
@@ -153,7 +167,7 @@ func (t Target) Resolve(p devfleet.Plan) ([]devfleet.Node, error) {
 		return nodes, nil
 	}
 	var out []devfleet.Node
-	all := slices.Concat(p.Nodes, p.Guests) // a guest is a target only by its name
+	all := slices.Concat(p.Nodes, p.Guests)
 	for _, name := range t.Nodes {
 		i := slices.IndexFunc(all, func(n devfleet.Node) bool { return name == nameOf(n) })
 		if i < 0 {

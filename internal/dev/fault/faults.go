@@ -37,6 +37,8 @@ type FaultsConfig struct {
 	Routers Routers                      // required with Edges
 	Rate    float64                      // ordinary changes per second, in all regions
 	Sample  func(context.Context) Sample // what the nodes have counted so far; nil for nothing
+
+	KeepDeployed bool // a heal starts DeployApp again even if all its machines are gone
 }
 
 // NewFaults returns Faults of a world without faults.
@@ -100,7 +102,7 @@ func (in injection) who() string {
 
 func (f *Faults) inject(ctx context.Context, c Command, say func(string)) error {
 	plan, k := f.cfg.World.Plan(), c.kind()
-	nodes, err := c.Target.Resolve(plan)
+	nodes, err := c.nodes(plan)
 	if err != nil {
 		return err
 	}

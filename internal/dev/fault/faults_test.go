@@ -162,6 +162,25 @@ func TestWhatWasKilledIsStartedByHeal(t *testing.T) {
 	}
 }
 
+func TestTheGuestSharesTheFateOfItsRegionButGetsNoMachines(t *testing.T) {
+	p := start(t, spec()).fleet.plan
+	guest := devfleet.Node{Role: devfleet.Region, Region: "iad", Name: "guest"}
+	p.Guests = []devfleet.Node{guest}
+	for text, want := range map[string]bool{
+		"kill region iad": true, "stop region iad": true, "partition region iad": true, "delay region iad 1s": true,
+		"kill region ams": false, "kill globals": false, "kill node iad/iad-1": false,
+		"bad-deploy region iad": false, "storm region iad": false, "mass-delete region iad": false,
+	} {
+		c, err := Parse(strings.Fields(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if nodes, err := c.nodes(p); err != nil || slices.Contains(nodes, guest) != want {
+			t.Errorf("%s hits %v (%v); the guest should be among them: %v", text, nodes, err, want)
+		}
+	}
+}
+
 // A person tries a daemon of their own with it.
 func TestTheWorkerOfAPersonIsKilledIfItIsNamed(t *testing.T) {
 	w := start(t, spec())

@@ -39,7 +39,7 @@ const Usage = `  partition TARGET              cut the network between TARGET an
   loss TARGET PERCENT           drop some of its traffic: loss region iad 5%
   kill TARGET                   kill nodes abruptly (SIGKILL with --processes)
   stop TARGET                   shut nodes down cleanly
-  bad-deploy region R           run an app everywhere that answers 500 in R
+  bad-deploy region R           make app checkout answer 500 in region R
   storm region R                write at 100 times the normal rate in a region
   mass-delete region R          withdraw all machines of a region
   mass-delete node R/N          withdraw all machines of a worker

@@ -20,6 +20,7 @@ type Config struct {
 	Resume      bool   // go on with what Data holds, instead of emptying it
 	Processes   bool   // each node is a process of its own
 	Guest       bool   // add a worker without a daemon
+	Routes      bool   // run fault.DeployApp from the start, and let the edges serve its route
 	Enforce     bool   // the brakes hold mass withdrawals; otherwise they only observe
 	NoCanary    bool   // routers send each change to all edges at once
 	Schema      string // absolute path of the schema files of every region node; empty for none

@@ -8,14 +8,12 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 	"github.com/firebreak-dev/firebreak/internal/dev/load/visitor"
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/judge"
-	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 )
 
@@ -23,7 +21,6 @@ const (
 	deployRequests = 900             // through each proxy
 	requestFor     = 5 * time.Second // at each proxy; a slow machine sends fewer requests
 	deployWithin   = time.Minute     // until a proxy has the machines of a deploy
-	minDeployRate  = 10              // requests a second at each home, while a bad deploy lasts
 )
 
 // injectAndCount carries out a person's command. After a bad deploy or its rollback, it shows what
@@ -49,38 +46,13 @@ func (s *session) injectAndCount(ctx context.Context, c fault.Command, say func(
 		return fmt.Errorf("count requests: %w", err)
 	}
 	if !rollback {
-		say(fmt.Sprintf("send one yourself: curl -i -H 'Host: %s' http://%s/", fault.DeployApp, s.edges[0].Addr()))
+		say("send one yourself:")
+		for _, line := range s.curlLines(fault.DeployApp, c.Target.Region) {
+			say("  " + line)
+		}
 		say("roll back: " + heal)
 	}
 	return nil
-}
-
-// visitBadDeploy requests fault.DeployApp at each home's edge while a bad deploy lasts, so that the
-// page and `firebreak status` go on showing it. The self-check does not count these requests.
-func (s *session) visitBadDeploy(ctx context.Context) error {
-	client := &http.Client{Transport: &http.Transport{}}
-	defer client.CloseIdleConnections()
-	request := judge.Request{Host: string(fault.DeployApp), Client: client}
-	isBadDeploy := func(c fault.Command) bool { return c.Kind == fault.BadDeploy }
-	edges := s.firstEdges()
-	rate := max(minDeployRate, s.Requests/float64(len(edges))) // as many as for all other apps
-	var visitors sync.WaitGroup
-	for _, e := range edges {
-		visitors.Go(func() {
-			for limit := devfleet.Rate(time.Now(), rate); limit.Wait(ctx) == nil; {
-				if slices.ContainsFunc(s.faults.Active(), isBadDeploy) && hasMachine(e, fault.DeployApp) {
-					_, _, _ = request.Do(ctx, e.Addr(), fault.DeployApp) // the edge counts the result
-				}
-			}
-		})
-	}
-	visitors.Wait()
-	return nil
-}
-
-func hasMachine(c visitor.Catalog, app fleet.App) bool {
-	view, _ := c.Lookup(string(app))
-	return len(view.Endpoints) > 0
 }
 
 // deployProxy is a proxy through which users request fault.DeployApp.

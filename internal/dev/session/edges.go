@@ -37,7 +37,7 @@ func (s *session) openEdges(ctx context.Context, plan devfleet.Plan, routers []s
 		}
 		p, err := visitor.OpenProgram(ctx, visitor.ProgramConfig{
 			Proxy:   visitor.Config{Region: region, Tally: s.tally, Pulse: &s.pulse, Seed: s.Seed + uint64(i)},
-			Catalog: catalog.Config{Routers: routers, TLS: tls, Client: name, Home: string(region)},
+			Catalog: catalog.Config{Routers: routers, TLS: tls, Client: name, Home: string(region), Routes: s.Routes},
 			Sees:    s.edgeCatalog,
 		})
 		if err != nil {

@@ -35,6 +35,7 @@ func (f *forgetful) Lookup(app string) (catalog.View, bool) {
 			view.Endpoints = append(view.Endpoints, e)
 		}
 	}
+	view.Candidates = view.Endpoints
 	return view, ok
 }
 

@@ -39,9 +39,9 @@ func (s *session) feed(ctx context.Context) error {
 	}
 	if s.Requests > 0 {
 		g.Go(func() error { return visitor.SendRequests(ctx, s.users()) })
-		if !s.throwAway {
-			g.Go(func() error { return s.visitBadDeploy(ctx) })
-		}
+	}
+	if !s.throwAway {
+		g.Go(func() error { return s.visitBadDeploy(ctx) })
 	}
 	if s.Replay != nil {
 		g.Go(func() (err error) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/signal"
 	"syscall"
 	"time"
@@ -14,7 +13,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
 	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 	"github.com/firebreak-dev/firebreak/internal/dev/fault/poison"
-	"github.com/firebreak-dev/firebreak/internal/dev/load/trace"
 	"github.com/firebreak-dev/firebreak/internal/dev/load/workload"
 	"github.com/firebreak-dev/firebreak/internal/dev/real"
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/propagation"
@@ -53,7 +51,7 @@ func (s *session) prepare(ctx context.Context) (err error) {
 		return err
 	}
 	s.faults = fault.NewFaults(fault.FaultsConfig{
-		World: s.world, Edges: s.edges, Routers: s.fleet, Rate: s.Rate, Sample: s.meter.Sample,
+		World: s.world, Edges: s.edges, Routers: s.fleet, Rate: s.Rate, Sample: s.meter.Sample, KeepDeployed: s.Routes,
 	})
 	s.fleet.OnReseed(s.faults.Reseed)
 	return nil
@@ -98,18 +96,20 @@ func (s *session) apps() []fleet.App {
 }
 
 // load starts the first machines: those from before a trace, or those that the nodes have from a
-// former run.
+// former run, and those of the app with a route.
 func (s *session) load(ctx context.Context) error {
 	if s.Replay != nil {
 		return s.player().Initial(ctx, s.world)
 	}
-	if !s.Resume {
-		return nil
-	}
-	for _, d := range s.world.Daemons {
-		if err := d.Adopt(ctx); err != nil {
-			return err
+	if s.Resume {
+		for _, d := range s.world.Daemons {
+			if err := d.Adopt(ctx); err != nil {
+				return err
+			}
 		}
+	}
+	if s.Routes {
+		return fault.DeployWorking(ctx, s.world)
 	}
 	return nil
 }
@@ -159,49 +159,9 @@ func (s *session) settle(ctx context.Context) error {
 	if err := devfleet.Listed(ctx, s.world); err != nil {
 		return err
 	}
+	if err := s.awaitRoute(ctx); err != nil {
+		return err
+	}
 	s.tracker.Resume()
 	return nil
-}
-
-// exampleApp returns the app that the printed commands ask for.
-func (s *session) exampleApp() fleet.App {
-	if s.Rate == 0 && len(s.events) > 0 {
-		return s.events[0].App
-	}
-	return "web"
-}
-
-// sayReady prints commands to try.
-func (s *session) sayReady() {
-	plan, bin, hint := s.fleet.Plan(), os.Args[0], ""
-	if s.Given["data"] {
-		hint = " (with FIREBREAK_DEV=" + s.Data + ")"
-	}
-	app := s.exampleApp()
-	s.say.say("open the live page in a browser: http://" + plan.Of(devfleet.Router)[0].HTTP)
-	s.say.sayf("ready: %s with %s each, %s, %s",
-		devfleet.Plural(len(plan.Spec.Regions), "region"), devfleet.Plural(plan.Spec.Workers, "worker"),
-		devfleet.Plural(plan.Spec.Globals, "global node"), devfleet.Plural(plan.Spec.Routers, "router"))
-	s.say.say("try these in another terminal" + hint + ":")
-	lines := []string{
-		bin + " status",
-		bin + " where " + string(app),
-		bin + " watch " + string(app),
-		bin + ` query --merged "SELECT app, count(*) FROM fleet_current GROUP BY app"`,
-		"curl -H 'Host: " + string(app) + "' " + "http://" + s.edges[0].Addr() + "/",
-		"sqlite3 -readonly " + s.fleet.DB(plan.In(plan.Spec.Regions[0])[0]) + ` "SELECT * FROM fleet_machines LIMIT 3"`,
-	}
-	if address := plan.Of(devfleet.Router)[0].Postgres; address != "" {
-		lines = append(lines, "psql postgres://"+address+`/merged -c "SELECT app, count(*) FROM fleet_current GROUP BY app"`)
-	}
-	for _, line := range lines {
-		s.say.say("  " + line)
-	}
-	if len(plan.Spec.Regions) > 1 {
-		s.say.say("ship a bad deploy to one region, and count each region's failed requests:")
-		s.say.sayf("  %s dev ctl %s region %s", bin, fault.BadDeploy, plan.Spec.Regions[0])
-	}
-	if s.ExitAfter == 0 && (s.Replay == nil || s.Replay.Until == trace.Never) {
-		s.say.say("press Ctrl-C to stop")
-	}
 }

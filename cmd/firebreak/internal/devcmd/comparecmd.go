@@ -58,6 +58,7 @@ func (c *comparison) config() (session.Config, fault.Command, error) {
 		errs = append(errs, cfg.Spec.Flat().Check())
 	}
 	cfg.Guest = false
+	cfg.Routes = false
 	if c.exitAfter < 4*time.Second {
 		errs = append(errs, fmt.Errorf("--duration %v: want at least 4s", c.exitAfter))
 	}

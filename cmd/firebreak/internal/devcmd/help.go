@@ -6,6 +6,8 @@ package devcmd
 const devHelp = `Run a complete fleet on this machine: regions, global nodes, routers and edges
 on loopback ports, with real databases and certificates from a temporary CA.
 Simulated workers start and stop machines, and the edges send them requests.
+App checkout has the route checkout.localhost. The worker guest is free for your
+own machines. --trace turns both off, and --traffic off starts no app.
 
 Other commands, such as 'firebreak status', find the dev fleet automatically. If
 you set --data, give them the same directory with --dev DIR or $FIREBREAK_DEV.
@@ -28,11 +30,12 @@ Faults:
     5s  partition region iad
     12s heal
 
-  'dev ctl bad-deploy region iad' runs an app on every worker. In iad it passes
-  its checks, but answers 500. 'dev ctl heal' rolls iad back to a working
+  'dev ctl bad-deploy region iad' runs app checkout on every worker. In iad it
+  passes its checks, but answers 500. 'dev ctl heal' rolls iad back to a working
   version. Both commands then count failed requests at one built-in edge of each
   region, and at a Go catalog without a home. Each gets 900 requests, or as many
-  as it answers in 5 seconds.
+  as it answers in 5 seconds. Until the heal, dev keeps requesting the app, even
+  with --requests off, and 'firebreak status' warns of the failures.
 
   The built-in edges have a deliberate bug. 'dev ctl poison-edge region iad'
   publishes a machine that hangs every edge that receives it; add "crash" to

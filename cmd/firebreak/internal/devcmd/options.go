@@ -134,6 +134,7 @@ func (f flags) parse(given map[string]bool) (session.Config, error) {
 	if cfg.Rate, err = parseRate(f.traffic); err != nil {
 		problem("--traffic: %w", err)
 	}
+	cfg.Routes = cfg.Rate > 0 && f.trace == ""
 	if cfg.Moves, err = parseRate(f.moveRate); err != nil {
 		problem("--migrations: %w", err)
 	}

@@ -81,6 +81,7 @@ func (r *upgradeFlags) config() (session.Config, error) {
 		problem("--to: %w", err)
 	}
 	cfg.Guest = false
+	cfg.Routes = false
 	return cfg, errors.Join(errs...)
 }
 

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
+	"github.com/firebreak-dev/firebreak/internal/dev/fault"
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/propagation"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
@@ -103,6 +104,9 @@ func (d *Daemon) run(m *machineCopy) (out worker.Machine) {
 			Addresses: []string{at.Addr().String()},
 			Services:  []worker.Service{{Name: "http", Port: int(at.Port()), Protocol: "tcp"}},
 			Image:     "registry.example/" + app + ":1", Metadata: m.write.Metadata(),
+		}
+		if m.write.Machine.App == fault.DeployApp {
+			out.Routes = []string{fault.DeployRoute}
 		}
 	}
 	if m.stopping {

@@ -14,7 +14,7 @@ import (
 
 // ProgramConfig of a Program.
 type ProgramConfig struct {
-	Proxy   Config                // without Catalog
+	Proxy   Config                // without Catalog and Routes
 	Catalog catalog.Config        // without Alive; Client is the name in its certificate
 	Sees    func(Catalog) Catalog // changes what the proxy sees of its catalog, for tests; nil for no change
 }
@@ -43,6 +43,7 @@ const aliveHost = "alive.edge.invalid"
 func OpenProgram(ctx context.Context, cfg ProgramConfig) (*Program, error) {
 	p := &Program{self: &http.Transport{}, next: make(chan *life)}
 	cfg.Proxy.Catalog, cfg.Catalog.Alive = p, p.alive
+	cfg.Proxy.Routes = p.Routes
 	p.cfg = cfg
 	l, err := newLife(ctx, cfg)
 	if err != nil {
@@ -64,6 +65,9 @@ func (p *Program) Watch(app string) { p.life.Load().sees.Watch(app) }
 
 // Lookup returns what the catalog has of an app.
 func (p *Program) Lookup(app string) (catalog.View, bool) { return p.life.Load().sees.Lookup(app) }
+
+// Routes returns the catalog's routes. It has none without catalog.Config.Routes.
+func (p *Program) Routes() *catalog.Routes { return p.life.Load().client.Routes() }
 
 // Lost reports whether the program hangs or has crashed.
 func (p *Program) Lost() bool { return p.life.Load().lost() }

@@ -8,31 +8,49 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/load/fakeworker"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/judge"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
 const (
 	maxSilent = 3               // machines of one request that do not answer
 	maxTries  = 32              // machines of one request: a refusal costs nothing
-	spill     = 8               // one of this many requests goes to any machine of the pool
 	forgiven  = 2 * time.Second // how long an edge may still choose a machine after the machine's node knew of its stop
 	httpPort  = "http"          // name of the service that is asked
 )
 
 // RoundTrip passes a request on to a machine of its app, and counts the result.
 func (e *Edge) RoundTrip(req *http.Request) (*http.Response, error) {
-	app := (&url.URL{Host: req.Host}).Hostname()
+	app, err := e.appOf(req)
+	if err != nil {
+		return nil, err
+	}
 	resp, err := e.send(req, app)
 	if req.Context().Err() == nil { // a client that hangs up proves nothing
 		e.recent.add(app, err != nil || resp.StatusCode >= http.StatusInternalServerError)
 	}
 	return resp, err
+}
+
+// appOf returns the app of a request. A host without a dot is the name of an app, and any other needs a route.
+func (e *Edge) appOf(req *http.Request) (string, error) {
+	host := (&url.URL{Host: req.Host}).Hostname()
+	if !strings.Contains(host, ".") {
+		return host, nil
+	}
+	if e.cfg.Routes != nil {
+		if route, found := e.cfg.Routes().Match(req.Host, req.URL.EscapedPath()); found {
+			return route.App, nil
+		}
+	}
+	return "", errNoRoute
 }
 
 // send tries the machines of an app until one answers.
@@ -76,31 +94,23 @@ func elsewhereFirst(silent catalog.Endpoint, rest []catalog.Endpoint) {
 	slices.SortStableFunc(rest, func(a, b catalog.Endpoint) int { return beside(a) - beside(b) })
 }
 
-// choose returns the machines of an app in the order in which to try them: one
-// of the best by chance, then the others as the catalog has them, then the reserves.
-// Machines that somebody published by hand lie elsewhere and are not asked.
+// choose returns the machines of an app in the order in which to try them: its pool, by the rule that
+// every proxy follows, and then the reserves. Machines that somebody published by hand lie elsewhere
+// and are not asked.
 func (e *Edge) choose(app string) []catalog.Endpoint {
 	view, known := e.cfg.Catalog.Lookup(app)
 	if !known {
 		e.cfg.Catalog.Watch(app) // the next request finds it
 	}
-	out := simulated(view.Endpoints)
-	last := simulated(reserves(view, e.cfg.Region))
-	if len(out) == 0 {
-		return last
-	}
-	best := 1
-	for best < len(out) && alike(out[0], out[best]) {
-		best++
-	}
+	targets := endpoint.Select(view.Candidates, endpoint.Named(httpPort, endpoint.HTTP), "")
 	e.mu.Lock()
-	if e.rnd.IntN(spill) == 0 {
-		best = len(out)
-	}
-	i := e.rnd.IntN(best)
+	endpoint.Shuffle(targets, e.rnd.Float64)
 	e.mu.Unlock()
-	out[0], out[i] = out[i], out[0]
-	return append(out, last...)
+	pool := catalog.View{Candidates: view.Candidates}
+	for _, t := range targets {
+		pool.Endpoints = append(pool.Endpoints, *t.Endpoint)
+	}
+	return simulated(append(pool.Endpoints, reserves(pool, e.cfg.Region)...))
 }
 
 // reserves returns the working machines of other regions that are not in the pool of a proxy with a
@@ -129,10 +139,6 @@ func simulated(all []catalog.Endpoint) (out []catalog.Endpoint) {
 		}
 	}
 	return out
-}
-
-func alike(a, b catalog.Endpoint) bool {
-	return a.Locality == b.Locality && a.Failing == b.Failing && a.Suspect == b.Suspect && a.Warning == b.Warning
 }
 
 // target returns where an endpoint answers.

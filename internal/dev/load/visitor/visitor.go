@@ -1,6 +1,6 @@
 // Package visitor sends requests into a fleet, as its users do, through reverse proxies at the
-// edge of the fleet. A proxy takes the app from the request's host, chooses a machine from
-// the catalog that it embeds, and tries another one if that does not answer or has stopped.
+// edge of the fleet. A request's host is the name of an app, or has a route. The proxy chooses a machine
+// from the catalog that it embeds, and tries another one if that does not answer or has stopped.
 //
 // A [Tally] counts mistakes: answers of another machine than the chosen one, and machines that
 // were still chosen long after they had stopped. A [Program] is a proxy together with its
@@ -39,6 +39,8 @@ type Config struct {
 	Tally   *Tally
 	Pulse   *Pulse // of this process, in which the hosts run too
 	Seed    uint64 // of its choices
+
+	Routes func() *catalog.Routes // returns those of Catalog; nil for none
 }
 
 // Edge is one proxy. Safe for concurrent use.
@@ -113,13 +115,19 @@ func (e *Edge) serve(ctx context.Context, h http.Handler) error {
 	return nil
 }
 
-var errNoMachine = errors.New("no known machine for this app")
+var (
+	errNoMachine = errors.New("no known machine for this app")
+	errNoRoute   = errors.New("no route matches this URL: 'firebreak route list' shows the routes")
+)
 
 // refuse answers a request that no machine has answered.
 func refuse(w http.ResponseWriter, _ *http.Request, err error) {
 	status := http.StatusBadGateway
-	if errors.Is(err, errNoMachine) {
+	switch {
+	case errors.Is(err, errNoMachine):
 		status = http.StatusServiceUnavailable
+	case errors.Is(err, errNoRoute):
+		status = http.StatusNotFound
 	}
 	http.Error(w, err.Error(), status)
 }

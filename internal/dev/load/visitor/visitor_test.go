@@ -49,6 +49,7 @@ func (c *table) Lookup(app string) (catalog.View, bool) {
 			v.Endpoints = append(v.Endpoints, e)
 		}
 	}
+	v.Candidates = v.Endpoints
 	return v, len(v.Endpoints) > 0
 }
 
@@ -63,6 +64,8 @@ type world struct {
 var (
 	iad = devfleet.Place{Region: "iad", Worker: "iad-1"}
 	ams = devfleet.Place{Region: "ams", Worker: "ams-1"}
+
+	distances = map[fleet.Region]uint16{"iad": 1, "ams": 2}
 )
 
 func newWorld(t *testing.T) *world {
@@ -95,7 +98,7 @@ func (w *world) show(p devfleet.Place, id, app, address string, port uint32) {
 	w.catalog.mu.Lock()
 	defer w.catalog.mu.Unlock()
 	w.catalog.list = append(w.catalog.list, catalog.Endpoint{
-		Region: string(p.Region), Worker: string(p.Worker), Machine: id, App: app, Locality: string(p.Region),
+		Region: string(p.Region), Worker: string(p.Worker), Machine: id, App: app, Distance: distances[p.Region],
 		Addresses: []string{address}, Services: []catalog.Service{{Name: "http", Port: port}},
 	})
 }
@@ -119,12 +122,14 @@ func (w *world) get(t *testing.T, app string) (status int, from, body string) {
 	return resp.StatusCode, path.Base(resp.Header.Get(judge.MachineHeader)), string(b)
 }
 
-func TestRequestsGoToMachinesOfTheirAppNearOnesFirst(t *testing.T) {
+func TestRequestsGoToTheHomesMachinesOfTheirApp(t *testing.T) {
 	w := newWorld(t)
 	w.start(iad, "near-1", "web")
 	w.start(iad, "near-2", "web")
 	w.start(ams, "far", "web")
 	w.start(iad, "other", "api")
+	w.start(iad, "on a dead node", "web")
+	w.catalog.list[len(w.catalog.list)-1].Suspect = true
 	got := map[string]int{}
 	for range 200 {
 		status, from, body := w.get(t, "web")
@@ -133,10 +138,10 @@ func TestRequestsGoToMachinesOfTheirAppNearOnesFirst(t *testing.T) {
 		}
 		got[from]++
 	}
-	if diff := cmp.Diff([]string{"far", "near-1", "near-2"}, slices.Sorted(maps.Keys(got))); diff != "" {
+	if diff := cmp.Diff([]string{"near-1", "near-2"}, slices.Sorted(maps.Keys(got))); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	if got["far"] > 30 || got["near-1"] < 50 || got["near-2"] < 50 {
+	if got["near-1"] < 50 || got["near-2"] < 50 {
 		t.Errorf("answers: %v", got)
 	}
 	if r := w.tally.Report(); r.Retries+r.WrongMachine+r.StoppedMachine > 0 || len(r.Mistakes) > 0 {
@@ -151,13 +156,13 @@ func TestAnEdgeTriesAnotherMachineWhereNothingAnswersOrItHasStopped(t *testing.T
 		t.Fatal(err)
 	}
 	silent := netip.MustParseAddrPort(nobody)
-	w.show(ams, "dead", "web", silent.Addr().String(), uint32(silent.Port()))
+	w.show(iad, "dead", "web", silent.Addr().String(), uint32(silent.Port()))
 	for i := range 10 { // more than may stay silent
 		id := fmt.Sprintf("stopped-%d", i)
-		w.start(ams, id, "web")
-		w.hosts.Stop(ams, fleet.MachineID(id))
+		w.start(iad, id, "web")
+		w.hosts.Stop(iad, fleet.MachineID(id))
 	}
-	w.start(iad, "alive", "web")
+	w.start(ams, "alive", "web")
 	for range 50 {
 		if status, from, body := w.get(t, "web"); status != 200 || from != "alive" {
 			t.Fatalf("status %d from %q: %s", status, from, body)
