@@ -104,6 +104,9 @@
 // until 30 days after its last certificate can have expired. The revocation of a hand-made certificate
 // stays, and so does a host that counts against the limit of a valid token.
 //
+// The shard also has one row for each operator who has called [Issuer.ListOperators]. It grants nothing. It
+// only lets commands notice a misspelt name, and a fleet with a single operator.
+//
 // Global nodes of protocol 3 do not have the shard, and peers do not request
 // it from them. A member that is missing from the shard is added again at its next call.
 // docs/runbooks/global-gone.md says how to restore the rest.

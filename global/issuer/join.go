@@ -97,7 +97,7 @@ func (s *Issuer) admit(ctx context.Context, t *issuerv1.Token, in *issuerv1.Join
 		return o.Holder == m.Holder || !o.isLive(now)
 	})
 	running := s.countRunning(others)
-	if refusal := cmp.Or(s.checkToken(t, m), checkShortLived(t, m), checkName(m, others), checkRoom(running)); refusal != nil {
+	if refusal := cmp.Or(s.checkToken(t, m), checkShortLived(t, m), s.checkName(m, others), checkRoom(running)); refusal != nil {
 		return refusal
 	}
 	response := &issuerv1.JoinResponse{}

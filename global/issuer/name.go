@@ -2,6 +2,7 @@ package issuer
 
 import (
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -40,24 +41,54 @@ func mayBeShortLived(m member) bool {
 
 // checkName returns a refusal if one of the other live members of its group has the member's name. The
 // issuer cannot tell a dead host from one that is cut off, so only an operator may pass a name on.
-func checkName(m member, others []member) *issuerv1.JoinResponse {
+func (s *Issuer) checkName(m member, others []member) *issuerv1.JoinResponse {
 	i := slices.IndexFunc(others, func(o member) bool { return o.ID == m.ID })
 	if i < 0 {
 		return nil
 	}
-	holder := "another host"
-	if at := others[i].info.GetAddresses().GetGrpc(); at != "" {
-		holder = "the host at " + at
-	}
 	role := string(roleOf(m.ID))
-	repeating := ""
+	advice := ""
+	if roleOf(m.ID) == config.RoleEdge {
+		advice = " All regions share the names of edges."
+	}
 	if mayBeShortLived(m) && !fleet.IsShortLived(m.ID.Name) {
-		repeating = " If names repeat, as in an autoscaling group or with pods that lose their disks, use a token from '" +
+		advice += " If names repeat, as in an autoscaling group or with pods that lose their disks, use a token from '" +
 			tokenCommand(role, m.ID.Region, "--short-lived") + "'."
 	}
 	return refuse(issuerv1.Refusal_REFUSAL_NAME_IN_USE,
-		"%s already has the name %s: choose another with --name.%s To replace that host instead, join again with a token from: %s",
-		holder, m.ID.Name, repeating, tokenCommand(role, m.ID.Region, "--replace", m.ID.Name))
+		"%s already has the name %s. Choose another name, for example with --name %s.%s "+
+			"Only if that host is permanently gone, replace it with a token from: %s",
+		s.describeOwner(others[i]), m.ID.Name, freeName(m.ID.Name, others), advice,
+		tokenCommand(role, m.ID.Region, "--replace", m.ID.Name))
+}
+
+// describeOwner says which host has a name. It may run although it follows another global node, or none.
+func (s *Issuer) describeOwner(m member) string {
+	text := map[config.Role]string{
+		config.RoleRegion: "node of region " + m.ID.Region, config.RoleGlobal: "global node",
+		config.RoleRouter: "router", config.RoleEdge: "edge",
+	}[roleOf(m.ID)]
+	if s.quotas.follows(m) {
+		text = "running " + text
+	}
+	if at := m.info.GetAddresses().GetGrpc(); at != "" {
+		text += " at " + at
+	}
+	return "the " + text + ", which joined at " + time.UnixMilli(m.info.GetJoinedUnixMs()).UTC().Format(time.RFC3339) + ","
+}
+
+// freeName returns a name like a taken one that none of the others has.
+func freeName(taken string, others []member) string {
+	used := map[string]bool{}
+	for _, o := range others {
+		used[o.ID.Name] = true
+	}
+	for n := 2; ; n++ {
+		suffix := "-" + strconv.Itoa(n)
+		if name := taken[:min(len(taken), fleet.MaxNodeName-len(suffix))] + suffix; !used[name] {
+			return name
+		}
+	}
 }
 
 // countRunning counts the live members, without the short-lived ones that are neither new nor follow this

@@ -76,13 +76,14 @@ type registry struct {
 	members   map[group]map[identity.Holder]member
 	arrivals  uint64
 
+	operators  map[string]int64                    // by name: the expiry of the certificate, in Unix milliseconds
 	grants     map[identity.Holder]*issuerv1.Grant // never changed, only replaced
 	unverified *Row                                // the last list of authorities, if its signature was refused
 }
 
 func newRegistry(trusted func() []*x509.Certificate) *registry {
 	return &registry{
-		trusted: trusted, grants: map[identity.Holder]*issuerv1.Grant{},
+		trusted: trusted, operators: map[string]int64{}, grants: map[identity.Holder]*issuerv1.Grant{},
 		ranks: map[[2]string]string{}, tokens: map[string]*issuerv1.Token{}, uses: map[string]uint32{},
 		members: map[group]map[identity.Holder]member{}, pastUses: map[string]uint32{},
 	}
@@ -149,6 +150,12 @@ func (r *registry) decode(row Row, known bool) error {
 			return err
 		}
 		r.pastUses[row.Key] = t.GetUses()
+	case kindOperator:
+		var o issuerv1.Operator
+		if err := cmp.Or(fleet.Worker(row.Key).Check(), proto.Unmarshal(row.Data, &o)); err != nil {
+			return err
+		}
+		r.operators[row.Key] = o.GetExpiresUnixMs()
 	case kindMember, kindRevocation, kindDeparture:
 		return r.decodeMember(row)
 	}

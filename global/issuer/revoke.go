@@ -159,6 +159,7 @@ func (s *Issuer) ListMembers(
 		all = slices.DeleteFunc(all, func(m member) bool { return m.info.GetToken() != id && !s.registry.has(useRow(id, m.Holder)) })
 	}
 	slices.SortStableFunc(all, byAge)
+	admitters := s.registry.admitters()
 	for page := range slices.Chunk(all, membersPerPage) {
 		out := &issuerv1.ListMembersResponse{}
 		for _, m := range page {
@@ -168,6 +169,7 @@ func (s *Issuer) ListMembers(
 			if m.info != nil {
 				proto.Merge(info, m.info)
 			}
+			info.AdmittedBy = admitters[keyOf(m.Holder)]
 			info.Token = cmp.Or(in.GetToken(), info.GetToken())
 			out.Members = append(out.Members, info)
 		}

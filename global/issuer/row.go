@@ -27,6 +27,7 @@ const (
 	kindGrant      = "grant"      // holder; Grant
 	kindRevocation = "revocation" // holder; Signed
 	kindDeparture  = "departure"  // holder; no message
+	kindOperator   = "operator"   // an operator's name; Operator
 	kindRebuild    = "rebuild"    // no key; no message
 )
 

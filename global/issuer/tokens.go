@@ -71,7 +71,7 @@ func (s *Issuer) CreateToken(ctx context.Context, in *issuerv1.CreateTokenReques
 	}
 	if active, _ := s.tokens(); len(active) >= maxActiveTokens {
 		return nil, status.Errorf(codes.ResourceExhausted,
-			"token limit reached (%d active): revoke some with 'firebreak token revoke ID'", len(active))
+			"token limit reached (%d active): revoke some with 'firebreak revoke ID'", len(active))
 	}
 	if t.Region != "" {
 		if err := s.addRegion(ctx, t.Region); err != nil {

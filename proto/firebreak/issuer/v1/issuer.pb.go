@@ -1806,7 +1806,8 @@ type Member struct {
 	Token           string                 `protobuf:"bytes,6,opt,name=token,proto3" json:"token,omitempty"`                                         // id of the token that it joined with last; may be empty
 	Unstarted       bool                   `protobuf:"varint,12,opt,name=unstarted,proto3" json:"unstarted,omitempty"`                               // its process has never called a global node
 	Revoked         bool                   `protobuf:"varint,7,opt,name=revoked,proto3" json:"revoked,omitempty"`
-	Revocation      *Signed                `protobuf:"bytes,8,opt,name=revocation,proto3" json:"revocation,omitempty"` // the proof of that
+	Revocation      *Signed                `protobuf:"bytes,8,opt,name=revocation,proto3" json:"revocation,omitempty"`                    // the proof of that
+	AdmittedBy      []string               `protobuf:"bytes,21,rep,name=admitted_by,json=admittedBy,proto3" json:"admitted_by,omitempty"` // the operators who created any token that it has used; empty from older nodes
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1918,6 +1919,13 @@ func (x *Member) GetRevocation() *Signed {
 	return nil
 }
 
+func (x *Member) GetAdmittedBy() []string {
+	if x != nil {
+		return x.AdmittedBy
+	}
+	return nil
+}
+
 type ListMembersRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`   // only members of this name; empty for all
@@ -2014,6 +2022,147 @@ func (x *ListMembersResponse) GetMembers() []*Member {
 	return nil
 }
 
+// Operator is an operator whom the issuer has seen. The issuer does not learn what the CA signs.
+type Operator struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	ExpiresUnixMs int64                  `protobuf:"varint,2,opt,name=expires_unix_ms,json=expiresUnixMs,proto3" json:"expires_unix_ms,omitempty"` // the latest expiry of its certificates; zero if only a token names the operator
+	Revoked       bool                   `protobuf:"varint,3,opt,name=revoked,proto3" json:"revoked,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Operator) Reset() {
+	*x = Operator{}
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Operator) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Operator) ProtoMessage() {}
+
+func (x *Operator) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Operator.ProtoReflect.Descriptor instead.
+func (*Operator) Descriptor() ([]byte, []int) {
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *Operator) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Operator) GetExpiresUnixMs() int64 {
+	if x != nil {
+		return x.ExpiresUnixMs
+	}
+	return 0
+}
+
+func (x *Operator) GetRevoked() bool {
+	if x != nil {
+		return x.Revoked
+	}
+	return false
+}
+
+type ListOperatorsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListOperatorsRequest) Reset() {
+	*x = ListOperatorsRequest{}
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListOperatorsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListOperatorsRequest) ProtoMessage() {}
+
+func (x *ListOperatorsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListOperatorsRequest.ProtoReflect.Descriptor instead.
+func (*ListOperatorsRequest) Descriptor() ([]byte, []int) {
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{33}
+}
+
+type ListOperatorsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Operators     []*Operator            `protobuf:"bytes,1,rep,name=operators,proto3" json:"operators,omitempty"` // sorted by name
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListOperatorsResponse) Reset() {
+	*x = ListOperatorsResponse{}
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListOperatorsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListOperatorsResponse) ProtoMessage() {}
+
+func (x *ListOperatorsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListOperatorsResponse.ProtoReflect.Descriptor instead.
+func (*ListOperatorsResponse) Descriptor() ([]byte, []int) {
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *ListOperatorsResponse) GetOperators() []*Operator {
+	if x != nil {
+		return x.Operators
+	}
+	return nil
+}
+
 type FinishRebuildRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -2022,7 +2171,7 @@ type FinishRebuildRequest struct {
 
 func (x *FinishRebuildRequest) Reset() {
 	*x = FinishRebuildRequest{}
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[32]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2034,7 +2183,7 @@ func (x *FinishRebuildRequest) String() string {
 func (*FinishRebuildRequest) ProtoMessage() {}
 
 func (x *FinishRebuildRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[32]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2047,7 +2196,7 @@ func (x *FinishRebuildRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishRebuildRequest.ProtoReflect.Descriptor instead.
 func (*FinishRebuildRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{32}
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{35}
 }
 
 type FinishRebuildResponse struct {
@@ -2059,7 +2208,7 @@ type FinishRebuildResponse struct {
 
 func (x *FinishRebuildResponse) Reset() {
 	*x = FinishRebuildResponse{}
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[33]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2071,7 +2220,7 @@ func (x *FinishRebuildResponse) String() string {
 func (*FinishRebuildResponse) ProtoMessage() {}
 
 func (x *FinishRebuildResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[33]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2084,7 +2233,7 @@ func (x *FinishRebuildResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishRebuildResponse.ProtoReflect.Descriptor instead.
 func (*FinishRebuildResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{33}
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *FinishRebuildResponse) GetChanged() bool {
@@ -2102,7 +2251,7 @@ type GetAuthorityRequest struct {
 
 func (x *GetAuthorityRequest) Reset() {
 	*x = GetAuthorityRequest{}
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[34]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2114,7 +2263,7 @@ func (x *GetAuthorityRequest) String() string {
 func (*GetAuthorityRequest) ProtoMessage() {}
 
 func (x *GetAuthorityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[34]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2127,7 +2276,7 @@ func (x *GetAuthorityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAuthorityRequest.ProtoReflect.Descriptor instead.
 func (*GetAuthorityRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{34}
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{37}
 }
 
 type GetAuthorityResponse struct {
@@ -2141,7 +2290,7 @@ type GetAuthorityResponse struct {
 
 func (x *GetAuthorityResponse) Reset() {
 	*x = GetAuthorityResponse{}
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[35]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2153,7 +2302,7 @@ func (x *GetAuthorityResponse) String() string {
 func (*GetAuthorityResponse) ProtoMessage() {}
 
 func (x *GetAuthorityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[35]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2166,7 +2315,7 @@ func (x *GetAuthorityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAuthorityResponse.ProtoReflect.Descriptor instead.
 func (*GetAuthorityResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{35}
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *GetAuthorityResponse) GetTrust() *Signed {
@@ -2202,7 +2351,7 @@ type SetAuthorityRequest struct {
 
 func (x *SetAuthorityRequest) Reset() {
 	*x = SetAuthorityRequest{}
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[36]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2214,7 +2363,7 @@ func (x *SetAuthorityRequest) String() string {
 func (*SetAuthorityRequest) ProtoMessage() {}
 
 func (x *SetAuthorityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[36]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2227,7 +2376,7 @@ func (x *SetAuthorityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAuthorityRequest.ProtoReflect.Descriptor instead.
 func (*SetAuthorityRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{36}
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SetAuthorityRequest) GetTrust() *Signed {
@@ -2266,7 +2415,7 @@ type SetAuthorityResponse struct {
 
 func (x *SetAuthorityResponse) Reset() {
 	*x = SetAuthorityResponse{}
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[37]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2278,7 +2427,7 @@ func (x *SetAuthorityResponse) String() string {
 func (*SetAuthorityResponse) ProtoMessage() {}
 
 func (x *SetAuthorityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[37]
+	mi := &file_firebreak_issuer_v1_issuer_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2291,7 +2440,7 @@ func (x *SetAuthorityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAuthorityResponse.ProtoReflect.Descriptor instead.
 func (*SetAuthorityResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{37}
+	return file_firebreak_issuer_v1_issuer_proto_rawDescGZIP(), []int{40}
 }
 
 var File_firebreak_issuer_v1_issuer_proto protoreflect.FileDescriptor
@@ -2422,7 +2571,7 @@ const file_firebreak_issuer_v1_issuer_proto_rawDesc = "" +
 	"\x06tokens\x18\x01 \x03(\v2\x1a.firebreak.issuer.v1.TokenR\x06tokens\"$\n" +
 	"\x12RevokeTokenRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x15\n" +
-	"\x13RevokeTokenResponse\"\xb7\x03\n" +
+	"\x13RevokeTokenResponse\"\xd8\x03\n" +
 	"\x06Member\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12<\n" +
@@ -2436,12 +2585,21 @@ const file_firebreak_issuer_v1_issuer_proto_rawDesc = "" +
 	"\arevoked\x18\a \x01(\bR\arevoked\x12;\n" +
 	"\n" +
 	"revocation\x18\b \x01(\v2\x1b.firebreak.issuer.v1.SignedR\n" +
-	"revocation\">\n" +
+	"revocation\x12\x1f\n" +
+	"\vadmitted_by\x18\x15 \x03(\tR\n" +
+	"admittedBy\">\n" +
 	"\x12ListMembersRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\tR\x05token\"L\n" +
 	"\x13ListMembersResponse\x125\n" +
-	"\amembers\x18\x01 \x03(\v2\x1b.firebreak.issuer.v1.MemberR\amembers\"\x16\n" +
+	"\amembers\x18\x01 \x03(\v2\x1b.firebreak.issuer.v1.MemberR\amembers\"`\n" +
+	"\bOperator\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12&\n" +
+	"\x0fexpires_unix_ms\x18\x02 \x01(\x03R\rexpiresUnixMs\x12\x18\n" +
+	"\arevoked\x18\x03 \x01(\bR\arevoked\"\x16\n" +
+	"\x14ListOperatorsRequest\"T\n" +
+	"\x15ListOperatorsResponse\x12;\n" +
+	"\toperators\x18\x01 \x03(\v2\x1d.firebreak.issuer.v1.OperatorR\toperators\"\x16\n" +
 	"\x14FinishRebuildRequest\"1\n" +
 	"\x15FinishRebuildResponse\x12\x18\n" +
 	"\achanged\x18\x01 \x01(\bR\achanged\"\x15\n" +
@@ -2465,7 +2623,7 @@ const file_firebreak_issuer_v1_issuer_proto_rawDesc = "" +
 	"\x13REFUSAL_NAME_IN_USE\x10\x05\x12\x18\n" +
 	"\x14REFUSAL_HOST_REVOKED\x10\x06\x12\x13\n" +
 	"\x0fREFUSAL_INVALID\x10\a\x12\x17\n" +
-	"\x13REFUSAL_UNAVAILABLE\x10\b2\x95\t\n" +
+	"\x13REFUSAL_UNAVAILABLE\x10\b2\xfd\t\n" +
 	"\rIssuerService\x12t\n" +
 	"\x11FollowRevocations\x12-.firebreak.issuer.v1.FollowRevocationsRequest\x1a..firebreak.issuer.v1.FollowRevocationsResponse0\x01\x12N\n" +
 	"\x05Renew\x12!.firebreak.issuer.v1.RenewRequest\x1a\".firebreak.issuer.v1.RenewResponse\x12S\n" +
@@ -2475,7 +2633,8 @@ const file_firebreak_issuer_v1_issuer_proto_rawDesc = "" +
 	"\n" +
 	"ListTokens\x12&.firebreak.issuer.v1.ListTokensRequest\x1a'.firebreak.issuer.v1.ListTokensResponse\x12`\n" +
 	"\vRevokeToken\x12'.firebreak.issuer.v1.RevokeTokenRequest\x1a(.firebreak.issuer.v1.RevokeTokenResponse\x12b\n" +
-	"\vListMembers\x12'.firebreak.issuer.v1.ListMembersRequest\x1a(.firebreak.issuer.v1.ListMembersResponse0\x01\x12]\n" +
+	"\vListMembers\x12'.firebreak.issuer.v1.ListMembersRequest\x1a(.firebreak.issuer.v1.ListMembersResponse0\x01\x12f\n" +
+	"\rListOperators\x12).firebreak.issuer.v1.ListOperatorsRequest\x1a*.firebreak.issuer.v1.ListOperatorsResponse\x12]\n" +
 	"\n" +
 	"GrantNames\x12&.firebreak.issuer.v1.GrantNamesRequest\x1a'.firebreak.issuer.v1.GrantNamesResponse\x12c\n" +
 	"\fGetAuthority\x12(.firebreak.issuer.v1.GetAuthorityRequest\x1a).firebreak.issuer.v1.GetAuthorityResponse\x12c\n" +
@@ -2500,7 +2659,7 @@ func file_firebreak_issuer_v1_issuer_proto_rawDescGZIP() []byte {
 }
 
 var file_firebreak_issuer_v1_issuer_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_firebreak_issuer_v1_issuer_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_firebreak_issuer_v1_issuer_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_firebreak_issuer_v1_issuer_proto_goTypes = []any{
 	(Refusal)(0),                      // 0: firebreak.issuer.v1.Refusal
 	(*GetGlobalsRequest)(nil),         // 1: firebreak.issuer.v1.GetGlobalsRequest
@@ -2535,12 +2694,15 @@ var file_firebreak_issuer_v1_issuer_proto_goTypes = []any{
 	(*Member)(nil),                    // 30: firebreak.issuer.v1.Member
 	(*ListMembersRequest)(nil),        // 31: firebreak.issuer.v1.ListMembersRequest
 	(*ListMembersResponse)(nil),       // 32: firebreak.issuer.v1.ListMembersResponse
-	(*FinishRebuildRequest)(nil),      // 33: firebreak.issuer.v1.FinishRebuildRequest
-	(*FinishRebuildResponse)(nil),     // 34: firebreak.issuer.v1.FinishRebuildResponse
-	(*GetAuthorityRequest)(nil),       // 35: firebreak.issuer.v1.GetAuthorityRequest
-	(*GetAuthorityResponse)(nil),      // 36: firebreak.issuer.v1.GetAuthorityResponse
-	(*SetAuthorityRequest)(nil),       // 37: firebreak.issuer.v1.SetAuthorityRequest
-	(*SetAuthorityResponse)(nil),      // 38: firebreak.issuer.v1.SetAuthorityResponse
+	(*Operator)(nil),                  // 33: firebreak.issuer.v1.Operator
+	(*ListOperatorsRequest)(nil),      // 34: firebreak.issuer.v1.ListOperatorsRequest
+	(*ListOperatorsResponse)(nil),     // 35: firebreak.issuer.v1.ListOperatorsResponse
+	(*FinishRebuildRequest)(nil),      // 36: firebreak.issuer.v1.FinishRebuildRequest
+	(*FinishRebuildResponse)(nil),     // 37: firebreak.issuer.v1.FinishRebuildResponse
+	(*GetAuthorityRequest)(nil),       // 38: firebreak.issuer.v1.GetAuthorityRequest
+	(*GetAuthorityResponse)(nil),      // 39: firebreak.issuer.v1.GetAuthorityResponse
+	(*SetAuthorityRequest)(nil),       // 40: firebreak.issuer.v1.SetAuthorityRequest
+	(*SetAuthorityResponse)(nil),      // 41: firebreak.issuer.v1.SetAuthorityResponse
 }
 var file_firebreak_issuer_v1_issuer_proto_depIdxs = []int32{
 	5,  // 0: firebreak.issuer.v1.JoinRequest.addresses:type_name -> firebreak.issuer.v1.Addresses
@@ -2562,41 +2724,44 @@ var file_firebreak_issuer_v1_issuer_proto_depIdxs = []int32{
 	5,  // 16: firebreak.issuer.v1.Member.former_addresses:type_name -> firebreak.issuer.v1.Addresses
 	9,  // 17: firebreak.issuer.v1.Member.revocation:type_name -> firebreak.issuer.v1.Signed
 	30, // 18: firebreak.issuer.v1.ListMembersResponse.members:type_name -> firebreak.issuer.v1.Member
-	9,  // 19: firebreak.issuer.v1.GetAuthorityResponse.trust:type_name -> firebreak.issuer.v1.Signed
-	9,  // 20: firebreak.issuer.v1.SetAuthorityRequest.trust:type_name -> firebreak.issuer.v1.Signed
-	15, // 21: firebreak.issuer.v1.IssuerService.FollowRevocations:input_type -> firebreak.issuer.v1.FollowRevocationsRequest
-	17, // 22: firebreak.issuer.v1.IssuerService.Renew:input_type -> firebreak.issuer.v1.RenewRequest
-	19, // 23: firebreak.issuer.v1.IssuerService.Follow:input_type -> firebreak.issuer.v1.FollowRequest
-	21, // 24: firebreak.issuer.v1.IssuerService.Revoke:input_type -> firebreak.issuer.v1.RevokeRequest
-	24, // 25: firebreak.issuer.v1.IssuerService.CreateToken:input_type -> firebreak.issuer.v1.CreateTokenRequest
-	26, // 26: firebreak.issuer.v1.IssuerService.ListTokens:input_type -> firebreak.issuer.v1.ListTokensRequest
-	28, // 27: firebreak.issuer.v1.IssuerService.RevokeToken:input_type -> firebreak.issuer.v1.RevokeTokenRequest
-	31, // 28: firebreak.issuer.v1.IssuerService.ListMembers:input_type -> firebreak.issuer.v1.ListMembersRequest
-	13, // 29: firebreak.issuer.v1.IssuerService.GrantNames:input_type -> firebreak.issuer.v1.GrantNamesRequest
-	35, // 30: firebreak.issuer.v1.IssuerService.GetAuthority:input_type -> firebreak.issuer.v1.GetAuthorityRequest
-	37, // 31: firebreak.issuer.v1.IssuerService.SetAuthority:input_type -> firebreak.issuer.v1.SetAuthorityRequest
-	33, // 32: firebreak.issuer.v1.IssuerService.FinishRebuild:input_type -> firebreak.issuer.v1.FinishRebuildRequest
-	1,  // 33: firebreak.issuer.v1.FinderService.GetGlobals:input_type -> firebreak.issuer.v1.GetGlobalsRequest
-	3,  // 34: firebreak.issuer.v1.FinderService.SuggestGlobals:input_type -> firebreak.issuer.v1.SuggestGlobalsRequest
-	16, // 35: firebreak.issuer.v1.IssuerService.FollowRevocations:output_type -> firebreak.issuer.v1.FollowRevocationsResponse
-	18, // 36: firebreak.issuer.v1.IssuerService.Renew:output_type -> firebreak.issuer.v1.RenewResponse
-	20, // 37: firebreak.issuer.v1.IssuerService.Follow:output_type -> firebreak.issuer.v1.FollowResponse
-	22, // 38: firebreak.issuer.v1.IssuerService.Revoke:output_type -> firebreak.issuer.v1.RevokeResponse
-	25, // 39: firebreak.issuer.v1.IssuerService.CreateToken:output_type -> firebreak.issuer.v1.CreateTokenResponse
-	27, // 40: firebreak.issuer.v1.IssuerService.ListTokens:output_type -> firebreak.issuer.v1.ListTokensResponse
-	29, // 41: firebreak.issuer.v1.IssuerService.RevokeToken:output_type -> firebreak.issuer.v1.RevokeTokenResponse
-	32, // 42: firebreak.issuer.v1.IssuerService.ListMembers:output_type -> firebreak.issuer.v1.ListMembersResponse
-	14, // 43: firebreak.issuer.v1.IssuerService.GrantNames:output_type -> firebreak.issuer.v1.GrantNamesResponse
-	36, // 44: firebreak.issuer.v1.IssuerService.GetAuthority:output_type -> firebreak.issuer.v1.GetAuthorityResponse
-	38, // 45: firebreak.issuer.v1.IssuerService.SetAuthority:output_type -> firebreak.issuer.v1.SetAuthorityResponse
-	34, // 46: firebreak.issuer.v1.IssuerService.FinishRebuild:output_type -> firebreak.issuer.v1.FinishRebuildResponse
-	2,  // 47: firebreak.issuer.v1.FinderService.GetGlobals:output_type -> firebreak.issuer.v1.GetGlobalsResponse
-	4,  // 48: firebreak.issuer.v1.FinderService.SuggestGlobals:output_type -> firebreak.issuer.v1.SuggestGlobalsResponse
-	35, // [35:49] is the sub-list for method output_type
-	21, // [21:35] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	33, // 19: firebreak.issuer.v1.ListOperatorsResponse.operators:type_name -> firebreak.issuer.v1.Operator
+	9,  // 20: firebreak.issuer.v1.GetAuthorityResponse.trust:type_name -> firebreak.issuer.v1.Signed
+	9,  // 21: firebreak.issuer.v1.SetAuthorityRequest.trust:type_name -> firebreak.issuer.v1.Signed
+	15, // 22: firebreak.issuer.v1.IssuerService.FollowRevocations:input_type -> firebreak.issuer.v1.FollowRevocationsRequest
+	17, // 23: firebreak.issuer.v1.IssuerService.Renew:input_type -> firebreak.issuer.v1.RenewRequest
+	19, // 24: firebreak.issuer.v1.IssuerService.Follow:input_type -> firebreak.issuer.v1.FollowRequest
+	21, // 25: firebreak.issuer.v1.IssuerService.Revoke:input_type -> firebreak.issuer.v1.RevokeRequest
+	24, // 26: firebreak.issuer.v1.IssuerService.CreateToken:input_type -> firebreak.issuer.v1.CreateTokenRequest
+	26, // 27: firebreak.issuer.v1.IssuerService.ListTokens:input_type -> firebreak.issuer.v1.ListTokensRequest
+	28, // 28: firebreak.issuer.v1.IssuerService.RevokeToken:input_type -> firebreak.issuer.v1.RevokeTokenRequest
+	31, // 29: firebreak.issuer.v1.IssuerService.ListMembers:input_type -> firebreak.issuer.v1.ListMembersRequest
+	34, // 30: firebreak.issuer.v1.IssuerService.ListOperators:input_type -> firebreak.issuer.v1.ListOperatorsRequest
+	13, // 31: firebreak.issuer.v1.IssuerService.GrantNames:input_type -> firebreak.issuer.v1.GrantNamesRequest
+	38, // 32: firebreak.issuer.v1.IssuerService.GetAuthority:input_type -> firebreak.issuer.v1.GetAuthorityRequest
+	40, // 33: firebreak.issuer.v1.IssuerService.SetAuthority:input_type -> firebreak.issuer.v1.SetAuthorityRequest
+	36, // 34: firebreak.issuer.v1.IssuerService.FinishRebuild:input_type -> firebreak.issuer.v1.FinishRebuildRequest
+	1,  // 35: firebreak.issuer.v1.FinderService.GetGlobals:input_type -> firebreak.issuer.v1.GetGlobalsRequest
+	3,  // 36: firebreak.issuer.v1.FinderService.SuggestGlobals:input_type -> firebreak.issuer.v1.SuggestGlobalsRequest
+	16, // 37: firebreak.issuer.v1.IssuerService.FollowRevocations:output_type -> firebreak.issuer.v1.FollowRevocationsResponse
+	18, // 38: firebreak.issuer.v1.IssuerService.Renew:output_type -> firebreak.issuer.v1.RenewResponse
+	20, // 39: firebreak.issuer.v1.IssuerService.Follow:output_type -> firebreak.issuer.v1.FollowResponse
+	22, // 40: firebreak.issuer.v1.IssuerService.Revoke:output_type -> firebreak.issuer.v1.RevokeResponse
+	25, // 41: firebreak.issuer.v1.IssuerService.CreateToken:output_type -> firebreak.issuer.v1.CreateTokenResponse
+	27, // 42: firebreak.issuer.v1.IssuerService.ListTokens:output_type -> firebreak.issuer.v1.ListTokensResponse
+	29, // 43: firebreak.issuer.v1.IssuerService.RevokeToken:output_type -> firebreak.issuer.v1.RevokeTokenResponse
+	32, // 44: firebreak.issuer.v1.IssuerService.ListMembers:output_type -> firebreak.issuer.v1.ListMembersResponse
+	35, // 45: firebreak.issuer.v1.IssuerService.ListOperators:output_type -> firebreak.issuer.v1.ListOperatorsResponse
+	14, // 46: firebreak.issuer.v1.IssuerService.GrantNames:output_type -> firebreak.issuer.v1.GrantNamesResponse
+	39, // 47: firebreak.issuer.v1.IssuerService.GetAuthority:output_type -> firebreak.issuer.v1.GetAuthorityResponse
+	41, // 48: firebreak.issuer.v1.IssuerService.SetAuthority:output_type -> firebreak.issuer.v1.SetAuthorityResponse
+	37, // 49: firebreak.issuer.v1.IssuerService.FinishRebuild:output_type -> firebreak.issuer.v1.FinishRebuildResponse
+	2,  // 50: firebreak.issuer.v1.FinderService.GetGlobals:output_type -> firebreak.issuer.v1.GetGlobalsResponse
+	4,  // 51: firebreak.issuer.v1.FinderService.SuggestGlobals:output_type -> firebreak.issuer.v1.SuggestGlobalsResponse
+	37, // [37:52] is the sub-list for method output_type
+	22, // [22:37] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_issuer_v1_issuer_proto_init() }
@@ -2610,7 +2775,7 @@ func file_firebreak_issuer_v1_issuer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_issuer_v1_issuer_proto_rawDesc), len(file_firebreak_issuer_v1_issuer_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   38,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -30,6 +30,7 @@ const (
 	IssuerService_ListTokens_FullMethodName        = "/firebreak.issuer.v1.IssuerService/ListTokens"
 	IssuerService_RevokeToken_FullMethodName       = "/firebreak.issuer.v1.IssuerService/RevokeToken"
 	IssuerService_ListMembers_FullMethodName       = "/firebreak.issuer.v1.IssuerService/ListMembers"
+	IssuerService_ListOperators_FullMethodName     = "/firebreak.issuer.v1.IssuerService/ListOperators"
 	IssuerService_GrantNames_FullMethodName        = "/firebreak.issuer.v1.IssuerService/GrantNames"
 	IssuerService_GetAuthority_FullMethodName      = "/firebreak.issuer.v1.IssuerService/GetAuthority"
 	IssuerService_SetAuthority_FullMethodName      = "/firebreak.issuer.v1.IssuerService/SetAuthority"
@@ -60,6 +61,9 @@ type IssuerServiceClient interface {
 	RevokeToken(ctx context.Context, in *RevokeTokenRequest, opts ...grpc.CallOption) (*RevokeTokenResponse, error)
 	// ListMembers lists the processes that have joined, the oldest first.
 	ListMembers(ctx context.Context, in *ListMembersRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ListMembersResponse], error)
+	// ListOperators records the caller, and lists the operators that have called it or have created a
+	// token. FAILED_PRECONDITION: the fleet has no issuing key. Older nodes answer UNIMPLEMENTED.
+	ListOperators(ctx context.Context, in *ListOperatorsRequest, opts ...grpc.CallOption) (*ListOperatorsResponse, error)
 	// GrantNames changes the DNS names in a member's certificates. Without a change, it only reads them.
 	GrantNames(ctx context.Context, in *GrantNamesRequest, opts ...grpc.CallOption) (*GrantNamesResponse, error)
 	// GetAuthority describes the authorities and the issuing key.
@@ -185,6 +189,16 @@ func (c *issuerServiceClient) ListMembers(ctx context.Context, in *ListMembersRe
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type IssuerService_ListMembersClient = grpc.ServerStreamingClient[ListMembersResponse]
 
+func (c *issuerServiceClient) ListOperators(ctx context.Context, in *ListOperatorsRequest, opts ...grpc.CallOption) (*ListOperatorsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListOperatorsResponse)
+	err := c.cc.Invoke(ctx, IssuerService_ListOperators_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *issuerServiceClient) GrantNames(ctx context.Context, in *GrantNamesRequest, opts ...grpc.CallOption) (*GrantNamesResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(GrantNamesResponse)
@@ -249,6 +263,9 @@ type IssuerServiceServer interface {
 	RevokeToken(context.Context, *RevokeTokenRequest) (*RevokeTokenResponse, error)
 	// ListMembers lists the processes that have joined, the oldest first.
 	ListMembers(*ListMembersRequest, grpc.ServerStreamingServer[ListMembersResponse]) error
+	// ListOperators records the caller, and lists the operators that have called it or have created a
+	// token. FAILED_PRECONDITION: the fleet has no issuing key. Older nodes answer UNIMPLEMENTED.
+	ListOperators(context.Context, *ListOperatorsRequest) (*ListOperatorsResponse, error)
 	// GrantNames changes the DNS names in a member's certificates. Without a change, it only reads them.
 	GrantNames(context.Context, *GrantNamesRequest) (*GrantNamesResponse, error)
 	// GetAuthority describes the authorities and the issuing key.
@@ -290,6 +307,9 @@ func (UnimplementedIssuerServiceServer) RevokeToken(context.Context, *RevokeToke
 }
 func (UnimplementedIssuerServiceServer) ListMembers(*ListMembersRequest, grpc.ServerStreamingServer[ListMembersResponse]) error {
 	return status.Error(codes.Unimplemented, "method ListMembers not implemented")
+}
+func (UnimplementedIssuerServiceServer) ListOperators(context.Context, *ListOperatorsRequest) (*ListOperatorsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListOperators not implemented")
 }
 func (UnimplementedIssuerServiceServer) GrantNames(context.Context, *GrantNamesRequest) (*GrantNamesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GrantNames not implemented")
@@ -447,6 +467,24 @@ func _IssuerService_ListMembers_Handler(srv interface{}, stream grpc.ServerStrea
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type IssuerService_ListMembersServer = grpc.ServerStreamingServer[ListMembersResponse]
 
+func _IssuerService_ListOperators_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListOperatorsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(IssuerServiceServer).ListOperators(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: IssuerService_ListOperators_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(IssuerServiceServer).ListOperators(ctx, req.(*ListOperatorsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _IssuerService_GrantNames_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(GrantNamesRequest)
 	if err := dec(in); err != nil {
@@ -545,6 +583,10 @@ var IssuerService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RevokeToken",
 			Handler:    _IssuerService_RevokeToken_Handler,
+		},
+		{
+			MethodName: "ListOperators",
+			Handler:    _IssuerService_ListOperators_Handler,
 		},
 		{
 			MethodName: "GrantNames",
