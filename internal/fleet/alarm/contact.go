@@ -52,9 +52,15 @@ func (f *finder) addContact(p Process) {
 			age = max(age, p.PeersAge)
 		}
 	}
+	switch {
+	case cause == EdgeRevoked && p.ShortLived:
+		args["short_lived"] = p.Name
+	case cause == EdgeRevoked:
+		args["permanent"] = p.Name
+	}
 	t := alarmAt(p, cause, args)
 	t.ID = p.contactID()
-	if !p.Answers {
+	if !p.Answers && cause != EdgeRevoked {
 		t.Follows = f.silenceFollows(p)
 	}
 	f.add(t, age)
@@ -131,6 +137,8 @@ func (f *finder) edgeCause(p Process) Cause {
 	switch {
 	case p.Answers, router.Answers && hasJustStarted(router) && p.Quiet >= uptime(router) && !f.had(p.contactID()):
 		return ""
+	case p.LockedOut:
+		return EdgeRevoked
 	case p.ShortLived:
 		return ProxyGone
 	}

@@ -113,3 +113,12 @@ func TestNoStepRemovesAnEdgeWhoseWholeHomeIsCutOff(t *testing.T) {
 		}
 	}
 }
+
+func TestARevokedEdgeIsNotToldToStart(t *testing.T) {
+	edge := alarm.Process{Role: alarm.RoleEdge, Name: "lb", Home: "ams", Joined: true, LockedOut: true}
+	got := findAfter(nil, routerWith(), edge)
+	wantRoots(t, got, "Edge revoked: lb")
+	if want := "firebreak token create --role edge --region ams"; got[0].Steps[0].Line() != want {
+		t.Errorf("got %+v, want first: %s", got[0].Steps, want)
+	}
+}

@@ -38,6 +38,7 @@ type Process struct {
 	Home            string // of an edge; empty if it has none, or if that is unknown
 	CertificateEnds int64  // Unix milliseconds; zero if unknown
 	Joined          bool   // its certificate is from the fleet's issuer
+	LockedOut       bool   // the global nodes list its certificate as revoked
 	Unstarted       bool   // it has joined, and nobody has had a sign of life from it
 
 	// Its own report. If it does not answer, this is its last one.

@@ -36,6 +36,7 @@ const (
 	NotReady       Cause = "not-ready"
 	NoGlobal       Cause = "no-global"
 	EdgeGone       Cause = "edge-gone"
+	EdgeRevoked    Cause = "edge-revoked"
 	ProxyGone      Cause = "proxy-gone"
 	ClockApart     Cause = "clock-apart"
 	CallerExpires  Cause = "caller-expires"
@@ -178,6 +179,22 @@ var contactRows = []Row{
 			{Text: "If the process is permanently gone", Command: firebreak("leave", "edge/{edge}", "--no-revoke"), Destroys: true},
 		},
 		FollowsHere: []Kind{Certificate, Restarts},
+	},
+	{
+		Cause: EdgeRevoked, Kind: EdgeSilent, Severity: Critical, Alert: "FirebreakEdgeDown", Title: "Edge revoked",
+		Text: []string{
+			"The edge's certificate was revoked, so routers and nodes reject it.",
+			"If its proxy is running, it keeps its last machines and misses every change, so the next deploy fails its requests.",
+		},
+		Steps: []Step{
+			{
+				Text:    "To keep {permanent} in the fleet, create a token, and run the printed command on its host",
+				Command: firebreak("token", "create", "--role", "edge", "--region", "{home?}", "--node", "{node?}"),
+			},
+			{Text: "To keep {short_lived} in the fleet, run the join command on its host again, with a token for short-lived edges."},
+			leaveStep,
+			{Text: leaveStep.Text, Command: firebreak("edge", "forget", "{edge}"), Destroys: true},
+		},
 	},
 	{
 		Cause: ProxyGone, Kind: EdgeSilent, Severity: Warning, Title: "Proxy disconnected unexpectedly",

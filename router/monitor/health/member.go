@@ -108,6 +108,7 @@ func (c *Collector) applyHosts(now time.Time) {
 			p.Vouched = h.isVouched()
 			p.Unstarted = h.unstarted
 			p.Revoked = h.revoked && p.Joined
+			p.LockedOut = p.Revoked && !h.left // if that host has left, this is a later one with its name
 		}
 		if p.Unseen && (p.Peers != "" || p.seenAt.After(p.leftAt)) {
 			p.Unseen = false

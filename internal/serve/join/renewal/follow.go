@@ -11,6 +11,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/signed"
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
@@ -34,6 +35,7 @@ type follower struct {
 	book     *book
 	announce func(issuingKey string, grant *issuerv1.Grant)
 	metrics  *metrics
+	failed   chan struct{} // of size 1: no global node could be followed
 
 	// Owned by run.
 	last      string         // address of the global node that was followed last
@@ -52,9 +54,8 @@ func (f *follower) run(ctx context.Context) {
 		if err := f.followOne(ctx); err == nil {
 			wait.Reset()
 			search = time.Now().Add(searchAfter)
-		} else if ctx.Err() == nil && !f.lost {
-			f.lost = true
-			f.cfg.Logger.Warn("cannot reach any global node: using the saved addresses and revocations", "err", err)
+		} else if ctx.Err() == nil {
+			f.lose(err)
 		}
 		if !time.Now().Before(search) {
 			search = time.Now().Add(searchAfter + rand.N(searchEvery))
@@ -64,6 +65,14 @@ func (f *follower) run(ctx context.Context) {
 			return
 		}
 	}
+}
+
+func (f *follower) lose(why error) {
+	if !f.lost {
+		f.lost = true
+		f.cfg.Logger.Warn("cannot reach any global node: using the saved addresses and revocations", "err", why)
+	}
+	wakeup.Send(f.failed)
 }
 
 // candidates returns the global nodes in the order to try. The one that was followed before comes last.

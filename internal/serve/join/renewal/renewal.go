@@ -118,7 +118,7 @@ func Open(cfg Config) *Agent {
 	find := &finder{cfg: cfg}
 	return &Agent{
 		book: b, finder: find, renewer: r,
-		follower: &follower{cfg: cfg, issuer: client, finder: find, book: b, announce: r.announce, metrics: m},
+		follower: &follower{cfg: cfg, issuer: client, finder: find, book: b, announce: r.announce, metrics: m, failed: make(chan struct{}, 1)},
 		saver: &statefile.Saver{
 			File:    statefile.File{Path: LearnedFile(cfg.Identity.Files()), Report: logChanges(cfg.Logger)},
 			Content: func(bool) []byte { return b.unsaved() }, Every: 30 * time.Second, Wake: b.changed,
@@ -140,6 +140,7 @@ func logChanges(log *slog.Logger) func(error) {
 func (a *Agent) Run(ctx context.Context) error {
 	var group sync.WaitGroup
 	group.Go(func() { a.follower.run(ctx) })
+	group.Go(func() { a.follower.explainRefusals(ctx) })
 	group.Go(func() { a.renewer.run(ctx) })
 	group.Go(func() { _ = a.saver.Run(ctx) }) // it returns nil
 	group.Wait()
