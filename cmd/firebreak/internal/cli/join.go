@@ -42,6 +42,9 @@ that they reach it. A blocked port is an error if the role cannot work without
 it, and otherwise a warning. After --timeout join fails, but the process keeps
 trying.
 
+With a token for short-lived hosts, join waits for a global node without a
+limit, unless you give --timeout: nobody repeats a start-up script that gave up.
+
 Running join again changes nothing, needs no token, and repeats the checks. If
 the certificate has expired or was revoked, run join with a new token; the host
 keeps its configuration and data. If you wrote ROLE.toml yourself, join leaves
@@ -188,7 +191,12 @@ func joinCommand(e *env) *cobra.Command {
 					return err
 				}
 			}
-			roles, err := join.JoinAll(ctx, cfg)
+			var roles []join.Result
+			if cfg.Token.ShortLived && !c.Flags().Changed("timeout") {
+				roles, err = join.JoinUnattended(c.Context(), cfg, timeout)
+			} else {
+				roles, err = join.JoinAll(ctx, cfg)
+			}
 			if err != nil {
 				return err
 			}

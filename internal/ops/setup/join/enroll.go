@@ -3,6 +3,7 @@ package join
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -205,7 +206,10 @@ func (cfg Config) request(ctx context.Context, r renewal.Request) (_ *issuerv1.J
 	r.Note = cfg.Note
 	said := ""
 	r.Waiting = func(why error) {
-		if text := "waiting: " + nameGlobalPort(why, r.Token.Globals).Error(); text != said {
+		if cfg.waited != nil {
+			*cfg.waited = true
+		}
+		if text := "waiting: " + explainSilence(why, r.Token.Globals).Error(); text != said {
 			said = text
 			cfg.Note(text)
 		}
@@ -213,9 +217,17 @@ func (cfg Config) request(ctx context.Context, r renewal.Request) (_ *issuerv1.J
 	answer, err := renewal.Join(ctx, r)
 	if exit.Code(err) == exit.Unanswered {
 		err = fmt.Errorf("%w\nIf the global nodes have other addresses than the token says, add --global HOST:PORT",
-			nameGlobalPort(err, r.Token.Globals))
+			explainSilence(err, r.Token.Globals))
 	}
 	return answer, err
+}
+
+// explainSilence says that no global node answers, unless one has told the host to try again.
+func explainSilence(err error, globals []string) error {
+	if _, answered := errors.AsType[*renewal.RefusedError](err); answered {
+		return nameGlobalPort(err, globals)
+	}
+	return fmt.Errorf("no global node answers: %w", nameGlobalPort(err, globals))
 }
 
 // leaveCommand returns the command that takes the role out.

@@ -51,6 +51,7 @@ type Config struct {
 
 	Note func(text string) // gets progress and warnings; required
 
+	waited    *bool                    // set if the global nodes did not admit the host at once; may be nil
 	moved     map[config.Role]Enrolled // by JoinAll, before it joins each role
 	nodeWaits bool                     // the region node runs but waits for peers, so the worker daemon may have to wait too
 }

@@ -1,6 +1,7 @@
 package join
 
 import (
+	"context"
 	"errors"
 	"time"
 
@@ -19,6 +20,23 @@ var ErrPeersGone = errors.New("this node is waiting for peers that may be gone")
 var errSeedsSilent = errors.New("none answers")
 
 const silentSeedsFor = 3 * time.Second
+
+// JoinUnattended is JoinAll for a start-up script, which nobody runs a second time. Each attempt gets the
+// timeout. If one has spent any of that time waiting for the global nodes and then runs out, another
+// follows, until ctx ends.
+func JoinUnattended(ctx context.Context, cfg Config, timeout time.Duration) ([]Result, error) {
+	for {
+		cfg.waited = new(bool)
+		attempt, cancel := context.WithTimeout(ctx, timeout)
+		results, err := JoinAll(attempt, cfg)
+		late := attempt.Err() != nil
+		cancel()
+		if err == nil || !late || !*cfg.waited || ctx.Err() != nil {
+			return results, err
+		}
+		cfg.Note("this host has not joined yet, and keeps trying")
+	}
+}
 
 func (w WaitConfig) isShortLived() bool { return fleet.IsShortLived(w.File.Shared().Node) }
 

@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/ops/setup/join"
@@ -69,5 +70,25 @@ func TestAStartUpScriptGoesOnWhenAnotherRegionHasTheAddressOfItsOnlySeed(t *test
 	must(t, err)
 	if r.Ready || r.Run != "" || len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], "none answers at "+vanished.ip) {
 		t.Errorf("%+v", r)
+	}
+}
+
+func TestAStartUpScriptJoinsWhenAGlobalNodeReturnsAfterItsTimeout(t *testing.T) {
+	first := newFleet(t)
+	made := newToken(t, "--region", "iad", "--short-lived")
+	first.systemctl("stop", config.RoleGlobal)
+	h := newHost(t, "web")
+	cfg := h.config(made)
+	cfg.Layout.Units = false // so that the short timeout need not cover the start of a process
+	var notes string
+	cfg.Note = func(text string) {
+		if strings.Contains(text, "keeps trying") && !strings.Contains(notes, "keeps trying") {
+			first.systemctl("start", config.RoleGlobal)
+		}
+		notes += text + "\n"
+	}
+	results, err := join.JoinUnattended(h.enter(), cfg, 5*time.Second)
+	if err != nil || len(results) != 1 || !strings.Contains(notes, "no global node answers") {
+		t.Errorf("got %+v, %v, after:\n%s", results, err, notes)
 	}
 }
