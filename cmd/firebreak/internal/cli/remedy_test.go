@@ -53,6 +53,9 @@ func TestEveryPrintedCommandFindsWhomToAsk(t *testing.T) {
 		if strings.HasPrefix(l.text, "authority ") || slices.Equal(args, []string{"token", "create"}) {
 			continue
 		}
+		if strings.HasPrefix(l.text, "access sign ") {
+			continue // it needs a request and the CA, so cmd/firebreak/e2e/failure/dataloss runs it
+		}
 		if len(args) > 0 && args[0] == "leave" && (len(args) == 1 || strings.HasPrefix(args[1], "-")) {
 			continue // without a name, it would take this machine out of its fleet
 		}

@@ -30,6 +30,7 @@ func Observe(ctx context.Context, c *client.Client, s statussurvey.Survey) Facts
 		f.Authority = authorityOf(caller)
 	}
 	if !f.Partial {
+		f.Operators = askOperators(ctx, c, f)
 		f.Public = askPublicApps(ctx, c, s.Processes)
 	}
 	return f

@@ -20,6 +20,7 @@ type Kind string
 const (
 	AuthorityExpires Kind = "ca-expires"
 	KeyOnHost        Kind = "ca-key-on-host"
+	SingleOperator   Kind = "single-operator"
 	SingleGlobal     Kind = "single-global"
 	SingleRouter     Kind = "single-router"
 	NoCheckpoints    Kind = "no-checkpoints"
@@ -50,6 +51,7 @@ type Facts struct {
 	Processes []statussurvey.Process
 	Partial   bool       // only one node was asked
 	Authority *Authority // nil without a certificate
+	Operators []string   // with valid certificates, as far as the global nodes have seen them; empty if unknown
 
 	Public map[string]PublicApps // by region; only of those that another region's edge may use
 }
@@ -59,9 +61,10 @@ func Assess(f Facts) Report {
 	r := Report{Risks: []Risk{}, Unchecked: []string{}}
 	r.assessAuthority(f)
 	if f.Partial {
-		r.skip("global nodes, routers, checkpoints and edges, because only one node was asked: use --router")
+		r.skip("operators, global nodes, routers, checkpoints and edges, because only one node was asked: use --router")
 		return r
 	}
+	r.assessOperators(f)
 	r.assessSingle(f.Processes, alarm.RoleGlobal, SingleGlobal, "global node", "joins, renewals, revocations and region drains")
 	r.assessSingle(f.Processes, alarm.RoleRouter, SingleRouter, "router", "queries across regions, and proxies' updates from other regions")
 	regions := map[string][]statussurvey.Process{}

@@ -28,6 +28,7 @@ func safeFleet() Facts {
 		edge:   {Role: "edge", Name: "e1", Home: "iad", Settings: &home.Settings{}},
 		{Role: "global", Name: "g2"}, {Role: "router", Name: "r2"}, {Role: "region", Region: "iad", Name: "w2"},
 	}}
+	f.Operators = []string{"operator/alice", "operator/bob"}
 	for i := range f.Processes {
 		f.Processes[i].Answers = true
 	}
@@ -40,24 +41,26 @@ func TestEachWeaknessIsOneRiskAndWhatIsUnseenIsSaid(t *testing.T) {
 		want      []Kind
 		unchecked string
 	}{
-		"safe":             {func(*Facts) {}, nil, "key is saved"},
-		"one global node":  {func(f *Facts) { f.Processes = f.Processes[1:] }, []Kind{SingleGlobal}, ""},
-		"a router is down": {func(f *Facts) { f.Processes[router].Answers = false }, []Kind{SingleRouter}, ""},
-		"own disk":         {func(f *Facts) { f.Processes[saver].Checkpoints.Survives = "nothing" }, []Kind{LocalCheckpoints}, ""},
-		"second disk":      {func(f *Facts) { f.Processes[saver].Checkpoints.Survives = "disk" }, []Kind{LocalCheckpoints}, ""},
-		"no checkpoints":   {func(f *Facts) { f.Processes[saver].Checkpoints = nil }, []Kind{NoCheckpoints}, ""},
-		"empty bucket":     {func(f *Facts) { f.Processes[saver].Checkpoints.Complete = 0 }, []Kind{NoCheckpoints}, ""},
-		"a node is down":   {func(f *Facts) { f.Processes[saver].Answers = false }, []Kind{NoCheckpoints}, "w1 in region iad"},
-		"no home":          {func(f *Facts) { f.Processes[edge].Home = "" }, []Kind{NoHome}, ""},
-		"closed path":      {func(f *Facts) { f.Processes[edge].ClosedPaths = []poolview.ClosedPath{{Region: "fra"}} }, []Kind{ClosedPath}, ""},
-		"old edge":         {func(f *Facts) { f.Processes[edge].Settings = nil }, nil, "e1"},
-		"key on the host":  {func(f *Facts) { f.Authority.Key = "ca-key.pem" }, []Kind{KeyOnHost}, ""},
-		"last year":        {func(f *Facts) { f.Now = f.Now.AddDate(0, 0, 2) }, []Kind{AuthorityExpires}, ""},
-		"expired":          {func(f *Facts) { f.Now = f.Now.AddDate(2, 0, 0) }, []Kind{AuthorityExpires}, ""},
-		"short-lived CA":   {func(f *Facts) { f.Authority.Expires = time.Time{} }, nil, ""},
-		"no certificate":   {func(f *Facts) { f.Authority = nil }, nil, "no certificate"},
-		"one node asked":   {func(f *Facts) { f.Partial = true }, nil, "only one node"},
-		"nobody answers":   {func(f *Facts) { f.Processes = nil }, nil, "none answers"},
+		"safe":              {func(*Facts) {}, nil, "key is saved"},
+		"one operator":      {func(f *Facts) { f.Operators = f.Operators[:1] }, []Kind{SingleOperator}, ""},
+		"operators unknown": {func(f *Facts) { f.Operators = nil }, nil, "number of operators"},
+		"one global node":   {func(f *Facts) { f.Processes = f.Processes[1:] }, []Kind{SingleGlobal}, ""},
+		"a router is down":  {func(f *Facts) { f.Processes[router].Answers = false }, []Kind{SingleRouter}, ""},
+		"own disk":          {func(f *Facts) { f.Processes[saver].Checkpoints.Survives = "nothing" }, []Kind{LocalCheckpoints}, ""},
+		"second disk":       {func(f *Facts) { f.Processes[saver].Checkpoints.Survives = "disk" }, []Kind{LocalCheckpoints}, ""},
+		"no checkpoints":    {func(f *Facts) { f.Processes[saver].Checkpoints = nil }, []Kind{NoCheckpoints}, ""},
+		"empty bucket":      {func(f *Facts) { f.Processes[saver].Checkpoints.Complete = 0 }, []Kind{NoCheckpoints}, ""},
+		"a node is down":    {func(f *Facts) { f.Processes[saver].Answers = false }, []Kind{NoCheckpoints}, "w1 in region iad"},
+		"no home":           {func(f *Facts) { f.Processes[edge].Home = "" }, []Kind{NoHome}, ""},
+		"closed path":       {func(f *Facts) { f.Processes[edge].ClosedPaths = []poolview.ClosedPath{{Region: "fra"}} }, []Kind{ClosedPath}, ""},
+		"old edge":          {func(f *Facts) { f.Processes[edge].Settings = nil }, nil, "e1"},
+		"key on the host":   {func(f *Facts) { f.Authority.Key = "ca-key.pem" }, []Kind{KeyOnHost}, ""},
+		"last year":         {func(f *Facts) { f.Now = f.Now.AddDate(0, 0, 2) }, []Kind{AuthorityExpires}, ""},
+		"expired":           {func(f *Facts) { f.Now = f.Now.AddDate(2, 0, 0) }, []Kind{AuthorityExpires}, ""},
+		"short-lived CA":    {func(f *Facts) { f.Authority.Expires = time.Time{} }, nil, ""},
+		"no certificate":    {func(f *Facts) { f.Authority = nil }, nil, "no certificate"},
+		"one node asked":    {func(f *Facts) { f.Partial = true }, nil, "only one node"},
+		"nobody answers":    {func(f *Facts) { f.Processes = nil }, nil, "none answers"},
 	} {
 		f := safeFleet()
 		c.change(&f)

@@ -30,7 +30,7 @@ func TestEachRiskEndsWithItsRemedy(t *testing.T) {
 	f.first.rewrite("authority/ca-key.pem", `(?s)-----BEGIN CERTIFICATE.*`, "") // as release 0.4 wrote it
 	node := f.addRegion("iad", 1)[0]
 	edge := f.add("edge", "--role", "edge")
-	all := f.awaitRisks(risk.AuthorityExpires, risk.KeyOnHost, risk.SingleGlobal, risk.SingleRouter, risk.LocalCheckpoints, risk.NoHome)
+	all := f.awaitRisks(risk.AuthorityExpires, risk.KeyOnHost, risk.SingleOperator, risk.SingleGlobal, risk.SingleRouter, risk.LocalCheckpoints, risk.NoHome)
 	t.Log(f.Operator.Observe(t, "", "status", "--risks"))
 	if out := f.Operator.Observe(t, "", "status"); !regexp.MustCompile(`The CA expires on .*status --risks`).MatchString(out) {
 		t.Errorf("status does not point to the risks:\n%s", out)
@@ -40,6 +40,7 @@ func TestEachRiskEndsWithItsRemedy(t *testing.T) {
 	for _, line := range slices.Concat(all[risk.KeyOnHost].Commands, all[risk.AuthorityExpires].Commands) {
 		f.shell(fill.Replace(line))
 	}
+	f.addOperator(all[risk.SingleOperator].Commands, "next")
 	second := f.newHost("second")
 	for _, kind := range []risk.Kind{risk.SingleGlobal, risk.SingleRouter} {
 		second.setUp(f.printed(f.shell(all[kind].Commands[0]), "join")...)
@@ -63,6 +64,19 @@ func TestEachRiskEndsWithItsRemedy(t *testing.T) {
 	}
 	f.Operator.Run(t, append(publish, "--address", "100.64.0.1")...)
 	f.awaitRisks(risk.LocalCheckpoints)
+}
+
+// addOperator follows the remedy for a single operator, on a machine with contexts of its own.
+func (f *fleet) addOperator(commands []string, authority string) {
+	f.t.Helper()
+	laptop := f.AddHost("laptop")
+	laptop.Home = laptop.Dir
+	run := func(h *harness.Host, line string) string {
+		return strings.TrimSpace(h.Run(f.t, strings.Fields(line)[1:]...).Out)
+	}
+	request := run(laptop, strings.Replace(commands[0], "NAME", "alice", 1))
+	run(laptop, run(f.Operator, strings.NewReplacer(" REQUEST", " "+request, " CA", " "+authority).Replace(commands[1])))
+	laptop.Observe(f.t, "Risks: ", strings.Fields(commands[2])[1:]...)
 }
 
 // awaitRisks waits until status exits with 0, sees all but the copies of the CA's key, and lists exactly some risks.
