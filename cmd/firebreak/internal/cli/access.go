@@ -230,11 +230,7 @@ Exits with 3 if there is no such reader.`,
 		Example: "  firebreak access revoke bob",
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
-			if err := useraccess.Revoke(c.Context(), e.client, args[0]); err != nil {
-				return err
-			}
-			e.note("if %s is also an operator, run: firebreak revoke operator/%[1]s", args[0])
-			return e.line("the read-only access of %s is revoked", args[0])()
+			return revokeReader(c.Context(), e, args[0])
 		},
 	}
 	e.addTargetFlags(c, aRouter|aNode)

@@ -84,7 +84,7 @@ var results = map[string][]any{
 	"region restore":     {regionrestore.Result{}},
 	"region start-over":  {startedOver{}},
 	"region reseed":      {reseed.Plan{}, reseed.Result{}},
-	"revoke":             {tokenadmin.Revoked{}},
+	"revoke":             {revokedOperator{}, revokedToken{}},
 	"route accept":       {decidedRoute{}},
 	"route list":         {routeview.List{}},
 	"route remove":       {decidedRoute{}},

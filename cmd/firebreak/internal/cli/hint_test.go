@@ -77,6 +77,7 @@ func promised() map[string][]string {
 		"reference/tables.md":           code("state addresses resources metadata passing weight tags routes home_only last_resort moved_to"),
 		"runbooks/authority-lost.md":    {"init --new-authority", "tls init"},
 		"runbooks/global-gone.md":       {"--authority"},
+		"runbooks/stolen-key.md":        {"revoke operator/", "firebreak events"},
 		"runbooks/region-gone.md":       {"region restore", "--node"},
 	}
 }

@@ -52,7 +52,7 @@ func TestHostsJoinAreReplacedAndLeave(t *testing.T) {
 	f.ends(exit.NotFound, "revoke ida/w2")
 	f.ends(exit.Failed, "leave g1", "last global node", "--force")
 
-	// The remedy of "name in use" works, also twice. The old host is refused.
+	// The remedy of "name in use" needs --force while the old host runs, and can be repeated. The old host is refused.
 	successor := f.newHost("region", "w3-new")
 	successor.name = "w3"
 	err := f.enroll(successor, f.does("token create --region iad").out)
@@ -60,7 +60,8 @@ func TestHostsJoinAreReplacedAndLeave(t *testing.T) {
 		t.Fatal("two hosts have joined as w3")
 	}
 	remedy := commandAfter(t, err.Error(), "a token from: ")
-	f.ends(0, remedy, "w3 is revoked")
+	f.ends(exit.Failed, remedy, "iad/w3 is running at "+f.hosts["w3"].grpc, "--force")
+	f.ends(0, remedy+" --force", "w3 is revoked")
 	f.check(f.enroll(successor, f.ends(0, remedy, "one host named w3").out))
 	got := f.sees(says("Revoked process still running: iad/w3", "permanently gone: "), "status")
 	f.ends(0, commandAfter(t, got.out, "permanently gone: "), "iad/w3 has left")
@@ -70,7 +71,7 @@ func TestHostsJoinAreReplacedAndLeave(t *testing.T) {
 	f.sees(says("m1"), "machine list --node "+w2)
 	f.ends(exit.Failed, "leave w1", "1 machines", "--allow-shrink")
 	f.ends(exit.Failed, "leave w1 --wait 1s", "is draining", "1 machines")
-	f.ends(0, "leave w1 --allow-shrink", "iad/w1 has left; 1 machines were removed with it", "token revoke", "still runs")
+	f.ends(0, "leave w1 --allow-shrink", "iad/w1 has left; 1 machines were removed with it", "to revoke it: firebreak revoke", "still runs")
 	f.ends(0, "leave w1", "iad/w1 has left")
 	f.ends(exit.Failed, "leave iad/w2", "last gateway")
 

@@ -44,6 +44,7 @@ func TestTokenCommandsRefuseBadInputAndRepeatNoSecret(t *testing.T) {
 		"token create --region iad --replace w1 --uses 2": "omit --uses",
 		"token revoke fb1_secretsecret":                   "truncated",
 		"token revoke secretsecretsecret more":            "neither a token nor a token id",
+		"revoke firebreak join fb1_secretsecret":          "truncated",
 		"revoke a/b/c/d":                                  "want NAME",
 	} {
 		if got := run(t, "", words(line, flags...)...); got.code != exit.Usage || !says(want)(got) || says("secretsecret")(got) {

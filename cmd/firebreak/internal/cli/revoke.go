@@ -1,63 +1,133 @@
 package cli
 
 import (
+	"context"
+	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/ops/access/tokenadmin"
+	"github.com/firebreak-dev/firebreak/internal/ops/access/useraccess"
+	"github.com/firebreak-dev/firebreak/internal/serve/join/token"
 )
+
+const revokeHelp = `Lock out a host, a colleague or a token. NAME is one of these:
+
+    a host       NAME, REGION/NAME, global/NAME, router/NAME or edge/NAME
+    an operator  NAME or operator/NAME
+    a reader     NAME, as in 'firebreak access list'
+    a token      its id from 'firebreak token list', or the token itself
+    a client     client/NAME, such as Prometheus
+
+If NAME fits several of them, the command changes nothing, and prints a command
+for each. If a region is named like a role, write region/REGION/NAME.
+
+A host can join again with a token, so also revoke its token if that is still
+active. Its machines stay listed until you run 'firebreak leave NAME' or replace
+the host. A reader can be invited again.
+
+For an operator or a token, the command lists the hosts and readers that it has
+admitted. They stay in the fleet, as do an operator's tokens and revocations.
+After a theft, follow docs/runbooks/stolen-key.md.
+
+Operators, clients and some processes have manually issued certificates. Their
+revocation is permanent: every certificate that is ever issued manually for that
+name is rejected. A bare NAME finds only an operator who has created a token or
+run 'firebreak status'. With a role, the command revokes even a name that the
+fleet has never seen, and says so.
+
+Within seconds, every process that can reach a global node closes its
+connections to the certificate's owner, and rejects the certificate from then
+on, even after a restart. A process with a manually issued certificate needs
+release 0.5 for that, as do its global nodes, and may take five minutes to
+notice the fleet's first issuing key. A Go proxy also needs catalog.Config.Cert
+instead of Config.TLS. Commands, psql and Prometheus do not check revocations.
+
+Exits with 1 if --force is needed, with 2 if NAME is ambiguous, and with 3 if
+NAME is unknown.`
 
 func revokeCommand(e *env) *cobra.Command {
 	var cfg tokenadmin.RevokeConfig
+	var hosts bool
 	c := e.withTargetFlags(&cobra.Command{
-		Use: "revoke NAME", Short: "Revoke a certificate, so that the fleet rejects it",
-		Long: `Revoke a certificate. Within seconds, every process that can reach a global node
-closes its connections to the certificate's owner. These processes reject the
-certificate from then on, even after they restart. A process with a manually
-issued certificate needs release 0.5 for that, as do its global nodes, and may
-take five minutes to notice the fleet's first issuing key. A Go proxy also needs
-catalog.Config.Cert instead of Config.TLS. Commands, psql and Prometheus do not
-check revocations.
-
-The revocations and tokens that a revoked operator has made stay valid.
-
-NAME is the name of a host that has joined. If several hosts have that name,
-write REGION/NAME, global/NAME, router/NAME or edge/NAME; if a region is named
-like a role, write region/REGION/NAME. The host can join again with a token, so
-also revoke its token if that is still active. Its machines stay listed until
-you run 'firebreak leave NAME' or replace the host.
-
-For a manually issued certificate, give the region or role too: operator/NAME,
-client/NAME (such as Prometheus), or a form above. The revocation is permanent:
-every certificate that is ever issued manually for that name is rejected.
-
-Exits with 1 if --force is needed, with 2 if NAME is ambiguous, and with 3 if
-NAME is unknown.`,
-		Annotations: jsonhelp.Section(revokeJSON),
-		Example: `  firebreak revoke iad/iad-3
-  firebreak revoke operator/alice`,
-		Args: cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
+		Use: "revoke NAME", Short: "Lock out a host, a colleague or a token",
+		Long:        revokeHelp,
+		Annotations: jsonhelp.Section(revokeJSON, revokedOperatorJSON, "For a token, only:"+tokenRevokeJSON),
+		Example: `  firebreak revoke iad-3
+  firebreak revoke operator/alice
+  firebreak revoke 3f9a1c0b77de --hosts`,
+		Args: oneNameOrToken, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
-			r, err := tokenadmin.Revoke(c.Context(), e.client, args[0], cfg)
-			if err != nil {
+			target, err := tokenadmin.FindTarget(c.Context(), e.client, strings.Join(args, " "))
+			switch {
+			case err != nil:
 				return err
+			case hosts && target.Kind != tokenadmin.KindToken:
+				return exit.Usagef("--hosts applies only to a token: omit it")
+			case cfg.HandMade && target.Kind != tokenadmin.KindCertificate:
+				return exit.Usagef("--hand-made applies only to a host: omit it")
+			case target.Kind == tokenadmin.KindToken:
+				return revokeToken(c.Context(), e, target.Name, hosts, cfg.Force)
+			case target.Kind == tokenadmin.KindReader:
+				return revokeReader(c.Context(), e, target.Name)
 			}
-			state := "is revoked"
-			if r.Already {
-				state = "was already revoked"
-			}
-			defer noteRemains(&e.printer, r)
-			return e.print(r, e.line("%s %s", r.Name, state))
+			return revokeCertificate(c.Context(), e, target, cfg)
 		},
 	}, aRouter|aNode)
+	c.Flags().BoolVar(&hosts, "hosts", false, "for a token: also revoke every host that has used it")
 	c.Flags().BoolVar(&cfg.HandMade, "hand-made", false,
 		"for a host that has joined: also permanently revoke the manually issued certificate that it had before")
 	c.Flags().BoolVar(&cfg.Force, "force", false,
 		"allow revoking a region's last gateway, the last router or global node, yourself, or an unknown process")
 	return c
+}
+
+// oneNameOrToken accepts a pasted line with a token, because the error about its words would repeat the secret.
+func oneNameOrToken(c *cobra.Command, args []string) error {
+	if strings.Contains(strings.Join(args, " "), token.Prefix) {
+		return nil
+	}
+	return cobra.ExactArgs(1)(c, args)
+}
+
+func revokeCertificate(ctx context.Context, e *env, target tokenadmin.Target, cfg tokenadmin.RevokeConfig) error {
+	r, err := tokenadmin.Revoke(ctx, e.client, target.Name, cfg)
+	if exit.Code(err) == exit.NotFound && len(target.Similar) > 0 {
+		return fmt.Errorf("%w\nDid you mean %s?", err, strings.Join(target.Similar, " or "))
+	} else if err != nil {
+		return err
+	}
+	if name, ok := strings.CutPrefix(r.Name, "operator/"); ok {
+		return traceOperator(ctx, e, r, name)
+	}
+	defer noteRemains(&e.printer, r)
+	return e.print(r, e.line("%s", revokedLine(r)))
+}
+
+func revokedLine(r tokenadmin.Revoked) string {
+	if r.Already {
+		return r.Name + " was already revoked"
+	}
+	return r.Name + " is revoked"
+}
+
+func revokeReader(ctx context.Context, e *env, name string) error {
+	if err := useraccess.Revoke(ctx, e.client, name); err != nil {
+		return err
+	}
+	self, err := e.client.Operator()
+	if err != nil {
+		return err
+	}
+	id := identity.ID{Fleet: self.ID().Fleet, Role: identity.Client, Name: name + identity.ReaderSuffix}
+	r := tokenadmin.Revoked{Name: "client/" + id.Name, Identity: id.String(), Known: true, Tokens: []string{}, Unaware: []string{}}
+	e.note("if %s is also an operator, run: firebreak revoke operator/%[1]s", name)
+	return e.print(r, e.line("the read-only access of %s is revoked", name))
 }
 
 // noteRemains says what is left to do after a revocation.
@@ -76,7 +146,7 @@ func noteRemains(p *printer, r tokenadmin.Revoked) {
 		which = "a token that this operator created"
 	}
 	for _, id := range r.Tokens {
-		p.note("%s is still valid; to revoke it: firebreak token revoke %s", which, id)
+		p.note("%s is still valid; to revoke it: firebreak revoke %s", which, id)
 	}
 	if len(r.Unaware) > 0 {
 		p.note("these processes may receive no revocations, and so still accept the certificate (see 'firebreak revoke --help'): %s",
@@ -86,7 +156,9 @@ func noteRemains(p *printer, r tokenadmin.Revoked) {
 		p.note("the revoked node's host still has the fleet's issuing key, which signs certificates. If the host was stolen, or its disk is not erased, " +
 			"replace the certificate authority: see 'firebreak authority --help'")
 	}
-	if r.Expected {
+	if id, _ := identity.Parse(r.Identity); r.Expected && id.Region != "" {
+		p.note("the fleet still expects the revoked node, and lists its machines; to remove both: firebreak leave %s --allow-shrink", r.Name)
+	} else if r.Expected {
 		p.note("the fleet still expects the revoked process to run; to remove it: firebreak leave %s", r.Name)
 	}
 }

@@ -50,7 +50,9 @@ default: give the group a new one before it expires.
 
 Use --replace NAME if a new host replaces an old one. The command revokes the
 hosts that have joined as NAME, and creates a token for that name only. The
-new host gets the DNS names of the old one, unless you give --dns-name.
+new host gets the DNS names of the old one, unless you give --dns-name. Without
+--force, it revokes nothing if the old host is running, if no router can tell
+that, or if it is an edge whose home is not --region.
 
 Certificates have only the DNS names that you grant. Use --dns-name for a name
 at which psql or Prometheus connect, also if it is the host's --address.
@@ -75,6 +77,7 @@ replace.`,
 				order.Home = order.Region
 				order.Region = ""
 			}
+			order.Note = e.note
 			t, err := tokenadmin.CreateToken(c.Context(), e.client, order)
 			if err != nil {
 				return err
@@ -94,7 +97,7 @@ replace.`,
 	f.StringSliceVar(&order.DNSNames, "dns-name", nil, "DNS `NAME` for the certificate of each host, such as sql.example.net or *.example.net (repeatable)")
 	f.StringVar(&order.Replace, "replace", "", "revoke the host of this name, and admit one host under that name")
 	f.BoolVar(&order.Force, "force", false,
-		"replace even the last gateway of a region, the last router or the last global node")
+		"replace even a running host, an edge of another home, or the last gateway, router or global node")
 	return c
 }
 
@@ -119,11 +122,11 @@ func roleOfToken(flag string, o tokenadmin.Order) (config.Role, error) {
 // describeToken says on standard error what a new token is good for.
 func describeToken(p *printer, t tokenadmin.Created) {
 	if t.NewRegion {
-		p.note("region %s is new; if that is a typo, run 'firebreak token revoke %s' and 'firebreak leave region/%[1]s'",
+		p.note("region %s is new; if that is a typo, run 'firebreak revoke %s' and 'firebreak leave region/%[1]s'",
 			t.Region, t.ID)
 	}
 	if t.UnknownHome {
-		p.note("warning: the fleet has no region %s; if that is a typo, run 'firebreak token revoke %s'", t.Home, t.ID)
+		p.note("warning: the fleet has no region %s; if that is a typo, run 'firebreak revoke %s'", t.Home, t.ID)
 	}
 	if t.Role == string(config.RoleEdge) && t.Home == "" {
 		p.note("warning: this token gives an edge no home, so a bad deploy in any region can fail its requests: add --region REGION")

@@ -49,14 +49,7 @@ Exits with 1 if --hosts needs --force, and with 3 if there is no such token.`,
 		// Further arguments are accepted, because the error about them would repeat a pasted token.
 		Args: cobra.MinimumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
-			text := strings.Join(args, " ")
-			switch {
-			case strings.Count(text, token.Prefix) > 1:
-				return exit.With(exit.Usage, errors.New("give one token at a time"))
-			case force && !hosts:
-				return exit.With(exit.Usage, errors.New("--force applies only to --hosts: omit it"))
-			}
-			return revokeToken(c.Context(), e, text, hosts, force)
+			return revokeToken(c.Context(), e, strings.Join(args, " "), hosts, force)
 		},
 	}, aRouter|aNode)
 	c.Flags().BoolVar(&hosts, "hosts", false, "also revoke every host that has used the token")
@@ -67,6 +60,12 @@ Exits with 1 if --hosts needs --force, and with 3 if there is no such token.`,
 
 // revokeToken revokes the token before it lists the hosts, so that none joins in between.
 func revokeToken(ctx context.Context, e *env, text string, hosts, force bool) error {
+	switch {
+	case strings.Count(text, token.Prefix) > 1:
+		return exit.With(exit.Usage, errors.New("give one token at a time"))
+	case force && !hosts:
+		return exit.With(exit.Usage, errors.New("for a token, --force applies only to --hosts: omit it"))
+	}
 	id, err := tokenadmin.RevokeToken(ctx, e.client, text)
 	if err != nil {
 		return err
@@ -105,7 +104,7 @@ func printRevokedToken(p *printer, t revokedToken) error {
 		p.note("and %d more: -o json lists all", more)
 	}
 	if !t.HostsRevoked {
-		p.note("to revoke these hosts too: firebreak token revoke %s --hosts", t.ID)
+		p.note("to revoke these hosts too: firebreak revoke %s --hosts", t.ID)
 		return err
 	}
 	p.note("the fleet still expects them, and lists their machines: 'firebreak leave NAME...' removes them")

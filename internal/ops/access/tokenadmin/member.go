@@ -21,11 +21,18 @@ type Member struct {
 	Expires time.Time // of its newest certificate
 	Revoked bool
 
+	Joined     time.Time
+	Unstarted  bool     // its process has never called a global node
+	AdmittedBy []string // the operators who created any token that it has used; empty from release 0.5
+
 	proof *issuerpb.Signed // of Revoked, unchecked
 }
 
 // HasJoined reports whether the issuer made the member's certificate.
 func (m Member) HasJoined() bool { return m.Host != "" }
+
+// isValid reports whether the member has a certificate that the fleet accepts.
+func (m Member) isValid(now time.Time) bool { return !m.Revoked && !m.Expires.Before(now) }
 
 // Members returns the members with a name, the oldest first. An empty name returns all.
 func Members(ctx context.Context, conn *client.Conn, name string) ([]Member, error) {
@@ -49,8 +56,11 @@ func listMembers(ctx context.Context, conn *client.Conn, request *issuerpb.ListM
 			if err != nil {
 				continue // a role of a later release
 			}
-			expires := time.UnixMilli(m.GetExpiresUnixMs())
-			all = append(all, Member{h, m.GetAddresses().GetGrpc(), m.GetToken(), expires, m.GetRevoked(), m.GetRevocation()})
+			all = append(all, Member{
+				Holder: h, Address: m.GetAddresses().GetGrpc(), Token: m.GetToken(), Expires: time.UnixMilli(m.GetExpiresUnixMs()),
+				Revoked: m.GetRevoked(), Joined: time.UnixMilli(m.GetJoinedUnixMs()), Unstarted: m.GetUnstarted(),
+				AdmittedBy: m.GetAdmittedBy(), proof: m.GetRevocation(),
+			})
 		}
 	}
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/home"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
-	"github.com/firebreak-dev/firebreak/internal/ops/inspect/statussurvey"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/token"
 	globalpb "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
@@ -67,11 +66,13 @@ type Order struct {
 	Uses    *uint32       // zero for no limit; nil means no limit for regions and edges, and 1 otherwise
 	Name    string        // the only name that may join; empty for any
 	Replace string        // a name whose holders are revoked; only that name may join, once
-	Force   bool          // replace even the last gateway, router or global node
+	Force   bool          // replace even a running host, an edge of another home, or the last gateway, router or global node
 
 	ShortLived bool // for the roles region and edge, without Replace
 
 	DNSNames []string // granted to each host; with Replace, none means those of the replaced host
+
+	Note func(format string, args ...any) // reports a wait; may be nil
 }
 
 func (o Order) request() *issuerpb.CreateTokenRequest {
@@ -125,6 +126,11 @@ func CreateToken(ctx context.Context, c *client.Client, o Order) (out Created, e
 	replaced := kind.Identity(o.Replace)
 	if err := replaced.Check(); o.Replace != "" && err != nil {
 		return out, exit.With(exit.Usage, fmt.Errorf("--replace: %w", err))
+	}
+	if o.Replace != "" && !o.Force {
+		if err := checkReplace(ctx, c, o, replaced); err != nil {
+			return out, err
+		}
 	}
 	err = c.AskIssuerBesides(ctx, o.Replace, func(ctx context.Context, conn *client.Conn) (err error) {
 		if o.Replace != "" && len(o.DNSNames) == 0 {
@@ -188,23 +194,6 @@ func (o Order) checkMade(conn *client.Conn, operator *identity.Source, made toke
 func isPlainToken(text string) bool {
 	t, err := token.Parse(text)
 	return err == nil && t.Text() == text
-}
-
-// revokeReplaced revokes the hosts that have joined with an identity, and returns their number.
-func revokeReplaced(
-	ctx context.Context, conn *client.Conn, operator *identity.Source, id identity.ID, force bool,
-) (int, error) {
-	members, err := Members(ctx, conn, id.Name)
-	if err != nil {
-		return 0, err
-	}
-	members = slices.DeleteFunc(members, func(m Member) bool { return m.ID != id })
-	if len(members) == 0 {
-		return 0, exit.With(exit.NotFound, fmt.Errorf("no host has joined as %s, so the name is free: leave out --replace. "+
-			"If a manually issued certificate has that name, first run 'firebreak revoke %[1]s'", statussurvey.Path(id)))
-	}
-	holders := unrevoked(members)
-	return len(holders), revoke(ctx, conn, operator, holders, &issuerpb.RevokeRequest{Force: force})
 }
 
 func isNewRegion(ctx context.Context, conn *client.Conn, region string) (bool, error) {
