@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/cmdflag"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/ops/data/fileimport"
@@ -27,6 +28,19 @@ because another worker owns the row. Even with --max-refused 0, an import can
 therefore stop partway; the rows that it has already written stay.
 
 Exits with 1 if some rows were rejected, or if the import stopped early.`
+
+const datesHelp = `
+DATE and TIMESTAMP columns accept ISO 8601 (2026-01-31, 2026-01-31T14:30:00Z)
+and Unix times. Any other value, such as 04/03/2026 or Excel's 46085, rejects
+the file before anything is written. With --dates, such values are converted to
+ISO 8601, or kept. Years need four digits, and Excel's numbers count from 1900.
+`
+
+// addDatesFlag adds the flag that the imports of text have.
+func addDatesFlag(c *cobra.Command, im *fileimport.Importer) {
+	c.Flags().Var(&im.Dates, "dates", "how to read dates that are not ISO 8601: dmy, mdy, ymd, excel, or keep to store them as they are")
+	cmdflag.Offer(c, "dates", fileimport.DateForms()...)
+}
 
 func importCommand(e *env) *cobra.Command {
 	c := &cobra.Command{Use: "import", Short: "Import rows from a file into tables of a region node", Args: cobra.NoArgs,
@@ -129,7 +143,7 @@ the empty text. x'00ff' is a blob. 'firebreak sql -o csv' uses the same format.
 
 An ambiguous file (1.200 may mean 1200) is rejected before anything is written.
 The error names the flag that resolves it.
-` + importHelp,
+` + datesHelp + importHelp,
 		Annotations: jsonhelp.Section(importJSON),
 		Args:        cobra.ExactArgs(1),
 		Example:     `  firebreak import csv --node iad/iad-1 --table parts parts.csv`,
@@ -154,6 +168,7 @@ The error names the flag that resolves it.
 	c.Flags().StringVar(&decimal, "decimal", "", "decimal mark of numbers, . or , (default: detected)")
 	c.Flags().BoolVar(&literal, "literal-quotes", false,
 		"treat quotes as ordinary characters, as 'sqlite3 -tabs' writes them (default: detected)")
+	addDatesFlag(c, &im)
 	return c
 }
 
@@ -184,7 +199,7 @@ Keys are column names. A missing column keeps its value, or gets its default.
 Values are encoded as in docs/reference/cli.md, such as {"blob":"hex"}. Other
 objects and lists are stored as their JSON text; true and false are 1 and 0.
 Text in a numeric column must be a number without a comma.
-` + importHelp,
+` + datesHelp + importHelp,
 		Annotations: jsonhelp.Section(importJSON),
 		Args:        cobra.ExactArgs(1),
 		Example:     `  firebreak import ndjson --node iad/iad-1 --table parts parts.ndjson`,
@@ -193,6 +208,7 @@ Text in a numeric column must be a number without a comma.
 		},
 	})
 	c.Flags().StringVar(&table, "table", "", "table that receives the rows; required")
+	addDatesFlag(c, &im)
 	return c
 }
 

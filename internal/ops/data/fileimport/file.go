@@ -68,7 +68,7 @@ func (im *Importer) file(ctx context.Context, f File, open func(*io.SectionReade
 		if err != nil {
 			return exit.With(exit.Usage, fmt.Errorf("nothing was written: %s: %w", f.Path, err))
 		}
-		return im.load(ctx, t, src)
+		return im.load(ctx, t, datedSource{src, t, im.Dates})
 	})
 }
 

@@ -16,7 +16,7 @@ import (
 type target struct {
 	*fleettest.Database
 	t   *testing.T
-	cfg fileimport.Importer // DryRun and MaxRefused
+	cfg fileimport.Importer // DryRun, MaxRefused and Dates
 }
 
 func startTarget(t *testing.T) target {
@@ -31,6 +31,11 @@ func (n target) dryRun() target {
 
 func (n target) maxRefused(rows int64) target {
 	n.cfg.MaxRefused = rows
+	return n
+}
+
+func (n target) dates(form fileimport.Dates) target {
+	n.cfg.Dates = form
 	return n
 }
 

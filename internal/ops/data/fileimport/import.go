@@ -21,6 +21,7 @@ type Importer struct {
 	Client     *client.Client
 	DryRun     bool  // read and check everything, write nothing
 	MaxRefused int64 // an import ends after more refused rows than this
+	Dates      Dates // applies to text files
 
 	Note func(format string, args ...any)  // gets refused rows, progress and advice; required
 	Done func(Result, time.Duration) error // called after each table, also after a failed one; required

@@ -23,6 +23,12 @@ type Table struct {
 
 func (t Table) kind(column string) kind { return kindOf(t.Types[strings.ToLower(column)]) }
 
+// holdsDates reports whether a column is declared as DATE, DATETIME or TIMESTAMP.
+func (t Table) holdsDates(column string) bool {
+	declared := strings.ToUpper(t.Types[strings.ToLower(column)])
+	return strings.HasPrefix(declared, "DATE") || strings.HasPrefix(declared, "TIMESTAMP")
+}
+
 // Unknown returns the error that a column does not exist or cannot be written.
 func (t Table) Unknown(column string) error {
 	for _, c := range t.Computed {
