@@ -172,7 +172,10 @@ func (h *handler) query(w http.ResponseWriter, r *http.Request) {
 			_ = out.Add("", "row", append(sqlvalue.AppendAPIRow(b, sqlvalue.FromRow(row)), '}'))
 		}
 		if end := resp.GetEnd(); end != nil {
-			b, err := json.Marshal(map[string]any{"end": queryEnd{end.GetRows(), end.GetSatisfied(), end.GetNotices(), covered{coverage.FromProtos(end.GetCoverage()), end.GetComplete()}}})
+			b, err := json.Marshal(map[string]any{"end": queryEnd{
+				Rows: end.GetRows(), Satisfied: end.GetSatisfied(), Notices: end.GetNotices(), Warnings: h.queryWarnings(r.Context(), req, end),
+				covered: covered{coverage.FromProtos(end.GetCoverage()), end.GetComplete()},
+			}})
 			if err != nil {
 				return err
 			}
@@ -187,6 +190,7 @@ type queryEnd struct {
 	Rows      uint64   `json:"rows"`
 	Satisfied bool     `json:"satisfied"`
 	Notices   []string `json:"notices,omitempty"`
+	Warnings  []string `json:"warnings,omitempty"`
 	covered
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/lab/plainsqlite"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/coveragetable"
 	"github.com/firebreak-dev/firebreak/internal/testkit/sqltest"
 	"github.com/firebreak-dev/firebreak/router/internal/mergedfetch"
 	"github.com/firebreak-dev/firebreak/router/plan"
@@ -98,6 +99,9 @@ func (f *testFleet) run(s sqltest.Statement) (out sqltest.Result, in mergedfetch
 	})
 	slices.Sort(f.asked)
 	if err != nil || !in.Answered {
+		return out, in, err
+	}
+	if err := coveragetable.Fill(in.Tables, in.Coverage, 0, sp); err != nil {
 		return out, in, err
 	}
 	result, err := f.fetcher.Engine.Run(context.Background(), mergedsql.Statement{SQL: s.SQL, Args: s.Args, Tables: in.Tables}, sp)

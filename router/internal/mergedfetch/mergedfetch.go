@@ -20,6 +20,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/mergedsql"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/coveragetable"
 	"github.com/firebreak-dev/firebreak/router/plan"
 )
 
@@ -47,12 +48,15 @@ type Answer struct {
 
 // Input is what a statement runs on.
 type Input struct {
-	Answered  bool // false if regions are missing and none has answered; there are no tables then
-	Tables    []mergedsql.Table
-	Coverage  []coverage.Part // of the regions that the statement concerns
-	Named     bool            // the statement names all of its regions, so no unknown region can matter
+	Answered  bool              // false if regions are missing and none has answered; there are no tables then
+	Tables    []mergedsql.Table // the table of coverage has no rows yet: see [coveragetable.Fill]
+	Coverage  []coverage.Part   // of the regions that the statement concerns
+	Named     bool              // the statement names all of its regions, so no unknown region can matter
 	Notices   []string
 	NewestEnd time.Time
+
+	// The statement reads only the table of coverage, so a missing region takes no row from its result.
+	OnlyCoverage bool
 }
 
 // Fetcher fetches the input of statements. Safe for concurrent use.
@@ -87,6 +91,8 @@ func (f *Fetcher) Fetch(ctx context.Context, q Query) (Input, error) {
 		in.Coverage = append(in.Coverage, r.answer.Part)
 	}
 	switch {
+	case s.onlyCoverage():
+		in.OnlyCoverage = true
 	case len(answered) == 0 && coverage.Covered(in.Coverage) < len(in.Coverage):
 		return in, nil
 	case s.invalid != nil && len(silent) > 0:
@@ -103,6 +109,9 @@ func (f *Fetcher) Fetch(ctx context.Context, q Query) (Input, error) {
 	in.Named, in.Notices = s.checkNames()
 	for i, t := range s.tables {
 		in.Tables = append(in.Tables, withRows(t, answered))
+		if t.Name == coveragetable.Name {
+			continue
+		}
 		in.Notices = append(in.Notices, differences(t, slices.DeleteFunc(slices.Clone(answered), func(r *region) bool {
 			return !slices.ContainsFunc(r.scans, func(s mergedsql.Scan) bool { return s.Table == i })
 		}))...)

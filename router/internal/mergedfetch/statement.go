@@ -93,7 +93,7 @@ func (s *statement) fetch(ctx context.Context) error {
 			s.newestEnd = reply.answer.NewestEnd
 		}
 		if s.receive(reply.region, reply.answer) || ended {
-			if !slices.EqualFunc(s.united, unite(s.regions), sameTable) {
+			if !slices.EqualFunc(s.united, s.unite(), sameTable) {
 				if err := s.plan(ctx); err != nil {
 					return err
 				}
@@ -109,7 +109,7 @@ func (s *statement) fetch(ctx context.Context) error {
 
 // plan finds the scans. It returns only errors that no other definition can cure.
 func (s *statement) plan(ctx context.Context) error {
-	s.united = unite(s.regions)
+	s.united = s.unite()
 	s.tables = nil
 	s.scans, s.invalid = s.fetcher.Engine.Scans(ctx, mergedsql.Statement{SQL: s.SQL, Args: s.Args, Tables: s.united})
 	if s.invalid != nil {
@@ -128,6 +128,9 @@ func (s *statement) plan(ctx context.Context) error {
 			}
 		}
 		s.tables = append(s.tables, t)
+	}
+	if !s.onlyCoverage() { // the other tables alone decide which regions are asked
+		s.scans = slices.DeleteFunc(s.scans, s.readsCoverage)
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite/mergedsql"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/coveragetable"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlvalue"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -23,7 +24,7 @@ import (
 )
 
 // queryMerged fetches the rows that the statement needs, and runs it once. ctx limits the wait for the regions.
-func (e *Executor) queryMerged(ctx, caller context.Context, req *routerv1.QueryRequest, p plan.Plan, policy plan.Policy, u *queryResult) (mergedfetch.Input, error) {
+func (e *Executor) queryMerged(ctx, caller context.Context, req *routerv1.QueryRequest, p plan.Plan, policy plan.Policy, u *queryResult) error {
 	args := sqlvalue.FromRow(&clusterv1.Row{Values: req.GetArgs()})
 	in, err := e.fetcher.Fetch(ctx, mergedfetch.Query{
 		SQL: req.GetSql(), Args: args, Scope: p, Policy: policy,
@@ -38,16 +39,25 @@ func (e *Executor) queryMerged(ctx, caller context.Context, req *routerv1.QueryR
 		},
 	})
 	if err != nil {
-		return in, statementStatus(req, err)
+		return statementStatus(req, err)
 	}
-	u.parts = in.Coverage
-	u.newestEnd = in.NewestEnd
+	u.parts = e.recheck(req, in.Coverage, in.NewestEnd)
+	u.notices = in.Notices
+	if in.Named {
+		u.listAge = 0
+	}
 	u.message().Merged = true
 	if !in.Answered {
-		return in, nil
+		return nil
+	}
+	if err := coveragetable.Fill(in.Tables, u.parts, u.listAge, u.spool); err != nil {
+		return statementStatus(req, err)
+	}
+	if in.OnlyCoverage {
+		u.parts = nil
 	}
 	maxRows := int(min(req.GetMaxRows(), math.MaxInt32))
-	return in, e.runStatement(caller, req, mergedsql.Statement{SQL: req.GetSql(), Args: args, Tables: in.Tables, MaxRows: maxRows}, u)
+	return e.runStatement(caller, req, mergedsql.Statement{SQL: req.GetSql(), Args: args, Tables: in.Tables, MaxRows: maxRows}, u)
 }
 
 // newPrune returns mergedfetch.Query.Prune for one statement. If the directory has an app nowhere, it

@@ -88,7 +88,7 @@ func statementError(message string, scope postgres.Scope) error {
 		return sqlstate.UnknownColumn.Errorf("%s", message).WithHint("* leaves out the column 'region'. In a subquery, write SELECT region, *.")
 	case message == "no such column: region":
 		return sqlstate.UnknownColumn.Errorf("%s", message).
-			WithHint("The router adds the column 'region' only after the regions have answered. To use it in a statement, connect to the database 'merged'. Or choose regions with SET firebreak.regions.")
+			WithHint("The router adds the column 'region' only after the regions have answered. To use it in a statement, connect to the database 'merged'. Or choose regions with SET LOCAL firebreak.regions in a transaction.")
 	case message == "no such table: rows":
 		return sqlstate.UnknownTable.Errorf("%s", message).WithHint("Only the SELECT in the setting firebreak.reduce can read the table 'rows'.")
 	}
@@ -128,6 +128,9 @@ func (a *postgresAnswer) add(m *routerv1.QueryResponse) error {
 	return nil
 }
 
+const acceptPartial = "To accept a partial answer, run: BEGIN; SET LOCAL firebreak.partial = on; your SELECT; COMMIT. " +
+	"Without LOCAL, a connection pool passes the setting on to other clients."
+
 // incomplete returns the error for an answer that does not cover all regions. If that is allowed,
 // it only warns.
 func (a *postgresAnswer) incomplete(scope postgres.Scope) error {
@@ -141,17 +144,21 @@ func (a *postgresAnswer) incomplete(scope postgres.Scope) error {
 		}
 	}
 	slices.Sort(missing)
-	text, hint := "the answer is partial: it does not cover "+strings.Join(missing, ", "), "To accept a partial answer, run SET firebreak.partial = on."
+	text := "the answer is partial: it does not cover " + strings.Join(missing, ", ")
 	switch {
 	case len(missing) == 0:
-		text, hint = "the answer may be partial: no global node has confirmed the list of regions", "Try again, or SET firebreak.partial = on."
+		text = "the answer may be partial: no global node has confirmed the list of regions"
 	case !a.answered:
 		return sqlstate.Partial.Errorf("no region has answered: %s", strings.Join(missing, ", ")).
 			WithHint("If the regions are up, the SELECT is too slow or its result too large: add a WHERE or a LIMIT.")
 	}
 	if !scope.Partial {
-		return sqlstate.Partial.Errorf("%s", text).WithHint("%s", hint)
+		return sqlstate.Partial.Errorf("%s", text).WithHint(acceptPartial)
 	}
-	a.out.Warn(sqlstate.Warning.Errorf("%s", text))
+	warning := sqlstate.Warning.Errorf("%s", text)
+	if scope.PartialForSession { // behind a pooler, another client may have set it
+		warning = warning.WithHint("firebreak.partial is on for the whole session. RESET firebreak.partial ends that. If clients share connections, use SET LOCAL.")
+	}
+	a.out.Warn(warning)
 	return nil
 }

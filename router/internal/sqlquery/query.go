@@ -72,38 +72,39 @@ func (e *Executor) Query(caller context.Context, req *routerv1.QueryRequest, sen
 	if err != nil {
 		return err
 	}
-	u := &queryResult{querySender: querySender{deliver: send}, spool: e.cfg.Statements.Spool(), reduces: req.GetReduce() != ""}
+	u := &queryResult{querySender: querySender{deliver: send}, spool: e.cfg.Statements.Spool(), reduces: req.GetReduce() != "", listAge: listAge}
 	defer u.spool.Close()
 	if ownquery.Marked(caller) {
 		u.spool = spool.InMemory() // the router's own queries must work when users have filled the space
 	}
-	end := &routerv1.QueryEnd{}
 	if req.GetMerged() {
-		var in mergedfetch.Input
-		in, err = e.queryMerged(ctx, caller, req, p, policy, u)
-		end.Notices = in.Notices
-		if in.Named {
-			listAge = 0
-		}
+		err = e.queryMerged(ctx, caller, req, p, policy, u)
 	} else {
 		err = e.queryEach(ctx, caller, req, p, policy, u)
+		u.parts = e.recheck(req, u.parts, u.newestEnd)
 	}
 	if err != nil {
 		return err
 	}
-	parts := u.parts
-	if _, byApp := req.GetWhere().(*routerv1.QueryRequest_App); byApp {
-		for i, part := range parts {
-			if st, ok := e.cfg.Directory.AppStatus(part.Region, fleet.App(req.GetApp())); ok {
-				parts[i] = st.Cover(part)
-			}
-		}
-		parts = plan.RecheckPruned(parts, u.newestEnd, e.cfg.Now().Time())
+	return u.end(&routerv1.QueryEnd{
+		Complete:  coverage.Complete(u.parts, u.listAge),
+		Satisfied: policy.Satisfied(u.parts) || len(u.parts) == 0 && req.GetMerged(),
+		Coverage:  coverage.Protos(u.parts),
+		Notices:   u.notices,
+	})
+}
+
+// recheck adds to the coverage of a query by app what the directory says after the regions have answered.
+func (e *Executor) recheck(req *routerv1.QueryRequest, parts []coverage.Part, newestEnd time.Time) []coverage.Part {
+	if _, byApp := req.GetWhere().(*routerv1.QueryRequest_App); !byApp {
+		return parts
 	}
-	end.Complete = coverage.Complete(parts, listAge)
-	end.Satisfied = policy.Satisfied(parts) || len(parts) == 0 && req.GetMerged()
-	end.Coverage = coverage.Protos(parts)
-	return u.end(end)
+	for i, part := range parts {
+		if st, ok := e.cfg.Directory.AppStatus(part.Region, fleet.App(req.GetApp())); ok {
+			parts[i] = st.Cover(part)
+		}
+	}
+	return plan.RecheckPruned(parts, newestEnd, e.cfg.Now().Time())
 }
 
 // queryEach runs the statement in each region, and then the reduce statement, if there is one. ctx limits
@@ -238,6 +239,8 @@ type queryResult struct {
 	spool     *spool.Spool
 	reduces   bool
 	parts     []coverage.Part
+	listAge   time.Duration // of the list of regions on which the answer rests
+	notices   []string
 	columns   []string
 	kept      []mergedsql.Part // the rows of all regions, only if there is a reduce statement
 	newestEnd time.Time

@@ -9,6 +9,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/coveragetable"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgrewrite"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgvalue"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
@@ -41,11 +42,17 @@ func regionColumn(columns []pgvalue.Column) pgvalue.Column {
 	return pgvalue.Column{Name: "region", Type: pgvalue.Text}
 }
 
-// addRegionColumns gives each table the hidden column that it has in mergedDatabase.
-func addRegionColumns(tables pgrewrite.Schema) {
-	for name, columns := range tables {
+// mergedTables returns the tables of mergedDatabase: the regions' tables, each with its hidden
+// column, and the table of coverage.
+func mergedTables(own pgrewrite.Schema) pgrewrite.Schema {
+	tables := pgrewrite.Schema{}
+	for _, c := range coveragetable.Columns() {
+		tables[coveragetable.Name] = append(tables[coveragetable.Name], pgvalue.Column{Name: c.Name, Type: pgvalue.OfColumn(c.Type)})
+	}
+	for name, columns := range own {
 		tables[name] = append(columns, regionColumn(columns))
 	}
+	return tables
 }
 
 // lacksTable reports whether a name after FROM or JOIN is neither a known table, a function nor

@@ -33,6 +33,21 @@ func TestMergedDatabaseAddsNoColumn(t *testing.T) {
 	}
 }
 
+func TestTheNamesOfComputedColumnsAreAliases(t *testing.T) {
+	node, router := serveVMs(t)
+	for _, mode := range []string{prepared, untyped, simple} {
+		c := router.connect(mode, "dbname=merged")
+		c.want("[false 4] [true 1]", "SELECT id = 1, count(*) FROM vms GROUP BY 1 ORDER BY count DESC")
+		c.want("[5 5]", `SELECT "count", s.max FROM (SELECT count(*), max(id) FROM vms) AS s WHERE count > $1`, 1)
+		c.want("[6]", "WITH w AS (SELECT sum(1) FROM vms) SELECT sum + 1 FROM w")
+		c.want("[1] [5]", "SELECT max(id) FROM vms UNION SELECT min(id) FROM vms ORDER BY max")
+		c.want("[1]", "SELECT id FROM (SELECT id::text FROM vms WHERE id = 1) s WHERE typeof(id) = 'text'")
+		c.want("[5 5 2]", `SELECT "count", "count(id)", "1+1" FROM (SELECT count(*), count(id), 1+1 FROM vms) AS s`)
+		c.wantColumns("count", "SELECT count(*) FROM vms ORDER BY count")
+	}
+	node.want("[false 4] [true 1]", "SELECT id = 1, count(*) FROM vms GROUP BY 1 ORDER BY count DESC")
+}
+
 func TestMergedSessionKeepsNoScopeForTheNextClient(t *testing.T) {
 	p := serveRouter(t)
 	c := p.connect("dbname=merged")

@@ -164,5 +164,8 @@ func (s *settings) timeout() time.Duration {
 }
 
 func (s *settings) scope() Scope {
-	return Scope{Regions: splitList(s.get(settingRegions)), App: s.get(settingApp), Partial: s.get(settingPartial) == "on", Merged: s.merged}
+	return Scope{
+		Regions: splitList(s.get(settingRegions)), App: s.get(settingApp), Merged: s.merged,
+		Partial: s.get(settingPartial) == "on", PartialForSession: s.setForSession(settingPartial),
+	}
 }

@@ -161,7 +161,11 @@ func (s *session) schema(ctx context.Context, tokens []pgrewrite.Token) (pgrewri
 	if s.tables.regions != s.settings.get(settingRegions) || time.Since(s.tables.read) >= tablesAge {
 		err = s.readTables(ctx, Scope{Any: true})
 	}
-	if err == nil && s.settings.merged && lacksTable(s.tables.schema, tokens) {
+	switch {
+	case !s.settings.merged:
+	case err != nil && !lacksTable(mergedTables(nil), tokens): // the table of coverage needs no region
+		return mergedTables(nil), nil
+	case err == nil && lacksTable(s.tables.schema, tokens):
 		err = s.readTables(ctx, Scope{Partial: true})
 	}
 	return s.tables.schema, err
@@ -187,7 +191,7 @@ func (s *session) readTables(ctx context.Context, scope Scope) error {
 		}
 	}
 	if s.settings.merged {
-		addRegionColumns(schema)
+		schema = mergedTables(schema)
 	}
 	s.tables = tables{schema, regions, time.Now()}
 	return nil

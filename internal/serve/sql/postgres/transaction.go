@@ -143,7 +143,7 @@ func (s *session) endImplicit(ctx context.Context) error {
 		return nil
 	}
 	if s.transaction.unusedLocal {
-		s.warn(sqlstate.NoTransaction.Errorf("SET LOCAL has no effect outside of a transaction").WithHint("Send BEGIN first, or use SET."))
+		s.warn(sqlstate.NoTransaction.Errorf("SET LOCAL has no effect outside of a transaction").WithHint("Send BEGIN first, or send SET LOCAL and your statement in one query."))
 	}
 	return s.commit(ctx)
 }

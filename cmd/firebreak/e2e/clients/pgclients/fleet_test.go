@@ -152,5 +152,7 @@ func TestClients(t *testing.T) {
 		t.Run("tools", w.toolsWhileDead)
 		t.Run("psql", w.psqlWhileDead)
 		t.Run("grafana", w.grafanaWhileDead)
+		t.Run("pgbouncer", w.poolerWhileDead)
+		t.Run("warnings", w.warningsWhileDead)
 	})
 }

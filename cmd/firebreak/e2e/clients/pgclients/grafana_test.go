@@ -161,6 +161,12 @@ func shown(rows [][]any, err error) string {
 	if err != nil {
 		return regexp.MustCompile(`.*\bsyd\b.*`).ReplaceAllString(err.Error(), "syd is missing")
 	}
+	if len(rows) > 0 && strings.HasSuffix(format(rows[:1]), "|detail") { // it has the words of the operating system
+		rows[0] = []any{strings.TrimSuffix(format(rows[:1]), "|detail")}
+		for i := 1; i < len(rows); i++ {
+			rows[i] = rows[i][:len(rows[i])-1]
+		}
+	}
 	for _, row := range rows {
 		for i, v := range row {
 			if text, ok := v.(string); ok && strings.Trim(text, "0123456789.") == "" {
@@ -168,7 +174,8 @@ func shown(rows [][]any, err error) string {
 			}
 		}
 	}
-	return regexp.MustCompile(`\b\d{13}\b`).ReplaceAllString(format(rows), "TIME")
+	text := regexp.MustCompile(`unreachable|timeout`).ReplaceAllString(format(rows), "DOWN")
+	return regexp.MustCompile(`\b\d{13}\b`).ReplaceAllString(text, "TIME")
 }
 
 // publish starts machines. Their ids begin with the name of their app.
@@ -182,7 +189,10 @@ func (w *world) publish(t *testing.T, region fleet.Region, health map[string]reg
 	harness.Check(t, err)
 }
 
-const healths = "passing|warning|failing, "
+const (
+	healths = "passing|warning|failing, "
+	totals  = "passing|warning|failing|missing regions, "
+)
 
 func (w *world) grafanaWhileAlive(t *testing.T) {
 	const unknown, passing, warning, failing = 0, 1, 2, 3
@@ -193,14 +203,15 @@ func (w *world) grafanaWhileAlive(t *testing.T) {
 		shows(t, query, dashboard(t, nil), map[string]string{
 			"region":              "region, ams, iad, syd",
 			"app":                 "app, api, db, web",
-			"Machines by health":  healths + "6|1|1",
+			"Regions":             "region|state, ams|live, iad|live, syd|live",
+			"Machines by health":  totals + "6|1|1|none",
 			"Machines by app":     "app|" + healths + "web|4|0|1, db|1|1|0, api|1|0|0",
 			"Machines by region":  "region|" + healths + "ams|3|0|0, iad|2|1|1, syd|1|0|0",
 			"Apps in each region": "app|region|" + healths + "web|iad|1|0|1, api|iad|1|0|0, db|ams|1|0|0, db|iad|0|1|0, web|ams|2|0|0, web|syd|1|0|0",
 			"Failing machines":    "app|region|worker|id|time, web|iad|iad-1|web-4|TIME",
 		})
 		none := dashboard(t, map[string]string{"region": "syd", "app": "db"})["Machines by health"]
-		shows(t, query, map[string]string{"none": none}, map[string]string{"none": healths + "0|0|0"})
+		shows(t, query, map[string]string{"none": none}, map[string]string{"none": totals + "0|0|0|none"})
 		editor(t, query)
 	})
 }
@@ -221,16 +232,28 @@ func editor(t *testing.T, query source) {
 	}
 }
 
-// A dead region fails every panel, until the reader selects the other regions.
+// With its defaults, every panel shows the live regions and names the dead one.
 func (w *world) grafanaWhileDead(t *testing.T) {
 	w.eachSource(t, func(t *testing.T, query source) {
-		all, want := dashboard(t, nil), map[string]string{}
-		for name := range all {
-			want[name] = "syd is missing"
+		want := map[string]string{
+			"region":              "region, ams, iad, syd",
+			"app":                 "app, api, db, web",
+			"Regions":             "region|state, syd|DOWN, ams|live, iad|live",
+			"Machines by health":  totals + "5|1|1|syd",
+			"Machines by app":     "app|" + healths + "(missing: syd)|null|null|null, web|3|0|1, db|1|1|0, api|1|0|0",
+			"Machines by region":  "region|" + healths + "ams|3|0|0, iad|2|1|1, syd (DOWN)|null|null|null",
+			"Apps in each region": "app|region|" + healths + "(DOWN)|syd|null|null|null, web|iad|1|0|1, api|iad|1|0|0, db|ams|1|0|0, db|iad|0|1|0, web|ams|2|0|0",
+			"Failing machines":    "app|region|worker|id|time, (DOWN)|syd|null|null|null, web|iad|iad-1|web-4|TIME",
 		}
-		want["region"], want["app"] = "region, ams, iad", "app, api, db, web"
-		shows(t, query, all, want)
-		want["Machines by health"] = healths + "4|1|1"
+		shows(t, query, dashboard(t, nil), want)
+
+		// The connection that the panels have used accepts no partial answer. The table of coverage is never partial.
+		prints(t, "syd is missing", shown(query("SELECT count(*) FROM fleet_current")))
+		prints(t, "region, syd", shown(query("SELECT region FROM fleet_coverage WHERE NOT covered")))
+		prints(t, "region|state, syd|DOWN", shown(query(dashboard(t, map[string]string{"region": "syd"})["Regions"])))
+
+		want["Regions"] = "region|state, ams|live, iad|live"
+		want["Machines by health"] = totals + "4|1|1|none"
 		want["Machines by app"] = "app|" + healths + "web|3|0|1, db|1|1|0"
 		want["Machines by region"] = "region|" + healths + "ams|3|0|0, iad|1|1|1"
 		want["Apps in each region"] = "app|region|" + healths + "web|iad|1|0|1, db|ams|1|0|0, db|iad|0|1|0, web|ams|2|0|0"

@@ -123,26 +123,33 @@ func TestEveryInterfaceAnswersLikeOneDatabase(t *testing.T) {
 	t.Run("without a region", w.withoutNRT)
 }
 
+// copyBinary sends a plain COPY, and then those that DuckDB's extension for PostgreSQL writes.
 func (w *mergedWorld) copyBinary(t *testing.T) {
 	conn, err := pgconn.Connect(t.Context(), w.url)
 	harness.Check(t, err)
 	defer conn.Close(t.Context())
-	var out bytes.Buffer
-	_, err = conn.CopyTo(t.Context(), &out, "COPY (SELECT count(*) FROM vms) TO STDOUT (FORMAT binary)")
-	harness.Check(t, err)
 	const (
 		header = "PGCOPY\n\xff\r\n\x00" + "\x00\x00\x00\x00\x00\x00\x00\x00"
 		row    = "\x00\x01" + "\x00\x00\x00\x08" + "\x00\x00\x00\x00\x00\x00\x01\x2c" // one value of eight bytes: 300
 	)
-	if want := header + row + "\xff\xff"; out.String() != want {
-		t.Errorf("got %q, want %q", out.String(), want)
+	for _, sql := range []string{
+		"COPY (SELECT count(*) FROM vms) TO STDOUT (FORMAT binary)",
+		`COPY (SELECT "count" FROM (SELECT count(*) FROM vms) AS __unnamed_subquery ) TO STDOUT (FORMAT "binary");`,
+		`COPY (SELECT "count(*)+0" FROM (SELECT count(*)+0 FROM vms) AS __unnamed_subquery ) TO STDOUT (FORMAT "binary");`,
+		`COPY (SELECT count(*) FROM "public"."vms" WHERE ("id" > 'a' COLLATE "C")) TO STDOUT (FORMAT "binary");`,
+	} {
+		var out bytes.Buffer
+		_, err = conn.CopyTo(t.Context(), &out, sql)
+		if want := header + row + "\xff\xff"; err != nil || out.String() != want {
+			t.Errorf("%s\ngot %q, %v; want %q", sql, out.String(), err, want)
+		}
 	}
 }
 
 func (w *mergedWorld) withoutNRT(t *testing.T) {
 	const count = "SELECT count(*) FROM vms"
 	session{"error", w.url, count, `^ERROR:  58000: [^\n]*nrt`}.check(t)
-	session{"warning", w.url, "SET firebreak.partial = on;" + count, `^SET\nWARNING: [^\n]*nrt[^\n]*\n206\n$`}.check(t)
+	session{"warning", w.url, "SET firebreak.partial = on;" + count, `^SET\nWARNING: [^\n]*nrt[^\n]*\nHINT: [^\n]*whole session[^\n]*\n206\n$`}.check(t)
 	session{"other regions", w.url, count + " WHERE region IN ('ams', 'iad')", `^206\n$`}.check(t)
 	if r := w.command(t, "", "query", count); r.Code != exit.Partial || !strings.Contains(r.Out, "206") || !strings.Contains(r.Err, "nrt") {
 		t.Error(r)

@@ -25,5 +25,5 @@ func TestSQLGuideWorksAsPasted(t *testing.T) {
 	}}})
 	cmd := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", text)
 	cmd.Dir, cmd.Env = dir, append(patient(t, dir), "XDG_STATE_HOME="+dir, "FIREBREAK_DEV=", "LC_ALL=C")
-	run(t, cmd, "| fleet_machines ", "| machines", "\nno answer without iad\n", "WARNING: ")
+	run(t, cmd, "| fleet_machines ", "| machines", "\nno answer without iad\n", "WARNING: ", "| live")
 }

@@ -49,17 +49,18 @@ func TranslateMerged(ts []Token, schema Schema, declared ...pgvalue.Type) (*Stat
 }
 
 func newStatement(ts []Token, schema Schema, declared []pgvalue.Type, merged bool) (*Statement, error) {
-	ts = likeAsGlob(ts)
-	t, err := parse(ts)
+	x, err := translated(likeAsGlob(ts), schema, declared, merged)
 	if err != nil {
 		return nil, err
 	}
-	x := newTranslation(newTyper(t, schema, declared, merged))
-	if err := x.translate(); err != nil {
+	if ts = x.withAliases(); len(ts) > len(x.ts) { // again, so that the aliases get their types
+		x, err = translated(ts, schema, declared, merged)
+	}
+	if err != nil {
 		return nil, err
 	}
 	s := &Statement{SQL: x.render(span{0, len(ts)}), Params: x.params, types: x.typer, names: x.columnNames(), bound: x.bound}
-	if at, table := t.find(span{0, len(ts)}, "RETURNING"), t.target(); at >= 0 && table >= 0 {
+	if at, table := x.find(span{0, len(ts)}, "RETURNING"), x.target(); at >= 0 && table >= 0 {
 		s.Returning = "SELECT " + x.render(span{at + 1, len(ts)}) + " FROM " + x.render(span{table, table + 1})
 	}
 	if x.tooLarge {
@@ -67,6 +68,15 @@ func newStatement(ts []Token, schema Schema, declared []pgvalue.Type, merged boo
 	}
 	x.dropAnalysis()
 	return s, nil
+}
+
+func translated(ts []Token, schema Schema, declared []pgvalue.Type, merged bool) (*translation, error) {
+	t, err := parse(ts)
+	if err != nil {
+		return nil, err
+	}
+	x := newTranslation(newTyper(t, schema, declared, merged))
+	return x, x.translate()
 }
 
 // Bind returns the argument for the parameter $n, given its value and the type with which it came.
@@ -186,12 +196,16 @@ func (x *translation) token(i int) error {
 		x.replace(x.match[i+1], ")")
 	case x.name(i) == "public" && x.at(i+1).Is(".") && !x.at(i-1).Is("."):
 		x.remove(span{i, i + 2})
+	case x.is(i-1, "COLLATE") && (x.name(i) == "c" || x.name(i) == "posix"):
+		x.replace(i, "BINARY")
 	case t.Kind == sqltext.Name && t.Text[0] == '"':
-		// SQLite would take an unknown name in double quotes for a string.
-		x.replace(i, "`"+strings.ReplaceAll(t.Ident(), "`", "``")+"`")
+		x.replace(i, Backquote(t.Ident()))
 	}
 	return nil
 }
+
+// Backquote quotes a name so that it stays a name. SQLite takes an unknown name in double quotes for a string.
+func Backquote(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }
 
 // checkPlace refuses text in a condition or in arithmetic, where SQLite would read it as 0.
 func (x *translation) checkPlace(value span) error {
