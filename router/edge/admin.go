@@ -16,7 +16,7 @@ const maxScrapers = 256
 // AdminConfig returns what the admin port serves.
 func (e *Edge) AdminConfig() adminport.Config {
 	return adminport.Config{
-		Listen: e.cfg.Admin, Ready: e.Ready, Alarms: e.remarks, Registry: e.cfg.Registry, Logger: e.cfg.Logger,
+		Listen: e.cfg.Admin, Ready: e.serves, Alarms: e.remarks, Registry: e.cfg.Registry, Logger: e.cfg.Logger,
 	}
 }
 

@@ -145,6 +145,7 @@ type Edge struct {
 	node       io.Closer        // the connection to the region node; nil for none
 
 	lag      proxyLag
+	absence  proxyAbsence
 	refusals refusalAges
 	settings settingsReport // owned by report
 }
@@ -328,6 +329,7 @@ func (e *Edge) Run(ctx context.Context) error {
 		start(e.poolSocket.Run)
 	}
 	g.Go(func() error { return e.lag.run(ctx, e.alive) })
+	g.Go(func() error { return e.absence.run(ctx, e.proxyFinder()) })
 	if err := g.Wait(); err != nil {
 		return fmt.Errorf("edge: %w", err)
 	}

@@ -3,12 +3,14 @@ package edge
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
+	"github.com/firebreak-dev/firebreak/router/edge/poolstream"
 )
 
 // Ready returns why the edge cannot serve its proxy yet, or nil. An edge that has lost its
@@ -26,6 +28,10 @@ func (e *Edge) Ready() error {
 	}
 	return err
 }
+
+// serves is what /readyz answers. A balancer must avoid a proxy that hangs. A slow reload does not count:
+// the proxy serves meanwhile, and all edges would drop out together.
+func (e *Edge) serves() error { return errors.Join(e.Ready(), e.pools.Hung()) }
 
 // alive returns once the proxy has taken or refused all that the catalog shows. DNS has
 // nothing to wait for: it answers from the catalog.
@@ -69,7 +75,7 @@ func (e *Edge) xdsLoaded(ctx context.Context) error {
 
 // alarms returns what needs a person.
 func (e *Edge) alarms() (out alarm.Findings) {
-	out = append(out, e.templates.Alarms()...)
+	out = append(e.absence.alarms(), e.templates.Alarms()...)
 	if e.xds != nil {
 		out = append(out, e.xds.Alarms()...)
 	}
@@ -93,6 +99,9 @@ func (e *Edge) remarks() (lines []string) {
 	} else if e.catalog.HomeUnready() {
 		lines = append(lines, "No ready node of the home region "+e.cfg.Home+" answers, so the edge takes its machines from a router, if it has one. "+
 			"If the region has a ready node, check that this host reaches its gRPC port (TCP 7401 by default).")
+	}
+	if age := e.lag.age(); age >= poolstream.HungAfter {
+		lines = append(lines, "The proxy has taken no change for "+age.Round(time.Second).String()+", so it may use outdated machines.")
 	}
 	return append(lines, e.allAlarms().Texts()...)
 }

@@ -14,9 +14,6 @@ import (
 const (
 	// MaxDeaths is how many deaths in ten minutes make a node flap.
 	MaxDeaths = 3
-	// MaxClockGap is how far a clock may be from those of the fleet. The nodes of a region compare
-	// their clocks more closely themselves.
-	MaxClockGap = 5 * time.Second
 
 	maxListed = 16 // callers, and peers with deaths, in the facts of one process
 )
@@ -61,63 +58,12 @@ func (f *finder) flappersOf(witness Process, nodes []Process) map[string]uint32 
 	return map[string]uint32{witness.Name: seen[lost[0]]}
 }
 
-// addClocks adds an alarm for each process whose clock is far from the fleet's.
-func (f *finder) addClocks() {
-	reference := f.fleetClock()
-	for _, p := range f.Processes {
-		gap := p.Report.ClockAhead - reference
-		saysSo := slices.ContainsFunc(p.Report.Alarms, func(a Finding) bool { return a.Kind == Clock })
-		if !p.Answers || p.Report.Facts == nil || gap.Abs() <= MaxClockGap || saysSo {
-			continue
-		}
-		direction := "ahead of"
-		if gap < 0 {
-			direction = "behind"
-		}
-		f.add(alarmAt(p, ClockApart, Args{"gap": gap.Abs().Round(time.Second).String(), "direction": direction}), 0)
-	}
-}
-
-// fleetClock returns how far most clocks are ahead of the observer's. A region has one vote
-// however large it is, and edges have none.
-func (f *finder) fleetClock() time.Duration {
-	var votes []time.Duration
-	for name, processes := range f.clusters { // in any order
-		var clocks []time.Duration
-		for _, p := range processes {
-			if p.Answers && p.Report.Facts != nil {
-				clocks = append(clocks, p.Report.ClockAhead)
-			}
-		}
-		switch {
-		case name == RoleGlobal || name == RoleRouter:
-			votes = append(votes, clocks...)
-		case name != RoleEdge && len(clocks) > 0:
-			votes = append(votes, median(clocks))
-		}
-	}
-	return median(votes)
-}
-
-// median returns the middle value. Of two it takes the one nearer to zero.
-func median(all []time.Duration) time.Duration {
-	if len(all) == 0 {
-		return 0
-	}
-	slices.Sort(all)
-	low, high := all[(len(all)-1)/2], all[len(all)/2]
-	if low.Abs() < high.Abs() {
-		return low
-	}
-	return high
-}
-
 // addCallers adds an alarm for each certificate that calls the fleet and expires soon, unless its
 // owner is a process that says so itself.
 func (f *finder) addCallers() {
 	newest, added := map[string]*clusterv1.Caller{}, map[string]int{}
 	for _, p := range f.Processes {
-		if p.Quiet > CountWindow { // the certificate may have been renewed since
+		if p.Quiet > CountWindow || f.clock.rejectsValid(p) { // the certificate may have been renewed since, or be valid
 			continue
 		}
 		callers := p.Report.Facts.GetCallers()
@@ -144,7 +90,7 @@ func (f *finder) addCallers() {
 			continue
 		}
 		verb := "expires"
-		if f.Now.UnixMilli() > c.GetNotAfterUnixMs() {
+		if f.clock.now.UnixMilli() > c.GetNotAfterUnixMs() {
 			verb = "expired"
 		}
 		f.add(alarmAt(Process{Role: "caller", Name: key}, CallerExpires, Args{"verb": verb, "date": date(c.GetNotAfterUnixMs())}), 0)

@@ -34,6 +34,12 @@ func (f *finder) addContact(p Process) {
 	switch {
 	case p.Role == RoleRegion:
 		args["worker"] = p.Name
+		if f.isSilent(p.Region) {
+			args["silent"] = p.Region
+		} else {
+			args["backup"] = p.Name
+			args["answering"] = p.Region
+		}
 	case p.Name != p.Address:
 		args[p.Role] = p.Name
 	case f.Observer.Role == RoleRouter:
@@ -198,7 +204,7 @@ func (f *finder) addGlobal() {
 	down, age := f.downOf(all)
 	allClosed := !slices.ContainsFunc(all, func(p Process) bool { return p.Reach != Closed })
 	if len(all) == 0 || len(down) < len(all) || followed && !allClosed {
-		f.addNodesDown(all, "")
+		f.addNodesDown(all, Args{})
 		return
 	}
 	t := New(GlobalDown, down, Args{"observer": f.observerName()})
@@ -207,18 +213,21 @@ func (f *finder) addGlobal() {
 }
 
 // addNodesDown adds one alarm for all nodes of a cluster that are down, if there are several.
-// stale is their region if its answers are stale, and else empty.
-func (f *finder) addNodesDown(all []Process, stale string) {
+// It adds to args, which says what the loss means for their region.
+func (f *finder) addNodesDown(all []Process, args Args) {
 	down, age := f.downOf(all)
-	needsPerson := stale != "" || slices.ContainsFunc(all, func(p Process) bool { return f.isDown(p) && !f.willExpire(p) })
+	needsPerson := args["stale"] != "" || slices.ContainsFunc(all, func(p Process) bool { return f.isDown(p) && !f.willExpire(p) })
 	if len(down) < 2 || !needsPerson {
 		return
 	}
-	state := "down"
+	args["state"] = "down"
 	if slices.ContainsFunc(all, func(p Process) bool { return f.contactCause(p) == NodeQuiet }) {
-		state = "down or cut off"
+		args["state"] = "down or cut off"
 	}
-	t := New(NodesDown, down, Args{"state": state, "stale": stale, "down": strconv.Itoa(len(down)), "all": strconv.Itoa(len(all)), "region": all[0].Region})
+	args["down"] = strconv.Itoa(len(down))
+	args["all"] = strconv.Itoa(len(all))
+	args["region"] = all[0].Region
+	t := New(NodesDown, down, args)
 	t.ID, t.Role, t.Region = nodesDownID(all[0].cluster()), all[0].Role, all[0].Region
 	f.add(t, age)
 }

@@ -12,6 +12,7 @@
 //     needs an answer, or a peer that is in contact with the process.
 //   - No alarm clears by getting worse: a process's last report stays while it does not answer.
 //   - One cause is one line. Alarms that follow from another one are its effects, at most 50.
+//   - The first line is the most severe, and among those the worst for traffic. Its title names cause and place.
 //   - No suggested command has a flag that skips a guard. The guard's error names that flag.
 //     The exception is leave for a dead worker, whose step states the guard's condition.
 //
@@ -32,7 +33,8 @@
 // A fact becomes an alarm at these limits:
 //
 //   - An fsync takes 2 s ([MaxFsync]).
-//   - A clock is over 5 s ([MaxClockGap]) from the median of the regions, global nodes and routers.
+//   - A clock is over 5 s ([MaxClockGap]) from the median of the hosts. A host has one vote, and an
+//     edge has none. Certificates are judged by that median, so a wrong clock is not shown as their expiry.
 //     The nodes of a region also compare their clocks more closely.
 //   - A certificate expires within 14 days, or within a third of its validity if that is shorter.
 //   - An automatic renewal is late by a fifth of the certificate's validity, or by an hour if that

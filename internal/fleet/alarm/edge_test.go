@@ -49,9 +49,9 @@ func TestAHungProxyFollowsOnlyAHoldOfAChangeThatItHas(t *testing.T) {
 		router := routerWith(alarm.NewFinding(alarm.MachinesHeld, args))
 		return findAfter(nil, router, brokenEdge("p1", ""), brokenEdge("p10", ""), brokenEdge("p", ""))
 	}
-	wantRoots(t, find(), "Changes held: r1", "Proxy hangs: p")
+	wantRoots(t, find(), "Changes held: web in ams", "Proxy hangs: p")
 	args["home"] = "ams"
-	wantRoots(t, find(), "Changes held: r1")
+	wantRoots(t, find(), "Changes held: web in ams")
 }
 
 func TestAStarvedRouterBlamesNoProxy(t *testing.T) {

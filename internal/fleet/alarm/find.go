@@ -27,6 +27,7 @@ func clip(text string) string {
 // finder collects the alarms of one call of Find.
 type finder struct {
 	Fleet
+	clock     fleetClock
 	before    map[string]Alarm     // by ID
 	clusters  map[string][]Process // by cluster
 	witnesses map[string]witnesses // by cluster
@@ -40,6 +41,7 @@ type finder struct {
 func Find(fleet Fleet, before []Alarm) []Alarm {
 	fleet.Processes = slices.DeleteFunc(slices.Clone(fleet.Processes), func(p Process) bool { return p.Peers == Expired })
 	f := &finder{Fleet: fleet, before: map[string]Alarm{}, clusters: map[string][]Process{}, witnesses: map[string]witnesses{}, findings: map[string]int{}, index: map[string]int{}}
+	f.clock = fleetClockOf(fleet)
 	for _, t := range before {
 		f.before[t.ID] = t
 	}
@@ -124,8 +126,8 @@ func alarmAt(p Process, cause Cause, args Args) Alarm {
 // certificate has expired.
 func (f *finder) addReport(p Process) {
 	if !p.Answers {
-		if p.CertificateEnds > 0 && f.Now.UnixMilli() > p.CertificateEnds {
-			f.add(alarmAt(p, CertificateExpired, expiryArgs(p.Report.Facts.GetCertificate(), p.CertificateEnds)), f.Now.Sub(time.UnixMilli(p.CertificateEnds)))
+		if p.CertificateEnds > 0 && f.clock.now.UnixMilli() > p.CertificateEnds {
+			f.add(alarmAt(p, CertificateExpired, expiryArgs(p.Report.Facts.GetCertificate(), p.CertificateEnds)), f.clock.now.Sub(time.UnixMilli(p.CertificateEnds)))
 		}
 		return
 	}
@@ -137,7 +139,8 @@ func (f *finder) addReport(p Process) {
 	if p.Report.NoGlobal {
 		f.add(alarmAt(p, NoGlobal, nil), 0)
 	}
-	for i, a := range p.Report.Alarms[:min(len(p.Report.Alarms), MaxFindings, maxClusterFindings-f.findings[p.cluster()])] {
+	findings := f.clock.findingsOf(p)
+	for i, a := range findings[:min(len(findings), MaxFindings, maxClusterFindings-f.findings[p.cluster()])] {
 		t := fromFinding(p, a)
 		if f.has(t.ID) {
 			t.ID += ":" + strconv.Itoa(i)
@@ -178,9 +181,10 @@ func (f *finder) keepStale(before []Alarm) {
 	}
 	for _, t := range before {
 		p, ok := silent[t.place()]
-		isOver := t.Kind == Flapping || t.Kind == Restarts && p.Quiet > CountWindow // its peers still count deaths
-		isOwn := strings.HasPrefix(t.ID, p.id(""))                                  // otherwise it concerns several processes
-		if ok && isOwn && t.ID != p.contactID() && !isOver && !slices.Contains(needContact, t.Kind) {
+		isOver := t.Kind == Flapping || t.Kind == Restarts && p.Quiet > CountWindow  // its peers still count deaths
+		isOwn := strings.HasPrefix(t.ID, p.id(""))                                   // otherwise it concerns several processes
+		isFalse := t.Cause == CertificateExpired && f.clock.rejectsValid(f.Observer) // addReport has added it if it is true
+		if ok && isOwn && t.ID != p.contactID() && !isOver && !isFalse && !slices.Contains(needContact, t.Kind) {
 			t.Stale, t.Follows = true, ""
 			f.add(t, 0)
 		}

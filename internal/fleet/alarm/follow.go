@@ -20,6 +20,9 @@ func (f *finder) link() {
 			here[t.place()+string(t.Kind)] = append(here[t.place()+string(t.Kind)], i)
 			near[t.cluster()+string(t.Kind)] = append(near[t.cluster()+string(t.Kind)], i)
 		}
+		if t.Cause == ClockRejects { // it has the effects of an expired certificate
+			here[t.place()+string(Certificate)] = append(here[t.place()+string(Certificate)], i)
+		}
 	}
 	for i, t := range f.out {
 		r := t.row()
@@ -37,6 +40,7 @@ func (f *finder) link() {
 			}
 		}
 	}
+	f.blameClocks()
 	f.blameHolds()
 	f.blameExpiredPeers()
 	f.blameGlobal()
@@ -49,7 +53,9 @@ func (f *finder) link() {
 }
 
 // explainsSilence reports whether an alarm is still the cause when its process does not answer.
-func (a Alarm) explainsSilence() bool { return a.Kind == Reseed || a.Kind == Restarts }
+func (a Alarm) explainsSilence() bool {
+	return a.Kind == Reseed || a.Kind == Restarts || a.Cause == ClockRejects
+}
 
 func (a Alarm) place() string { return a.Role + ":" + a.Where[0] + ":" }
 
@@ -143,7 +149,7 @@ func (f *finder) blameGlobal() {
 }
 
 // blameObserver makes the silence of others follow from the observer's own alarm, if it is
-// starved or its certificate has expired.
+// starved, its certificate has expired, or its clock makes it reject others.
 func (f *finder) blameObserver() {
 	doubtful := func(t Alarm) bool {
 		return t.Follows == "" && (slices.Contains(timeoutKinds, t.Kind) || t.Cause == ClockApart && t.Role == RoleEdge)
@@ -154,6 +160,9 @@ func (f *finder) blameObserver() {
 	causes := []string{f.Observer.id(string(Starved))}
 	if i, ok := f.expiryOf(f.Observer); ok {
 		causes = append(causes, f.out[i].ID)
+	}
+	if f.clock.rejectsValid(f.Observer) {
+		causes = append(causes, f.Observer.id(string(ClockApart)))
 	}
 	for i, t := range f.out {
 		if doubtful(t) {

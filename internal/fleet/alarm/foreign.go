@@ -11,7 +11,8 @@ import (
 func foreignAlarm(p Process, a Finding) Alarm {
 	a.Text = clip(a.Text)
 	t := Alarm{Kind: a.Kind, Where: []string{p.Path()}, Role: p.Role, Region: p.Region, Text: a.Text, What: a.Text, Steps: []Step{}, Commands: []string{}}
-	t.Severity, t.Title = t.row().Severity, title(t.Heading(), t.Where)
+	t.Severity = t.row().Severity
+	t.Title = t.title()
 	t.ID = p.id(string(a.Kind) + ":" + WithoutDigits(a.Text))
 	if p.Role != RoleEdge { // any client can report, so its text is never offered as a command
 		t.Commands = append(t.Commands, Commands(a.Text)...)

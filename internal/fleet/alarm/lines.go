@@ -1,16 +1,13 @@
 package alarm
 
-import (
-	"cmp"
-	"slices"
-)
+import "fmt"
 
 const (
 	maxAlike   = 3  // more lines of one cause become one
 	maxEffects = 50 // of one line; the most severe are kept
 )
 
-// Lines arranges the result of Find for a person: the roots with their effects, the most severe
+// Lines arranges the result of Find for a person: the roots with their effects, the worst
 // first. Alarms that say the same of several places are one line.
 func Lines(all []Alarm) []Alarm {
 	effects := map[string][]Alarm{}
@@ -28,7 +25,7 @@ func Lines(all []Alarm) []Alarm {
 	lines := foldAlike(mergeEqual(roots))
 	for i := range lines {
 		t := &lines[i]
-		t.Effects = bySeverity(mergeEqual(t.Effects))
+		t.Effects = worstFirst(mergeEqual(t.Effects))
 		t.Effects = t.Effects[:min(len(t.Effects), maxEffects)]
 		for j, e := range t.Effects {
 			t.Effects[j].Follows = t.ID
@@ -37,14 +34,7 @@ func Lines(all []Alarm) []Alarm {
 			}
 		}
 	}
-	return append([]Alarm{}, bySeverity(lines)...)
-}
-
-func (s Severity) rank() int { return slices.Index(severities, s) }
-
-func bySeverity(all []Alarm) []Alarm {
-	slices.SortStableFunc(all, func(a, b Alarm) int { return cmp.Compare(a.Severity.rank(), b.Severity.rank()) })
-	return all
+	return append([]Alarm{}, worstFirst(lines)...)
 }
 
 // groups returns the alarms grouped by a key, in the order of each group's first.
@@ -96,6 +86,9 @@ func foldAlike(all []Alarm) (out []Alarm) {
 		line := join(group)
 		line.Text = "At " + JoinNames(group[0].Where) + ": " + line.Text
 		line.setSteps(line.Steps)
+		if line.row().About != "" {
+			line.Title = fmt.Sprintf("%s, and %d more", group[0].Title, len(group)-1)
+		}
 		for _, t := range group[1:] {
 			t.Effects = nil
 			line.Effects = append(line.Effects, t)
@@ -122,7 +115,7 @@ func join(group []Alarm) Alarm {
 		line.Effects = append(line.Effects, t.Effects...)
 		line.SinceMS, line.AgeMS, line.Stale = min(line.SinceMS, t.SinceMS), max(line.AgeMS, t.AgeMS), line.Stale && t.Stale
 	}
-	line.Title = title(line.Heading(), line.Where)
+	line.Title = line.title()
 	return line
 }
 

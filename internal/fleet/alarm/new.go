@@ -8,12 +8,23 @@ func New(cause Cause, where []string, args Args) Alarm {
 	if !ok {
 		panic("alarm: no row for " + cause)
 	}
-	t := Alarm{Kind: r.Kind, Cause: cause, Severity: r.Severity, Where: where, Args: args, Title: title(r.Title, where), Text: args.sentences(r.Text)}
+	t := Alarm{Kind: r.Kind, Cause: cause, Severity: r.Severity, Where: where, Args: args, Text: args.sentences(r.Text)}
+	t.Title = t.title()
 	t.setSteps(args.steps(r.Steps))
 	return t
 }
 
-func title(heading string, where []string) string { return heading + ": " + JoinNames(where) }
+// title returns the heading, and what the alarm is about: by default, its places.
+func (a Alarm) title() string {
+	about := JoinNames(a.Where)
+	if template := rows[a.Cause].About; template != "" {
+		args := Args{"where": about, "region": a.Args["region"], "route": a.Args["route"], "apps": Abbreviate(a.Apps())}
+		if text, ok := args.fill(template); ok {
+			about = text
+		}
+	}
+	return a.Heading() + ": " + about
+}
 
 // setSteps sets the remedy, and the fields that repeat it as text.
 func (a *Alarm) setSteps(steps []Step) {

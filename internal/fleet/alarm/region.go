@@ -16,10 +16,8 @@ func (f *finder) addRegion(r Region) {
 	cause := f.regionCause(r, runs)
 	switch {
 	case !runs, cause == RegionHostsGone, slices.Contains(replacingCauses, cause): // the region's alarm covers its nodes
-	case r.Stale != "":
-		f.addNodesDown(nodes, r.Name)
 	default:
-		f.addNodesDown(nodes, "")
+		f.addNodesDown(nodes, f.lossArgs(r, nodes))
 	}
 	if r.LostTables {
 		t := New(RegionLostTables, []string{place}, Args{"region": r.Name})
@@ -45,6 +43,23 @@ func (f *finder) addRegion(r Region) {
 		age = r.Quiet // the last report may be from hosts that ended long ago
 	}
 	f.add(t, age)
+}
+
+// lossArgs says what the loss of several nodes means for their region.
+func (f *finder) lossArgs(r Region, nodes []Process) Args {
+	switch {
+	case f.isSilent(r.Name):
+		outage := f.regionArgs(r, nodes)
+		return Args{"silent": r.Name, "others": outage["others"], "drain": outage["drain"]}
+	case r.Stale != "":
+		return Args{"answering": r.Name, "stale": r.Name}
+	}
+	return Args{"answering": r.Name}
+}
+
+// isSilent reports whether the observer has asked the gateways of a region in vain.
+func (f *finder) isSilent(region string) bool {
+	return slices.ContainsFunc(f.Regions, func(r Region) bool { return r.Name == region && r.Asked && !r.Answers })
 }
 
 // regionCause returns what the facts show of a region, or "" if it is covered. runs says whether

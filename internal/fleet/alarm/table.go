@@ -38,6 +38,7 @@ type Row struct {
 	Severity Severity
 	Alert    string   // the Prometheus alert that fires for it; empty means FirebreakNeedsAttention
 	Title    string   // a few words, without arguments; the places follow it
+	About    string   // follows the title in place of the places; it may use {apps}, {region}, {route} and {where}
 	Text     []string // sentences: what is wrong, and what that hurts
 	Steps    []Step   // the remedy; steps that destroy something come last
 	Subject  []string // arguments that tell two alarms of this cause at one place apart

@@ -39,15 +39,20 @@ const (
 	EdgeRevoked    Cause = "edge-revoked"
 	ProxyGone      Cause = "proxy-gone"
 	ClockApart     Cause = "clock-apart"
+	ClockRejects   Cause = "clock-rejects"
 	CallerExpires  Cause = "caller-expires"
 	NoRoster       Cause = "no-roster"
 	Starved        Cause = "starved"
 )
 
-// downText says what the loss of a process hurts. Of the arguments worker, global, router and edge,
-// one has the name of the process.
+// mayKeepTraffic replaces the sentence about backups while no gateway of a region answers.
+const mayKeepTraffic = "Routers cannot learn from {silent} which of its nodes are down, so their machines may go on getting traffic, unless edges probe them."
+
+// downText says what the loss of a process hurts. Of the arguments worker, global and router, one has the
+// name of the process. A worker also has backup or silent, depending on whether its region answers.
 var downText = []string{
-	"The machines of worker {worker} get traffic only if no other machine is available.",
+	"The machines of worker {backup} get traffic only if no other machine is available.",
+	"Routers cannot learn from {silent} that worker {worker} is down, so its machines may go on getting traffic, unless edges probe them.",
 	"Global node {global} neither receives reports from regions nor serves routers.",
 	"Edges that used router {router} switch to another router, if they know one.",
 }
@@ -78,6 +83,13 @@ func downRow(cause Cause, title, first, remedy string, more ...Step) Row {
 	}
 }
 
+const clockIsApart = "The host's clock is {gap} {direction} the rest of the fleet."
+
+var correctClock = []Step{
+	{Text: "Only {tied} of the hosts have the other time, so first compare the output of 'date' with a clock that you trust."},
+	{Text: "Correct the host's clock."},
+}
+
 // gossipFollows are the alarms that keep a node from its peers.
 var gossipFollows = []Kind{Certificate, Switches, Flapping}
 
@@ -91,7 +103,7 @@ var contactRows = []Row{
 		"Stop the process. To keep its host in the fleet, join the host again with a new token."),
 	{
 		Cause: HostVanished, Kind: NodeSilent, Severity: Notice, Title: "Short-lived host not answering",
-		Text:        []string{"The host's node does not answer. Its machines get traffic only if no other machine is available.", "This alarm clears when the host expires, usually after a minute."},
+		Text:        []string{"The host's node does not answer.", "Its machines in {answering} get traffic only if no other machine is available.", mayKeepTraffic, "This alarm clears when the host expires, usually after a minute."},
 		Steps:       []Step{{Text: "If the host should still be running, check its network and its node's log."}},
 		FollowsHere: []Kind{Certificate, Restarts, Flapping}, FollowsNear: []Kind{Reseed},
 	},
@@ -108,10 +120,14 @@ var contactRows = []Row{
 	{
 		Cause: NodesDown, Kind: NodeSilent, Severity: Warning, Alert: "FirebreakNodeDown", Title: "Several nodes down",
 		Text: []string{
-			"{down} of {all} nodes are {state}.", "Their machines in {region} get traffic only if no other machine is available.",
+			"{down} of {all} nodes are {state}.", "Their machines in {answering} get traffic only if no other machine is available.",
 			"In {stale}, no gateway (a node that answers routers) has up-to-date data, so answers about the region are marked as stale.",
+			mayKeepTraffic, "Not affected: {others}.",
 		},
-		Steps:       []Step{{Text: "Start the nodes. If they are running, check the network between their hosts."}},
+		Steps: []Step{
+			{Text: "Start the nodes. If they are running, check the network between their hosts."},
+			{Text: "If their machines are down too, move the region's traffic to other regions, until you undrain it", Command: drainStep.Command},
+		},
 		FollowsNear: []Kind{Reseed},
 	},
 	{
@@ -207,8 +223,13 @@ var contactRows = []Row{
 	},
 	{
 		Cause: ClockApart, Kind: Clock, Severity: Warning, Title: "Wrong clock",
-		Text:  []string{"The host's clock is {gap} {direction} the rest of the fleet.", "Times in answers are wrong, and valid certificates may be rejected."},
-		Steps: []Step{{Text: "Correct the host's clock."}},
+		Text:  []string{clockIsApart, "Times in answers are wrong, and valid certificates may be rejected."},
+		Steps: correctClock,
+	},
+	{
+		Cause: ClockRejects, Kind: Clock, Severity: Critical, Title: "Wrong clock", Becomes: ClockApart,
+		Text:  []string{clockIsApart, "So the host takes valid certificates for expired or not yet valid, and rejects new connections."},
+		Steps: correctClock,
 	},
 	{
 		Cause: CallerExpires, Kind: Certificate, Severity: Notice, Alert: "FirebreakCertificateEnds", Title: "Client certificate expires",

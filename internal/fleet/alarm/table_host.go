@@ -67,7 +67,7 @@ var hostRows = []Row{
 	},
 	{
 		Cause: CertificateExpired, Kind: Certificate, Severity: Critical, Alert: "FirebreakCertificateEnds", Title: "Certificate expired",
-		Text:  []string{"The certificate expired on {date}, so other processes reject all new connections with this process."},
+		Text:  []string{"The certificate expired on {date}, so other processes reject all new connections with this process.", "If that date is still to come, a host's clock is wrong."},
 		Steps: renewSteps,
 	},
 	{

@@ -121,7 +121,7 @@ var machineRows = []Row{
 		Steps: []Step{{Text: "Fix the listed alarms first; the remaining ones then appear."}},
 	},
 	{
-		Cause: AppsUnroutable, Kind: Apps, Severity: Critical, Title: "App not ready",
+		Cause: AppsUnroutable, Kind: Apps, Severity: Critical, Title: "App not ready", About: appsInRegion,
 		Text:        []string{"No machine of {apps} is ready for traffic in region {region}: {reason}."},
 		Steps:       []Step{{Text: "To see each machine", Command: firebreak("explain", "{app}")}},
 		Subject:     []string{"region", "reason"},

@@ -21,11 +21,14 @@ const (
 	XDSSettings        Cause = "xds-settings"
 	XDSNoClusters      Cause = "xds-no-clusters"
 	XDSWaits           Cause = "xds-waits"
+	ProxyAbsent        Cause = "proxy-absent"
+	HoldsLost          Cause = "holds-lost"
 	EdgeHasNoRouter    Cause = "edge-has-no-router"
 )
 
 // Sentences and steps that several rows share.
 const (
+	appsInRegion = "{apps} in {region}"
 	changesWait  = "Changes to app {app} in region {region} have been held back since {date}."
 	homeHasIt    = "The proxies whose home is {home} already have the change, because it passed a first check."
 	othersKeep   = "The other proxies keep the app's previous machines."
@@ -39,7 +42,7 @@ var (
 
 var proxyRows = []Row{
 	{
-		Cause: MachineHeld, Kind: Held, Severity: Critical, Alert: "FirebreakChangesHeld", Title: "Changes held",
+		Cause: MachineHeld, Kind: Held, Severity: Critical, Alert: "FirebreakChangesHeld", Title: "Changes held", About: appsInRegion,
 		Text: []string{changesWait, `{proxies} received machine "{machine}" of worker {region}/{worker} first, and then did not pass the canary check (a proxy must stay healthy with a change before the others get it).`, homeHasIt, othersKeep},
 		Steps: []Step{
 			restartProxies,
@@ -49,10 +52,24 @@ var proxyRows = []Row{
 		Subject: []string{"region", "app"},
 	},
 	{
-		Cause: MachinesHeld, Kind: Held, Severity: Critical, Alert: "FirebreakChangesHeld", Title: "Changes held",
+		Cause: MachinesHeld, Kind: Held, Severity: Critical, Alert: "FirebreakChangesHeld", Title: "Changes held", About: appsInRegion,
 		Text:    []string{changesWait, "{proxies} received {count} machines first, and then did not pass the canary check (a proxy must stay healthy with a change before the others get it).", homeHasIt, othersKeep},
 		Steps:   []Step{restartProxies, {Text: "To see the machines", Command: firebreak("canary", "list")}},
 		Subject: []string{"region", "app"},
+	},
+	{
+		Cause: HoldsLost, Kind: Other, Severity: Warning, Title: "Held changes forgotten",
+		Text: []string{
+			"At its start, the router could not read {file}: {detail}.",
+			"It has forgotten which changes were held or denied, so canaries try them again.",
+			"This alarm clears an hour after that start, or with the next one.",
+		},
+		Steps: []Step{{Text: "If a machine had crashed proxies, fix or withdraw it. Check the router's disk."}},
+	},
+	{
+		Cause: ProxyAbsent, Kind: XDS, Severity: Critical, Alert: "FirebreakProxyNotUpdated", Title: "Proxy not running",
+		Text:  []string{"The edge runs, but {detail}.", "Requests to this proxy fail, or go to outdated machines."},
+		Steps: []Step{{Text: "Start the proxy. If it is running, check its log."}, {Text: "If this edge needs no proxy, remove the tables [pools] and [proxy] from its configuration file, and restart it."}},
 	},
 	{
 		Cause: RegionOverAppLimit, Kind: TooManyApps, Severity: Warning, Title: "Too many apps",
@@ -66,7 +83,7 @@ var proxyRows = []Row{
 	},
 	{
 		Cause: TemplateFails, Kind: Template, Severity: Critical, Alert: "FirebreakProxyNotUpdated", Title: "Template failing",
-		Text:        []string{"Template {template} cannot update {file}: {detail}.", "The proxy keeps its last known machines."},
+		Text:        []string{"Template {template} cannot update {file}: {detail}.", "The proxy keeps its last known machines.", "The failures began with a change to {machines}. If that is the cause, fix or withdraw it."},
 		Steps:       []Step{{Text: "Fix the cause; the edge retries automatically."}},
 		Subject:     []string{"file"},
 		FollowsHere: []Kind{Disk},

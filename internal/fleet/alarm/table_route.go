@@ -17,8 +17,9 @@ const (
 const SettingsUnmatched Cause = "settings-unmatched"
 
 const (
-	claimsRoute = "App {app} in region {region} claims the route {route}"
-	affectsHome = "This affects the edges of {home}."
+	routeAtEdges = "{route} at {where}"
+	claimsRoute  = "App {app} in region {region} claims the route {route}"
+	affectsHome  = "This affects the edges of {home}."
 )
 
 // The argument {edges} names the edges that a command changes: without a home, those are all. An edge
@@ -36,25 +37,25 @@ var (
 
 var routeRows = []Row{
 	{
-		Cause: RouteTaken, Kind: Route, Severity: Warning, Title: "Route refused",
+		Cause: RouteTaken, Kind: Route, Severity: Warning, Title: "Route refused", About: routeAtEdges,
 		Text:    []string{claimsRoute + ", but app {holder} has it, and still gets its requests.", affectsHome},
 		Steps:   []Step{removeLabel, keepHolder, acceptClaim},
 		Subject: claimSubject, Becomes: RouteVacant,
 	},
 	{
-		Cause: RouteVacant, Kind: Route, Severity: Critical, Title: "Route kept for absent machines",
+		Cause: RouteVacant, Kind: Route, Severity: Critical, Title: "Route kept for absent machines", About: routeAtEdges,
 		Text:    []string{claimsRoute + ", but it is kept for app {holder}, for a day after its last machine.", "Its requests get 503 meanwhile.", affectsHome},
 		Steps:   []Step{{Text: "To keep the route as it was, start the machines of app {holder} that had it."}, acceptClaim, removeVacant},
 		Subject: claimSubject,
 	},
 	{
-		Cause: RouteServices, Kind: Route, Severity: Warning, Title: "Route names two services",
+		Cause: RouteServices, Kind: Route, Severity: Warning, Title: "Route names two services", About: routeAtEdges,
 		Text:    []string{claimsRoute + " for the service {service}, but its other machines claim it for another service, which gets the requests.", affectsHome},
 		Steps:   []Step{{Text: "Name the same service in the route of all machines of the app."}, keepHolder},
 		Subject: claimSubject,
 	},
 	{
-		Cause: RouteHostOfHome, Kind: Route, Severity: Warning, Title: "Route refused",
+		Cause: RouteHostOfHome, Kind: Route, Severity: Warning, Title: "Route refused", About: routeAtEdges,
 		Text:    []string{claimsRoute + ", but app {holder} uses that host name in region {home}, so the edges of {home} ignore the claim."},
 		Steps:   []Step{removeLabel, keepHolder, acceptClaim},
 		Subject: claimSubject,
@@ -63,6 +64,7 @@ var routeRows = []Row{
 		Cause: RoutesOverLimit, Kind: Route, Severity: Warning, Title: "Too many routes",
 		Text: []string{
 			"Region {region} has too many routes, so edges refuse further ones.",
+			"One of them is {example}, of app {example_app}.",
 			"The limits are {limit} routes, {paths} paths of one wildcard, and 'proxy.max_foreign_routes' at the edges of other regions.",
 			"A route without machines counts for a day.",
 		},

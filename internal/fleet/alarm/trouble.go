@@ -67,11 +67,15 @@ func Headline(alarms, warnings []Alarm) string {
 		return Calm
 	}
 	var parts []string
-	for _, e := range all[:min(len(all), maxInHeadline)] {
-		parts = append(parts, cmp.Or(e.Title, "Needs attention: "+Abbreviate(e.Where)))
+	listed := map[string]bool{} // each router raises its own alarm for a hold
+	for _, e := range all {
+		if title := cmp.Or(e.Title, "Needs attention: "+Abbreviate(e.Where)); !listed[title] {
+			listed[title] = true
+			parts = append(parts, title)
+		}
 	}
-	if more := len(all) - len(parts); more > 0 {
-		parts = append(parts, fmt.Sprintf("and %d more", more))
+	if more := len(parts) - maxInHeadline; more > 0 {
+		parts = append(parts[:maxInHeadline], fmt.Sprintf("and %d more", more))
 	}
 	return strings.Join(parts, "; ") + "."
 }

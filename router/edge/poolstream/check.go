@@ -1,6 +1,7 @@
 package poolstream
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,9 @@ const (
 	// catalog would otherwise keep that change as a good one, before the router has taken it back.
 	crashCountsFor = time.Second
 
+	// HungAfter is how long a canary may owe an answer. A router raises its alarm after the same time.
+	HungAfter = 15 * time.Second
+
 	loadWithin = 1500 * time.Millisecond // catalog.Config.Loaded has 2 s
 )
 
@@ -32,6 +36,16 @@ func (s *Server) Alive(ctx context.Context) error {
 		}
 	}
 	return g.Wait()
+}
+
+// Hung returns an error if a canary has not answered a check for HungAfter.
+func (s *Server) Hung() error {
+	for _, c := range s.connected() {
+		if c.checks != nil && c.checks.owedFor() >= HungAfter {
+			return fmt.Errorf("proxy %q hangs: it has not answered its check for %v. Restart it", c.name, HungAfter)
+		}
+	}
+	return nil
 }
 
 // Loaded returns nil if every client has what the catalog shows now. A canary must confirm that. For
@@ -62,6 +76,7 @@ func (c *client) loaded(ctx context.Context, due catalog.Cursor) (err error) {
 // check is one question to a canary.
 type check struct {
 	id      uint64
+	asked   time.Time
 	onTrial map[string]struct{} // apps
 	done    chan struct{}       // closed once err is set
 	err     error
@@ -113,7 +128,7 @@ func (c *checks) ask(onTrial []string) *check {
 func (c *checks) nextLocked() *check {
 	if c.next == nil {
 		c.lastID++
-		c.next = &check{id: c.lastID, onTrial: map[string]struct{}{}, done: make(chan struct{})}
+		c.next = &check{id: c.lastID, asked: time.Now(), onTrial: map[string]struct{}{}, done: make(chan struct{})}
 	}
 	return c.next
 }
@@ -161,6 +176,16 @@ func (c *checks) isAwaited() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.open != nil || c.next != nil
+}
+
+// owedFor returns the age of the oldest check without an answer, or zero.
+func (c *checks) owedFor() time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if oldest := cmp.Or(c.open, c.next); oldest != nil {
+		return time.Since(oldest.asked)
+	}
+	return 0
 }
 
 // end finishes the open check and all later ones with err.

@@ -74,6 +74,9 @@ func (j *job) routeProblem(seen *snapshot) error {
 	for i, err := range problems[:min(len(problems), maxProblems)] {
 		texts = append(texts, fmt.Sprintf("(%d) %v", i+1, err))
 	}
+	if len(problems) > maxProblems {
+		return fmt.Errorf("with %d problems, of which these are the first %d: %s", len(problems), maxProblems, strings.Join(texts, "; "))
+	}
 	return fmt.Errorf("with %d problems: %s", len(problems), strings.Join(texts, "; "))
 }
 

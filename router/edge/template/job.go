@@ -44,6 +44,7 @@ type job struct {
 	burst       burst
 	accepted    accepted
 	deferred    map[machineKey]bool // the machines whose new metadata the files lack
+	newMachines map[machineKey]bool // those that had changed when the check began to fail
 	parts       partHistory
 	directories directories
 	unusedSince map[string]time.Time // of attachments, by path

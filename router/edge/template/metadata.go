@@ -29,10 +29,11 @@ type reading struct {
 	values   string   // the keys and values that were read
 }
 
-// accepted is the metadata in the last files that passed their check.
+// accepted is the machines and their metadata in the last files that passed their check.
 type accepted struct {
 	templates string // the fingerprints of the templates of those files; empty before the first
 	machines  map[machineKey]reading
+	views     map[string]catalog.View
 }
 
 // noteRead records that a template has read a key and its value.
@@ -163,8 +164,9 @@ func (j *job) update(ctx context.Context, now time.Time) []error {
 		changes, errs = j.render(ctx, seen)
 		_ = j.install(ctx, changes, errs, now) // errs has it
 	}
+	j.noteNewMachines(seen, refusal != nil && errors.Join(errs...) != nil && templates == j.accepted.templates)
 	if errors.Join(errs...) == nil && (!j.postponed || j.files.reloads()) { // the files have passed their check
-		j.accepted, j.deferred = accepted{templates, seen.read}, seen.deferred
+		j.accepted, j.deferred = accepted{templates, seen.read, seen.views}, seen.deferred
 		j.targets[0].refused = refused(seen.deferred, refusal)
 		j.acceptParts(seen)
 		j.targets[0].routeProblem = j.routeProblem(seen)
@@ -181,13 +183,5 @@ func refused(machines map[machineKey]bool, refusal error) error {
 	if len(machines) == 0 {
 		return nil
 	}
-	var names []string
-	for m := range machines {
-		names = append(names, fmt.Sprintf("%s/%s/%v of app %s", m.region, m.worker, Text(m.id), m.app))
-	}
-	name := slices.Min(names)
-	if len(names) > 1 {
-		name += fmt.Sprintf(" and %d more", len(names)-1)
-	}
-	return fmt.Errorf("the new metadata of machine %s; fix the metadata or the template: %w", name, refusal)
+	return fmt.Errorf("the new metadata of %s; fix the metadata or the template: %w", nameMachines(machines), refusal)
 }

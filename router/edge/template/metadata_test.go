@@ -86,6 +86,18 @@ func TestAMistakeInTheTemplateLeavesNoMachineOut(t *testing.T) {
 	w.want("m02=2;m01=1;", "cannot update")
 }
 
+func TestTheAlarmOfAFrozenFileNamesTheMachineThatFrozeIt(t *testing.T) {
+	w := newWeigher(t, NewFile)
+	write(t, w.path("from"), `{{range apps}}{{range endpoints .}}{{.Machine}}={{if eq .IP "10.0.0.3"}}bad{{else}}1{{end}};{{end}}{{end}}`)
+	w.want("m02=1;m01=1;", "")
+	w.set("web", weighted(1, "1"), weighted(3, "3"))
+	w.want("m02=1;m01=1;", "/m03 of app web. If that")
+	w.set("api", weighted(4, "4"))
+	w.want("m02=1;m01=1;", "/m03 of app web. If that")
+	w.set("web", weighted(1, "1"))
+	w.want("m04=1;m01=1;", "")
+}
+
 func TestManyRefusedMachinesCostFewChecksAndDelayNoGoodOne(t *testing.T) {
 	w := newWeigher(t, NewFile)
 	machines := []routertest.Machine{weighted(1, "1")}

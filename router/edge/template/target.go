@@ -34,6 +34,7 @@ type target struct {
 	hints                          []string  // of the last text; they are logged
 	err                            error     // of the last update
 	refused                        error     // names the machines whose metadata the files of this proxy lack; nil for none
+	newMachines                    string    // names those that may make the check fail; empty for none
 	routeProblem                   error     // of a route, a certificate or a settings file; nil for none
 	errSince                       time.Time // when the updates began to fail
 }
@@ -120,7 +121,7 @@ func (t *target) updateAlarm(now time.Time) {
 	if file == Stdout {
 		file = "its output"
 	}
-	a := alarm.NewFinding(cause, alarm.Args{"template": t.From, "file": file, "detail": err.Error()})
+	a := alarm.NewFinding(cause, alarm.Args{"template": t.From, "file": file, "detail": err.Error(), "machines": t.newMachines})
 	t.metrics.failing.Set(1)
 	if before := t.finding.Swap(&a); before == nil || alarm.WithoutDigits(before.Text) != alarm.WithoutDigits(a.Text) {
 		t.cfg.Logger.Error("template cannot keep its output file fully up to date", "from", t.From, "to", t.To, "err", a.Text)

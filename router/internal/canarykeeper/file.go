@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
 	"github.com/firebreak-dev/firebreak/router/watch/canary"
 )
@@ -14,6 +15,7 @@ import (
 const (
 	saveEvery      = 10 * time.Second // between two writes of the canaries; longer if writing takes long
 	saveHoldsEvery = time.Second      // likewise, of the holds
+	holdsLostFor   = time.Hour        // how long an unreadable file of holds is an alarm
 	maxFileBytes   = 1 << 30
 )
 
@@ -43,6 +45,7 @@ func (k *Keeper) OpenHoldsFile(file statefile.File) *statefile.Saver {
 	saved, err := readList[canary.Saved](file.Path)
 	if err != nil {
 		k.cfg.Logger.Error("cannot read the changes that were held back from proxies: canaries will try them again, so fix or withdraw a bad machine now", "path", file.Path, "err", err)
+		k.holdsLost.Store(new(alarm.NewFinding(alarm.HoldsLost, alarm.Args{"file": file.Path, "detail": err.Error()})))
 	}
 	k.cfg.Hub.Canaries(func(core *canary.Core) { core.Restore(saved, k.cfg.Start) })
 	content := func(bool) []byte {

@@ -105,8 +105,11 @@ func (k *Keeper) appsWithAlarms() (apps [][]canary.Hold) {
 	return apps
 }
 
-// Alarms returns an alarm for each app whose changes have waited too long.
+// Alarms returns an alarm for each app whose changes have waited too long, and one for lost holds.
 func (k *Keeper) Alarms() (alarms alarm.Findings) {
+	if lost := k.holdsLost.Load(); lost != nil && time.Since(k.cfg.Start) < holdsLostFor {
+		alarms = append(alarms, *lost)
+	}
 	apps := k.appsWithAlarms()
 	for _, holds := range apps[:min(len(apps), maxHoldAlarms)] {
 		alarms = append(alarms, holdAlarm(holds, k.cfg.Start.Add(holds[0].Since)))

@@ -1,14 +1,21 @@
 package canarykeeper
 
 import (
+	"log/slog"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
+	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
 	"github.com/firebreak-dev/firebreak/router/watch/canary"
+	"github.com/firebreak-dev/firebreak/router/watch/hub"
 )
 
 func holdOf(id fleet.MachineID) canary.Hold {
@@ -50,4 +57,30 @@ func TestAnAlarmBlamesNoneOfSeveralMachines(t *testing.T) {
 	if got := commandsOf(a); !slices.Equal(got, []string{"firebreak canary list"}) || strings.Contains(a.Text, "m1") {
 		t.Errorf("alarm %q offers %q", a.Text, got)
 	}
+}
+
+func TestADamagedFileOfHoldsIsAnAlarmForAnHour(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		file := statefile.File{Path: filepath.Join(t.TempDir(), "holds.json")}
+		start := func() *Keeper {
+			h := hub.New(hub.Config{Now: func() instant.Instant { return instant.Instant{} }})
+			k := NewKeeper(Config{Hub: h, Start: time.Now(), Logger: slog.New(slog.DiscardHandler)})
+			k.OpenHoldsFile(file)
+			return k
+		}
+		if got := start().Alarms(); len(got) > 0 {
+			t.Errorf("without a file: %v", got)
+		}
+		if err := os.WriteFile(file.Path, []byte("[{"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		k := start()
+		if got := k.Alarms(); len(got) != 1 || !strings.Contains(got[0].Text, file.Path) {
+			t.Errorf("with a damaged file: %v", got)
+		}
+		time.Sleep(holdsLostFor)
+		if got := k.Alarms(); len(got) > 0 {
+			t.Errorf("an hour later: %v", got)
+		}
+	})
 }

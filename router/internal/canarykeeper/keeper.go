@@ -7,6 +7,7 @@ package canarykeeper
 import (
 	"context"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -32,7 +33,10 @@ type Config struct {
 }
 
 // Keeper runs the canaries of one hub. Safe for concurrent use.
-type Keeper struct{ cfg Config }
+type Keeper struct {
+	cfg       Config
+	holdsLost atomic.Pointer[alarm.Finding] // nil unless the file of the holds was unreadable
+}
 
 // NewKeeper returns a Keeper. Run starts its timer.
 func NewKeeper(cfg Config) *Keeper { return &Keeper{cfg: cfg} }

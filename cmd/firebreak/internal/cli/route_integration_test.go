@@ -29,7 +29,7 @@ func claimsAreRefused(t *testing.T, shared *stage) {
 	publish("iad", "m4", "two", "two.test=http")
 	waits("route list", hasRow("two.test", "two", "http", "active", "iad", "e1, e2"))
 	publish("iad", "m5", "two", "two.test=admin")
-	waits("status", func(o outcome) bool { return row(o.out, "Route refused: e[12] and e[12]") })
+	waits("status", func(o outcome) bool { return row(o.out, "Route refused: [^ ]+ at e[12] and e[12]") })
 
 	taken := home.showsWith(alarm.RouteTaken, "route accept a.test b --home iad", "status")
 	foreign := abroad.shows(alarm.RouteHostOfHome)

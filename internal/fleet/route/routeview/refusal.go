@@ -102,7 +102,10 @@ func causeOf(r route.Refusal) alarm.Cause {
 // home raise one alarm.
 func argsOf(home string, r route.Refusal, all []route.Refusal) alarm.Args {
 	if r.Reason == route.TooMany {
-		return alarm.Args{"region": r.Region, "limit": strconv.Itoa(route.MaxOfRegion), "paths": strconv.Itoa(route.MaxOfWildcard)}
+		return alarm.Args{
+			"region": r.Region, "limit": strconv.Itoa(route.MaxOfRegion), "paths": strconv.Itoa(route.MaxOfWildcard),
+			"example": r.Pattern.String(), "example_app": r.App,
+		}
 	}
 	args := alarm.Args{
 		"route": r.Pattern.String(), "app": r.App, "service": r.Service, "region": r.Region,

@@ -166,6 +166,11 @@ func judgeRegion(ctx context.Context, regions []*routerpb.RegionInfo, answer *re
 	}
 	// The time of the answer is not known here, so its clock cannot be judged.
 	seen.alarms = slices.DeleteFunc(v.Troubles, func(t alarm.Alarm) bool { return t.Cause == alarm.ClockApart })
+	for i, t := range seen.alarms {
+		if t.Cause == alarm.ClocksDiffer {
+			seen.alarms[i].Follows = ""
+		}
+	}
 	return seen
 }
 

@@ -62,6 +62,9 @@ var remedies = map[string][]remedy{
 		{cause: alarm.RegionDown, command: "drain region/", fault: kill, victim: "ams/w1", place: "region ams", prints: "left to take traffic: iad"},
 		{cause: alarm.RegionDown, command: removeRegion, fault: kill, victim: "ams/w1", place: "region ams", guard: "--force", ends: true},
 	},
+	"g1 iad/w1 iad/w2 iad/w3 ams/w1 r1": {
+		{cause: alarm.NodesDown, command: "drain region/", fault: killPeers, victim: "iad/w3", place: "iad/w1,iad/w2", prints: "left to take traffic: ams"},
+	},
 	"g1 iad/w1 fra/w1 r1": {
 		{cause: alarm.NodeDown, command: "leave global/", fault: killStrayGlobal, victim: "g1", place: "g9", ends: true},
 		{cause: alarm.RegionQuiet, command: removeRegion, fault: suspend, victim: "fra/w1", place: "region fra", guard: "--force", ends: true},

@@ -170,10 +170,10 @@ func (s status) hasAnswersOf(all []*process) error {
 	return nil
 }
 
-// only returns a check for one line, with one of some causes at a place.
+// only returns a check for one line, with one of some causes at a place. Commas separate several places.
 func only(place string, causes ...alarm.Cause) func(status) error {
 	return func(s status) error {
-		if len(s.Attention) != 1 || !slices.Contains(causes, s.Attention[0].Cause) || !slices.Equal(s.Attention[0].Where, []string{place}) {
+		if len(s.Attention) != 1 || !slices.Contains(causes, s.Attention[0].Cause) || strings.Join(s.Attention[0].Where, ",") != place {
 			return fmt.Errorf("want only %s at %s", causes, place)
 		}
 		return nil

@@ -1,0 +1,66 @@
+package alarm_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+)
+
+func downNode(name string) alarm.Process {
+	node := slowNode(name)
+	node.Peers = alarm.Dead
+	node.Reach = alarm.Closed
+	node.Gateway = true
+	return node
+}
+
+func TestTheFirstLineIsTheWorstForTraffic(t *testing.T) {
+	global := alarm.Process{Role: alarm.RoleGlobal, Name: "g1", Reach: alarm.Closed}
+	full := readyNode("w1")
+	full.Report.Alarms.Raise(alarm.DiskUnwritable, alarm.Args{"error": "no space"})
+	gateway := readyNode("w2")
+	gateway.Report.Alarms.Raise(alarm.AppsUnroutable, alarm.Args{"region": "ams", "app": "pay", "app_list": `"pay" and "shop"`})
+	gateway.Report.Alarms.Raise(alarm.CheckpointsFail, alarm.Args{"detail": "x"})
+	edge := alarm.Process{Role: alarm.RoleEdge, Name: "e1"}
+	wantLines(t, alarm.Lines(findAfter(nil, global, full, gateway, downNode("w3"), edge)),
+		"critical App not ready: pay, shop in ams", "critical Edge disconnected: e1", "critical Cannot write to disk: ams/w1",
+		"critical No global node answers: g1", "warning Process not running: ams/w3", "warning Checkpoints failing: ams/w2")
+}
+
+func TestFoldedAlarmsOfSeveralAppsCountTheOthers(t *testing.T) {
+	var holds alarm.Findings
+	for _, app := range []string{"a", "b", "c", "d"} {
+		holds.Raise(alarm.MachinesHeld, alarm.Args{"app": app, "region": "ams", "date": "May 1"})
+	}
+	wantLines(t, alarm.Lines(findAfter(nil, routerWith(holds...))), "critical Changes held: a in ams, and 3 more")
+}
+
+func TestMachinesOfDeadNodesAreBackupsOnlyWhileAGatewayAnswers(t *testing.T) {
+	for _, answers := range []bool{true, false} {
+		line := alarm.Lines(alarm.Find(alarm.Fleet{
+			Now: now, Processes: []alarm.Process{readyNode("w1"), downNode("w2"), downNode("w3")},
+			Regions: []alarm.Region{{Name: "ams", Asked: true, Answers: answers, Machines: 3}, {Name: "nrt", Asked: true, Answers: true}},
+		}, nil))[0]
+		all := line.What
+		for _, effect := range line.Effects {
+			all += effect.What
+		}
+		for text, want := range map[string]bool{
+			"only if no other machine": answers, "may go on getting": !answers, "Not affected: nrt": !answers, "drain region/ams": !answers,
+		} {
+			if strings.Contains(all, text) != want {
+				t.Errorf("a gateway answers: %t; want %q %t in: %s", answers, text, want, all)
+			}
+		}
+	}
+}
+
+func TestTheHeadlineNamesAHoldOfTwoRoutersOnce(t *testing.T) {
+	hold := func(router string) alarm.Alarm {
+		return alarm.New(alarm.MachinesHeld, []string{router}, alarm.Args{"app": "web", "region": "ams"})
+	}
+	if got := alarm.Headline([]alarm.Alarm{hold("r1"), hold("r2")}, nil); got != "Changes held: web in ams." {
+		t.Error(got)
+	}
+}
