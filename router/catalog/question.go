@@ -36,8 +36,13 @@ func (c *Client) judge(q *regionv1.EdgeQuestion) error {
 	c.table.replacing.Lock() // otherwise an app's first machine could seem to have no route
 	view, _ := c.Lookup(q.GetApp())
 	routes := c.table.routes.Load()
+	e := c.table.get(q.GetApp())
 	c.table.replacing.Unlock()
-	return judge(q, view, routes, c.cfg.Home)
+	err := judge(q, view, routes, c.cfg.Home)
+	if err != nil && e != nil && e.rare != nil && e.rare.heldAtHome {
+		return fmt.Errorf("a canary or a denial holds back changes of %s (see 'firebreak canary list'); %w", q.GetApp(), err)
+	}
+	return err
 }
 
 // judge returns why a proxy with a view and routes does not do what a question asks, or nil.

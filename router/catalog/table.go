@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"hash/maphash"
 	"iter"
 	"math/bits"
@@ -57,6 +58,7 @@ type rare struct {
 	unhealthy, candidates []Endpoint
 	asleep                []Endpoint
 	comingUntil           time.Time // until when Get waits for a machine that is on its way; zero for none
+	heldAtHome            bool      // see core.App
 }
 
 // comingWait is how long Get waits for a machine that is on its way. It starts when the router
@@ -190,6 +192,10 @@ func show(name string, app *core.App) entry {
 		out.rare = &rare{comingUntil: app.ComingSince.Add(comingWait), asleep: app.Asleep}
 	case len(app.Asleep) > 0:
 		out.rare = &rare{candidates: app.Endpoints, asleep: app.Asleep}
+	}
+	if app.HeldAtHome {
+		out.rare = cmp.Or(out.rare, &rare{candidates: app.Endpoints})
+		out.rare.heldAtHome = true
 	}
 	if !app.StaleSince.IsZero() {
 		out.stale = app.StaleSince.UnixNano()

@@ -54,7 +54,7 @@ func (c *Core) build(name string) *App {
 	if a == nil {
 		return nil
 	}
-	out := &App{Whole: a.everAnnounced, StaleSince: a.home.staleSince, Idle: a.home.held}
+	out := &App{Whole: a.everAnnounced, StaleSince: a.home.staleSince, Idle: a.home.held, HeldAtHome: a.home.hasHeld}
 	claims, current := 0, a.chosen.regionsVersion == c.regionsVersion
 	for region, p := range a.parts { // in any order
 		if region != c.Place.Home {

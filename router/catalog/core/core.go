@@ -52,6 +52,7 @@ type App struct {
 	Covered     bool       // every region is accounted for
 	WasCovered  bool       // Covered was true once, or the app is from the last-good file
 	Whole       bool       // every region has answered once, or did not answer in time
+	HeldAtHome  bool       // a change in the home is held back or denied
 	ComingSince time.Time  // since when a machine is known to be on its way; zero if none is, or if there are endpoints
 	StaleSince  time.Time  // since when the data of some region is outdated; zero if none is
 }

@@ -308,6 +308,9 @@ func TestADenialTakesAMachineBack(t *testing.T) {
 	h.router(in("iad", withDigit("3")))
 	h.pass(time.Minute)
 	h.want("1 3 complete")
+	if !h.apps["web"].HeldAtHome {
+		t.Error("the app does not show the denial")
+	}
 }
 
 func TestADeniedAppStaysAsItWasOverARestartOfTheRouter(t *testing.T) {

@@ -25,6 +25,7 @@ type homeApp struct {
 	hasLapsed   bool      // it serves a change without the router's go
 	coming      uint32    // new machines that wait, if the app has no other or they are held
 	comingSince time.Time
+	hasHeld     bool      // a change waits for a canary that was hurt, or is denied
 	heldSince   time.Time // zero unless the router holds the app
 }
 
@@ -265,6 +266,7 @@ func (h *home) sumUp(name string, ha *homeApp) {
 	ha.comingSince = keepSince(ha.comingSince, coming > 0, h.now)
 	ha.coming = coming
 	ha.hasLapsed = lapsed
+	ha.hasHeld = held
 	ha.heldSince = keepSince(ha.heldSince, held && (ha.told.waits || !ha.routerIsCurrent() || h.router.verdicts.heldApps[name]), h.now)
 }
 

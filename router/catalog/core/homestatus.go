@@ -11,6 +11,7 @@ type homeStatus struct {
 	covered  bool
 	waits    bool // it is not covered only because the router holds its changes
 	silent   bool // neither a ready node nor the router has its machines
+	hasHeld  bool // a change is held or denied
 	held     uint32
 
 	staleSince  time.Time
@@ -83,7 +84,7 @@ func (ha *homeApp) statusByNode() homeStatus {
 	isHeld := !ha.heldSince.IsZero()
 	return homeStatus{
 		answered: true, covered: !isHeld && !ha.hasLapsed, waits: isHeld, staleSince: ha.heldSince,
-		held: ha.coming, comingSince: ha.comingSince,
+		held: ha.coming, comingSince: ha.comingSince, hasHeld: ha.hasHeld,
 	}
 }
 
@@ -103,6 +104,7 @@ func (c *Core) statusByRouter(ha *homeApp) homeStatus {
 		s.staleSince = earlier(s.staleSince, ha.loadedAt)
 	}
 	s.waits = ha.isAnswered && told.waits
+	s.hasHeld = ha.hasHeld || s.waits
 	s.silent = told.isSilent() && !c.home.node.ready
 	s.covered = ha.isAnswered && covered(told.state) && told.staleSince.IsZero() && !ha.hasLapsed && (ha.subscribed || c.directoryCoversHome())
 	return s

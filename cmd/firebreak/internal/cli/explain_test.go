@@ -49,8 +49,7 @@ func TestExplainSaysWhyEachMachineGetsTrafficOrNot(t *testing.T) {
 	s.workers["ams"].says("publish slow --app web --address 10.0.0.2 --state starting", 0)
 	ask := words("explain web", s.flags...)
 	lines := [][]string{
-		{"1 of 4 machines of web get traffic, according to router r1; a global node confirmed"},
-		{"iad", "3", "1", "it answered", ".* ago"}, {"ams", "1", "0", "it answered"},
+		{`\A1 of 4 machines of web get traffic\.\n\nMACHINE`},
 		{"good", "iad/iad-1", "routable"}, {"bare", "iad/iad-1", "it has no address"}, {"slow", "ams/ams-1", "its state is starting"},
 		{"Machine gets no traffic: iad/iad-1"}, {" *Machine bare, bare2: it has no address."}, {" *To see the machine's state: firebreak machine get bare$"},
 		{" *No machine of the app has a port, so clients can find the machines only through DNS A and AAAA records"},
@@ -61,6 +60,15 @@ func TestExplainSaysWhyEachMachineGetsTrafficOrNot(t *testing.T) {
 	if strings.Contains(got.out, "get slow") {
 		t.Errorf("a machine that starts needs a person:\n%s", got.out)
 	}
+	if says("it answered")(got) || says("Router r1")(got) {
+		t.Errorf("it prints caveats that do not apply:\n%s", got.out)
+	}
+	comesTo(t, func(o outcome) bool {
+		return row(o.out, "iad", "3", "1", "it answered", ".* ago") && row(o.out, "Router r1 gave this answer. A global node confirmed")
+	}, append(ask, "-v")...)
+	where := words("where web", s.flags...)
+	comesTo(t, hasRow("iad", "3", "live"), where...) // its class says 2
+	comesTo(t, says(`"machines":3`), append(where, "--json")...)
 	var told struct {
 		Complete bool
 		Machines []struct {
@@ -96,6 +104,9 @@ func TestExplainSaysWhyEachMachineGetsTrafficOrNot(t *testing.T) {
 	}, words("explain short", s.flags...)...)
 
 	s.workers["ams"].stop()
+	comesTo(t, func(o outcome) bool {
+		return o.code == exit.Partial && row(o.out, "ams", "1 or more") && row(o.out, "iad", "3", "live")
+	}, where...)
 	comesTo(t, func(o outcome) bool {
 		return o.code == exit.Partial && row(o.out, "ams", "1 or more", "unknown", "it cannot be reached") && strings.Contains(o.out, "1 or more in ams, which is unreachable since ") &&
 			row(o.out, " *Start the region's nodes: ams-1.") && row(o.out, " *If the region is permanently closed: firebreak leave region/ams$")

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route/routeview"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
@@ -21,7 +23,7 @@ func isURL(argument string) bool {
 	return strings.ContainsAny(name, ":/") || strings.Contains(name, ".") && name == strings.ToLower(name)
 }
 
-func explainURL(ctx context.Context, e *env, target string, q explain.Query) error {
+func explainURL(ctx context.Context, e *env, x explainer, target string, q explain.Query) error {
 	if q.Service != "" {
 		return exit.Usagef("the route of a URL names its service: leave out --service")
 	}
@@ -32,7 +34,7 @@ func explainURL(ctx context.Context, e *env, target string, q explain.Query) err
 	if err != nil {
 		return err
 	}
-	if err := e.print(a, func() error { return printURL(&e.printer, a) }); err != nil {
+	if err := e.print(a, func() error { return x.printURL(a) }); err != nil {
 		return err
 	}
 	if err := noteSources(&e.printer, a.Sources); err != nil {
@@ -44,28 +46,53 @@ func explainURL(ctx context.Context, e *env, target string, q explain.Query) err
 	return client.AnswerError(len(a.Explanation.Machines) > 0, a.Explanation.Complete)
 }
 
-func printURL(p *printer, a explain.URLAnswer) error {
-	fmt.Fprintln(p.out, printable.Line(a.Host+a.Path+": "+a.Because))
-	if a.Route != nil {
-		if len(a.Route.Differs) > 0 {
-			fmt.Fprintln(p.out, "The edges disagree. Those that no row lists under EDGES answer 404.")
-		}
-		fmt.Fprintln(p.out)
-		if err := printRoutes(p, append([]routeview.Route{*a.Route}, a.Others...)); err != nil {
-			return err
-		}
+func (x explainer) printURL(a explain.URLAnswer) error {
+	fmt.Fprintln(x.out, printable.Line(a.Host+a.Path+": "+a.Because))
+	if a.Explanation != nil {
+		x.printSummary(*a.Explanation)
 	}
-	printRefusals(p, a.Refused)
+	if err := cmp.Or(x.printDestinations(a.Destinations), x.printRoute(a)); err != nil {
+		return err
+	}
+	printRefusals(x.printer, a.Refused)
 	if a.Explanation == nil {
-		return printAttention(p, a.Attention)
-	}
-	fmt.Fprintln(p.out)
-	for _, note := range a.Notes {
-		fmt.Fprintf(p.out, "%s\n\n", printable.Line(note))
+		return printAttention(x.printer, a.Attention)
 	}
 	app := *a.Explanation
 	app.Attention = slices.Concat(app.Attention, a.Attention)
-	return printExplanation(p, app)
+	if err := x.printDetails(app); err != nil {
+		return err
+	}
+	for _, note := range a.Notes {
+		if x.verbose || note != explain.LimitsNote {
+			fmt.Fprintf(x.out, "\n%s\n", printable.Line(note))
+		}
+	}
+	return nil
+}
+
+func (x explainer) printDestinations(all []explain.Destination) error {
+	if len(all) == 0 {
+		return nil
+	}
+	var rows [][]string
+	for _, d := range all {
+		rows = append(rows, []string{alarm.Abbreviate(d.Edges), cmp.Or(d.Home, "none"), d.GoesTo})
+	}
+	fmt.Fprintln(x.out, "\nThe edges send it to different places. For the machines of another edge, add --edge NAME.")
+	return x.table([]string{"EDGES", "HOME", "TRAFFIC GOES TO"}, rows)
+}
+
+// printRoute prints the routes, unless the first line says all: the edges agree on an active one.
+func (x explainer) printRoute(a explain.URLAnswer) error {
+	if a.Route == nil || a.Explanation != nil && len(a.Route.Differs) == 0 && !x.verbose {
+		return nil
+	}
+	fmt.Fprintln(x.out)
+	if len(a.Route.Differs) > 0 {
+		fmt.Fprintln(x.out, "The edges disagree. Those that no row lists under EDGES answer 404.")
+	}
+	return printRoutes(x.printer, append([]routeview.Route{*a.Route}, a.Others...))
 }
 
 const explainURLJSON = `
@@ -75,6 +102,9 @@ route, edge | the route that most edges have, or null, and one of those edges
 skips_home | true if the machines in that edge's home do not claim the route, and so do not serve it
 because | where the URL leads, or why it has no route
 others | the routes of edges that disagree
+destinations | only if edges send the URL to different places; one object for each home and route:
+  edges, home |
+  goes_to | the app and the regions' shares at the first of these edges, in words
 explanation | for an active route: the answer about its app and service
 attention | the alarms of the edges that were asked, and those about labels
 notes | doubtful machines in the pool, and what the answer does not cover

@@ -64,7 +64,7 @@ func machineGetCommand(e *env) *cobra.Command {
 		Long: `Show a machine as each worker has published it, why it gets no traffic, and what
 happens next. The copy with the highest epoch (takeover count) comes first. The
 command queries one node (--node, --socket), or one gateway node in every region
-that a router knows.
+that a router knows. Only a router knows whether a canary holds it back.
 
 Exits with 3 if the machine does not exist, and every queried node has caught
 up. Exits with 4 if it was not found, but some region did not answer, or a node

@@ -126,7 +126,11 @@ func (s *scene) poison(n int) *host {
 func heldMachineIsDenied(s *scene) {
 	s.poison(1)
 	s.shows(alarm.AppChangesWait, "explain", s.region).tryPrints(0, "deny-bad0")
+	s.printsLine(`1 of 2 machines of deny get traffic; 1 held back(?s:.*)deny-bad0 .* held back: its latest change has not passed`, "explain", s.region)
+	s.printsLine("earlier version of it: its latest change has not passed", "machine", "get", "deny-bad0")
 	s.shows(alarm.MachineHeld).run(1, "denied").ends()
+	s.printsLine(`1 of 2 machines(?s:.*)deny-bad0 .* held back: an operator denied`, "explain", s.region)
+	s.printsLine("earlier version of it: an operator denied", "machine", "get", "deny-bad0")
 	s.shows(alarm.MachineDenied, "explain", s.region).tryPrints(0, "denied")
 }
 

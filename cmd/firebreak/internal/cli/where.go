@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -15,6 +16,9 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/ops/data/query"
+	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlvalue"
+	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/region/worker"
 )
@@ -25,6 +29,7 @@ type foundRegion struct {
 	Locality string `json:"locality"`
 	Class    uint32 `json:"class"`
 	AtLeast  int    `json:"at_least"` // minimum number of machines in this class
+	Machines *int64 `json:"machines"` // nil if the region has not counted them
 }
 
 type whereAnswer struct {
@@ -39,7 +44,9 @@ func whereCommand(e *env) *cobra.Command {
 	return e.withTargetFlags(&cobra.Command{
 		Use:   "where APP",
 		Short: "Show the regions in which an app has machines",
-		Long: `Show the regions in which an app has machines. A region is "covered" if it
+		Long: `Show the regions in which an app has machines, and how many each one has,
+healthy or not. For a region that does not answer, the command shows the rounded
+number of its last report, such as "8 or more". A region is "covered" if it
 answered, or is known not to run the app.
 
 Exit codes:
@@ -88,16 +95,46 @@ func where(ctx context.Context, p *printer, conn *client.Conn, app string) error
 	}
 	for _, f := range r.GetRegions() {
 		low, _ := appreport.Class(f.GetClass()).Bounds()
-		a.Regions = append(a.Regions, foundRegion{f.GetRegion(), f.GetLocality(), f.GetClass(), low})
+		a.Regions = append(a.Regions, foundRegion{f.GetRegion(), f.GetLocality(), f.GetClass(), low, nil})
 	}
 	if len(a.Regions) == 0 && len(a.Coverage) == 0 {
 		return client.ErrNoRegions
 	}
+	a.countMachines(ctx, conn)
 	if err := p.print(a, func() error { return printWhere(p, a) }); err != nil {
 		return err
 	}
 	p.warnUncovered(a.Coverage)
 	return client.AnswerError(len(a.Regions) > 0, a.Complete)
+}
+
+// countWithinMS limits the wait for the regions' counts.
+const countWithinMS = 3000
+
+// countMachines asks the covered regions how many machines the app has. The directory knows only a class.
+func (a *whereAnswer) countMachines(ctx context.Context, conn *client.Conn) {
+	covered := &routerpb.Regions{}
+	for _, f := range a.Regions {
+		if a.Coverage[f.Region].Covered() {
+			covered.Regions = append(covered.Regions, f.Region)
+		}
+	}
+	if len(covered.Regions) == 0 {
+		return
+	}
+	counts, _ := query.FromRouter(ctx, conn, &routerpb.QueryRequest{ // a region without a row has no count
+		Sql:       "SELECT count(*) FROM fleet_current WHERE app = ?",
+		Args:      []*clusterpb.Value{{Kind: &clusterpb.Value_Text{Text: []byte(a.App)}}},
+		Where:     &routerpb.QueryRequest_Regions{Regions: covered},
+		TimeoutMs: countWithinMS,
+	})
+	for i, f := range a.Regions {
+		if row := slices.Index(counts.Regions, f.Region); row >= 0 && len(counts.Rows[row]) == 1 {
+			if n, err := strconv.ParseInt(sqlvalue.Text(counts.Rows[row][0]), 10, 64); err == nil {
+				a.Regions[i].Machines = &n
+			}
+		}
+	}
 }
 
 func printWhere(p *printer, a whereAnswer) error {
@@ -108,16 +145,21 @@ func printWhere(p *printer, a whereAnswer) error {
 		if !c.Covered() && c.AgeMS > 0 {
 			state += ": no answer" + coverage.SinceText(time.Now(), c.AgeMS)
 		}
-		rows = append(rows, []string{f.Region, f.Locality, strconv.Itoa(f.AtLeast), state})
+		count := fmt.Sprintf("%d or more", f.AtLeast)
+		if f.Machines != nil {
+			count = strconv.FormatInt(*f.Machines, 10)
+		}
+		rows = append(rows, []string{f.Region, f.Locality, count, state})
 	}
-	return p.table([]string{"REGION", "LOCALITY", "MIN MACHINES", "COVERAGE"}, rows)
+	return p.table([]string{"REGION", "LOCALITY", "MACHINES", "COVERAGE"}, rows)
 }
 
 const whereJSON = `
 app |
 regions | the regions that run it, the nearest first:
   region, locality |
+  machines | the app's number of machines in the region; null if the region did not answer
   class | a rough measure of the app's number of machines in the region; see 'at_least'
-  at_least | the region has at least this many machines
+  at_least | the region had at least this many machines when it last reported
 directory_age_ms | time since a global node confirmed the router's list of apps and regions
 `

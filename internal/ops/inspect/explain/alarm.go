@@ -84,7 +84,7 @@ func (a *Answer) explainIdle() {
 	served := slices.ContainsFunc(a.Machines, func(m Machine) bool { return m.Traffic })
 	for _, m := range a.Machines {
 		fine := m.Routable && (m.Traffic || m.lacksService) || m.meantIdle && served
-		if fine || m.Contested || m.State != "started" {
+		if fine || m.Held || m.Contested || m.State != "started" {
 			continue
 		}
 		if ids[m.Because] == nil {

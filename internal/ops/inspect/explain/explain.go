@@ -10,8 +10,6 @@ import (
 	"maps"
 	"net/url"
 	"slices"
-	"strings"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
@@ -55,95 +53,6 @@ type Answer struct {
 	brokenProxies []string // whose check hangs or fails; with Pool, at most its edge
 }
 
-// Summary says in one phrase how many machines get traffic, or what is known about an app without any.
-func (a *Answer) Summary(now time.Time) string {
-	var silent []string
-	for _, r := range a.silentRegions() {
-		since := coverage.SinceText(now, r.AgeMS)
-		silent = append(silent, fmt.Sprintf("%d or more in %s, which is unreachable%s", r.AtLeast, r.Region, since))
-	}
-	switch {
-	case len(a.Machines) > 0:
-		return strings.Join(append([]string{a.trafficSummary()}, silent...), ", ")
-	case len(silent) > 0:
-		return "machines of " + a.App + " are known: " + strings.Join(silent, ", ")
-	case len(a.Changes) > 0:
-		c := a.Changes[0]
-		age := coverage.AgeText(now.UnixMilli() - c.AtMS)
-		return fmt.Sprintf("no machine of %s is known: it %s %s %s ago", a.App, c.Text, c.Region, age)
-	}
-	return "no machine of " + a.App + " is known"
-}
-
-// isUnknown reports whether no machine of the app is known, also not in a silent region.
-func (a *Answer) isUnknown() bool { return len(a.Machines) == 0 && len(a.silentRegions()) == 0 }
-
-func (a *Answer) trafficSummary() string {
-	routable := 0
-	probed := 0
-	restored := 0
-	asleep := 0
-	var failing, terminating, expired, unreachable bool // such machines get traffic
-	for _, m := range a.Machines {
-		isDemoted := m.probed && a.Pool != nil
-		if m.Traffic && m.Routable && !m.Expired && !m.backup && !isDemoted {
-			routable++
-		}
-		if m.probed {
-			probed++
-		}
-		if m.IsRestored() && !m.Drained {
-			restored++
-		}
-		if m.Asleep {
-			asleep++
-		}
-		unreachable = unreachable || m.Traffic && isDemoted
-		failing = failing || m.Traffic && !m.Routable && !m.Terminating
-		terminating = terminating || m.Traffic && m.Terminating
-		expired = expired || m.Traffic && m.Expired
-	}
-	verb := "get"
-	if routable == 0 && (failing || terminating || expired || unreachable) || len(a.brokenProxies) > 0 {
-		verb = "are ready for"
-	}
-	text := fmt.Sprintf("%d of %d machines of %s %s traffic", routable, len(a.Machines), a.App, verb)
-	if a.Tag != "" {
-		text += fmt.Sprintf(" for the tag %q", a.Tag)
-	}
-	if a.Pool != nil {
-		text += " from edge " + a.Pool.Edge
-	}
-	switch {
-	case routable > 0:
-	case terminating:
-		text += "; no healthy machine is available, so edges try those that have been told to stop"
-	case failing:
-		text += "; no healthy machine is available, so edges try those whose checks fail"
-	case expired:
-		text += "; no healthy machine is available, so edges try those on expired hosts"
-	case unreachable:
-		text += "; no healthy machine is available, so the edge tries those to which it could not connect"
-	}
-	if asleep > 0 {
-		text += fmt.Sprintf("; %d asleep", asleep)
-	}
-	if restored > 0 {
-		text += fmt.Sprintf("; %d restored, which only edges that had them keep", restored)
-	}
-	switch {
-	case probed == 0:
-	case a.Pool != nil:
-		text += fmt.Sprintf("; %d failed the edge's probes", probed)
-	default:
-		text += fmt.Sprintf("; %d failed the probes of some edges", probed)
-	}
-	if len(a.brokenProxies) > 0 {
-		text += "; the check of " + alarm.Abbreviate(a.brokenProxies) + " hangs or fails, so requests there may fail or go to other machines"
-	}
-	return text
-}
-
 // Query names the traffic to explain.
 type Query struct {
 	App     string
@@ -175,6 +84,9 @@ func App(ctx context.Context, c *client.Client, q Query) (a Answer, err error) {
 		v, err := fetch(ctx, conn, q)
 		if err != nil {
 			return err
+		}
+		if slices.ContainsFunc(v.holds, func(h canaryadmin.Hold) bool { return h.App == app }) {
+			v.passed = fetchPassed(ctx, c, app)
 		}
 		a = Answer{App: app, Tag: q.Tag, Router: conn.At.Name}
 		if err := a.explain(v, q.Service); err != nil {
@@ -208,6 +120,8 @@ type view struct {
 	}
 	fleet overview.Fleet
 	holds []canaryadmin.Hold
+
+	passed map[[3]string]bool // see fetchPassed; nil unless the app has a hold
 }
 
 // appRegion is a region that has reported machines of the app.
@@ -262,6 +176,7 @@ func (a *Answer) explain(v *view, service string) error {
 		m.Because, m.AgeMS = m.reason(v.fleet.Nodes, entry)
 		a.Machines = append(a.Machines, m)
 	}
+	a.markHeld(v)
 	a.chooseMachines(v.app.Locality, service)
 	a.explainRegions(reports, v.fleet)
 	a.findAttention(v.fleet, v.holds)
@@ -270,6 +185,7 @@ func (a *Answer) explain(v *view, service string) error {
 	} else {
 		a.explainEdges(v)
 	}
+	a.explainHeld()
 	a.explainBrokenProxies(v.fleet.Alarms)
 	return nil
 }

@@ -23,15 +23,17 @@ import (
 // Machine is a machine with the reason why it gets traffic or not.
 type Machine struct {
 	machineadmin.Machine
-	Traffic bool   `json:"traffic"` // proxies have it in their list for the service
+	Traffic bool   `json:"traffic"`        // proxies have it in their list for the service
+	Held    bool   `json:"held,omitempty"` // it is routable, but the router keeps it from its proxies
 	Because string `json:"because"`
 	AgeMS   int64  `json:"age_ms,omitempty"` // how long the reason has applied; zero if unknown
 
 	listed       endpoint.Machine
-	lacksService bool // the machine is routable, but lacks the service
-	backup       bool // the edge of the query lists it only as a backup
-	probed       bool // the edge of the query, or else any edge, cannot connect to it
-	meantIdle    bool // it gets no traffic because it is drained, has weight 0, or lacks the tag
+	holdNote     string // with Held, its reason; otherwise an addition to that
+	lacksService bool   // the machine is routable, but lacks the service
+	backup       bool   // the edge of the query lists it only as a backup
+	probed       bool   // the edge of the query, or else any edge, cannot connect to it
+	meantIdle    bool   // it gets no traffic because it is drained, has weight 0, or lacks the tag
 }
 
 // parseMachine parses a machine of the router's JSON API.
@@ -92,7 +94,9 @@ func (a *Answer) chooseMachines(locality, service string) {
 	var all []endpoint.Machine
 	a.Service = service
 	for _, m := range a.Machines {
-		all = append(all, m.listed)
+		if !m.Held {
+			all = append(all, m.listed)
+		}
 		e, candidate := m.listed.Endpoint()
 		if service == "" && candidate && len(e.Services) > 0 {
 			a.Service = "http"
@@ -125,7 +129,7 @@ func (a *Answer) chooseMachines(locality, service string) {
 			m.Because, m.AgeMS, m.meantIdle = fmt.Sprintf("it does not have the tag %q", a.Tag), 0, true
 		case m.Weightless(), m.Drained, m.Expired:
 			m.meantIdle = true
-		case m.Traffic || !m.Routable || m.IsRestored():
+		case m.Traffic || !m.Routable || m.IsRestored() || m.Held:
 		case !hasService && a.Service != "":
 			m.Because, m.AgeMS = "it has no service "+a.Service+onlyText(e.Services), 0
 			m.lacksService = true

@@ -22,11 +22,13 @@ type URLAnswer struct {
 	Explanation *Answer       `json:"explanation,omitempty"` // nil without an active route
 	Attention   []alarm.Alarm `json:"attention"`             // about the edges and the labels, unless Explanation has them
 	Notes       []string      `json:"notes"`                 // what else may make a request fail or go astray
+
+	Destinations []Destination `json:"destinations,omitempty"` // only if the edges send the URL to different places
 }
 
 // URL explains a URL at one edge. With an empty name it asks all edges, and explains the pool of one.
 func URL(ctx context.Context, c *client.Client, text, edgeName string) (a URLAnswer, err error) {
-	err = getRoutes(ctx, c, "routes/match?"+url.Values{"url": {text}, "edge": {edgeName}}.Encode(), &a.Match)
+	err = getRoutes(ctx, c, matchPath(text, edgeName), &a.Match)
 	if err != nil {
 		return a, err
 	}
@@ -35,6 +37,7 @@ func URL(ctx context.Context, c *client.Client, text, edgeName string) (a URLAns
 			return a, err
 		}
 	}
+	a.findDestinations(ctx, c)
 	var around overview.Fleet
 	err = c.AskRouter(ctx, func(ctx context.Context, conn *client.Conn) error { return conn.Get(ctx, "fleet", &around) })
 	a.findAttention(around.Alarms)
@@ -42,11 +45,17 @@ func URL(ctx context.Context, c *client.Client, text, edgeName string) (a URLAns
 	return a, err
 }
 
-func (a *URLAnswer) explainApp(ctx context.Context, c *client.Client, edgeName string) error {
-	q := Query{App: a.Route.App, Service: a.Route.Service, Edge: a.Edge}
-	q.ofRoute = url.Values{"protocol": {a.Route.Protocol}, "skips_home": {strconv.FormatBool(a.SkipsHome)}}
-	host, _, _ := strings.Cut(a.Route.Route, "/")
+// queryOf returns the query for the pool of a match that has a route.
+func queryOf(m routeview.Match) Query {
+	q := Query{App: m.Route.App, Service: m.Route.Service, Edge: m.Edge}
+	q.ofRoute = url.Values{"protocol": {m.Route.Protocol}, "skips_home": {strconv.FormatBool(m.SkipsHome)}}
+	host, _, _ := strings.Cut(m.Route.Route, "/")
 	q.ofRoute.Set("host", host)
+	return q
+}
+
+func (a *URLAnswer) explainApp(ctx context.Context, c *client.Client, edgeName string) error {
+	q := queryOf(a.Match)
 	app, err := App(ctx, c, q)
 	if err != nil && q.Edge != edgeName { // the router does not know the place of every edge
 		q.Edge = ""

@@ -82,9 +82,12 @@ func (a *URLAnswer) findNotes() {
 		"They serve this one because they name its host, or because no machine of their region does."+remedy)
 	note(unlabelled, "The pool has machines that claim no route: %s. They serve all routes of their app."+remedy)
 	note(unchecked, "The pool has machines without a health check: %s. They count as healthy even if their port is wrong.")
-	a.Notes = append(a.Notes, "This answer does not cover certificates, settings files, your own sites, or whether the proxy runs. "+
-		"If HTTPS fails, look at the directory proxy.certificates and the proxy's log.")
+	a.Notes = append(a.Notes, LimitsNote)
 }
+
+// LimitsNote is the last note of every URL that leads to an app.
+const LimitsNote = "This answer does not cover certificates, settings files, your own sites, or whether the proxy runs. " +
+	"If HTTPS fails, look at the directory proxy.certificates and the proxy's log."
 
 // isClaimedBy reports whether a label includes the URL.
 func (a *URLAnswer) isClaimedBy(text string) bool {

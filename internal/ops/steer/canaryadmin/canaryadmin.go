@@ -54,6 +54,14 @@ func (h Hold) Subject() string {
 	return strings.TrimSpace(h.Scope + " " + names[h.Scope])
 }
 
+// Why says why proxies do not get the row of the hold.
+func (h Hold) Why() string {
+	if h.Denied {
+		return "an operator denied its latest change"
+	}
+	return "its latest change has not passed a canary"
+}
+
 // RowText names the row of the hold.
 func (h Hold) RowText() string {
 	return fmt.Sprintf("machine %q of app %s on %s", h.Machine, h.App, h.Path())

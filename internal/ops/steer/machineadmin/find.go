@@ -11,7 +11,9 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/ops/steer/canaryadmin"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
 // Fetch returns the machines that a node lists. The result is never nil without an error.
@@ -65,8 +67,9 @@ func Find(ctx context.Context, c *client.Client, id string) (Found, error) {
 	if err != nil {
 		return Found{}, err
 	}
+	holds := holdsOf(ctx, c) // first, because a silent region uses up the time
 	claims, errs := claimsIn(ctx, c, regions, id)
-	found := describe(claims)
+	found := describe(claims, holds...)
 	for i, at := range claims {
 		found.Machines[i].Region = at.region
 	}
@@ -77,6 +80,16 @@ func Find(ctx context.Context, c *client.Client, id string) (Found, error) {
 	}
 	found.absent = client.AnswerError(false, len(found.gaps) == 0)
 	return found, nil
+}
+
+// holdsOf returns the holds of the first router that answers, or none.
+func holdsOf(ctx context.Context, c *client.Client) (holds []canaryadmin.Hold) {
+	_ = c.AskRouter(ctx, func(ctx context.Context, conn *client.Conn) error {
+		reply, err := conn.Router().ListCanaries(ctx, &routerpb.ListCanariesRequest{})
+		holds = canaryadmin.HoldsOf(reply.GetHolds())
+		return err
+	})
+	return holds
 }
 
 func findAtNode(ctx context.Context, c *client.Client, id string) (found Found, err error) {

@@ -7,6 +7,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
+	"github.com/firebreak-dev/firebreak/internal/ops/steer/canaryadmin"
 )
 
 // judge compares the claims of one machine. The verdicts are in the order of the claims.
@@ -21,7 +22,7 @@ func judge(claims []regionClaim) []claim.Verdict {
 
 // describe returns the claims with the marks that follow from all regions together, and says where
 // the machine runs, what happens to it, and which command to run next.
-func describe(claims []regionClaim) Found {
+func describe(claims []regionClaim, holds ...canaryadmin.Hold) Found {
 	found := Found{Machines: []Machine{}, Story: []string{}}
 	all := judge(claims)
 	machines := map[claim.Location]Machine{}
@@ -33,13 +34,27 @@ func describe(claims []regionClaim) Found {
 	}
 	slices.SortFunc(all, func(a, b claim.Verdict) int { return a.Row.Compare(b.Row) })
 	for _, v := range all {
-		found.Story = append(found.Story, sentence(v, all, machines[v.Row.Location]))
+		found.Story = append(found.Story, sentence(v, all, machines[v.Row.Location], whyHeld(v.Row, holds)))
 	}
 	return found
 }
 
-// sentence describes one claim among all. m is its machine.
-func sentence(v claim.Verdict, all []claim.Verdict, m Machine) string {
+// whyHeld says how a router's holds keep a row from its proxies, or returns "".
+func whyHeld(r claim.Row, holds []canaryadmin.Hold) (why string) {
+	for _, h := range holds {
+		switch {
+		case h.Region != string(r.Location.Region) || h.App != string(r.App):
+		case h.Worker == string(r.Location.Worker) && h.Machine == string(r.ID):
+			return "proxies have at most an earlier version of it: " + h.Why()
+		case !h.Denied:
+			why = "proxies may lack it: changes of its app are held back"
+		}
+	}
+	return why
+}
+
+// sentence describes one claim among all. m is its machine, and held is from whyHeld.
+func sentence(v claim.Verdict, all []claim.Verdict, m Machine, held string) string {
 	r := v.Row
 	idle := m.Idle()
 	takeover := fleet.Command("machine", "takeover", string(r.ID))
@@ -83,6 +98,8 @@ func sentence(v claim.Verdict, all []claim.Verdict, m Machine) string {
 	case v.Runs() && r.MovedTo != "":
 		return say(" serves it, epoch %d, until %s takes over: boot a copy on the new worker. Then run this command there, "+
 			"with the new copy's --address and --port: %s --app %s --above %d%s", r.Epoch, r.MovedTo, takeover, r.App, r.Epoch, m.RouteFlag())
+	case v.Runs() && held != "":
+		return say(" runs the machine, epoch %d, but %s. To see which machines get traffic: %s", r.Epoch, held, fleet.Command("explain", string(r.App)))
 	case v.Runs() && m.SourceIsSilent():
 		return say(" serves it, epoch %d, but it is tried after the others: %s", r.Epoch, WhyUnconfirmed)
 	case v.Runs():
