@@ -74,12 +74,12 @@ func TestTheDemoShowsABadDeployAndADeadRegion(t *testing.T) {
 	d.host.Observe(t, "", "status", "--strict")
 
 	d.host.Run(t, "dev", "ctl", "kill", "region", "iad")
-	d.prints("firebreak status", `(?s)Region down.*Not\s+affected:\s+ams\s+and\s+nrt`)
+	d.prints("firebreak status", `(?s)^[^\n]*Region down.*Not\s+affected:\s+ams\s+and\s+nrt`)
 	d.prints(iad, `"region":"iad".*"machine":"working-`) // its last known machines still run
-	d.host.Run(t, "region", "drain", "iad")
+	d.host.Run(t, "drain", "iad")
 	d.prints(iad, `"region":"(ams|nrt)"`)
 	d.host.Run(t, "dev", "ctl", "heal")
-	d.host.Run(t, "region", "undrain", "iad")
+	d.host.Run(t, "undrain", "iad")
 	d.prints(iad, `"region":"iad"`)
 	d.host.Observe(t, "", "status", "--strict")
 }

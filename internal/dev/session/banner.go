@@ -100,9 +100,9 @@ func (s *session) curlLines(app fleet.App, first fleet.Region) (lines []string) 
 	return lines
 }
 
-// awaitRoute waits until the printed URL works at each home's edge.
+// awaitRoute waits until the printed URL works at every edge, and `firebreak route list` has a whole answer.
 func (s *session) awaitRoute(ctx context.Context) error {
-	for _, e := range s.firstEdges() {
+	for _, e := range s.edges {
 		for s.Routes && !servesRoute(e) {
 			if err := backoff.Wait(ctx, lookEvery); err != nil {
 				return fmt.Errorf("wait until %s has the route %s: %w", e.Name(), fault.DeployRoute, err)
@@ -114,6 +114,5 @@ func (s *session) awaitRoute(ctx context.Context) error {
 
 func servesRoute(e *visitor.Program) bool {
 	_, found := e.Routes().Match(fault.DeployRoute, "/")
-	view, _ := e.Lookup(string(fault.DeployApp))
-	return found && view.Whole && len(view.Endpoints) > 0
+	return found && e.HasAllRoutes() && hasDeployApp(e)
 }

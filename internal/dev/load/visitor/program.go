@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
@@ -68,6 +69,16 @@ func (p *Program) Lookup(app string) (catalog.View, bool) { return p.life.Load()
 
 // Routes returns the catalog's routes. It has none without catalog.Config.Routes.
 func (p *Program) Routes() *catalog.Routes { return p.life.Load().client.Routes() }
+
+// HasAllRoutes reports whether every region has sent its routes, or has had the time to.
+func (p *Program) HasAllRoutes() bool {
+	client := p.life.Load().client
+	isMissing := func(app string) bool {
+		view, _ := client.Lookup(app)
+		return !view.Covered
+	}
+	return client.Settled() || !isMissing(catalog.AllApps) && !slices.ContainsFunc(client.Apps(), isMissing)
+}
 
 // Lost reports whether the program hangs or has crashed.
 func (p *Program) Lost() bool { return p.life.Load().lost() }
