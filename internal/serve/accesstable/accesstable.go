@@ -78,6 +78,7 @@ func makeRules() []Rule {
 		{region, "SetHealth", writers, write},
 		{region, "SetWorker", writers, write},
 		{region, "Exec", writers, write},
+		{region, "RestoreTables", writers, "returns users' tables to a checkpoint"},
 		{region, "PlanSchema", writers, write},
 		{region, "ApplySchema", writers, "changes the tables of a whole region"},
 		{region, "AddSchema", writers, "changes the tables of a whole region"},

@@ -72,6 +72,7 @@ var want = map[string]string{
 	"/firebreak.region.v1.RegionService/PlanSchema":      "operator local",
 	"/firebreak.region.v1.RegionService/ApplySchema":     "operator local",
 	"/firebreak.region.v1.RegionService/AddSchema":       "operator local",
+	"/firebreak.region.v1.RegionService/RestoreTables":   "operator local",
 	"/firebreak.region.v1.RegionService/Recover":         "operator",
 	"/firebreak.region.v1.RegionService/PrepareReseed":   "operator",
 	"/firebreak.region.v1.RegionService/Reseed":          "operator",

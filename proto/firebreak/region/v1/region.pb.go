@@ -6506,6 +6506,7 @@ type PrepareReseedResponse struct {
 	Rows          uint64                 `protobuf:"varint,2,opt,name=rows,proto3" json:"rows,omitempty"`
 	Bytes         uint64                 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`    // of the database
 	Changes       []*TableChange         `protobuf:"bytes,4,rep,name=changes,proto3" json:"changes,omitempty"` // of users' tables
+	Undone        *Undone                `protobuf:"bytes,5,opt,name=undone,proto3" json:"undone,omitempty"`   // absent from release 0.5
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6568,6 +6569,90 @@ func (x *PrepareReseedResponse) GetChanges() []*TableChange {
 	return nil
 }
 
+func (x *PrepareReseedResponse) GetUndone() *Undone {
+	if x != nil {
+		return x.Undone
+	}
+	return nil
+}
+
+// Undone lists what people did after a checkpoint, and no daemon would do again. Each list is sorted.
+type Undone struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Drains        []string               `protobuf:"bytes,1,rep,name=drains,proto3" json:"drains,omitempty"`       // "machine ID on WORKER" or "worker NAME": it is drained, but not in the checkpoint
+	Undrains      []string               `protobuf:"bytes,2,rep,name=undrains,proto3" json:"undrains,omitempty"`   // the same, for what is drained only in the checkpoint
+	Published     []string               `protobuf:"bytes,3,rep,name=published,proto3" json:"published,omitempty"` // "ID (app APP) on WORKER": it was published or changed by hand since
+	Withdrawn     []string               `protobuf:"bytes,4,rep,name=withdrawn,proto3" json:"withdrawn,omitempty"` // the same, for a machine that was published by hand and has ended since
+	Omitted       uint32                 `protobuf:"varint,5,opt,name=omitted,proto3" json:"omitted,omitempty"`    // entries beyond the first 1,000 of each list
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Undone) Reset() {
+	*x = Undone{}
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[95]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Undone) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Undone) ProtoMessage() {}
+
+func (x *Undone) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[95]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Undone.ProtoReflect.Descriptor instead.
+func (*Undone) Descriptor() ([]byte, []int) {
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{95}
+}
+
+func (x *Undone) GetDrains() []string {
+	if x != nil {
+		return x.Drains
+	}
+	return nil
+}
+
+func (x *Undone) GetUndrains() []string {
+	if x != nil {
+		return x.Undrains
+	}
+	return nil
+}
+
+func (x *Undone) GetPublished() []string {
+	if x != nil {
+		return x.Published
+	}
+	return nil
+}
+
+func (x *Undone) GetWithdrawn() []string {
+	if x != nil {
+		return x.Withdrawn
+	}
+	return nil
+}
+
+func (x *Undone) GetOmitted() uint32 {
+	if x != nil {
+		return x.Omitted
+	}
+	return 0
+}
+
 // TableChange is what would become of a table.
 type TableChange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6581,7 +6666,7 @@ type TableChange struct {
 
 func (x *TableChange) Reset() {
 	*x = TableChange{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[95]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6593,7 +6678,7 @@ func (x *TableChange) String() string {
 func (*TableChange) ProtoMessage() {}
 
 func (x *TableChange) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[95]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6606,7 +6691,7 @@ func (x *TableChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableChange.ProtoReflect.Descriptor instead.
 func (*TableChange) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{95}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *TableChange) GetTable() string {
@@ -6649,7 +6734,7 @@ type ReseedRequest struct {
 
 func (x *ReseedRequest) Reset() {
 	*x = ReseedRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[96]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6661,7 +6746,7 @@ func (x *ReseedRequest) String() string {
 func (*ReseedRequest) ProtoMessage() {}
 
 func (x *ReseedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[96]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6674,7 +6759,7 @@ func (x *ReseedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReseedRequest.ProtoReflect.Descriptor instead.
 func (*ReseedRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{96}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ReseedRequest) GetGeneration() *v1.Generation {
@@ -6699,7 +6784,7 @@ type ReseedResponse struct {
 
 func (x *ReseedResponse) Reset() {
 	*x = ReseedResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[97]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6711,7 +6796,7 @@ func (x *ReseedResponse) String() string {
 func (*ReseedResponse) ProtoMessage() {}
 
 func (x *ReseedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[97]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6724,23 +6809,24 @@ func (x *ReseedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReseedResponse.ProtoReflect.Descriptor instead.
 func (*ReseedResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{97}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{98}
 }
 
 type RecoverRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Step  RecoverStep            `protobuf:"varint,1,opt,name=step,proto3,enum=firebreak.region.v1.RecoverStep" json:"step,omitempty"`
 	// For MERGE:
-	From          string   `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"` // address of the storage, as this node reaches it; empty means its own storage
-	Of            string   `protobuf:"bytes,3,opt,name=of,proto3" json:"of,omitempty"`     // read only this node's checkpoint, even if it was evicted; empty means all
-	Skip          []string `protobuf:"bytes,4,rep,name=skip,proto3" json:"skip,omitempty"` // nodes whose checkpoints another node reads
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	From               string   `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`                                                          // address of the storage, as this node reaches it; empty means its own storage
+	Of                 string   `protobuf:"bytes,3,opt,name=of,proto3" json:"of,omitempty"`                                                              // read only this node's checkpoint, even if it was evicted; empty means all
+	Skip               []string `protobuf:"bytes,4,rep,name=skip,proto3" json:"skip,omitempty"`                                                          // nodes whose checkpoints another node reads
+	AnyFirstGeneration bool     `protobuf:"varint,5,opt,name=any_first_generation,json=anyFirstGeneration,proto3" json:"any_first_generation,omitempty"` // also merge those that RecoverResponse.other_first_generation reports
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *RecoverRequest) Reset() {
 	*x = RecoverRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[98]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6752,7 +6838,7 @@ func (x *RecoverRequest) String() string {
 func (*RecoverRequest) ProtoMessage() {}
 
 func (x *RecoverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[98]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6765,7 +6851,7 @@ func (x *RecoverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverRequest.ProtoReflect.Descriptor instead.
 func (*RecoverRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{98}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *RecoverRequest) GetStep() RecoverStep {
@@ -6796,17 +6882,28 @@ func (x *RecoverRequest) GetSkip() []string {
 	return nil
 }
 
+func (x *RecoverRequest) GetAnyFirstGeneration() bool {
+	if x != nil {
+		return x.AnyFirstGeneration
+	}
+	return false
+}
+
 type RecoverResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Missing       bool                   `protobuf:"varint,1,opt,name=missing,proto3" json:"missing,omitempty"` // the node knew of missing data before the step
-	Checkpoints   []*MergedCheckpoint    `protobuf:"bytes,2,rep,name=checkpoints,proto3" json:"checkpoints,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Missing     bool                   `protobuf:"varint,1,opt,name=missing,proto3" json:"missing,omitempty"` // the node knew of missing data before the step
+	Checkpoints []*MergedCheckpoint    `protobuf:"bytes,2,rep,name=checkpoints,proto3" json:"checkpoints,omitempty"`
+	Later       *LaterCheckpoint       `protobuf:"bytes,3,opt,name=later,proto3" json:"later,omitempty"` // the node has stopped at this checkpoint, and has not merged it
+	// It has skipped a checkpoint whose generation has the number 1, like its own, and other bits. Rebuilt
+	// global nodes give a region such a generation.
+	OtherFirstGeneration bool `protobuf:"varint,4,opt,name=other_first_generation,json=otherFirstGeneration,proto3" json:"other_first_generation,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *RecoverResponse) Reset() {
 	*x = RecoverResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[99]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6818,7 +6915,7 @@ func (x *RecoverResponse) String() string {
 func (*RecoverResponse) ProtoMessage() {}
 
 func (x *RecoverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[99]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6831,7 +6928,7 @@ func (x *RecoverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverResponse.ProtoReflect.Descriptor instead.
 func (*RecoverResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{99}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *RecoverResponse) GetMissing() bool {
@@ -6848,6 +6945,89 @@ func (x *RecoverResponse) GetCheckpoints() []*MergedCheckpoint {
 	return nil
 }
 
+func (x *RecoverResponse) GetLater() *LaterCheckpoint {
+	if x != nil {
+		return x.Later
+	}
+	return nil
+}
+
+func (x *RecoverResponse) GetOtherFirstGeneration() bool {
+	if x != nil {
+		return x.OtherFirstGeneration
+	}
+	return false
+}
+
+// LaterCheckpoint is a checkpoint from after a reseed that the node does not know of.
+type LaterCheckpoint struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	MomentUnixMs  int64                  `protobuf:"varint,2,opt,name=moment_unix_ms,json=momentUnixMs,proto3" json:"moment_unix_ms,omitempty"`
+	Generation    *v1.Generation         `protobuf:"bytes,3,opt,name=generation,proto3" json:"generation,omitempty"`
+	Storage       string                 `protobuf:"bytes,4,opt,name=storage,proto3" json:"storage,omitempty"` // its address
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LaterCheckpoint) Reset() {
+	*x = LaterCheckpoint{}
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[101]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LaterCheckpoint) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LaterCheckpoint) ProtoMessage() {}
+
+func (x *LaterCheckpoint) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[101]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LaterCheckpoint.ProtoReflect.Descriptor instead.
+func (*LaterCheckpoint) Descriptor() ([]byte, []int) {
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{101}
+}
+
+func (x *LaterCheckpoint) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *LaterCheckpoint) GetMomentUnixMs() int64 {
+	if x != nil {
+		return x.MomentUnixMs
+	}
+	return 0
+}
+
+func (x *LaterCheckpoint) GetGeneration() *v1.Generation {
+	if x != nil {
+		return x.Generation
+	}
+	return nil
+}
+
+func (x *LaterCheckpoint) GetStorage() string {
+	if x != nil {
+		return x.Storage
+	}
+	return ""
+}
+
 // MergedCheckpoint says what became of the newest checkpoint of a node.
 type MergedCheckpoint struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6861,7 +7041,7 @@ type MergedCheckpoint struct {
 
 func (x *MergedCheckpoint) Reset() {
 	*x = MergedCheckpoint{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[100]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6873,7 +7053,7 @@ func (x *MergedCheckpoint) String() string {
 func (*MergedCheckpoint) ProtoMessage() {}
 
 func (x *MergedCheckpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[100]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6886,7 +7066,7 @@ func (x *MergedCheckpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergedCheckpoint.ProtoReflect.Descriptor instead.
 func (*MergedCheckpoint) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{100}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *MergedCheckpoint) GetNode() string {
@@ -6917,6 +7097,327 @@ func (x *MergedCheckpoint) GetDamage() string {
 	return ""
 }
 
+type RestoreTablesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tables        []string               `protobuf:"bytes,1,rep,name=tables,proto3" json:"tables,omitempty"`
+	AtUnixMs      int64                  `protobuf:"varint,2,opt,name=at_unix_ms,json=atUnixMs,proto3" json:"at_unix_ms,omitempty"`        // the last checkpoint at or before this time is used
+	From          string                 `protobuf:"bytes,3,opt,name=from,proto3" json:"from,omitempty"`                                   // address of the storage, for operators only; empty means the node's own
+	Write         bool                   `protobuf:"varint,4,opt,name=write,proto3" json:"write,omitempty"`                                // otherwise nothing changes
+	DeleteNewer   bool                   `protobuf:"varint,5,opt,name=delete_newer,json=deleteNewer,proto3" json:"delete_newer,omitempty"` // with write: delete the rows that the checkpoint lacks
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreTablesRequest) Reset() {
+	*x = RestoreTablesRequest{}
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[103]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreTablesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreTablesRequest) ProtoMessage() {}
+
+func (x *RestoreTablesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[103]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreTablesRequest.ProtoReflect.Descriptor instead.
+func (*RestoreTablesRequest) Descriptor() ([]byte, []int) {
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{103}
+}
+
+func (x *RestoreTablesRequest) GetTables() []string {
+	if x != nil {
+		return x.Tables
+	}
+	return nil
+}
+
+func (x *RestoreTablesRequest) GetAtUnixMs() int64 {
+	if x != nil {
+		return x.AtUnixMs
+	}
+	return 0
+}
+
+func (x *RestoreTablesRequest) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *RestoreTablesRequest) GetWrite() bool {
+	if x != nil {
+		return x.Write
+	}
+	return false
+}
+
+func (x *RestoreTablesRequest) GetDeleteNewer() bool {
+	if x != nil {
+		return x.DeleteNewer
+	}
+	return false
+}
+
+type RestoreTablesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`                                        // that answers
+	CheckpointOf  string                 `protobuf:"bytes,2,opt,name=checkpoint_of,json=checkpointOf,proto3" json:"checkpoint_of,omitempty"`    // node that made the checkpoint
+	MomentUnixMs  int64                  `protobuf:"varint,3,opt,name=moment_unix_ms,json=momentUnixMs,proto3" json:"moment_unix_ms,omitempty"` // of the checkpoint
+	UndoUnixMs    int64                  `protobuf:"varint,4,opt,name=undo_unix_ms,json=undoUnixMs,proto3" json:"undo_unix_ms,omitempty"`       // a time just before the first write, by the node's clock
+	Tables        []*RestoredTable       `protobuf:"bytes,5,rep,name=tables,proto3" json:"tables,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreTablesResponse) Reset() {
+	*x = RestoreTablesResponse{}
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[104]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreTablesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreTablesResponse) ProtoMessage() {}
+
+func (x *RestoreTablesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[104]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreTablesResponse.ProtoReflect.Descriptor instead.
+func (*RestoreTablesResponse) Descriptor() ([]byte, []int) {
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{104}
+}
+
+func (x *RestoreTablesResponse) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *RestoreTablesResponse) GetCheckpointOf() string {
+	if x != nil {
+		return x.CheckpointOf
+	}
+	return ""
+}
+
+func (x *RestoreTablesResponse) GetMomentUnixMs() int64 {
+	if x != nil {
+		return x.MomentUnixMs
+	}
+	return 0
+}
+
+func (x *RestoreTablesResponse) GetUndoUnixMs() int64 {
+	if x != nil {
+		return x.UndoUnixMs
+	}
+	return 0
+}
+
+func (x *RestoreTablesResponse) GetTables() []*RestoredTable {
+	if x != nil {
+		return x.Tables
+	}
+	return nil
+}
+
+// RestoredTable says how a table differed from a checkpoint.
+type RestoredTable struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Table          string                 `protobuf:"bytes,1,opt,name=table,proto3" json:"table,omitempty"`
+	Returned       *RestoredRows          `protobuf:"bytes,2,opt,name=returned,proto3" json:"returned,omitempty"` // only the checkpoint had them
+	Changed        *RestoredRows          `protobuf:"bytes,3,opt,name=changed,proto3" json:"changed,omitempty"`   // both had them, with different values
+	Newer          *RestoredRows          `protobuf:"bytes,4,opt,name=newer,proto3" json:"newer,omitempty"`       // only the table had them
+	Unchanged      uint64                 `protobuf:"varint,5,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
+	Refused        *RestoredRows          `protobuf:"bytes,6,opt,name=refused,proto3" json:"refused,omitempty"`                                     // the table did not accept them; they are in none of the other counts
+	RefusedWhy     string                 `protobuf:"bytes,7,opt,name=refused_why,json=refusedWhy,proto3" json:"refused_why,omitempty"`             // for the first of them
+	AddedColumns   []string               `protobuf:"bytes,8,rep,name=added_columns,json=addedColumns,proto3" json:"added_columns,omitempty"`       // the checkpoint lacks them
+	DroppedColumns []string               `protobuf:"bytes,9,rep,name=dropped_columns,json=droppedColumns,proto3" json:"dropped_columns,omitempty"` // the table lacks them
+	OtherWorkers   []string               `protobuf:"bytes,10,rep,name=other_workers,json=otherWorkers,proto3" json:"other_workers,omitempty"`      // of an owned table: their rows differ too, and are in no count; at most 256
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *RestoredTable) Reset() {
+	*x = RestoredTable{}
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[105]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoredTable) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoredTable) ProtoMessage() {}
+
+func (x *RestoredTable) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[105]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoredTable.ProtoReflect.Descriptor instead.
+func (*RestoredTable) Descriptor() ([]byte, []int) {
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{105}
+}
+
+func (x *RestoredTable) GetTable() string {
+	if x != nil {
+		return x.Table
+	}
+	return ""
+}
+
+func (x *RestoredTable) GetReturned() *RestoredRows {
+	if x != nil {
+		return x.Returned
+	}
+	return nil
+}
+
+func (x *RestoredTable) GetChanged() *RestoredRows {
+	if x != nil {
+		return x.Changed
+	}
+	return nil
+}
+
+func (x *RestoredTable) GetNewer() *RestoredRows {
+	if x != nil {
+		return x.Newer
+	}
+	return nil
+}
+
+func (x *RestoredTable) GetUnchanged() uint64 {
+	if x != nil {
+		return x.Unchanged
+	}
+	return 0
+}
+
+func (x *RestoredTable) GetRefused() *RestoredRows {
+	if x != nil {
+		return x.Refused
+	}
+	return nil
+}
+
+func (x *RestoredTable) GetRefusedWhy() string {
+	if x != nil {
+		return x.RefusedWhy
+	}
+	return ""
+}
+
+func (x *RestoredTable) GetAddedColumns() []string {
+	if x != nil {
+		return x.AddedColumns
+	}
+	return nil
+}
+
+func (x *RestoredTable) GetDroppedColumns() []string {
+	if x != nil {
+		return x.DroppedColumns
+	}
+	return nil
+}
+
+func (x *RestoredTable) GetOtherWorkers() []string {
+	if x != nil {
+		return x.OtherWorkers
+	}
+	return nil
+}
+
+type RestoredRows struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Count         uint64                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	Keys          []string               `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"` // of the first few, as SQL writes values; long ones are cut
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoredRows) Reset() {
+	*x = RestoredRows{}
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[106]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoredRows) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoredRows) ProtoMessage() {}
+
+func (x *RestoredRows) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[106]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoredRows.ProtoReflect.Descriptor instead.
+func (*RestoredRows) Descriptor() ([]byte, []int) {
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{106}
+}
+
+func (x *RestoredRows) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *RestoredRows) GetKeys() []string {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
 type StatusRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`                                // another node of the region, which is asked for it; empty: the one that is called
@@ -6929,7 +7430,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[101]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6941,7 +7442,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[101]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6954,7 +7455,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{101}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *StatusRequest) GetNode() string {
@@ -7041,7 +7542,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[102]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7053,7 +7554,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[102]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7066,7 +7567,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{102}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *StatusResponse) GetFleet() string {
@@ -7405,7 +7906,7 @@ type ShortApp struct {
 
 func (x *ShortApp) Reset() {
 	*x = ShortApp{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[103]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7417,7 +7918,7 @@ func (x *ShortApp) String() string {
 func (*ShortApp) ProtoMessage() {}
 
 func (x *ShortApp) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[103]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7430,7 +7931,7 @@ func (x *ShortApp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShortApp.ProtoReflect.Descriptor instead.
 func (*ShortApp) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{103}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ShortApp) GetApp() string {
@@ -7483,7 +7984,7 @@ type ReportContactRequest struct {
 
 func (x *ReportContactRequest) Reset() {
 	*x = ReportContactRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[104]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7495,7 +7996,7 @@ func (x *ReportContactRequest) String() string {
 func (*ReportContactRequest) ProtoMessage() {}
 
 func (x *ReportContactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[104]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7508,7 +8009,7 @@ func (x *ReportContactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportContactRequest.ProtoReflect.Descriptor instead.
 func (*ReportContactRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{104}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ReportContactRequest) GetRoutersProtocol() uint32 {
@@ -7554,7 +8055,7 @@ type ReportContactResponse struct {
 
 func (x *ReportContactResponse) Reset() {
 	*x = ReportContactResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[105]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7566,7 +8067,7 @@ func (x *ReportContactResponse) String() string {
 func (*ReportContactResponse) ProtoMessage() {}
 
 func (x *ReportContactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[105]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7579,7 +8080,7 @@ func (x *ReportContactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportContactResponse.ProtoReflect.Descriptor instead.
 func (*ReportContactResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{105}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{111}
 }
 
 type Member struct {
@@ -7604,7 +8105,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[106]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7616,7 +8117,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[106]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7629,7 +8130,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{106}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *Member) GetNode() string {
@@ -7729,7 +8230,7 @@ type WatchQueryRequest struct {
 
 func (x *WatchQueryRequest) Reset() {
 	*x = WatchQueryRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[107]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7741,7 +8242,7 @@ func (x *WatchQueryRequest) String() string {
 func (*WatchQueryRequest) ProtoMessage() {}
 
 func (x *WatchQueryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[107]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7754,7 +8255,7 @@ func (x *WatchQueryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchQueryRequest.ProtoReflect.Descriptor instead.
 func (*WatchQueryRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{107}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *WatchQueryRequest) GetSql() string {
@@ -7808,7 +8309,7 @@ type WatchQueryResponse struct {
 
 func (x *WatchQueryResponse) Reset() {
 	*x = WatchQueryResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[108]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7820,7 +8321,7 @@ func (x *WatchQueryResponse) String() string {
 func (*WatchQueryResponse) ProtoMessage() {}
 
 func (x *WatchQueryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[108]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7833,7 +8334,7 @@ func (x *WatchQueryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchQueryResponse.ProtoReflect.Descriptor instead.
 func (*WatchQueryResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{108}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *WatchQueryResponse) GetEvent() isWatchQueryResponse_Event {
@@ -7933,7 +8434,7 @@ type QueryWatch struct {
 
 func (x *QueryWatch) Reset() {
 	*x = QueryWatch{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[109]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7945,7 +8446,7 @@ func (x *QueryWatch) String() string {
 func (*QueryWatch) ProtoMessage() {}
 
 func (x *QueryWatch) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[109]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7958,7 +8459,7 @@ func (x *QueryWatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryWatch.ProtoReflect.Descriptor instead.
 func (*QueryWatch) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{109}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *QueryWatch) GetId() string {
@@ -7986,7 +8487,7 @@ type QueryRow struct {
 
 func (x *QueryRow) Reset() {
 	*x = QueryRow{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[110]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7998,7 +8499,7 @@ func (x *QueryRow) String() string {
 func (*QueryRow) ProtoMessage() {}
 
 func (x *QueryRow) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[110]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8011,7 +8512,7 @@ func (x *QueryRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryRow.ProtoReflect.Descriptor instead.
 func (*QueryRow) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{110}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *QueryRow) GetId() uint64 {
@@ -8037,7 +8538,7 @@ type QueryResync struct {
 
 func (x *QueryResync) Reset() {
 	*x = QueryResync{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[111]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8049,7 +8550,7 @@ func (x *QueryResync) String() string {
 func (*QueryResync) ProtoMessage() {}
 
 func (x *QueryResync) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[111]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8062,7 +8563,7 @@ func (x *QueryResync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryResync.ProtoReflect.Descriptor instead.
 func (*QueryResync) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{111}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *QueryResync) GetReason() string {
@@ -8085,7 +8586,7 @@ type QueryChange struct {
 
 func (x *QueryChange) Reset() {
 	*x = QueryChange{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[112]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8097,7 +8598,7 @@ func (x *QueryChange) String() string {
 func (*QueryChange) ProtoMessage() {}
 
 func (x *QueryChange) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[112]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8110,7 +8611,7 @@ func (x *QueryChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryChange.ProtoReflect.Descriptor instead.
 func (*QueryChange) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{112}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *QueryChange) GetNumber() uint64 {
@@ -8144,7 +8645,7 @@ type Statement struct {
 
 func (x *Statement) Reset() {
 	*x = Statement{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[113]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8156,7 +8657,7 @@ func (x *Statement) String() string {
 func (*Statement) ProtoMessage() {}
 
 func (x *Statement) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[113]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8169,7 +8670,7 @@ func (x *Statement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Statement.ProtoReflect.Descriptor instead.
 func (*Statement) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{113}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *Statement) GetSql() string {
@@ -8197,7 +8698,7 @@ type ExecRequest struct {
 
 func (x *ExecRequest) Reset() {
 	*x = ExecRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[114]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8209,7 +8710,7 @@ func (x *ExecRequest) String() string {
 func (*ExecRequest) ProtoMessage() {}
 
 func (x *ExecRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[114]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8222,7 +8723,7 @@ func (x *ExecRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecRequest.ProtoReflect.Descriptor instead.
 func (*ExecRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{114}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ExecRequest) GetStatements() []*Statement {
@@ -8256,7 +8757,7 @@ type ExecResponse struct {
 
 func (x *ExecResponse) Reset() {
 	*x = ExecResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[115]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8268,7 +8769,7 @@ func (x *ExecResponse) String() string {
 func (*ExecResponse) ProtoMessage() {}
 
 func (x *ExecResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[115]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8281,7 +8782,7 @@ func (x *ExecResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecResponse.ProtoReflect.Descriptor instead.
 func (*ExecResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{115}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ExecResponse) GetResults() []*StatementResult {
@@ -8309,7 +8810,7 @@ type StatementResult struct {
 
 func (x *StatementResult) Reset() {
 	*x = StatementResult{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[116]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8321,7 +8822,7 @@ func (x *StatementResult) String() string {
 func (*StatementResult) ProtoMessage() {}
 
 func (x *StatementResult) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[116]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8334,7 +8835,7 @@ func (x *StatementResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatementResult.ProtoReflect.Descriptor instead.
 func (*StatementResult) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{116}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *StatementResult) GetRowsAffected() int64 {
@@ -8779,12 +9280,19 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02of\x18\x02 \x01(\tR\x02of\x12\x1c\n" +
 	"\n" +
-	"at_unix_ms\x18\x03 \x01(\x03R\batUnixMs\"\xa3\x01\n" +
+	"at_unix_ms\x18\x03 \x01(\x03R\batUnixMs\"\xd8\x01\n" +
 	"\x15PrepareReseedResponse\x12$\n" +
 	"\x0emoment_unix_ms\x18\x01 \x01(\x03R\fmomentUnixMs\x12\x12\n" +
 	"\x04rows\x18\x02 \x01(\x04R\x04rows\x12\x14\n" +
 	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\x12:\n" +
-	"\achanges\x18\x04 \x03(\v2 .firebreak.region.v1.TableChangeR\achanges\"_\n" +
+	"\achanges\x18\x04 \x03(\v2 .firebreak.region.v1.TableChangeR\achanges\x123\n" +
+	"\x06undone\x18\x05 \x01(\v2\x1b.firebreak.region.v1.UndoneR\x06undone\"\x92\x01\n" +
+	"\x06Undone\x12\x16\n" +
+	"\x06drains\x18\x01 \x03(\tR\x06drains\x12\x1a\n" +
+	"\bundrains\x18\x02 \x03(\tR\bundrains\x12\x1c\n" +
+	"\tpublished\x18\x03 \x03(\tR\tpublished\x12\x1c\n" +
+	"\twithdrawn\x18\x04 \x03(\tR\twithdrawn\x12\x18\n" +
+	"\aomitted\x18\x05 \x01(\rR\aomitted\"_\n" +
 	"\vTableChange\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\tR\x05table\x12\x12\n" +
 	"\x04lost\x18\x02 \x01(\x04R\x04lost\x12\x12\n" +
@@ -8795,20 +9303,60 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"generation\x18\x01 \x01(\v2 .firebreak.cluster.v1.GenerationR\n" +
 	"generation\x124\n" +
 	"\x04back\x18\x02 \x01(\v2 .firebreak.cluster.v1.GenerationR\x04back\"\x10\n" +
-	"\x0eReseedResponse\"~\n" +
+	"\x0eReseedResponse\"\xb0\x01\n" +
 	"\x0eRecoverRequest\x124\n" +
 	"\x04step\x18\x01 \x01(\x0e2 .firebreak.region.v1.RecoverStepR\x04step\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02of\x18\x03 \x01(\tR\x02of\x12\x12\n" +
-	"\x04skip\x18\x04 \x03(\tR\x04skip\"t\n" +
+	"\x04skip\x18\x04 \x03(\tR\x04skip\x120\n" +
+	"\x14any_first_generation\x18\x05 \x01(\bR\x12anyFirstGeneration\"\xe6\x01\n" +
 	"\x0fRecoverResponse\x12\x18\n" +
 	"\amissing\x18\x01 \x01(\bR\amissing\x12G\n" +
-	"\vcheckpoints\x18\x02 \x03(\v2%.firebreak.region.v1.MergedCheckpointR\vcheckpoints\"z\n" +
+	"\vcheckpoints\x18\x02 \x03(\v2%.firebreak.region.v1.MergedCheckpointR\vcheckpoints\x12:\n" +
+	"\x05later\x18\x03 \x01(\v2$.firebreak.region.v1.LaterCheckpointR\x05later\x124\n" +
+	"\x16other_first_generation\x18\x04 \x01(\bR\x14otherFirstGeneration\"\xa7\x01\n" +
+	"\x0fLaterCheckpoint\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12$\n" +
+	"\x0emoment_unix_ms\x18\x02 \x01(\x03R\fmomentUnixMs\x12@\n" +
+	"\n" +
+	"generation\x18\x03 \x01(\v2 .firebreak.cluster.v1.GenerationR\n" +
+	"generation\x12\x18\n" +
+	"\astorage\x18\x04 \x01(\tR\astorage\"z\n" +
 	"\x10MergedCheckpoint\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12$\n" +
 	"\x0emoment_unix_ms\x18\x02 \x01(\x03R\fmomentUnixMs\x12\x14\n" +
 	"\x05added\x18\x03 \x01(\bR\x05added\x12\x16\n" +
-	"\x06damage\x18\x04 \x01(\tR\x06damage\"u\n" +
+	"\x06damage\x18\x04 \x01(\tR\x06damage\"\x99\x01\n" +
+	"\x14RestoreTablesRequest\x12\x16\n" +
+	"\x06tables\x18\x01 \x03(\tR\x06tables\x12\x1c\n" +
+	"\n" +
+	"at_unix_ms\x18\x02 \x01(\x03R\batUnixMs\x12\x12\n" +
+	"\x04from\x18\x03 \x01(\tR\x04from\x12\x14\n" +
+	"\x05write\x18\x04 \x01(\bR\x05write\x12!\n" +
+	"\fdelete_newer\x18\x05 \x01(\bR\vdeleteNewer\"\xd4\x01\n" +
+	"\x15RestoreTablesResponse\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12#\n" +
+	"\rcheckpoint_of\x18\x02 \x01(\tR\fcheckpointOf\x12$\n" +
+	"\x0emoment_unix_ms\x18\x03 \x01(\x03R\fmomentUnixMs\x12 \n" +
+	"\fundo_unix_ms\x18\x04 \x01(\x03R\n" +
+	"undoUnixMs\x12:\n" +
+	"\x06tables\x18\x05 \x03(\v2\".firebreak.region.v1.RestoredTableR\x06tables\"\xc9\x03\n" +
+	"\rRestoredTable\x12\x14\n" +
+	"\x05table\x18\x01 \x01(\tR\x05table\x12=\n" +
+	"\breturned\x18\x02 \x01(\v2!.firebreak.region.v1.RestoredRowsR\breturned\x12;\n" +
+	"\achanged\x18\x03 \x01(\v2!.firebreak.region.v1.RestoredRowsR\achanged\x127\n" +
+	"\x05newer\x18\x04 \x01(\v2!.firebreak.region.v1.RestoredRowsR\x05newer\x12\x1c\n" +
+	"\tunchanged\x18\x05 \x01(\x04R\tunchanged\x12;\n" +
+	"\arefused\x18\x06 \x01(\v2!.firebreak.region.v1.RestoredRowsR\arefused\x12\x1f\n" +
+	"\vrefused_why\x18\a \x01(\tR\n" +
+	"refusedWhy\x12#\n" +
+	"\radded_columns\x18\b \x03(\tR\faddedColumns\x12'\n" +
+	"\x0fdropped_columns\x18\t \x03(\tR\x0edroppedColumns\x12#\n" +
+	"\rother_workers\x18\n" +
+	" \x03(\tR\fotherWorkers\"8\n" +
+	"\fRestoredRows\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x12\n" +
+	"\x04keys\x18\x02 \x03(\tR\x04keys\"u\n" +
 	"\rStatusRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05nodes\x18\x02 \x01(\bR\x05nodes\x12\x19\n" +
@@ -8993,7 +9541,7 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x1dQUERY_CHANGE_KIND_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18QUERY_CHANGE_KIND_INSERT\x10\x01\x12\x1c\n" +
 	"\x18QUERY_CHANGE_KIND_UPDATE\x10\x02\x12\x1c\n" +
-	"\x18QUERY_CHANGE_KIND_DELETE\x10\x032\x87\x19\n" +
+	"\x18QUERY_CHANGE_KIND_DELETE\x10\x032\xef\x19\n" +
 	"\rRegionService\x12T\n" +
 	"\aPublish\x12#.firebreak.region.v1.PublishRequest\x1a$.firebreak.region.v1.PublishResponse\x12h\n" +
 	"\rPublishStream\x12).firebreak.region.v1.PublishStreamRequest\x1a*.firebreak.region.v1.PublishStreamResponse(\x01\x12W\n" +
@@ -9025,7 +9573,8 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\rReportContact\x12).firebreak.region.v1.ReportContactRequest\x1a*.firebreak.region.v1.ReportContactResponse\x12f\n" +
 	"\rPrepareReseed\x12).firebreak.region.v1.PrepareReseedRequest\x1a*.firebreak.region.v1.PrepareReseedResponse\x12Q\n" +
 	"\x06Reseed\x12\".firebreak.region.v1.ReseedRequest\x1a#.firebreak.region.v1.ReseedResponse\x12T\n" +
-	"\aRecover\x12#.firebreak.region.v1.RecoverRequest\x1a$.firebreak.region.v1.RecoverResponse\x12]\n" +
+	"\aRecover\x12#.firebreak.region.v1.RecoverRequest\x1a$.firebreak.region.v1.RecoverResponse\x12f\n" +
+	"\rRestoreTables\x12).firebreak.region.v1.RestoreTablesRequest\x1a*.firebreak.region.v1.RestoreTablesResponse\x12]\n" +
 	"\n" +
 	"PlanSchema\x12&.firebreak.region.v1.PlanSchemaRequest\x1a'.firebreak.region.v1.PlanSchemaResponse\x12`\n" +
 	"\vApplySchema\x12'.firebreak.region.v1.ApplySchemaRequest\x1a(.firebreak.region.v1.ApplySchemaResponse\x12Z\n" +
@@ -9047,7 +9596,7 @@ func file_firebreak_region_v1_region_proto_rawDescGZIP() []byte {
 }
 
 var file_firebreak_region_v1_region_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_firebreak_region_v1_region_proto_msgTypes = make([]protoimpl.MessageInfo, 117)
+var file_firebreak_region_v1_region_proto_msgTypes = make([]protoimpl.MessageInfo, 123)
 var file_firebreak_region_v1_region_proto_goTypes = []any{
 	(MachineState)(0),               // 0: firebreak.region.v1.MachineState
 	(HealthStatus)(0),               // 1: firebreak.region.v1.HealthStatus
@@ -9153,35 +9702,41 @@ var file_firebreak_region_v1_region_proto_goTypes = []any{
 	(*WatchRefused)(nil),            // 101: firebreak.region.v1.WatchRefused
 	(*PrepareReseedRequest)(nil),    // 102: firebreak.region.v1.PrepareReseedRequest
 	(*PrepareReseedResponse)(nil),   // 103: firebreak.region.v1.PrepareReseedResponse
-	(*TableChange)(nil),             // 104: firebreak.region.v1.TableChange
-	(*ReseedRequest)(nil),           // 105: firebreak.region.v1.ReseedRequest
-	(*ReseedResponse)(nil),          // 106: firebreak.region.v1.ReseedResponse
-	(*RecoverRequest)(nil),          // 107: firebreak.region.v1.RecoverRequest
-	(*RecoverResponse)(nil),         // 108: firebreak.region.v1.RecoverResponse
-	(*MergedCheckpoint)(nil),        // 109: firebreak.region.v1.MergedCheckpoint
-	(*StatusRequest)(nil),           // 110: firebreak.region.v1.StatusRequest
-	(*StatusResponse)(nil),          // 111: firebreak.region.v1.StatusResponse
-	(*ShortApp)(nil),                // 112: firebreak.region.v1.ShortApp
-	(*ReportContactRequest)(nil),    // 113: firebreak.region.v1.ReportContactRequest
-	(*ReportContactResponse)(nil),   // 114: firebreak.region.v1.ReportContactResponse
-	(*Member)(nil),                  // 115: firebreak.region.v1.Member
-	(*WatchQueryRequest)(nil),       // 116: firebreak.region.v1.WatchQueryRequest
-	(*WatchQueryResponse)(nil),      // 117: firebreak.region.v1.WatchQueryResponse
-	(*QueryWatch)(nil),              // 118: firebreak.region.v1.QueryWatch
-	(*QueryRow)(nil),                // 119: firebreak.region.v1.QueryRow
-	(*QueryResync)(nil),             // 120: firebreak.region.v1.QueryResync
-	(*QueryChange)(nil),             // 121: firebreak.region.v1.QueryChange
-	(*Statement)(nil),               // 122: firebreak.region.v1.Statement
-	(*ExecRequest)(nil),             // 123: firebreak.region.v1.ExecRequest
-	(*ExecResponse)(nil),            // 124: firebreak.region.v1.ExecResponse
-	(*StatementResult)(nil),         // 125: firebreak.region.v1.StatementResult
-	(*v1.Coverage)(nil),             // 126: firebreak.cluster.v1.Coverage
-	(*v1.Point)(nil),                // 127: firebreak.cluster.v1.Point
-	(*v1.Value)(nil),                // 128: firebreak.cluster.v1.Value
-	(*v1.Row)(nil),                  // 129: firebreak.cluster.v1.Row
-	(*v1.Generation)(nil),           // 130: firebreak.cluster.v1.Generation
-	(*v1.Checkpoints)(nil),          // 131: firebreak.cluster.v1.Checkpoints
-	(*v1.Facts)(nil),                // 132: firebreak.cluster.v1.Facts
+	(*Undone)(nil),                  // 104: firebreak.region.v1.Undone
+	(*TableChange)(nil),             // 105: firebreak.region.v1.TableChange
+	(*ReseedRequest)(nil),           // 106: firebreak.region.v1.ReseedRequest
+	(*ReseedResponse)(nil),          // 107: firebreak.region.v1.ReseedResponse
+	(*RecoverRequest)(nil),          // 108: firebreak.region.v1.RecoverRequest
+	(*RecoverResponse)(nil),         // 109: firebreak.region.v1.RecoverResponse
+	(*LaterCheckpoint)(nil),         // 110: firebreak.region.v1.LaterCheckpoint
+	(*MergedCheckpoint)(nil),        // 111: firebreak.region.v1.MergedCheckpoint
+	(*RestoreTablesRequest)(nil),    // 112: firebreak.region.v1.RestoreTablesRequest
+	(*RestoreTablesResponse)(nil),   // 113: firebreak.region.v1.RestoreTablesResponse
+	(*RestoredTable)(nil),           // 114: firebreak.region.v1.RestoredTable
+	(*RestoredRows)(nil),            // 115: firebreak.region.v1.RestoredRows
+	(*StatusRequest)(nil),           // 116: firebreak.region.v1.StatusRequest
+	(*StatusResponse)(nil),          // 117: firebreak.region.v1.StatusResponse
+	(*ShortApp)(nil),                // 118: firebreak.region.v1.ShortApp
+	(*ReportContactRequest)(nil),    // 119: firebreak.region.v1.ReportContactRequest
+	(*ReportContactResponse)(nil),   // 120: firebreak.region.v1.ReportContactResponse
+	(*Member)(nil),                  // 121: firebreak.region.v1.Member
+	(*WatchQueryRequest)(nil),       // 122: firebreak.region.v1.WatchQueryRequest
+	(*WatchQueryResponse)(nil),      // 123: firebreak.region.v1.WatchQueryResponse
+	(*QueryWatch)(nil),              // 124: firebreak.region.v1.QueryWatch
+	(*QueryRow)(nil),                // 125: firebreak.region.v1.QueryRow
+	(*QueryResync)(nil),             // 126: firebreak.region.v1.QueryResync
+	(*QueryChange)(nil),             // 127: firebreak.region.v1.QueryChange
+	(*Statement)(nil),               // 128: firebreak.region.v1.Statement
+	(*ExecRequest)(nil),             // 129: firebreak.region.v1.ExecRequest
+	(*ExecResponse)(nil),            // 130: firebreak.region.v1.ExecResponse
+	(*StatementResult)(nil),         // 131: firebreak.region.v1.StatementResult
+	(*v1.Coverage)(nil),             // 132: firebreak.cluster.v1.Coverage
+	(*v1.Point)(nil),                // 133: firebreak.cluster.v1.Point
+	(*v1.Value)(nil),                // 134: firebreak.cluster.v1.Value
+	(*v1.Row)(nil),                  // 135: firebreak.cluster.v1.Row
+	(*v1.Generation)(nil),           // 136: firebreak.cluster.v1.Generation
+	(*v1.Checkpoints)(nil),          // 137: firebreak.cluster.v1.Checkpoints
+	(*v1.Facts)(nil),                // 138: firebreak.cluster.v1.Facts
 }
 var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	0,   // 0: firebreak.region.v1.Machine.state:type_name -> firebreak.region.v1.MachineState
@@ -9190,7 +9745,7 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	1,   // 3: firebreak.region.v1.Machine.health:type_name -> firebreak.region.v1.HealthStatus
 	13,  // 4: firebreak.region.v1.GetAppHistoryResponse.samples:type_name -> firebreak.region.v1.AppSample
 	14,  // 5: firebreak.region.v1.GetAppHistoryResponse.spans:type_name -> firebreak.region.v1.RecordedSpan
-	126, // 6: firebreak.region.v1.GetAppHistoryResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
+	132, // 6: firebreak.region.v1.GetAppHistoryResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
 	15,  // 7: firebreak.region.v1.PlanSchemaRequest.files:type_name -> firebreak.region.v1.SchemaFile
 	18,  // 8: firebreak.region.v1.PlanSchemaResponse.plan:type_name -> firebreak.region.v1.SchemaPlan
 	19,  // 9: firebreak.region.v1.SchemaPlan.steps:type_name -> firebreak.region.v1.SchemaStep
@@ -9201,7 +9756,7 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	19,  // 14: firebreak.region.v1.SchemaStatusResponse.pending:type_name -> firebreak.region.v1.SchemaStep
 	26,  // 15: firebreak.region.v1.SchemaStatusResponse.idle:type_name -> firebreak.region.v1.SchemaIdle
 	29,  // 16: firebreak.region.v1.SchemaHistoryResponse.changes:type_name -> firebreak.region.v1.SchemaChange
-	127, // 17: firebreak.region.v1.After.points:type_name -> firebreak.cluster.v1.Point
+	133, // 17: firebreak.region.v1.After.points:type_name -> firebreak.cluster.v1.Point
 	10,  // 18: firebreak.region.v1.PublishRequest.machines:type_name -> firebreak.region.v1.Machine
 	46,  // 19: firebreak.region.v1.PublishResponse.written:type_name -> firebreak.region.v1.Written
 	33,  // 20: firebreak.region.v1.PublishResponse.taken:type_name -> firebreak.region.v1.Taken
@@ -9213,8 +9768,8 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	4,   // 26: firebreak.region.v1.Problem.kind:type_name -> firebreak.region.v1.ProblemKind
 	44,  // 27: firebreak.region.v1.InstructionsResponse.list:type_name -> firebreak.region.v1.ListInstruction
 	45,  // 28: firebreak.region.v1.InstructionsResponse.superseded:type_name -> firebreak.region.v1.SupersededInstruction
-	127, // 29: firebreak.region.v1.Written.points:type_name -> firebreak.cluster.v1.Point
-	127, // 30: firebreak.region.v1.Written.standing:type_name -> firebreak.cluster.v1.Point
+	133, // 29: firebreak.region.v1.Written.points:type_name -> firebreak.cluster.v1.Point
+	133, // 30: firebreak.region.v1.Written.standing:type_name -> firebreak.cluster.v1.Point
 	10,  // 31: firebreak.region.v1.PublishStreamRequest.machine:type_name -> firebreak.region.v1.Machine
 	46,  // 32: firebreak.region.v1.PublishStreamResponse.written:type_name -> firebreak.region.v1.Written
 	2,   // 33: firebreak.region.v1.WithdrawRequest.why:type_name -> firebreak.region.v1.EndWhy
@@ -9229,18 +9784,18 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	46,  // 42: firebreak.region.v1.SetHealthResponse.written:type_name -> firebreak.region.v1.Written
 	46,  // 43: firebreak.region.v1.SetWorkerResponse.written:type_name -> firebreak.region.v1.Written
 	65,  // 44: firebreak.region.v1.CountMachinesResponse.apps:type_name -> firebreak.region.v1.CountedApp
-	126, // 45: firebreak.region.v1.CountMachinesResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
+	132, // 45: firebreak.region.v1.CountMachinesResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
 	66,  // 46: firebreak.region.v1.CountedApp.count:type_name -> firebreak.region.v1.MachineCount
 	30,  // 47: firebreak.region.v1.GetMachineRequest.after:type_name -> firebreak.region.v1.After
 	10,  // 48: firebreak.region.v1.GetMachineResponse.claims:type_name -> firebreak.region.v1.Machine
 	30,  // 49: firebreak.region.v1.ListMachinesRequest.after:type_name -> firebreak.region.v1.After
 	10,  // 50: firebreak.region.v1.ListMachinesResponse.machines:type_name -> firebreak.region.v1.Machine
-	128, // 51: firebreak.region.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	134, // 51: firebreak.region.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
 	30,  // 52: firebreak.region.v1.QueryRequest.after:type_name -> firebreak.region.v1.After
-	129, // 53: firebreak.region.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
+	135, // 53: firebreak.region.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
 	73,  // 54: firebreak.region.v1.QueryResponse.end:type_name -> firebreak.region.v1.QueryEnd
-	126, // 55: firebreak.region.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
-	127, // 56: firebreak.region.v1.WaitRequest.points:type_name -> firebreak.cluster.v1.Point
+	132, // 55: firebreak.region.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
+	133, // 56: firebreak.region.v1.WaitRequest.points:type_name -> firebreak.cluster.v1.Point
 	5,   // 57: firebreak.region.v1.WaitRequest.scope:type_name -> firebreak.region.v1.WaitScope
 	85,  // 58: firebreak.region.v1.WaitResponse.lacks:type_name -> firebreak.region.v1.Lack
 	76,  // 59: firebreak.region.v1.AskEdgesRequest.question:type_name -> firebreak.region.v1.EdgeQuestion
@@ -9248,13 +9803,13 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	82,  // 61: firebreak.region.v1.ListEdgesResponse.edges:type_name -> firebreak.region.v1.ListedEdge
 	77,  // 62: firebreak.region.v1.AnswerQuestionsRequest.answer:type_name -> firebreak.region.v1.EdgeAnswer
 	76,  // 63: firebreak.region.v1.AnswerQuestionsResponse.question:type_name -> firebreak.region.v1.EdgeQuestion
-	127, // 64: firebreak.region.v1.Lack.point:type_name -> firebreak.cluster.v1.Point
+	133, // 64: firebreak.region.v1.Lack.point:type_name -> firebreak.cluster.v1.Point
 	87,  // 65: firebreak.region.v1.WatchRequest.hello:type_name -> firebreak.region.v1.WatchHello
 	88,  // 66: firebreak.region.v1.WatchRequest.add:type_name -> firebreak.region.v1.WatchInterest
 	90,  // 67: firebreak.region.v1.WatchRequest.ack:type_name -> firebreak.region.v1.WatchAck
 	89,  // 68: firebreak.region.v1.WatchInterest.key:type_name -> firebreak.region.v1.WatchKey
 	30,  // 69: firebreak.region.v1.WatchInterest.after:type_name -> firebreak.region.v1.After
-	128, // 70: firebreak.region.v1.WatchKey.key:type_name -> firebreak.cluster.v1.Value
+	134, // 70: firebreak.region.v1.WatchKey.key:type_name -> firebreak.cluster.v1.Value
 	94,  // 71: firebreak.region.v1.WatchResponse.snapshot:type_name -> firebreak.region.v1.WatchSnapshot
 	95,  // 72: firebreak.region.v1.WatchResponse.synced:type_name -> firebreak.region.v1.WatchSynced
 	10,  // 73: firebreak.region.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
@@ -9267,111 +9822,121 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	96,  // 80: firebreak.region.v1.WatchResponse.bookmark:type_name -> firebreak.region.v1.WatchBookmark
 	93,  // 81: firebreak.region.v1.WatchResponse.routed_apps:type_name -> firebreak.region.v1.RoutedApps
 	92,  // 82: firebreak.region.v1.WatchResponse.times:type_name -> firebreak.region.v1.ChangeTimes
-	127, // 83: firebreak.region.v1.WatchResponse.worker_position:type_name -> firebreak.cluster.v1.Point
-	129, // 84: firebreak.region.v1.WatchRow.row:type_name -> firebreak.cluster.v1.Row
-	126, // 85: firebreak.region.v1.WatchStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
-	127, // 86: firebreak.region.v1.WatchStatus.worker_positions:type_name -> firebreak.cluster.v1.Point
-	104, // 87: firebreak.region.v1.PrepareReseedResponse.changes:type_name -> firebreak.region.v1.TableChange
-	130, // 88: firebreak.region.v1.ReseedRequest.generation:type_name -> firebreak.cluster.v1.Generation
-	130, // 89: firebreak.region.v1.ReseedRequest.back:type_name -> firebreak.cluster.v1.Generation
-	6,   // 90: firebreak.region.v1.RecoverRequest.step:type_name -> firebreak.region.v1.RecoverStep
-	109, // 91: firebreak.region.v1.RecoverResponse.checkpoints:type_name -> firebreak.region.v1.MergedCheckpoint
-	130, // 92: firebreak.region.v1.StatusResponse.generation:type_name -> firebreak.cluster.v1.Generation
-	115, // 93: firebreak.region.v1.StatusResponse.members:type_name -> firebreak.region.v1.Member
-	111, // 94: firebreak.region.v1.StatusResponse.nodes:type_name -> firebreak.region.v1.StatusResponse
-	131, // 95: firebreak.region.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
-	130, // 96: firebreak.region.v1.StatusResponse.put_aside:type_name -> firebreak.cluster.v1.Generation
-	132, // 97: firebreak.region.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
-	40,  // 98: firebreak.region.v1.StatusResponse.source_notes:type_name -> firebreak.region.v1.SourceNote
-	112, // 99: firebreak.region.v1.StatusResponse.short_apps:type_name -> firebreak.region.v1.ShortApp
-	7,   // 100: firebreak.region.v1.StatusResponse.global_contact:type_name -> firebreak.region.v1.GlobalContact
-	128, // 101: firebreak.region.v1.WatchQueryRequest.args:type_name -> firebreak.cluster.v1.Value
-	30,  // 102: firebreak.region.v1.WatchQueryRequest.after:type_name -> firebreak.region.v1.After
-	118, // 103: firebreak.region.v1.WatchQueryResponse.opened:type_name -> firebreak.region.v1.QueryWatch
-	119, // 104: firebreak.region.v1.WatchQueryResponse.row:type_name -> firebreak.region.v1.QueryRow
-	121, // 105: firebreak.region.v1.WatchQueryResponse.change:type_name -> firebreak.region.v1.QueryChange
-	120, // 106: firebreak.region.v1.WatchQueryResponse.resync:type_name -> firebreak.region.v1.QueryResync
-	129, // 107: firebreak.region.v1.QueryRow.cells:type_name -> firebreak.cluster.v1.Row
-	8,   // 108: firebreak.region.v1.QueryChange.kind:type_name -> firebreak.region.v1.QueryChangeKind
-	119, // 109: firebreak.region.v1.QueryChange.row:type_name -> firebreak.region.v1.QueryRow
-	128, // 110: firebreak.region.v1.Statement.args:type_name -> firebreak.cluster.v1.Value
-	122, // 111: firebreak.region.v1.ExecRequest.statements:type_name -> firebreak.region.v1.Statement
-	125, // 112: firebreak.region.v1.ExecResponse.results:type_name -> firebreak.region.v1.StatementResult
-	46,  // 113: firebreak.region.v1.ExecResponse.written:type_name -> firebreak.region.v1.Written
-	129, // 114: firebreak.region.v1.StatementResult.rows:type_name -> firebreak.cluster.v1.Row
-	31,  // 115: firebreak.region.v1.RegionService.Publish:input_type -> firebreak.region.v1.PublishRequest
-	47,  // 116: firebreak.region.v1.RegionService.PublishStream:input_type -> firebreak.region.v1.PublishStreamRequest
-	49,  // 117: firebreak.region.v1.RegionService.Withdraw:input_type -> firebreak.region.v1.WithdrawRequest
-	53,  // 118: firebreak.region.v1.RegionService.EndBoot:input_type -> firebreak.region.v1.EndBootRequest
-	55,  // 119: firebreak.region.v1.RegionService.Reconcile:input_type -> firebreak.region.v1.ReconcileRequest
-	58,  // 120: firebreak.region.v1.RegionService.SetHealth:input_type -> firebreak.region.v1.SetHealthRequest
-	61,  // 121: firebreak.region.v1.RegionService.SetWorker:input_type -> firebreak.region.v1.SetWorkerRequest
-	51,  // 122: firebreak.region.v1.RegionService.DrainMachines:input_type -> firebreak.region.v1.DrainMachinesRequest
-	34,  // 123: firebreak.region.v1.RegionService.Move:input_type -> firebreak.region.v1.MoveRequest
-	36,  // 124: firebreak.region.v1.RegionService.Destroy:input_type -> firebreak.region.v1.DestroyRequest
-	38,  // 125: firebreak.region.v1.RegionService.Instructions:input_type -> firebreak.region.v1.InstructionsRequest
-	39,  // 126: firebreak.region.v1.RegionService.ReportProblems:input_type -> firebreak.region.v1.ReportProblemsRequest
-	63,  // 127: firebreak.region.v1.RegionService.CountMachines:input_type -> firebreak.region.v1.CountMachinesRequest
-	67,  // 128: firebreak.region.v1.RegionService.GetMachine:input_type -> firebreak.region.v1.GetMachineRequest
-	11,  // 129: firebreak.region.v1.RegionService.GetAppHistory:input_type -> firebreak.region.v1.GetAppHistoryRequest
-	69,  // 130: firebreak.region.v1.RegionService.ListMachines:input_type -> firebreak.region.v1.ListMachinesRequest
-	71,  // 131: firebreak.region.v1.RegionService.Query:input_type -> firebreak.region.v1.QueryRequest
-	74,  // 132: firebreak.region.v1.RegionService.Wait:input_type -> firebreak.region.v1.WaitRequest
-	78,  // 133: firebreak.region.v1.RegionService.AskEdges:input_type -> firebreak.region.v1.AskEdgesRequest
-	80,  // 134: firebreak.region.v1.RegionService.ListEdges:input_type -> firebreak.region.v1.ListEdgesRequest
-	83,  // 135: firebreak.region.v1.RegionService.AnswerQuestions:input_type -> firebreak.region.v1.AnswerQuestionsRequest
-	86,  // 136: firebreak.region.v1.RegionService.Watch:input_type -> firebreak.region.v1.WatchRequest
-	116, // 137: firebreak.region.v1.RegionService.WatchQuery:input_type -> firebreak.region.v1.WatchQueryRequest
-	123, // 138: firebreak.region.v1.RegionService.Exec:input_type -> firebreak.region.v1.ExecRequest
-	110, // 139: firebreak.region.v1.RegionService.Status:input_type -> firebreak.region.v1.StatusRequest
-	113, // 140: firebreak.region.v1.RegionService.ReportContact:input_type -> firebreak.region.v1.ReportContactRequest
-	102, // 141: firebreak.region.v1.RegionService.PrepareReseed:input_type -> firebreak.region.v1.PrepareReseedRequest
-	105, // 142: firebreak.region.v1.RegionService.Reseed:input_type -> firebreak.region.v1.ReseedRequest
-	107, // 143: firebreak.region.v1.RegionService.Recover:input_type -> firebreak.region.v1.RecoverRequest
-	16,  // 144: firebreak.region.v1.RegionService.PlanSchema:input_type -> firebreak.region.v1.PlanSchemaRequest
-	20,  // 145: firebreak.region.v1.RegionService.ApplySchema:input_type -> firebreak.region.v1.ApplySchemaRequest
-	22,  // 146: firebreak.region.v1.RegionService.AddSchema:input_type -> firebreak.region.v1.AddSchemaRequest
-	24,  // 147: firebreak.region.v1.RegionService.SchemaStatus:input_type -> firebreak.region.v1.SchemaStatusRequest
-	27,  // 148: firebreak.region.v1.RegionService.SchemaHistory:input_type -> firebreak.region.v1.SchemaHistoryRequest
-	32,  // 149: firebreak.region.v1.RegionService.Publish:output_type -> firebreak.region.v1.PublishResponse
-	48,  // 150: firebreak.region.v1.RegionService.PublishStream:output_type -> firebreak.region.v1.PublishStreamResponse
-	50,  // 151: firebreak.region.v1.RegionService.Withdraw:output_type -> firebreak.region.v1.WithdrawResponse
-	54,  // 152: firebreak.region.v1.RegionService.EndBoot:output_type -> firebreak.region.v1.EndBootResponse
-	57,  // 153: firebreak.region.v1.RegionService.Reconcile:output_type -> firebreak.region.v1.ReconcileResponse
-	60,  // 154: firebreak.region.v1.RegionService.SetHealth:output_type -> firebreak.region.v1.SetHealthResponse
-	62,  // 155: firebreak.region.v1.RegionService.SetWorker:output_type -> firebreak.region.v1.SetWorkerResponse
-	52,  // 156: firebreak.region.v1.RegionService.DrainMachines:output_type -> firebreak.region.v1.DrainMachinesResponse
-	35,  // 157: firebreak.region.v1.RegionService.Move:output_type -> firebreak.region.v1.MoveResponse
-	37,  // 158: firebreak.region.v1.RegionService.Destroy:output_type -> firebreak.region.v1.DestroyResponse
-	43,  // 159: firebreak.region.v1.RegionService.Instructions:output_type -> firebreak.region.v1.InstructionsResponse
-	41,  // 160: firebreak.region.v1.RegionService.ReportProblems:output_type -> firebreak.region.v1.ReportProblemsResponse
-	64,  // 161: firebreak.region.v1.RegionService.CountMachines:output_type -> firebreak.region.v1.CountMachinesResponse
-	68,  // 162: firebreak.region.v1.RegionService.GetMachine:output_type -> firebreak.region.v1.GetMachineResponse
-	12,  // 163: firebreak.region.v1.RegionService.GetAppHistory:output_type -> firebreak.region.v1.GetAppHistoryResponse
-	70,  // 164: firebreak.region.v1.RegionService.ListMachines:output_type -> firebreak.region.v1.ListMachinesResponse
-	72,  // 165: firebreak.region.v1.RegionService.Query:output_type -> firebreak.region.v1.QueryResponse
-	75,  // 166: firebreak.region.v1.RegionService.Wait:output_type -> firebreak.region.v1.WaitResponse
-	79,  // 167: firebreak.region.v1.RegionService.AskEdges:output_type -> firebreak.region.v1.AskEdgesResponse
-	81,  // 168: firebreak.region.v1.RegionService.ListEdges:output_type -> firebreak.region.v1.ListEdgesResponse
-	84,  // 169: firebreak.region.v1.RegionService.AnswerQuestions:output_type -> firebreak.region.v1.AnswerQuestionsResponse
-	91,  // 170: firebreak.region.v1.RegionService.Watch:output_type -> firebreak.region.v1.WatchResponse
-	117, // 171: firebreak.region.v1.RegionService.WatchQuery:output_type -> firebreak.region.v1.WatchQueryResponse
-	124, // 172: firebreak.region.v1.RegionService.Exec:output_type -> firebreak.region.v1.ExecResponse
-	111, // 173: firebreak.region.v1.RegionService.Status:output_type -> firebreak.region.v1.StatusResponse
-	114, // 174: firebreak.region.v1.RegionService.ReportContact:output_type -> firebreak.region.v1.ReportContactResponse
-	103, // 175: firebreak.region.v1.RegionService.PrepareReseed:output_type -> firebreak.region.v1.PrepareReseedResponse
-	106, // 176: firebreak.region.v1.RegionService.Reseed:output_type -> firebreak.region.v1.ReseedResponse
-	108, // 177: firebreak.region.v1.RegionService.Recover:output_type -> firebreak.region.v1.RecoverResponse
-	17,  // 178: firebreak.region.v1.RegionService.PlanSchema:output_type -> firebreak.region.v1.PlanSchemaResponse
-	21,  // 179: firebreak.region.v1.RegionService.ApplySchema:output_type -> firebreak.region.v1.ApplySchemaResponse
-	23,  // 180: firebreak.region.v1.RegionService.AddSchema:output_type -> firebreak.region.v1.AddSchemaResponse
-	25,  // 181: firebreak.region.v1.RegionService.SchemaStatus:output_type -> firebreak.region.v1.SchemaStatusResponse
-	28,  // 182: firebreak.region.v1.RegionService.SchemaHistory:output_type -> firebreak.region.v1.SchemaHistoryResponse
-	149, // [149:183] is the sub-list for method output_type
-	115, // [115:149] is the sub-list for method input_type
-	115, // [115:115] is the sub-list for extension type_name
-	115, // [115:115] is the sub-list for extension extendee
-	0,   // [0:115] is the sub-list for field type_name
+	133, // 83: firebreak.region.v1.WatchResponse.worker_position:type_name -> firebreak.cluster.v1.Point
+	135, // 84: firebreak.region.v1.WatchRow.row:type_name -> firebreak.cluster.v1.Row
+	132, // 85: firebreak.region.v1.WatchStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
+	133, // 86: firebreak.region.v1.WatchStatus.worker_positions:type_name -> firebreak.cluster.v1.Point
+	105, // 87: firebreak.region.v1.PrepareReseedResponse.changes:type_name -> firebreak.region.v1.TableChange
+	104, // 88: firebreak.region.v1.PrepareReseedResponse.undone:type_name -> firebreak.region.v1.Undone
+	136, // 89: firebreak.region.v1.ReseedRequest.generation:type_name -> firebreak.cluster.v1.Generation
+	136, // 90: firebreak.region.v1.ReseedRequest.back:type_name -> firebreak.cluster.v1.Generation
+	6,   // 91: firebreak.region.v1.RecoverRequest.step:type_name -> firebreak.region.v1.RecoverStep
+	111, // 92: firebreak.region.v1.RecoverResponse.checkpoints:type_name -> firebreak.region.v1.MergedCheckpoint
+	110, // 93: firebreak.region.v1.RecoverResponse.later:type_name -> firebreak.region.v1.LaterCheckpoint
+	136, // 94: firebreak.region.v1.LaterCheckpoint.generation:type_name -> firebreak.cluster.v1.Generation
+	114, // 95: firebreak.region.v1.RestoreTablesResponse.tables:type_name -> firebreak.region.v1.RestoredTable
+	115, // 96: firebreak.region.v1.RestoredTable.returned:type_name -> firebreak.region.v1.RestoredRows
+	115, // 97: firebreak.region.v1.RestoredTable.changed:type_name -> firebreak.region.v1.RestoredRows
+	115, // 98: firebreak.region.v1.RestoredTable.newer:type_name -> firebreak.region.v1.RestoredRows
+	115, // 99: firebreak.region.v1.RestoredTable.refused:type_name -> firebreak.region.v1.RestoredRows
+	136, // 100: firebreak.region.v1.StatusResponse.generation:type_name -> firebreak.cluster.v1.Generation
+	121, // 101: firebreak.region.v1.StatusResponse.members:type_name -> firebreak.region.v1.Member
+	117, // 102: firebreak.region.v1.StatusResponse.nodes:type_name -> firebreak.region.v1.StatusResponse
+	137, // 103: firebreak.region.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
+	136, // 104: firebreak.region.v1.StatusResponse.put_aside:type_name -> firebreak.cluster.v1.Generation
+	138, // 105: firebreak.region.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
+	40,  // 106: firebreak.region.v1.StatusResponse.source_notes:type_name -> firebreak.region.v1.SourceNote
+	118, // 107: firebreak.region.v1.StatusResponse.short_apps:type_name -> firebreak.region.v1.ShortApp
+	7,   // 108: firebreak.region.v1.StatusResponse.global_contact:type_name -> firebreak.region.v1.GlobalContact
+	134, // 109: firebreak.region.v1.WatchQueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	30,  // 110: firebreak.region.v1.WatchQueryRequest.after:type_name -> firebreak.region.v1.After
+	124, // 111: firebreak.region.v1.WatchQueryResponse.opened:type_name -> firebreak.region.v1.QueryWatch
+	125, // 112: firebreak.region.v1.WatchQueryResponse.row:type_name -> firebreak.region.v1.QueryRow
+	127, // 113: firebreak.region.v1.WatchQueryResponse.change:type_name -> firebreak.region.v1.QueryChange
+	126, // 114: firebreak.region.v1.WatchQueryResponse.resync:type_name -> firebreak.region.v1.QueryResync
+	135, // 115: firebreak.region.v1.QueryRow.cells:type_name -> firebreak.cluster.v1.Row
+	8,   // 116: firebreak.region.v1.QueryChange.kind:type_name -> firebreak.region.v1.QueryChangeKind
+	125, // 117: firebreak.region.v1.QueryChange.row:type_name -> firebreak.region.v1.QueryRow
+	134, // 118: firebreak.region.v1.Statement.args:type_name -> firebreak.cluster.v1.Value
+	128, // 119: firebreak.region.v1.ExecRequest.statements:type_name -> firebreak.region.v1.Statement
+	131, // 120: firebreak.region.v1.ExecResponse.results:type_name -> firebreak.region.v1.StatementResult
+	46,  // 121: firebreak.region.v1.ExecResponse.written:type_name -> firebreak.region.v1.Written
+	135, // 122: firebreak.region.v1.StatementResult.rows:type_name -> firebreak.cluster.v1.Row
+	31,  // 123: firebreak.region.v1.RegionService.Publish:input_type -> firebreak.region.v1.PublishRequest
+	47,  // 124: firebreak.region.v1.RegionService.PublishStream:input_type -> firebreak.region.v1.PublishStreamRequest
+	49,  // 125: firebreak.region.v1.RegionService.Withdraw:input_type -> firebreak.region.v1.WithdrawRequest
+	53,  // 126: firebreak.region.v1.RegionService.EndBoot:input_type -> firebreak.region.v1.EndBootRequest
+	55,  // 127: firebreak.region.v1.RegionService.Reconcile:input_type -> firebreak.region.v1.ReconcileRequest
+	58,  // 128: firebreak.region.v1.RegionService.SetHealth:input_type -> firebreak.region.v1.SetHealthRequest
+	61,  // 129: firebreak.region.v1.RegionService.SetWorker:input_type -> firebreak.region.v1.SetWorkerRequest
+	51,  // 130: firebreak.region.v1.RegionService.DrainMachines:input_type -> firebreak.region.v1.DrainMachinesRequest
+	34,  // 131: firebreak.region.v1.RegionService.Move:input_type -> firebreak.region.v1.MoveRequest
+	36,  // 132: firebreak.region.v1.RegionService.Destroy:input_type -> firebreak.region.v1.DestroyRequest
+	38,  // 133: firebreak.region.v1.RegionService.Instructions:input_type -> firebreak.region.v1.InstructionsRequest
+	39,  // 134: firebreak.region.v1.RegionService.ReportProblems:input_type -> firebreak.region.v1.ReportProblemsRequest
+	63,  // 135: firebreak.region.v1.RegionService.CountMachines:input_type -> firebreak.region.v1.CountMachinesRequest
+	67,  // 136: firebreak.region.v1.RegionService.GetMachine:input_type -> firebreak.region.v1.GetMachineRequest
+	11,  // 137: firebreak.region.v1.RegionService.GetAppHistory:input_type -> firebreak.region.v1.GetAppHistoryRequest
+	69,  // 138: firebreak.region.v1.RegionService.ListMachines:input_type -> firebreak.region.v1.ListMachinesRequest
+	71,  // 139: firebreak.region.v1.RegionService.Query:input_type -> firebreak.region.v1.QueryRequest
+	74,  // 140: firebreak.region.v1.RegionService.Wait:input_type -> firebreak.region.v1.WaitRequest
+	78,  // 141: firebreak.region.v1.RegionService.AskEdges:input_type -> firebreak.region.v1.AskEdgesRequest
+	80,  // 142: firebreak.region.v1.RegionService.ListEdges:input_type -> firebreak.region.v1.ListEdgesRequest
+	83,  // 143: firebreak.region.v1.RegionService.AnswerQuestions:input_type -> firebreak.region.v1.AnswerQuestionsRequest
+	86,  // 144: firebreak.region.v1.RegionService.Watch:input_type -> firebreak.region.v1.WatchRequest
+	122, // 145: firebreak.region.v1.RegionService.WatchQuery:input_type -> firebreak.region.v1.WatchQueryRequest
+	129, // 146: firebreak.region.v1.RegionService.Exec:input_type -> firebreak.region.v1.ExecRequest
+	116, // 147: firebreak.region.v1.RegionService.Status:input_type -> firebreak.region.v1.StatusRequest
+	119, // 148: firebreak.region.v1.RegionService.ReportContact:input_type -> firebreak.region.v1.ReportContactRequest
+	102, // 149: firebreak.region.v1.RegionService.PrepareReseed:input_type -> firebreak.region.v1.PrepareReseedRequest
+	106, // 150: firebreak.region.v1.RegionService.Reseed:input_type -> firebreak.region.v1.ReseedRequest
+	108, // 151: firebreak.region.v1.RegionService.Recover:input_type -> firebreak.region.v1.RecoverRequest
+	112, // 152: firebreak.region.v1.RegionService.RestoreTables:input_type -> firebreak.region.v1.RestoreTablesRequest
+	16,  // 153: firebreak.region.v1.RegionService.PlanSchema:input_type -> firebreak.region.v1.PlanSchemaRequest
+	20,  // 154: firebreak.region.v1.RegionService.ApplySchema:input_type -> firebreak.region.v1.ApplySchemaRequest
+	22,  // 155: firebreak.region.v1.RegionService.AddSchema:input_type -> firebreak.region.v1.AddSchemaRequest
+	24,  // 156: firebreak.region.v1.RegionService.SchemaStatus:input_type -> firebreak.region.v1.SchemaStatusRequest
+	27,  // 157: firebreak.region.v1.RegionService.SchemaHistory:input_type -> firebreak.region.v1.SchemaHistoryRequest
+	32,  // 158: firebreak.region.v1.RegionService.Publish:output_type -> firebreak.region.v1.PublishResponse
+	48,  // 159: firebreak.region.v1.RegionService.PublishStream:output_type -> firebreak.region.v1.PublishStreamResponse
+	50,  // 160: firebreak.region.v1.RegionService.Withdraw:output_type -> firebreak.region.v1.WithdrawResponse
+	54,  // 161: firebreak.region.v1.RegionService.EndBoot:output_type -> firebreak.region.v1.EndBootResponse
+	57,  // 162: firebreak.region.v1.RegionService.Reconcile:output_type -> firebreak.region.v1.ReconcileResponse
+	60,  // 163: firebreak.region.v1.RegionService.SetHealth:output_type -> firebreak.region.v1.SetHealthResponse
+	62,  // 164: firebreak.region.v1.RegionService.SetWorker:output_type -> firebreak.region.v1.SetWorkerResponse
+	52,  // 165: firebreak.region.v1.RegionService.DrainMachines:output_type -> firebreak.region.v1.DrainMachinesResponse
+	35,  // 166: firebreak.region.v1.RegionService.Move:output_type -> firebreak.region.v1.MoveResponse
+	37,  // 167: firebreak.region.v1.RegionService.Destroy:output_type -> firebreak.region.v1.DestroyResponse
+	43,  // 168: firebreak.region.v1.RegionService.Instructions:output_type -> firebreak.region.v1.InstructionsResponse
+	41,  // 169: firebreak.region.v1.RegionService.ReportProblems:output_type -> firebreak.region.v1.ReportProblemsResponse
+	64,  // 170: firebreak.region.v1.RegionService.CountMachines:output_type -> firebreak.region.v1.CountMachinesResponse
+	68,  // 171: firebreak.region.v1.RegionService.GetMachine:output_type -> firebreak.region.v1.GetMachineResponse
+	12,  // 172: firebreak.region.v1.RegionService.GetAppHistory:output_type -> firebreak.region.v1.GetAppHistoryResponse
+	70,  // 173: firebreak.region.v1.RegionService.ListMachines:output_type -> firebreak.region.v1.ListMachinesResponse
+	72,  // 174: firebreak.region.v1.RegionService.Query:output_type -> firebreak.region.v1.QueryResponse
+	75,  // 175: firebreak.region.v1.RegionService.Wait:output_type -> firebreak.region.v1.WaitResponse
+	79,  // 176: firebreak.region.v1.RegionService.AskEdges:output_type -> firebreak.region.v1.AskEdgesResponse
+	81,  // 177: firebreak.region.v1.RegionService.ListEdges:output_type -> firebreak.region.v1.ListEdgesResponse
+	84,  // 178: firebreak.region.v1.RegionService.AnswerQuestions:output_type -> firebreak.region.v1.AnswerQuestionsResponse
+	91,  // 179: firebreak.region.v1.RegionService.Watch:output_type -> firebreak.region.v1.WatchResponse
+	123, // 180: firebreak.region.v1.RegionService.WatchQuery:output_type -> firebreak.region.v1.WatchQueryResponse
+	130, // 181: firebreak.region.v1.RegionService.Exec:output_type -> firebreak.region.v1.ExecResponse
+	117, // 182: firebreak.region.v1.RegionService.Status:output_type -> firebreak.region.v1.StatusResponse
+	120, // 183: firebreak.region.v1.RegionService.ReportContact:output_type -> firebreak.region.v1.ReportContactResponse
+	103, // 184: firebreak.region.v1.RegionService.PrepareReseed:output_type -> firebreak.region.v1.PrepareReseedResponse
+	107, // 185: firebreak.region.v1.RegionService.Reseed:output_type -> firebreak.region.v1.ReseedResponse
+	109, // 186: firebreak.region.v1.RegionService.Recover:output_type -> firebreak.region.v1.RecoverResponse
+	113, // 187: firebreak.region.v1.RegionService.RestoreTables:output_type -> firebreak.region.v1.RestoreTablesResponse
+	17,  // 188: firebreak.region.v1.RegionService.PlanSchema:output_type -> firebreak.region.v1.PlanSchemaResponse
+	21,  // 189: firebreak.region.v1.RegionService.ApplySchema:output_type -> firebreak.region.v1.ApplySchemaResponse
+	23,  // 190: firebreak.region.v1.RegionService.AddSchema:output_type -> firebreak.region.v1.AddSchemaResponse
+	25,  // 191: firebreak.region.v1.RegionService.SchemaStatus:output_type -> firebreak.region.v1.SchemaStatusResponse
+	28,  // 192: firebreak.region.v1.RegionService.SchemaHistory:output_type -> firebreak.region.v1.SchemaHistoryResponse
+	158, // [158:193] is the sub-list for method output_type
+	123, // [123:158] is the sub-list for method input_type
+	123, // [123:123] is the sub-list for extension type_name
+	123, // [123:123] is the sub-list for extension extendee
+	0,   // [0:123] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_region_v1_region_proto_init() }
@@ -9412,11 +9977,11 @@ func file_firebreak_region_v1_region_proto_init() {
 		(*WatchResponse_Bookmark)(nil),
 		(*WatchResponse_RoutedApps)(nil),
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[102].OneofWrappers = []any{}
-	file_firebreak_region_v1_region_proto_msgTypes[104].OneofWrappers = []any{}
-	file_firebreak_region_v1_region_proto_msgTypes[106].OneofWrappers = []any{}
-	file_firebreak_region_v1_region_proto_msgTypes[107].OneofWrappers = []any{}
-	file_firebreak_region_v1_region_proto_msgTypes[108].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[108].OneofWrappers = []any{}
+	file_firebreak_region_v1_region_proto_msgTypes[110].OneofWrappers = []any{}
+	file_firebreak_region_v1_region_proto_msgTypes[112].OneofWrappers = []any{}
+	file_firebreak_region_v1_region_proto_msgTypes[113].OneofWrappers = []any{}
+	file_firebreak_region_v1_region_proto_msgTypes[114].OneofWrappers = []any{
 		(*WatchQueryResponse_Opened)(nil),
 		(*WatchQueryResponse_Row)(nil),
 		(*WatchQueryResponse_Synced)(nil),
@@ -9429,7 +9994,7 @@ func file_firebreak_region_v1_region_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_region_v1_region_proto_rawDesc), len(file_firebreak_region_v1_region_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   117,
+			NumMessages:   123,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

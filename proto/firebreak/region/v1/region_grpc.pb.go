@@ -51,6 +51,7 @@ const (
 	RegionService_PrepareReseed_FullMethodName   = "/firebreak.region.v1.RegionService/PrepareReseed"
 	RegionService_Reseed_FullMethodName          = "/firebreak.region.v1.RegionService/Reseed"
 	RegionService_Recover_FullMethodName         = "/firebreak.region.v1.RegionService/Recover"
+	RegionService_RestoreTables_FullMethodName   = "/firebreak.region.v1.RegionService/RestoreTables"
 	RegionService_PlanSchema_FullMethodName      = "/firebreak.region.v1.RegionService/PlanSchema"
 	RegionService_ApplySchema_FullMethodName     = "/firebreak.region.v1.RegionService/ApplySchema"
 	RegionService_AddSchema_FullMethodName       = "/firebreak.region.v1.RegionService/AddSchema"
@@ -139,6 +140,9 @@ type RegionServiceClient interface {
 	Reseed(ctx context.Context, in *ReseedRequest, opts ...grpc.CallOption) (*ReseedResponse, error)
 	// Recover carries out one step of an operator's decision about lost data.
 	Recover(ctx context.Context, in *RecoverRequest, opts ...grpc.CallOption) (*RecoverResponse, error)
+	// RestoreTables compares users' tables with a checkpoint, and on request writes the rows that differ,
+	// in many transactions. NOT_FOUND: there is no such table or checkpoint. Nodes of release 0.5 lack it.
+	RestoreTables(ctx context.Context, in *RestoreTablesRequest, opts ...grpc.CallOption) (*RestoreTablesResponse, error)
 	// PlanSchema says what a load of schema files would change, and changes
 	// nothing. INVALID_ARGUMENT: refused, with every reason.
 	PlanSchema(ctx context.Context, in *PlanSchemaRequest, opts ...grpc.CallOption) (*PlanSchemaResponse, error)
@@ -511,6 +515,16 @@ func (c *regionServiceClient) Recover(ctx context.Context, in *RecoverRequest, o
 	return out, nil
 }
 
+func (c *regionServiceClient) RestoreTables(ctx context.Context, in *RestoreTablesRequest, opts ...grpc.CallOption) (*RestoreTablesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RestoreTablesResponse)
+	err := c.cc.Invoke(ctx, RegionService_RestoreTables_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *regionServiceClient) PlanSchema(ctx context.Context, in *PlanSchemaRequest, opts ...grpc.CallOption) (*PlanSchemaResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(PlanSchemaResponse)
@@ -642,6 +656,9 @@ type RegionServiceServer interface {
 	Reseed(context.Context, *ReseedRequest) (*ReseedResponse, error)
 	// Recover carries out one step of an operator's decision about lost data.
 	Recover(context.Context, *RecoverRequest) (*RecoverResponse, error)
+	// RestoreTables compares users' tables with a checkpoint, and on request writes the rows that differ,
+	// in many transactions. NOT_FOUND: there is no such table or checkpoint. Nodes of release 0.5 lack it.
+	RestoreTables(context.Context, *RestoreTablesRequest) (*RestoreTablesResponse, error)
 	// PlanSchema says what a load of schema files would change, and changes
 	// nothing. INVALID_ARGUMENT: refused, with every reason.
 	PlanSchema(context.Context, *PlanSchemaRequest) (*PlanSchemaResponse, error)
@@ -753,6 +770,9 @@ func (UnimplementedRegionServiceServer) Reseed(context.Context, *ReseedRequest) 
 }
 func (UnimplementedRegionServiceServer) Recover(context.Context, *RecoverRequest) (*RecoverResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Recover not implemented")
+}
+func (UnimplementedRegionServiceServer) RestoreTables(context.Context, *RestoreTablesRequest) (*RestoreTablesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RestoreTables not implemented")
 }
 func (UnimplementedRegionServiceServer) PlanSchema(context.Context, *PlanSchemaRequest) (*PlanSchemaResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method PlanSchema not implemented")
@@ -1233,6 +1253,24 @@ func _RegionService_Recover_Handler(srv interface{}, ctx context.Context, dec fu
 	return interceptor(ctx, in, info, handler)
 }
 
+func _RegionService_RestoreTables_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RestoreTablesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RegionServiceServer).RestoreTables(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RegionService_RestoreTables_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RegionServiceServer).RestoreTables(ctx, req.(*RestoreTablesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _RegionService_PlanSchema_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(PlanSchemaRequest)
 	if err := dec(in); err != nil {
@@ -1409,6 +1447,10 @@ var RegionService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Recover",
 			Handler:    _RegionService_Recover_Handler,
+		},
+		{
+			MethodName: "RestoreTables",
+			Handler:    _RegionService_RestoreTables_Handler,
 		},
 		{
 			MethodName: "PlanSchema",
