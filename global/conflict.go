@@ -42,8 +42,8 @@ func (c *conflicts) check(region fleet.Region, listed appreport.Generation, gate
 		return nil
 	case gateway.generation.Number < listed.Number:
 		return status.Errorf(codes.FailedPrecondition, "region %s was reseeded (restored from a backup) and is in generation %v, but the connecting region node is in %v: "+
-			"set generation = \"%[2]v\" in the configuration files of the region's nodes. Then restart them. "+
-			"If a node's data is from before the restore, start it with an empty disk", region, listed, gateway.generation)
+			"to restart that node with an empty database, run: %s", region, listed, gateway.generation,
+			fleet.Command("region", "reseed", string(region), "--join", cmp.Or(gateway.address, "ADDRESS")))
 	}
 	c.all = append(c.all[max(0, len(c.all)+1-maxConflicts):], gateway)
 	return status.Errorf(codes.FailedPrecondition, "region %s is listed with generation %v, but the connecting region node is in %v: "+

@@ -102,8 +102,8 @@ func (n *Node) alarms() (out alarm.Findings) {
 	for _, l := range n.shards.sorted() {
 		l.withDirectory(func(c *directory.Core) {
 			if !c.Removed() {
-				_, ever := c.Age(n.now())
-				regions, heard = regions+1, heard || ever
+				regions++
+				heard = heard || c.EverConfirmed()
 				out = append(out, c.Alarms(n.now())...)
 			}
 		})

@@ -213,7 +213,7 @@ func (n *Node) assembleMembership(start *reseed.Start, statuses *status.Peers) {
 		Fleet: cfg.Fleet, Cluster: cfg.cluster(), Self: cfg.self(), Address: n.grpcAddress(), Boot: cfg.Boot,
 		Database: cfg.dbPath(), Tables: n.db.Tables, Restore: cfg.Restore,
 		Listed: n.reconciliation.DaemonHasListed, Statuses: statuses.OfAll,
-		Connected: n.members.ConnectedCount, LaterGeneration: n.mesh.LaterGeneration,
+		Connected: n.members.ConnectedCount, LaterGeneration: n.mesh.LaterGeneration, Blank: n.isBlank,
 		Now: cfg.Now, Logger: n.log,
 	}, start)
 	n.readiness = readiness.New(readiness.Config{

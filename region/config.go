@@ -35,7 +35,7 @@ type Config struct {
 	Node       fleet.Worker      // as in the certificate; this node writes the rows of the worker of the same name
 	Locality   string            // may be empty
 	Boot       string            // identifies this boot of the host; empty means that no machine ends with it
-	Generation gossip.Generation // generation of the region; the mesh refuses nodes of another generation
+	Generation gossip.Generation // in which the node starts, unless its disk or its peers have a later one
 	Data       string            // directory of the database and of the list of known peers; created if missing
 	Identity   *identity.Source  // required
 	Seeds      []string          // host:port of nodes to join through; without any, the node may be the only one of its region

@@ -64,6 +64,7 @@ import (
 	"github.com/firebreak-dev/firebreak/region/internal/apps/recorder"
 	"github.com/firebreak-dev/firebreak/region/internal/database/recovery"
 	"github.com/firebreak-dev/firebreak/region/internal/database/schemafile"
+	"github.com/firebreak-dev/firebreak/region/internal/database/tablerestore"
 	"github.com/firebreak-dev/firebreak/region/internal/machines/bulkremoval"
 	"github.com/firebreak-dev/firebreak/region/internal/machines/daemon"
 	"github.com/firebreak-dev/firebreak/region/internal/machines/ledger"
@@ -140,6 +141,7 @@ type Node struct {
 	evictor        *evict.Evictor
 	reseeder       *reseed.Reseeder
 	recovery       *recovery.Guard
+	tableRestorer  *tablerestore.Restorer
 	readiness      *readiness.Monitor
 	clock          *clock.Monitor
 	sweeper        *ledger.Sweeper
@@ -200,6 +202,9 @@ func New(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 	n.generation = start.Generation
 	if err := n.openRecovery(ctx, marker); err != nil {
+		return nil, err
+	}
+	if err := n.openTableRestorer(); err != nil {
 		return nil, err
 	}
 	if err := n.openSchema(ctx); err != nil {
@@ -264,11 +269,8 @@ func (n *Node) LookAtSchema(ctx context.Context) (loaded bool, err error) {
 // are.
 func (n *Node) SchemaRefused() string { return n.schemaFiles.Refused() }
 
-// ConfiguredGeneration tells the node which generation its configuration file has now. It
-// reports whether that is the generation in which the node runs, so that no restart is needed.
-func (n *Node) ConfiguredGeneration(g gossip.Generation) (current bool) {
-	return n.reseeder.Configured(g)
-}
+// Generation returns the generation in which the node runs. After a reseed, it differs from the configured one.
+func (n *Node) Generation() gossip.Generation { return n.generation }
 
 // ready returns the reason why the node should get no requests, or nil.
 func (n *Node) ready() error {

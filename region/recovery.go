@@ -7,6 +7,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/region/internal/database/recovery"
+	"github.com/firebreak-dev/firebreak/region/internal/database/tablerestore"
 	"github.com/firebreak-dev/firebreak/region/internal/nodes/peer"
 )
 
@@ -39,6 +40,25 @@ func (n *Node) openRecovery(ctx context.Context, marker *recovery.Marker) error 
 		return nil
 	}
 	return n.db.Begin(ctx, record.Position{})
+}
+
+func (n *Node) openTableRestorer() (err error) {
+	n.tableRestorer, err = tablerestore.Open(tablerestore.Config{
+		Fleet: n.cfg.Fleet, Cluster: n.cfg.cluster(), Node: record.Node(n.cfg.Node),
+		DB: n.db, Path: n.cfg.dbPath(), Storage: n.cfg.CheckpointDir,
+	})
+	return err
+}
+
+// isBlank reports whether the database has no write of any node.
+func (n *Node) isBlank() bool {
+	has := n.db.Received()
+	for _, at := range has.Nodes {
+		if at != (record.Position{}) {
+			return false
+		}
+	}
+	return len(has.Shared) == 0
 }
 
 func (n *Node) receivedByPeers(ctx context.Context) (all []record.Received) {

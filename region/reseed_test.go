@@ -65,3 +65,41 @@ func TestOldDiskImageStaysOutOfAReseededRegion(t *testing.T) {
 		t.Errorf("w1 has %v, alarms of w2 %q", got, w2.status().GetAlarms())
 	}
 }
+
+// A host's image may have the generation from before a reseed.
+func TestANodeWithoutDataTakesTheGenerationOfItsPeers(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "w1")
+	c.nodes["w1"].reseedInPlace()
+	w1 := c.start("w1")
+	w1.publish(mach("m", "web"))
+	w2 := c.start("w2")
+	if err := <-w2.done; !errors.Is(err, region.ErrRestart) {
+		t.Fatalf("the node ended with %v", err)
+	}
+	w2.cancel = nil
+	w2 = c.start("w2")
+	eventually(t, "the node has what its region has", func() bool { return len(w2.list("web")) == 1 })
+	if g := w2.status().GetGeneration(); g.GetNumber() != 2 || w2.warns("generation") {
+		t.Errorf("it runs in generation %v, with the alarms %q", g, w2.status().GetAlarms())
+	}
+}
+
+// Its peers do not know its address, so it learns of the reseed only from their refusals.
+func TestANodeWithDataNeverTakesTheGenerationOfItsPeers(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "w1")
+	c.nodes["w1"].reseedInPlace()
+	c.start("w1")
+	alone := c.config("w2")
+	alone.Seeds = nil
+	w2 := c.startWith("w2", alone)
+	w2.publish(mach("old", "web"))
+	w2.stop()
+	w2 = c.start("w2")
+	eventually(t, "it waits for an operator", func() bool { return w2.warns("--join") })
+	w2.stop() // it fails the test if the node has asked for a restart
+	if g := c.start("w2").status().GetGeneration(); g.GetNumber() != 1 {
+		t.Errorf("it runs in generation %v", g)
+	}
+}

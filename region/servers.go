@@ -51,7 +51,7 @@ func (n *Node) newAPI(rows *ledger.Ledger, reader *machinequery.Reader, waits *b
 	service := &grpcapi.Server{
 		Worker: n.cfg.Node, Ledger: rows, Drains: n.unwritable, Reader: reader, Hub: n.hub, ListEvents: n.bulkRemovals,
 		SQL: n.db, Write: n.db, Live: n.liveQueries, Schemas: n.schemaFiles.Database(),
-		Barrier: waits, Reseeds: n.reseeder, Recovery: n.recovery,
+		Barrier: waits, Reseeds: n.reseeder, Recovery: n.recovery, Tables: n.tableRestorer,
 		Coverage: n.readiness.Coverage, Describe: n.status.Status, Contact: n.expiry.ReportContact,
 		Daemons: n.daemons, Instruct: n.handovers.Instruct, AskForList: n.handovers.AskForList,
 		AppHistory: n.recorder.Record, Edges: edges,

@@ -38,6 +38,7 @@ func (c *Core) Confirm(now instant.Instant, in Confirmation) error {
 	if in.Age < 0 {
 		return fmt.Errorf("age %v is negative", in.Age)
 	}
+	c.everConfirmed = true
 	next := confirmation{in, now.Mono - in.Age}
 	i, found := slices.BinarySearchFunc(c.confirmations, in.Reporter, func(a confirmation, w fleet.Worker) int {
 		return cmp.Compare(a.Reporter, w)
@@ -99,6 +100,9 @@ func (c *Core) Age(now instant.Instant) (time.Duration, bool) {
 	}
 	return now.Mono - newest, true
 }
+
+// EverConfirmed reports whether the core has had a confirmation, even if a reseed has discarded it since.
+func (c *Core) EverConfirmed() bool { return c.everConfirmed }
 
 // ConfirmedVersion increases whenever the set of confirmed reporters changes.
 func (c *Core) ConfirmedVersion() uint64 { return c.confirmedVersion }

@@ -47,6 +47,7 @@ type Core struct {
 	braked           int            // number of apps whose withdrawal the brake holds back
 	forgotAt         time.Duration  // when forget last ran
 	confirmedVersion uint64         // increases when `confirmed` changes
+	everConfirmed    bool           // a reporter has confirmed, in any generation
 	wouldHold        int            // withdrawals that an observing brake let through
 	letThroughAt     time.Duration  // when an observing brake last let a withdrawal through
 }

@@ -346,6 +346,9 @@ func TestANewGenerationConfirmsNothing(t *testing.T) {
 	if got := c.Confirmed(at(0)); len(got) != 0 {
 		t.Errorf("confirmed after a new generation: %v", got)
 	}
+	if !c.EverConfirmed() || newCore(false).EverConfirmed() {
+		t.Error("the node would raise the alarm that no region knows its address")
+	}
 	v := c.Judge(at(0), "iad-1", []appreport.Record{rec("web", 1, wall)})
 	if len(v.Refused) != 1 || v.Refused[0].Code != directory.BadNode {
 		t.Errorf("a report of the old generation: %+v, want refused", v)

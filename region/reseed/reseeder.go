@@ -51,6 +51,7 @@ type Config struct {
 	Statuses        func(context.Context) []*regionv1.StatusResponse // asks the other live nodes
 	Connected       func() int                                       // returns the number of connected peers
 	LaterGeneration func() gossip.Generation                         // returns the highest one that the mesh has refused
+	Blank           func() bool                                      // reports whether the database has no write of any node
 	Now             func() time.Time                                 // wall clock
 	Logger          *slog.Logger
 }
@@ -66,20 +67,19 @@ type Reseeder struct {
 	databaseOutdated bool              // the database has an older generation than the region
 	restart          chan struct{}     // closed if and only if scheduled
 
-	mu             sync.Mutex // guards the fields below
-	state          State      // the last reseed; zero if there was none
-	settling       Settling   // until state.Settled
-	configOutdated bool       // the configuration file has an older generation
-	preparedCopy   string     // description of the restored checkpoint, for the log
-	scheduled      bool       // the next start performs the reseed
-	restoring      bool       // a checkpoint is being restored
+	mu           sync.Mutex // guards the fields below
+	state        State      // the last reseed; zero if there was none
+	settling     Settling   // until state.Settled
+	preparedCopy string     // description of the restored checkpoint, for the log
+	scheduled    bool       // the next start performs the reseed
+	restoring    bool       // a checkpoint is being restored
 }
 
 // New returns the reseeder of a node that has opened its database.
 func New(cfg Config, start *Start) *Reseeder {
 	return &Reseeder{
 		cfg: cfg, dir: start.dir, generation: start.Generation, databaseOutdated: start.databaseOutdated,
-		restart: make(chan struct{}), state: start.state, configOutdated: start.configOutdated,
+		restart: make(chan struct{}), state: start.state,
 	}
 }
 
@@ -127,6 +127,9 @@ func (r *Reseeder) Prepare(
 	out := &regionv1.PrepareReseedResponse{
 		MomentUnixMs: c.TakenAt.UnixMilli(), Rows: uint64(c.Rows), Bytes: uint64(info.Size()),
 	}
+	if out.Undone, err = findUndone(ctx, r.cfg.Database, path); err != nil {
+		return nil, err
+	}
 	for _, x := range changes {
 		out.Changes = append(out.Changes, &regionv1.TableChange{
 			Table: x.Table, Lost: uint64(x.Lost), Back: uint64(x.Back), Keys: x.Keys,
@@ -148,7 +151,10 @@ func userTables(all []schema.Table) []schema.Table {
 
 // Begin implements grpcapi.Reseeder. It schedules the reseed and makes Run return
 // ErrRestart.
-func (r *Reseeder) Begin(g, back gossip.Generation) error {
+func (r *Reseeder) Begin(g, back gossip.Generation) error { return r.schedule(g, back, false) }
+
+// schedule is Begin. settled says that the region does not wait for its workers again.
+func (r *Reseeder) schedule(g, back gossip.Generation, settled bool) error {
 	outdated := r.Outdated()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -158,7 +164,7 @@ func (r *Reseeder) Begin(g, back gossip.Generation) error {
 	case g.Number <= r.generation.Number:
 		return fmt.Errorf("the new generation %v must be higher than the node's generation %v (each restore from a backup starts a new generation)", g, r.generation)
 	}
-	begins := State{Generation: g.String(), Began: r.cfg.Now().UTC(), Copy: r.preparedCopy}
+	begins := State{Generation: g.String(), Began: r.cfg.Now().UTC(), Copy: r.preparedCopy, Settled: settled}
 	if !outdated {
 		begins.Boot = r.cfg.Boot
 	}
@@ -195,13 +201,27 @@ func (r *Reseeder) KeptGeneration() *clusterv1.Generation {
 	return &clusterv1.Generation{Number: g.Number, Bits: g.Bits}
 }
 
-// Run returns ErrRestart once a reseed is scheduled.
+// blankCheckEvery is how often a node without data looks for a later generation.
+const blankCheckEvery = 100 * time.Millisecond
+
+// Run returns ErrRestart once a reseed is scheduled. A node without data has nothing to lose, so it
+// restarts by itself in the later generation of a peer.
 func (r *Reseeder) Run(ctx context.Context) error {
-	select {
-	case <-r.restart:
-		return ErrRestart
-	case <-ctx.Done():
-		return nil
+	for {
+		var again <-chan time.Time
+		if r.cfg.Blank() {
+			again = time.After(blankCheckEvery)
+			if g := r.cfg.LaterGeneration(); r.Missed() && r.schedule(g, g, true) == nil {
+				r.cfg.Logger.Info("this node has no data yet, and restarts in the later generation of its peers", "generation", g)
+			}
+		}
+		select {
+		case <-r.restart:
+			return ErrRestart
+		case <-ctx.Done():
+			return nil
+		case <-again:
+		}
 	}
 }
 
@@ -260,17 +280,6 @@ func (r *Reseeder) Alarms() (out alarm.Findings) {
 		out.Raise(alarm.ReseedSettling, args)
 	case unsettled:
 		out.Raise(alarm.ReseedWaits, args)
-	case r.configOutdated:
-		out.Raise(alarm.ReseedUnwritten, args)
 	}
 	return out
-}
-
-// Configured tells the reseeder which generation the configuration file has now. It
-// reports whether that is the generation in which the node runs, so that no restart is needed.
-func (r *Reseeder) Configured(g gossip.Generation) (current bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.configOutdated = g.Number < r.generation.Number || r.configOutdated && g != r.generation
-	return g == r.generation
 }

@@ -15,12 +15,11 @@ type Start struct {
 	dir              Dir
 	log              *slog.Logger
 	state            State // the last reseed; zero if there was none
-	configOutdated   bool  // the configuration file has an older generation
 	databaseOutdated bool  // the database has an older generation than the region
 }
 
 // Open performs the reseed that the last process scheduled, if any, and sets the generation
-// of the node. If the configured generation is higher, that one counts.
+// of the node: that of the last reseed, unless the configured one is higher.
 func Open(dir Dir, configured gossip.Generation, log *slog.Logger) (*Start, error) {
 	state, err := dir.Apply()
 	if err != nil {
@@ -39,9 +38,8 @@ func Open(dir Dir, configured gossip.Generation, log *slog.Logger) (*Start, erro
 	}
 	if configured.Number > g.Number {
 		s.state = State{}
-	} else if configured != g {
-		s.warnOfConfig(g)
-		s.Generation, s.configOutdated = g, true
+	} else {
+		s.Generation = g
 	}
 	return s, nil
 }
@@ -49,9 +47,7 @@ func Open(dir Dir, configured gossip.Generation, log *slog.Logger) (*Start, erro
 // Recall raises the generation to that of a reseed which only a file outside the data directory records.
 func (s *Start) Recall(g gossip.Generation) {
 	if g.Number > s.Generation.Number {
-		s.warnOfConfig(g)
 		s.Generation = g
-		s.configOutdated = true
 	}
 }
 
@@ -88,10 +84,7 @@ func (s *Start) Adopt(db Database) error {
 	if err != nil {
 		return fmt.Errorf("read the generation of the database: %w", err)
 	}
-	s.configOutdated = g.Number > s.Generation.Number
-	if s.configOutdated {
-		s.warnOfConfig(g)
-	} else {
+	if g.Number <= s.Generation.Number {
 		s.log.Warn("the database is from a different generation than the region, for example from an old disk image: "+
 			"peers refuse this node; run 'firebreak region reseed --join' to restart it with an empty database",
 			"generation", g, "configured", s.Generation)
@@ -99,10 +92,4 @@ func (s *Start) Adopt(db Database) error {
 	}
 	s.Generation = g
 	return nil
-}
-
-// warnOfConfig logs that g is about to replace the configured generation.
-func (s *Start) warnOfConfig(g gossip.Generation) {
-	s.log.Warn("the region was reseeded (restored from a backup), but the configuration file still has the previous generation",
-		"generation", g, "configured", s.Generation)
 }

@@ -166,7 +166,7 @@ func (f *Fleet) writeConfig(n devfleet.Node) (string, error) {
 }
 
 // generation returns the generation for a region node's configuration. After a reseed it is the
-// new one, which an operator would write into the file.
+// new one.
 func (f *Fleet) generation(n devfleet.Node) appreport.Generation {
 	if g, err := config.ParseGeneration(reseed.Dir(f.paths.node(n)).Generation()); err == nil {
 		return g

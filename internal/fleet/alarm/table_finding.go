@@ -160,15 +160,12 @@ var nodeRows = []Row{
 
 // The causes after a reseed.
 const (
-	ReseedSettling  Cause = "reseed-settling"
-	ReseedWaits     Cause = "reseed-waits"
-	ReseedUnwritten Cause = "reseed-unwritten"
-	ReseedMissed    Cause = "reseed-missed"
+	ReseedSettling Cause = "reseed-settling"
+	ReseedWaits    Cause = "reseed-waits"
+	ReseedMissed   Cause = "reseed-missed"
 )
 
 const keepsOldView = "Until the restore has finished, other regions use their last known state of this region."
-
-var writeGeneration = Step{Text: `Write generation = "{generation}" into the configuration file of each node of {region}, and reload the node (systemctl reload firebreak-region).`}
 
 // A node raises one of these at a time. The later stages of a reseed follow from the earlier
 // ones at other nodes, so that the reseed is one alarm.
@@ -178,21 +175,13 @@ var reseedRows = []Row{
 		Text: []string{"Region {region} was reseeded (restored from a backup), and is waiting for the workers named in this alarm to publish their machines again.", keepsOldView},
 		Steps: []Step{
 			{Text: "A worker daemon publishes its machines automatically. On a worker without a daemon, check that the restored machines are still running, and confirm them", Command: firebreak("machine", "confirm"), Host: "{place}"},
-			writeGeneration,
 		},
 		Subject: []string{"region"},
 	},
 	{
 		Cause: ReseedWaits, Kind: Reseed, Severity: Warning, Title: "Reseed in progress",
 		Text:        []string{"Region {region} was reseeded (restored from a backup), and not enough of its workers have published their machines again.", keepsOldView},
-		Steps:       []Step{{Text: "Start the nodes of the region that are down."}, writeGeneration},
-		Subject:     []string{"region"},
-		FollowsNear: []Kind{Reseed},
-	},
-	{
-		Cause: ReseedUnwritten, Kind: Reseed, Severity: Notice, Title: "Reseed not finished",
-		Text:        []string{"Region {region} was reseeded (restored from a backup), but its nodes' configuration files still have the old value of the key 'generation'.", "A node that starts with such a file and an empty disk cannot join."},
-		Steps:       []Step{writeGeneration},
+		Steps:       []Step{{Text: "Start the nodes of the region that are down."}},
 		Subject:     []string{"region"},
 		FollowsNear: []Kind{Reseed},
 	},

@@ -86,6 +86,11 @@ func ofRegion(c call, self Config) *clusterv1.Action {
 		if slices.ContainsFunc(merged.GetCheckpoints(), (*regionv1.MergedCheckpoint).GetAdded) {
 			return newAction("restore", region, "restored checkpoints of region %s", region)
 		}
+	case *regionv1.RestoreTablesRequest:
+		if restored, _ := c.response.(*regionv1.RestoreTablesResponse); r.GetWrite() {
+			moment := time.UnixMilli(restored.GetMomentUnixMs()).UTC().Format(time.RFC3339)
+			return newAction("restore", region, "restored table %s of region %s to %s", alarm.Abbreviate(r.GetTables()), region, moment)
+		}
 	case *regionv1.ReseedRequest:
 		if to := generation(r.GetGeneration()); to == generation(r.GetBack()) {
 			return newAction("reseed", region, "joined nodes of region %s to generation %v", region, to)

@@ -105,7 +105,7 @@ type GRPC struct {
 type Region struct {
 	Common
 	Region      string     `toml:"region" doc:"region name, as in the certificate"`
-	Generation  string     `toml:"generation" doc:"id of the region's data, printed by 'firebreak region add'; restoring the region (a reseed) changes it"`
+	Generation  string     `toml:"generation" doc:"id of the region's data, printed by 'firebreak region add'; it need not change after a reseed"`
 	Durability  string     `toml:"durability" doc:"fsync: acknowledged writes survive power loss; os: they survive only a process crash"`
 	Socket      string     `toml:"socket" doc:"unix socket for the worker daemon; empty disables it"`
 	Globals     []string   `toml:"globals" doc:"gRPC host:port of the global nodes"`

@@ -26,6 +26,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/ops/data/reseed"
 	"github.com/firebreak-dev/firebreak/internal/ops/data/rollout"
 	"github.com/firebreak-dev/firebreak/internal/ops/data/shell"
+	"github.com/firebreak-dev/firebreak/internal/ops/data/tablerepair"
 	"github.com/firebreak-dev/firebreak/internal/ops/inspect/appwatch"
 	"github.com/firebreak-dev/firebreak/internal/ops/inspect/debugbundle"
 	"github.com/firebreak-dev/firebreak/internal/ops/inspect/explain"
@@ -84,6 +85,7 @@ var results = map[string][]any{
 	"region restore":     {regionrestore.Result{}},
 	"region start-over":  {startedOver{}},
 	"region reseed":      {reseed.Plan{}, reseed.Result{}},
+	"restore":            {tablerepair.Result{}},
 	"revoke":             {revokedOperator{}, revokedToken{}},
 	"route accept":       {decidedRoute{}},
 	"route list":         {routeview.List{}},

@@ -42,7 +42,7 @@ var commandGroups = []commandGroup{
 	{"Machines and traffic", []string{"canary", "drain", "machine", "region", "route", "template", "undrain", "worker"}},
 	{"SQL and schema", []string{"exec", "follow", "import", "query", "schema", "sql", "wait"}},
 	{"Hosts and certificates", []string{"access", "authority", "config", "host", "leave", "revoke", "run", "tls", "token"}},
-	{"Repair and recover", []string{"checkpoint", "debug", "edge", "global", "node", "router", "withheld"}},
+	{"Repair and recover", []string{"checkpoint", "debug", "edge", "global", "node", "restore", "router", "withheld"}},
 	{"Other", []string{"bench", "clock", "completion", "context", "help", "version"}},
 }
 

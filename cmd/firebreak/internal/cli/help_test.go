@@ -39,10 +39,7 @@ func listedIn(t *testing.T, args string) (names []string, text string) {
 }
 
 func TestHelpListsTheCommandsOfAFirstWeek(t *testing.T) {
-	want := words("dev init token join status ui explain events query drain undrain leave revoke")
-	if c, _, err := tree().Find([]string{"restore"}); err == nil && c.HasParent() {
-		want = append(want, "restore")
-	}
+	want := words("dev init token join status ui explain events query drain undrain leave revoke restore")
 	for _, args := range []string{"", "--help", "help"} {
 		names, text := listedIn(t, args)
 		if !slices.Equal(names, want) || !strings.Contains(text, "'firebreak help --all'") || !strings.Contains(text, "Exit codes:") {

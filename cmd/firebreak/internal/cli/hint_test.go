@@ -76,6 +76,7 @@ func promised() map[string][]string {
 		"reference/replication.md":      code("schema constraint clock panic crash owner"),
 		"reference/tables.md":           code("state addresses resources metadata passing weight tags routes home_only last_resort moved_to"),
 		"runbooks/authority-lost.md":    {"init --new-authority", "tls init"},
+		"runbooks/bad-data.md":          {"_fb_changes", "firebreak restore"},
 		"runbooks/global-gone.md":       {"--authority"},
 		"runbooks/stolen-key.md":        {"revoke operator/", "firebreak events"},
 		"runbooks/region-gone.md":       {"region restore", "--node"},

@@ -245,6 +245,6 @@ func TestARegionInAnOldGenerationSaysWhichOneCounts(t *testing.T) {
 	const now = "2-00000000000000ff"
 	addRegion(t, "iad --generation "+now, append(f.as(identity.Operator), "--node", g.GRPC)...)
 	w := f.worker("iad", "w1", g.GRPC)
-	remedy := `the connecting region node is in 1-0000000000000007: set generation = "` + now + `" in the configuration files`
+	remedy := "is in 1-0000000000000007: to restart that node with an empty database, run: firebreak region reseed iad --join "
 	comesTo(t, func(o outcome) bool { return strings.Contains(o.out, remedy) }, words("status --socket "+w.socket)...)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
 	"github.com/firebreak-dev/firebreak/internal/ops/data/reseed"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 )
@@ -35,8 +36,12 @@ func regionReseedCommand(e *env) *cobra.Command {
 	c := e.withTargetFlags(&cobra.Command{
 		Use:   "reseed REGION --from ADDRESS --of NODE",
 		Short: "Return a region to an earlier moment, from a checkpoint",
-		Long: `Return a region to a checkpoint of one of its nodes. Set --from to the value
-of checkpoint.dir in the configuration of the region's nodes.
+		Long: `Return a region to a checkpoint of one of its nodes. This is the last resort: it
+restarts all nodes, and also undoes drains and machines published by hand. To
+repair your own tables, use 'firebreak restore'.
+
+Set --from to the value of checkpoint.dir in the configuration of the region's
+nodes.
 
 Without --generation, this is a dry run: one node restores the checkpoint next
 to its database. The output shows what would be lost, and the command that
@@ -83,8 +88,7 @@ Exits with 4 if some nodes were not reached.`,
 			if err != nil {
 				return err
 			}
-			return cmp.Or(e.print(result, e.line(
-				"region %s: %d nodes restart now. Set this line in the configuration file of every node in the region:\ngeneration = %q",
+			return cmp.Or(e.print(result, e.line("region %s: %d nodes restart now, in generation %s",
 				result.Region, len(result.Begun), result.Generation)), result.Err())
 		},
 	}, aRouter|aNode)
@@ -151,7 +155,7 @@ func printReseedPlan(p *printer, cfg reseed.Config, plan reseed.Plan) error {
 		data = fmt.Sprintf("their data of generation %v; rows that were written since then are set aside", plan.Back)
 	}
 	fmt.Fprintf(p.out, "region %s: %d nodes would continue from %s.\n", plan.Region, len(plan.Nodes), data)
-	fmt.Fprint(p.out, "Workers publish their machines again.")
+	fmt.Fprint(p.out, "Daemons publish their machines again.")
 	if !cfg.Undo && len(plan.Changes) == 0 {
 		fmt.Fprint(p.out, " User tables stay unchanged.")
 	}
@@ -165,6 +169,10 @@ func printReseedPlan(p *printer, cfg reseed.Config, plan reseed.Plan) error {
 			return err
 		}
 	}
+	printUndone(p, plan.Undone)
+	if len(plan.Changes) > 0 {
+		fmt.Fprintln(p.out, "To repair only tables, without a restart, see 'firebreak restore --help'.")
+	}
 	if len(plan.Away) > 0 {
 		fmt.Fprintf(p.out, "Nodes that do not answer, and would need an empty disk to rejoin the region: %s\n",
 			strings.Join(plan.Away, ", "))
@@ -172,6 +180,33 @@ func printReseedPlan(p *printer, cfg reseed.Config, plan reseed.Plan) error {
 	fmt.Fprintf(p.out, "Nothing has changed. To perform the restore:\n  firebreak region reseed %s %s --generation %s\n",
 		plan.Region, flags, plan.Generation)
 	return nil
+}
+
+// printUndone prints what an operator must do again after a reseed.
+func printUndone(p *printer, u *reseed.Undone) {
+	if u == nil {
+		fmt.Fprintln(p.out, "Drains and machines published by hand return to their earlier state too.")
+		return
+	}
+	for _, group := range []struct {
+		heading string
+		names   []string
+	}{
+		{"These drains would end, so traffic would return", u.Drains},
+		{"These would be drained again", u.Undrains},
+		{"These machines were published by hand, and would be lost or get their earlier settings", u.Published},
+		{"These machines were withdrawn by hand, and would get traffic again", u.Withdrawn},
+	} {
+		if len(group.names) > 0 {
+			fmt.Fprintf(p.out, "%s:\n", group.heading)
+		}
+		for _, name := range group.names {
+			fmt.Fprintf(p.out, "  %s\n", printable.Line(name))
+		}
+	}
+	if u.Omitted > 0 {
+		fmt.Fprintf(p.out, "These lists omit %d more.\n", u.Omitted)
+	}
 }
 
 const reseedJSON = `
@@ -185,6 +220,10 @@ changes | one object for each table that would change:
   table |
   lost, back | how many rows would be lost, and how many would be restored
   keys | primary keys of some of the rows that would be lost
+undone | what the reseed would undo besides tables; absent with --undo:
+  drains, undrains | the machines and workers that were drained, or undrained, after the checkpoint
+  published, withdrawn | the machines that were published, or withdrawn, by hand after it
+  omitted | number of entries beyond the first 1,000 of each list
 
 With --generation:
 begun | the nodes that restart in the new generation

@@ -31,7 +31,10 @@ func (r *reseedable) PrepareReseed(
 	if request.GetFrom() != "/copies" || request.GetOf() != "a" {
 		return nil, status.Error(codes.NotFound, "no checkpoints")
 	}
-	return &regionpb.PrepareReseedResponse{MomentUnixMs: request.GetAtUnixMs(), Rows: 3, Bytes: 1 << 20}, nil
+	return &regionpb.PrepareReseedResponse{
+		MomentUnixMs: request.GetAtUnixMs(), Rows: 3, Bytes: 1 << 20,
+		Undone: &regionpb.Undone{Drains: []string{"machine m1 on a"}, Published: []string{"db-1 (app db) on a"}},
+	}, nil
 }
 
 func (r *reseedable) Reseed(context.Context, *regionpb.ReseedRequest) (*regionpb.ReseedResponse, error) {
@@ -65,7 +68,9 @@ func TestReseedChecksItsFlagsAndPrintsTheNextStep(t *testing.T) {
 	}{
 		{ofA, 0, "fetch the data from the others): 3 rows, 1 MB each"},
 		{ofA + "--at 2026-11-25T13:00:00Z", 0, "--from '/copies' --of a --at 2026-11-25T13:00:00.000Z --generation 3-"},
-		{ofA + "--generation " + next, 0, `generation = "` + next + `"`},
+		{ofA + "--generation " + next, 0, "restart now, in generation " + next},
+		{ofA, 0, "traffic would return:\n  machine m1 on a\nThese machines were published by hand"},
+		{"--undo", 0, "Drains and machines published by hand return"},
 		{"--undo", 0, "firebreak region reseed iad --undo=1-0000000000000005 --generation 3-"},
 		{"--join " + n.address, 0, "is restarting, with the generation id 2-0000000000000007"},
 		{"--from /copies --of z", 3, "no checkpoints"},

@@ -19,13 +19,14 @@ func regionRestoreCommand(e *env) *cobra.Command {
 		Short: "Restore a region that has lost its disks, from its checkpoints",
 		Long: `Restore a region that has lost its disks, from its checkpoints. First start its
 nodes, or join new hosts. The nodes read the newest checkpoint of every host,
-and add what their databases lack. Later writes and deletions stay, no process
-restarts, and you can repeat the command. Each node needs free disk space for
-one more copy of its database. Local (unreplicated) tables are not restored.
+and add what their databases lack. Later writes and deletions stay, and you can
+repeat the command. Each node needs free disk space for one more copy of its
+database. Local (unreplicated) tables are not restored.
 
-Checkpoints from before the last reseed are skipped. To return a region to an
-earlier moment, use 'firebreak region reseed'. If no router knows the region,
-name any of its nodes with --node.
+Checkpoints from before the last reseed are skipped. If the nodes do not know of
+that reseed, because the global nodes were lost too, they restart once. To
+return a table to an earlier moment, use 'firebreak restore'. If no router knows
+the region, name any of its nodes with --node.
 
 Exits with 3 if no checkpoint has anything that the region lacks, and with 4 if
 one is damaged. Everything before the damage is still restored, and an alarm

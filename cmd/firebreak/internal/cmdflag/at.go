@@ -2,6 +2,7 @@ package cmdflag
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,6 +21,22 @@ func ParseAt(text string) (time.Time, error) {
 	at, err := time.Parse(time.RFC3339Nano, text)
 	if err != nil {
 		return at, fmt.Errorf("--at %q: want a time such as 2006-01-02T15:04:05Z", text)
+	}
+	return at, nil
+}
+
+// ParsePast parses a value of --at that is a time before now, or a duration before now.
+func ParsePast(text string, now time.Time) (time.Time, error) {
+	var ago time.Duration
+	if (positive{&ago}).Set(strings.TrimSuffix(text, " ago")) == nil {
+		return now.Add(-ago), nil
+	}
+	at, err := time.Parse(time.RFC3339Nano, text)
+	switch {
+	case err != nil:
+		return at, fmt.Errorf("--at %q: want a time with its zone, such as 2006-01-02T15:04:05Z, or how long ago, such as 10m", text)
+	case at.After(now.Add(time.Minute)): // the time may be from a node, whose clock differs
+		return at, fmt.Errorf("--at %s is in the future: it is %s, so check the time zone", text, now.UTC().Format(time.RFC3339))
 	}
 	return at, nil
 }

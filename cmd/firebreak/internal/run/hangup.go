@@ -50,8 +50,7 @@ func (s process) checkConfig(n any, running config.File, reload func() (config.F
 	s.log.Info("SIGHUP: configuration file checked", "changed", false)
 }
 
-// hasGeneration tells a region node the generation in its configuration file, and reports
-// whether the node runs in it. After a reseed, the node has its generation before the file does.
+// hasGeneration reports whether a region node already runs in the generation of a configuration file.
 func hasGeneration(n any, f config.File) bool {
 	node, isNode := n.(*region.Node)
 	file, isFile := f.(*config.Region)
@@ -59,7 +58,7 @@ func hasGeneration(n any, f config.File) bool {
 		return false
 	}
 	g, err := config.ParseGeneration(file.Generation)
-	return err == nil && node.ConfiguredGeneration(gossip.Generation{Number: g.Number, Bits: g.Bits})
+	return err == nil && node.Generation() == gossip.Generation{Number: g.Number, Bits: g.Bits}
 }
 
 // handleHangups checks the configuration file, and rereads the certificate and

@@ -343,6 +343,9 @@ func (c *connector) refuse(conn *quicgo.Conn, err error, by string) error {
 	if app, is := errors.AsType[*quicgo.ApplicationError](err); is && app.Remote {
 		c.metrics.refused.WithLabelValues("peer", codeName(app.ErrorCode)).Inc()
 		refused, ok = &RefusedError{Address: addr, Code: app.ErrorCode, Reason: app.ErrorMessage, Remote: true}, true
+		if app.ErrorCode == closeGeneration {
+			c.mismatches.recordGeneration(generationOfRefuser(app.ErrorMessage), c.self.cluster.generation)
+		}
 	} else if ok {
 		c.metrics.refused.WithLabelValues("self", codeName(refused.Code)).Inc()
 		c.mismatches.recordGeneration(refused.generation, c.self.cluster.generation)

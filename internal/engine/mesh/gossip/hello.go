@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"strings"
 
 	quicgo "github.com/quic-go/quic-go"
 	"google.golang.org/protobuf/proto"
@@ -134,6 +135,18 @@ func encodeHello(c cluster, i nodeInfo) []byte {
 	return b
 }
 
+// otherGeneration is the reason for closeGeneration. Its start is part of the protocol: a node that is
+// refused gets no hello, and learns the generation of its peer only from this text.
+const otherGeneration = "the peer has generation %v, not %v: one of the two nodes missed a restore of the region (reseed)"
+
+// generationOfRefuser returns the generation of a peer that has sent otherGeneration, or zero.
+func generationOfRefuser(reason string) Generation {
+	_, text, _ := strings.Cut(reason, ", not ")
+	text, _, _ = strings.Cut(text, ":")
+	g, _ := ParseGeneration(text)
+	return g
+}
+
 // decodeHello decodes a peer's hello and compares it with this node's cluster. The bool
 // reports whether it has unknown fields. The error has the code with which to close the
 // connection.
@@ -152,7 +165,7 @@ func decodeHello(c cluster, b []byte) (nodeInfo, bool, *RefusedError) {
 	case h.Cluster != c.name:
 		return refuse(closeCluster, "the peer belongs to cluster %q, not %q", truncate(h.Cluster), c.name)
 	case g != c.generation:
-		_, _, refused := refuse(closeGeneration, "the peer has generation %v, not %v: one of the two nodes missed a restore of the region (reseed)", g, c.generation)
+		_, _, refused := refuse(closeGeneration, otherGeneration, g, c.generation)
 		refused.generation = g
 		return nodeInfo{}, false, refused
 	case !speaks(h.ProtocolMin, h.ProtocolMax):

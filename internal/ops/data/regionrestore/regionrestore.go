@@ -38,39 +38,87 @@ type Checkpoint struct {
 	Damage string    `json:"damage,omitempty"`
 }
 
-// Run merges the checkpoints into the running nodes. After an error the nodes keep waiting, and Run can
+const unfinished = "the restore is not finished: fix this, and run the command again"
+
+// Run merges the checkpoints into the running nodes. If the checkpoints are from after a reseed that the
+// nodes do not know of, it first restarts the nodes. After an error the nodes keep waiting, and Run can
 // be repeated.
 func Run(ctx context.Context, c *client.Client, cfg Config) (Result, error) {
 	nodes, err := find(ctx, c, cfg.Region)
 	if err != nil {
 		return Result{}, err
 	}
-	if _, err := tell(ctx, c, nodes, regionpb.RecoverStep_RECOVER_STEP_HOLD); err != nil {
-		return Result{}, err
+	for { // each round but the last raises the generation
+		m := merger{Config: cfg, client: c, nodes: nodes, result: Result{Region: cfg.Region, Checkpoints: []Checkpoint{}}}
+		if err := m.run(ctx); err != nil || m.later == nil {
+			return m.result, err
+		}
+		if err := adoptGeneration(ctx, c, cfg, nodes, m.later); err != nil {
+			return Result{}, err
+		}
 	}
-	request := &regionpb.RecoverRequest{Step: regionpb.RecoverStep_RECOVER_STEP_MERGE, From: cfg.From, Of: cfg.Of}
-	if cfg.From == "" && cfg.Of == "" { // each reads its own
-		for _, n := range nodes {
+}
+
+// merger lets the nodes merge checkpoints while they stay in one generation.
+type merger struct {
+	Config
+	client *client.Client
+	nodes  []client.Endpoint
+
+	result     Result
+	later      *regionpb.LaterCheckpoint // at which a node has stopped; nil if none has
+	otherFirst bool                      // a node has skipped a checkpoint of another first generation
+}
+
+// run holds the nodes, lets them merge, and releases them.
+func (m *merger) run(ctx context.Context) error {
+	if _, err := tell(ctx, m.client, m.nodes, regionpb.RecoverStep_RECOVER_STEP_HOLD); err != nil {
+		return err
+	}
+	err := m.mergeAll(ctx, false)
+	if err == nil && m.later == nil && m.otherFirst {
+		// They may also be left from an earlier fleet with the same names, so the region's own come first.
+		if m.result.added() {
+			m.Note("skipped the checkpoints from before the global nodes were rebuilt: if data is still missing, run the command again")
+		} else {
+			m.Note("the checkpoints are from before the global nodes were rebuilt")
+			err = m.mergeAll(ctx, true)
+		}
+	}
+	if err != nil {
+		if !m.result.added() { // a node whose release fails only keeps waiting
+			_, _ = tell(context.WithoutCancel(ctx), m.client, m.nodes, regionpb.RecoverStep_RECOVER_STEP_RELEASE)
+		}
+		return fmt.Errorf("%w\n%s", err, unfinished)
+	}
+	_, err = tell(ctx, m.client, m.nodes, regionpb.RecoverStep_RECOVER_STEP_RELEASE)
+	return err
+}
+
+// mergeAll asks one node after the other, until one finds a checkpoint of a later generation.
+func (m *merger) mergeAll(ctx context.Context, anyFirst bool) error {
+	request := &regionpb.RecoverRequest{Step: regionpb.RecoverStep_RECOVER_STEP_MERGE, From: m.From, Of: m.Of, AnyFirstGeneration: anyFirst}
+	if m.From == "" && m.Of == "" { // each reads its own
+		for _, n := range m.nodes {
 			request.Skip = append(request.Skip, n.Name)
 		}
 	}
-	result := Result{Region: cfg.Region, Checkpoints: []Checkpoint{}}
-	for _, n := range nodes {
-		cfg.Note("%s is reading checkpoints", n.Name)
-		answer, err := ask(ctx, c, n, request)
+	for _, n := range m.nodes {
+		m.Note("%s is reading checkpoints", n.Name)
+		answer, err := ask(ctx, m.client, n, request)
 		if err != nil {
-			if !result.added() { // a node whose release fails only keeps waiting
-				_, _ = tell(context.WithoutCancel(ctx), c, nodes, regionpb.RecoverStep_RECOVER_STEP_RELEASE)
-			}
-			return Result{}, fmt.Errorf("%w\nthe restore is not finished: fix this, and run the command again", err)
+			return err
 		}
-		for _, m := range answer.GetCheckpoints() {
-			request.Skip = append(request.Skip, m.GetNode())
-			result.add(m)
+		for _, c := range answer.GetCheckpoints() {
+			request.Skip = append(request.Skip, c.GetNode())
+			m.result.add(c)
+		}
+		m.otherFirst = m.otherFirst || answer.GetOtherFirstGeneration()
+		if m.later = answer.GetLater(); m.later != nil {
+			return nil
 		}
 	}
-	_, err = tell(ctx, c, nodes, regionpb.RecoverStep_RECOVER_STEP_RELEASE)
-	return result, err
+	return nil
 }
 
 // add lists a checkpoint once, even if several nodes have read it.

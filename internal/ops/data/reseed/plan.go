@@ -22,6 +22,7 @@ type Plan struct {
 	Rows    uint64   `json:"rows"`
 	Bytes   uint64   `json:"bytes"`
 	Changes []Change `json:"changes"`
+	Undone  *Undone  `json:"undone,omitempty"` // nil if the node cannot tell
 
 	Back appreport.Generation `json:"-"` // to which an undo returns
 }
@@ -32,6 +33,15 @@ type Change struct {
 	Lost  uint64   `json:"lost"`
 	Back  uint64   `json:"back"`
 	Keys  []string `json:"keys"` // examples of lost rows
+}
+
+// Undone names what people did after the checkpoint, and no daemon would do again.
+type Undone struct {
+	Drains    []string `json:"drains,omitempty"`
+	Undrains  []string `json:"undrains,omitempty"`
+	Published []string `json:"published,omitempty"`
+	Withdrawn []string `json:"withdrawn,omitempty"`
+	Omitted   uint32   `json:"omitted,omitempty"`
 }
 
 // Preview returns what Run would do. To find that out, one node restores the checkpoint next to its
@@ -61,6 +71,9 @@ func Preview(ctx context.Context, c *client.Client, cfg Config) (Plan, error) {
 	for _, t := range first.answer.GetChanges() {
 		keys := append([]string{}, t.GetKeys()...)
 		plan.Changes = append(plan.Changes, Change{t.GetTable(), t.GetLost(), t.GetBack(), keys})
+	}
+	if u := first.answer.GetUndone(); u != nil {
+		plan.Undone = &Undone{u.GetDrains(), u.GetUndrains(), u.GetPublished(), u.GetWithdrawn(), u.GetOmitted()}
 	}
 	return plan, nil
 }

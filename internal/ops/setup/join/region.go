@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -50,8 +53,9 @@ func seedsByHand(ctx context.Context, f config.File, answer *issuerv1.JoinRespon
 		regionOf(f), strings.Join(unreached("gateway", gateways, errs), "\n"))
 }
 
-// checkGeneration returns an error if a reseed has fenced the generation of a region node. With any other
-// generation the node may join: the global nodes adopt it, or ask an operator to choose.
+// checkGeneration returns an error if a reseed has fenced the database of a region node. With any other
+// generation the node may join: the global nodes adopt it, or ask an operator to choose. A node without a
+// database takes the generation of its peers.
 func (cfg Config) checkGeneration(f config.File, listed string) error {
 	r, ok := f.(*config.Region)
 	if !ok {
@@ -67,13 +71,13 @@ func (cfg Config) checkGeneration(f config.File, listed string) error {
 	if g, err := config.ParseGeneration(reseeded); err == nil && g.Number >= has.Number {
 		has, text = g, reseeded
 	}
-	if has.Number >= want.Number {
+	if _, err := os.Stat(filepath.Join(r.Data, "node.db")); has.Number >= want.Number || errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	return exit.Usagef("region %s has generation %s, but this node has %s: the region was reseeded (restored from a backup) without this node. "+
-		"Stop the node, move %s away, write generation = %[2]q into %[5]s, and join again. "+
+		"Stop the node, move %s away, and join again. "+
 		"The node then gets the data from its peers; if none has it, restore a checkpoint",
-		r.Region, listed, text, r.Data, cfg.Layout.ConfigFile(config.RoleRegion))
+		r.Region, listed, text, r.Data)
 }
 
 // noteStandby says so if joining makes a standby of a node with a hand-made certificate.

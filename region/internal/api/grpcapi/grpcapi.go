@@ -79,6 +79,7 @@ type Server struct {
 	Barrier    Barrier
 	Reseeds    Reseeder
 	Recovery   Recovery
+	Tables     TableRestorer
 	Edges      *edgequery.Relay
 	Roster     edgequery.Roster
 

@@ -23,4 +23,7 @@
 // Any node may have the latest copy of another's rows. So the operator's command first holds all
 // nodes, then lets each merge, and then releases them. The machines of sources and daemons come back
 // with the trait Restored.
+//
+// A node merges no checkpoint of a later generation. It reports it, and the operator's command restarts
+// the nodes in that generation.
 package recovery

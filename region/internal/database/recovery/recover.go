@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/mesh/gossip"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -34,7 +36,7 @@ func (g *Guard) Recover(ctx context.Context, req *regionv1.RecoverRequest) (_ *r
 	case regionv1.RecoverStep_RECOVER_STEP_HOLD:
 		g.cfg.OnHeld()
 	case regionv1.RecoverStep_RECOVER_STEP_MERGE:
-		out.Checkpoints, err = g.mergeAll(ctx, req)
+		err = g.mergeAll(ctx, req, out)
 	case regionv1.RecoverStep_RECOVER_STEP_START_OVER:
 		g.cfg.BeginAlone()
 	}
@@ -58,14 +60,15 @@ func (g *Guard) setDamage(damage string) {
 
 // mergeAll merges the newest checkpoint of each node. It begins with the latest start, whose checkpoint
 // shows which of the other nodes were evicted: a storage keeps the checkpoints of every host that it has seen.
-func (g *Guard) mergeAll(ctx context.Context, req *regionv1.RecoverRequest) (out []*regionv1.MergedCheckpoint, _ error) {
+// It adds what it finds to out, and stops at a checkpoint of a later generation.
+func (g *Guard) mergeAll(ctx context.Context, req *regionv1.RecoverRequest, out *regionv1.RecoverResponse) error {
 	address := cmp.Or(req.GetFrom(), g.cfg.Storage)
 	if address == "" {
-		return nil, nil
+		return nil
 	}
 	in, starts, err := g.list(ctx, address, record.Node(req.GetOf()))
 	if err != nil {
-		return nil, err
+		return err
 	}
 	byNode := map[record.Node][]record.Incarnation{}
 	for _, start := range starts {
@@ -81,25 +84,37 @@ func (g *Guard) mergeAll(ctx context.Context, req *regionv1.RecoverRequest) (out
 			continue
 		}
 		needsAny = false
-		var added, abandoned bool
+		var added bool
+		generation := g.cfg.Generation // of the checkpoint
 		found, err := g.withNewest(ctx, in, byNode[node], func(c checkpoint) (err error) {
-			if c.generation.Number > g.cfg.Generation.Number {
-				return fmt.Errorf("it is from after a reseed: write generation = %q into the configuration file of each node, "+
-					"move its data directory away, and restart it", c.generation)
-			}
-			abandoned = c.generation != g.cfg.Generation
-			if !abandoned {
+			generation = c.generation
+			if g.accepts(generation, req) {
 				added, err = g.merge(ctx, c.db)
 			}
 			return err
 		})
 		if err != nil {
-			return nil, fmt.Errorf("restore the checkpoint of %s: %w", node, err)
+			return fmt.Errorf("restore the checkpoint of %s: %w", node, err)
 		}
 		found.Added = added
-		if !abandoned && (found.MomentUnixMs != 0 || found.Damage != "") {
-			out = append(out, found)
+		switch {
+		case generation.Number > g.cfg.Generation.Number:
+			out.Later = &regionv1.LaterCheckpoint{
+				Node: string(node), MomentUnixMs: found.MomentUnixMs, Storage: address,
+				Generation: &clusterv1.Generation{Number: generation.Number, Bits: generation.Bits},
+			}
+			return nil
+		case !g.accepts(generation, req):
+			out.OtherFirstGeneration = out.OtherFirstGeneration || g.cfg.Generation.Number == 1
+		case found.MomentUnixMs != 0 || found.Damage != "":
+			out.Checkpoints = append(out.Checkpoints, found)
 		}
 	}
-	return out, nil
+	return nil
+}
+
+// accepts reports whether a request may merge a checkpoint of a generation. Only a reseed discards data,
+// and it raises the number. So two generations with the number 1 may be merged.
+func (g *Guard) accepts(of gossip.Generation, req *regionv1.RecoverRequest) bool {
+	return of == g.cfg.Generation || req.GetAnyFirstGeneration() && of.Number == 1 && g.cfg.Generation.Number == 1
 }

@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
-	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
 )
 
@@ -194,13 +193,9 @@ func TestAnOperatorChoosesBetweenTwoGenerations(t *testing.T) {
 	if !strings.Contains(preview, "2 nodes") {
 		t.Fatalf("the preview lacks a node: %s", preview)
 	}
-	line := generationLine.FindString(f.Operator.Run(t, f.printed(preview, "region reseed")...).Out)
+	f.Operator.Run(t, f.printed(preview, "region reseed")...)
 	for _, h := range []*host{old, next} {
-		if code := h.Process("region").Wait(harness.Patience); code != exit.Restart {
-			t.Fatalf("%s exits with %d", h.Name, code)
-		}
-		h.rewrite("region.toml", generationLine.String(), line)
-		h.Start(t, "region")
+		h.superviseOnce()
 	}
 	f.recover("machine confirm", "global finish-rebuild")
 }

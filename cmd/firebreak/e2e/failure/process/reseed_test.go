@@ -8,16 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
-	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
@@ -234,17 +231,12 @@ func TestARegionGoesOnFromACopy(t *testing.T) {
 			f.must(append([]string{"machine", "reconcile", "-f", file}, f.at(worker)...)...)
 		}
 	}
-	f.step("the region waits for its workers", f.onlyAlarm("reseed-settling", plan.Generation))
+	f.step("the region waits for its workers", f.onlyAlarm("reseed-settling", "was reseeded"))
 	speak()
 	f.step("all is found after the reseed", f.complete)
 	for _, c := range late {
 		f.step("a new proxy has all that runs", serves(c, "far-stays", "stays.w1.iad"))
 	}
-	f.step("the configuration files are behind", f.onlyAlarm("reseed-unwritten", plan.Generation))
-	f.each("iad-", func(p *process) {
-		p.Write(t, "region.toml", regexp.MustCompile(`generation = ".*"`).ReplaceAllString(p.Read("region.toml"), fmt.Sprintf("generation = %q", plan.Generation)))
-		harness.Check(t, p.Process(p.role).Signal(syscall.SIGHUP))
-	})
 	f.step("the reseed is over", f.onlyAlarm("", ""))
 
 	if r := f.run(append([]string{"region", "reseed", "iad", "--undo=9-00000000000000aa"}, global...)...); r.Code != 3 || !strings.Contains(r.Err, "data of generation 9") {

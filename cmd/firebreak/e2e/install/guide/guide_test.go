@@ -217,7 +217,7 @@ var demoPages = []page{
 // another package.
 func TestEveryGuideWithCommandsIsRun(t *testing.T) {
 	elsewhere := append([]string{
-		"any-language.md",
+		"any-language.md", "bad-data.md",
 		"deploy.md", "from-corrosion.md", "https.md", "kubernetes.md", "kubernetes-fleet.md", "schema.md", "sql.md", "two-providers.md",
 	}, sourceGuides...)
 	files, err := filepath.Glob(filepath.Join(guides, "*.md"))

@@ -1,0 +1,178 @@
+// Package tablerestore returns users' tables to the rows that a checkpoint has, while the node runs.
+//
+// The node downloads the checkpoint next to its database, and compares both a page at a time. It writes
+// the rows that differ as any client would, so they replicate, and the limits of writes apply. Nothing
+// records the progress: a second run finds the rows that still differ.
+package tablerestore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/chain"
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema"
+	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/region/table"
+)
+
+// Database is the node's store.
+type Database interface {
+	Tables() []schema.Table
+	Exec(context.Context, sqlite.Request) ([]sqlite.Affected, store.Commit, error)
+}
+
+// Config configures a Restorer. All fields except Storage and Free are required.
+type Config struct {
+	Fleet, Cluster string
+	Node           record.Node
+	DB             Database
+	Path           string // of DB's file
+	Storage        string // address of the node's checkpoints; empty if it writes none
+
+	Free func() (bytes int64) // returns the free space beside Path; nil asks the file system
+}
+
+// Restorer restores tables, for one caller at a time. Safe for concurrent use.
+type Restorer struct {
+	cfg     Config
+	scratch string        // path of the downloaded checkpoint
+	busy    chan struct{} // full while a call may use scratch
+}
+
+// Open returns a Restorer. It deletes the checkpoint that a crashed process has left.
+func Open(cfg Config) (*Restorer, error) {
+	dir := filepath.Dir(cfg.Path)
+	if cfg.Free == nil {
+		cfg.Free = func() int64 { return freeBytes(dir) }
+	}
+	r := &Restorer{cfg: cfg, scratch: filepath.Join(dir, "compared.db"), busy: make(chan struct{}, 1)}
+	if _, err := os.Lstat(r.scratch); err != nil {
+		return r, nil // a read-only disk refuses even to remove a file that does not exist
+	}
+	return r, os.Remove(r.scratch)
+}
+
+// notFoundError says that a table or a checkpoint does not exist.
+type notFoundError struct{ error }
+
+func (notFoundError) Is(target error) bool { return target == fs.ErrNotExist }
+
+func notFound(format string, args ...any) error { return notFoundError{fmt.Errorf(format, args...)} }
+
+// Restore carries out a request. It checks all tables before it writes a row. If a table or the checkpoint
+// does not exist, the error is fs.ErrNotExist.
+func (r *Restorer) Restore(ctx context.Context, req *regionv1.RestoreTablesRequest) (_ *regionv1.RestoreTablesResponse, err error) {
+	select {
+	case r.busy <- struct{}{}:
+		defer func() { <-r.busy }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	tables, err := r.tablesOf(req.GetTables())
+	if err != nil {
+		return nil, err
+	}
+	of, moment, err := r.download(ctx, req.GetFrom(), time.UnixMilli(req.GetAtUnixMs()))
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, os.Remove(r.scratch)) }()
+	comparison, err := sqlite.OpenComparison(r.cfg.Path, r.scratch)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, comparison.Close()) }()
+	repairs, err := r.plan(ctx, comparison, tables, req)
+	if err != nil {
+		return nil, fmt.Errorf("cannot use the checkpoint of %s from %s: %w", of, chain.FormatTime(moment), err)
+	}
+	out := &regionv1.RestoreTablesResponse{
+		Node: string(r.cfg.Node), CheckpointOf: string(of), MomentUnixMs: moment.UnixMilli(), UndoUnixMs: time.Now().UnixMilli() - 1,
+	}
+	for _, p := range repairs {
+		err := comparison.Pages(ctx, p.Match, func(page []sqlite.ComparedRow) error { return p.handle(ctx, page) })
+		if err != nil && req.GetWrite() {
+			err = fmt.Errorf("restore table %s: %w. The rows written so far stay: run the command again to continue", p.Table, err)
+		}
+		if err != nil {
+			return nil, err
+		}
+		out.Tables = append(out.Tables, p.result)
+	}
+	return out, nil
+}
+
+// tablesOf returns the tables with some names, each once.
+func (r *Restorer) tablesOf(names []string) (out []schema.Table, _ error) {
+	all := r.cfg.DB.Tables()
+	for _, name := range names {
+		isNamed := func(t schema.Table) bool { return t.Name == schema.Lower(name) }
+		i := slices.IndexFunc(all, isNamed)
+		switch {
+		case strings.HasPrefix(schema.Lower(name), "fleet_"), strings.HasPrefix(schema.Lower(name), "_fb_"):
+			return nil, fmt.Errorf("%s is one of Firebreak's own tables: its earlier rows would undo drains, and send traffic "+
+				"to machines that have ended. Daemons publish their machines again; for others, use 'firebreak machine publish'", name)
+		case i < 0:
+			return nil, notFound("the node has no replicated table %q (it has %s): if the table was dropped, "+
+				"load its definition again with 'firebreak schema apply', which also returns its rows", name, usersNames(all))
+		case !table.IsUsers(all[i]):
+			return nil, fmt.Errorf("%s is a local table: only replicated tables can be restored", name)
+		case !slices.ContainsFunc(out, isNamed):
+			out = append(out, all[i])
+		}
+	}
+	return out, nil
+}
+
+// usersNames lists the replicated tables of users.
+func usersNames(all []schema.Table) string {
+	var names []string
+	for _, t := range all {
+		if table.IsUsers(t) {
+			names = append(names, t.Name)
+		}
+	}
+	if len(names) == 0 {
+		return "none"
+	}
+	slices.Sort(names)
+	return strings.Join(names, ", ")
+}
+
+// plan checks that the checkpoint belongs to this region, and has the tables.
+func (r *Restorer) plan(
+	ctx context.Context, c *sqlite.Comparison, tables []schema.Table, req *regionv1.RestoreTablesRequest,
+) (out []*repair, _ error) {
+	fleet, cluster, err := c.CopyOwner()
+	if err != nil {
+		return nil, err
+	}
+	if fleet != r.cfg.Fleet || cluster != r.cfg.Cluster {
+		return nil, fmt.Errorf("it belongs to fleet %s, %s, but this node belongs to fleet %s, %s: give each region its own location",
+			fleet, cluster, r.cfg.Fleet, r.cfg.Cluster)
+	}
+	for _, t := range tables {
+		m, err := c.Match(ctx, t)
+		switch {
+		case errors.Is(err, sqlite.ErrNotInCopy):
+			return nil, notFound("table %s did not exist yet: choose a later time", t.Name)
+		case errors.Is(err, sqlite.ErrOtherKey):
+			return nil, fmt.Errorf("table %s had another primary key: choose a later time, "+
+				"or get the checkpoint as a file with 'firebreak checkpoint restore', and convert the rows", t.Name)
+		case err != nil:
+			return nil, err
+		}
+		out = append(out, newRepair(r, m, t.Kind == record.Owned, req))
+	}
+	return out, nil
+}
