@@ -50,8 +50,8 @@ func (r *Report) assessOperators(f Facts) {
 	case 1:
 		r.add(SingleOperator, f.Operators,
 			"The fleet has seen only one operator's certificate. While its machine is down, nobody can drain, revoke or repair.",
-			"Make a second one on another machine, with a new NAME. Run the first command there, and the second where the CA's key is (CA). "+
-				"Then run the printed line and the last command there.",
+			"Request a second one on another machine, under a new NAME. Sign the REQUEST with the CA's key. "+
+				"On that machine, run the line that this prints, and then the last command.",
 			fleet.Command("access", "request", "NAME"),
 			fleet.Command("access", "sign", "REQUEST", "--dir", "CA", "--yes"),
 			fleet.Command("status"))
