@@ -57,6 +57,9 @@ func TestOneVerbDrainsAMachineAWorkerOrARegion(t *testing.T) {
 		verbCase{"drain m1 --wait 1s", exit.Usage, "only to a worker"},
 		verbCase{"drain machine/", exit.Usage, "empty"},
 	)
+	s.startEdgeOf("e1", s.flags[1], routedEdge("iad"))
+	me.sees(says(`"e1"`), "status", "-o", "json")
+	me.tries(verbCase{"leave e1", exit.Failed, "is still running"})
 	me.on(s.workers["ams"]).tries(verbCase{"drain m2", 0, "m2.ams-1.ams is drained"})
 
 	s.workers["iad"].says("publish ams --app db --address 10.0.0.3", 0)
@@ -78,12 +81,13 @@ func TestVerbsWorkWhileARegionIsDead(t *testing.T) {
 		verbCase{"drain m1", 0, "m1 is drained"},
 		verbCase{"drain iad-1", 0, "is draining"},
 		verbCase{"drain ams-1", exit.Unanswered, "ams-1"},
-		verbCase{"drain nothing", exit.Partial, "not every region answered"},
+		verbCase{"drain nothing", exit.Partial, "not every region answered: region ams"},
 		verbCase{"leave nothing", exit.Partial, "ams, which did not answer"},
 		verbCase{"leave iad", exit.Failed, "stop its nodes first"},
 		verbCase{"leave ams iad", exit.Usage, "a command of its own"},
 		verbCase{"leave ams", exit.Failed, "firebreak leave region/ams --force"},
-		verbCase{"leave ams --force", 0, "region ams is removed"},
+		verbCase{"leave region/ams", exit.Failed, "firebreak leave region/ams --force"},
+		verbCase{"leave region/ams --force", 0, "region ams is removed"},
 	)
 }
 

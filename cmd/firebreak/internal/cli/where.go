@@ -148,6 +148,8 @@ func printWhere(p *printer, a whereAnswer) error {
 		count := fmt.Sprintf("%d or more", f.AtLeast)
 		if f.Machines != nil {
 			count = strconv.FormatInt(*f.Machines, 10)
+		} else if c.Covered() {
+			state += " by its last report, but it did not answer now"
 		}
 		rows = append(rows, []string{f.Region, f.Locality, count, state})
 	}

@@ -150,10 +150,12 @@ func answering(ctx context.Context, c *client.Client, all []client.Gateways) (so
 		return at, err
 	})
 	for i, r := range all {
-		if errs[i] == nil {
-			r.Endpoints = []client.Endpoint{first[i]}
-			some = append(some, r)
+		if errs[i] != nil {
+			errs[i] = fmt.Errorf("region %s: %w", r.Region, errs[i])
+			continue
 		}
+		r.Endpoints = []client.Endpoint{first[i]}
+		some = append(some, r)
 	}
 	return some, errors.Join(errs...)
 }

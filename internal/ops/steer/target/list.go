@@ -80,9 +80,9 @@ func ofGlobalNode(ctx context.Context, conn *client.Conn) (l list, _ error) {
 	return l, err
 }
 
-// ofRouter lists the roster and the regions.
+// ofRouter lists the roster and the regions. The roster with certificates has the edges, and no statuses.
 func ofRouter(ctx context.Context, conn *client.Conn) (l list, _ error) {
-	roster, err := conn.Router().Fleet(ctx, &routerpb.FleetRequest{}, grpc.MaxCallRecvMsgSize(maxRosterBytes))
+	roster, err := conn.Router().Fleet(ctx, &routerpb.FleetRequest{Certificates: true}, grpc.MaxCallRecvMsgSize(maxRosterBytes))
 	if err != nil {
 		return l, err
 	}
