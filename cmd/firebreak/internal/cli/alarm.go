@@ -25,11 +25,11 @@ const maxEffectsShown = 8
 // printAlarms prints a heading, and each alarm.
 func printAlarms(p *printer, found []alarm.Alarm) error {
 	fmt.Fprintln(p.out, "NEEDS ATTENTION")
-	return printTrouble(p, alarm.Trouble(found, nil))
+	return printProblems(p, alarm.Problems(found, nil))
 }
 
-// printTrouble prints each entry as a paragraph. Every command ends its line, so that it can be copied.
-func printTrouble(p *printer, all []alarm.Entry) error {
+// printProblems prints each entry as a paragraph. Every command ends its line, so that it can be copied.
+func printProblems(p *printer, all []alarm.Entry) error {
 	var lines []string
 	for i, t := range all {
 		if i > 0 {

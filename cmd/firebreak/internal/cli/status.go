@@ -28,8 +28,8 @@ func statusCommand(e *env) *cobra.Command {
 		Long: `Say in one sentence what needs attention. Then list each alarm and warning with
 its fix, and the processes. -v adds addresses, counters, hashes and checkpoints.
 
-An alarm needs a person: it is critical, major or minor. A warning is trouble
-that should stop no script, such as an app that is short of healthy machines. A
+An alarm needs a person: it is critical, major or minor. A warning is a
+problem that should stop no script, such as an app with few healthy machines. A
 notice is only advice. docs/reference/alarms.md lists them.
 
 With --router or the dev fleet, the command covers the whole fleet. With --node
@@ -107,8 +107,8 @@ func printStatus(p *printer, s statussurvey.Survey, verbose bool) error {
 // printAnswer prints the headline, the alarms and the warnings, each with an empty line after it.
 func printAnswer(p *printer, s statussurvey.Survey, verbose bool) error {
 	fmt.Fprintf(p.out, "%s\n\n", printable.Line(s.Headline()))
-	if trouble := alarm.Trouble(s.Alarms, s.Warnings); len(trouble) > 0 {
-		if err := printTrouble(p, trouble); err != nil {
+	if problems := alarm.Problems(s.Alarms, s.Warnings); len(problems) > 0 {
+		if err := printProblems(p, problems); err != nil {
 			return err
 		}
 		fmt.Fprintln(p.out)
@@ -129,7 +129,7 @@ func printFleet(p *printer, all []statussurvey.Process, verbose bool) error {
 func printNotices(p *printer, s statussurvey.Survey) {
 	for _, region := range s.DrainedRegions() {
 		fmt.Fprintf(p.out, "\nnotice: region %s is drained, so proxies prefer other regions. To end that: %s\n",
-			printable.Line(region), printable.Line(fleet.Command("region", "undrain", region)))
+			printable.Line(region), printable.Line(fleet.Command("undrain", "region/"+region)))
 	}
 	for _, advice := range s.Advice() {
 		who := "edge"

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Advice returns the risks in the settings of the edges and nodes that answer. They are no trouble, so
+// Advice returns the risks in the settings of the edges and nodes that answer. They are no problems, so
 // status prints them as notices.
 func (s Survey) Advice() (all []Warning) {
 	localities := map[string]string{}

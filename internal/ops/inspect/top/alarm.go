@@ -13,7 +13,7 @@ import (
 
 // alarmLines lists the alarms and warnings of the fleet.
 func (t *Top) alarmLines(columns int) []line {
-	all := alarm.Trouble(t.fleet.Alarms, t.fleet.Warnings)
+	all := alarm.Problems(t.fleet.Alarms, t.fleet.Warnings)
 	if len(all) == 0 {
 		return nil
 	}

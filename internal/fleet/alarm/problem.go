@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// Calm is the headline of a fleet without trouble.
+// Calm is the headline of a fleet without alarms and warnings.
 const Calm = "Nothing needs attention."
 
 // maxInHeadline limits the titles in a headline. Three are enough for two faults and one of their effects.
 const maxInHeadline = 3
 
-// Level is the word by which people read how bad some trouble is.
+// Level is the word by which people read how bad a problem is.
 type Level string
 
 // The levels. The first three are the severities of alarms.
@@ -44,9 +44,9 @@ type Entry struct {
 	Level Level
 }
 
-// Trouble lists all that needs attention, the most urgent first. An alarm of an older release has no
+// Problems lists all that needs attention, the most urgent first. An alarm of an older release has no
 // level, and comes first.
-func Trouble(alarms, warnings []Alarm) []Entry {
+func Problems(alarms, warnings []Alarm) []Entry {
 	var all []Entry
 	for _, a := range alarms {
 		all = append(all, Entry{a, a.Severity.Word()})
@@ -62,7 +62,7 @@ func Trouble(alarms, warnings []Alarm) []Entry {
 
 // Headline returns the sentence with which status, top and the page begin.
 func Headline(alarms, warnings []Alarm) string {
-	all := Trouble(alarms, warnings)
+	all := Problems(alarms, warnings)
 	if len(all) == 0 {
 		return Calm
 	}

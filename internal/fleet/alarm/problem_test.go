@@ -6,7 +6,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 )
 
-func TestTheHeadlineNamesTheMostUrgentTrouble(t *testing.T) {
+func TestTheHeadlineNamesTheMostUrgentProblems(t *testing.T) {
 	critical := alarm.Alarm{Title: "Region not answering: iad", Severity: alarm.Critical}
 	major := alarm.Alarm{Title: "Disk almost full: ams/w1", Severity: alarm.Warning}
 	minor := alarm.Alarm{Title: "Machine denied: r1", Severity: alarm.Notice}
