@@ -127,6 +127,7 @@ func (c *Core) choose(name string, a *app, parts map[string]*part, claims int) c
 	if a.ranAtHome {
 		spill = worstSpill(out.endpoints, candidates, awakeNames(hostNames[c.Place.Home], atHome, out.asleep))
 	}
+	c.noteDestinations(name, a, out.endpoints, spill)
 	c.setSpill(name, spill)
 	if len(out.endpoints) < len(candidates) || len(candidates) > 0 && &out.endpoints[0] != &candidates[0] {
 		out.candidates = candidates

@@ -95,8 +95,9 @@ type app struct {
 	wasCovered        bool // see App.WasCovered
 	ranAtHome         bool // it has had a started machine in the home, and has not gone to sleep there, so traffic abroad is a spill
 	spillFault        spillFault
-	announcedComplete bool     // Complete of the last AppSynced
-	regions           []string // regions in the last AppSynced
+	spillsTo          map[string]int // see noteDestinations
+	announcedComplete bool           // Complete of the last AppSynced
+	regions           []string       // regions in the last AppSynced
 	chosen            choice
 
 	// Only with a home.

@@ -21,6 +21,25 @@ func (c *Core) setSpill(name string, percent int) {
 	}
 }
 
+// minShareChange is by how many points a region's share of a spill must change to be reported. Otherwise each
+// machine that starts abroad would cause a report.
+const minShareChange = 5
+
+// noteDestinations stores the percentage of an app's traffic that each other region gets. It must be called
+// before setSpill.
+func (c *Core) noteDestinations(name string, a *app, offered []Endpoint, percent int) {
+	if percent == 0 {
+		a.spillsTo = nil
+		return
+	}
+	to := endpoint.Destinations(offered, percent)
+	isNear := func(x, y int) bool { return max(x-y, y-x) < minShareChange }
+	if percent != c.spills[name] || !maps.EqualFunc(to, a.spillsTo, isNear) {
+		a.spillsTo = to
+		c.reportChanged = true
+	}
+}
+
 // spillFault tells a spill that follows from a fault from one that follows from a drain or a deploy.
 type spillFault struct {
 	withdrawn bool // the home has no machine of the app
@@ -79,9 +98,21 @@ func (c *Core) Describe(report *routerv1.EdgeReport) {
 	c.probes.describe(report)
 	apps := c.spillsByUrgency()
 	for _, app := range apps[:min(len(apps), endpoint.MaxSpills)] {
-		fault := c.faultOf(app)
-		report.Spills = append(report.Spills, &routerv1.Spill{App: app, Percent: uint32(c.spills[app]), Withdrawn: fault.withdrawn, Failing: fault.failing})
+		report.Spills = append(report.Spills, c.describeSpill(app))
 	}
+}
+
+func (c *Core) describeSpill(name string) *routerv1.Spill {
+	a := c.apps[name]
+	fault := c.faultOf(name)
+	out := &routerv1.Spill{
+		App: name, Percent: uint32(c.spills[name]), Withdrawn: fault.withdrawn, Failing: fault.failing,
+		Moved: a.spillFault.withdrawn && !fault.withdrawn,
+	}
+	for _, region := range slices.Sorted(maps.Keys(a.spillsTo)) {
+		out.To = append(out.To, &routerv1.SpillShare{Region: region, Percent: uint32(a.spillsTo[region])})
+	}
+	return out
 }
 
 // spillsByUrgency returns the apps that spill, those with a fault first: ended jobs must not fill the report.

@@ -32,6 +32,9 @@ func (c *catalog) firstSpill() string {
 	if s.GetWithdrawn() {
 		text += " withdrawn"
 	}
+	if s.GetMoved() {
+		text += " moved"
+	}
 	return text
 }
 
@@ -51,7 +54,7 @@ func TestASpillNamesItsFault(t *testing.T) {
 		"a deploy stops it":        {routed, numbered(1, stops), "web 100"},
 		"a deploy starts it again": {routed, numbered(1, routed, routertest.Starting), "web 100"},
 		"its worker is drained":    {routed, numbered(1, routed, routertest.Suspect), "web 100"},
-		"a job ends":               {unchanged, withdrawn(numbered(1)), "web 100"},
+		"a job ends":               {unchanged, withdrawn(numbered(1)), "web 100 moved"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := startedWithRoutes()
@@ -93,7 +96,7 @@ func TestAnAppThatHasLeftCountsAsMovedAfterADay(t *testing.T) {
 	}
 	c.TakeReportChanged()
 	c.Routes(now.Add(route.KeepFor))
-	if got, reported := c.firstSpill(), c.TakeReportChanged(); got != "web 100" || !reported {
+	if got, reported := c.firstSpill(), c.TakeReportChanged(); got != "web 100 moved" || !reported {
 		t.Errorf("after a day: %q, reported: %v", got, reported)
 	}
 }
@@ -124,4 +127,33 @@ func TestEndedJobsDoNotHideASpillWithAFault(t *testing.T) {
 	if got := c.firstSpill(); got != "web 100 failing" || c.Spilling() <= endpoint.MaxSpills {
 		t.Errorf("the first of %d spills is %q", c.Spilling(), got)
 	}
+}
+
+func TestASpillNamesTheRegionsThatGetIt(t *testing.T) {
+	c := withHome("iad")
+	goesTo := func(want string, isNews bool, messages ...*routerv1.WatchResponse) {
+		t.Helper()
+		c.feed(messages...)
+		var report routerv1.EdgeReport
+		c.Describe(&report)
+		got := ""
+		for _, to := range report.GetSpills()[0].GetTo() {
+			got += fmt.Sprint(to.GetRegion(), " ", to.GetPercent(), ";")
+		}
+		if reported := c.TakeReportChanged(); got != want || reported != isNews {
+			t.Errorf("got %q and a new report %v, want %q and %v", got, reported, want, isNews)
+		}
+	}
+	machines := func(region string, first, count int) (out []*routerv1.WatchResponse) {
+		for i := range count {
+			out = append(out, in(region, numbered(first+i)))
+		}
+		return out
+	}
+	c.feed(in("iad", numbered(1, routertest.Failing)))
+	goesTo("ams 100;", true, machines("ams", 100, 30)...)
+	goesTo("ams 75;nrt 25;", true, machines("nrt", 10, 10)...)
+	goesTo("ams 75;nrt 25;", false, machines("nrt", 20, 1)...)
+	goesTo("ams 50;nrt 50;", true, machines("nrt", 21, 19)...)
+	goesTo("", true, in("fra", numbered(4)), in("gru", numbered(5)), in("syd", numbered(6)))
 }

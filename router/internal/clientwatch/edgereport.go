@@ -127,9 +127,7 @@ func boundedReport(ctx context.Context, r *routerv1.EdgeReport) *routerv1.EdgeRe
 		out.ExposedApps = append(out.ExposedApps, printable.Clip(app, maxWordBytes))
 	}
 	for _, s := range r.GetSpills()[:min(len(r.GetSpills()), endpoint.MaxSpills)] {
-		out.Spills = append(out.Spills, &routerv1.Spill{
-			App: printable.Clip(s.GetApp(), maxWordBytes), Percent: min(s.GetPercent(), 100), Withdrawn: s.GetWithdrawn(), Failing: s.GetFailing(),
-		})
+		out.Spills = append(out.Spills, boundedSpill(s))
 	}
 	out.ProbeFindings, out.ProbeFindingCount = boundedFindings(r)
 	out.ClosedPaths = boundedPaths(r.GetClosedPaths())
@@ -158,6 +156,18 @@ func boundedRequests(r *routerv1.Requests) *routerv1.Requests {
 		Sent: r.GetSent(), Failed: min(r.GetFailed(), r.GetSent()), WindowMs: r.GetWindowMs(),
 		WorstApp: printable.Clip(r.GetWorstApp(), maxWordBytes),
 	}
+}
+
+// boundedSpill returns a spill within the limits.
+func boundedSpill(s *routerv1.Spill) *routerv1.Spill {
+	out := &routerv1.Spill{
+		App: printable.Clip(s.GetApp(), maxWordBytes), Percent: min(s.GetPercent(), 100),
+		Withdrawn: s.GetWithdrawn(), Failing: s.GetFailing(), Moved: s.GetMoved(),
+	}
+	for _, to := range s.GetTo()[:min(len(s.GetTo()), endpoint.MaxSpillRegions)] {
+		out.To = append(out.To, &routerv1.SpillShare{Region: printable.Clip(to.GetRegion(), maxWordBytes), Percent: min(to.GetPercent(), 100)})
+	}
+	return out
 }
 
 // boundedPlace returns a client's place within the limits.
