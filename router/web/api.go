@@ -56,9 +56,9 @@ func (h *handler) routes() []httpapi.Route {
 	}
 	return []httpapi.Route{
 		{Method: "GET", Path: "/api/v1/status", Summary: "Get the status of this router", Response: &routerv1.StatusResponse{}, Serve: httpapi.Unary(nil, h.Status)},
-		{Method: "GET", Path: "/api/v1/fleet", Summary: "Get a summary of the fleet: regions, nodes, edges and alarms", Response: overview.Fleet{}, Serve: h.fleet},
+		{Method: "GET", Path: "/api/v1/fleet", Summary: "Get a summary of the fleet: regions, nodes, edges, alarms, and the picture of the page", Response: overview.Fleet{}, Serve: h.fleet},
 		{Method: "GET", Path: "/api/v1/fleet/watch", Summary: "Stream the fleet summary, and then each part of it that changes",
-			Stream: `{"fleet": …}, {"region": …}, {"nodes": …}, {"edges": …}, {"alarms": …}, {"gone": {"region"}}` + live, Serve: h.watchFleet},
+			Stream: `{"fleet": …}, {"region": …}, {"nodes": …}, {"edges": …}, {"picture": …}, {"alarms": …}, {"gone": {"region"}}` + live, Serve: h.watchFleet},
 		{Method: "GET", Path: "/api/v1/regions", Summary: "List the regions with their statistics", Response: regionList{},
 			Serve: part(func(f *overview.Fleet, c covered) any { return regionList{f.Regions, c} })},
 		{Method: "GET", Path: "/api/v1/nodes", Summary: "List all known region nodes, global nodes and routers", Response: nodeList{},

@@ -31,6 +31,7 @@ type Fleet struct {
 	Runway   *Runway           `json:"runway,omitempty"` // nil if no process renews its certificate
 	Alarms   []alarm.Alarm     `json:"alarms"`           // as alarm.Lines arranges them
 	Warnings []alarm.Alarm     `json:"warnings,omitempty" doc:"spills, apps that are short of healthy machines, and other findings that are no alarms"`
+	Picture  *Picture          `json:"picture,omitempty" doc:"what the page draws"` // set by NewSnapshot
 
 	Troubles   []alarm.Alarm `json:"-"` // the same, one for each place
 	Expired    []Node        `json:"-"` // short-lived region nodes that have expired; they are not in Nodes

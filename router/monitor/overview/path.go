@@ -17,10 +17,7 @@ const maxPathWarnings = 50
 // addClosedPaths sets the closed paths of the connected edges. It leaves out regions that the fleet does
 // not have.
 func (f *Fleet) addClosedPaths() {
-	known := map[string]bool{}
-	for _, r := range f.Regions {
-		known[r.Name] = true
-	}
+	known := f.regionNames()
 	var blocked []*Edge
 	for i := range f.Edges {
 		e := &f.Edges[i]

@@ -17,17 +17,19 @@ type Snapshot struct {
 
 // Part is one event of a stream of snapshots.
 type Part struct {
-	Name   string // fleet, region, nodes, edges or alarms
+	Name   string // fleet, region, nodes, edges, picture or alarms
 	Region string // empty for nodes that belong to no region
 	JSON   []byte // {"NAME": …}
 }
 
-// NewSnapshot encodes a summary.
+// NewSnapshot adds the picture to a summary, and encodes it.
 func NewSnapshot(f *Fleet, number uint64, at time.Time) *Snapshot {
+	f.Picture = f.Draw()
 	p := &Snapshot{Number: number, At: at, Fleet: f, JSON: text(f)}
 	add := func(name, of string, v any) { p.Parts = append(p.Parts, Part{name, of, text(map[string]any{name: v})}) }
 	head := *f
 	head.Regions, head.Nodes, head.Edges, head.Alarms = []Region{}, []Node{}, []Edge{}, nil
+	head.Picture = nil
 	add("fleet", "", head)
 	nodes := map[string][]Node{"": {}}
 	for _, n := range f.Nodes {
@@ -39,6 +41,7 @@ func NewSnapshot(f *Fleet, number uint64, at time.Time) *Snapshot {
 	}
 	add("nodes", "", map[string]any{"region": "", "nodes": nodes[""]})
 	add("edges", "", f.Edges)
+	add("picture", "", f.Picture)
 	add("alarms", "", f.Alarms)
 	return p
 }

@@ -5,32 +5,37 @@ import {fleet, placeLink} from './fleet.js';
 const unfolded = 3; // alarms that are shown in full; the others open on request
 const mostPlaces = 6;
 
+// severityWord is a severity as people read it. The word "warning" is for trouble that is no alarm.
+export const severityWord = severity => ({warning: 'major', notice: 'minor'})[severity] ?? severity;
+
 // badge is a severity as a word, in its colour.
-export const badge = (severity, text = severity) => h('span', {class: `badge ${severity}`}, text);
+export const badge = (severity, text = severityWord(severity)) => h('span', {class: `badge ${severity}`}, text);
 
-// alarms shows a list. The first alarm gets the given heading.
-export function alarms(list, heading = 'h2') {
-  return list.length > 0 && h('section', {class: 'alarms', 'aria-label': 'Alarms', 'data-key': 'alarms'},
-    list.map((t, i) => i < unfolded ? card(t, i === 0 ? heading : 'h2') : folded(t)));
+// alarms shows a list.
+export function alarms(list) {
+  return list.length > 0 && h('section', {class: 'alarms', 'aria-label': 'Alarms and warnings', 'data-key': 'alarms'},
+    list.map((t, i) => i < unfolded ? card(t) : folded(t)));
 }
 
-// alarmsAndWarnings has the warnings after the alarms, or first if all alarms can wait.
+// alarmsAndWarnings has the warnings after the alarms, or first if all alarms can wait. Each has its level as a word.
 export function alarmsAndWarnings() {
-  const warnings = fleet.head.warnings ?? [];
-  return fleet.alarms.every(t => t.severity === 'notice') ? [...warnings, ...fleet.alarms] : [...fleet.alarms, ...warnings];
+  const all = fleet.alarms.map(t => ({...t, level: severityWord(t.severity)}));
+  const warnings = (fleet.head.warnings ?? []).map(t => ({...t, level: 'warning'}));
+  return all.every(t => t.level === 'minor') ? [...warnings, ...all] : [...all, ...warnings];
 }
 
-// alarmsAt shows the alarms and warnings that name a place, also those that follow from another.
-export function alarmsAt(matches) {
+// alarmsAt shows the alarms and warnings that name a place, also those that follow from another. It adds
+// those with the given ids.
+export function alarmsAt(matches, ids = []) {
   const here = t => t.where.some(matches);
-  return alarms(alarmsAndWarnings().filter(t => here(t) || t.effects?.some(here)));
+  return alarms(alarmsAndWarnings().filter(t => here(t) || t.effects?.some(here) || ids.includes(t.id)));
 }
 
-const card = (t, heading) => h('article', {class: `alarm ${t.severity}`, 'data-key': t.id},
-  h('header', {}, badge(t.severity), h(heading, {'aria-live': heading === 'h1' && 'polite'}, name(t.title))), body(t));
+const card = t => h('article', {class: `alarm ${t.severity}`, 'data-key': t.id},
+  h('header', {}, badge(t.severity, t.level), h('h2', {}, name(t.title))), body(t));
 
 const folded = t => h('details', {class: `alarm ${t.severity}`, 'data-key': t.id},
-  h('summary', {}, badge(t.severity), ' ', h('h2', {}, name(t.title))), body(t));
+  h('summary', {}, badge(t.severity, t.level), ' ', h('h2', {}, name(t.title))), body(t));
 
 const body = t => [
   h('p', {class: 'where'}, since(t), places(t.where)),

@@ -1,4 +1,5 @@
 // The history of an app as events of a timeline, each with a start and an end.
+import {severityWord} from './alarms.js';
 import {clock, count} from './dom.js';
 
 const slowStart = 120e3; // machines that are starting for longer than this are a problem
@@ -47,7 +48,7 @@ const sentence = text => text[0].toUpperCase() + text.slice(1);
 
 // The changes that have a beginning and an end. The topic is the same for both.
 const lasting = {
-  alarm: c => ({topic: c.title, text: `${c.title}. ${c.text}`, severity: c.severity, label: `${c.severity} alarm`, brief: c.title}),
+  alarm: c => ({topic: c.title, text: `${c.title}. ${c.text}`, severity: c.severity, label: `${severityWord(c.severity)} alarm`, brief: c.title}),
   spill: c => ({topic: `Spill out of ${c.region}`, text: `${sentence(c.text)} ${c.region}`, severity: 'notice', label: 'spill'}),
   canary: c => ({topic: `Wait for a canary in ${c.region}`, text: sentence(c.text), severity: 'warning', label: 'canary'}),
   region: c => ({topic: `Region ${c.region} is not covered`, text: `Region ${c.region} ${c.text}`, severity: 'warning', label: 'region'}),

@@ -1,12 +1,12 @@
 // What the page is made of. Text is always text: nothing here, or anywhere else in
 // these files, reads HTML from a string.
 
-const svg = new Set(['svg', 'path', 'rect', 'text', 'pattern', 'g']);
+const svg = new Set(['svg', 'path', 'rect', 'text', 'pattern', 'g', 'svg:a', 'svg:title']);
 
 // h makes an element. Children are elements, texts, numbers, lists of them, or
-// null and false for nothing.
+// null and false for nothing. The prefix svg: is for names that HTML has too.
 export function h(name, attributes, ...children) {
-  const e = svg.has(name) ? document.createElementNS('http://www.w3.org/2000/svg', name) : document.createElement(name);
+  const e = svg.has(name) ? document.createElementNS('http://www.w3.org/2000/svg', name.replace('svg:', '')) : document.createElement(name);
   for (const [key, value] of Object.entries(attributes ?? {})) {
     if (value == null || value === false) continue;
     if (key.startsWith('on')) e[key] = value;

@@ -2,9 +2,8 @@
 import {edgeLink, h, name, nodeLink, regionLink} from './dom.js';
 import {follow} from './api.js';
 
-export const fleet = {head: null, regions: new Map(), nodes: new Map(), edges: [], alarms: null};
+export const fleet = {head: null, regions: new Map(), nodes: new Map(), edges: [], picture: null, alarms: null};
 
-export const nodes = () => [...fleet.nodes.values()].flat();
 export const sum = (list, key) => list.reduce((n, one) => n + Math.max(0, one[key]), 0);
 
 function apply(line) {
@@ -14,6 +13,7 @@ function apply(line) {
   } else if (line.region) fleet.regions.set(line.region.region, line.region);
   else if (line.nodes) fleet.nodes.set(line.nodes.region, line.nodes.nodes);
   else if (line.edges) fleet.edges = line.edges;
+  else if (line.picture) fleet.picture = line.picture;
   else if (line.alarms) fleet.alarms = line.alarms;
 }
 

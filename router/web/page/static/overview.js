@@ -1,28 +1,27 @@
-// The overview: what needs attention, what happened lately, and then every part of the fleet.
-import {appLink, count, h, inOrder, minute, moment, name, nodeLink, plural, regionLink, span} from './dom.js';
+// The overview: one sentence, the picture of the fleet, the alarms, what happened lately, and then the processes.
+import {appLink, count, h, minute, moment, name, nodeLink, plural, regionLink, span} from './dom.js';
 import {follow} from './api.js';
 import {watchAlarmedApps} from './apphistory.js';
 import {someEdges} from './edges.js';
-import {fleet, nodes, placeLink, sum, watchFleet} from './fleet.js';
+import {fleet, placeLink, watchFleet} from './fleet.js';
 import {History} from './history.js';
-import {card, tiles} from './region.js';
+import {picture} from './picture.js';
+import {toneOf} from './plot.js';
+import {tiles} from './region.js';
+import {icon, tones} from './shapes.js';
 import {Timeline} from './timeline.js';
 import {alarms, alarmsAndWarnings} from './alarms.js';
 
 const mostChanges = 50;
+const leastWidth = 320; // of the picture; a narrower window scales it down
 
 export function overview(place) {
   let changes = [], apps = []; // the newest first
   const again = watchFleet(place, () => {
-    const regions = [...fleet.regions.values()].sort((a, b) => a.covered - b.covered || b.nodes_down - a.nodes_down || inOrder(a.region, b.region));
-    const up = sum(regions, 'nodes_up'), all = up + sum(regions, 'nodes_suspected') + sum(regions, 'nodes_down');
     const past = history.view();
     const wrong = alarmsAndWarnings();
-    place.show(wrong[0]?.title ?? '', alarms(wrong, 'h1') || calm(regions, past.events), fleet.head.runway?.global_down && runway(), timeline.draw(past),
-      alarmedApps(past.to),
-      h('section', {'aria-labelledby': 'regions', 'data-key': 'regions'},
-        h('h2', {id: 'regions'}, 'Regions ', h('span', {class: 'quiet'}, `${count(up)} of ${plural(all, 'node')} up`)),
-        h('div', {class: 'plots'}, regions.map(card))),
+    place.show(wrong[0]?.title ?? '', headline(wrong[0], past.events), picture(fleet.picture, contentWidth()), alarms(wrong),
+      fleet.head.runway?.global_down && runway(), timeline.draw(past), alarmedApps(past.to),
       h('div', {class: 'two', 'data-key': 'between'}, center(), someEdges()),
       h('div', {class: 'two', 'data-key': 'lists'}, recent('What changed', changes), recent('Apps added or removed', apps)));
   });
@@ -40,18 +39,21 @@ export function overview(place) {
   }, () => {});
 }
 
-// calm heads a fleet without alarms or warnings. It names what runs, and the alarm that ended last.
-function calm(regions, events) {
-  const answering = regions.filter(r => r.answers).length;
-  const headline = answering < regions.length ? `${count(answering)} of ${plural(regions.length, 'region')} answer.`
-    : ['No region has reported yet.', 'The region answers.'][answering] ?? `All ${count(answering)} regions answer.`;
-  const alive = role => nodes().filter(n => n.role === role && n.state === 'alive').length;
-  const running = [plural(alive('region'), 'region node'), plural(alive('global'), 'global node'), plural(alive('router'), 'router'),
-    plural(fleet.edges.filter(e => e.state === 'alive').length, 'edge')];
-  const last = events.filter(e => e.end === 'over').sort((a, b) => b.to - a.to)[0];
-  return h('div', {class: 'calm', 'data-key': 'calm'},
-    h('h1', {'aria-live': 'polite'}, headline, ' Nothing needs attention.'),
-    h('p', {}, `Running: ${running.join(', ')}.`, last && ` The last alarm cleared at ${minute(last.to)} UTC.`));
+function contentWidth() {
+  const main = document.getElementById('main');
+  return Math.max(leastWidth, main.clientWidth - 2 * parseFloat(getComputedStyle(main).paddingLeft));
+}
+
+// headline is the sentence that 'firebreak status' prints first too. first is the alarm or warning that it names.
+// Without one, it adds when the last alarm ended.
+function headline(first, events) {
+  const plot = first && fleet.picture.regions.find(p => p.causes[0]?.id === first.id);
+  const tone = !first ? 'green' : plot && toneOf(plot) === 'red' ? 'red' : tones[first.level];
+  const last = !first && events.filter(e => e.end === 'over').sort((a, b) => b.to - a.to)[0];
+  return h('div', {class: 'headline', 'data-key': 'headline'},
+    h('svg', {viewBox: '-12 -12 24 24', 'aria-hidden': 'true'}, icon(0, 0, first?.level ?? 'ok', 20, tone)),
+    h('h1', {'aria-live': 'polite', class: fleet.head.headline.length > 70 && 'long'}, name(fleet.head.headline)),
+    last && h('p', {class: 'quiet'}, `The last alarm cleared at ${minute(last.to)} UTC.`));
 }
 
 // center is what lies between the regions.

@@ -89,11 +89,13 @@ setInterval(tell, 1000);
 
 // Links within the page draw a view; others are the browser's.
 document.addEventListener('click', e => {
-  const a = e.target.closest('a');
-  if (!a || e.defaultPrevented || e.button || e.metaKey || e.ctrlKey || e.shiftKey || e.altKey || a.origin !== location.origin || !a.pathname.startsWith(root) || a.pathname.startsWith(`${root}api/`)) return;
+  const a = e.target.closest('a[href]');
+  if (!a || e.defaultPrevented || e.button || e.metaKey || e.ctrlKey || e.shiftKey || e.altKey) return;
+  const to = new URL(a.getAttribute('href'), document.baseURI); // a link in SVG has no pathname
+  if (to.origin !== location.origin || !to.pathname.startsWith(root) || to.pathname.startsWith(`${root}api/`)) return;
   e.preventDefault();
-  if (a.hash) main.focus(); // it skips to the content
-  else go(a.pathname + a.search);
+  if (to.hash) main.focus(); // it skips to the content
+  else go(to.pathname + to.search);
 });
 addEventListener('popstate', () => draw(true));
 export function go(path) {

@@ -1,4 +1,4 @@
-// A region: its card on the overview, with a tile for each node, and its own view.
+// A region: its own view, and the tiles that show nodes.
 import {count, coverageWords, delay, duration, expiry, facts, h, name, number, nodeLink, nodePath, plural, rate, regionLink, span, state, table} from './dom.js';
 import {fleet, watchFleet} from './fleet.js';
 import {alarmsAt} from './alarms.js';
@@ -40,20 +40,7 @@ function condition(r) {
   if (!r.answers) return ['down', coverageWords[fleet.head.coverage[r.region]?.state === 'refused' ? 'refused' : 'unreachable']];
   if (!r.covered) return ['down', 'answers, but may be stale'];
   if (r.nodes_down > 0) return ['doubt', `answers, ${plural(r.nodes_down, 'node')} down`];
-  return ['up', r.draining ? 'draining' : 'answers'];
-}
-
-export function card(r) {
-  const [kind, words] = condition(r), total = r.transit.at(-1);
-  return h('article', {class: `plot ${kind === 'down' ? 'open' : kind}`, 'data-key': r.region, 'aria-label': `Region ${r.region}`},
-    h('header', {}, h('h3', {}, regionLink(r.region)), state(kind, words)),
-    tiles(fleet.nodes.get(r.region) ?? []),
-    h('div', {},
-      h('p', {class: 'quiet'},
-        r.gateway ? [plural(r.machines, 'machine'), ' of ', plural(r.apps, 'app')] : `${plural(r.apps, 'app')}; no answer since this router started`,
-        !r.answers && r.gateway && ' at last contact', r.covered && r.updates_per_second >= 0 && ` · ${rate(r.updates_per_second)} updates/s`),
-      r.covered && r.propagation_p50_ms >= 0 && h('p', {class: 'quiet'}, 'Changes reach nodes in ', delay(r.propagation_p50_ms, r.propagation_p99_ms)),
-      r.covered && total && h('p', {class: 'quiet'}, 'Changes reach edges in ', delay(total.p50_ms, total.p99_ms))));
+  return ['up', r.draining ? 'drained' : 'answers'];
 }
 
 const tiers = {
@@ -82,10 +69,13 @@ export function region(place) {
         h('p', {}, 'Known regions: ', [...fleet.regions.keys()].map((n, i) => [i > 0 && ', ', regionLink(n)]), '.'));
       return;
     }
+    const plot = fleet.picture.regions.find(p => p.region === at);
     const detail = fleet.head.coverage[at]?.detail;
     place.show(`Region ${at}`,
       h('h1', {}, 'Region ', name(at), ' ', state(...condition(r))),
-      alarmsAt(where => where === `region ${at}` || where.startsWith(`${at}/`)) || detail && h('p', {class: 'banner'}, detail),
+      alarmsAt(where => where === `region ${at}` || where.startsWith(`${at}/`), plot?.causes.map(c => c.id))
+        || detail && h('p', {class: 'banner'}, detail),
+      plot?.closed_to ? h('p', {class: 'banner'}, 'These ', h('a', {href: 'edges'}, 'edges'), ' cannot reach the apps of this region: ', name(plot.closed_to), '.') : null,
       facts([
         ['Machines', count(r.machines)], ['Apps', count(r.apps)], ['Locality', name(r.locality)],
         ['Updates', `${rate(r.updates_per_second)} per second`], ['Propagation time', delay(r.propagation_p50_ms, r.propagation_p99_ms)],

@@ -2,7 +2,7 @@
 // list. A pointer, a finger or the arrow keys put a cursor on it, and the figures are of that time.
 import {clock, count, duration, h, minute, moment, name, plural, rate, slowMS, span} from './dom.js';
 import {backdrop, curve, eventRows, ribbon, scale, ticks, xOf} from './chart.js';
-import {badge} from './alarms.js';
+import {badge, severityWord} from './alarms.js';
 import {fold, gravest} from './fold.js';
 
 const ranges = [[1, '1 h', 'The last hour'], [24, '24 h', 'The last 24 hours'], [168, '7 d', 'The last 7 days']];
@@ -144,7 +144,7 @@ function outcome(e) {
   if (e.members && e.end !== 'open') return `until ${minute(e.to)}`;
   if (e.type === 'action') return '';
   if (e.end === 'open') return e.from < e.to ? `open for ${span(e.to - e.from)}` : 'open';
-  return `${e.type === 'gap' ? 'for' : `${e.end === 'over' ? 'cleared' : e.end} after`} ${span(e.to - e.from)}`;
+  return `${e.type === 'gap' ? 'for' : `${e.end === 'over' ? 'cleared' : severityWord(e.end)} after`} ${span(e.to - e.from)}`;
 }
 
 // pointAt returns the point nearest to a time, unless the curves have a gap there.

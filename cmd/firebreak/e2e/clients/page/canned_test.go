@@ -45,6 +45,7 @@ func stream(lines ...[]byte) http.HandlerFunc {
 // cannedRouter serves the real page with a fleet and a past that never change.
 func cannedRouter(t *testing.T, f *overview.Fleet, p past) string {
 	_, page := web.New(web.Config{Router: struct{ web.Router }{}}) // its API is never called
+	f.Headline = alarm.Headline(f.Alarms, f.Warnings)
 	var parts [][]byte
 	for _, part := range overview.NewSnapshot(f, 1, time.Now()).Parts {
 		parts = append(parts, part.JSON)

@@ -287,6 +287,14 @@ func few(from image.Image) image.Image {
 		}
 	}
 	colors := slices.SortedFunc(maps.Keys(count), func(a, b color.Color) int { return count[b] - count[a] })
+	seen := map[[3]uint32]bool{}
+	colors = slices.DeleteFunc(colors, func(c color.Color) bool { // shades of common text must not push out a rare colour
+		r, g, b, _ := c.RGBA()
+		shade := [3]uint32{r >> 12, g >> 12, b >> 12}
+		isRepeat := seen[shade] && count[c] < 5000
+		seen[shade] = true
+		return isRepeat
+	})
 	to := image.NewPaletted(bounds, colors[:min(len(colors), 256)])
 	draw.Draw(to, bounds, from, bounds.Min, draw.Src)
 	return to

@@ -70,12 +70,13 @@ func (b *browser) showsAlarms(now time.Time, checker string) {
 		f.Alarms = append(f.Alarms, one)
 	}
 	b.open(cannedRouter(b.t, f, past{from: now.Add(-time.Hour), to: now}))
-	b.hasTexts(".alarm :is(h1, h2)", "Nodes are down: iad/iad-2", "Slow disk: global-1", "Disk almost full", "Certificate expires")
-	b.hasTexts(".alarm .badge", "critical", "warning", "warning", "notice")
+	b.hasTexts("h1", f.Headline)
+	b.hasTexts(".alarm h2", "Nodes are down: iad/iad-2", "Slow disk: global-1", "Disk almost full", "Certificate expires")
+	b.hasTexts(".alarm .badge", "critical", "major", "major", "minor")
 	b.hasTexts("article[data-key=down] > p", "for 12 min", wild[0])
 	b.hasTexts(".command:has(.copy)", check.Line()+"Copyon the host of iad/iad-2")
 	b.hasTexts(".danger code", evict.Line())
-	b.hasTexts(".plots header .state", "answers, but may be stale")
+	b.hasTexts(".region .condition", "May be stale")
 	b.hasTexts(".events .lasts", "open", "open", "open", "open for 12 min")
 
 	b.eval("navigator.clipboard.writeText = async text => { window.copied = text; }; 0", nil)
@@ -89,7 +90,7 @@ func (b *browser) showsAlarms(now time.Time, checker string) {
 	b.click(".effects summary")
 	b.hasTexts(".effects strong", "Process keeps crashing: iad/iad-1")
 	b.usable(checker)
-	b.click(".plots h3 a")
+	b.follows(".region .whole")
 	b.hasTexts("h1, .alarm h2", "answers, but may be stale", "Nodes are down")
 }
 
@@ -127,7 +128,7 @@ func (b *browser) showsLastNight(now time.Time, checker string) {
 	b.t.Helper()
 	b.open(cannedRouter(b.t, healthy(now, 3), lastNight(now, history.Point{Machines: 240, Updates: 20, P99MS: 40})))
 	b.hasTexts("#timeline", "The last 24 hours")
-	b.hasTexts(".events li", "bob evicted", "Process not running: ams/ams-4cleared after 44 min", "and ams/ams-4warning after 42 min",
+	b.hasTexts(".events li", "bob evicted", "Process not running: ams/ams-4cleared after 44 min", "and ams/ams-4major after 42 min",
 		"alice applied schema", "Disk almost full", "This router was downfor 35 min")
 	b.until("the gap as unknown, in the ribbon and the curves",
 		"document.querySelector('.track .good ~ .gap') !== null && document.querySelector('.line').getAttribute('d').split('M').length === 3")
@@ -165,5 +166,7 @@ func (b *browser) showsAYoungFleet(now time.Time) {
 	f.Regions[0].P99MS = 93_702
 	b.open(cannedRouter(b.t, f, past{from: begun, to: now}))
 	b.hasTexts("#timeline", begun.UTC().Format("15:04")+" UTC, when this router’s history begins")
-	b.hasTexts(".slow", "1 min 34 s slow", "p99 1 min 34 s: slow")
+	b.hasTexts(".slow", "1 min 34 s slow")
+	b.follows(".region .whole")
+	b.hasTexts(".slow", "p99 1 min 34 s: slow")
 }

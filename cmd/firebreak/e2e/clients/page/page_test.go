@@ -24,6 +24,7 @@ import (
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/cli"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/devcmd"
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/run"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/file/devfile"
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
 	"github.com/firebreak-dev/firebreak/internal/testkit/need"
@@ -244,12 +245,12 @@ func TestEveryPageShowsWhatIsTrue(t *testing.T) {
 	f := startDev(t, "--regions", "ams,iad", "--workers", "2", "--globals", "1", "--traffic", "off", "--trace", trace(t), "--trace-columns", "id=id,app=app,create=create,delete=delete")
 	b.look(1240, 900, "light")
 	b.open(f.url)
-	b.shows("All 2 regions answer. Nothing needs attention.")
+	b.shows(alarm.Calm)
 
 	// The figures of each region are those of dev.
 	for _, m := range f.figures() {
-		b.until("the machines of "+m[1], fmt.Sprintf("document.querySelector('[data-key=%s] .quiet').innerText.startsWith('%s machines')", m[1], m[3]))
-		b.until("the nodes of "+m[1], fmt.Sprintf("document.querySelectorAll('[data-key=%s] .tile.up').length === %s", m[1], m[2]))
+		b.until("the machines of "+m[1], fmt.Sprintf("document.querySelector('[data-key=%s] .contents').textContent.startsWith('%s machines')", m[1], m[3]))
+		b.until("the nodes of "+m[1], fmt.Sprintf("document.querySelectorAll('[data-key=%s] .host.is-up').length === %s", m[1], m[2]))
 	}
 	b.accessible(checker)
 	b.eval("document.body.append(Object.assign(new Image(), {id: 'planted'})), 0", nil)
@@ -339,7 +340,6 @@ func (b *browser) timesAChange(f *devFleet, checker string) {
 		b.eval(`['region', 'router', 'edge', 'total'].every(tier => /^\d/.test(document.querySelector('tr[data-key=' + tier + '] td')?.innerText))`, &shown)
 	}
 	b.accessible(checker)
-	b.visit(f.url, "Changes reach edges in ")
 }
 
 // refusing is a proxy that serves a router below /fleet/ and wants a token. The first
@@ -387,7 +387,7 @@ func (b *browser) worksBehindAProxy(f *devFleet) {
 		b.open(at)
 		b.until("a question for the token", "document.querySelectorAll('dialog[open]').length === 1")
 		b.eval("document.getElementById('token').value = 'right'; document.querySelector('dialog button').click()", nil)
-		b.shows("Nothing needs attention.")
+		b.shows(alarm.Calm)
 		b.until("the fleet's name, and that it is live", "document.getElementById('fleet').innerText !== '' && document.getElementById('live').innerText === 'Live'")
 		b.eval("document.querySelector('nav a[href$=apps]').click()", nil)
 		b.until("the apps", "document.querySelector('h1').innerText === 'Apps' && document.querySelector('table a') !== null")
@@ -405,7 +405,7 @@ func (b *browser) worksBehindAProxy(f *devFleet) {
 func (b *browser) keyboard(url string) {
 	b.t.Helper()
 	b.open(url)
-	b.shows("Regions")
+	b.shows("Global nodes and routers")
 	b.press("Tab", 9, "")
 	b.until("that one can skip to the content", "document.activeElement.className === 'skip'")
 	for range 8 {
@@ -420,17 +420,17 @@ func (b *browser) keyboard(url string) {
 
 // hurt is that the page begins with a region that is down.
 func hurt(region string) string {
-	return fmt.Sprintf("document.querySelector('.alarm.critical h1').innerText.includes('region %s')", region)
+	return fmt.Sprintf("document.querySelector('h1').innerText.includes('region %s')", region)
 }
 
 // regionGoesAndComes looks on while a region is killed and healed.
 func (b *browser) regionGoesAndComes(f *devFleet) {
 	b.t.Helper()
 	b.open(f.url)
-	b.shows("All 2 regions answer.")
+	b.shows(alarm.Calm)
 	f.ctl("kill", "region", "ams")
 	b.until("what is hurt", hurt("ams"))
-	b.until("its nodes as unreachable", "document.querySelectorAll('[data-key=ams] .tile.off').length === 2 && document.querySelectorAll('[data-key=iad] .tile.up').length === 2")
+	b.until("its nodes as unreachable", "document.querySelectorAll('[data-key=ams] .host.is-unknown').length === 2 && document.querySelectorAll('[data-key=iad] .host.is-up').length === 2")
 	b.listsApp(f, `^hellunreachable.*webunknown.*ams unknown`,
 		`hell at least 1 ams unknown .*web at least \d+ ams, iad \d+ of \d+ \(ams unknown\)`)
 	b.open(f.url + "/app/web")
@@ -439,7 +439,7 @@ func (b *browser) regionGoesAndComes(f *devFleet) {
 	b.open(f.url)
 	b.until("what is hurt", hurt("ams"))
 	f.ctl("heal")
-	b.shows("All 2 regions answer. Nothing needs attention.")
+	b.shows(alarm.Calm)
 	b.until("the outage on the timeline", "/region ams\\s+cleared after/.test(document.querySelector('.events').innerText)")
-	b.until("its nodes again", "document.querySelectorAll('.plots .tile.up').length === 4")
+	b.until("its nodes again", "document.querySelectorAll('.region .host.is-up').length === 4")
 }

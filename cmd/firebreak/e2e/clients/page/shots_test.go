@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/file/devfile"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/router/monitor/history"
@@ -23,10 +24,10 @@ import (
 
 var warmUp = flag.Duration("warm-up", 7*time.Minute, "time before the first screenshot; a p99 has enough samples after six minutes")
 
-// TestShots writes screenshots of a real fleet. overview.png and region-down.png are those of docs/.
+// TestShots writes screenshots of a real fleet.
 // Only the history of morning.png and week.png is made up.
 //
-//	go test -tags integration,idle ./cmd/firebreak/e2e/clients/page -run Shots -timeout 20m -shots DIR
+//	go test -tags integration,idle ./cmd/firebreak/e2e/clients/page -run 'Shots$' -timeout 20m -shots DIR
 func TestShots(t *testing.T) {
 	dir := cmp.Or(*shots, t.TempDir())
 	b, f := openBrowser(t), startDev(t, "--traffic", "20/s")
@@ -35,14 +36,12 @@ func TestShots(t *testing.T) {
 		b.wait(time.Second)
 		b.shoot(filepath.Join(dir, name+".png"), height == 0)
 	}
-	const calm = "Nothing needs attention."
 	stopEdge := f.startEdge("edge-fra-1")
 	b.wait(*warmUp)
 	b.open(f.url)
-	b.shows(calm)
+	b.shows(alarm.Calm)
 	b.shows("history begins")
 	shoot("good", 1240, 0, "light")
-	shoot("overview", 1240, 850, "light")
 	b.open(f.url + "/node/iad/iad-1")
 	b.shows("Last fsync")
 	shoot("node", 1240, 900, "light")
@@ -62,9 +61,9 @@ func TestShots(t *testing.T) {
 
 	breaks := func(title string, fault func()) {
 		b.open(f.url)
-		b.shows(calm)
+		b.shows(alarm.Calm)
 		fault()
-		b.until(title, fmt.Sprintf("document.querySelector('.alarm h1').innerText.includes(%s)", quote(title)))
+		b.until(title, fmt.Sprintf("document.querySelector('h1').innerText.includes(%s)", quote(title)))
 		b.wait(20 * time.Second)
 	}
 	breaks("edge-fra-1", stopEdge)
@@ -77,9 +76,42 @@ func TestShots(t *testing.T) {
 	breaks("iad-3", func() { f.ctl("kill", "node", "iad/iad-2,iad/iad-3") })
 	shoot("nodes", 1240, 0, "light")
 	shoot("phone", 390, 0, "light")
-	f.ctl("heal")
+}
 
-	breaks("region ams", func() { f.ctl("kill", "region", "ams") })
+// TestShotsOfTheDemo writes the images of docs/, and the bad deploy on a phone.
+//
+//	go test -tags integration,idle ./cmd/firebreak/e2e/clients/page -run ShotsOfTheDemo -shots DIR
+func TestShotsOfTheDemo(t *testing.T) {
+	dir := cmp.Or(*shots, t.TempDir())
+	b := openBrowser(t)
+	f := startDev(t, "--traffic", "20/s", "--requests", "50/s")
+	shoot := func(name string, width, height int, scheme string) {
+		b.look(width, height, scheme)
+		b.wait(time.Second)
+		b.shoot(filepath.Join(dir, name+".png"), false)
+	}
+	isCalm := func() {
+		b.shows(alarm.Calm)
+		b.hasTexts(".region.green .requests", "request", "request", "request")
+	}
+	b.open(f.url)
+	b.wait(30 * time.Second)
+	isCalm()
+	shoot("good-day", 1240, 760, "light")
+
+	f.ctl("bad-deploy", "region", "iad")
+	b.hasTexts(".region.red .heading", "iadRequests fail")
+	b.wait(10 * time.Second)
+	shoot("bad-deploy", 1240, 740, "light")
+	shoot("bad-deploy-phone", 390, 1100, "dark")
+	f.ctl("heal")
+	isCalm()
+
+	f.ctl("kill", "region", "ams")
+	b.until("the dead region", "document.querySelector('.region.is-down') !== null")
+	f.run("drain", "ams", "--dev", f.dir)
+	b.until("where its traffic goes", "document.querySelectorAll('.arrow').length === 2")
+	b.wait(15 * time.Second)
 	shoot("region-down", 1240, 900, "dark")
 }
 

@@ -15,13 +15,13 @@ func (b *browser) showsWarnings(now time.Time, checker string) {
 	f.Warnings = new(alarm.Warner).Find(alarm.Fleet{Now: now, Regions: []alarm.Region{{Name: "iad", ShortApps: []alarm.ShortApp{short}}}})
 	f.Alarms = []alarm.Alarm{alarm.New(alarm.CertificateExpires, []string{"global-1"}, alarm.Args{"date": "Monday"})}
 	b.open(cannedRouter(b.t, f, past{from: now, to: now}))
-	b.hasTexts("h1, .alarm h2", "Short of healthy machines: shop in iad", "Certificate expires")
+	b.hasTexts(".alarm header", "warningShort of healthy machines: shop in iad", "minorCertificate expires")
 	b.hasTexts(".alarm.warning > p", "for 2 min", "1 of 4 machines healthy")
 	b.usable(checker)
-	b.click(".plots h3 a")
+	b.follows(".region .whole")
 	b.hasTexts(".alarm h2", "Short of healthy machines")
 
 	f.Alarms = []alarm.Alarm{alarm.New(alarm.DiskSlow, []string{"global-1"}, nil)}
 	b.open(cannedRouter(b.t, f, past{from: now, to: now}))
-	b.hasTexts("h1, .alarm h2", "Slow disk", "Short of healthy machines")
+	b.hasTexts(".alarm header", "majorSlow disk", "warningShort of healthy machines")
 }
