@@ -320,6 +320,7 @@ func TestEveryPageShowsWhatIsTrue(t *testing.T) {
 	b.worksBehindAProxy(f)
 	b.timesAChange(f, checker)
 	b.regionGoesAndComes(f)
+	b.showsADrain(f)
 }
 
 // timesAChange changes a machine of an app that the edges of dev watch, until one of them has been
@@ -442,4 +443,14 @@ func (b *browser) regionGoesAndComes(f *devFleet) {
 	b.shows(alarm.Calm)
 	b.until("the outage on the timeline", "/region ams\\s+cleared after/.test(document.querySelector('.events').innerText)")
 	b.until("its nodes again", "document.querySelectorAll('.region .host.is-up').length === 4")
+}
+
+// showsADrain follows the report of a real edge to its arrow, and the arrow to its cause.
+func (b *browser) showsADrain(f *devFleet) {
+	b.t.Helper()
+	f.run("drain", "iad", "--dev", f.dir)
+	b.until("the arrow", "/^The edges of iad send 100 % of \\w+ to ams/.test(document.querySelector('.arrow title').textContent)")
+	b.hasTexts(".is-drained .name", "iad")
+	b.follows(".arrow")
+	b.shows("Its home is iad.")
 }
