@@ -98,8 +98,10 @@ func printRepair(p *printer, r tablerepair.Result, again []string) error {
 		return fleet.Command(slices.Concat(again, []string{"--at", backup.TimeText(at)}, flags)...)
 	}
 	switch {
+	case r.Writes() == 0 && !r.DeleteNewer && slices.ContainsFunc(r.Tables, func(t tablerepair.Table) bool { return t.Newer.Count > 0 }):
+		fmt.Fprintln(p.out, "Nothing to write. If the newer rows are bad, add --delete-newer.")
 	case r.Writes() == 0:
-		return p.line("Nothing to write. If bad rows are left, choose an earlier moment, or add --delete-newer.")()
+		fmt.Fprintln(p.out, "Nothing to write. If bad rows are left, choose an earlier moment.")
 	case r.Written:
 		fmt.Fprintf(p.out, "Restored %d rows. To preview how to undo that:\n  %s\n", r.Writes(), command(r.UndoAt, "--delete-newer"))
 	case r.DeleteNewer:

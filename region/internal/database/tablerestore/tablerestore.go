@@ -42,6 +42,10 @@ type Config struct {
 	Free func() (bytes int64) // returns the free space beside Path; nil asks the file system
 }
 
+// maxGap is how much older than the requested time a checkpoint may be that is written. The previewed one
+// may have been removed to free space. Even an idle node writes about once a minute.
+const maxGap = 2 * time.Minute
+
 // Restorer restores tables, for one caller at a time. Safe for concurrent use.
 type Restorer struct {
 	cfg     Config
@@ -82,11 +86,16 @@ func (r *Restorer) Restore(ctx context.Context, req *regionv1.RestoreTablesReque
 	if err != nil {
 		return nil, err
 	}
-	of, moment, err := r.download(ctx, req.GetFrom(), time.UnixMilli(req.GetAtUnixMs()))
+	at := time.UnixMilli(req.GetAtUnixMs())
+	of, moment, err := r.download(ctx, req.GetFrom(), at)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, os.Remove(r.scratch)) }()
+	if req.GetWrite() && at.Sub(moment) > maxGap {
+		return nil, notFound("nothing was written, because the last checkpoint before %s is already from %s: "+
+			"run the command without --yes to preview that one", chain.FormatTime(at), chain.FormatTime(moment))
+	}
 	comparison, err := sqlite.OpenComparison(r.cfg.Path, r.scratch)
 	if err != nil {
 		return nil, err

@@ -160,6 +160,7 @@ func TestARequestThatCannotBeMetWritesNothingAndSaysWhy(t *testing.T) {
 		{table: "rekeyed", says: "another primary key"},
 		{table: "flags", after: -time.Second, says: "is from 2026-11-25T12:00:00.000Z", notFound: true},
 		{table: "flags", after: 2 * time.Hour, says: "the checkpoints end at 2026-11-25T13:00:00.000Z", notFound: true},
+		{table: "flags", after: 10 * time.Minute, says: "without --yes to preview that one", notFound: true},
 		{table: "flags", from: t.TempDir(), says: "has no checkpoints", notFound: true},
 		{table: "flags", from: abroad, says: "belongs to fleet acme, region/fra"},
 	} {

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/testkit/exectest"
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
@@ -164,7 +165,15 @@ func TestNewHostsRestoreARegionAfterTheGlobalHostIsLostToo(t *testing.T) {
 			}
 			f.expected = nil // machines end with their host
 			f.expectOutput([]string{"last", "early"}, "query", "--region", "iad", "SELECT id FROM notes UNION ALL SELECT id FROM fleet_machines")
-			f.recover("leave", "worker evict", "machine confirm", "global finish-rebuild")
+			var leave [][]string
+			f.await("status says to remove the old host", func(all []alarm.Alarm, unclean error) error {
+				if leave = f.commands(all, "leave iad/iad-1"); len(leave) == 0 {
+					return fmt.Errorf("it does not: %w", unclean)
+				}
+				return nil
+			})
+			f.Operator.Run(t, append(leave[0], "--allow-shrink")...)
+			f.recover("machine confirm", "global finish-rebuild")
 			if reseeded {
 				f.Operator.Observe(t, ` 2-[0-9a-f]{16}`, "region", "list")
 			}
