@@ -86,6 +86,7 @@ var trips = map[string][]trip{
 	"FirebreakChangesHeld":       {{`firebreak_router_canary_holds{role="router"}`, 0, 1, 0, false}},
 	"FirebreakAppSpills":         {{`firebreak_router_warnings{role="router",kind="spill",region="fra"}`, none, 1, none, false}},
 	"FirebreakWarning":           {{`firebreak_router_warnings{role="router",kind="chain"}`, none, 1, none, false}},
+	"FirebreakRequestsFail":      {{`firebreak_router_warnings{role="router",kind="requests"}`, none, 1, none, false}},
 	"FirebreakNeedsAttention":    {{`firebreak_router_troubles{role="router",kind="schema",region="fra"}`, none, 1, none, false}, listed("schema", "schema-not-loaded")},
 }
 
