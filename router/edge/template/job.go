@@ -44,6 +44,7 @@ type job struct {
 	burst       burst
 	accepted    accepted
 	deferred    map[machineKey]bool // the machines whose new metadata the files lack
+	checkFails  bool                // the last update could not write the files, or they failed their check
 	newMachines map[machineKey]bool // those that had changed when the check began to fail
 	parts       partHistory
 	directories directories

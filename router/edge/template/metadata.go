@@ -119,8 +119,13 @@ func (j *job) search(ctx context.Context, seen *snapshot) bool {
 	}
 	passes := func() bool {
 		changes, errs := j.render(ctx, seen)
-		changes = needed(changes)
-		return errors.Join(errs...) == nil && (len(changes) == 0 || j.files.stage(ctx, changes) == nil)
+		if errors.Join(errs...) != nil {
+			return false
+		}
+		if changes = needed(changes); len(changes) == 0 {
+			return j.files.check(ctx) == nil // the proxy may fail by itself
+		}
+		return j.files.stage(ctx, changes) == nil
 	}
 	if hold(slices.Concat(fresh, known)); !passes() {
 		return false
@@ -164,7 +169,13 @@ func (j *job) update(ctx context.Context, now time.Time) []error {
 		changes, errs = j.render(ctx, seen)
 		_ = j.install(ctx, changes, errs, now) // errs has it
 	}
-	j.noteNewMachines(seen, refusal != nil && errors.Join(errs...) != nil && templates == j.accepted.templates)
+	if j.checkFails && errors.Join(errs...) == nil && len(needed(changes)) == 0 {
+		// The change was taken back. If the old files fail too, the proxy is at fault, and not that change.
+		refusal = j.files.check(ctx)
+		errs[0] = refusal
+	}
+	j.checkFails = refusal != nil && errors.Join(errs...) != nil
+	j.noteNewMachines(seen, j.checkFails && templates == j.accepted.templates)
 	if errors.Join(errs...) == nil && (!j.postponed || j.files.reloads()) { // the files have passed their check
 		j.accepted, j.deferred = accepted{templates, seen.read, seen.views}, seen.deferred
 		j.targets[0].refused = refused(seen.deferred, refusal)

@@ -3,6 +3,7 @@ package template
 import (
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -35,7 +36,7 @@ func newWeigher(t *testing.T, checked string) *weigher {
 	routertest.Located(t, f.catalog, "web")
 	checked = strings.ReplaceAll(checked, "TO", f.path("to"))
 	w := &weigher{f, f.renderer(Config{}, weights, Spec{
-		To: f.path("to"), Check: "echo >>" + f.path("checks") + "; ! grep -E '=[^0-9]' " + checked, Reload: "cp " + f.path("to") + " " + f.path("proxy"),
+		To: f.path("to"), Check: "echo >>" + f.path("checks") + "; test ! -e " + f.path("broken") + " && ! grep -E '=[^0-9]' " + checked, Reload: "cp " + f.path("to") + " " + f.path("proxy"),
 	})}
 	t.Cleanup(w.r.jobs[0].close)
 	routertest.Eventually(t, nil, w.update)
@@ -96,6 +97,19 @@ func TestTheAlarmOfAFrozenFileNamesTheMachineThatFrozeIt(t *testing.T) {
 	w.want("m02=1;m01=1;", "/m03 of app web. If that")
 	w.set("web", weighted(1, "1"))
 	w.want("m04=1;m01=1;", "")
+}
+
+func TestAProxyThatRefusesEveryFileStillFailsAfterTheChangeIsTakenBack(t *testing.T) {
+	w := newWeigher(t, NewFile)
+	write(t, w.path("broken"), "")
+	w.set("web", weighted(1, "1"), weighted(3, "3"))
+	w.want("m02=2;m01=1;", "cannot update")
+	w.set("web", weighted(1, "1"))
+	w.want("m02=2;m01=1;", "cannot update")
+	if err := os.Remove(w.path("broken")); err != nil {
+		t.Fatal(err)
+	}
+	w.want("m02=2;m01=1;", "")
 }
 
 func TestManyRefusedMachinesCostFewChecksAndDelayNoGoodOne(t *testing.T) {
