@@ -44,7 +44,7 @@ endif
 
 .PHONY: test-idle
 test-idle: cross-compiler ## As root on an idle machine, run all targets of the third tier: several hours
-	@.ci/stages $(patsubst %,'make %',test-timing test-release test-accidents test-probes test-routes test-spot test-hosts test-week test-kubernetes soak claims)
+	@.ci/stages $(patsubst %,'make %',test-timing test-release test-accidents test-incidents test-probes test-routes test-spot test-hosts test-week test-kubernetes soak claims)
 
 # With more packages at once, two processors are so overloaded that handshakes can time out.
 .PHONY: integration-together
@@ -61,7 +61,7 @@ integration-alone: $(TOOLS)/gotestsum
 
 IDLE := $(GO) test -tags integration,idle -vet=off -count=1 -v
 
-OWN_TARGET := e2e/(install/(hosts |kubecluster |packaged TestTheRelease)|traffic/((homefirst|routes) .*InTime|homefirst TestProbes|spot .*FiveTimes))
+OWN_TARGET := e2e/(failure/incidents TestTheFirstLine|install/(hosts |kubecluster |packaged TestTheRelease)|traffic/((homefirst|routes) .*InTime|homefirst TestProbes|spot .*FiveTimes))
 .PHONY: test-timing
 test-timing: deps ## Run the tests that measure time, and have no target below (ONLY=pattern)
 	@.ci/tagged idle -list | grep . >/dev/null || { echo "ONLY matches no folder or test of this tier" >&2; exit 2; }
@@ -70,6 +70,10 @@ test-timing: deps ## Run the tests that measure time, and have no target below (
 .PHONY: test-accidents
 test-accidents: deps ## Play 31 accidents outside a region, and judge its requests and deploy times (ONLY=pattern)
 	cd cmd/firebreak/e2e/traffic/homefirst && $(GO) test -tags integration,idle -vet=off -count=1 -timeout 1h -run 'InTime/$(ONLY)'
+
+.PHONY: test-incidents
+test-incidents: deps ## Play 20 incidents from the manual, and judge the first line of status and of the page (ONLY=pattern)
+	$(IDLE) ./cmd/firebreak/e2e/failure/incidents -timeout 1h -parallel 3 -run 'TestTheFirstLine/$(ONLY)'
 
 .PHONY: test-probes
 test-probes: deps ## Cut a region's power, and stop Firebreak for 15 minutes, behind five proxies (ONLY=PowerCut, FOR=1m)

@@ -5,5 +5,8 @@
 //
 //	go test -tags integration ./cmd/firebreak/e2e/failure/incidents -run Combinations -timeout 1h -v -seeds 1-30
 //
+// Under the tag idle, twenty incidents from the manual check the first line of status and of the page, and
+// how soon it appears: make test-incidents.
+//
 // The flag -long adds what takes a minute of waiting. The tests need root and ip(8).
 package incidents

@@ -3,6 +3,7 @@
 package incidents
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -31,11 +32,12 @@ const (
 type process struct {
 	exectest.Process
 	*host
-	f      *fleet
-	role   string
-	id     identity.ID
-	config string // the text of its file
-	disk   diskfault.Small
+	f       *fleet
+	role    string
+	id      identity.ID
+	config  string // the text of its file
+	disk    diskfault.Small
+	program string // empty for the fleet's
 }
 
 // String returns the name of the process as the place of an alarm.
@@ -75,7 +77,7 @@ func (p *process) start() {
 func (p *process) startWith(config string) {
 	p.f.t.Helper()
 	p.write("config.toml", config)
-	cmd := exec.Command(p.f.hub.Program, "run", "--role", p.role, "-c", p.path("config.toml"))
+	cmd := exec.Command(cmp.Or(p.program, p.f.hub.Program), "run", "--role", p.role, "-c", p.path("config.toml"))
 	harness.Check(p.f.t, p.do(func() error { return p.Start(cmd) }))
 }
 
