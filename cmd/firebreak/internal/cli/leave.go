@@ -34,10 +34,10 @@ revokes the host's certificate. It then evicts a worker or global node, or
 forgets a router or edge. It revokes nothing until all checks have passed, for
 every NAME. If it stops halfway, run it again.
 
---no-revoke only evicts or forgets one process, which must be down. For a worker,
-router or edge, that needs no global node. The bare name of a process that did
-not join with a token implies --no-revoke. Its full name does not, and then
-revokes all certificates of that name for good.
+--no-revoke only evicts or forgets one process, which must be down. For a
+worker, router or edge, that needs no global node. The bare name of a process
+that did not join with a token implies --no-revoke. Its full name does not, and
+permanently revokes all certificates of that name.
 
 The command refuses to remove:
 
