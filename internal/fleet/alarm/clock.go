@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"math"
-	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/certexpiry"
@@ -94,7 +94,8 @@ func votesOf(fleet Fleet) (votes []vote) {
 // hostOf returns the IP address or name of a process's host, or "".
 func hostOf(p Process) string {
 	for _, address := range []string{p.Report.Facts.GetGossip().GetAddress(), p.Address} {
-		if host, _, err := net.SplitHostPort(address); err == nil && host != "" && !net.ParseIP(host).IsUnspecified() {
+		host := address[:max(0, strings.LastIndex(address, ":"))]
+		if host != "" && host != "0.0.0.0" && host != "[::]" {
 			return host
 		}
 	}
