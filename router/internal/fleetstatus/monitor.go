@@ -148,11 +148,11 @@ func (m *Monitor) await(ctx context.Context, fresh func(*overview.Snapshot) bool
 		p, moved, outdated := m.snapshot, m.updated, m.outdatedAt
 		m.mu.Unlock()
 		usable := p != nil && fresh(p) && !p.At.Before(outdated)
+		if idle || !usable { // also if p will do: the next call finds the monitor in use, and would wait out its long pause
+			wakeup.Send(m.roundWanted)
+		}
 		if usable && p.Number > after {
 			return p, nil
-		}
-		if idle || !usable {
-			wakeup.Send(m.roundWanted)
 		}
 		select {
 		case <-moved:

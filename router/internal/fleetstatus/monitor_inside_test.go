@@ -16,26 +16,32 @@ import (
 	"github.com/firebreak-dev/firebreak/router/monitor/history"
 )
 
+// startMonitor runs the monitor of a router whose only global node is down. It counts the questions to that node.
+func startMonitor(t *testing.T, asked *atomic.Int64) *Monitor {
+	start := time.Now()
+	c := directorycopy.New(directorycopy.Config{Fleet: "test", Now: func() instant.Instant {
+		return instant.Instant{UnixNano: time.Now().UnixNano(), Mono: time.Since(start)}
+	}})
+	l := NewMonitor(Config{
+		Data: t.TempDir(), Directory: c, Changes: history.New(history.Config{}),
+		Address: func() string { return "" },
+		Globals: func() []string { return []string{"g1:1"} },
+		Self:    func() *routerv1.StatusResponse { return &routerv1.StatusResponse{Node: "r1", Ready: true} },
+		OnView:  func(*health.View) {},
+		Ask: func(context.Context, health.Target, health.Request) health.Answer {
+			asked.Add(1)
+			return health.Answer{Reach: alarm.Closed}
+		},
+	})
+	go func() { _ = l.Run(t.Context()) }()
+	return l
+}
+
 // Alerts use the snapshots, whether or not somebody looks at them.
 func TestEachIsAskedFourTimesAMinuteUnlessSomebodyLooks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		start := time.Now()
-		c := directorycopy.New(directorycopy.Config{Fleet: "test", Now: func() instant.Instant {
-			return instant.Instant{UnixNano: time.Now().UnixNano(), Mono: time.Since(start)}
-		}})
 		var asked atomic.Int64
-		l := NewMonitor(Config{
-			Data: t.TempDir(), Directory: c, Changes: history.New(history.Config{}),
-			Address: func() string { return "" },
-			Globals: func() []string { return []string{"g1:1"} },
-			Self:    func() *routerv1.StatusResponse { return &routerv1.StatusResponse{Node: "r1", Ready: true} },
-			OnView:  func(*health.View) {},
-			Ask: func(context.Context, health.Target, health.Request) health.Answer {
-				asked.Add(1)
-				return health.Answer{Reach: alarm.Closed}
-			},
-		})
-		go func() { _ = l.Run(t.Context()) }()
+		l := startMonitor(t, &asked)
 		time.Sleep(time.Hour)
 		if n := asked.Swap(0); n < 230 || n > 250 {
 			t.Errorf("asked %d times in an hour in which nobody looked", n)
@@ -63,6 +69,23 @@ func TestAUserWhoWaitsGetsTheRoundAfterALongOne(t *testing.T) {
 			if hurried, _ := l.waitForRound(t.Context(), time.Now().Add(-roundTimeout), roundEvery); !hurried {
 				t.Fatal("the next round does not ask every node")
 			}
+		}
+	})
+}
+
+// A page may open right after a round that nobody has asked for, and get that round's snapshot.
+func TestAStreamThatBeginsWithAFreshSnapshotGetsEachRoundInTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := startMonitor(t, new(atomic.Int64))
+		time.Sleep(firstRoundWait + idleRoundEvery + time.Second)
+		var last uint64
+		for range 5 {
+			begun := time.Now()
+			p, err := m.Snapshot(t.Context(), last)
+			if waited := time.Since(begun); err != nil || waited > roundEvery {
+				t.Fatalf("the snapshot after number %d took %v: %v", last, waited, err)
+			}
+			last = p.Number
 		}
 	})
 }
