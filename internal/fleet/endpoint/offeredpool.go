@@ -100,7 +100,7 @@ func Destinations(offered []Endpoint, percent int) map[string]int {
 	if abroad == 0 || len(shares) > MaxSpillRegions {
 		return nil
 	}
-	for region, weight := range shares {
+	for region, weight := range shares { // in any order
 		shares[region] = max(1, int(math.Round(float64(percent)*float64(weight)/float64(abroad))))
 	}
 	return shares

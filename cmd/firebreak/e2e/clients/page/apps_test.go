@@ -50,7 +50,7 @@ func serveManyApps(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(manyApps().Page(q))
 }
 
-// shootOnRequest writes screenshots of a desktop and a phone if the flag -shots is set.
+// shootOnRequest writes screenshots of a phone, and of a desktop with and without colour, if the flag -shots is set.
 func (b *browser) shootOnRequest(name string) {
 	if *shots == "" {
 		return
@@ -61,6 +61,9 @@ func (b *browser) shootOnRequest(name string) {
 	b.look(1240, 900, "light")
 	b.wait(time.Second)
 	b.shoot(filepath.Join(*shots, name+".png"), false)
+	b.must("Emulation.setEmulatedVisionDeficiency", map[string]any{"type": "achromatopsia"}, nil)
+	b.shoot(filepath.Join(*shots, name+"-grey.png"), false)
+	b.must("Emulation.setEmulatedVisionDeficiency", map[string]any{"type": "none"}, nil)
 }
 
 func (b *browser) showsManyApps(now time.Time, checker string) {

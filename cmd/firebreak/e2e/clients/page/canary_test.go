@@ -209,7 +209,7 @@ func TestAnOperatorSeesAHoldAndEndsItAsPrinted(t *testing.T) {
 		holdsAre(t, d, 0)
 		prints(t, 0, "firebreak canary", "status")
 		prints(t, 2, "shop-bad +shop +denied +machine", "canary", "list")
-		if out := prints(t, 1, "an operator denied it", "explain", "shop"); strings.Contains(out, "firebreak status") {
+		if out := prints(t, 1, `an operator denied it\.`, "explain", "shop"); strings.Contains(out, "firebreak status") {
 			t.Errorf("explain refers to status, which says nothing of a denied row:\n%s", out)
 		}
 		prints(t, 1, `"id":"shop-bad"`, "machine", "get", "shop-bad", "--json")
