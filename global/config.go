@@ -34,6 +34,7 @@ type Config struct {
 	Admin           string            // host:port of the admin listener; empty for none
 
 	CheckpointDir   string   // address of the storage for checkpoints of the list of regions; empty makes no checkpoints
+	CheckpointMaxMB int      // size limit of the checkpoints in a directory; zero means the default
 	CheckpointChild []string // command that writes one checkpoint, run as a child process
 	CheckpointDrill []string // command that restores a checkpoint to check it; empty disables these checks
 

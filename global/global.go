@@ -200,7 +200,7 @@ func (n *Node) openCheckpoints(db *sqlite.DB) error {
 	}
 	path := n.dbPath("")
 	n.checkpoints, err = checkpoint.New(checkpoint.Config{
-		To: to, Database: path, State: checkpoint.StateDir(path), Store: db,
+		To: to, Database: path, State: checkpoint.StateDir(path), Store: db, MaxBytes: int64(n.cfg.CheckpointMaxMB) * 1e6,
 		Command: n.cfg.CheckpointChild, Drill: n.cfg.CheckpointDrill, Logger: n.cfg.Logger, Metrics: n.cfg.Registry,
 	})
 	return err

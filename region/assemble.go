@@ -286,7 +286,7 @@ func (n *Node) assembleCheckpoints() error {
 		return fmt.Errorf("checkpoints: %w", err)
 	}
 	n.checkpoints, err = checkpoint.New(checkpoint.Config{
-		To: to, Database: cfg.dbPath(), State: checkpoint.StateDir(cfg.dbPath()), Store: n.db,
+		To: to, Database: cfg.dbPath(), State: checkpoint.StateDir(cfg.dbPath()), Store: n.db, MaxBytes: int64(cfg.CheckpointMaxMB) * 1e6,
 		Command: cfg.CheckpointChild, Drill: cfg.CheckpointDrill, Allow: n.recovery.AllowCheckpoints,
 		Logger: n.log, Metrics: cfg.Registry,
 	})

@@ -76,6 +76,7 @@ type Config struct {
 	Marker string
 
 	CheckpointDir   string   // address of the storage for checkpoints of the database; empty makes no checkpoints
+	CheckpointMaxMB int      // size limit of the checkpoints in a directory; zero means the default
 	CheckpointChild []string // command that writes one checkpoint, run as a child process
 	CheckpointDrill []string // command that restores a checkpoint to check it; empty disables these checks
 

@@ -14,8 +14,9 @@
 //
 // The subpackages write, store and read the checkpoints:
 //
-//	writer   the child process that copies a database with Litestream
-//	address  parses the place of checkpoints: a directory, or s3://BUCKET/PREFIX
-//	storage  stores the files in a directory or an S3 bucket
-//	chain    reads the checkpoints of one incarnation, finds damage, and restores a database
+//	writer     the child process that copies a database with Litestream
+//	address    parses the place of checkpoints: a directory, or s3://BUCKET/PREFIX
+//	storage    stores the files in a directory or an S3 bucket
+//	chain      reads the checkpoints of one incarnation, finds damage, and restores a database
+//	retention  decides which files are merged and removed, by age and to stay within the size limit
 package checkpoint

@@ -9,7 +9,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
@@ -45,8 +44,23 @@ var noResultCodes = map[int]bool{3: true, 5: true}
 
 func (s *Supervisor) drillFile() string { return s.cfg.State + "-drill.json" }
 
+func (s *Supervisor) drillDir() string { return s.cfg.State + "-drill" }
+
+// checkDrillSpace returns an error if a second database would leave the node too little space.
+func (s *Supervisor) checkDrillSpace() error {
+	fi, err := os.Stat(s.cfg.Database)
+	if err != nil {
+		return err
+	}
+	if b := s.diskBudget(); fi.Size() > b.Scratch() {
+		return fmt.Errorf("the database's disk has only %d MB free", b.Free/1e6)
+	}
+	return nil
+}
+
 // runDrills runs a drill every DrillEvery, until ctx ends.
 func (s *Supervisor) runDrills(ctx context.Context) error {
+	_ = os.RemoveAll(s.drillDir()) // left by a crash; the next drill reports a failure
 	var last drillResult
 	if b, err := os.ReadFile(s.drillFile()); err == nil {
 		_ = json.Unmarshal(b, &last) // treat a damaged file like a missing one
@@ -96,7 +110,10 @@ func (s *Supervisor) saveDrill(last drillResult) {
 // drill restores a checkpoint. found is false if no checkpoint could be read; err then says
 // why. Otherwise err says what is wrong with the checkpoint, or is nil.
 func (s *Supervisor) drill(ctx context.Context) (found bool, err error) {
-	scratch := filepath.Join(filepath.Dir(s.cfg.State), filepath.Base(s.cfg.State)+"-drill")
+	if err := s.checkDrillSpace(); err != nil {
+		return false, err
+	}
+	scratch := s.drillDir()
 	if err := errors.Join(os.RemoveAll(scratch), os.Mkdir(scratch, 0o700)); err != nil {
 		return false, err
 	}

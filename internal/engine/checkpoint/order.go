@@ -14,6 +14,7 @@ type Order struct {
 	To       string             // address of the storage
 	Writer   record.Incarnation // incarnation whose database is copied
 	State    string             // directory for the child's own files
+	MaxBytes int64              // size limit of the node's checkpoints in a directory; zero means the default
 	Every    time.Duration      // interval between checkpoints
 	Mark     time.Duration      // minimum interval between writes of complete.json
 	Patience time.Duration      // how long a disk or the storage may fail before it is reported; a busy database fails now and then
@@ -26,6 +27,8 @@ type ChildStatus struct {
 	Copied   uint64    // number of the last transaction in the chain; zero before the first checkpoint
 	Complete time.Time // everything written before this time is in the chain
 	Failure  string    `json:"Trouble"` // why nothing was copied recently; empty if all is well
+	Paused   bool      // the failure is a lack of room
+	Bytes    int64     // size of the checkpoints: all of the node's in a directory, or this chain in object storage
 	Kept     string    // why old checkpoints could not be removed; empty if they could
 	Survives string    // see address.Address.Survives
 }

@@ -19,7 +19,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/address"
+	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/retention"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/host/system/mount"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/timescale"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
@@ -41,6 +43,7 @@ type Config struct {
 	Command  []string        // command that runs a child; required
 	Env      []string        // additional environment for children and drills
 	Every    time.Duration   // interval between checkpoints; zero means 1s, or 5s for object storage, where each request costs money
+	MaxBytes int64           // size limit of the checkpoints in a directory; zero means the default: see retention.Budget
 	MaxLog   int64           // size of the WAL at which the child is killed, in bytes; four times as much before the first checkpoint; zero means 256 MiB
 	Silence  time.Duration   // how long the child may send no status before it is killed; zero means 10s
 	Patience time.Duration   // how long the storage may fail before an alarm; zero means 10s
@@ -97,6 +100,7 @@ type Supervisor struct {
 	lastDrill  atomic.Pointer[drillResult] // nil before Run
 	completeMS atomic.Int64                // everything written before this time is copied; Unix milliseconds
 	pid        atomic.Int64
+	paused     atomic.Bool // the failure is a lack of room
 
 	survives atomic.Pointer[string] // see address.Address.Survives; nil before the first status of a child
 }
@@ -122,6 +126,7 @@ type Status struct {
 
 	// Problems for an operator to fix; each is empty if all is well.
 	Failure string // see Supervisor.Failure
+	Paused  bool   // the failure is a lack of room
 	Unread  string // since when no drill could read a checkpoint, and why
 	Unsound string // when a drill found a damaged checkpoint, and how it is damaged
 }
@@ -134,7 +139,7 @@ func (s Status) Proto() *clusterv1.Checkpoints {
 
 // Status returns the current status.
 func (s *Supervisor) Status() Status {
-	out := Status{To: s.cfg.To.Short(), Failure: s.Failure()}
+	out := Status{To: s.cfg.To.Short(), Failure: s.Failure(), Paused: s.paused.Load()}
 	if ms := s.completeMS.Load(); ms > 0 {
 		out.Complete = time.UnixMilli(ms)
 	}
@@ -204,6 +209,7 @@ func (s *Supervisor) superviseChildren(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return nil
 		}
+		s.paused.Store(false)
 		s.setFailure(fmt.Sprintf("checkpoints are failing: %v", err))
 		s.cfg.Logger.Warn("checkpoint process exited", "err", err, "after", time.Since(start).Round(time.Millisecond))
 		s.metrics.ended.WithLabelValues(endReason(err)).Inc()
@@ -239,7 +245,7 @@ func (s *Supervisor) stateDir(w record.Incarnation) string {
 const markInterval = 30 * time.Second
 
 func (s *Supervisor) order(w record.Incarnation) Order {
-	o := Order{Database: s.cfg.Database, To: s.cfg.To.String(), Writer: w, State: s.stateDir(w), Every: s.cfg.Every, Patience: s.cfg.Patience}
+	o := Order{Database: s.cfg.Database, To: s.cfg.To.String(), Writer: w, State: s.stateDir(w), MaxBytes: s.cfg.MaxBytes, Every: s.cfg.Every, Patience: s.cfg.Patience}
 	if s.cfg.To.Remote() {
 		o.Mark = markInterval
 	}
@@ -320,7 +326,13 @@ func (s *Supervisor) monitorChild(ctx context.Context, lines <-chan ChildStatus)
 			if l.Copied > 0 {
 				limit, good = s.cfg.MaxLog, l.Complete
 			}
-			if late := time.Since(good).Round(time.Second); l.Failure != "" {
+			s.metrics.bytes.Set(float64(l.Bytes))
+			if l.Failure != "" || l.Copied > 0 {
+				s.paused.Store(l.Paused)
+			}
+			if late := time.Since(good).Round(time.Second); l.Paused {
+				s.setFailure(l.Failure)
+			} else if l.Failure != "" {
 				s.setFailure(fmt.Sprintf("checkpoints have been failing for %v: %s", late, l.Failure))
 			} else if late > s.cfg.Late {
 				s.setFailure(fmt.Sprintf("the checkpoints are %v behind: check why the storage %s is slow", late, s.cfg.To.Short()))
@@ -338,11 +350,32 @@ func (s *Supervisor) monitorChild(ctx context.Context, lines <-chan ChildStatus)
 			if silent += every; silent > s.cfg.Silence {
 				return errSilent
 			}
-			if n := s.cfg.Store.LogBytes(); n > limit {
-				return fmt.Errorf("%w: %d bytes, the limit is %d", errLongLog, n, limit)
+			if err := s.checkLog(limit); err != nil {
+				return err
 			}
 		}
 	}
+}
+
+// smallLog is a size of the WAL, in bytes, that a healthy child may cause.
+const smallLog = 32 << 20
+
+// checkLog returns errLongLog if the WAL is over a limit. On a disk that is nearly full, that is smallLog.
+func (s *Supervisor) checkLog(limit int64) error {
+	size := s.cfg.Store.LogBytes()
+	if size > smallLog && s.diskBudget().Low() {
+		limit = smallLog
+	}
+	if size > limit {
+		return fmt.Errorf("%w: %d bytes, the limit is %d", errLongLog, size, limit)
+	}
+	return nil
+}
+
+// diskBudget describes the database's disk.
+func (s *Supervisor) diskBudget() retention.Budget {
+	space := mount.SpaceOf(s.cfg.Database)
+	return retention.Budget{Disk: space.Size, Free: space.Free}
 }
 
 // firstCopyFactor is the factor by which the WAL may be longer before the first checkpoint.
@@ -359,7 +392,7 @@ func (s *Supervisor) setFailure(failure string) {
 
 // restartLog restarts a long WAL while no child has the database open.
 func (s *Supervisor) restartLog(ctx context.Context) {
-	if s.cfg.Store.LogBytes() <= s.cfg.MaxLog/2 {
+	if s.cfg.Store.LogBytes() <= min(s.cfg.MaxLog/2, smallLog) {
 		return
 	}
 	ctx, stop := context.WithTimeout(ctx, restartTime)

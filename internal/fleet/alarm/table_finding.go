@@ -25,12 +25,14 @@ const (
 // The causes in a node's database, mesh, clock and files.
 const (
 	LogPinned         Cause = "log-pinned"
+	LogOutpaced       Cause = "log-outpaced"
 	LogTooLong        Cause = "log-too-long"
 	ClockWrong        Cause = "clock-wrong"
 	ClocksDiffer      Cause = "clocks-differ"
 	VersionsApart     Cause = "versions-apart"
 	BufferSmall       Cause = "buffer-small"
 	CheckpointsFail   Cause = "checkpoints-fail"
+	CheckpointsPaused Cause = "checkpoints-paused"
 	CheckpointUnread  Cause = "checkpoint-unread"
 	CheckpointUnsound Cause = "checkpoint-unsound"
 	SchemaNotLoaded   Cause = "schema-not-loaded"
@@ -48,12 +50,21 @@ var nodeRows = []Row{
 	{
 		Cause: LogPinned, Kind: Disk, Severity: Warning, Title: "Write-ahead log keeps growing",
 		Text:  []string{"The database's write-ahead log has grown to {size}.", "It cannot be truncated while these readers are open: {readers}."},
-		Steps: []Step{{Text: "Stop the readers."}},
+		Steps: []Step{{Text: "Stop these programs, or make their read transactions shorter."}},
+	},
+	{
+		Cause: LogOutpaced, Kind: Disk, Severity: Warning, Title: "Writes outpace the node",
+		Text: []string{
+			"Most writes go to the table {table}, and come from {node}.",
+			"They add {rate} to the database's write-ahead log, which has grown to {size}, because replication or checkpoints cannot keep up.",
+		},
+		Steps:       []Step{{Text: "Make the client that writes to {table} write less, or give the region's nodes more CPU. A large import needs no action: the log shrinks afterwards."}},
+		FollowsHere: []Kind{WriteStorm},
 	},
 	{
 		Cause: LogTooLong, Kind: Disk, Severity: Critical, Title: "Replication paused",
 		Text:        []string{"The database's write-ahead log is too large, so the node has stopped applying changes from its peers."},
-		Steps:       []Step{{Text: "Stop programs that read the database file, and check the node's disk."}},
+		Steps:       []Step{{Text: "Free space on the node's disk. If programs other than Firebreak read the database file, stop them. Otherwise slow down the clients that write."}},
 		FollowsHere: []Kind{Disk, SlowDisk},
 	},
 	{
@@ -95,6 +106,15 @@ var nodeRows = []Row{
 		Cause: CheckpointsFail, Kind: Copies, Severity: Warning, Alert: "FirebreakCheckpointsBehind", Title: "Checkpoints failing",
 		Text:        []string{"The node's database checkpoints are failing or late: {detail}."},
 		Steps:       []Step{{Text: "Check the checkpoint storage {storage}, and the node's access to it."}},
+		FollowsHere: []Kind{Disk},
+	},
+	{
+		Cause: CheckpointsPaused, Kind: Copies, Severity: Warning, Alert: "FirebreakCheckpointsBehind", Title: "No room for checkpoints",
+		Text: []string{"The node has paused its database checkpoints in {storage}: {detail}."},
+		Steps: []Step{
+			{Text: "If the disk is short of space, free some. Checkpoints then resume by themselves."},
+			{Text: "If they have reached their limit, raise the key 'checkpoint.max_mb' in the node's configuration file, and restart the node."},
+		},
 		FollowsHere: []Kind{Disk},
 	},
 	{

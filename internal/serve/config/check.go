@@ -236,6 +236,10 @@ func (c Checkpoint) check(f *findings) {
 		_, err := address.Parse(c.Dir)
 		f.add("checkpoint.dir", err)
 	}
+	const mostMB = 1_000_000_000
+	if c.MaxMB < 0 || c.MaxMB > mostMB {
+		f.add("checkpoint.max_mb", fmt.Errorf("%d: want a size in MB from 1 to %d, or 0 for the default", c.MaxMB, mostMB))
+	}
 }
 
 // check requires a token if other hosts can reach the listener. what names what

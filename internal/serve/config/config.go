@@ -123,7 +123,8 @@ type Region struct {
 
 // Checkpoint configures where checkpoints of the database go.
 type Checkpoint struct {
-	Dir string `toml:"dir" doc:"directory (ideally on another disk) or s3://BUCKET/PREFIX for checkpoints; nodes may share it; empty disables checkpoints"`
+	Dir   string `toml:"dir" doc:"directory (ideally on another disk) or s3://BUCKET/PREFIX for checkpoints; nodes may share it; empty disables checkpoints"`
+	MaxMB int    `toml:"max_mb,omitempty" doc:"size limit of this node's checkpoints in a directory, in MB; 0 means a tenth of the disk, but at least five times the database"`
 }
 
 // HTTP configures the listener of a region node's HTTP APIs: /v1, which is

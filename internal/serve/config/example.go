@@ -95,7 +95,7 @@ func Example(role Role) string {
 		}
 		key := strings.TrimPrefix(f.Key, table+".")
 		// For the first two keys, no value has the effect of leaving the key out. Release 0.4 refuses the others.
-		if f.Key == "failover" || key == "probe_machines" || key == "server_name" || key == "rewrite_mbit" || key == "probes" {
+		if f.Key == "failover" || key == "probe_machines" || key == "server_name" || key == "rewrite_mbit" || key == "probes" || key == "max_mb" {
 			key = "# " + key
 		}
 		fmt.Fprintf(&b, "# %s%s\n%s = %s\n", mark, f.Comment, key, Render(values[f.Key]))

@@ -33,7 +33,11 @@ func OfCheckpoints(s checkpoint.Status) (out alarm.Findings) {
 			out.Raise(cause, alarm.Args{"detail": detail, "storage": s.To})
 		}
 	}
-	raise(alarm.CheckpointsFail, s.Failure)
+	if s.Paused {
+		raise(alarm.CheckpointsPaused, s.Failure)
+	} else {
+		raise(alarm.CheckpointsFail, s.Failure)
+	}
 	raise(alarm.CheckpointUnread, s.Unread)
 	raise(alarm.CheckpointUnsound, s.Unsound)
 	return out

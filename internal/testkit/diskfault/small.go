@@ -3,6 +3,7 @@
 package diskfault
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -43,10 +44,16 @@ func MountSmall(dir, scratch string) (Small, error) {
 // if the user may not mount.
 func MountTmpfs(t testing.TB, dir string) Small {
 	t.Helper()
+	return MountTmpfsOf(t, dir, 64<<20)
+}
+
+// MountTmpfsOf is MountTmpfs with a size in bytes.
+func MountTmpfsOf(t testing.TB, dir string, size int64) Small {
+	t.Helper()
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=64m"); err != nil {
+	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprint("size=", size)); err != nil {
 		need.Missing(t, "the privilege to mount: %v", err)
 	}
 	s := Small{dir, "tmpfs"}

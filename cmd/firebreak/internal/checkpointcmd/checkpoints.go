@@ -21,8 +21,9 @@ func listCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "list --dir DIR", Short: "List the points in time that can be restored", Args: cobra.NoArgs,
 		Long: `List the points in time that can be restored: the earliest and the latest for
-each run of a node's process. Truncated and missing files are reported, and the
-exit code is then 1. Only 'firebreak checkpoint verify' finds corrupted content.`,
+each run of a node's process, and the periods that were thinned to free space.
+Truncated and missing files are reported, and the exit code is then 1. Only
+'firebreak checkpoint verify' finds corrupted content.`,
 		Annotations: jsonhelp.Section(listJSON),
 		Example:     `  firebreak checkpoint list --dir /var/lib/firebreak/checkpoints --node w1`,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -166,7 +167,23 @@ func (f *flags) printChains(out io.Writer, all []backup.Chain) error {
 			first, last := backup.TimeText(c.First), backup.TimeText(c.Last)
 			fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\n", c.Node, c.Boot, c.Bits, first, last)
 		}
+		for _, c := range all {
+			printThinned(w, c)
+		}
 	})
+}
+
+// printThinned prints the most recent periods that have no checkpoints.
+func printThinned(w io.Writer, c backup.Chain) {
+	const most = 5
+	gaps := c.Thinned
+	if hidden := len(gaps) - most; hidden > 0 {
+		fmt.Fprintf(w, "%s: %d earlier periods were thinned; -o json lists them\n", c.Node, hidden)
+		gaps = gaps[hidden:]
+	}
+	for _, g := range gaps {
+		fmt.Fprintf(w, "%s: thinned to free space: no checkpoint between %s and %s\n", c.Node, backup.TimeText(g.After), backup.TimeText(g.Before))
+	}
 }
 
 func (f *flags) printRestored(out io.Writer, r backup.Restored) error {
@@ -185,6 +202,8 @@ checkpoints | one object for each run of a node's process:
   node, boot, bits | the node's name, and two values that identify this run
   first, last | the earliest and the latest time that can be restored
   damage | truncated and missing files
+  thinned | periods whose checkpoints were given up to free space:
+    after, before | the checkpoints at its two ends, which can be restored
 `
 
 const restoredJSON = `

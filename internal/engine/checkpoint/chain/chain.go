@@ -6,7 +6,8 @@
 // pages that a range of transactions changed. Every transaction is in several
 // files: files for a second, for half a minute and for an hour, and checkpoints of
 // the whole database. So a damaged file loses only the points in time that no
-// other file has. The name of each file contains the time of its last
+// other file has. A directory that is short of space keeps no such duplicates: see package
+// retention. The name of each file contains the time of its last
 // transaction, so a chain can be moved with any tool.
 //
 // The file complete.json says up to which time and transaction the checkpoints were
@@ -85,7 +86,7 @@ func Open(ctx context.Context, in storage.Storage, folder string) (*Chain, error
 		if !ok {
 			continue
 		}
-		f := &file{in: in, name: l.Name, size: l.Size, from: n.From, to: n.To, at: n.At}
+		f := &file{in: in, name: l.Name, level: n.Level, size: l.Size, from: n.From, to: n.To, at: n.At}
 		c.files = append(c.files, f)
 		switch {
 		case n.Size < 0:
@@ -209,6 +210,29 @@ func (c *Chain) Span() (first, last time.Time) {
 		last = s.at
 	}
 	return first, last
+}
+
+// Gap is a period in which the checkpoints were thinned. Only its two ends can be restored.
+type Gap struct {
+	After  time.Time `json:"after"`
+	Before time.Time `json:"before"`
+}
+
+// Thinned returns the periods whose checkpoints were given up to free space, oldest first.
+func (c *Chain) Thinned() (out []Gap) {
+	ends := map[ltx.TXID]bool{}
+	for _, f := range c.files {
+		if f.level == ThinnedLevel {
+			ends[f.to] = true
+		}
+	}
+	states := c.states()
+	for i := 1; i < len(states); i++ {
+		if ends[states[i].to] && states[i].to > states[i-1].to+1 {
+			out = append(out, Gap{After: states[i-1].at, Before: states[i].at})
+		}
+	}
+	return out
 }
 
 // Damage lists the damaged and missing files, each with the reason.

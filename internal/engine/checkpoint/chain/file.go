@@ -21,6 +21,7 @@ import (
 type file struct {
 	in       storage.Storage
 	name     string
+	level    int
 	size     int64
 	from, to ltx.TXID
 	at       time.Time // when the last transaction was copied; if the header is unreadable, a lower limit or zero

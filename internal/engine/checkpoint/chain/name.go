@@ -13,6 +13,12 @@ import (
 // timeInName has no colons, because some file systems forbid them.
 const timeInName = "20060102T150405.000Z"
 
+// Files of level 0 have one transaction, and levels 1 to 3 repeat them in longer files.
+const (
+	ThinnedLevel  = 4 // replaces checkpoints that were given up to free space
+	SnapshotLevel = 9 // a copy of the whole database
+)
+
 // Name is the parsed name of a file. It contains everything that a chain needs
 // to know about the file, so that thousands of objects need not be opened.
 type Name struct {

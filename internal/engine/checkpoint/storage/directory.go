@@ -15,22 +15,37 @@ import (
 // directory stores files in a directory of this host.
 type directory string
 
-const unfinished = ".tmp" // suffix of files that are being written
+// Unfinished is the suffix of files that are being written. List leaves them out.
+const Unfinished = ".tmp"
 
 func (d directory) Path(name string) string {
 	return filepath.Join(string(d), filepath.FromSlash(name))
 }
 
-func (d directory) List(ctx context.Context, folder string) (out []File, err error) {
+// listAttempts limits how often List starts again.
+const listAttempts = 5
+
+// List starts again if a file disappears meanwhile, because it may have missed the file that replaces it.
+func (d directory) List(ctx context.Context, folder string) ([]File, error) {
+	for attempt := 1; ; attempt++ {
+		files, changed, err := d.walk(ctx, folder)
+		if !changed || err != nil || attempt == listAttempts {
+			return files, err
+		}
+	}
+}
+
+func (d directory) walk(ctx context.Context, folder string) (out []File, changed bool, err error) {
 	err = filepath.WalkDir(d.Path(folder), func(path string, e fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil // removed in the meantime
 		}
-		if err != nil || e.IsDir() || strings.HasSuffix(path, unfinished) {
+		if err != nil || e.IsDir() || strings.HasSuffix(path, Unfinished) {
 			return errors.Join(err, ctx.Err())
 		}
 		fi, err := e.Info()
 		if errors.Is(err, fs.ErrNotExist) {
+			changed = true
 			return nil
 		} else if err != nil {
 			return err
@@ -40,9 +55,9 @@ func (d directory) List(ctx context.Context, folder string) (out []File, err err
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("list %s: %w", d.Path(folder), err)
+		return nil, false, fmt.Errorf("list %s: %w", d.Path(folder), err)
 	}
-	return out, nil
+	return out, changed, nil
 }
 
 func (d directory) Folders(_ context.Context, folder string) (out []string, err error) {
@@ -77,11 +92,31 @@ func (d directory) Write(_ context.Context, name string, from io.ReaderAt, size 
 	} else if err != nil {
 		return err
 	}
-	f, err := os.OpenFile(path+unfinished, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if !linkTemporary(from, path) {
+		if err := copyFile(io.NewSectionReader(from, 0, size), path); err != nil {
+			return err
+		}
+	}
+	parent, err := os.Open(filepath.Dir(path))
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(f, io.NewSectionReader(from, 0, size))
+	return errors.Join(parent.Sync(), parent.Close())
+}
+
+// linkTemporary gives a temporary file its final name, if both are on one file system that has links.
+// That needs no space for a copy.
+func linkTemporary(from io.ReaderAt, path string) bool {
+	f, ok := from.(*os.File)
+	return ok && strings.HasSuffix(f.Name(), Unfinished) && f.Sync() == nil && os.Link(f.Name(), path) == nil
+}
+
+func copyFile(from io.Reader, path string) error {
+	f, err := os.OpenFile(path+Unfinished, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(f, from)
 	// Without Sync, a power failure can leave an empty file under the final name.
 	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
 		err = os.Rename(f.Name(), path)
@@ -89,11 +124,7 @@ func (d directory) Write(_ context.Context, name string, from io.ReaderAt, size 
 	if err != nil {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
-	parent, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	return errors.Join(parent.Sync(), parent.Close())
+	return nil
 }
 
 func (d directory) Remove(_ context.Context, names ...string) error {

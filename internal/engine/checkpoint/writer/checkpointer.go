@@ -7,18 +7,18 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
+	"log/slog"
 	"sync"
 	"time"
 
 	"github.com/benbjohnson/litestream"
-	"github.com/superfly/ltx"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/address"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/chain"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/storage"
+	"github.com/firebreak-dev/firebreak/internal/host/system/mount"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 )
@@ -27,10 +27,6 @@ const (
 	// logStep is the size of the WAL, in bytes, at which it is written to the
 	// database.
 	logStep = 4 << 20
-	// maxWaiting limits the local files that wait for the storage: this many bytes
-	// more than the database has. After an outage that exceeds it, a new checkpoint of
-	// the whole database is made.
-	maxWaiting = 1 << 30
 	// pruneRetry is the wait before another attempt to remove old checkpoints.
 	pruneRetry = 10 * time.Minute
 )
@@ -40,6 +36,7 @@ const (
 type checkpointer struct {
 	order         checkpoint.Order
 	to            storage.Storage
+	archive       *archive
 	db            *litestream.DB // nil before openDatabase
 	giveUpStorage chan struct{}  // closed when nothing should wait for the storage any more
 
@@ -52,28 +49,28 @@ type checkpointer struct {
 	kept        [2]string // by kind of removal: why the last one failed; empty if it did not
 }
 
-func newCheckpointer(o checkpoint.Order, to storage.Storage) *checkpointer {
-	return &checkpointer{order: o, to: to, giveUpStorage: make(chan struct{}), logCopied: make(chan struct{}, 1)}
+func newCheckpointer(o checkpoint.Order, at address.Address) *checkpointer {
+	c := &checkpointer{order: o, to: storage.Open(at), giveUpStorage: make(chan struct{}), logCopied: make(chan struct{}, 1)}
+	c.archive = &archive{
+		order: o, in: c.to, folder: chain.Folder(o.Writer), local: !at.Remote(), removed: c.recordRemoval,
+		spaceOf: mount.SpaceOf, changer: make(chan struct{}, 1), stuck: map[string]time.Time{},
+	}
+	return c
 }
 
 // errNewChain ends the child. The next one begins with a checkpoint of the whole
 // database.
 var errNewChain = errors.New("starting over with a full checkpoint (backup) of the database")
 
-func (c *checkpointer) run(ctx context.Context) error {
+func (c *checkpointer) run(ctx context.Context, log *slog.Logger) error {
 	loops, ctx := errgroup.WithContext(ctx)
 	loops.Go(func() error { return c.copyLog(ctx) })
 	loops.Go(func() error { return c.send(ctx) })
-	return loops.Wait()
-}
-
-// awaitStorage waits until the storage answers. Only then is the database opened:
-// Litestream keeps the WAL of an open database from restarting.
-func (c *checkpointer) awaitStorage(ctx context.Context) bool {
-	return c.retry(ctx, func() error {
-		_, err := c.to.List(ctx, chain.Folder(c.order.Writer))
-		return err
+	loops.Go(func() error {
+		c.tidy(ctx, log)
+		return nil
 	})
+	return loops.Wait()
 }
 
 // retry repeats do until it succeeds. It returns false if ctx ends first.
@@ -82,14 +79,14 @@ func (c *checkpointer) retry(ctx context.Context, do func() error) bool {
 	for {
 		err := do()
 		if err == nil {
-			c.setFailure("")
+			c.setFailure(nil)
 			return true
 		}
 		if ctx.Err() != nil {
 			return false // not a failure of the storage; the remaining data is copied on exit
 		}
 		if time.Since(begin) > c.order.Patience || !storage.Unreachable(err) {
-			c.setFailure(err.Error())
+			c.setFailure(err)
 		}
 		if backoff.Wait(ctx, pause.Next()) != nil {
 			return false
@@ -105,10 +102,19 @@ func (c *checkpointer) findSurvives(at address.Address) {
 	c.status.Survives = survives
 }
 
-func (c *checkpointer) setFailure(failure string) {
+// setFailure sets why checkpoints fail; nil means that they work.
+func (c *checkpointer) setFailure(err error) {
+	failure := ""
+	noRoom, paused := errors.AsType[noRoomError](err)
+	if paused {
+		failure = noRoom.Error()
+	} else if err != nil {
+		failure = err.Error()
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.status.Failure = failure
+	c.status.Paused = paused
 }
 
 func (c *checkpointer) failing() bool {
@@ -117,12 +123,21 @@ func (c *checkpointer) failing() bool {
 	return c.status.Failure != ""
 }
 
+func (c *checkpointer) paused() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.status.Paused
+}
+
 // copyLog copies the WAL to the local disk, and keeps it short.
 func (c *checkpointer) copyLog(ctx context.Context) error {
 	var failed time.Time // time of the first failure since the last success; zero if there is none
 	for {
 		start := time.Now()
-		err := c.db.Sync(ctx)
+		err := c.checkDiskSpace()
+		if err == nil {
+			err = c.db.Sync(ctx)
+		}
 		if err == nil {
 			c.mu.Lock()
 			c.copiedUntil = start
@@ -131,7 +146,6 @@ func (c *checkpointer) copyLog(ctx context.Context) error {
 			// A busy database may refuse this. If it keeps refusing, the parent kills
 			// the child when the WAL is too long.
 			_ = c.shortenLog(ctx)
-			err = c.checkDiskSpace()
 		}
 		switch {
 		case ctx.Err() != nil:
@@ -149,32 +163,6 @@ func (c *checkpointer) copyLog(ctx context.Context) error {
 			return nil
 		}
 	}
-}
-
-// checkDiskSpace returns errNewChain if an outage of the storage leaves too
-// many files on the local disk.
-func (c *checkpointer) checkDiskSpace() error {
-	if !c.failing() {
-		return nil
-	}
-	entries, err := os.ReadDir(c.db.LTXLevelDir(0))
-	if err != nil {
-		return err
-	}
-	fi, err := os.Stat(c.order.Database)
-	if err != nil {
-		return err
-	}
-	room := int64(maxWaiting) + fi.Size()
-	for _, e := range entries {
-		if fi, err := e.Info(); err == nil {
-			room -= fi.Size()
-		}
-	}
-	if room < 0 {
-		return fmt.Errorf("%w: too much data is waiting for upload to the storage", errNewChain)
-	}
-	return nil
 }
 
 // send copies the local files to the storage.
@@ -209,6 +197,7 @@ func (c *checkpointer) send(ctx context.Context) error {
 			if c.recordRemoval(ctx, oldChains, chain.Prune(ctx, c.to, c.order.Writer.Node)) != nil {
 				prune = time.Now().Add(pruneRetry)
 			}
+			_ = c.archive.listEarlier(ctx) // the list is read again before anything is thinned
 		}
 	}
 }
@@ -250,13 +239,8 @@ func (c *checkpointer) markComplete(ctx context.Context, at time.Time, last bool
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.status.Copied, c.status.Complete, c.status.Failure = n, at, "" // the checkpoint has succeeded, so any problem is over
+	c.status.Paused = false
 	return nil
-}
-
-// deleteMerged deletes local files whose transactions are in the storage twice.
-func (c *checkpointer) deleteMerged(to ltx.TXID) {
-	for n := to - 1; n > 0 && os.Remove(c.db.LTXPath(0, n, n)) == nil; n-- { // keep the last one: copying continues from it
-	}
 }
 
 // shortenLog writes a long WAL to the database and restarts it.
@@ -309,6 +293,7 @@ func (c *checkpointer) reportStatus(ctx context.Context, out io.Writer) {
 		c.mu.Lock()
 		l := c.status
 		c.mu.Unlock()
+		l.Bytes = c.archive.used()
 		if enc.Encode(l) != nil {
 			return // the parent does not read any more
 		}

@@ -11,11 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/superfly/ltx"
-
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint"
+	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/address"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/chain"
-	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/storage"
+	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/retention"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 )
 
@@ -29,12 +28,12 @@ func start(t *testing.T) *checkpointer {
 	if err := os.WriteFile(o.Database, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	to, err := storage.OpenText(o.To)
+	to, err := address.Parse(o.To)
 	if err != nil {
 		t.Fatal(err)
 	}
 	c := newCheckpointer(o, to)
-	if _, err := c.openDatabase(slog.New(slog.DiscardHandler)); err != nil {
+	if err := c.openDatabase(slog.New(slog.DiscardHandler)); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.db.Open(); err != nil {
@@ -114,13 +113,13 @@ func TestTheLogIsMovedBeforeWritesWaitForIt(t *testing.T) {
 
 func TestOnlyARemovalOfTheSameKindEndsTheAlarm(t *testing.T) {
 	c, refused := start(t), errors.New("refused")
-	expect := func(files []*ltx.FileInfo, want string) {
+	expect := func(files []retention.File, want string) {
 		t.Helper()
-		if err := c.db.Replica.Client.DeleteLTXFiles(t.Context(), files); err != nil || c.status.Kept != want {
+		if err := c.archive.remove(t.Context(), files); err != nil || c.status.Kept != want {
 			t.Errorf("after the removal of %d files: %q, %v", len(files), c.status.Kept, err)
 		}
 	}
-	one := []*ltx.FileInfo{{MinTXID: 99, MaxTXID: 99}}
+	one := []retention.File{{Path: "w1/old"}}
 	_ = c.recordRemoval(t.Context(), oldFiles, refused)
 	expect(nil, "refused")
 	expect(one, "")

@@ -19,30 +19,13 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/address"
-	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/chain"
-	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/storage"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/onesqlite"
-	"github.com/firebreak-dev/firebreak/internal/host/timing/timescale"
 )
 
-// Retention: every checkpoint for an hour, one per half minute for a day.
 const (
-	fine          = time.Hour
-	retention     = 24 * time.Hour
-	snapshotEvery = 6 * time.Hour
-	statusEvery   = time.Second      // interval of status messages
-	maxLastSync   = 30 * time.Second // for the remaining checkpoints when the child ends
+	statusEvery = time.Second      // interval of status messages
+	maxLastSync = 30 * time.Second // for the remaining checkpoints when the child ends
 )
-
-// levels are the intervals to which checkpoints are merged as they get older.
-func levels() litestream.CompactionLevels {
-	return litestream.CompactionLevels{
-		{Level: 0},
-		{Level: 1, Interval: timescale.Of(30 * time.Second)},
-		{Level: 2, Interval: timescale.Of(5 * time.Minute)},
-		{Level: 3, Interval: timescale.Of(time.Hour)},
-	}
-}
 
 // Copy reads an Order from in and carries it out until in ends. It writes a
 // Status to out about once a second.
@@ -66,7 +49,7 @@ func Copy(ctx context.Context, in io.Reader, out io.Writer, log *slog.Logger) er
 		_, _ = io.Copy(io.Discard, r) // the parent closes its end when it stops the child, or dies
 		stop()
 	}()
-	c := newCheckpointer(o, storage.Open(at))
+	c := newCheckpointer(o, at)
 	go c.findSurvives(at) // may hang with a file system, so nothing waits for it
 	told := make(chan struct{})
 	go func() {
@@ -77,17 +60,16 @@ func Copy(ctx context.Context, in io.Reader, out io.Writer, log *slog.Logger) er
 		stop()
 		<-told
 	}()
-	if !c.awaitStorage(ctx) {
+	if !c.retry(ctx, func() error { return c.prepare(ctx) }) {
 		return nil
 	}
-	s, err := c.openDatabase(log)
-	if err != nil {
+	if err := c.openDatabase(log); err != nil {
 		return err
 	}
-	if err := s.Open(ctx); err != nil {
+	if err := c.db.Open(); err != nil {
 		return fmt.Errorf("checkpoint %s: %w", o.Database, err)
 	}
-	err = c.run(ctx)
+	err = c.run(ctx, log)
 	if errors.Is(err, errNewChain) {
 		return errors.Join(err, os.RemoveAll(o.State)) // the lock on the database ends with the process
 	}
@@ -97,7 +79,7 @@ func Copy(ctx context.Context, in io.Reader, out io.Writer, log *slog.Logger) er
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxLastSync)
 	defer cancel()
 	end := time.Now()
-	if err = errors.Join(err, s.Close(last)); err != nil {
+	if err = errors.Join(err, c.db.Close(last)); err != nil {
 		return err
 	}
 	return c.markComplete(last, end, true)
@@ -105,22 +87,21 @@ func Copy(ctx context.Context, in io.Reader, out io.Writer, log *slog.Logger) er
 
 // openDatabase is the only place where Litestream's SQLite opens a database
 // that others write to.
-func (c *checkpointer) openDatabase(log *slog.Logger) (*litestream.Store, error) {
+func (c *checkpointer) openDatabase(log *slog.Logger) error {
 	if err := onesqlite.Take(onesqlite.Modernc); err != nil {
-		return nil, err
+		return err
 	}
 	db := litestream.NewDB(c.order.Database)
 	db.SetMetaPath(c.order.State)
 	db.TruncatePageN = -1                                           // a TRUNCATE checkpoint would block the node's writes
 	db.MinCheckpointPageN, db.CheckpointInterval = math.MaxInt32, 0 // the checkpointer makes the WAL checkpoints
 	db.MonitorInterval = 0                                          // the checkpointer also copies the WAL
-	db.Replica = litestream.NewReplicaWithClient(db, &client{in: c.to, folder: chain.Folder(c.order.Writer), state: c.order.State, merged: c.deleteMerged, removed: c.recordRemoval})
+	to := &client{archive: c.archive, stored: c.stored}
+	db.Replica = litestream.NewReplicaWithClient(db, to)
+	to.sendStaged = db.Replica.Sync
 	db.Replica.MonitorEnabled = false // the checkpointer calls Sync, to see its errors
-	s := litestream.NewStore([]*litestream.DB{db}, levels())
-	s.SnapshotInterval, s.SnapshotRetention, s.L0Retention = timescale.Of(snapshotEvery), timescale.Of(retention), timescale.Of(fine)
-	db.L0Retention, db.Done = s.L0Retention, c.giveUpStorage
-	s.Logger = log
+	db.Done = c.giveUpStorage
 	db.SetLogger(log)
 	c.db = db
-	return s, nil
+	return nil
 }

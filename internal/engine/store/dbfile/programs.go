@@ -15,12 +15,19 @@ import (
 // The log cannot start over while somebody reads it. The reads of this process are limited in
 // time, and known by name. Other programs can only be found by what the kernel tells.
 
-// Pinned names the readers that kept a long log from starting over at the last checkpoint.
+// Pinned names the clients and other programs that kept a long log from starting over at the last checkpoint.
 func (k *Log) Pinned() []string {
 	if p := k.pins.Load(); p != nil {
 		return *p
 	}
 	return nil
+}
+
+// Outpaced reports whether the log is long, and only the node's own readers keep it from starting
+// over. They are not at fault: writes are faster than replication and checkpoints.
+func (k *Log) Outpaced() bool {
+	p := k.pins.Load()
+	return p != nil && len(*p) == 0
 }
 
 // lookForPins finds out who reads the log, if that is long and a checkpoint could not finish. That
@@ -32,7 +39,7 @@ func (k *Log) lookForPins(size int64, blocked bool) {
 	}
 	var who []string
 	for _, r := range k.f.Readers.list() {
-		if age := time.Since(r.Since); age > time.Second {
+		if age := time.Since(r.Since); r.Client && age > time.Second {
 			who = append(who, fmt.Sprintf("%v (for %v)", r, age.Round(time.Second)))
 		}
 	}
@@ -71,9 +78,21 @@ func foreignReaders(path string) []program {
 	}
 	var out []program
 	for _, pid := range pids {
-		out = append(out, programOf(pid))
+		if !isCheckpointer(pid) {
+			out = append(out, programOf(pid))
+		}
 	}
 	return out
+}
+
+// isCheckpointer reports whether a process is a child of this one, and runs the same program.
+func isCheckpointer(pid int) bool {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	if err != nil || !bytes.Contains(status, fmt.Appendf(nil, "\nPPid:\t%d\n", os.Getpid())) {
+		return false
+	}
+	command, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
+	return bytes.HasPrefix(command, []byte(os.Args[0]+"\x00"))
 }
 
 func programOf(pid int) program {

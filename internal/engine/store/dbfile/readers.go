@@ -16,6 +16,8 @@ type Reading struct {
 	Caller    string // from Query.Caller, or the function that opened a snapshot
 	Statement string // beginning of the statement; empty for a snapshot
 	Since     time.Time
+	Client    bool   // a client has asked for it, so an operator can stop it
+	GiveWay   func() // ends the read if it can be repeated later; may be nil
 }
 
 const maxShown = 200 // bytes of a statement in logs and status

@@ -10,6 +10,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/host/system/mount"
 )
 
 // Sizes of the log, in bytes.
@@ -43,6 +44,7 @@ type Log struct {
 	wake   chan struct{} // of size 1
 	paused atomic.Bool   // peers' records wait until the log is shorter
 	used   atomic.Int64  // bytes of the log after the last commit
+	room   atomic.Int64  // size that the log could reach on its disk, at the last checkpoint
 	pins   atomic.Pointer[[]string]
 
 	dirty  atomic.Bool  // there were commits since the last checkpoint
@@ -67,13 +69,32 @@ func newLog(f *File) (*Log, error) {
 	if err := c.Script("PRAGMA wal_autocheckpoint = 0; PRAGMA synchronous = NORMAL"); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
-	return &Log{f: f, c: c, wake: make(chan struct{}, 1), Max: f.cfg.MaxLog, Alarm: pinAlarm}, nil
+	k := &Log{f: f, c: c, wake: make(chan struct{}, 1), Max: f.cfg.MaxLog, Alarm: pinAlarm}
+	k.measureRoom()
+	return k, nil
+}
+
+func (k *Log) measureRoom() { k.room.Store(k.Size() + mount.SpaceOf(k.f.cfg.Path).Free) }
+
+// limit returns the size from which on peers' records wait. It is lower than Max on a small disk.
+func (k *Log) limit() int64 { return min(k.Max, max(k.room.Load()/3*2, pinAlarm)) }
+
+// shedReaders ends the long reads that can be repeated, once the log has a third of its room.
+func (k *Log) shedReaders(size int64) {
+	if size < max(k.room.Load()/3, 2*walStep) {
+		return
+	}
+	for _, r := range k.f.Readers.list() {
+		if r.GiveWay != nil {
+			r.GiveWay()
+		}
+	}
 }
 
 // Wrote is called after each commit with the number of pages in the log.
 func (k *Log) Wrote(pages int) {
 	now := int64(pages) * walPage
-	defer k.pause(now >= k.Max)
+	defer k.pause(now >= k.limit())
 	k.used.Store(now)
 	k.dirty.Store(true)
 	if now < k.kicked.Load() {
@@ -87,7 +108,7 @@ func (k *Log) Wrote(pages int) {
 // pause sets whether peers' records wait for a shorter log, and logs a change.
 func (k *Log) pause(on bool) {
 	if k.paused.Swap(on) != on {
-		k.f.cfg.Logger.Warn("applying changes from peers is paused while the write-ahead log is over its limit", "paused", on, "bytes", k.used.Load(), "limit", k.Max)
+		k.f.cfg.Logger.Warn("applying changes from peers is paused while the write-ahead log is over its limit", "paused", on, "bytes", k.used.Load(), "limit", k.limit())
 	}
 }
 
@@ -206,6 +227,10 @@ func (k *Log) checkpoint() {
 	k.f.cfg.Checkpointed()
 	if err = k.f.FailRead(err); err != nil {
 		k.f.cfg.Logger.Warn("cannot checkpoint the write-ahead log", "err", err)
+	}
+	k.measureRoom()
+	if moved < pages {
+		k.shedReaders(pages * walPage)
 	}
 	k.lookForPins(pages*walPage, moved < pages)
 	k.mu.Lock()

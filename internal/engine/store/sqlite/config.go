@@ -36,7 +36,7 @@ type Limits struct {
 	Readers int           // concurrent queries; zero means 4
 	Pin     time.Duration // how long a snapshot may last; zero means one minute
 	Temp    int64         // bytes of temporary files of one query; zero means 64 MiB
-	WAL     int64         // size of the write-ahead log in bytes from which on peers' records wait; zero means 1 GiB
+	WAL     int64         // size of the write-ahead log in bytes from which on peers' records wait; zero means 1 GiB; a small disk lowers it
 }
 
 // Config says which file to open, and for which node.

@@ -185,7 +185,9 @@ func (db *DB) poolOf(q Query) *dbfile.Pool {
 	return db.file.Users
 }
 
-func (q Query) reading() Reading { return Reading{Caller: q.Caller, Statement: dbfile.Shorten(q.SQL)} }
+func (q Query) reading() Reading {
+	return Reading{Caller: q.Caller, Statement: dbfile.Shorten(q.SQL), Client: q.Caller != "" && !q.Watch}
+}
 
 // endedQuery logs a query that exceeded a limit, and notes damage of the file.
 func (db *DB) endedQuery(q Query, err error) {

@@ -67,6 +67,7 @@ func (db *DB) snapshot(ctx context.Context) (*snapshot, error) {
 		s.end(err)
 		return nil, err
 	}
+	s.reading.GiveWay = s.giveWay
 	if s.done, err = db.file.Readers.Add(s.reading, func() { s.end(store.ErrClosed) }); err != nil {
 		s.end(err)
 		return nil, err
@@ -184,6 +185,18 @@ func (s *snapshot) expire() {
 	err := s.expired()
 	s.db.cfg.Logger.Warn("closed a database snapshot that was open for too long", "caller", s.reading.Caller, "err", err)
 	s.end(err)
+}
+
+var errGaveWay = errors.New("the snapshot was closed, because the write-ahead log was filling the disk")
+
+// giveWay ends a snapshot that answers a peer. The peer asks again.
+func (s *snapshot) giveWay() {
+	s.mu.Lock()
+	answers := s.answers
+	s.mu.Unlock()
+	if answers {
+		s.end(errGaveWay)
+	}
 }
 
 func (s *snapshot) Close() error {

@@ -36,6 +36,7 @@ type DB struct {
 
 	rewrites *throttle.Limiter
 	storm    throttle.Storm
+	writes   loadMeter
 	delayLog rate.Sometimes
 
 	transaction chan struct{} // has an element while a Transaction holds the write lock, or waits for it
@@ -167,7 +168,8 @@ type Stats struct {
 	Withheld     int64            // records that were received and are not visible
 	OverWithheld []record.Node    // nodes of which too much is withheld, so that no more of their changesets are applied
 	WALBytes     int64            // size of the write-ahead log's file
-	Pinned       []string         // who keeps a long write-ahead log from starting over, as far as that is known
+	Pinned       []string         // other programs and clients that keep a long write-ahead log from starting over
+	Load         Load             // the writes, if only the node's own readers do so; else zero
 	Paused       bool             // peers' records wait until the log is shorter
 	Queue        int              // writes that wait
 	Readers      int              // connections in use by queries and snapshots
@@ -180,6 +182,9 @@ func (db *DB) Stats() Stats {
 		Rows: map[string]int64{}, Withheld: db.withheld().all(), WALBytes: db.file.Log.Size(),
 		Pinned: db.file.Log.Pinned(), Paused: db.file.Log.Paused(),
 		Queue: int(db.writer.waiting.Load()), Readers: db.file.Users.Busy() + db.file.Watches.Busy() + db.file.Routing.Busy() + db.file.Inside.Busy(),
+	}
+	if db.file.Log.Outpaced() {
+		s.Load = db.writes.load(db.file.Log.Used())
 	}
 	ctx, stop := context.WithTimeout(context.Background(), db.cfg.Limits.Time)
 	defer stop()

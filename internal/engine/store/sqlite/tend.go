@@ -8,6 +8,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
+	"github.com/firebreak-dev/firebreak/internal/host/system/mount"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 )
 
@@ -23,9 +24,10 @@ const (
 // reader that is further behind, the rows themselves cost less. Entries that an open feed has not
 // read stay until the upper limit, or until the log has Config.FeedKeep newer ones.
 const (
-	minLogBytes = 16 << 20
-	maxLogBytes = 256 << 20
-	logOverhead = 32 // what an entry takes on disk besides its data
+	minLogBytes  = 16 << 20
+	maxLogBytes  = 256 << 20
+	maxDiskShare = 8  // on a small disk, the upper limit is one part in so many of the space that the file could use
+	logOverhead  = 32 // what an entry takes on disk besides its data
 )
 
 // tender does the regular maintenance of a store, in a goroutine of its own.
@@ -152,13 +154,15 @@ func (t *tender) oldestWorthKeeping() (oldest uint64) {
 		if err != nil {
 			return err
 		}
-		limit := min(max(file/maxLogShare, t.minLog.Load()), t.maxLog.Load())
+		room := file + mount.SpaceOf(t.db.cfg.Path).Free
+		most := min(max(room/maxDiskShare, t.minLog.Load()), t.maxLog.Load())
+		limit := min(max(file/maxLogShare, t.minLog.Load()), most)
 		t.logRoom.Store(limit / 4)
 		if oldest, err = oldestThatFits(c, limit); err != nil {
 			return err
 		}
 		if unread := t.db.feed.readByAll() + 1; unread < oldest {
-			oldest, err = oldestThatFits(c, t.maxLog.Load())
+			oldest, err = oldestThatFits(c, most)
 			oldest = max(oldest, unread)
 		}
 		return err

@@ -46,6 +46,9 @@ func (w *work) logChangeset(c record.Changeset, id int64, changes []store.Change
 	}
 	at := c.Position()
 	w.appendLog(id, c.Sequence, kind, c.Wall, record.AppendChangeset(w.db.merger.scratch.log[:0], c))
+	if len(changes) > 0 {
+		w.countLoad(changes[len(changes)/2].Table, at.Incarnation.Node)
+	}
 	st.move(at, kind)
 	w.group.nodes = append(w.group.nodes, at)
 	if kind == logShared {
@@ -66,6 +69,7 @@ func (w *work) logOtherRows() {
 		data = record.AppendRecords(data, []record.Record{{Table: t.ID, Kind: t.Kind, Key: c.Key, Deleted: true}})
 	}
 	w.appendLog(w.st.selfID, 0, logRows, w.db.cfg.Now().UnixMilli(), data)
+	w.countLoad(w.changes[len(w.changes)/2].Table, "")
 	w.group.entries = append(w.group.entries, store.Entry{Position: w.st.position(w.db.cfg.Node), Changes: w.changes})
 	w.changes = nil
 }

@@ -37,6 +37,8 @@ type Chain struct {
 	Last   time.Time `json:"last"`
 	Damage []string  `json:"damage,omitempty"` // truncated and missing files
 
+	Thinned []chain.Gap `json:"thinned,omitempty"` // periods whose checkpoints were given up to free space
+
 	files *chain.Chain
 }
 
@@ -118,7 +120,7 @@ func openChain(ctx context.Context, in storage.Storage, start record.Incarnation
 	first, last := files.Span()
 	return Chain{
 		Node: string(start.Node), Boot: start.Boot, Bits: fmt.Sprintf("%016x", start.Bits),
-		First: first, Last: last, Damage: files.Damage(), files: files,
+		First: first, Last: last, Damage: files.Damage(), Thinned: files.Thinned(), files: files,
 	}, nil
 }
 

@@ -3,6 +3,7 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"fmt"
@@ -151,11 +152,19 @@ func oldestBoot(v record.Vector) (oldest uint64) {
 	return oldest
 }
 
+// fastLog is the growth of the write-ahead log, in bytes a second, from which on writers are to
+// blame. A long transfer to a new node also makes the log long, and needs no action.
+const fastLog = 1e6
+
 // StoreAlarms returns the alarms about a node's database. `withheld` is the number of
 // records that it withholds.
 func StoreAlarms(region fleet.Region, stats sqlite.Stats, withheld int) (out alarm.Findings) {
+	size := fmt.Sprintf("%.1f MB", float64(stats.WALBytes)/1e6)
+	if load := stats.Load; load.BytesPerSecond >= fastLog {
+		rate := fmt.Sprintf("%.1f MB/s", float64(load.BytesPerSecond)/1e6)
+		out.Raise(alarm.LogOutpaced, alarm.Args{"size": size, "rate": rate, "table": load.Table, "node": cmp.Or(string(load.Writer), "another node")})
+	}
 	if len(stats.Pinned) > 0 {
-		size := fmt.Sprintf("%.1f MB", float64(stats.WALBytes)/1e6)
 		out.Raise(alarm.LogPinned, alarm.Args{"size": size, "readers": strings.Join(stats.Pinned, "; ")})
 	}
 	if stats.Paused {

@@ -1,0 +1,112 @@
+package retention
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/chain"
+)
+
+// Thin returns the next step towards the budget's target, with room for `need` more bytes. `own` is
+// the chain of the running node, and `earlier` has those of its earlier runs, the newest first.
+// None of the earlier ones is empty.
+//
+// It takes the first of these steps that is possible:
+//
+//  1. Remove what is older than a day.
+//  2. Remove files that only repeat others. That loses no checkpoint.
+//  3. Merge the most recent of the large files, or remove a much larger earlier run.
+//
+// So a storm of writes loses its own checkpoints, from its end backwards. Thin never gives up the
+// last checkpoint before the largest burst, or the longest earlier run, until they are a day old.
+// If the remaining steps would hardly help, it returns none, and new checkpoints must pause.
+func Thin(own []File, earlier [][]File, now time.Time, b Budget, need int64) Step {
+	excess := b.Used + need - b.Target()
+	if excess <= 0 {
+		return Step{}
+	}
+	runs := []run{newRun(own, head(own))}
+	for _, files := range earlier {
+		runs = append(runs, newRun(files, 0))
+	}
+	removable := runs[1:]
+	if len(runs[0].files) == 0 && len(removable) > 0 {
+		removable = removable[1:] // the run before has the newest checkpoint
+	}
+	for _, r := range slices.Backward(removable) {
+		if r.lengthToday(now) < 0 {
+			return Step{Drop: r.folder}
+		}
+	}
+	for _, r := range runs {
+		if len(r.duplicates) > 0 {
+			return Step{Remove: r.duplicates}
+		}
+		if old := r.beforeToday(now); len(old) > 0 && b.CanMerge(old) {
+			return replace(old)
+		}
+	}
+	merge, best := recentLarge(runs, now, b, excess, false)
+	if len(merge) == 0 && !b.Fits(need) {
+		merge, best = recentLarge(runs, now, b, excess, true)
+	}
+	if len(earlier) < 2 {
+		return replace(merge)
+	}
+	byLength := func(a, b run) int { return cmp.Compare(a.lengthToday(now), b.lengthToday(now)) }
+	longest := slices.MaxFunc(runs[1:], byLength)
+	removable = slices.DeleteFunc(slices.Clone(removable), func(r run) bool { return r.folder == longest.folder })
+	if len(removable) > 0 {
+		if r := slices.MinFunc(removable, byLength); Bytes(r.files) > 4*best {
+			return Step{Drop: r.folder}
+		}
+	}
+	if previous := runs[1]; len(merge) == 0 && previous.folder != longest.folder {
+		merge = previous.all() // it cannot be removed, but its newest checkpoint is enough
+	}
+	return replace(merge)
+}
+
+// replace returns the step that replaces some files by one, which keeps only their last checkpoint.
+func replace(files []File) Step { return Step{Merge: files, Level: chain.ThinnedLevel, Remove: files} }
+
+// recentLarge returns the most recent files among those whose merge frees at least half as much as
+// the best one. It also returns the gain of the best.
+func recentLarge(runs []run, now time.Time, b Budget, excess int64, urgent bool) (_ []File, best int64) {
+	pairs := make([][]pair, len(runs))
+	var total int64
+	for i, r := range runs {
+		pairs[i] = slices.DeleteFunc(r.pairs(now, urgent), func(p pair) bool { return !b.CanMerge(r.files[p.first : p.last+1]) })
+		for _, p := range pairs[i] {
+			best = max(best, p.gain)
+			total += p.gain
+		}
+	}
+	if total < excess/8 {
+		return nil, 0 // pausing is better than losing the history for nothing
+	}
+	for i, r := range runs {
+		large := slices.DeleteFunc(pairs[i], func(p pair) bool { return 2*p.gain < best })
+		if len(large) > 0 {
+			p := r.joinLast(large, b, excess)
+			return r.files[p.first : p.last+1], best
+		}
+	}
+	return nil, 0
+}
+
+// joinLast extends the last pair by those that lead up to it, until it frees enough.
+func (r run) joinLast(pairs []pair, b Budget, excess int64) pair {
+	joined := pairs[len(pairs)-1]
+	for _, p := range slices.Backward(pairs[:len(pairs)-1]) {
+		if joined.gain >= excess || joined.last-p.first >= maxMerge {
+			break
+		}
+		if p.last == joined.first && b.CanMerge(r.files[p.first:joined.last+1]) {
+			joined.first = p.first
+			joined.gain += p.gain
+		}
+	}
+	return joined
+}

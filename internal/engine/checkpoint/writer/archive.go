@@ -1,0 +1,190 @@
+package writer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/superfly/ltx"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint"
+	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/chain"
+	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/retention"
+	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/storage"
+	"github.com/firebreak-dev/firebreak/internal/host/system/mount"
+)
+
+// archive is the checkpoints of one node in the storage. No other process writes to the chain of an
+// incarnation, so archive lists that chain only once. Safe for concurrent use.
+type archive struct {
+	// Set by newCheckpointer, then constant.
+	order  checkpoint.Order
+	in     storage.Storage
+	folder string // of the running incarnation
+	local  bool   // the storage is a directory
+	// removed is called with the result of each removal of old checkpoints, and returns it.
+	removed func(context.Context, removal, error) error
+	spaceOf func(path string) mount.Space // a test replaces it
+	changer chan struct{}                 // size 1; held while a step of package retention is chosen and applied
+
+	mu      sync.Mutex
+	own     []retention.File
+	earlier [][]retention.File   // chains of earlier incarnations, the newest first; only if local
+	stuck   map[string]time.Time // by path: when a merge of the file may be tried again
+}
+
+// listOwn lists the chain of the running incarnation.
+func (a *archive) listOwn(ctx context.Context) error {
+	files, err := a.list(ctx, a.folder, a.order.Writer.Boot)
+	if err != nil {
+		return err
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.own = files
+	return nil
+}
+
+// listEarlier lists the chains of earlier incarnations, which count towards the size limit.
+func (a *archive) listEarlier(ctx context.Context) error {
+	if !a.local {
+		return nil
+	}
+	starts, err := chain.Incarnations(ctx, a.in, a.order.Writer.Node)
+	if err != nil {
+		return err
+	}
+	var chains [][]retention.File
+	for _, w := range starts {
+		if w == a.order.Writer {
+			continue
+		}
+		files, err := a.list(ctx, chain.Folder(w), w.Boot)
+		if err != nil {
+			return err
+		}
+		if len(files) > 0 {
+			chains = append(chains, files)
+		}
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.earlier = chains
+	return nil
+}
+
+// list lists a chain. It leaves out truncated files, so that they never replace intact ones.
+func (a *archive) list(ctx context.Context, folder string, boot uint64) (out []retention.File, _ error) {
+	listed, err := a.in.List(ctx, folder+"/ltx")
+	for _, f := range listed {
+		n, ok := chain.ParseName(f.Name)
+		if ok && n.Size < 0 { // an older release has named it
+			n.Size = f.Size
+			n.At = time.Unix(int64(boot), 0)
+		}
+		if ok && n.Size == f.Size {
+			out = append(out, retention.File{Name: n, Folder: folder, Path: f.Name})
+		}
+	}
+	return out, err
+}
+
+// ownFiles returns a copy of the list of the running incarnation's files.
+func (a *archive) ownFiles() []retention.File {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.markStuck(a.own)
+}
+
+// earlierFiles returns a copy of the lists of the earlier incarnations' files.
+func (a *archive) earlierFiles() (out [][]retention.File) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, files := range a.earlier {
+		out = append(out, a.markStuck(files))
+	}
+	return out
+}
+
+// markStuck returns a copy of files in which Stuck is set. The caller holds mu.
+func (a *archive) markStuck(files []retention.File) []retention.File {
+	out := slices.Clone(files)
+	now := time.Now()
+	for i := range out {
+		out[i].Stuck = now.Before(a.stuck[out[i].Path])
+	}
+	return out
+}
+
+// used returns the size of all listed files.
+func (a *archive) used() int64 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	sum := retention.Bytes(a.own)
+	for _, files := range a.earlier {
+		sum += retention.Bytes(files)
+	}
+	return sum
+}
+
+// create lets `write` fill a temporary file in a local directory, and stores that file.
+func (a *archive) create(ctx context.Context, dir, folder string, level int, write func(io.Writer) error) (_ retention.File, err error) {
+	temp, err := os.CreateTemp(dir, "send-*"+storage.Unfinished)
+	if err != nil {
+		return retention.File{}, err
+	}
+	defer func() { err = errors.Join(err, temp.Close(), os.Remove(temp.Name())) }()
+	if err := write(temp); err != nil {
+		return retention.File{}, err
+	}
+	return a.store(ctx, folder, level, temp)
+}
+
+// store adds a local file to a chain.
+func (a *archive) store(ctx context.Context, folder string, level int, from *os.File) (retention.File, error) {
+	fi, err := from.Stat()
+	if err != nil {
+		return retention.File{}, err
+	}
+	head, _, err := ltx.DecodeHeader(io.NewSectionReader(from, 0, fi.Size()))
+	if err != nil {
+		return retention.File{}, fmt.Errorf("read %s: %w", from.Name(), err)
+	}
+	name := chain.Name{Level: level, From: head.MinTXID, To: head.MaxTXID, At: time.UnixMilli(head.Timestamp).UTC(), Size: fi.Size()}
+	f := retention.File{Name: name, Folder: folder, Path: folder + "/" + name.String()}
+	if err := a.in.Write(ctx, f.Path, from, f.Size); err != nil {
+		return retention.File{}, err
+	}
+	if folder == a.folder {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		a.own = slices.DeleteFunc(a.own, func(x retention.File) bool { return x.Path == f.Path })
+		a.own = append(a.own, f)
+	}
+	return f, nil
+}
+
+// remove removes files of one chain.
+func (a *archive) remove(ctx context.Context, files []retention.File) error {
+	if len(files) == 0 { // this success must not end an alarm
+		return nil
+	}
+	var paths []string
+	gone := map[string]bool{}
+	for _, f := range files {
+		paths = append(paths, f.Path)
+		gone[f.Path] = true
+	}
+	if err := a.removed(ctx, oldFiles, a.in.Remove(ctx, paths...)); err != nil {
+		return err
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.own = slices.DeleteFunc(a.own, func(f retention.File) bool { return gone[f.Path] })
+	return nil
+}

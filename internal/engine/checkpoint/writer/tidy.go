@@ -1,0 +1,81 @@
+package writer
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"math"
+	"time"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/retention"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/timescale"
+)
+
+// tidyEvery is the interval at which checkpoints are merged and removed as they get older.
+const tidyEvery = 10 * time.Second
+
+// tidy merges and removes old checkpoints, until ctx ends.
+func (c *checkpointer) tidy(ctx context.Context, log *slog.Logger) {
+	for backoff.Wait(ctx, timescale.Of(tidyEvery)) == nil {
+		// Another program may fill the disk while the node writes nothing. If there is no room, the
+		// next checkpoint reports it.
+		_ = c.archive.makeRoom(ctx, 0)
+		if c.failing() {
+			continue
+		}
+		if err := errors.Join(c.age(ctx), c.snapshot(ctx)); err != nil && ctx.Err() == nil {
+			log.Warn("cannot merge or remove old checkpoints", "err", err)
+		}
+	}
+}
+
+// spare returns the space in the storage for files that only repeat others.
+func (c *checkpointer) spare() int64 {
+	if !c.archive.local {
+		return math.MaxInt64
+	}
+	return c.archive.budget().Spare()
+}
+
+// age applies all steps that are due.
+func (c *checkpointer) age(ctx context.Context) error {
+	for {
+		if done, err := c.ageOnce(ctx); done || err != nil {
+			return err
+		}
+	}
+}
+
+func (c *checkpointer) ageOnce(ctx context.Context) (done bool, _ error) {
+	a := c.archive
+	select {
+	case a.changer <- struct{}{}:
+		defer func() { <-a.changer }()
+	case <-ctx.Done():
+		return true, ctx.Err()
+	}
+	step := retention.Age(a.ownFiles(), time.Now(), c.spare())
+	if step.IsZero() {
+		return true, nil
+	}
+	if err := a.apply(ctx, step, c.db.LTXPath); err != nil {
+		// Expired files come first, so files that cannot be removed must not stop the merges.
+		a.setStuck(step.Remove)
+		return true, err
+	}
+	if step.Level == 1 {
+		c.deleteStaged(step.Merge[len(step.Merge)-1].To)
+	}
+	return false, nil
+}
+
+// snapshot stores a copy of the whole database if one is due, and there is room for it.
+func (c *checkpointer) snapshot(ctx context.Context) error {
+	b := c.archive.databaseBudget()
+	if !retention.SnapshotDue(c.archive.ownFiles(), time.Now()) || b.Database > min(c.spare(), b.Scratch()) {
+		return nil
+	}
+	_, err := c.db.Snapshot(ctx)
+	return err
+}
