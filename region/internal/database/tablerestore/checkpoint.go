@@ -5,19 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/chain"
+	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/retention"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/storage"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 )
-
-// reserveBytes is the free space that a restore leaves for the node.
-const reserveBytes = 32 << 20
 
 const tryElsewhere = "Another node of the region may have the checkpoint: run the command there"
 
@@ -108,20 +103,12 @@ func (r *Restorer) rank(start record.Incarnation) int {
 	return 1
 }
 
-// checkRoom returns an error unless the disk can take some bytes, and keep the reserve.
+// checkRoom returns an error unless the disk can take some bytes, and leave room for the node.
 func (r *Restorer) checkRoom(bytes int64) error {
-	if free := r.cfg.Free(); free < bytes+reserveBytes {
-		return fmt.Errorf("the disk of node %s has %d MiB free, but the restore needs %d MiB: free some space, or use another node",
-			r.cfg.Node, free>>20, (bytes+reserveBytes)>>20+1)
+	space := r.cfg.Space(r.cfg.Path)
+	if lacks := bytes - (retention.Budget{Disk: space.Size, Free: space.Free}).Scratch(); lacks > 0 {
+		return fmt.Errorf("the disk of node %s has %d MB free, but the restore needs %d MB: free some space, or use another node",
+			r.cfg.Node, space.Free/1e6, (space.Free+lacks)/1e6+1)
 	}
 	return nil
-}
-
-// freeBytes returns the free space of the disk that has dir. A disk that does not tell has no limit.
-func freeBytes(dir string) int64 {
-	var fs unix.Statfs_t
-	if err := unix.Statfs(dir, &fs); err != nil || fs.Blocks == 0 {
-		return math.MaxInt64
-	}
-	return int64(fs.Bavail) * int64(fs.Bsize)
 }

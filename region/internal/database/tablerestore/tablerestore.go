@@ -21,6 +21,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
+	"github.com/firebreak-dev/firebreak/internal/host/system/mount"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
@@ -31,7 +32,7 @@ type Database interface {
 	Exec(context.Context, sqlite.Request) ([]sqlite.Affected, store.Commit, error)
 }
 
-// Config configures a Restorer. All fields except Storage and Free are required.
+// Config configures a Restorer. All fields except Storage and Space are required.
 type Config struct {
 	Fleet, Cluster string
 	Node           record.Node
@@ -39,7 +40,7 @@ type Config struct {
 	Path           string // of DB's file
 	Storage        string // address of the node's checkpoints; empty if it writes none
 
-	Free func() (bytes int64) // returns the free space beside Path; nil asks the file system
+	Space func(path string) mount.Space // nil asks the file system
 }
 
 // maxGap is how much older than the requested time a checkpoint may be that is written. The previewed one
@@ -56,8 +57,8 @@ type Restorer struct {
 // Open returns a Restorer. It deletes the checkpoint that a crashed process has left.
 func Open(cfg Config) (*Restorer, error) {
 	dir := filepath.Dir(cfg.Path)
-	if cfg.Free == nil {
-		cfg.Free = func() int64 { return freeBytes(dir) }
+	if cfg.Space == nil {
+		cfg.Space = mount.SpaceOf
 	}
 	r := &Restorer{cfg: cfg, scratch: filepath.Join(dir, "compared.db"), busy: make(chan struct{}, 1)}
 	if _, err := os.Lstat(r.scratch); err != nil {

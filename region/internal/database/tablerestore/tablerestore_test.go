@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/host/system/mount"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/internal/database/tablerestore"
 )
@@ -179,11 +180,11 @@ func TestARequestThatCannotBeMetWritesNothingAndSaysWhy(t *testing.T) {
 
 func TestARestoreLeavesRoomOnTheDisk(t *testing.T) {
 	n := damaged(t)
-	const reserve = 32 << 20
+	const reserve = 128 << 20 // of a large disk
 	for name, free := range map[string][]int64{"for the checkpoint": {reserve + 4096, 1 << 30}, "for the rows": {1 << 30, reserve - 1}} {
-		n.cfg.Free = func() int64 {
+		n.cfg.Space = func(string) mount.Space {
 			defer func() { free = free[1:] }()
-			return free[0]
+			return mount.Space{Size: 1 << 40, Free: free[0]}
 		}
 		if _, err := n.try(request(true, false, "flags")); err == nil || !strings.Contains(err.Error(), "free some space") || n.written > 0 {
 			t.Errorf("no room %s: %d statements were written: %v", name, n.written, err)
