@@ -1,7 +1,10 @@
 package visitor
 
 import (
+	"errors"
 	"fmt"
+	"math/rand/v2"
+	"net/http/httptest"
 	"testing"
 	"time"
 
@@ -35,5 +38,21 @@ func TestRequestsForRandomNamesTakeBoundedMemory(t *testing.T) {
 	}
 	if got := r.advance(); got.Failed != 1000 {
 		t.Errorf("%d requests failed, want 1000", got.Failed)
+	}
+}
+
+type emptyCatalog struct{}
+
+func (emptyCatalog) Watch(string) {}
+
+func (emptyCatalog) Lookup(string) (catalog.View, bool) { return catalog.View{}, true }
+
+func TestARequestForAnEndedJobIsNoFailure(t *testing.T) {
+	e := &Edge{cfg: Config{Catalog: emptyCatalog{}}, rnd: rand.New(rand.NewPCG(1, 1))}
+	if _, err := e.RoundTrip(httptest.NewRequest("GET", "http://job-7/", nil)); !errors.Is(err, errNoMachine) {
+		t.Fatalf("got %v", err)
+	}
+	if got := e.recent.advance(); got.Failed != 0 {
+		t.Errorf("the report has %+v", got)
 	}
 }

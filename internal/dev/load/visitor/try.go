@@ -33,17 +33,21 @@ func (e *Edge) RoundTrip(req *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	resp, err := e.send(req, app)
-	if req.Context().Err() == nil { // a client that hangs up proves nothing
+	hasEnded := errors.Is(err, errNoMachine) && !needsRoute(req) // as a job does, while a request is on its way
+	if req.Context().Err() == nil && !hasEnded {                 // a client that hangs up proves nothing
 		e.recent.add(app, err != nil || resp.StatusCode >= http.StatusInternalServerError)
 	}
 	return resp, err
 }
 
+func hostOf(req *http.Request) string { return (&url.URL{Host: req.Host}).Hostname() }
+
+func needsRoute(req *http.Request) bool { return strings.Contains(hostOf(req), ".") }
+
 // appOf returns the app of a request. A host without a dot is the name of an app, and any other needs a route.
 func (e *Edge) appOf(req *http.Request) (string, error) {
-	host := (&url.URL{Host: req.Host}).Hostname()
-	if !strings.Contains(host, ".") {
-		return host, nil
+	if !needsRoute(req) {
+		return hostOf(req), nil
 	}
 	if e.cfg.Routes != nil {
 		if route, found := e.cfg.Routes().Match(req.Host, req.URL.EscapedPath()); found {
