@@ -37,13 +37,13 @@ func TestAnyHistoryStaysRestorableAndWithinItsLimit(t *testing.T) {
 	})
 }
 
-// A storm has at least five times the usual size of a checkpoint. The quiet history may already fill
+// A storm has at least ten times the usual size of a checkpoint. The quiet history fills up to 60% of
 // the limit, and small writes may come between the large ones.
 func TestAStormKeepsTheLastCheckpointBeforeIt(t *testing.T) {
 	seeded.Check(t, func(t *rapid.T) {
 		n := newNode(t, 20*mB, rapid.Int64Range(100*mB, 300*mB).Draw(t, "limit"))
 		n.overlap = rapid.Bool().Draw(t, "overlap")
-		quiet := rapid.Int64Range(4*kB, 400*kB).Draw(t, "quiet")
+		quiet := rapid.Int64Range(4*kB, 200*kB).Draw(t, "quiet")
 		for range rapid.IntRange(0, 200).Draw(t, "quiet writes") {
 			n.wait(2 * time.Second)
 			n.write(quiet)
@@ -82,6 +82,31 @@ func TestAStormCostsNoQuietCheckpointIfTheyFit(t *testing.T) {
 			t.Fatalf("checkpoint %d is lost", tx)
 		}
 	}
+}
+
+// The import is as large as the storm's checkpoints, and nothing lies between them.
+func TestAStormKeepsAnImportJustBeforeIt(t *testing.T) {
+	seeded.Check(t, func(t *rapid.T) {
+		n := newNode(t, 20*mB, 100*mB)
+		n.wait(time.Minute)
+		n.write(10 * kB)
+		n.wait(time.Second)
+		n.write(4 * mB)
+		imported := n.last
+		for _, small := range rapid.SliceOfN(rapid.Bool(), 300, 300).Draw(t, "small") {
+			n.wait(time.Second)
+			size := int64(4 * mB)
+			if small {
+				size = 4 * kB
+			}
+			if !n.write(size) {
+				t.Fatalf("checkpoints pause: %v", n.own)
+			}
+		}
+		if !restorable(n.own)[imported] {
+			t.Fatalf("the import is lost: %v", n.own)
+		}
+	})
 }
 
 func TestRepeatedStormsDoNotPauseTheCheckpoints(t *testing.T) {

@@ -63,6 +63,38 @@ func (r run) all() []File {
 	return files
 }
 
+// maxOpening limits the checkpoints that are kept from the start of a burst.
+const maxOpening = 64
+
+// kept returns the indexes of the checkpoints that thinning must not give up. If `urgent` is set,
+// that is only the last one before the largest burst.
+//
+// Otherwise it includes the first checkpoints of that burst, up to `opening` bytes. They
+// may be good too, such as an import just before a storm.
+func (r run) kept(now time.Time, opening int64, urgent bool) (out []int) {
+	lastGood := r.lastGood(now)
+	if len(lastGood) == 0 {
+		return nil
+	}
+	// The checkpoint before a good one stays too. Otherwise the file of the good one would grow,
+	// and look like a part of the burst.
+	first := lastGood[0]
+	if urgent {
+		return []int{first - 1, first}
+	}
+	for _, good := range lastGood {
+		out = append(out, good-1, good)
+	}
+	for i := first + 1; i < len(r.files) && i <= first+maxOpening; i++ {
+		opening -= r.files[i].Size
+		if opening < 0 {
+			break
+		}
+		out = append(out, i)
+	}
+	return out
+}
+
 // lastGood returns the indexes of the last checkpoints before up to three bursts of the last day:
 // those with the largest file, with the latest of the large files, and with the largest file of
 // level 0. In a storm they are usually the same. They differ if earlier merges have made large files.
@@ -84,21 +116,23 @@ func (r run) lastGood(now time.Time) (out []int) {
 	}
 	if largest > 0 {
 		size := r.files[largest].Size
-		out = append(out, r.burstStart(largest, size/16)-1, r.burstStart(latest, size/4)-1)
+		out = append(out, r.burstStart(largest, size/16, longPause)-1, r.burstStart(latest, size/8, shortPause)-1)
 	}
 	if largestNew > 0 {
-		out = append(out, r.burstStart(largestNew, r.files[largestNew].Size/4)-1)
+		out = append(out, r.burstStart(largestNew, r.files[largestNew].Size/4, shortPause)-1)
 	}
 	return out
 }
 
-// burstPause separates two bursts, if all files in that time are small. Litestream itself adds small
-// files right after a large one.
-const burstPause = time.Second
+// A pause, in which all files are small, separates two bursts.
+const (
+	shortPause = time.Second // Litestream itself adds small files right after a large one
+	longPause  = time.Minute // a storm may come in waves
+)
 
 // burstStart returns the index of the first of the large files that lead up to a given one.
-func (r run) burstStart(start int, large int64) int {
-	for i := start - 1; i > 0 && r.files[start-1].At.Sub(r.files[i].At) < burstPause; i-- {
+func (r run) burstStart(start int, large int64, pause time.Duration) int {
+	for i := start - 1; i > 0 && r.files[start-1].At.Sub(r.files[i].At) < pause; i-- {
 		if r.files[i].Size >= large {
 			start = i
 		}
@@ -115,26 +149,20 @@ type pair struct {
 // pairReach is how far apart the files of a pair may be, unless they are neighbours.
 const pairReach = 10 * time.Minute
 
-// pairs returns the best pair that begins with each file, oldest first. If `urgent` is set, only
-// the earliest of the last good checkpoints stays.
-func (r run) pairs(now time.Time, urgent bool) (out []pair) {
-	lastGood := r.lastGood(now)
-	if urgent && len(lastGood) > 0 {
-		lastGood = []int{slices.Min(lastGood)}
-	}
-	for i := range r.mergeable {
-		end := r.mergeable
-		for _, good := range lastGood {
-			if i <= good {
-				// The checkpoint before the good one stays too. Otherwise the file of the good one
-				// would grow, and look like a part of the burst.
-				end = min(end, good)
-			}
+// pairs returns the best pair that begins with each file, oldest first. No pair gives up one of
+// the `kept` checkpoints.
+func (r run) pairs(kept []int) (out []pair) {
+	end := r.mergeable
+	for i := r.mergeable - 1; i >= 0; i-- {
+		if slices.Contains(kept, i) {
+			end = i + 1
+			continue
 		}
 		if p := r.pairFrom(i, min(end, i+maxMerge)); p.gain > 0 {
 			out = append(out, p)
 		}
 	}
+	slices.Reverse(out)
 	return out
 }
 

@@ -49,7 +49,7 @@ func Thin(own []File, earlier [][]File, now time.Time, b Budget, need int64) Ste
 	}
 	merge, best := recentLarge(runs, now, b, excess, false)
 	if len(merge) == 0 && !b.Fits(need) {
-		merge, best = recentLarge(runs, now, b, excess, true)
+		merge, best = recentLarge(runs, now, b, b.Used+need-b.Allowed(), true)
 	}
 	if len(earlier) < 2 {
 		return replace(merge)
@@ -77,7 +77,8 @@ func recentLarge(runs []run, now time.Time, b Budget, excess int64, urgent bool)
 	pairs := make([][]pair, len(runs))
 	var total int64
 	for i, r := range runs {
-		pairs[i] = slices.DeleteFunc(r.pairs(now, urgent), func(p pair) bool { return !b.CanMerge(r.files[p.first : p.last+1]) })
+		kept := r.kept(now, b.Limit()/8, urgent)
+		pairs[i] = slices.DeleteFunc(r.pairs(kept), func(p pair) bool { return !b.CanMerge(r.files[p.first : p.last+1]) })
 		for _, p := range pairs[i] {
 			best = max(best, p.gain)
 			total += p.gain

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"slices"
 	"sync"
@@ -92,6 +93,30 @@ func (a *archive) list(ctx context.Context, folder string, boot uint64) (out []r
 		}
 	}
 	return out, err
+}
+
+// forgetMissing forgets local files that somebody has deleted, as an operator may to free space.
+// They then no longer count towards the limit, and a snapshot repairs the chain.
+func (a *archive) forgetMissing() {
+	if !a.local {
+		return
+	}
+	gone := map[string]bool{}
+	for _, f := range a.ownFiles() {
+		gone[f.Path] = a.isMissing(f)
+	}
+	a.forget(gone)
+}
+
+func (a *archive) isMissing(f retention.File) bool {
+	_, err := os.Stat(a.in.Path(f.Path))
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+func (a *archive) forget(paths map[string]bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.own = slices.DeleteFunc(a.own, func(f retention.File) bool { return paths[f.Path] })
 }
 
 // ownFiles returns a copy of the list of the running incarnation's files.
@@ -183,8 +208,6 @@ func (a *archive) remove(ctx context.Context, files []retention.File) error {
 	if err := a.removed(ctx, oldFiles, a.in.Remove(ctx, paths...)); err != nil {
 		return err
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.own = slices.DeleteFunc(a.own, func(f retention.File) bool { return gone[f.Path] })
+	a.forget(gone)
 	return nil
 }

@@ -89,6 +89,7 @@ func (a *archive) makeRoom(ctx context.Context, need int64) error {
 
 // thin frees space until the target is reached, or no step is left. It returns the last failure.
 func (a *archive) thin(ctx context.Context, need int64) (failure error) {
+	a.forgetMissing()
 	if err := a.listEarlier(ctx); err != nil { // somebody may have removed some
 		return err
 	}

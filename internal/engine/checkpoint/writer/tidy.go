@@ -72,6 +72,9 @@ func (c *checkpointer) ageOnce(ctx context.Context) (done bool, _ error) {
 
 // snapshot stores a copy of the whole database if one is due, and there is room for it.
 func (c *checkpointer) snapshot(ctx context.Context) error {
+	if own := c.archive.ownFiles(); c.archive.local && len(own) > 0 && c.archive.isMissing(own[0]) {
+		c.archive.forgetMissing() // only the first file is examined each time, because there are thousands
+	}
 	b := c.archive.databaseBudget()
 	if !retention.SnapshotDue(c.archive.ownFiles(), time.Now()) || b.Database > min(c.spare(), b.Scratch()) {
 		return nil

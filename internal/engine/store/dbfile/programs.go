@@ -2,6 +2,7 @@ package dbfile
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -125,11 +126,22 @@ func lockers(index string, first, end int) []int {
 		}
 		pid, _ := strconv.Atoi(f[4])
 		from, _ := strconv.Atoi(f[6])
-		if pid > 0 && pid != os.Getpid() && from >= first && from < end && !slices.Contains(out, pid) {
+		if pid > 0 && pid != os.Getpid() && from >= first && from < end && !slices.Contains(out, pid) && mayHaveOpen(pid, fi) {
 			out = append(out, pid)
 		}
 	}
 	return out
+}
+
+// mayHaveOpen reports whether a process has a file open, or does not show its files. A lock's inode
+// number alone may belong to a file on another disk.
+func mayHaveOpen(pid int, file os.FileInfo) bool {
+	dir := fmt.Sprintf("/proc/%d/fd", pid)
+	fds, err := os.ReadDir(dir)
+	return err != nil || slices.ContainsFunc(fds, func(fd os.DirEntry) bool {
+		open, err := os.Stat(filepath.Join(dir, fd.Name()))
+		return errors.Is(err, os.ErrPermission) || err == nil && os.SameFile(open, file)
+	})
 }
 
 // openers returns the other processes that have a file open.

@@ -102,6 +102,11 @@ func TestTenMinutesOfRewritesFillNoDiskOf300MB(t *testing.T) {
 	}
 	t.Logf("%d rewrites in %v", s.round, length)
 	s.expectHistory()
+	for _, h := range s.nodes {
+		if log := h.Log("region"); strings.Contains(log, "long-running readers") {
+			t.Errorf("%s blames readers:\n%s", h.Name, log)
+		}
+	}
 	if s.round < 540 {
 		t.Errorf("only %d rewrites: is the machine idle?", s.round)
 	}
