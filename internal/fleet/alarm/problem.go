@@ -27,6 +27,14 @@ const (
 // byUrgency has warnings before minor alarms, because many warnings are about traffic.
 var byUrgency = []Level{LevelCritical, LevelMajor, LevelWarning, LevelMinor}
 
+// Rank is lowest for the most urgent level. An unknown or empty level comes last.
+func (l Level) Rank() int {
+	if i := slices.Index(byUrgency, l); i >= 0 {
+		return i
+	}
+	return len(byUrgency)
+}
+
 // Word returns the level of an alarm with this severity. JSON and metrics have the severity itself.
 func (s Severity) Word() Level {
 	switch s {
@@ -44,8 +52,7 @@ type Entry struct {
 	Level Level
 }
 
-// Problems lists all that needs attention, the most urgent first. An alarm of an older release has no
-// level, and comes first.
+// Problems lists all that needs attention, the most urgent first.
 func Problems(alarms, warnings []Alarm) []Entry {
 	var all []Entry
 	for _, a := range alarms {
@@ -54,9 +61,7 @@ func Problems(alarms, warnings []Alarm) []Entry {
 	for _, w := range warnings {
 		all = append(all, Entry{w, LevelWarning})
 	}
-	slices.SortStableFunc(all, func(a, b Entry) int {
-		return cmp.Compare(slices.Index(byUrgency, a.Level), slices.Index(byUrgency, b.Level))
-	})
+	slices.SortStableFunc(all, func(a, b Entry) int { return cmp.Compare(a.Level.Rank(), b.Level.Rank()) })
 	return all
 }
 

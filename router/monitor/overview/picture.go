@@ -2,12 +2,13 @@ package overview
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 )
 
-// Picture is what the page draws of a fleet. It judges nothing itself: a region is in trouble if an
+// Picture is what the page draws of a fleet. It judges nothing itself: a region has a problem if an
 // alarm or a warning names it.
 type Picture struct {
 	Regions    []Plot  `json:"regions" doc:"the worst first"`
@@ -21,15 +22,15 @@ type Picture struct {
 // Plot is one region of the picture.
 type Plot struct {
 	Region    string      `json:"region"`
-	Level     Level       `json:"level" doc:"of the worst alarm or warning that names it: critical, major, warning or minor; empty if none does"`
-	Condition string      `json:"condition" doc:"the first that applies: down, unknown, failing, held, stale, closed, drained, spills, trouble or ok"`
+	Level     alarm.Level `json:"level" doc:"of the worst alarm or warning that names it: critical, major, warning or minor; empty if none does"`
+	Condition string      `json:"condition" doc:"the first that applies: down, unknown, failing, held, stale, closed, drained, spills, problem or ok"`
 	Prominent bool        `json:"prominent" doc:"its condition is not ok, or it has apps to show"`
 	Causes    []PlotCause `json:"causes" doc:"the alarms and warnings that name it; at most 20, the worst first"`
 	Drained   bool        `json:"drained"`
 	ClosedTo  string      `json:"closed_to" doc:"the edges that cannot reach it, in words; empty for none"`
 	Hosts     Marks       `json:"hosts"`
 	Edges     Marks       `json:"edges" doc:"the edges whose home it is"`
-	Apps      []PlotApp   `json:"apps" doc:"the apps that are in trouble here, or whose traffic leaves; at most 3, the worst first"`
+	Apps      []PlotApp   `json:"apps" doc:"the apps that have a problem here, or whose traffic leaves; at most 3, the worst first"`
 	MoreApps  int         `json:"more_apps" doc:"how many other such apps are known"`
 }
 
@@ -52,7 +53,7 @@ const (
 )
 
 // conditions are those of a region, the worst first.
-var conditions = []string{"down", "unknown", "failing", "held", "stale", "closed", "drained", "spills", "trouble", "ok"}
+var conditions = []string{"down", "unknown", "failing", "held", "stale", "closed", "drained", "spills", "problem", "ok"}
 
 // markStates are the states of a mark, the worst first.
 var markStates = []string{"down", "doubt", "unknown", "up"}
@@ -60,10 +61,10 @@ var markStates = []string{"down", "doubt", "unknown", "up"}
 // Draw returns the picture of a fleet. It is a pure function.
 func (f *Fleet) Draw() *Picture {
 	marks := f.marksByCluster()
-	troubles := f.troublesByRegion()
+	problems := f.problemsByRegion()
 	spills := f.spillsByHome()
 	closed := f.closedArrows()
-	arrows := arrowsOf(spills, troubles, closed)
+	arrows := arrowsOf(spills, problems, closed)
 	p := &Picture{
 		Regions: []Plot{}, Arrows: arrows[:min(len(arrows), maxArrows)], MoreArrows: max(0, len(arrows)-maxArrows),
 		Globals: marks[cluster{alarm.RoleGlobal, ""}].finish(),
@@ -71,7 +72,7 @@ func (f *Fleet) Draw() *Picture {
 		Edges:   marks[cluster{alarm.RoleEdge, ""}].finish(),
 	}
 	for _, r := range f.Regions {
-		own := troubles[r.Name]
+		own := problems[r.Name]
 		apps := appsOf(own, spills[r.Name])
 		plot := Plot{
 			Region: r.Name, Level: own.level(), Condition: conditionOf(r, own), Causes: own.causes(),
@@ -91,16 +92,16 @@ func (f *Fleet) Draw() *Picture {
 func comparePlots(a, b Plot) int {
 	rank := func(p Plot) int {
 		if !p.Prominent {
-			return len(levels)
+			return math.MaxInt16
 		}
-		return p.Level.rank()
+		return p.Level.Rank()
 	}
 	conditionRank := slices.Index(conditions, a.Condition) - slices.Index(conditions, b.Condition)
 	return cmp.Or(rank(a)-rank(b), conditionRank, CompareNames(a.Region, b.Region))
 }
 
 // conditionOf returns the one word that describes a region best.
-func conditionOf(r Region, own troubles) string {
+func conditionOf(r Region, own problems) string {
 	switch {
 	case !r.Answers && len(own) > 0:
 		return "down"
@@ -119,7 +120,7 @@ func conditionOf(r Region, own troubles) string {
 	case own.has(alarm.Spills):
 		return "spills"
 	case len(own) > 0:
-		return "trouble"
+		return "problem"
 	}
 	return "ok"
 }

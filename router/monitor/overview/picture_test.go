@@ -65,7 +65,7 @@ func describe(p *overview.Picture) (lines []string) {
 	return lines
 }
 
-func TestThePictureShowsEachTroubleInItsRegion(t *testing.T) {
+func TestThePictureShowsEachProblemInItsRegion(t *testing.T) {
 	const iad = 1
 	for name, test := range map[string]struct {
 		change func(f *overview.Fleet)
@@ -89,12 +89,12 @@ func TestThePictureShowsEachTroubleInItsRegion(t *testing.T) {
 			f.Regions[iad].Requests = &overview.Requests{Sent: 900, Failed: 3}
 		}, nil},
 		"an alarm of an edge": {func(f *overview.Fleet) { f.Alarms = raised(alarm.ProxyHangs, "edge", "edge-iad", nil) },
-			[]string{"iad trouble/critical; Proxy hangs"}},
+			[]string{"iad problem/critical; Proxy hangs"}},
 		"an alarm of a router with an edge's name": {func(f *overview.Fleet) { f.Alarms = raised(alarm.DiskSlow, "router", "edge-iad", nil) }, nil},
 		"a warning, and a minor alarm elsewhere": {func(f *overview.Fleet) {
 			f.Alarms = raised(alarm.CertificateExpires, "region", "ams/ams-1", nil)
 			f.Warnings = raised(alarm.AppShort, "", "region iad", alarm.Args{"app": "pay", "healthy": "1", "all": "4"})
-		}, []string{"iad trouble/warning; Short of healthy machines; pay: 1 of 4 healthy", "ams trouble/minor; Certificate expires"}},
+		}, []string{"iad problem/warning; Short of healthy machines; pay: 1 of 4 healthy", "ams problem/minor; Certificate expires"}},
 		"a spill with a fault, beside a larger one without": {func(f *overview.Fleet) {
 			f.Edges[iad].Report = spilling(spillTo("api", "ams", 90), spillTo("web", "ams", 60))
 			f.Warnings = raised(alarm.SpillFailing, "", "region iad", alarm.Args{"app": "web"})

@@ -12,14 +12,14 @@ import (
 
 // Arrow is traffic that leaves a home for one region, or a closed path between two regions.
 type Arrow struct {
-	From     string `json:"from" doc:"the home of the edges"`
-	To       string `json:"to" doc:"empty if the traffic goes to more than four regions, or if the edge does not say where it goes"`
-	Closed   bool   `json:"closed" doc:"an edge cannot reach the region; the arrow then has no share"`
-	Level    Level  `json:"level" doc:"of the app's trouble in the home; empty if it has none, as in a drain or a deploy"`
-	App      string `json:"app" doc:"the worst app that takes this way"`
-	Percent  int    `json:"percent" doc:"the share of the app's traffic that the edge's weights send this way; it is no count of requests"`
-	MoreApps int    `json:"more_apps" doc:"how many other apps are known to take this way"`
-	Edge     string `json:"edge" doc:"the edge that reports it; of several, the one with the largest spill"`
+	From     string      `json:"from" doc:"the home of the edges"`
+	To       string      `json:"to" doc:"empty if the traffic goes to more than four regions, or if the edge does not say where it goes"`
+	Closed   bool        `json:"closed" doc:"an edge cannot reach the region; the arrow then has no share"`
+	Level    alarm.Level `json:"level" doc:"of the app's problem in the home; empty if it has none, as in a drain or a deploy"`
+	App      string      `json:"app" doc:"the worst app that takes this way"`
+	Percent  int         `json:"percent" doc:"the share of the app's traffic that the edge's weights send this way; it is no count of requests"`
+	MoreApps int         `json:"more_apps" doc:"how many other apps are known to take this way"`
+	Edge     string      `json:"edge" doc:"the edge that reports it; of several, the one with the largest spill"`
 
 	leaves int // percent of the app's traffic, to all regions
 }
@@ -84,13 +84,13 @@ func (f *Fleet) regionNames() map[string]bool {
 
 // arrowsOf returns the arrows between regions, those from the worst regions first.
 // All apps that take the same way share one.
-func arrowsOf(spills map[string][]spill, byRegion map[string]troubles, closed []Arrow) []Arrow {
+func arrowsOf(spills map[string][]spill, byRegion map[string]problems, closed []Arrow) []Arrow {
 	all := slices.DeleteFunc(slices.Clone(closed), func(a Arrow) bool { return a.From == "" || a.From == a.To })
 	for _, home := range slices.Sorted(maps.Keys(spills)) {
 		all = append(all, spillArrows(home, spills[home], byRegion[home])...)
 	}
 	slices.SortStableFunc(all, func(a, b Arrow) int {
-		return cmp.Or(byRegion[a.From].level().rank()-byRegion[b.From].level().rank(), compareArrows(a, b))
+		return cmp.Or(byRegion[a.From].level().Rank()-byRegion[b.From].level().Rank(), compareArrows(a, b))
 	})
 	out := []Arrow{}
 	index := map[Arrow]int{}
@@ -107,7 +107,7 @@ func arrowsOf(spills map[string][]spill, byRegion map[string]troubles, closed []
 }
 
 // spillArrows returns an arrow for each app and destination.
-func spillArrows(home string, spills []spill, own troubles) (out []Arrow) {
+func spillArrows(home string, spills []spill, own problems) (out []Arrow) {
 	apps := own.apps()
 	for _, s := range spills {
 		a := Arrow{From: home, Level: apps[s.GetApp()].Level, App: s.GetApp(), Percent: int(s.GetPercent()), Edge: s.edge}
@@ -131,7 +131,7 @@ func compareArrows(a, b Arrow) int {
 		if a.Closed {
 			return -1
 		}
-		return a.Level.rank()
+		return a.Level.Rank()
 	}
 	return cmp.Or(rank(a)-rank(b), b.leaves-a.leaves, cmp.Compare(a.From, b.From), CompareNames(a.App, b.App), cmp.Compare(a.To, b.To))
 }

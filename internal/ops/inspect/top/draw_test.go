@@ -58,7 +58,7 @@ func TestTopFitsItsTerminal(t *testing.T) {
 func TestTopShowsAlarmFirstAndWholeCommands(t *testing.T) {
 	got := shownText(crowded(60).picture(80, 28))
 	for _, want := range []string{
-		"acme: Needs attention: region-02/w5; Withdrawals held", "60000 machines, 299 of 300 nodes up",
+		"acme: Withdrawals held: region region-01; Needs attention: region-0", "60000 machines, 299 of 300 nodes up",
 		"\nWithdrawals held: region region-01, for 2m5s\n  Region region-01 withdrew", "\n  - If the apps are really gone:\n      firebreak region release region-01\n",
 		"\n    also: Replication paused: region-01/w1\n", "\nregion-02/w5\n  machine", `\x1b]0;evil\a\u202e runs twice`, "region-01  does not answer", "w5 dead 1m1s", "… ", "more regions", "app app-39 came to region-00",
 	} {
@@ -77,7 +77,7 @@ func TestTopShowsAlarmFirstAndWholeCommands(t *testing.T) {
 func TestTopNamesAWarningInItsHeadline(t *testing.T) {
 	top := crowded(3)
 	top.fleet.Warnings = []alarm.Alarm{alarm.New(alarm.ChainMissing, []string{"e1"}, alarm.Args{"file": "shop.crt"})}
-	if got := shownText(top.picture(0, 0)); !strings.Contains(got, "; Certificate lacks its chain: e1.\n") || !strings.Contains(got, "Certificate lacks its chain: e1") {
+	if got := shownText(top.picture(0, 0)); !strings.Contains(got, "; Certificate lacks its chain: e1; ") || !strings.Contains(got, "Certificate lacks its chain: e1") {
 		t.Error(got)
 	}
 }

@@ -5,7 +5,7 @@ import {fleet, placeLink} from './fleet.js';
 const unfolded = 3; // alarms that are shown in full; the others open on request
 const mostPlaces = 6;
 
-// severityWord is a severity as people read it. The word "warning" is for trouble that is no alarm.
+// severityWord is a severity as people read it. The word "warning" is for a problem that is no alarm.
 export const severityWord = severity => ({warning: 'major', notice: 'minor'})[severity] ?? severity;
 
 // badge is a severity as a word, in its colour.

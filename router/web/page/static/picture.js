@@ -73,8 +73,8 @@ function shared(p, width) {
   ].filter(([group]) => group.all > 0);
   let x = 16, y = 22;
   const shapes = groups.map(([group, shape, noun, path, suffix = '']) => {
-    const trouble = group.up === group.all && group.marks[0].state !== 'up' ? `, ${group.all > 1 ? 'some ' : ''}in trouble` : '';
-    const words = `${tally(group, noun)}${suffix}${trouble}`, bold = group.marks[0].state !== 'up';
+    const problem = group.up === group.all && group.marks[0].state !== 'up' ? `, ${group.all > 1 ? 'some ' : ''}with problems` : '';
+    const words = `${tally(group, noun)}${suffix}${problem}`, bold = group.marks[0].state !== 'up';
     const row = marks(0, 0, shape, group.marks, 17, 96), length = Math.min(row.width + 8 + measure(words, 13, bold), width - 32);
     if (x + length > width - 16) {
       x = 16;

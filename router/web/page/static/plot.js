@@ -14,7 +14,7 @@ const conditions = {
 const levels = {critical: 'Critical alarm', major: 'Major alarm', minor: 'Minor alarm', warning: 'Warning'};
 
 const wordsOf = p => conditions[p.condition] ?? levels[p.level];
-const iconOf = p => ({failing: 'critical', stale: p.level || 'unknown', trouble: p.level})[p.condition] ?? p.condition;
+const iconOf = p => ({failing: 'critical', stale: p.level || 'unknown', problem: p.level})[p.condition] ?? p.condition;
 export const toneOf = p => p.condition === 'failing' ? 'red' : tones[p.level] ?? {ok: 'green', drained: 'blue'}[p.condition] ?? 'grey';
 const requestsOf = p => fleet.regions.get(p.region)?.requests;
 

@@ -35,7 +35,7 @@ export const at = (x, y, attributes, ...children) => h('g', {transform: `transla
 export const link = (href, label, attributes, ...shapes) =>
   h('svg:a', {href, ...attributes}, h('svg:title', {}, label), shapes);
 
-// tones are the colours of the levels of trouble.
+// tones are the colours of the levels of problems.
 export const tones = {critical: 'red', major: 'amber', warning: 'amber', minor: 'blue'};
 
 const disc = 'M0-10a10 10 0 1 0 0 20a10 10 0 1 0 0-20z';

@@ -233,7 +233,7 @@ func (b *browser) showsFortyRegions(checker string) {
 	b.hasTexts(".region:not(.green) .heading", "fraChanges held", "gruNot answering", "nrtPath closed", "sydTraffic spills")
 	b.usable(checker)
 
-	for _, r := range s.Regions[20:] { // more trouble than has room
+	for _, r := range s.Regions[20:] { // more problems than have room
 		s.isShort(r.Name, "an-app-with-a-very-long-name-that-has-no-room")
 		s.spills(r.Name, "an-app-with-a-very-long-name-that-has-no-room", 30, "ams", "sea")
 	}

@@ -10,61 +10,51 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 )
 
-// Level is the severity of an alarm as people read it, or "warning". It is empty for no trouble.
-type Level string
-
-const levelWarning Level = "warning"
-
-// levels has the worst first. A minor alarm can wait, so a warning comes before it.
-var levels = []Level{"critical", "major", levelWarning, "minor", ""}
-
-func (l Level) rank() int { return slices.Index(levels, l) }
-
 // PlotCause is an alarm or a warning that names a region.
 type PlotCause struct {
-	ID    string `json:"id" doc:"of an entry in 'alarms' or 'warnings'; the cause is that entry, or one of its effects"`
-	Level Level  `json:"level"`
-	Title string `json:"title" doc:"without its places"`
+	ID    string      `json:"id" doc:"of an entry in 'alarms' or 'warnings'; the cause is that entry, or one of its effects"`
+	Level alarm.Level `json:"level"`
+	Title string      `json:"title" doc:"without its places"`
 }
 
-// PlotApp is an app that is in trouble in a region, or whose traffic leaves it.
+// PlotApp is an app that has a problem in a region, or whose traffic leaves it.
 type PlotApp struct {
-	App   string `json:"app"`
-	Level Level  `json:"level" doc:"empty if no alarm or warning names it"`
-	Note  string `json:"note" doc:"its state in a few words"`
+	App   string      `json:"app"`
+	Level alarm.Level `json:"level" doc:"empty if no alarm or warning names it"`
+	Note  string      `json:"note" doc:"its state in a few words"`
 
 	leaves int // percent of its traffic
 }
 
 const maxCauses = 20
 
-// trouble is an alarm, an effect of one, or a warning.
-type trouble struct {
+// problem is an alarm, an effect of one, or a warning.
+type problem struct {
 	alarm.Alarm
-	level Level
+	level alarm.Level
 	line  string // ID of the alarm or warning that the page lists it under
 }
 
-// troubles are those that name one region, the worst first.
-type troubles []trouble
+// problems are those that name one region, the worst first.
+type problems []problem
 
-func (f *Fleet) troublesByRegion() map[string]troubles {
-	var all troubles
+func (f *Fleet) problemsByRegion() map[string]problems {
+	var all problems
 	for _, t := range f.Alarms {
-		all = append(all, trouble{t, Level(t.Severity.Word()), t.ID})
+		all = append(all, problem{t, t.Severity.Word(), t.ID})
 		for _, effect := range t.Effects {
-			all = append(all, trouble{effect, Level(effect.Severity.Word()), t.ID})
+			all = append(all, problem{effect, effect.Severity.Word(), t.ID})
 		}
 	}
 	for _, t := range f.Warnings {
-		all = append(all, trouble{t, levelWarning, t.ID})
+		all = append(all, problem{t, alarm.LevelWarning, t.ID})
 	}
-	slices.SortStableFunc(all, func(a, b trouble) int { return a.level.rank() - b.level.rank() })
+	slices.SortStableFunc(all, func(a, b problem) int { return a.level.Rank() - b.level.Rank() })
 	homes := map[string]string{}
 	for _, e := range f.Edges {
 		homes[e.Name] = e.Home
 	}
-	out := map[string]troubles{}
+	out := map[string]problems{}
 	for _, t := range all {
 		for _, region := range regionsOf(t.Alarm, homes) {
 			out[region] = append(out[region], t)
@@ -92,19 +82,19 @@ func regionsOf(t alarm.Alarm, homes map[string]string) (regions []string) {
 	return slices.Compact(regions)
 }
 
-func (all troubles) level() Level {
+func (all problems) level() alarm.Level {
 	if len(all) == 0 {
 		return ""
 	}
 	return all[0].level
 }
 
-func (all troubles) has(kind alarm.Kind) bool {
-	return slices.ContainsFunc(all, func(t trouble) bool { return t.Kind == kind })
+func (all problems) has(kind alarm.Kind) bool {
+	return slices.ContainsFunc(all, func(t problem) bool { return t.Kind == kind })
 }
 
 // causes returns one cause for an alarm and all its effects.
-func (all troubles) causes() []PlotCause {
+func (all problems) causes() []PlotCause {
 	out := []PlotCause{}
 	for _, t := range all {
 		if len(out) < maxCauses && !slices.ContainsFunc(out, func(c PlotCause) bool { return c.ID == t.line }) {
@@ -114,8 +104,8 @@ func (all troubles) causes() []PlotCause {
 	return out
 }
 
-// apps returns the apps that the troubles name, each with the level and the note of its worst trouble.
-func (all troubles) apps() map[string]PlotApp {
+// apps returns the apps that the problems name, each with the level and the note of its worst problem.
+func (all problems) apps() map[string]PlotApp {
 	out := map[string]PlotApp{}
 	for _, t := range slices.Backward(all) {
 		for _, app := range t.Apps() {
@@ -125,7 +115,7 @@ func (all troubles) apps() map[string]PlotApp {
 	return out
 }
 
-func (t trouble) noteOn(app string) string {
+func (t problem) noteOn(app string) string {
 	switch {
 	case t.Args["app"] == app && t.Args["healthy"] != "":
 		return t.Args["healthy"] + " of " + t.Args["all"] + " healthy"
@@ -135,8 +125,8 @@ func (t trouble) noteOn(app string) string {
 	return strings.ToLower(t.Heading())
 }
 
-// appsOf returns the apps of a region that are in trouble or spill, the worst first.
-func appsOf(own troubles, spills []spill) []PlotApp {
+// appsOf returns the apps of a region that have a problem or spill, the worst first.
+func appsOf(own problems, spills []spill) []PlotApp {
 	byName := own.apps()
 	for _, s := range spills {
 		app := byName[s.GetApp()]
@@ -147,7 +137,7 @@ func appsOf(own troubles, spills []spill) []PlotApp {
 	}
 	out := slices.AppendSeq([]PlotApp{}, maps.Values(byName))
 	slices.SortFunc(out, func(a, b PlotApp) int {
-		return cmp.Or(a.Level.rank()-b.Level.rank(), b.leaves-a.leaves, CompareNames(a.App, b.App))
+		return cmp.Or(a.Level.Rank()-b.Level.Rank(), b.leaves-a.leaves, CompareNames(a.App, b.App))
 	})
 	return out
 }
