@@ -129,7 +129,7 @@ func (a *alteration) keepEffect(at int64, all []*layout.Table, made *layout.Tabl
 	err := errors.Join(
 		writeTables(a.c, keptEffect, users),
 		a.c.Exec(sqlPutValue, valueSchema, at),
-		createViews(a.c, append([]string{changesView(all)}, a.db.cfg.Views...)),
+		createViews(a.c, all, a.db.cfg.Views),
 	)
 	if after, adopting := a.db.catalogue.filling[idOf(made)]; adopting && err == nil {
 		err = errors.Join(a.c.Exec(sqlPutValue, fillingName(made.ID), int64(1)), a.writeProgress(fillingName(made.ID), after))
@@ -147,7 +147,7 @@ func idOf(t *layout.Table) record.TableID {
 // alter does one step. It returns the table as it is afterwards; nil if it is gone.
 func (a *alteration) alter(o ddl.Step) (*layout.Table, error) {
 	// Views and triggers refer to the table, so they are dropped and created again.
-	if err := createViews(a.c, nil); err != nil {
+	if err := dropViews(a.c); err != nil {
 		return nil, err
 	}
 	if o.Table != nil {

@@ -130,7 +130,7 @@ func (k *catalogue) addFormer() (other []*layout.Table, err error) {
 
 // remakeAll rebuilds tables whose constraints have changed.
 func (a *alteration) remakeAll(tables []*layout.Table, configured []schema.Table) error {
-	if err := createViews(a.c, nil); err != nil { // views refer to the tables
+	if err := dropViews(a.c); err != nil { // views refer to the tables
 		return err
 	}
 	for _, t := range tables {
@@ -139,7 +139,7 @@ func (a *alteration) remakeAll(tables []*layout.Table, configured []schema.Table
 		}
 	}
 	return errors.Join(
-		createViews(a.c, append([]string{changesView(a.db.tables().All)}, a.db.cfg.Views...)),
+		createViews(a.c, a.db.tables().All, a.db.cfg.Views),
 		writeTables(a.c, keptConfig, configured),
 	)
 }

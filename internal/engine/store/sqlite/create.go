@@ -24,9 +24,8 @@ func createEngineTables(c *dbfile.Conn) error {
 	return nil
 }
 
-// createTables creates or extends tables, and creates the views. It returns the tables to which it
-// has added columns.
-func createTables(c *dbfile.Conn, tables []*layout.Table, views []string) (wider []*layout.Table, err error) {
+// createTables creates or extends tables. It returns the tables to which it has added columns.
+func createTables(c *dbfile.Conn, tables []*layout.Table) (wider []*layout.Table, err error) {
 	for _, t := range tables {
 		added, err := createTable(c, t)
 		if err != nil {
@@ -36,7 +35,7 @@ func createTables(c *dbfile.Conn, tables []*layout.Table, views []string) (wider
 			wider = append(wider, t)
 		}
 	}
-	return wider, createViews(c, append([]string{changesView(tables)}, views...))
+	return wider, nil
 }
 
 // createTable creates t with its indexes, metadata table and triggers, or adds what is missing.
@@ -168,8 +167,8 @@ func addColumn(c *dbfile.Conn, t *layout.Table, def string) error {
 	return c.Script(fmt.Sprintf("ALTER TABLE %s ADD COLUMN %s", schema.Quote(t.Name), def))
 }
 
-// createViews replaces all views by these.
-func createViews(c *dbfile.Conn, views []string) error {
+// dropViews drops all views.
+func dropViews(c *dbfile.Conn) error {
 	var old []string
 	err := c.Rows(context.Background(), `SELECT name FROM sqlite_schema WHERE type = 'view'`, nil, func(r []record.Value) error {
 		old = append(old, r[0].Data)
@@ -183,7 +182,16 @@ func createViews(c *dbfile.Conn, views []string) error {
 			return err
 		}
 	}
-	for _, v := range views {
+	return nil
+}
+
+// createViews replaces all views by _fb_changes and the configured ones. `all` must include the
+// users' tables.
+func createViews(c *dbfile.Conn, all []*layout.Table, configured []string) error {
+	if err := dropViews(c); err != nil {
+		return err
+	}
+	for _, v := range append([]string{changesView(all)}, configured...) {
 		if err := c.Script(v); err != nil {
 			return fmt.Errorf("create view: %w", err)
 		}

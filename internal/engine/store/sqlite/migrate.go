@@ -176,7 +176,7 @@ type upgrade struct {
 }
 
 func (u *upgrade) run(configured []schema.Table) error {
-	if err := createViews(u.c, nil); err != nil { // every start creates them again
+	if err := dropViews(u.c); err != nil { // every start creates them again
 		return err
 	}
 	tables, err := u.tables(configured)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/schemarecord"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/ddl"
@@ -134,6 +135,7 @@ func (db *DB) prepare(ctx context.Context) error {
 	}
 	c := db.writer.c
 	var wider, other []*layout.Table
+	var configured []schema.Table
 	if err := db.writer.inTransaction(func() (err error) {
 		if err = createEngineTables(c); err == nil {
 			other, err = db.catalogue.addFormer()
@@ -141,13 +143,18 @@ func (db *DB) prepare(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		wider, err = createTables(c, db.tables().All, db.cfg.Views)
-		return err
+		if wider, err = createTables(c, db.tables().All); err != nil {
+			return err
+		}
+		configured = db.Tables()
+		if err := db.catalogue.open(); err != nil {
+			return err
+		}
+		return createViews(c, db.tables().All, db.cfg.Views)
 	}); err != nil {
 		return err
 	}
-	configured := db.Tables()
-	if err := errors.Join(db.catalogue.open(), db.checkUnclean(ctx)); err != nil {
+	if err := db.checkUnclean(ctx); err != nil {
 		return err
 	}
 	if err := db.findMetadata(db.tables().All); err != nil {
