@@ -30,5 +30,6 @@ type ChildStatus struct {
 	Paused   bool      // the failure is a lack of room
 	Bytes    int64     // size of the checkpoints: all of the node's in a directory, or this chain in object storage
 	Kept     string    // why old checkpoints could not be removed; empty if they could
+	Lost     time.Time // when the child last found that somebody had deleted checkpoints; zero if never
 	Survives string    // see address.Address.Survives
 }

@@ -100,7 +100,8 @@ type Supervisor struct {
 	lastDrill  atomic.Pointer[drillResult] // nil before Run
 	completeMS atomic.Int64                // everything written before this time is copied; Unix milliseconds
 	pid        atomic.Int64
-	paused     atomic.Bool // the failure is a lack of room
+	paused     atomic.Bool  // the failure is a lack of room
+	lostMS     atomic.Int64 // when a child last found that checkpoints were deleted; Unix milliseconds
 
 	survives atomic.Pointer[string] // see address.Address.Survives; nil before the first status of a child
 }
@@ -129,6 +130,7 @@ type Status struct {
 	Paused  bool   // the failure is a lack of room
 	Unread  string // since when no drill could read a checkpoint, and why
 	Unsound string // when a drill found a damaged checkpoint, and how it is damaged
+	Lost    string // when the node found that checkpoints were deleted; empty after an hour
 }
 
 // Proto converts the status to the message that nodes send.
@@ -137,11 +139,18 @@ func (s Status) Proto() *clusterv1.Checkpoints {
 	return &clusterv1.Checkpoints{To: s.To, CompleteUnixMs: ms(s.Complete), RestoredUnixMs: ms(s.Restored), Survives: s.Survives}
 }
 
+// lostShown is how long the status reports deleted checkpoints. Nobody can bring them back, so
+// the report must end by itself.
+const lostShown = time.Hour
+
 // Status returns the current status.
 func (s *Supervisor) Status() Status {
 	out := Status{To: s.cfg.To.Short(), Failure: s.Failure(), Paused: s.paused.Load()}
 	if ms := s.completeMS.Load(); ms > 0 {
 		out.Complete = time.UnixMilli(ms)
+	}
+	if lost := time.UnixMilli(s.lostMS.Load()); time.Since(lost) < timescale.Of(lostShown) {
+		out.Lost = lost.UTC().Format(time.RFC3339)
 	}
 	if survives := s.survives.Load(); survives != nil {
 		out.Survives = *survives
@@ -323,6 +332,7 @@ func (s *Supervisor) monitorChild(ctx context.Context, lines <-chan ChildStatus)
 			}
 			silent = 0
 			s.survives.Store(&l.Survives)
+			s.recordLoss(l.Lost)
 			if l.Copied > 0 {
 				limit, good = s.cfg.MaxLog, l.Complete
 			}
@@ -354,6 +364,14 @@ func (s *Supervisor) monitorChild(ctx context.Context, lines <-chan ChildStatus)
 				return err
 			}
 		}
+	}
+}
+
+// recordLoss remembers when a child found that checkpoints were deleted, also after that child ends.
+func (s *Supervisor) recordLoss(at time.Time) {
+	if at.UnixMilli() > s.lostMS.Load() {
+		s.lostMS.Store(at.UnixMilli())
+		s.cfg.Logger.Warn("checkpoints were deleted, so the next one copies the whole database", "storage", s.cfg.To.Short())
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint"
+	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/chain"
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/storage"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/testkit/external/s3test"
@@ -87,6 +88,33 @@ func restoreMoment(t *testing.T, cfg checkpoint.Config) {
 	}
 	if w.metric("firebreak_checkpoint_children_ended_total") == 0 {
 		t.Error("the kill is not counted")
+	}
+}
+
+// Somebody deletes all checkpoints while the node runs.
+func TestDeletedCheckpointsAreToldAndReplaced(t *testing.T) {
+	for name, cfg := range map[string]checkpoint.Config{"directory": {}, "bucket": {To: parse(t, s3test.Start(t).Address)}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(t, cfg)
+			w.put("1", "web")
+			w.copied()
+			if lost := w.sup.Status().Lost; lost != "" {
+				t.Fatalf("a loss at %s", lost)
+			}
+			// The child keeps writing complete.json, so its own folder could not be removed reliably.
+			if err := w.to.RemoveAll(t.Context(), chain.Folder(w.db.Incarnation())+"/ltx"); err != nil {
+				t.Fatal(err)
+			}
+			w.put("2", "web")
+			eventually(t, "the loss is told", func() bool { return w.sup.Status().Lost != "" })
+			w.copied()
+			w.stop()
+			db, _ := w.restore(time.Time{}, "")
+			if rows, _ := count(t, db); rows != 2 {
+				t.Errorf("%d rows", rows)
+			}
+		})
 	}
 }
 

@@ -33,6 +33,7 @@ const (
 	BufferSmall       Cause = "buffer-small"
 	CheckpointsFail   Cause = "checkpoints-fail"
 	CheckpointsPaused Cause = "checkpoints-paused"
+	CheckpointsLost   Cause = "checkpoints-lost"
 	CheckpointUnread  Cause = "checkpoint-unread"
 	CheckpointUnsound Cause = "checkpoint-unsound"
 	SchemaNotLoaded   Cause = "schema-not-loaded"
@@ -116,6 +117,17 @@ var nodeRows = []Row{
 			{Text: "If they have reached their limit, raise the key 'checkpoint.max_mb' in the node's configuration file, and restart the node."},
 		},
 		FollowsHere: []Kind{Disk},
+	},
+	{
+		Cause: CheckpointsLost, Kind: Copies, Severity: Notice, Title: "Checkpoints deleted",
+		Text: []string{
+			"At {detail}, the node found that files of its database checkpoints in {storage} were missing, so earlier checkpoints are lost.",
+			"It continues with a copy of the whole database. This alarm ends after an hour.",
+		},
+		Steps: []Step{
+			{Text: "Find out who or what deleted the files. To save disk space, set the key 'checkpoint.max_mb' in the node's configuration file instead."},
+			{Text: "If you need to restore an earlier moment, use another node's checkpoints."},
+		},
 	},
 	{
 		Cause: CheckpointUnread, Kind: Copies, Severity: Warning, Title: "Checkpoints not verified",

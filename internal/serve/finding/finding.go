@@ -38,6 +38,7 @@ func OfCheckpoints(s checkpoint.Status) (out alarm.Findings) {
 	} else {
 		raise(alarm.CheckpointsFail, s.Failure)
 	}
+	raise(alarm.CheckpointsLost, s.Lost)
 	raise(alarm.CheckpointUnread, s.Unread)
 	raise(alarm.CheckpointUnsound, s.Unsound)
 	return out

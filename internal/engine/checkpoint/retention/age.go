@@ -46,7 +46,7 @@ func Age(files []File, now time.Time, spare int64) Step {
 // SnapshotDue reports whether it is time for another copy of the whole database. Older files can
 // expire only after such a copy.
 func SnapshotDue(files []File, now time.Time) bool {
-	last := head(files)
+	last := Head(files)
 	return last > 0 && !slices.ContainsFunc(files, func(f File) bool {
 		return f.Level == chain.SnapshotLevel && (f.To >= last || !f.olderThan(snapshotEvery, now))
 	})
@@ -60,7 +60,7 @@ func expired(files []File, now time.Time) []File {
 			base = f
 		}
 	}
-	last := head(files)
+	last := Head(files)
 	merged := mergedInto(files, 1)
 	return filter(files, func(f File) bool {
 		switch {

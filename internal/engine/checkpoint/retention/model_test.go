@@ -156,7 +156,7 @@ func restorable(files []File) map[ltx.TXID]bool {
 // check checks the invariants of the package.
 func (n *node) check() {
 	n.t.Helper()
-	if n.last > 0 && (head(n.own) != n.last || !restorable(n.own)[n.last]) {
+	if n.last > 0 && (Head(n.own) != n.last || !restorable(n.own)[n.last]) {
 		n.t.Fatalf("the newest checkpoint %d is lost: %v", n.last, n.own)
 	}
 	if n.last == 0 && n.runs > 0 && len(n.earlier) == 0 {

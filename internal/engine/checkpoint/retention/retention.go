@@ -54,14 +54,28 @@ func Bytes(files []File) (sum int64) {
 	return sum
 }
 
-// head returns the last transaction of the newest file of level 0; zero if there is none.
-func head(files []File) (last ltx.TXID) {
+// Head returns the last transaction of the newest file of level 0; zero if there is none.
+func Head(files []File) (last ltx.TXID) {
 	for _, f := range files {
 		if f.Level == 0 {
 			last = max(last, f.To)
 		}
 	}
 	return last
+}
+
+// Newest returns the last transaction of any file; zero if there is no file.
+func Newest(files []File) (last ltx.TXID) {
+	for _, f := range files {
+		last = max(last, f.To)
+	}
+	return last
+}
+
+// Restorable returns the last transaction that can be restored from the files; zero if there is none.
+func Restorable(files []File) ltx.TXID {
+	needed, _ := split(files)
+	return Newest(needed)
 }
 
 // split returns one file for each checkpoint that can be restored, oldest first, and the other

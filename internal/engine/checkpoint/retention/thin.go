@@ -26,7 +26,7 @@ func Thin(own []File, earlier [][]File, now time.Time, b Budget, need int64) Ste
 	if excess <= 0 {
 		return Step{}
 	}
-	runs := []run{newRun(own, head(own))}
+	runs := []run{newRun(own, Head(own))}
 	for _, files := range earlier {
 		runs = append(runs, newRun(files, 0))
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"slices"
 	"sync"
@@ -20,8 +19,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/system/mount"
 )
 
-// archive is the checkpoints of one node in the storage. No other process writes to the chain of an
-// incarnation, so archive lists that chain only once. Safe for concurrent use.
+// archive is the checkpoints of one node in the storage. No other process adds to the chain of an
+// incarnation, but somebody may delete from it: see missing.go. Safe for concurrent use.
 type archive struct {
 	// Set by newCheckpointer, then constant.
 	order  checkpoint.Order
@@ -37,6 +36,8 @@ type archive struct {
 	own     []retention.File
 	earlier [][]retention.File   // chains of earlier incarnations, the newest first; only if local
 	stuck   map[string]time.Time // by path: when a merge of the file may be tried again
+	newest  ltx.TXID             // the last transaction that was stored, even if its file is gone
+	lostAt  time.Time            // when that transaction was last found not to be restorable; zero if never
 }
 
 // listOwn lists the chain of the running incarnation.
@@ -48,6 +49,7 @@ func (a *archive) listOwn(ctx context.Context) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.own = files
+	a.newest = retention.Newest(files)
 	return nil
 }
 
@@ -93,24 +95,6 @@ func (a *archive) list(ctx context.Context, folder string, boot uint64) (out []r
 		}
 	}
 	return out, err
-}
-
-// forgetMissing forgets local files that somebody has deleted, as an operator may to free space.
-// They then no longer count towards the limit, and a snapshot repairs the chain.
-func (a *archive) forgetMissing() {
-	if !a.local {
-		return
-	}
-	gone := map[string]bool{}
-	for _, f := range a.ownFiles() {
-		gone[f.Path] = a.isMissing(f)
-	}
-	a.forget(gone)
-}
-
-func (a *archive) isMissing(f retention.File) bool {
-	_, err := os.Stat(a.in.Path(f.Path))
-	return errors.Is(err, fs.ErrNotExist)
 }
 
 func (a *archive) forget(paths map[string]bool) {
@@ -190,6 +174,7 @@ func (a *archive) store(ctx context.Context, folder string, level int, from *os.
 		defer a.mu.Unlock()
 		a.own = slices.DeleteFunc(a.own, func(x retention.File) bool { return x.Path == f.Path })
 		a.own = append(a.own, f)
+		a.newest = max(a.newest, f.To)
 	}
 	return f, nil
 }

@@ -42,6 +42,7 @@ type checkpointer struct {
 
 	logCopied chan struct{} // signals that the WAL was copied; size 1: one signal is enough
 	markedAt  time.Time     // when complete.json was last written; owned by send
+	checkedAt time.Time     // when repair last found or left the chain intact; owned by send
 
 	mu          sync.Mutex // guards the fields below
 	copiedUntil time.Time  // everything written before this time is on the local disk
@@ -179,7 +180,10 @@ func (c *checkpointer) send(ctx context.Context) error {
 		begin := time.Now()
 		var broken error
 		sent := c.retry(ctx, func() error {
-			err := c.db.Replica.Sync(ctx)
+			err := c.repair(ctx)
+			if err == nil {
+				err = c.db.Replica.Sync(ctx)
+			}
 			if _, local := errors.AsType[*litestream.LTXError](err); local && time.Since(begin) > c.order.Patience {
 				broken = fmt.Errorf("%w: %w", errNewChain, err)
 				return nil
@@ -294,6 +298,7 @@ func (c *checkpointer) reportStatus(ctx context.Context, out io.Writer) {
 		l := c.status
 		c.mu.Unlock()
 		l.Bytes = c.archive.used()
+		l.Lost = c.archive.lost()
 		if enc.Encode(l) != nil {
 			return // the parent does not read any more
 		}

@@ -29,7 +29,6 @@ func (a *archive) apply(ctx context.Context, step retention.Step, staged stagedP
 	if len(step.Merge) > 0 {
 		if err := a.merge(ctx, step.Merge, step.Level, staged); err != nil {
 			a.setStuck(step.Merge)
-			a.forgetMissing()
 			return fmt.Errorf("merge %d files from %s: %w", len(step.Merge), a.in.Path(step.Merge[0].Path), err)
 		}
 	}

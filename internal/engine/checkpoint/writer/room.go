@@ -2,6 +2,7 @@ package writer
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -89,8 +90,7 @@ func (a *archive) makeRoom(ctx context.Context, need int64) error {
 
 // thin frees space until the target is reached, or no step is left. It returns the last failure.
 func (a *archive) thin(ctx context.Context, need int64) (failure error) {
-	a.forgetMissing()
-	if err := a.listEarlier(ctx); err != nil { // somebody may have removed some
+	if err := errors.Join(a.forgetMissing(ctx), a.listEarlier(ctx)); err != nil { // somebody may have removed some
 		return err
 	}
 	for ctx.Err() == nil {

@@ -150,26 +150,6 @@ func TestASnapshotRestoresAlone(t *testing.T) {
 	}
 }
 
-func TestCheckpointsRecoverAfterAnOperatorDeletesThem(t *testing.T) {
-	c := start(t)
-	c.archive.order.MaxBytes = 2_000_000
-	for n := 1; n <= 8; n++ {
-		if n == 8 {
-			if err := os.RemoveAll(c.order.To); err != nil {
-				t.Fatal(err)
-			}
-		}
-		c.rewrite(t, n)
-		c.copy(t)
-	}
-	if err := c.snapshot(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if n := restored(t, c.openChain(t), time.Time{}); n != 8 {
-		t.Errorf("restored write %d", n)
-	}
-}
-
 func TestLeftoversOfACrashAreRemoved(t *testing.T) {
 	c := start(t)
 	left := c.to.Path("w1/3-0000000000000000/send-1.tmp")

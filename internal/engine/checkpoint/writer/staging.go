@@ -33,7 +33,7 @@ func (c *checkpointer) prepare(ctx context.Context) error {
 	if a.local {
 		removeUnfinished(filepath.Dir(c.to.Path(a.folder)))
 	}
-	if err := a.listOwn(ctx); err != nil {
+	if err := a.resume(ctx); err != nil {
 		return err
 	}
 	if err := a.listEarlier(ctx); err != nil {

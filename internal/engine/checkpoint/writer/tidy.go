@@ -72,12 +72,12 @@ func (c *checkpointer) ageOnce(ctx context.Context) (done bool, _ error) {
 
 // snapshot stores a copy of the whole database if one is due, and there is room for it.
 func (c *checkpointer) snapshot(ctx context.Context) error {
-	if own := c.archive.ownFiles(); c.archive.local && len(own) > 0 && c.archive.isMissing(own[0]) {
-		c.archive.forgetMissing() // only the first file is examined each time, because there are thousands
-	}
 	b := c.archive.databaseBudget()
 	if !retention.SnapshotDue(c.archive.ownFiles(), time.Now()) || b.Database > min(c.spare(), b.Scratch()) {
 		return nil
+	}
+	if err := c.archive.forgetMissing(ctx); err != nil { // the snapshot would hide a loss
+		return err
 	}
 	_, err := c.db.Snapshot(ctx)
 	return err
