@@ -61,7 +61,20 @@ func (c *Client) AskGlobal(ctx context.Context, call Call) error {
 	if err != nil {
 		return err
 	}
-	return c.AskFirst(ctx, Global, globals, call)
+	return c.needGlobal(call, func(call Call) error { return c.AskFirst(ctx, Global, globals, call) })
+}
+
+// needGlobal passes call to ask. It adds the remedy to the error if the router's global nodes are all silent.
+func (c *Client) needGlobal(call Call, ask func(Call) error) error {
+	reached := false
+	err := ask(func(ctx context.Context, conn *Conn) error {
+		reached = true
+		return call(ctx, conn)
+	})
+	if reached || c.HasNode() || exit.Code(err) != exit.Unanswered || errors.Is(err, ErrNoGlobal) {
+		return err
+	}
+	return fmt.Errorf("%w\nno global node answers, and this command needs one: start a global node first, and run the command again", err)
 }
 
 // AskFirst calls one endpoint after the other until one answers. It skips endpoints that are down

@@ -38,7 +38,7 @@ func (c *Client) AskIssuerBesides(ctx context.Context, name string, call Call) e
 	if i := slices.IndexFunc(globals, func(e Endpoint) bool { return e.Name == name }); i >= 0 {
 		globals = slices.Concat(globals[:i], globals[i+1:], globals[i:i+1])
 	}
-	return c.AskIssuerAmong(ctx, globals, call)
+	return c.needGlobal(call, func(call Call) error { return c.AskIssuerAmong(ctx, globals, call) })
 }
 
 // AskIssuerAmong is AskFirst for global nodes, and also skips those that have no issuer.

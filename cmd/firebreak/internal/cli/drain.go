@@ -27,7 +27,8 @@ undrain'. The machines keep running.
     - A worker's machines get traffic only if their app has no other machine.
       The worker's node must answer. --wait waits until the machines are gone.
     - A region's machines get traffic only if no other region can take it. The
-      region need not answer, but a global node must.
+      region need not answer, but a global node must. The command warns of apps
+      that have no healthy machine elsewhere.
 
 If NAME fits two of these, write machine/ID, REGION/WORKER or region/NAME. Only
 machines can be drained several at a time. On a worker, the command needs no
@@ -96,7 +97,20 @@ func (e *env) drain(c *cobra.Command, names []string, cfg workeradmin.DrainConfi
 	}
 	err = e.setDrained(c, ids, !cfg.Undo)
 	if exit.Code(err) == exit.NotFound && slices.Equal(ids, names) {
-		err = fmt.Errorf("%w\nno worker or region of that name is known either: 'firebreak status' lists them", err)
+		return unknownToDrain(all, err)
 	}
 	return err
+}
+
+// unknownToDrain completes the error about a machine that was not found. Its name fits no worker or region either.
+func unknownToDrain(all []target.Target, err error) error {
+	const lists = "'firebreak status' lists the workers and regions. An app cannot be drained: 'firebreak explain APP' lists its machines"
+	if len(all) > 1 {
+		return fmt.Errorf("%w\nno worker or region of that name is known either\n%s", err, lists)
+	}
+	first := fmt.Sprintf("found no machine, worker or region with the name %q", all[0].Name)
+	if all[0].Hint != "" {
+		first += ": " + all[0].Hint
+	}
+	return fmt.Errorf("%s\n%s\n%w", first, lists, err)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
+	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
@@ -44,15 +45,21 @@ func TestOneVerbDrainsAMachineAWorkerOrARegion(t *testing.T) {
 		verbCase{"drain m1 m2.ams-1.ams", 0, "To undo this: firebreak undrain machine/m1 m2.ams-1.ams"},
 		verbCase{"undrain machine/m1 m2.ams-1.ams --json", 0, `"drained":false,"changed":2`},
 		verbCase{"drain iad-1", 0, "worker iad-1 is draining; 1 machines"},
+		verbCase{"undrain m1", 0, "m1 had no drain of its own\nWorker iad/iad-1 is still drained, so its machines come last. To undo that: firebreak undrain iad/iad-1\n"},
 		verbCase{"drain iad/iad-1 --wait 1ms", exit.Failed, "still has machines"},
 		verbCase{"undrain region/iad/iad-1 --json", 0, `{"worker":"iad-1","draining":false`},
 		verbCase{"drain ams", 0, "region ams is being drained"},
 		verbCase{"undrain region/ams --json", 0, `"draining":false`},
+		verbCase{"undrain ams --node " + s.global, 0, "region ams was not drained"},
+		verbCase{"drain ams --node " + s.global, 0, "region ams is being drained"},
 		verbCase{"undrain ams --node " + s.global, 0, "region ams is no longer"},
 		verbCase{"drain m1 --node " + s.global, exit.NotFound, "to a router"},
-		verbCase{"drain nothing", exit.NotFound, "no worker or region of that name"},
+		verbCase{"drain nothing", exit.NotFound, `no machine, worker or region with the name "nothing"`},
+		verbCase{"drain m1 nothing", exit.NotFound, "no worker or region of that name"},
+		verbCase{"drain iad1", exit.NotFound, "did you mean iad or iad-1?"},
+		verbCase{"drain ams/iad-1", exit.NotFound, "iad/iad-1"},
 		verbCase{"drain region/nothing", exit.NotFound, "nothing"},
-		verbCase{"drain r1", exit.NotFound, "no machine"},
+		verbCase{"drain r1", exit.NotFound, "router/r1 is a process without machines"},
 		verbCase{"drain m1 ams", exit.Usage, "a command of its own"},
 		verbCase{"drain m1 --wait 1s", exit.Usage, "only to a worker"},
 		verbCase{"drain machine/", exit.Usage, "empty"},
@@ -77,10 +84,14 @@ func TestVerbsWorkWhileARegionIsDead(t *testing.T) {
 	s.workers["ams"].stop()
 	me.sees(says("Start the region's nodes"), "status")
 	me.tries(
+		verbCase{"drain iad", 0, "1 apps; not answering: ams\n"},
+		verbCase{"drain iad", 0, "warning: no region is left"},
+		verbCase{"undrain iad", 0, "not answering: ams; left to take traffic: iad\n"},
 		verbCase{"drain ams", 0, "region ams is being drained"},
 		verbCase{"drain m1", 0, "m1 is drained"},
 		verbCase{"drain iad-1", 0, "is draining"},
-		verbCase{"drain ams-1", exit.Unanswered, "ams-1"},
+		verbCase{"drain ams-1", exit.Unanswered, "the node of worker ams/ams-1 stores its drains, so it must answer"},
+		verbCase{"drain m2.ams-1.ams", exit.Unanswered, "permanently gone: firebreak leave ams-1 --allow-shrink"},
 		verbCase{"drain nothing", exit.Partial, "not every region answered: region ams"},
 		verbCase{"leave nothing", exit.Partial, "ams, which did not answer"},
 		verbCase{"leave iad", exit.Failed, "stop its nodes first"},
@@ -89,6 +100,45 @@ func TestVerbsWorkWhileARegionIsDead(t *testing.T) {
 		verbCase{"leave region/ams", exit.Failed, "firebreak leave region/ams --force"},
 		verbCase{"leave region/ams --force", 0, "region ams is removed"},
 	)
+}
+
+func TestADrainWarnsOfAppsThatNoOtherRegionCanServe(t *testing.T) {
+	s, me := verbFleet(t)
+	me.tries(verbCase{"drain iad --json", 0, `"left":["ams"],"region":"iad","silent":[],"stranded_apps":[]`})
+	s.workers["iad"].says("publish db1 --app db --address 10.0.0.3", 0)
+	s.workers["ams"].says("publish db2 --app db --address 10.0.0.4 --state starting", 0)
+	me.sees(says("1 of 2 machines"), "explain", "db")
+	me.tries(verbCase{"drain iad", 0, "so they are down without iad: db\n"})
+}
+
+func TestVerbsSayThatNoGlobalNodeAnswers(t *testing.T) {
+	f := newFleet(t)
+	g, stop := f.Global("g1")
+	s := &served{fleet: f, flags: f.routerOf(g.GRPC)}
+	me := s.person()
+	me.awaitGlobal()
+	stop()
+	for _, line := range []string{"drain region/iad", "revoke iad/w1", "leave iad/w1"} {
+		me.tries(verbCase{line, exit.Unanswered, "no global node answers, and this command needs one: start a global node first"})
+	}
+}
+
+func TestWhereBlamesTheGlobalNodesOnlyForRegionsThatWereFresh(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t)
+	stale := func(region string, ageMS int64) *clusterpb.Coverage {
+		return &clusterpb.Coverage{Region: region, State: clusterpb.CoverageState_COVERAGE_STATE_STALE, AgeMs: ageMS}
+	}
+	router := f.ServeRouter(&fakeRouter{lookup: &routerpb.LookupResponse{
+		Regions:        []*routerpb.Found{{Region: "iad", Class: 1}, {Region: "ams", Class: 1}},
+		Coverage:       []*clusterpb.Coverage{stale("iad", 62_000), stale("ams", 300_000)},
+		DirectoryAgeMs: 60_000,
+	}})
+	got := run(t, "", words("where web --router "+router, f.as(identity.Operator)...)...)
+	wantText(t, got, exit.Partial, "start a global node", "region ams: stale")
+	if !row(got.out, "iad", "stale: no global node has answered since") || !row(got.out, "ams", "stale: no answer since") || says("region iad")(got) {
+		t.Error(got)
+	}
 }
 
 // A region whose packets are dropped takes as long as the command lets it.

@@ -42,7 +42,12 @@ func (x explainer) printDetails(a explain.Answer) error {
 	for _, text := range a.Warnings {
 		fmt.Fprintf(x.out, "\nwarning: %s.\n", printable.Line(text))
 	}
-	return printAttention(x.printer, a.Attention)
+	problems := alarm.Problems(a.Attention, a.AppWarnings)
+	if len(problems) == 0 {
+		return nil
+	}
+	fmt.Fprintln(x.out, "\nNEEDS ATTENTION")
+	return printProblems(x.printer, problems)
 }
 
 func (x explainer) printMachines(a explain.Answer) error {

@@ -189,3 +189,31 @@ func TestTheAuthorityIsReplacedAfterAGlobalNodeWasStolen(t *testing.T) {
 		t.Errorf("the first line does not name the global nodes: %v", got)
 	}
 }
+
+func TestAWorkerThatLeftByNameJoinsAgainWithoutADrain(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts a whole fleet, which takes too long for -short")
+	}
+	t.Parallel()
+	f := newJoinedFleet(t)
+	f.sendEmptyList(f.join("--region iad", "w1"))
+	w2 := f.join("--region iad", "w2")
+	socket := f.sendEmptyList(w2)
+	f.isCalmWith(4)
+	f.ends(exit.NotFound, "leave fra/w2", "did you mean iad/w2?")
+	f.ends(exit.NotFound, "token create --region ida --replace w2", "To replace iad/w2, correct --region")
+	f.ends(exit.Usage, "token create --region ida --replace iad/w2", "which is for ida/NAME")
+	f.does("machine publish m1 --app web --address 10.0.0.1" + socket)
+	f.sees(says("1 of 1 machines"), "explain web")
+	f.ends(0, "leave w2 --allow-shrink", "iad/w2 has left")
+
+	w2.stop()
+	f.check(f.enroll(w2, f.ends(0, "token create --region iad --replace iad/w2", "one host named w2").out))
+	f.start(w2)
+	f.sees(reaches("w2"), "status -o json"+socket)
+	f.does("machine reconcile -f - --allow-shrink " + longTimeout + socket)
+	f.does("machine publish m2 --app api --address 10.0.0.2" + socket)
+	if got := f.sees(says("m2"), "explain api"); says("being drained")(got) {
+		t.Errorf("the drain has outlived the leave: %v", got)
+	}
+}

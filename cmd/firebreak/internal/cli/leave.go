@@ -32,7 +32,7 @@ region. If it fits two of them, write REGION/NAME, ROLE/NAME or region/NAME.
 If the host is a worker that answers, the command first drains it. The command
 revokes the host's certificate. It then evicts a worker or global node, or
 forgets a router or edge. It revokes nothing until all checks have passed, for
-every NAME. If it stops halfway, run it again.
+every NAME. If it stops halfway, run it again. The drain ends with the removal.
 
 --no-revoke only evicts or forgets one process, which must be down. For a
 worker, router or edge, that needs no global node. The bare name of a process

@@ -74,12 +74,12 @@ const unsavedWarning = "warning: the node cannot store this on its disk; repeat 
 
 func printDrained(p *printer, d machineadmin.Drained) error {
 	return p.print(d, func() error {
-		state := "is no longer drained"
-		if d.Drained {
-			state = "is drained, and gets no new traffic"
-		}
 		for _, id := range d.IDs {
-			fmt.Fprintln(p.out, printable.Line(id), state)
+			fmt.Fprintln(p.out, printable.Line(id), drainState(d))
+		}
+		for _, worker := range d.DrainedWorkers {
+			fmt.Fprintf(p.out, "Worker %s is still drained, so its machines come last. To undo that: %s\n",
+				printable.Line(worker), printable.Line(fleet.Command("undrain", worker)))
 		}
 		if d.Drained {
 			fmt.Fprintln(p.out, "To undo this:", printable.Line(machineadmin.UndrainCommand(d.IDs...)))
@@ -89,6 +89,19 @@ func printDrained(p *printer, d machineadmin.Drained) error {
 		}
 		return nil
 	})
+}
+
+// drainState returns words that are true of every machine in d.
+func drainState(d machineadmin.Drained) string {
+	switch {
+	case d.Drained:
+		return "is drained, and gets no new traffic"
+	case d.Unchanged == 0:
+		return "is no longer drained"
+	case d.Changed == 0:
+		return "had no drain of its own"
+	}
+	return "has no drain of its own"
 }
 
 // printUndrain prints the command that undoes the drains among machines, if there are any.

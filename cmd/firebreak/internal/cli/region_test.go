@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -164,19 +165,31 @@ func TestADrainSaysWhichRegionsAreLeft(t *testing.T) {
 	at := append([]string{"--node", g.GRPC}, f.as(identity.Operator)...)
 	addRegion(t, "empty", at...)
 	for _, region := range []string{"ams", "iad", "staging"} {
-		addRegion(t, region+" --generation 1-00000000000000ff", at...)
-		r, _ := f.report(g.GRPC, region, &clusterpb.Generation{Number: 1, Bits: 0xff})
-		r.apps(2, 1, time.Now())
+		addRegion(t, region+" --generation 1-0000000000000007", at...)
+		f.worker(region, "w1", g.GRPC).says("publish m1 --app web", 0)
 	}
+	addRegion(t, "silent --generation 1-00000000000000ff", at...)
+	r, _ := f.report(g.GRPC, "silent", &clusterpb.Generation{Number: 1, Bits: 0xff})
+	r.apps(2, 1, time.Now()) // it never confirms its report
+	conn, err := rpc.Dial(g.GRPC, f.Source(identity.ID{Role: identity.Operator, Name: "me"}), identity.HasRole("acme", identity.Global))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	eventually(t, "three regions have confirmed their app", func() bool {
+		list, _ := globalpb.NewDirectoryServiceClient(conn).ListRegions(t.Context(), &globalpb.ListRegionsRequest{})
+		lacks := func(r *globalpb.RegionInfo) bool { return r.GetApps() == 0 || len(r.GetReporters()) == 0 }
+		return len(slices.DeleteFunc(list.GetRegions(), lacks)) == 3
+	})
 	for _, step := range []struct{ line, out, err string }{
 		{"region set staging", "", "give a setting"},
 		{"region set stagign --home-only", "", "not in the list"},
 		{"region set staging --home-only", "is home-only", ""},
 		{"region list", "home-only", ""},
-		{"region drain ams", "2 apps; left to take traffic: iad\n", "traffic stays if"},
-		{"region drain iad", "other drained regions: ams\n", "no region is left"},
+		{"region drain ams", "1 apps; not answering: silent; left to take traffic: iad\n", "no router could check"},
+		{"region drain iad", "other drained regions: ams; not answering: silent\n", "no region is left"},
 		{"region set staging --home-only=false", "is open", ""},
-		{"region undrain ams", "other drained regions: iad; left to take traffic: ams, staging\n", ""},
+		{"region undrain ams", "other drained regions: iad; not answering: silent; left to take traffic: ams, staging\n", ""},
 	} {
 		got := run(t, "", words(step.line, at...)...)
 		if !strings.Contains(got.out, step.out) || !strings.Contains(got.err, step.err) || ok(got) != (step.out != "") {

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -21,7 +20,8 @@ Proxies prefer the machines of other regions at once, or within 30 s if they or
 their router run release 0.4. The region's machines continue to run.
 
 The command names the other drained regions, and those that are left to take the
-traffic. It warns if none is left.`,
+traffic. It warns of apps that have no healthy machine there, or says that no
+router could check that.`,
 		Annotations: jsonhelp.Section(regionDrainJSON),
 		Example:     "  firebreak region drain fra",
 	}
@@ -37,74 +37,52 @@ traffic. It warns if none is left.`,
 
 // regionDrain returns the change that drains a region, or ends its drain.
 func (e *env) regionDrain(undo bool) regionChange {
-	said := "region %s is being drained; it has %d apps"
-	if undo {
-		said = "region %s is no longer being drained; it has %d apps"
-	}
 	return func(ctx context.Context, conn *client.Conn, region string) (string, map[string]any, error) {
+		state := "is being drained"
+		if undo {
+			state = undrainedState(ctx, conn, region)
+		}
 		r, err := conn.Operator().DrainRegion(ctx, &globalpb.DrainRegionRequest{Region: region, Undo: undo})
 		if err != nil {
 			return "", nil, err
 		}
-		text := fmt.Sprintf(said, region, r.GetApps())
+		text := fmt.Sprintf("region %s %s; it has %d apps", region, state, r.GetApps())
 		fields := map[string]any{"apps": r.GetApps(), "draining": !undo}
 		list, err := conn.Directory().ListRegions(ctx, &globalpb.ListRegionsRequest{})
 		if err != nil { // the change has been made, so the command must not fail
 			e.note("cannot tell which regions are left: see 'firebreak region list'")
 			return text, fields, nil
 		}
-		summary := summarizeDrains(list.GetRegions(), region)
+		summary := summarizeDrains(list.GetRegions(), region, countHealthy(ctx, e.client))
 		fields["also_drained"] = summary.drained
 		fields["left"] = summary.left
+		fields["silent"] = summary.silent
 		if !undo {
-			e.note("%s", summary.note())
+			fields["stranded_apps"] = summary.stranded
+			for _, note := range summary.notes(region) {
+				e.note("%s", note)
+			}
 		}
 		return text + summary.text(), fields, nil
 	}
 }
 
-// drainSummary says which regions can take the traffic of a drained one.
-type drainSummary struct {
-	drained []string // other regions that are drained
-	left    []string // regions that are not drained, have apps, and accept foreign traffic
-}
-
-func summarizeDrains(regions []*globalpb.RegionInfo, changed string) drainSummary {
-	s := drainSummary{drained: []string{}, left: []string{}}
-	for _, r := range regions {
-		drained := r.GetDrainedUntilUnixMs() > 0
-		switch {
-		case drained && r.GetRegion() != changed:
-			s.drained = append(s.drained, r.GetRegion())
-		case !drained && r.GetApps() > 0 && !r.GetHomeOnly():
-			s.left = append(s.left, r.GetRegion())
+// undrainedState returns the words for a region whose drain is about to end.
+func undrainedState(ctx context.Context, conn *client.Conn, region string) string {
+	list, _ := conn.Directory().ListRegions(ctx, &globalpb.ListRegionsRequest{}) // the change reports the error
+	for _, r := range list.GetRegions() {
+		if r.GetRegion() == region && r.GetDrainedUntilUnixMs() == 0 {
+			return "was not drained"
 		}
 	}
-	return s
-}
-
-// note says which traffic stays in a drained region.
-func (s drainSummary) note() string {
-	if len(s.left) == 0 {
-		return "warning: no region is left to take the traffic, so proxies keep using drained regions"
-	}
-	return "an app's traffic stays if it runs in no other region that the edge may use: see 'firebreak explain APP --edge NAME'"
-}
-
-// text returns the clauses that follow the command's sentence.
-func (s drainSummary) text() (text string) {
-	if len(s.drained) > 0 {
-		text += "; other drained regions: " + strings.Join(s.drained, ", ")
-	}
-	if len(s.left) > 0 {
-		text += "; left to take traffic: " + strings.Join(s.left, ", ")
-	}
-	return text
+	return "is no longer being drained"
 }
 
 const regionDrainJSON = `
 region, draining |
 apps | number of apps in the region
 also_drained | the other regions that are drained
-left | the regions that have apps, and are neither drained nor home-only
+left | the regions that answer, have apps, and are neither drained nor home-only
+silent | the regions that would be left, but do not answer
+stranded_apps | after a drain: the region's apps without a healthy machine in a region that is left; null if no router could check that
 `

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -104,7 +105,7 @@ func where(ctx context.Context, p *printer, conn *client.Conn, app string) error
 	if err := p.print(a, func() error { return printWhere(p, a) }); err != nil {
 		return err
 	}
-	p.warnUncovered(a.Coverage)
+	a.warn(p)
 	return client.AnswerError(len(a.Regions) > 0, a.Complete)
 }
 
@@ -137,12 +138,33 @@ func (a *whereAnswer) countMachines(ctx context.Context, conn *client.Conn) {
 	}
 }
 
+// lacksGlobal reports whether a region is stale only because the router hears from no global node, which
+// passes on the regions' reports. A report is some seconds older than the router's list, so it expires first.
+func (a *whereAnswer) lacksGlobal(c coverage.Entry) bool {
+	maxAgeMS := coverage.MaxAge.Milliseconds()
+	isStale := c.State == coverage.Stale.String() || c.State == coverage.PrunedStale.String()
+	wasFresh := a.DirectoryAgeMS > maxAgeMS/3 && c.AgeMS >= 0 && c.AgeMS-a.DirectoryAgeMS <= maxAgeMS
+	return isStale && c.Detail == "" && (wasFresh || a.DirectoryAgeMS < 0)
+}
+
+// warn says why regions are not covered.
+func (a *whereAnswer) warn(p *printer) {
+	others := maps.Clone(a.Coverage)
+	maps.DeleteFunc(others, func(_ string, c coverage.Entry) bool { return a.lacksGlobal(c) })
+	if len(others) < len(a.Coverage) {
+		p.note("no global node answers the router, so it has only old reports of the regions, which may be healthy: start a global node")
+	}
+	p.warnUncovered(others)
+}
+
 func printWhere(p *printer, a whereAnswer) error {
 	var rows [][]string
 	for _, f := range a.Regions {
 		c := a.Coverage[f.Region]
 		state := c.State
-		if !c.Covered() && c.AgeMS > 0 {
+		if a.lacksGlobal(c) {
+			state += ": no global node has answered" + coverage.SinceText(time.Now(), a.DirectoryAgeMS)
+		} else if !c.Covered() && c.AgeMS > 0 {
 			state += ": no answer" + coverage.SinceText(time.Now(), c.AgeMS)
 		}
 		count := fmt.Sprintf("%d or more", f.AtLeast)

@@ -164,6 +164,7 @@ func (q Query) regions(machines []endpoint.Machine, listed int) []Region {
 			firsts[at] = m
 		}
 		regions[at].Share += m.Share
+		m.Drained = false // the drain of a region makes no machine unhealthy
 		e, _ := m.Endpoint()
 		regions[at].probed = regions[at].probed || m.Probed != evidence.None
 		if endpoint.Started(&e) {

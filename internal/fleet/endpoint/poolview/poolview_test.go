@@ -94,3 +94,17 @@ func TestMachinesOfOtherHostsDoNotCountForARoute(t *testing.T) {
 		t.Errorf("pool (-want +got):\n%s", diff)
 	}
 }
+
+func TestADrainedRegionKeepsItsHealthyMachines(t *testing.T) {
+	machine := func(region, address string) endpoint.Machine {
+		m := &regionv1.Machine{Id: region, Current: true, Routable: true, Addresses: []string{address}}
+		return endpoint.Machine{Machine: m, Region: region, Drained: region == "iad"}
+	}
+	both := []endpoint.Machine{machine("iad", "10.0.0.1"), machine("ams", "10.0.0.2")}
+	for want, machines := range map[string][]endpoint.Machine{"it is being drained": both, "last resort: it is being drained": both[:1]} {
+		r := poolview.Of(poolview.Query{Place: endpoint.Place{Home: "iad"}}, machines).Regions[0]
+		if r.Healthy != 1 || !strings.HasPrefix(r.Because, want) {
+			t.Errorf("got %+v, want 1 healthy machine and %q", r, want)
+		}
+	}
+}

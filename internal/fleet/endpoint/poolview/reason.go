@@ -15,6 +15,8 @@ func (q Query) regionReason(r Region, m endpoint.Machine) string {
 		return "home, as last known to the router; an edge that still reaches its nodes may have another pool"
 	case r.Healthy == 0 && r.Share > 0:
 		return "last resort: the edge has no healthy machine in a region that answers"
+	case m.Drained && r.Share > 0:
+		return "last resort: it is being drained, but no other region can take the traffic"
 	case m.Drained:
 		return "it is being drained"
 	case r.Healthy == 0:

@@ -66,7 +66,8 @@ func Leave(ctx context.Context, c *client.Client, names []string, cfg LeaveConfi
 		}
 	}
 	for i, l := range all { // all before any wait, so that no machine moves to a worker that leaves too
-		if l.Role != identity.Node || !l.process.Answers || !l.startDrain(ctx) {
+		all[i].drained = l.Role == identity.Node && l.process.Answers && l.startDrain(ctx)
+		if !all[i].drained {
 			all[i].cfg.Wait = 0
 		}
 	}
@@ -93,6 +94,7 @@ type leaver struct {
 	cfg      LeaveConfig
 	machines int      // of a worker, when it was checked
 	leaving  []string // the workers of its region that this command takes out
+	drained  bool     // this command has drained the worker
 }
 
 func workersIn(region string, subjects []subject) (names []string) {
@@ -173,6 +175,9 @@ func (l leaver) leave(ctx context.Context) (out Left, err error) {
 	if out.Machines, err = l.takeOut(ctx); err != nil {
 		return out, fmt.Errorf("%w\n%s is revoked, but still on the roster (the fleet's list of processes): run this command again to finish", err, l.path)
 	}
+	if l.drained {
+		l.endDrain(ctx)
+	}
 	out.Expected = false
 	out.Ran = l.process.Answers || l.process.Revoked
 	if l.Role == identity.Global && !out.OnlySelf {
@@ -229,18 +234,30 @@ func (l leaver) awaitMoves(ctx context.Context, waited *time.Duration) (err erro
 // startDrain marks the worker as draining, and reports whether that worked. A firewall may keep the
 // operator from a node that is no gateway.
 func (l leaver) startDrain(ctx context.Context) bool {
-	at := []client.Endpoint{{Address: l.process.Address}}
-	err := l.ask(ctx, client.Region, at, func(ctx context.Context, conn *client.Conn) error {
-		if conn.At.Region != l.Region || conn.At.Name != l.Name {
-			return fmt.Errorf("another process, %v, answers at the worker's address", conn.At)
-		}
-		_, err := conn.Region().SetWorker(ctx, &regionpb.SetWorkerRequest{Draining: true, OnlyDraining: true})
-		return err
-	})
+	err := l.setDraining(ctx, true)
 	if err != nil {
 		l.cfg.Note("cannot drain %s: %v", l.path, err)
 	}
 	return err == nil
+}
+
+// endDrain removes the drain from the disk of a worker that has left, because the host may join again
+// with that data. Its peers reject it, so its machines get no traffic from this.
+func (l leaver) endDrain(ctx context.Context) {
+	if err := l.setDraining(ctx, false); err != nil {
+		l.cfg.Note("%s is still drained if it joins again with its data; in that case, run: firebreak undrain %[1]s", l.path)
+	}
+}
+
+func (l leaver) setDraining(ctx context.Context, draining bool) error {
+	at := []client.Endpoint{{Address: l.process.Address}}
+	return l.ask(ctx, client.Region, at, func(ctx context.Context, conn *client.Conn) error {
+		if conn.At.Region != l.Region || conn.At.Name != l.Name {
+			return fmt.Errorf("another process, %v, answers at the worker's address", conn.At)
+		}
+		_, err := conn.Region().SetWorker(ctx, &regionpb.SetWorkerRequest{Draining: draining, OnlyDraining: true})
+		return err
+	})
 }
 
 // countMachines asks the worker's region. It returns zero if the worker is its only node, and gone.

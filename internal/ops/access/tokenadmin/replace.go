@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
@@ -28,6 +29,17 @@ type replacement struct {
 
 	hosts func(context.Context) (overview.HostList, error) // asks a router
 	pause func(context.Context, time.Duration) error
+}
+
+// nameToReplace returns the bare name of Replace, which may be a full name with the order's region or role.
+func (o Order) nameToReplace() (string, error) {
+	name := o.Replace[strings.LastIndex(o.Replace, "/")+1:]
+	full := alarm.MemberPath(string(o.Role), o.Region, name)
+	if o.Replace != name && (o.Replace != full || name == "") {
+		return "", exit.Usagef("--replace %s does not fit this token, which is for %sNAME: correct --replace, --region or --role",
+			o.Replace, strings.TrimSuffix(full, name))
+	}
+	return name, nil
 }
 
 // checkReplace returns an error if the host that has an identity may still be needed.
@@ -117,7 +129,15 @@ func revokeReplaced(
 	if err != nil {
 		return 0, err
 	}
+	var namesakes []identity.ID
+	for _, m := range members {
+		namesakes = append(namesakes, m.ID)
+	}
 	members = slices.DeleteFunc(members, func(m Member) bool { return m.ID != id })
+	if len(members) == 0 && len(namesakes) > 0 {
+		return 0, notFound("no host has joined as %s. To replace %s, correct --region or --role. To add a host, leave out --replace",
+			statussurvey.Path(id), pathsOfName(id.Name, namesakes))
+	}
 	if len(members) == 0 {
 		return 0, exit.With(exit.NotFound, fmt.Errorf("no host has joined as %s, so the name is free: leave out --replace. "+
 			"If a manually issued certificate has that name, first run 'firebreak revoke %[1]s'", statussurvey.Path(id)))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
@@ -93,8 +94,7 @@ func (p pattern) resolve(members []Member, roster []statussurvey.Entry, unlisted
 		return subject{}, notFound("no host has joined as %s: 'firebreak status' lists the processes. "+
 			"For a manually issued certificate, write operator/%[1]s, client/%[1]s or REGION/%[1]s", p.name)
 	case !listed && !unlisted && !p.isCaller():
-		return subject{}, notFound("%s is not known in the fleet: 'firebreak status' lists the processes. "+
-			"To revoke a certificate of that name anyway, run 'firebreak revoke %[1]s --force'", p.typed)
+		return subject{}, p.unknown(known)
 	case !listed:
 		id = p.ids[0]
 	}
@@ -116,6 +116,31 @@ func (p pattern) resolve(members []Member, roster []statussurvey.Entry, unlisted
 	}
 	s.handMade = !joined || id.IsReader() || len(p.ids) > 0 && s.process.Answers && !s.process.Joined
 	return s, nil
+}
+
+// unknown returns the error for a full name that is not known. It offers a permanent revocation only
+// if the name is no likely slip.
+func (p pattern) unknown(known []identity.ID) error {
+	if others := pathsOfName(p.name, known); others != "" {
+		return notFound("%s is not known in the fleet: did you mean %s?", p.typed, others)
+	}
+	if slices.ContainsFunc(known, func(id identity.ID) bool { return p.typed == "region/"+id.Region }) {
+		return notFound("%s is a region, which has no certificate: revoke each of its hosts, which 'firebreak status -v' lists", p.name)
+	}
+	return notFound("%s is not known in the fleet: 'firebreak status' lists the processes. "+
+		"If the spelling is right, 'firebreak revoke %[1]s --force' permanently revokes all manually issued certificates of that name", p.typed)
+}
+
+// pathsOfName lists the full names of the identities with a name; empty if there is none.
+func pathsOfName(name string, ids []identity.ID) string {
+	var paths []string
+	for _, id := range ids {
+		if id.Name == name {
+			paths = append(paths, statussurvey.Path(id))
+		}
+	}
+	slices.Sort(paths)
+	return strings.Join(slices.Compact(paths), " or ")
 }
 
 // keyLostText says why a subject with keyLost cannot be revoked.

@@ -116,6 +116,9 @@ func CreateToken(ctx context.Context, c *client.Client, o Order) (out Created, e
 	if err != nil {
 		return out, err
 	}
+	if o.Replace, err = o.nameToReplace(); err != nil {
+		return out, err
+	}
 	kind := token.Token{Fleet: operator.ID().Fleet, Role: o.Role, Region: o.Region, Name: o.Replace, ShortLived: o.ShortLived}
 	if err := cmp.Or(kind.Identity("any").Check(), home.Check(o.Home), kind.CheckShortLived()); err != nil {
 		return out, exit.With(exit.Usage, err)

@@ -48,6 +48,17 @@ func (a *Answer) findAttention(around overview.Fleet, holds []canaryadmin.Hold) 
 	a.explainHolds(holds)
 }
 
+// findWarnings picks the fleet's warnings that name the app. It drops their step that leads to this answer.
+func (a *Answer) findWarnings(all []alarm.Alarm) {
+	leadsHere := func(s alarm.Step) bool { return slices.Equal(s.Command, []string{"firebreak", "explain", a.App}) }
+	for _, w := range all {
+		if slices.Contains(w.Apps(), a.App) {
+			w.Steps = slices.DeleteFunc(slices.Clone(w.Steps), leadsHere)
+			a.AppWarnings = append(a.AppWarnings, w)
+		}
+	}
+}
+
 func (a *Answer) add(cause alarm.Cause, where []string, args alarm.Args) {
 	a.Attention = append(a.Attention, alarm.New(cause, slices.Compact(slices.Sorted(slices.Values(where))), args))
 }

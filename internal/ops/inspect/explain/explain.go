@@ -42,6 +42,8 @@ type Answer struct {
 	Complete  bool             `json:"complete"`
 	Warnings  []string         `json:"warnings,omitempty"` // closed paths to the app's regions, findings that are cut off, and an outdated list of the home
 
+	AppWarnings []alarm.Alarm `json:"app_warnings,omitempty"` // the router's warnings that name the app
+
 	Pool         *poolview.Pool `json:"pool,omitempty"` // of the edge in the query
 	EdgeWithHome string         `json:"-"`              // if the query names no edge: one whose pool may differ from this answer
 
@@ -187,6 +189,7 @@ func (a *Answer) explain(v *view, service string) error {
 	}
 	a.explainHeld()
 	a.explainBrokenProxies(v.fleet.Alarms)
+	a.findWarnings(v.fleet.Warnings)
 	return nil
 }
 

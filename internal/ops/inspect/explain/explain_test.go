@@ -104,3 +104,18 @@ func TestAlarmsOfSourcesAreShownOnlyForAnAppWithoutMachines(t *testing.T) {
 		}
 	}
 }
+
+func TestExplainHasTheWarningsThatNameTheApp(t *testing.T) {
+	fails := func(app string) alarm.Alarm {
+		return alarm.New(alarm.RequestsFail, []string{"region iad"}, alarm.Args{"region": "iad", "app": app})
+	}
+	var v view
+	v.fleet.Warnings = []alarm.Alarm{fails("web"), fails("checkout")}
+	a := Answer{App: "checkout"}
+	if err := a.explain(&v, ""); err != nil || len(a.AppWarnings) != 1 || a.AppWarnings[0].Args["app"] != "checkout" {
+		t.Fatalf("got %+v, %v", a.AppWarnings, err)
+	}
+	if steps := a.AppWarnings[0].Steps; len(steps) != len(fails("checkout").Steps)-1 {
+		t.Errorf("want all steps but the one that runs explain, got %+v", steps)
+	}
+}

@@ -30,6 +30,8 @@ type Drained struct {
 	Points    []string `json:"points"`
 	Standing  []string `json:"standing"`
 	Unsaved   bool     `json:"unsaved,omitempty"`
+
+	DrainedWorkers []string `json:"-"` // after an undrain: the machines' workers that are drained themselves
 }
 
 // UndrainCommand returns the command that undoes the drain of machines.
@@ -79,7 +81,8 @@ func SetDrained(ctx context.Context, c *client.Client, ids []string, drained boo
 	var errs []error
 	byAddress := func(a, b client.Endpoint) int { return cmp.Compare(a.Address, b.Address) }
 	for _, owner := range slices.SortedFunc(maps.Keys(owners), byAddress) {
-		errs = append(errs, c.Ask(ctx, client.Region, owner, out.request(owners[owner])))
+		err := c.Ask(ctx, client.Region, owner, out.request(owners[owner]))
+		errs = append(errs, ExplainSilent(err, owner, drained))
 	}
 	if err = errors.Join(errs...); err != nil && len(out.IDs) > 0 {
 		err = exit.With(exit.Partial, err)
@@ -105,7 +108,18 @@ func (d *Drained) request(ids []string) client.Call {
 		d.Unchanged += w.Unchanged
 		d.Points = append(d.Points, w.Points...)
 		d.Standing = append(d.Standing, w.Standing...)
+		if !d.Drained {
+			d.checkWorker(ctx, conn)
+		}
 		return nil
+	}
+}
+
+// checkWorker adds a node's worker to DrainedWorkers if it is drained.
+func (d *Drained) checkWorker(ctx context.Context, conn *client.Conn) {
+	s, _ := conn.Region().Status(ctx, &regionpb.StatusRequest{}) // the change has been made, so the command must not fail
+	if slices.Contains(s.GetDraining(), s.GetNode()) {
+		d.DrainedWorkers = append(d.DrainedWorkers, alarm.MemberPath(alarm.RoleRegion, s.GetRegion(), s.GetNode()))
 	}
 }
 

@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/spelling"
 	"github.com/firebreak-dev/firebreak/internal/ops/steer/machineadmin"
 )
 
@@ -71,6 +73,7 @@ func (l list) toDrain(ctx context.Context, c *client.Client, name string) (Targe
 		return Target{}, exit.With(exit.NotFound,
 			fmt.Errorf("no region %q: for a machine or a worker, send the command to that worker or to a router", name))
 	case len(found) == 0:
+		machine.Hint = l.hint(name)
 		return machine, nil
 	case isBare(name) && l.role != client.Global && machineadmin.Exists(ctx, c, l.answering, name):
 		found = append(found, machine)
@@ -83,6 +86,30 @@ func (l list) toDrain(ctx context.Context, c *client.Client, name string) (Targe
 		return Target{}, ambiguous(name, forms)
 	}
 	return found[0], l.checkReach(found[0], c)
+}
+
+// maxSimilar limits the names that a hint suggests.
+const maxSimilar = 3
+
+// hint says what a name may mean that fits no worker and no region.
+func (l list) hint(name string) string {
+	if found := l.called(name); len(found) > 0 {
+		return fmt.Sprintf("%v is a process without machines, so it cannot be drained", found[0])
+	}
+	var names []string
+	for _, t := range l.targets {
+		switch {
+		case t.Kind != Worker && t.Kind != Region:
+		case isBare(name):
+			names = append(names, t.Name)
+		default:
+			names = append(names, t.String())
+		}
+	}
+	if near := spelling.Near(name, names, maxSimilar); len(near) > 0 {
+		return "did you mean " + strings.Join(near, " or ") + "?"
+	}
+	return ""
 }
 
 // checkReach returns an error if the client cannot reach the process that drains a target.

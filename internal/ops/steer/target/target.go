@@ -34,6 +34,7 @@ type Target struct {
 	Name    string
 	Region  string // of a worker; empty if unknown
 	Address string // gRPC address of a worker; empty if unknown
+	Hint    string // of a machine that may not exist: what else the name may mean; may be empty
 
 	joined bool // the process has joined with a token, or may have
 }

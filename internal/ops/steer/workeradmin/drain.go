@@ -46,7 +46,8 @@ func DrainAt(ctx context.Context, c *client.Client, node client.Endpoint, cfg Dr
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout()+cfg.Wait)
 	defer cancel()
-	return c.Ask(ctx, client.Region, node, func(ctx context.Context, conn *client.Conn) error {
+	stored := false
+	err = c.Ask(ctx, client.Region, node, func(ctx context.Context, conn *client.Conn) error {
 		if node.Name != "" && (conn.At.Name != node.Name || conn.At.Region != node.Region) {
 			return fmt.Errorf("another process, %v, answers at the address of worker %s", conn.At, node.Name)
 		}
@@ -54,8 +55,13 @@ func DrainAt(ctx context.Context, c *client.Client, node client.Endpoint, cfg Dr
 		if err != nil {
 			return err
 		}
+		stored = true
 		return countUntilEmpty(ctx, conn.Region(), cfg, reply.GetWritten().GetUnsaved())
 	})
+	if stored {
+		return err
+	}
+	return machineadmin.ExplainSilent(err, node, !cfg.Undo)
 }
 
 func countUntilEmpty(ctx context.Context, n regionpb.RegionServiceClient, cfg DrainConfig, unsaved bool) error {
