@@ -4,6 +4,7 @@ import (
 	"context"
 	"path"
 	"path/filepath"
+	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/region/internal/database/recovery"
@@ -46,6 +47,12 @@ func (n *Node) openTableRestorer() (err error) {
 	n.tableRestorer, err = tablerestore.Open(tablerestore.Config{
 		Fleet: n.cfg.Fleet, Cluster: n.cfg.cluster(), Node: record.Node(n.cfg.Node),
 		DB: n.db, Path: n.cfg.dbPath(), Storage: n.cfg.CheckpointDir,
+		CatchUp: func(ctx context.Context) error {
+			_, err := n.readiness.CatchUp(ctx, peer.Live(n.mesh))
+			return err
+		},
+		Checkpointed: func() time.Time { return n.checkpoints.Status().Complete },
+		DataLost:     n.recovery.DataMissing,
 	})
 	return err
 }

@@ -65,7 +65,7 @@ func New(cfg Config) (*Client, error) {
 	cfg.SocketDir = cmp.Or(cfg.SocketDir, defaultSocketDir)
 	cfg.Timeout = cmp.Or(cfg.Timeout, DefaultTimeout)
 	flags := cfg.addressFlags()
-	if cfg.Dev != "" || len(flags) > 0 && !cfg.hasAddress() { // the latter names a node of a dev fleet
+	if cfg.Dev != "" || cfg.namesDevNode() {
 		return &Client{cfg, flags}, nil
 	}
 	more, err := savedSettings(cfg)

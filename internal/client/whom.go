@@ -101,7 +101,7 @@ func (c *Client) Node(role string) (Endpoint, error) {
 		return Endpoint{Role: Region, Address: socket, Socket: true}, nil
 	}
 	return Endpoint{}, exit.With(exit.Usage, fmt.Errorf(
-		"this command needs one %s: give --node or --socket; 'firebreak status' lists the nodes", strings.TrimSpace(role+" node")))
+		"this command needs one %s: give --node or --socket; 'firebreak status -v' lists the nodes", strings.TrimSpace(role+" node")))
 }
 
 // Processes returns the routers and the node that the user has named, or else every process of
@@ -135,7 +135,7 @@ func (c *Client) namedNode(role string) (Endpoint, error) {
 	if c.cfg.Socket != "" {
 		return Endpoint{Role: Region, Address: c.cfg.Socket, Socket: true}, nil
 	}
-	if !strings.Contains(c.cfg.Node, ":") {
+	if c.cfg.namesNode() {
 		return c.devNode(c.cfg.Node)
 	}
 	if err := config.CheckDialable(c.cfg.Node); err != nil {
@@ -156,7 +156,7 @@ func (c *Client) devNode(name string) (Endpoint, error) {
 	switch len(found) {
 	case 0:
 		return Endpoint{}, exit.With(exit.Usage,
-			fmt.Errorf("the dev fleet has no node %q: 'firebreak status' lists them", name))
+			fmt.Errorf("the dev fleet has no node %q: 'firebreak status -v' lists them", name))
 	case 1:
 		return found[0], nil
 	}

@@ -161,6 +161,9 @@ func (e *env) prepare(c *cobra.Command) {
 			if err := e.findFleet(c); err != nil {
 				return err
 			}
+			if err := e.resolveNode(c.Context()); err != nil {
+				return err
+			}
 			return e.withAccess(c.Context(), func() error { return run(c, args) })
 		}
 	}

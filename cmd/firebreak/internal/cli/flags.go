@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/cmdflag"
@@ -46,7 +47,7 @@ func (e *env) addTargetFlags(c *cobra.Command, kinds processKinds) {
 		f.Lookup("router").Hidden = true
 	}
 	if kinds&aNode != 0 {
-		f.StringVar(&t.Node, "node", "", "host:port of one region or global node, or region/name in a dev fleet")
+		f.StringVar(&t.Node, "node", "", "one region or global node: REGION/NAME, or host:port")
 		f.StringVar(&t.Socket, "socket", "", "unix socket of the region node on this host")
 	}
 	f.StringVar(&t.Cert, "cert", "", "client certificate file")
@@ -69,6 +70,14 @@ func (e *env) withOutputFlag(c *cobra.Command) *cobra.Command {
 	c.Flags().Var(jsonFlag{&e.format}, "json", "the same as -o json")
 	c.Flags().Lookup("json").NoOptDefVal = "true"
 	return c
+}
+
+// resolveNode replaces the name of a node in e.client by its address.
+func (e *env) resolveNode(ctx context.Context) (err error) {
+	if e.client != nil {
+		e.client, err = e.client.ResolveNode(ctx)
+	}
+	return err
 }
 
 // findFleet sets e.client, if the command has the flags to ask a process.

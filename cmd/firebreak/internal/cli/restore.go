@@ -33,7 +33,9 @@ and no machine, drain or host changes.
 Without --yes, this is a preview: it prints what would change, and the command
 that does it. Deleted rows return, and changed rows get their earlier values,
 even if the change was a good one. Newer rows stay, unless you add
---delete-newer. A restore prints the command that undoes it.
+--delete-newer. A restore first waits for a new checkpoint, and prints the
+command that returns to it. A node that was behind at --at refuses, and names
+another node.
 
 The restore is not atomic. If it is interrupted, run it again. The node needs
 free disk space for one more copy of its database. To find the moment, see
@@ -56,7 +58,7 @@ left out: the table refuses them, or only another worker may write them.`,
 				return err
 			}
 			again := slices.Concat([]string{"restore"}, args, restoreTarget(c.Flags()))
-			return cmp.Or(e.print(result, func() error { return printRepair(&e.printer, result, again) }), result.Err())
+			return cmp.Or(e.print(result, func() error { return printRepair(&e.printer, result, again, cfg.From) }), result.Err())
 		},
 	})
 	f := c.Flags()
@@ -69,9 +71,9 @@ left out: the table refuses them, or only another worker may write them.`,
 	return c
 }
 
-// restoreTarget returns the given flags that choose the node and its checkpoints.
+// restoreTarget returns the given flags that choose the node.
 func restoreTarget(flags *pflag.FlagSet) (words []string) {
-	for _, name := range []string{"node", "socket", "context", "dev", "cert", "key", "ca", "from"} {
+	for _, name := range []string{"node", "socket", "context", "dev", "cert", "key", "ca"} {
 		if f := flags.Lookup(name); f.Changed {
 			words = append(words, "--"+name, f.Value.String())
 		}
@@ -79,13 +81,17 @@ func restoreTarget(flags *pflag.FlagSet) (words []string) {
 	return words
 }
 
-// printRepair prints a result, and the next command. again is the command without a moment.
-func printRepair(p *printer, r tablerepair.Result, again []string) error {
+// printRepair prints a result, and the next command. again is the command without a moment and --from.
+func printRepair(p *printer, r tablerepair.Result, again []string, from string) error {
 	fmt.Fprintf(p.out, "Checkpoint of %s from %s:\n", printable.Line(r.CheckpointOf), backup.TimeText(r.Moment))
 	if err := p.values([]string{"TABLE", "ROWS", "EFFECT", "SUCH AS"}, repairRows(r)); err != nil {
 		return err
 	}
 	for _, t := range r.Tables {
+		if t.Missed > 0 {
+			fmt.Fprintln(p.out, printable.Line(fmt.Sprintf("%s had %d or more changes between %s and your time. The checkpoint lacks them.",
+				t.Table, t.Missed, backup.TimeText(t.MissedSince))))
+		}
 		if len(t.AddedColumns) > 0 {
 			fmt.Fprintln(p.out, printable.Line(fmt.Sprintf("%s has newer columns (%s): rows keep those values, and rows that return get the defaults.",
 				t.Table, strings.Join(t.AddedColumns, ", "))))
@@ -94,20 +100,29 @@ func printRepair(p *printer, r tablerepair.Result, again []string) error {
 			fmt.Fprintln(p.out, printable.Line(fmt.Sprintf("%s has lost columns (%s): they are not restored.", t.Table, strings.Join(t.DroppedColumns, ", "))))
 		}
 	}
-	command := func(at time.Time, flags ...string) string {
-		return fleet.Command(slices.Concat(again, []string{"--at", backup.TimeText(at)}, flags)...)
+	undo := slices.Concat(again, []string{"--at", backup.TimeText(r.UndoAt)}) // from the node's own checkpoints
+	if slices.ContainsFunc(r.Tables, func(t tablerepair.Table) bool { return t.Returned.Count > 0 }) {
+		undo = append(undo, "--delete-newer")
+	}
+	if from != "" {
+		again = slices.Concat(again, []string{"--from", from})
+	}
+	command := func(flags ...string) string {
+		return fleet.Command(slices.Concat(again, []string{"--at", backup.TimeText(r.Moment)}, flags)...)
 	}
 	switch {
 	case r.Writes() == 0 && !r.DeleteNewer && slices.ContainsFunc(r.Tables, func(t tablerepair.Table) bool { return t.Newer.Count > 0 }):
 		fmt.Fprintln(p.out, "Nothing to write. If the newer rows are bad, add --delete-newer.")
 	case r.Writes() == 0:
 		fmt.Fprintln(p.out, "Nothing to write. If bad rows are left, choose an earlier moment.")
+	case r.Written && r.UndoAt.IsZero():
+		fmt.Fprintf(p.out, "Restored %d rows. This node cannot undo that, because it could not make a checkpoint first.\n", r.Writes())
 	case r.Written:
-		fmt.Fprintf(p.out, "Restored %d rows. To preview how to undo that:\n  %s\n", r.Writes(), command(r.UndoAt, "--delete-newer"))
+		fmt.Fprintf(p.out, "Restored %d rows. To preview how to undo that:\n  %s\n", r.Writes(), fleet.Command(undo...))
 	case r.DeleteNewer:
-		fmt.Fprintf(p.out, "Nothing has changed. To restore:\n  %s\n", command(r.Moment, "--delete-newer", "--yes"))
+		fmt.Fprintf(p.out, "Nothing has changed. To restore:\n  %s\n", command("--delete-newer", "--yes"))
 	default:
-		fmt.Fprintf(p.out, "Nothing has changed. To restore:\n  %s\n", command(r.Moment, "--yes"))
+		fmt.Fprintf(p.out, "Nothing has changed. To restore:\n  %s\n", command("--yes"))
 	}
 	return nil
 }
@@ -139,7 +154,7 @@ node | the node that compared and wrote
 checkpoint_of, moment | the node that made the checkpoint, and its time
 written | false for a preview
 delete_newer | whether newer rows are deleted
-undo_at | the value of --at that undoes the restore; absent if nothing was written
+undo_at | the value of --at that undoes the restore; absent if nothing was written, or no checkpoint could be made
 tables | one object for each table:
   table |
   returned | rows that only the checkpoint had
@@ -150,4 +165,5 @@ tables | one object for each table:
   unchanged | number of rows that were equal
   added_columns, dropped_columns | changes of the table since the checkpoint
   other_workers | in an owned table: other workers whose rows differ
+  missed, missed_since | the checkpoint lacks at least so many changes from before --at; time of the oldest
 `

@@ -3,6 +3,7 @@ package cmdflag_test
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/cmdflag"
@@ -27,4 +28,12 @@ func TestAPastMomentIsATimeOrADuration(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", text, got, want)
 		}
 	}
+}
+
+func TestACheckpointIsChosenByADurationToo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		if at, err := cmdflag.ParseAt("30s"); err != nil || time.Since(at) != 30*time.Second {
+			t.Errorf("got %v, %v", at, err)
+		}
+	})
 }

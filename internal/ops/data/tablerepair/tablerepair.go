@@ -39,16 +39,18 @@ type Result struct {
 
 // Table is the result for one table.
 type Table struct {
-	Table          string   `json:"table"`
-	Returned       Rows     `json:"returned"`
-	Changed        Rows     `json:"changed"`
-	Newer          Rows     `json:"newer"`
-	Refused        Rows     `json:"refused"`
-	RefusedWhy     string   `json:"refused_why,omitempty"`
-	Unchanged      uint64   `json:"unchanged"`
-	AddedColumns   []string `json:"added_columns,omitempty"`
-	DroppedColumns []string `json:"dropped_columns,omitempty"`
-	OtherWorkers   []string `json:"other_workers,omitempty"`
+	Table          string    `json:"table"`
+	Returned       Rows      `json:"returned"`
+	Changed        Rows      `json:"changed"`
+	Newer          Rows      `json:"newer"`
+	Refused        Rows      `json:"refused"`
+	RefusedWhy     string    `json:"refused_why,omitempty"`
+	Unchanged      uint64    `json:"unchanged"`
+	AddedColumns   []string  `json:"added_columns,omitempty"`
+	DroppedColumns []string  `json:"dropped_columns,omitempty"`
+	OtherWorkers   []string  `json:"other_workers,omitempty"`
+	Missed         uint64    `json:"missed"`
+	MissedSince    time.Time `json:"missed_since,omitzero"`
 }
 
 // Rows counts rows, and has the primary keys of the first few.
@@ -97,12 +99,21 @@ func resultOf(cfg Config, answer *regionpb.RestoreTablesResponse) Result {
 			Table: t.GetTable(), Returned: rowsOf(t.GetReturned()), Changed: rowsOf(t.GetChanged()), Newer: rowsOf(t.GetNewer()),
 			Refused: rowsOf(t.GetRefused()), RefusedWhy: t.GetRefusedWhy(), Unchanged: t.GetUnchanged(),
 			AddedColumns: t.GetAddedColumns(), DroppedColumns: t.GetDroppedColumns(), OtherWorkers: t.GetOtherWorkers(),
+			Missed: t.GetMissed(), MissedSince: timeOf(t.GetMissedSinceUnixMs()),
 		})
 	}
 	if cfg.Write && r.Writes() > 0 {
-		r.UndoAt = time.UnixMilli(answer.GetUndoUnixMs()).UTC()
+		r.UndoAt = timeOf(answer.GetUndoUnixMs())
 	}
 	return r
+}
+
+// timeOf returns the zero time for zero.
+func timeOf(unixMS int64) time.Time {
+	if unixMS == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(unixMS).UTC()
 }
 
 func rowsOf(r *regionpb.RestoredRows) Rows {

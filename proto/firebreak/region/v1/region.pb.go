@@ -7178,7 +7178,7 @@ type RestoreTablesResponse struct {
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`                                        // that answers
 	CheckpointOf  string                 `protobuf:"bytes,2,opt,name=checkpoint_of,json=checkpointOf,proto3" json:"checkpoint_of,omitempty"`    // node that made the checkpoint
 	MomentUnixMs  int64                  `protobuf:"varint,3,opt,name=moment_unix_ms,json=momentUnixMs,proto3" json:"moment_unix_ms,omitempty"` // of the checkpoint
-	UndoUnixMs    int64                  `protobuf:"varint,4,opt,name=undo_unix_ms,json=undoUnixMs,proto3" json:"undo_unix_ms,omitempty"`       // a time just before the first write, by the node's clock
+	UndoUnixMs    int64                  `protobuf:"varint,4,opt,name=undo_unix_ms,json=undoUnixMs,proto3" json:"undo_unix_ms,omitempty"`       // of the node's own checkpoint from just before the first write; 0 if it could make none
 	Tables        []*RestoredTable       `protobuf:"bytes,5,rep,name=tables,proto3" json:"tables,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -7251,19 +7251,21 @@ func (x *RestoreTablesResponse) GetTables() []*RestoredTable {
 
 // RestoredTable says how a table differed from a checkpoint.
 type RestoredTable struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	Table          string                 `protobuf:"bytes,1,opt,name=table,proto3" json:"table,omitempty"`
-	Returned       *RestoredRows          `protobuf:"bytes,2,opt,name=returned,proto3" json:"returned,omitempty"` // only the checkpoint had them
-	Changed        *RestoredRows          `protobuf:"bytes,3,opt,name=changed,proto3" json:"changed,omitempty"`   // both had them, with different values
-	Newer          *RestoredRows          `protobuf:"bytes,4,opt,name=newer,proto3" json:"newer,omitempty"`       // only the table had them
-	Unchanged      uint64                 `protobuf:"varint,5,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
-	Refused        *RestoredRows          `protobuf:"bytes,6,opt,name=refused,proto3" json:"refused,omitempty"`                                     // the table did not accept them; they are in none of the other counts
-	RefusedWhy     string                 `protobuf:"bytes,7,opt,name=refused_why,json=refusedWhy,proto3" json:"refused_why,omitempty"`             // for the first of them
-	AddedColumns   []string               `protobuf:"bytes,8,rep,name=added_columns,json=addedColumns,proto3" json:"added_columns,omitempty"`       // the checkpoint lacks them
-	DroppedColumns []string               `protobuf:"bytes,9,rep,name=dropped_columns,json=droppedColumns,proto3" json:"dropped_columns,omitempty"` // the table lacks them
-	OtherWorkers   []string               `protobuf:"bytes,10,rep,name=other_workers,json=otherWorkers,proto3" json:"other_workers,omitempty"`      // of an owned table: their rows differ too, and are in no count; at most 256
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Table             string                 `protobuf:"bytes,1,opt,name=table,proto3" json:"table,omitempty"`
+	Returned          *RestoredRows          `protobuf:"bytes,2,opt,name=returned,proto3" json:"returned,omitempty"` // only the checkpoint had them
+	Changed           *RestoredRows          `protobuf:"bytes,3,opt,name=changed,proto3" json:"changed,omitempty"`   // both had them, with different values
+	Newer             *RestoredRows          `protobuf:"bytes,4,opt,name=newer,proto3" json:"newer,omitempty"`       // only the table had them
+	Unchanged         uint64                 `protobuf:"varint,5,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
+	Refused           *RestoredRows          `protobuf:"bytes,6,opt,name=refused,proto3" json:"refused,omitempty"`                                                    // the table did not accept them; they are in none of the other counts
+	RefusedWhy        string                 `protobuf:"bytes,7,opt,name=refused_why,json=refusedWhy,proto3" json:"refused_why,omitempty"`                            // for the first of them
+	AddedColumns      []string               `protobuf:"bytes,8,rep,name=added_columns,json=addedColumns,proto3" json:"added_columns,omitempty"`                      // the checkpoint lacks them
+	DroppedColumns    []string               `protobuf:"bytes,9,rep,name=dropped_columns,json=droppedColumns,proto3" json:"dropped_columns,omitempty"`                // the table lacks them
+	OtherWorkers      []string               `protobuf:"bytes,10,rep,name=other_workers,json=otherWorkers,proto3" json:"other_workers,omitempty"`                     // of an owned table: their rows differ too, and are in no count; at most 256
+	Missed            uint64                 `protobuf:"varint,11,opt,name=missed,proto3" json:"missed,omitempty"`                                                    // the checkpoint lacks at least so many changes of rows from before the requested time
+	MissedSinceUnixMs int64                  `protobuf:"varint,12,opt,name=missed_since_unix_ms,json=missedSinceUnixMs,proto3" json:"missed_since_unix_ms,omitempty"` // of the oldest of them
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *RestoredTable) Reset() {
@@ -7364,6 +7366,20 @@ func (x *RestoredTable) GetOtherWorkers() []string {
 		return x.OtherWorkers
 	}
 	return nil
+}
+
+func (x *RestoredTable) GetMissed() uint64 {
+	if x != nil {
+		return x.Missed
+	}
+	return 0
+}
+
+func (x *RestoredTable) GetMissedSinceUnixMs() int64 {
+	if x != nil {
+		return x.MissedSinceUnixMs
+	}
+	return 0
 }
 
 type RestoredRows struct {
@@ -9340,7 +9356,7 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x0emoment_unix_ms\x18\x03 \x01(\x03R\fmomentUnixMs\x12 \n" +
 	"\fundo_unix_ms\x18\x04 \x01(\x03R\n" +
 	"undoUnixMs\x12:\n" +
-	"\x06tables\x18\x05 \x03(\v2\".firebreak.region.v1.RestoredTableR\x06tables\"\xc9\x03\n" +
+	"\x06tables\x18\x05 \x03(\v2\".firebreak.region.v1.RestoredTableR\x06tables\"\x92\x04\n" +
 	"\rRestoredTable\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\tR\x05table\x12=\n" +
 	"\breturned\x18\x02 \x01(\v2!.firebreak.region.v1.RestoredRowsR\breturned\x12;\n" +
@@ -9353,7 +9369,9 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\radded_columns\x18\b \x03(\tR\faddedColumns\x12'\n" +
 	"\x0fdropped_columns\x18\t \x03(\tR\x0edroppedColumns\x12#\n" +
 	"\rother_workers\x18\n" +
-	" \x03(\tR\fotherWorkers\"8\n" +
+	" \x03(\tR\fotherWorkers\x12\x16\n" +
+	"\x06missed\x18\v \x01(\x04R\x06missed\x12/\n" +
+	"\x14missed_since_unix_ms\x18\f \x01(\x03R\x11missedSinceUnixMs\"8\n" +
 	"\fRestoredRows\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x12\n" +
 	"\x04keys\x18\x02 \x03(\tR\x04keys\"u\n" +

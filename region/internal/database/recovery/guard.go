@@ -187,6 +187,13 @@ func (g *Guard) check(ctx context.Context, late bool) (whole bool) {
 	return sharedHere && (examined || startedOver)
 }
 
+// DataMissing reports whether the alarm about data that was lost with a disk is raised.
+func (g *Guard) DataMissing() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.missing
+}
+
 // Alarms says that data is missing.
 func (g *Guard) Alarms() (out alarm.Findings) {
 	effect := "writes no checkpoints, so that the earlier ones are kept"

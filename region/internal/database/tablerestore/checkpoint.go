@@ -23,30 +23,36 @@ type found struct {
 	size  int64 // of the database, in bytes
 }
 
-// download writes the last checkpoint at or before a time to the scratch file. It returns the node that
-// made the checkpoint, and its time.
-func (r *Restorer) download(ctx context.Context, from string, at time.Time) (record.Node, time.Time, error) {
+// downloaded describes the checkpoint in the scratch file.
+type downloaded struct {
+	node   record.Node // that made it
+	moment time.Time
+	merged bool // the next checkpoints were merged into one
+}
+
+// download writes the last checkpoint at or before a time to the scratch file.
+func (r *Restorer) download(ctx context.Context, from string, at time.Time) (downloaded, error) {
 	address := cmp.Or(from, r.cfg.Storage)
 	if address == "" {
-		return "", time.Time{}, notFound("node %s writes no checkpoints, because its configuration has no checkpoint.dir. %s, "+
+		return downloaded{}, notFound("node %s writes no checkpoints, because its configuration has no checkpoint.dir. %s, "+
 			"or name their location with --from", r.cfg.Node, tryElsewhere)
 	}
 	in, err := storage.OpenText(address)
 	if err != nil {
-		return "", time.Time{}, err
+		return downloaded{}, err
 	}
 	c, err := r.find(ctx, in, at)
 	if err != nil {
-		return "", time.Time{}, err
+		return downloaded{}, err
 	}
 	if err := r.checkRoom(c.size); err != nil {
-		return "", time.Time{}, err
+		return downloaded{}, err
 	}
 	moment, err := c.files.Restore(ctx, at, r.scratch, nil)
 	if err != nil {
-		return "", time.Time{}, fmt.Errorf("read the checkpoint of %s: %w", c.node, err)
+		return downloaded{}, fmt.Errorf("read the checkpoint of %s: %w", c.node, err)
 	}
-	return c.node, moment, nil
+	return downloaded{c.node, moment, c.files.MergedAfter(moment)}, nil
 }
 
 // find returns a chain that covers a time. It prefers this node's own: a shared storage also has those of

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -31,6 +32,9 @@ type node struct {
 	t   *testing.T
 	cfg tablerestore.Config
 
+	clock atomic.Int64       // of the database, in Unix milliseconds
+	start record.Incarnation // whose folder has the last checkpoint
+
 	beforeWrite func() error // called before each transaction of a restore; may be nil
 	written     int          // statements that restores have committed
 }
@@ -46,17 +50,27 @@ func newNode(t *testing.T, name record.Node, cluster, definitions string) *node 
 	t.Helper()
 	n := &node{t: t, cfg: tablerestore.Config{
 		Fleet: "acme", Cluster: cluster, Node: name, Path: filepath.Join(t.TempDir(), "node.db"), Storage: t.TempDir(),
+		CatchUp: func(context.Context) error { return nil }, Checkpointed: allCheckpointed, DataLost: func() bool { return false },
 	}}
 	n.cfg.DB = n
+	n.setClock(noon.Add(24 * time.Hour))
 	var err error
 	n.DB, err = sqlite.Open(t.Context(), sqlite.Config{
 		Path: n.cfg.Path, Fleet: "acme", Cluster: cluster, Node: name, Tables: parse(t, definitions), Durability: sqlite.OS,
 		Limits: sqlite.Limits{Exec: time.Minute, Time: time.Minute},
+		Now:    func() time.Time { return time.UnixMilli(n.clock.Load()) },
 	})
 	check(t, err)
 	t.Cleanup(func() { check(t, n.Close()) })
 	return n
 }
+
+func allCheckpointed() time.Time { return time.Now().Add(time.Hour) }
+
+func (n *node) setClock(now time.Time) { n.clock.Store(now.UnixMilli()) }
+
+// Incarnation implements tablerestore.Database.
+func (n *node) Incarnation() record.Incarnation { return n.start }
 
 func parse(t *testing.T, definitions string) []schema.Table {
 	t.Helper()
@@ -113,6 +127,13 @@ func (n *node) want(sql, rows string) {
 // checkpoint writes the database into a storage, as a chain that begins at a time and ends an hour later.
 func (n *node) checkpoint(dir string, at time.Time) {
 	n.t.Helper()
+	n.start = record.Incarnation{Node: n.cfg.Node, Boot: uint64(at.Unix())}
+	n.extend(dir, 1, at)
+}
+
+// extend adds the database to the last chain, as a file with all transactions up to one.
+func (n *node) extend(dir string, to ltx.TXID, at time.Time) {
+	n.t.Helper()
 	copied := filepath.Join(n.t.TempDir(), "copy.db")
 	check(n.t, sqlite.Copy(n.t.Context(), n.cfg.Path, copied))
 	pages, err := os.ReadFile(copied)
@@ -120,19 +141,19 @@ func (n *node) checkpoint(dir string, at time.Time) {
 	const size = 4096
 	spec := ltx.FileSpec{Header: ltx.Header{
 		Version: ltx.Version, Flags: ltx.HeaderFlagNoChecksum, PageSize: size, Commit: uint32(len(pages) / size),
-		MinTXID: 1, MaxTXID: 1, Timestamp: at.UnixMilli(),
+		MinTXID: 1, MaxTXID: to, Timestamp: at.UnixMilli(),
 	}}
 	for i := 0; i < len(pages); i += size {
 		spec.Pages = append(spec.Pages, ltx.PageSpec{Header: ltx.PageHeader{Pgno: uint32(i/size + 1)}, Data: pages[i : i+size]})
 	}
 	var b bytes.Buffer
 	_, err = spec.WriteTo(&b)
-	folder := chain.Folder(record.Incarnation{Node: n.cfg.Node, Boot: uint64(at.Unix())})
-	file := filepath.Join(dir, folder, chain.Name{From: 1, To: 1, At: at, Size: int64(b.Len())}.String())
+	folder := chain.Folder(n.start)
+	file := filepath.Join(dir, folder, chain.Name{From: 1, To: to, At: at, Size: int64(b.Len())}.String())
 	check(n.t, errors.Join(err, os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, b.Bytes(), 0o600)))
 	in, err := storage.OpenText(dir)
 	check(n.t, err)
-	check(n.t, chain.WriteComplete(n.t.Context(), in, folder, chain.Complete{Transaction: 1, At: at.Add(time.Hour)}))
+	check(n.t, chain.WriteComplete(n.t.Context(), in, folder, chain.Complete{Transaction: uint64(to), At: at.Add(time.Hour)}))
 }
 
 // request asks for tables as of a minute after noon.

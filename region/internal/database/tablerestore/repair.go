@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -24,13 +25,13 @@ type repair struct {
 	sqlite.Match
 	restorer *Restorer
 	request  *regionv1.RestoreTablesRequest
-	owned    bool
+	table    schema.Table
 	upsert   string // takes the key and the columns
 	remove   string // takes the key
 	result   *regionv1.RestoredTable
 }
 
-func newRepair(r *Restorer, m sqlite.Match, owned bool, request *regionv1.RestoreTablesRequest) *repair {
+func newRepair(r *Restorer, m sqlite.Match, t schema.Table, request *regionv1.RestoreTablesRequest) *repair {
 	name := schema.Quote(m.Table)
 	key := list(m.Key, "%s")
 	all := slices.Concat(m.Key, m.Columns)
@@ -39,7 +40,7 @@ func newRepair(r *Restorer, m sqlite.Match, owned bool, request *regionv1.Restor
 		onConflict = "UPDATE SET " + list(m.Columns, "%[1]s = excluded.%[1]s")
 	}
 	return &repair{
-		Match: m, restorer: r, request: request, owned: owned,
+		Match: m, restorer: r, request: request, table: t,
 		upsert: fmt.Sprintf("INSERT INTO %s (%s) VALUES (%s) ON CONFLICT (%s) DO %s", name, list(all, "%s"), parameters(all), key, onConflict),
 		remove: fmt.Sprintf("DELETE FROM %s WHERE (%s) = (%s)", name, key, parameters(m.Key)),
 		result: &regionv1.RestoredTable{
@@ -67,7 +68,7 @@ func (p *repair) handle(ctx context.Context, page []sqlite.ComparedRow) error {
 	for _, row := range page {
 		mustChange := row.Verdict != sqlite.Same && (row.Verdict != sqlite.OnlyDatabase || p.request.GetDeleteNewer())
 		switch {
-		case p.owned && row.Row[0].Data != string(p.restorer.cfg.Node):
+		case p.table.Kind == record.Owned && row.Row[0].Data != string(p.restorer.cfg.Node):
 			if mustChange {
 				p.addWorker(row.Row[0].Data)
 			}

@@ -3,6 +3,9 @@
 // The node downloads the checkpoint next to its database, and compares both a page at a time. It writes
 // the rows that differ as any client would, so they replicate, and the limits of writes apply. Nothing
 // records the progress: a second run finds the rows that still differ.
+//
+// Before it writes, the node checks that the checkpoint does not lack older writes (missed.go), and waits
+// for a new checkpoint that can undo the restore (undo.go).
 package tablerestore
 
 import (
@@ -28,6 +31,7 @@ import (
 
 // Database is the node's store.
 type Database interface {
+	Incarnation() record.Incarnation
 	Tables() []schema.Table
 	Exec(context.Context, sqlite.Request) ([]sqlite.Affected, store.Commit, error)
 }
@@ -39,6 +43,10 @@ type Config struct {
 	DB             Database
 	Path           string // of DB's file
 	Storage        string // address of the node's checkpoints; empty if it writes none
+
+	CatchUp      func(context.Context) error // waits a few seconds for the writes that live peers have
+	Checkpointed func() time.Time            // everything written before this time is in Storage
+	DataLost     func() bool                 // reports whether the node waits for data that was lost with a disk
 
 	Space func(path string) mount.Space // nil asks the file system
 }
@@ -88,14 +96,14 @@ func (r *Restorer) Restore(ctx context.Context, req *regionv1.RestoreTablesReque
 		return nil, err
 	}
 	at := time.UnixMilli(req.GetAtUnixMs())
-	of, moment, err := r.download(ctx, req.GetFrom(), at)
+	from, err := r.download(ctx, req.GetFrom(), at)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, os.Remove(r.scratch)) }()
-	if req.GetWrite() && at.Sub(moment) > maxGap {
+	if req.GetWrite() && at.Sub(from.moment) > maxGap {
 		return nil, notFound("nothing was written, because the last checkpoint before %s is already from %s: "+
-			"run the command without --yes to preview that one", chain.FormatTime(at), chain.FormatTime(moment))
+			"run the command without --yes to preview that one", chain.FormatTime(at), chain.FormatTime(from.moment))
 	}
 	comparison, err := sqlite.OpenComparison(r.cfg.Path, r.scratch)
 	if err != nil {
@@ -104,10 +112,17 @@ func (r *Restorer) Restore(ctx context.Context, req *regionv1.RestoreTablesReque
 	defer func() { err = errors.Join(err, comparison.Close()) }()
 	repairs, err := r.plan(ctx, comparison, tables, req)
 	if err != nil {
-		return nil, fmt.Errorf("cannot use the checkpoint of %s from %s: %w", of, chain.FormatTime(moment), err)
+		return nil, fmt.Errorf("cannot use the checkpoint of %s from %s: %w", from.node, chain.FormatTime(from.moment), err)
 	}
-	out := &regionv1.RestoreTablesResponse{
-		Node: string(r.cfg.Node), CheckpointOf: string(of), MomentUnixMs: moment.UnixMilli(), UndoUnixMs: time.Now().UnixMilli() - 1,
+	if err := r.cfg.CatchUp(ctx); err != nil {
+		return nil, fmt.Errorf("catch up with the other nodes: %w", err)
+	}
+	if err := r.checkMissed(ctx, comparison, repairs, from, at); err != nil {
+		return nil, err
+	}
+	out := &regionv1.RestoreTablesResponse{Node: string(r.cfg.Node), CheckpointOf: string(from.node), MomentUnixMs: from.moment.UnixMilli()}
+	if req.GetWrite() {
+		out.UndoUnixMs = r.awaitUndo(ctx)
 	}
 	for _, p := range repairs {
 		err := comparison.Pages(ctx, p.Match, func(page []sqlite.ComparedRow) error { return p.handle(ctx, page) })
@@ -132,6 +147,9 @@ func (r *Restorer) tablesOf(names []string) (out []schema.Table, _ error) {
 		case strings.HasPrefix(schema.Lower(name), "fleet_"), strings.HasPrefix(schema.Lower(name), "_fb_"):
 			return nil, fmt.Errorf("%s is one of Firebreak's own tables: its earlier rows would undo drains, and send traffic "+
 				"to machines that have ended. Daemons publish their machines again; for others, use 'firebreak machine publish'", name)
+		case i < 0 && r.cfg.DataLost():
+			return nil, notFound("the node has no table %q, because its data was lost with a disk: start a node that still has its disk, "+
+				"or run 'firebreak region restore %s'", name, r.region())
 		case i < 0:
 			return nil, notFound("the node has no replicated table %q (it has %s): if the table was dropped, "+
 				"load its definition again with 'firebreak schema apply', which also returns its rows", name, usersNames(all))
@@ -143,6 +161,8 @@ func (r *Restorer) tablesOf(names []string) (out []schema.Table, _ error) {
 	}
 	return out, nil
 }
+
+func (r *Restorer) region() string { return strings.TrimPrefix(r.cfg.Cluster, "region/") }
 
 // usersNames lists the replicated tables of users.
 func usersNames(all []schema.Table) string {
@@ -182,7 +202,7 @@ func (r *Restorer) plan(
 		case err != nil:
 			return nil, err
 		}
-		out = append(out, newRepair(r, m, t.Kind == record.Owned, req))
+		out = append(out, newRepair(r, m, t, req))
 	}
 	return out, nil
 }

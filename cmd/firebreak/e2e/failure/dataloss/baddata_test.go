@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -127,6 +128,36 @@ CREATE TABLE flags (name TEXT NOT NULL PRIMARY KEY, value TEXT NOT NULL) STRICT;
 			t.Errorf("the preview lacks %q:\n%s", text, plan)
 		}
 	}
+}
+
+func TestANodeThatHungSendsTheRestoreToAnotherAndTheUndoKeepsTheLastWrite(t *testing.T) {
+	f := newFleet(t)
+	hosts := f.addRegion("iad", 2)
+	h, hung := hosts[0], hosts[1]
+	hung.saved(hung.Path("checkpoints"), "note-iad-1")
+	harness.Check(t, hung.Process("region").Signal(syscall.SIGSTOP))
+	h.paste(`firebreak exec "INSERT INTO notes VALUES ('good')"`)
+	late := time.Now().Add(8 * time.Second)
+	harness.AwaitCommands(t, "the write is older than the normal delay", func() error { return h.savedSince(late) })
+	moment := time.Now().UTC().Format(time.RFC3339Nano)
+	h.paste(`firebreak exec "DELETE FROM notes"`)
+	harness.Check(t, hung.Process("region").Signal(syscall.SIGCONT))
+	hung.Observe(t, `\b0 notes`, "query", "--socket", hung.Socket(), "SELECT count(*) || ' notes' FROM notes")
+
+	restore := []string{"restore", "notes", "--at", moment, "--yes", "--node"}
+	if r := f.Operator.Try(t, append(restore, "iad/iad-2")...); r.Code != exit.Failed || !strings.Contains(r.Err, "with --node iad/iad-1.") {
+		t.Fatalf("the node that hung: %v", r)
+	}
+	h.paste(`firebreak exec "INSERT INTO notes VALUES ('last')"`)
+	done := f.Operator.Run(t, append(restore, "iad/iad-1")...).Out
+	const all = `firebreak query "SELECT '<' || group_concat(id) || '>' FROM notes"`
+	h.paste(all, "<good,last,note-iad-1,note-iad-2>")
+	f.Operator.Run(t, append(f.printed(done, "restore"), "--yes")...)
+	h.paste(all, "<last>")
+
+	f.Operator.Observe(t, "m-iad-2", "machine", "list", "--node", "iad/iad-1")
+	f.Operator.Run(t, "schema", "history", "--node", "iad/iad-1")
+	f.Operator.Observe(t, "iad-2", "status", "-v")
 }
 
 func TestNewHostsRestoreARegionAfterTheGlobalHostIsLostToo(t *testing.T) {
