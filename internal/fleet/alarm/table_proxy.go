@@ -22,7 +22,6 @@ const (
 	XDSNoClusters      Cause = "xds-no-clusters"
 	XDSWaits           Cause = "xds-waits"
 	ProxyAbsent        Cause = "proxy-absent"
-	HoldsLost          Cause = "holds-lost"
 	EdgeHasNoRouter    Cause = "edge-has-no-router"
 )
 
@@ -56,15 +55,6 @@ var proxyRows = []Row{
 		Text:    []string{changesWait, "{proxies} received {count} machines first, and then did not pass the canary check (a proxy must stay healthy with a change before the others get it).", homeHasIt, othersKeep},
 		Steps:   []Step{restartProxies, {Text: "To see the machines", Command: firebreak("canary", "list")}},
 		Subject: []string{"region", "app"},
-	},
-	{
-		Cause: HoldsLost, Kind: Other, Severity: Warning, Title: "Held changes forgotten",
-		Text: []string{
-			"At its start, the router could not read {file}: {detail}.",
-			"It has forgotten which changes were held or denied, so canaries try them again.",
-			"This alarm clears an hour after that start, or with the next one.",
-		},
-		Steps: []Step{{Text: "If a machine had crashed proxies, fix or withdraw it. Check the router's disk."}},
 	},
 	{
 		Cause: ProxyAbsent, Kind: XDS, Severity: Critical, Alert: "FirebreakProxyNotUpdated", Title: "Proxy not running",

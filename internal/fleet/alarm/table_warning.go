@@ -10,6 +10,7 @@ const (
 	Path   Kind = "path"  // edges cannot connect to the machines of a region
 
 	Unserved Kind = "unserved" // a route has lost all its machines
+	Holds    Kind = "holds"    // a router has lost its list of held changes
 	Globals  Kind = "globals"  // the one node that status has asked reaches no global node
 
 	HTTPS    Kind = "https"    // a route lacks a certificate, or will soon
@@ -27,6 +28,7 @@ const (
 	PathClosed     Cause = "path-closed"
 	RouteUnserved  Cause = "route-unserved"
 
+	HoldsLost        Cause = "holds-lost"
 	GlobalsUnreached Cause = "globals-unreached"
 
 	HTTPSMissing    Cause = "https-missing"
@@ -125,6 +127,15 @@ var reportedWarningRows = []Row{
 			{Text: "Start the app again, with this route."},
 			{Text: "If the route has ended on purpose, wait a day, or remove it", Command: firebreak("route", "remove", "{route}", "--home", "{home?}")},
 		},
+	},
+	{
+		Cause: HoldsLost, Kind: Holds, Severity: Warning, Alert: "FirebreakWarning", Title: "Held changes forgotten",
+		Text: []string{
+			"At its start, the router could not read {file}: {detail}.",
+			"It has forgotten which changes were held or denied, so canaries try them again.",
+			"This warning ends an hour after that start, or with the next one.",
+		},
+		Steps: []Step{{Text: "If a machine had crashed proxies, fix or withdraw it. Check the router's disk."}},
 	},
 	{
 		Cause: HTTPSMissing, Kind: HTTPS, Severity: Warning, Alert: "FirebreakWarning", Title: "Route without a certificate",

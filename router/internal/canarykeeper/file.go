@@ -15,7 +15,7 @@ import (
 const (
 	saveEvery      = 10 * time.Second // between two writes of the canaries; longer if writing takes long
 	saveHoldsEvery = time.Second      // likewise, of the holds
-	holdsLostFor   = time.Hour        // how long an unreadable file of holds is an alarm
+	holdsLostFor   = time.Hour        // how long an unreadable file of holds is a warning
 	maxFileBytes   = 1 << 30
 )
 

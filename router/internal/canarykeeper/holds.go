@@ -105,11 +105,16 @@ func (k *Keeper) appsWithAlarms() (apps [][]canary.Hold) {
 	return apps
 }
 
-// Alarms returns an alarm for each app whose changes have waited too long, and one for lost holds.
-func (k *Keeper) Alarms() (alarms alarm.Findings) {
+// Warnings returns a warning if the file of the holds was unreadable at the start.
+func (k *Keeper) Warnings() alarm.Findings {
 	if lost := k.holdsLost.Load(); lost != nil && time.Since(k.cfg.Start) < holdsLostFor {
-		alarms = append(alarms, *lost)
+		return alarm.Findings{*lost}
 	}
+	return nil
+}
+
+// Alarms returns an alarm for each app whose changes have waited too long.
+func (k *Keeper) Alarms() (alarms alarm.Findings) {
 	apps := k.appsWithAlarms()
 	for _, holds := range apps[:min(len(apps), maxHoldAlarms)] {
 		alarms = append(alarms, holdAlarm(holds, k.cfg.Start.Add(holds[0].Since)))

@@ -59,7 +59,7 @@ func TestAnAlarmBlamesNoneOfSeveralMachines(t *testing.T) {
 	}
 }
 
-func TestADamagedFileOfHoldsIsAnAlarmForAnHour(t *testing.T) {
+func TestADamagedFileOfHoldsIsAWarningForAnHour(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file := statefile.File{Path: filepath.Join(t.TempDir(), "holds.json")}
 		start := func() *Keeper {
@@ -68,18 +68,18 @@ func TestADamagedFileOfHoldsIsAnAlarmForAnHour(t *testing.T) {
 			k.OpenHoldsFile(file)
 			return k
 		}
-		if got := start().Alarms(); len(got) > 0 {
+		if got := start().Warnings(); len(got) > 0 {
 			t.Errorf("without a file: %v", got)
 		}
 		if err := os.WriteFile(file.Path, []byte("[{"), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		k := start()
-		if got := k.Alarms(); len(got) != 1 || !strings.Contains(got[0].Text, file.Path) {
+		if got := k.Warnings(); len(got) != 1 || !strings.Contains(got[0].Text, file.Path) {
 			t.Errorf("with a damaged file: %v", got)
 		}
 		time.Sleep(holdsLostFor)
-		if got := k.Alarms(); len(got) > 0 {
+		if got := k.Warnings(); len(got) > 0 {
 			t.Errorf("an hour later: %v", got)
 		}
 	})

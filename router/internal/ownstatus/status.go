@@ -35,6 +35,7 @@ type Config struct {
 	Watches     func() int                    // returns the number of clients' watches
 	EdgeReports func() []*routerv1.EdgeReport // of the edges that follow this router
 	Alarms      func() alarm.Findings         // of the router's parts; Facts adds those of the host
+	Warnings    func() alarm.Findings
 
 	// Only the gauges use these.
 	Contested    func() int                 // returns the number of machines that run in several regions
@@ -70,6 +71,7 @@ func (d *Describer) Status() *routerv1.StatusResponse {
 		r.Transit = d.cfg.Transit.Summary(fleet.Region(r.GetRegion()), time.Now())
 	}
 	resp.Facts = d.cfg.Facts.Facts(d.cfg.Alarms())
+	resp.Facts.Warnings = d.cfg.Warnings().Proto()
 	resp.Facts.Callers = withoutRenewed(resp.Facts.Callers, resp.EdgeReports)
 	alarms := alarm.FindingsOf(resp.Facts)
 	resp.Alarms, resp.AlarmKinds = alarms.Texts(), alarms.Kinds()

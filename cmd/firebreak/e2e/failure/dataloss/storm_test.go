@@ -65,16 +65,16 @@ func (h *host) logFilesIfFailed() {
 // exec fails the test if a node refuses a write. Only a busy machine's time limit is no refusal.
 func (s *storm) exec(h *host, statement string) {
 	s.t.Helper()
-	for range 5 {
+	harness.AwaitCommands(s.t, "a write within the time limit", func() error {
 		r := h.Try(s.t, "exec", "--socket", h.Socket(), statement)
 		if r.Code == 0 {
-			return
+			return nil
 		}
 		if !strings.Contains(r.Err, "(time)") {
 			s.t.Fatalf("%s refuses a write after %d rewrites: %v\n%s", h.Name, s.round, r, h.Log("region"))
 		}
-	}
-	s.t.Fatalf("%s keeps exceeding the time limit", h.Name)
+		return fmt.Errorf("%s: %v", h.Name, r)
+	})
 }
 
 func (s *storm) rewrite() {
