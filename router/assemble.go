@@ -129,7 +129,7 @@ func (r *Router) newMonitor() *fleetstatus.Monitor {
 	return fleetstatus.NewMonitor(fleetstatus.Config{
 		Node: cfg.Node, Address: r.grpcAddress, Data: cfg.Data, Globals: cfg.globals, Routers: cfg.Routers,
 		Network: cfg.Network, Identity: cfg.Identity, Directory: r.directory, Regions: r.regions, Changes: r.changes,
-		Ask: r.askProcess, EdgeReports: r.clients.Reports, Warnings: r.canaries.Warnings, OnView: r.canaries.NoteMovedProxies, Logger: cfg.Logger,
+		Ask: r.askProcess, EdgeReports: r.clients.Reports, OnView: r.canaries.NoteMovedProxies, Logger: cfg.Logger,
 		Self: func() *routerv1.StatusResponse { return r.status.Status() },
 	})
 }
@@ -166,7 +166,7 @@ func (r *Router) newService() *grpcservice.Service {
 	routes := routetable.NewReader(routetable.Config{
 		Fleet: cfg.Fleet, Node: cfg.Node, Version: cfg.Version, Network: cfg.Network, Identity: cfg.Identity,
 		Directory: r.directory, Decisions: &r.decisions, Snapshots: r.monitor,
-		EdgeReports: r.clients.Reports, Warnings: r.canaries.Warnings, GetRoutes: r.clients.GetRoutes, Query: r.queries.Query,
+		EdgeReports: r.clients.Reports, GetRoutes: r.clients.GetRoutes, Query: r.queries.Query,
 	})
 	return grpcservice.NewService(grpcservice.Config{
 		Directory: r.directory, Regions: r.regions, Apps: r.apps, Queries: r.queries, Clients: r.clients,
