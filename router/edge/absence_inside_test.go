@@ -4,10 +4,16 @@ import (
 	"context"
 	"errors"
 	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
+	endpointservice "github.com/envoyproxy/go-control-plane/envoy/service/endpoint/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
 )
@@ -56,4 +62,52 @@ func TestAClosedPortCountsOnlyIfItWasOpen(t *testing.T) {
 	if err := late.closed(t.Context()); err != nil {
 		t.Errorf("a port that was never open: %v", err)
 	}
+}
+
+func TestAnEnvoyIsAbsentUnlessItHasAStream(t *testing.T) {
+	r := routertest.Start(t)
+	r.Set("web", routertest.Healthy("iad", "a", "10.0.0.1"))
+	running, err := New(Config{Identity: r.Client, Routers: []string{r.Addr}, Data: t.TempDir(), XDS: "127.0.0.1:0"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	routertest.Run(t, running.Run)
+	e := &Edge{xds: running.xds}
+	e.cfg.Proxy.Kind = "envoy"
+	isAbsent := func() bool { return e.proxyFinder()(t.Context()) != nil }
+	if !isAbsent() {
+		t.Error("an Envoy that has never connected is not missed")
+	}
+	conn, err := grpc.NewClient(running.Addresses().XDS, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	stream, err := endpointservice.NewEndpointDiscoveryServiceClient(conn).StreamEndpoints(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := stream.Send(&discoveryv3.DiscoveryRequest{ResourceNames: []string{"web"}}); err != nil {
+		t.Fatal(err)
+	}
+	routertest.Eventually(t, false, isAbsent)
+	conn.Close()
+	routertest.Eventually(t, true, isAbsent)
+}
+
+func TestReadyzRemarksOnAReloadThatHangs(t *testing.T) {
+	r := routertest.Start(t)
+	e, err := New(Config{Identity: r.Client, Routers: []string{r.Addr}, Data: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) { // its clock stands still
+		for age, want := range map[time.Duration]bool{14 * time.Second: false, 15 * time.Second: true} {
+			e.lag.since.Store(new(time.Now().Add(-age)))
+			got := strings.Join(e.AdminConfig().Alarms(), "\n")
+			if strings.Contains(got, "The proxy has taken no change for "+age.String()) != want {
+				t.Errorf("after %v: %q", age, got)
+			}
+		}
+	})
 }

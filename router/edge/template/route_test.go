@@ -226,6 +226,18 @@ func TestSettingsWithAMistypedNameRaiseAnAlarm(t *testing.T) {
 	awaitAlarm("[]")
 }
 
+func TestAnAlarmSaysIfItListsOnlyTheFirstProblems(t *testing.T) {
+	p := newRouteProxy(t, `;{{certificates}}`, 0)
+	for i, want := range []string{"with a problem: ", "with 2 problems: (1)", "with 3 problems: (1)", "with 4 problems, of which these are the first 3: (1)"} {
+		write(t, fmt.Sprintf("%s/%d.pem", p.proxy.Certificates, i), "-----BEGIN")
+		p.restart(`;{{certificates}}`)
+		if err := p.update(0); err != nil {
+			t.Fatal(err)
+		}
+		p.wantAlarm(want)
+	}
+}
+
 func TestSitesWithDifferentPathsShareAGroupUnlessTheyHaveSettings(t *testing.T) {
 	sites := []Site{{Host: "login.test", Routes: []Route{{Path: "/0", Settings: "login", Closed: true}}}}
 	for i := range maxPlainSites + 2 {
