@@ -3,6 +3,7 @@ package region
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -30,24 +31,32 @@ func (n *Node) dialGlobals() regionv1.GlobalContact {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), globalAnswersWithin)
 	defer cancel()
-	contact := regionv1.GlobalContact_GLOBAL_CONTACT_NO_ANSWER
-	var first sync.Once
+	isGlobal := identity.HasRole(n.cfg.Fleet, identity.Global)
+	var answered, refused atomic.Bool
 	var attempts sync.WaitGroup
 	for _, address := range addresses {
-		conn, err := rpc.DialVia(n.cfg.Network, address, n.cfg.Identity, identity.HasRole(n.cfg.Fleet, identity.Global))
+		conn, err := rpc.DialVia(n.cfg.Network, address, n.cfg.Identity, isGlobal)
 		if err != nil {
 			continue
 		}
 		attempts.Go(func() {
 			defer conn.Close()
 			if connects(ctx, conn) {
-				first.Do(func() { contact = regionv1.GlobalContact_GLOBAL_CONTACT_ANSWERS })
+				answered.Store(true)
 				cancel()
+			} else if rpc.Refuses(ctx, n.cfg.Network, address, n.cfg.Identity, isGlobal) {
+				refused.Store(true)
 			}
 		})
 	}
 	attempts.Wait()
-	return contact
+	switch {
+	case answered.Load():
+		return regionv1.GlobalContact_GLOBAL_CONTACT_ANSWERS
+	case refused.Load():
+		return regionv1.GlobalContact_GLOBAL_CONTACT_REFUSED
+	}
+	return regionv1.GlobalContact_GLOBAL_CONTACT_NO_ANSWER
 }
 
 // connects reports whether the first attempt to connect succeeds before ctx ends.

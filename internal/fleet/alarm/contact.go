@@ -24,8 +24,11 @@ func (f *finder) addContact(p Process) {
 	if cause == "" {
 		return
 	}
-	if f.willExpire(p) {
+	switch {
+	case f.willExpire(p):
 		cause = HostVanished
+	case p.LockedOut && slices.Contains([]Cause{NodeStopped, NodeDown, NodeQuiet, NeverStarted}, cause):
+		cause = NodeLockedOut
 	}
 	args := Args{
 		"observer": f.observerName(), "address": p.Address, "error": strings.TrimSuffix(p.Error, "."),
@@ -63,10 +66,14 @@ func (f *finder) addContact(p Process) {
 		args["short_lived"] = p.Name
 	case cause == EdgeRevoked:
 		args["permanent"] = p.Name
+	case cause == NodeLockedOut:
+		addRejoinArgs(args, p)
+	case cause == NodeRefuses && f.Observer.Role == RoleCommand && !p.Socket:
+		args["own"] = "your certificate"
 	}
 	t := alarmAt(p, cause, args)
 	t.ID = p.contactID()
-	if !p.Answers && cause != EdgeRevoked {
+	if !p.Answers && cause != EdgeRevoked && cause != NodeLockedOut { // their remedy differs
 		t.Follows = f.silenceFollows(p)
 	}
 	f.add(t, age)
@@ -189,7 +196,7 @@ func (a Alarm) SaysGone(p Process) bool {
 	return a.ID == p.contactID() && (a.Kind == EdgeSilent || slices.Contains(downCauses, a.Cause))
 }
 
-var downCauses = []Cause{NodeStopped, NodeDown, NodeQuiet, NodeRevoked, HostVanished, NeverStarted}
+var downCauses = []Cause{NodeStopped, NodeDown, NodeQuiet, NodeRevoked, NodeLockedOut, HostVanished, NeverStarted}
 
 // isDown reports whether a process gives no sign of life.
 func (f *finder) isDown(p Process) bool { return slices.Contains(downCauses, f.contactCause(p)) }

@@ -149,7 +149,7 @@ func (f *finder) blameGlobal() {
 }
 
 // blameObserver makes the silence of others follow from the observer's own alarm, if it is
-// starved, its certificate has expired, or its clock makes it reject others.
+// starved, its certificate has expired, or its clock makes it reject others. Likewise if it asks a revoked process.
 func (f *finder) blameObserver() {
 	doubtful := func(t Alarm) bool {
 		return t.Follows == "" && (slices.Contains(timeoutKinds, t.Kind) || t.Cause == ClockApart && t.Role == RoleEdge)
@@ -157,7 +157,7 @@ func (f *finder) blameObserver() {
 	if f.Starved && slices.ContainsFunc(f.out, doubtful) {
 		f.add(alarmAt(f.Observer, Starved, nil), 0)
 	}
-	causes := []string{f.Observer.id(string(Starved))}
+	causes := []string{f.Observer.id(string(Starved)), f.revokedInformant()}
 	if i, ok := f.expiryOf(f.Observer); ok {
 		causes = append(causes, f.out[i].ID)
 	}

@@ -7,7 +7,7 @@ import (
 
 // byHarm orders the causes that hurt traffic, the worst first. All others come after them.
 var byHarm = []Cause{
-	ClockRejects, // it puts every other alarm in doubt
+	ClockRejects, CertificateRevoked, // they put every other alarm in doubt
 
 	// Requests fail.
 	RegionDown, RegionQuiet, RegionHostsGone, RegionHostSilent, ProxyAbsent,
@@ -18,7 +18,7 @@ var byHarm = []Cause{
 	EdgeHasNoRouter, TemplateWaits, XDSNoClusters, XDSWaits, TemplateIncomplete,
 
 	// Machines lose their traffic, or get none.
-	NodesDown, DiskUnwritable, NodeDown, NodeQuiet, NodeStopped, NodeIsolated, NodeCutOff, DaemonGone, SourceUnasked,
+	NodesDown, DiskUnwritable, NodeDown, NodeQuiet, NodeStopped, NodeLockedOut, NodeIsolated, NodeCutOff, DaemonGone, SourceUnasked,
 	MachineLeftOut, RouteTaken, RouteHostOfHome, RouteServices, RoutesOverLimit,
 }
 

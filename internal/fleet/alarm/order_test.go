@@ -64,3 +64,24 @@ func TestTheHeadlineNamesAHoldOfTwoRoutersOnce(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestADrainIsAdvisedOnlyIfItIsNeededAndPossible(t *testing.T) {
+	for _, c := range []struct{ globalAnswers, drained, drains, startsGlobal bool }{
+		{globalAnswers: true, drains: true}, {drains: true, startsGlobal: true}, {globalAnswers: true, drained: true}, {drained: true},
+	} {
+		global := alarm.Process{Role: alarm.RoleGlobal, Name: "g1", Answers: c.globalAnswers, Report: alarm.Report{Ready: true}}
+		for _, nodes := range [][]alarm.Process{{downNode("w1")}, {readyNode("w1"), downNode("w2"), downNode("w3")}} {
+			var all string
+			for _, a := range alarm.Find(alarm.Fleet{
+				Now: now, Processes: append(nodes, global),
+				Regions: []alarm.Region{{Name: "ams", Asked: true, Machines: 3, Drained: c.drained}, {Name: "nrt", Asked: true, Answers: true}},
+			}, nil) {
+				all += a.What
+			}
+			before, _, drains := strings.Cut(all, "drain region/ams")
+			if drains != c.drains || strings.Contains(before, "needs a global node") != c.startsGlobal {
+				t.Errorf("%+v: %s", c, all)
+			}
+		}
+	}
+}

@@ -71,16 +71,33 @@ func Headline(alarms, warnings []Alarm) string {
 	if len(all) == 0 {
 		return Calm
 	}
-	var parts []string
-	listed := map[string]bool{} // each router raises its own alarm for a hold
-	for _, e := range all {
-		if title := cmp.Or(e.Title, "Needs attention: "+Abbreviate(e.Where)); !listed[title] {
-			listed[title] = true
-			parts = append(parts, title)
-		}
-	}
+	parts := distinctTitles(all)
 	if more := len(parts) - maxInHeadline; more > 0 {
 		parts = append(parts[:maxInHeadline], fmt.Sprintf("and %d more", more))
 	}
 	return strings.Join(parts, "; ") + "."
+}
+
+// distinctTitles lists each title once, because each router raises its own alarm for a hold. Titles that
+// differ only in their region become one: "App not ready: web in fra and iad".
+func distinctTitles(all []Entry) []string {
+	var stems []string
+	regions := map[string][]string{} // by stem
+	for _, e := range all {
+		region := cmp.Or(e.Args["region"], e.Region)
+		stem, hasRegion := strings.CutSuffix(cmp.Or(e.Title, "Needs attention: "+Abbreviate(e.Where)), " in "+region)
+		if _, listed := regions[stem]; !listed {
+			stems = append(stems, stem)
+			regions[stem] = nil
+		}
+		if hasRegion && !slices.Contains(regions[stem], region) {
+			regions[stem] = append(regions[stem], region)
+		}
+	}
+	for i, stem := range stems {
+		if names := regions[stem]; len(names) > 0 {
+			stems[i] += " in " + JoinNames(names)
+		}
+	}
+	return stems
 }

@@ -35,3 +35,32 @@ func TestOnlyAWarningIsCalledAWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestAnAppThatIsDownEverywhereIsOneTitle(t *testing.T) {
+	down := alarm.ShortApp{App: "web", All: 5}
+	warnings := new(alarm.Warner).Find(alarm.Fleet{Now: now, Regions: []alarm.Region{
+		{Name: "ams", ShortApps: []alarm.ShortApp{{App: "web", Healthy: 1, All: 5}}},
+		{Name: "fra", ShortApps: []alarm.ShortApp{down}},
+		{Name: "iad", ShortApps: []alarm.ShortApp{down}},
+	}})
+	want := "No healthy machine: web in fra and iad; Short of healthy machines: web in ams."
+	if got := alarm.Headline(nil, warnings); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	notReady := func(region string) alarm.Alarm {
+		return alarm.New(alarm.AppsUnroutable, []string{region + "/w1"}, alarm.Args{"app": "web", "region": region})
+	}
+	if got := alarm.Headline([]alarm.Alarm{notReady("fra"), notReady("iad")}, warnings); got != "App not ready: web in fra and iad; "+want {
+		t.Errorf("with the alarms: %q", got)
+	}
+}
+
+func TestASpillSaysIfNoMachineIsHealthy(t *testing.T) {
+	edge := readyEdge("e1")
+	edge.Report.Spills = []alarm.Spill{{App: "web", Percent: 100}}
+	home := alarm.Region{Name: "ams", ShortApps: []alarm.ShortApp{{App: "web", All: 5}}}
+	warnings := new(alarm.Warner).Find(alarm.Fleet{Now: now, Processes: []alarm.Process{edge}, Regions: []alarm.Region{home}})
+	if got := alarm.Headline(nil, warnings); got != "No healthy machine, so traffic spills: web in ams." {
+		t.Error(got)
+	}
+}

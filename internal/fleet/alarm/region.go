@@ -50,7 +50,7 @@ func (f *finder) lossArgs(r Region, nodes []Process) Args {
 	switch {
 	case f.isSilent(r.Name):
 		outage := f.regionArgs(r, nodes)
-		return Args{"silent": r.Name, "others": outage["others"], "drain": outage["drain"]}
+		return Args{"silent": r.Name, "others": outage["others"], "drain": outage["drain"], "undrainable": outage["undrainable"]}
 	case r.Stale != "":
 		return Args{"answering": r.Name, "stale": r.Name}
 	}
@@ -137,8 +137,11 @@ func (f *finder) regionArgs(r Region, nodes []Process) Args {
 	if r.Machines > 0 {
 		args["machines"] = strconv.FormatUint(r.Machines, 10)
 	}
-	if r.Machines > 0 && len(others) > 0 {
+	if r.Machines > 0 && len(others) > 0 && !r.Drained {
 		args["drain"] = r.Name
+		if f.has(silenceID(RoleGlobal)) {
+			args["undrainable"] = r.Name
+		}
 	}
 	if r.Known && (r.Reports != ReportsArrive || f.outageCause(r, false) == RegionDown) {
 		args["remove"] = r.Name

@@ -61,7 +61,7 @@ type Step struct {
 func firebreak(words ...string) []string { return append([]string{"firebreak"}, words...) }
 
 // table is constant after initialization.
-var table = slices.Concat(contactRows, edgeRows, regionRows, hostRows, duplicateRows, findingRows)
+var table = slices.Concat(contactRows, edgeRows, regionRows, hostRows, refusedRows, duplicateRows, findingRows)
 
 // Table returns the rows of all alarms.
 func Table() []Row { return slices.Clone(table) }

@@ -23,6 +23,7 @@ const (
 	NodeDown       Cause = "down"
 	NodeQuiet      Cause = "silent"
 	NodeRevoked    Cause = "revoked"
+	NodeLockedOut  Cause = "locked-out"
 	HostVanished   Cause = "vanished"
 	NeverStarted   Cause = "never-started"
 	NodeMute       Cause = "mute"
@@ -101,6 +102,8 @@ var contactRows = []Row{
 		Step{Text: "If the router at {context} has a new address, correct your context. On its own host, the join command without a token does that."}),
 	downRow(NodeRevoked, "Revoked process still running", "The process at {address} has a revoked certificate, so it is rejected by every process that joined the fleet with a token.",
 		"Stop the process. To keep its host in the fleet, join the host again with a new token."),
+	downRow(NodeLockedOut, "Process revoked", "The process does not answer, and its certificate was revoked.",
+		"Starting it does not help, because the fleet refuses that certificate.", rejoinSteps...),
 	{
 		Cause: HostVanished, Kind: NodeSilent, Severity: Notice, Title: "Short-lived host not answering",
 		Text:        []string{"The host's node does not answer.", "Its machines in {answering} get traffic only if no other machine is available.", mayKeepTraffic, "This alarm clears when the host expires, usually after a minute."},
@@ -126,6 +129,7 @@ var contactRows = []Row{
 		},
 		Steps: []Step{
 			{Text: "Start the nodes. If they are running, check the network between their hosts."},
+			globalBeforeDrain,
 			{Text: "If their machines are down too, move the region's traffic to other regions, until you undrain it", Command: drainStep.Command},
 		},
 		FollowsNear: []Kind{Reseed},
@@ -150,7 +154,7 @@ var contactRows = []Row{
 	{
 		Cause: NodeRefuses, Kind: NodeDenied, Severity: Warning, Title: "Running but access denied",
 		Text:        []string{"The process is running, but requests from {observer} are denied: {error}."},
-		Steps:       []Step{{Text: "Check the certificates and clocks on both hosts."}},
+		Steps:       []Step{{Text: "Check the certificates and clocks on both hosts."}, {Text: "If {own} was revoked, ask an operator for a new one."}},
 		FollowsHere: []Kind{Certificate, Clock},
 	},
 	{

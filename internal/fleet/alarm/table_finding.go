@@ -6,7 +6,7 @@ import "slices"
 //
 // Processes that raise a finding about the same thing give it the same arguments, so that the
 // fleet shows it once. No command has a flag that skips a guard: the guard's error names it.
-var findingRows = slices.Concat(nodeRows, lossRows, reseedRows, machineRows, sourceRows, reportRows, rebuildRows, proxyRows, routeRows, appRows)
+var findingRows = slices.Concat(nodeRows, lossRows, reseedRows, machineRows, sourceRows, reportRows, rebuildRows, proxyRows, routeRows, appRows, revokedRows)
 
 // FindingRows returns the rows of the causes that a process finds in its own work.
 func FindingRows() []Row { return slices.Clone(findingRows) }

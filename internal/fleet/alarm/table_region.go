@@ -45,6 +45,8 @@ var drainStep = Step{
 	Command: firebreak("drain", "region/{drain}"),
 }
 
+var globalBeforeDrain = Step{Text: "A drain of region {undrainable} needs a global node, and none answers, so first start one."}
+
 var removeStep = Step{Text: "If the region is permanently closed", Command: firebreak("leave", "region/{remove}"), Destroys: true}
 
 // nodeKinds are the alarms of nodes that keep their region from being covered.
@@ -52,9 +54,9 @@ var nodeKinds = []Kind{Reseed, NodeSilent, Alone, NodeUnreachable, NodeDenied, D
 
 var regionRows = []Row{
 	outageRow(RegionDown, RegionSilent, "Region down", "No node of region {region} is running: all its hosts refuse connections.",
-		Step{Text: "Start the region's nodes: {nodes}."}, drainStep, removeStep),
+		Step{Text: "Start the region's nodes: {nodes}."}, globalBeforeDrain, drainStep, removeStep),
 	outageRow(RegionQuiet, RegionSilent, "Region not answering", "No node of region {region} answers {observer}.",
-		Step{Text: "Start the region's nodes: {nodes}."}, Step{Text: "If the region's nodes are running, check the network to them."}, drainStep, removeStep),
+		Step{Text: "Start the region's nodes: {nodes}."}, Step{Text: "If the region's nodes are running, check the network to them."}, globalBeforeDrain, drainStep, removeStep),
 	outageRow(RegionHostsGone, RegionSilent, "Only new hosts are running", "No host with the data of region {region} answers {observer}, and its new hosts wait for one.",
 		Step{Text: "Start one of the earlier hosts: {nodes}."}, Step{Text: "If all of them are short-lived, the region starts over after ten minutes."},
 		Step{Text: "If their disks are lost, and the new hosts can read their checkpoints", Command: restoreStep.Command},

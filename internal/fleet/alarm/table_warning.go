@@ -20,9 +20,11 @@ const (
 
 // The causes of warnings.
 const (
+	SpillDown      Cause = "spill-down"
 	SpillShort     Cause = "spill-short"
 	SpillFailing   Cause = "spill-failing"
 	SpillWithdrawn Cause = "spill-withdrawn"
+	AppDown        Cause = "app-down"
 	AppShort       Cause = "app-short"
 	ChainMissing   Cause = "chain-missing"
 	PathClosed     Cause = "path-closed"
@@ -77,6 +79,16 @@ var globalsUnreachedRow = Row{
 
 // appWarningRows are the warnings that an observer finds. Each is about some apps of one region.
 var appWarningRows = []Row{
+	{
+		Cause: AppDown, Kind: Short, Severity: Warning, Alert: "FirebreakAppShort", Title: "No healthy machine",
+		Text:  []string{hasFewHealthy, othersToo, "Further apps there that are short of healthy machines: {unnamed}."},
+		Steps: []Step{explainApp},
+	},
+	{
+		Cause: SpillDown, Kind: Spills, Severity: Warning, Alert: "FirebreakAppSpills", Title: "No healthy machine, so traffic spills",
+		Text:  []string{hasFewHealthy, sendsAbroad, othersToo},
+		Steps: []Step{explainApp, addCapacity},
+	},
 	{
 		Cause: SpillShort, Kind: Spills, Severity: Warning, Alert: "FirebreakAppSpills", Title: "Short of healthy machines, so traffic spills",
 		Text:  []string{hasFewHealthy, sendsAbroad, othersToo},

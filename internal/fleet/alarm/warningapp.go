@@ -74,13 +74,17 @@ func (w *Warner) troublesOf(r Region, spills map[string]Spill, before Warner, no
 	hasNewDrain := w.noteDrains(r, before, now)
 	byApp := map[string]appTrouble{}
 	for _, short := range r.ShortApps {
-		byApp[short.App] = appTrouble{ShortApp: short, cause: AppShort}
+		t := appTrouble{ShortApp: short, cause: AppShort}
+		if short.Healthy == 0 {
+			t.cause = AppDown
+		}
+		byApp[short.App] = t
 	}
 	for app, s := range spills { // in any order
 		t, isShort := byApp[app]
 		t.App = app
 		t.percent = s.Percent
-		t.cause = spillCause(s, isShort)
+		t.cause = spillCause(s, t.cause)
 		key := spillKey{r.Name, app}
 		since := cmp.Or(before.spills[key], now.Add(-t.Age))
 		// Edges cannot tell the maintenance of a worker from a fault, so the time decides.
@@ -108,10 +112,12 @@ func (w *Warner) noteDrains(r Region, before Warner, now time.Time) (hasNew bool
 }
 
 // spillCause returns the fault behind a spill. It returns "" if there is none: traffic also leaves
-// a home whose machines are drained, or are being replaced by a deploy.
-func spillCause(s Spill, isShort bool) Cause {
+// a home whose machines are drained, or are being replaced by a deploy. shortage is "" for none.
+func spillCause(s Spill, shortage Cause) Cause {
 	switch {
-	case isShort:
+	case shortage == AppDown:
+		return SpillDown
+	case shortage == AppShort:
 		return SpillShort
 	case s.Withdrawn:
 		return SpillWithdrawn
@@ -148,7 +154,11 @@ func warningsOfApps(r Region, all []appTrouble, now time.Time) (out []Alarm) {
 		if row.Cause == AppShort {
 			unnamed = r.MoreShortApps
 		}
-		t := New(row.Cause, []string{regionPlace(r.Name)}, worst.args(r.Name, apps, unnamed))
+		args := worst.args(r.Name, apps, unnamed)
+		if row.Cause == AppDown && r.MoreShortApps > 0 {
+			args["unnamed"] = strconv.Itoa(r.MoreShortApps)
+		}
+		t := New(row.Cause, []string{regionPlace(r.Name)}, args)
 		t.ID = regionPlace(r.Name) + ":" + string(row.Cause)
 		t.Region = r.Name
 		t.Title = row.Title + ": " + firstApps(apps, unnamed) + " in " + r.Name

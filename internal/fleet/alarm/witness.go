@@ -9,7 +9,7 @@ type witnesses struct {
 
 // with returns the sum with one more process.
 func (w witnesses) with(p Process) witnesses {
-	if !p.Answers {
+	if !p.Answers || p.knowsItIsRevoked() {
 		return w
 	}
 	if !hasJustStarted(p) {

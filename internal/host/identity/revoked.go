@@ -62,6 +62,9 @@ func (s *Source) SetRevoked(revoked map[Holder]bool) {
 	}
 }
 
+// IsRevoked reports whether the process has learned that its own certificate was revoked.
+func (s *Source) IsRevoked() bool { return s.checkNotRevoked(s.current.Load().leaf) != nil }
+
 // SetFollowing records for Facts whether a process that has not joined receives revocations.
 func (s *Source) SetFollowing(following bool) { s.following.Store(following) }
 

@@ -92,6 +92,9 @@ func (m *Monitor) StoppedCleanly() {
 
 // Facts returns the facts of the process, with the alarms that its role has raised.
 func (m *Monitor) Facts(raised alarm.Findings) *clusterv1.Facts {
+	if m.cfg.Identity.IsRevoked() {
+		raised = append(alarm.Findings{alarm.NewFinding(alarm.CertificateRevoked, nil)}, raised...)
+	}
 	f := m.host()
 	f.Callers, f.Alarms = m.Callers.expiring(time.Now()), raised.Proto()
 	if m.cfg.Gossip != nil {

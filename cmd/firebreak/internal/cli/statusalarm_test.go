@@ -174,6 +174,19 @@ func TestWhoMayNotAskIsNotToldToStartIt(t *testing.T) {
 	if got.code != 6 || !strings.Contains(got.out, "requests from this command are denied: ") || strings.Contains(got.out, "Start the process") {
 		t.Error(got)
 	}
+	if !strings.Contains(got.out, "If your certificate was revoked") {
+		t.Errorf("revocation is not named: %v", got)
+	}
+}
+
+func TestStatusWithoutItsRouterSaysThatTheFleetIsUnknown(t *testing.T) {
+	f := newFleet(t)
+	router := fleettest.Nowhere(t)
+	got := run(t, "", words("status --router "+router, f.as(identity.Operator)...)...)
+	want := "Router not answering: " + router + ". The rest of the fleet is unknown: ask a node with --node or --socket.\n"
+	if got.code != 5 || !strings.HasPrefix(got.out, want) {
+		t.Error(got)
+	}
 }
 
 // The router has asked every process. This host may be unable to reach any of

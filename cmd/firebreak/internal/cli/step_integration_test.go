@@ -90,6 +90,9 @@ func TestEveryCommandOfAnAlarmWorksAsPrinted(t *testing.T) {
 		if r.Kind == alarm.Rebuild || slices.Contains([]alarm.Cause{alarm.GenerationsConflict, alarm.DataMissing, alarm.RestorePartial}, r.Cause) {
 			continue // they need hosts from init and join, so cmd/firebreak/e2e/failure/dataloss runs them
 		}
+		if r.Cause == alarm.CertificateRevoked {
+			continue // likewise, in cmd/firebreak/e2e/security/issuing
+		}
 		for i, s := range r.Steps {
 			if _, ok := shared.ran.Load(stepID{r.Cause, i}); !ok && len(s.Command) > 0 {
 				t.Errorf("no case runs step %d of %s: %s", i, r.Cause, s.Line())

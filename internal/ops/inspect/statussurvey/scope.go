@@ -11,6 +11,9 @@ import (
 
 // Headline returns the first line of status. Unless a router has answered, it says what the survey covers.
 func (s Survey) Headline() string {
+	if routers := s.silentRouters(); len(routers) > 0 {
+		return "Router not answering: " + alarm.JoinNames(routers) + ". The rest of the fleet is unknown: ask a node with --node or --socket."
+	}
 	line := alarm.Headline(s.Alarms, s.Warnings)
 	if err := s.Err(); err != nil && line == alarm.Calm {
 		line = "Not all is well: " + err.Error() + "."
@@ -26,6 +29,20 @@ func (s Survey) Headline() string {
 		line += " It has the address of no global node."
 	}
 	return line
+}
+
+// silentRouters returns the routers if the survey has found nothing but their silence.
+func (s Survey) silentRouters() (names []string) {
+	if len(s.Alarms) == 0 || s.Alarms[0].Kind != alarm.NodeSilent {
+		return nil
+	}
+	for _, p := range s.Processes {
+		if p.Role != alarm.RoleRouter || p.Answers {
+			return nil
+		}
+		names = append(names, p.Name)
+	}
+	return names
 }
 
 // addScope notes that the survey covers only one node. It lets a region node try the global nodes.
@@ -45,7 +62,10 @@ func (s *Survey) addScope(ctx context.Context, c *client.Client, at client.Endpo
 		s.globals = reply.GetGlobalContact()
 		return err
 	})
-	if s.globals == regionpb.GlobalContact_GLOBAL_CONTACT_NO_ANSWER {
+	switch s.globals {
+	case regionpb.GlobalContact_GLOBAL_CONTACT_REFUSED:
+		s.Alarms = alarm.BlameRefusal(s.Alarms, alarm.Process{Role: node.Role, Region: node.Region, Name: node.Name, Joined: node.Joined})
+	case regionpb.GlobalContact_GLOBAL_CONTACT_NO_ANSWER:
 		s.Warnings = slices.Insert(s.Warnings, 0, alarm.New(alarm.GlobalsUnreached, []string{s.only}, nil))
 	}
 }

@@ -415,6 +415,7 @@ const (
 	GlobalContact_GLOBAL_CONTACT_ANSWERS     GlobalContact = 1 // at least one global node
 	GlobalContact_GLOBAL_CONTACT_NO_ANSWER   GlobalContact = 2
 	GlobalContact_GLOBAL_CONTACT_NO_ADDRESS  GlobalContact = 3 // the node knows no global node
+	GlobalContact_GLOBAL_CONTACT_REFUSED     GlobalContact = 4 // none answers, and one refuses the node's certificate
 )
 
 // Enum value maps for GlobalContact.
@@ -424,12 +425,14 @@ var (
 		1: "GLOBAL_CONTACT_ANSWERS",
 		2: "GLOBAL_CONTACT_NO_ANSWER",
 		3: "GLOBAL_CONTACT_NO_ADDRESS",
+		4: "GLOBAL_CONTACT_REFUSED",
 	}
 	GlobalContact_value = map[string]int32{
 		"GLOBAL_CONTACT_UNSPECIFIED": 0,
 		"GLOBAL_CONTACT_ANSWERS":     1,
 		"GLOBAL_CONTACT_NO_ANSWER":   2,
 		"GLOBAL_CONTACT_NO_ADDRESS":  3,
+		"GLOBAL_CONTACT_REFUSED":     4,
 	}
 )
 
@@ -9549,12 +9552,13 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x11RECOVER_STEP_HOLD\x10\x01\x12\x16\n" +
 	"\x12RECOVER_STEP_MERGE\x10\x02\x12\x18\n" +
 	"\x14RECOVER_STEP_RELEASE\x10\x03\x12\x1b\n" +
-	"\x17RECOVER_STEP_START_OVER\x10\x04*\x88\x01\n" +
+	"\x17RECOVER_STEP_START_OVER\x10\x04*\xa4\x01\n" +
 	"\rGlobalContact\x12\x1e\n" +
 	"\x1aGLOBAL_CONTACT_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16GLOBAL_CONTACT_ANSWERS\x10\x01\x12\x1c\n" +
 	"\x18GLOBAL_CONTACT_NO_ANSWER\x10\x02\x12\x1d\n" +
-	"\x19GLOBAL_CONTACT_NO_ADDRESS\x10\x03*\x8e\x01\n" +
+	"\x19GLOBAL_CONTACT_NO_ADDRESS\x10\x03\x12\x1a\n" +
+	"\x16GLOBAL_CONTACT_REFUSED\x10\x04*\x8e\x01\n" +
 	"\x0fQueryChangeKind\x12!\n" +
 	"\x1dQUERY_CHANGE_KIND_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18QUERY_CHANGE_KIND_INSERT\x10\x01\x12\x1c\n" +

@@ -93,7 +93,7 @@ func (r remedy) isFor(s alarm.Step) bool {
 // and cli have the cases of processes that have joined.
 // Package laptop runs the access commands, and package e2e those for a full disk.
 func TestEveryCommandOfTheTableHasACase(t *testing.T) {
-	ofJoined := []alarm.Cause{alarm.DiskUnwritable, alarm.NodeRevoked, alarm.EdgeRevoked, alarm.RegionHostsGone, alarm.RegionHostsAwaited, alarm.RegionLostTables}
+	ofJoined := []alarm.Cause{alarm.DiskUnwritable, alarm.NodeRevoked, alarm.NodeLockedOut, alarm.EdgeRevoked, alarm.RegionHostsGone, alarm.RegionHostsAwaited, alarm.RegionLostTables}
 	var all []remedy
 	for _, some := range remedies {
 		all = append(all, some...)

@@ -5,6 +5,7 @@ package issuing
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -95,6 +96,42 @@ func TestCommandsForHostsThatAreGoneOrRevokedWorkAsPrinted(t *testing.T) {
 	f.Operator.Run(t, f.printed(router, "--no-revoke", alarm.NodeRevoked)...)
 	f.first.Start(t, "global")
 	f.settled(left - 1)
+}
+
+func TestARevokedHostJoinsAgainAsStatusSays(t *testing.T) {
+	f := newFleet(t)
+	token := f.Operator.Token(t, "--region", "iad")
+	var all []process
+	for _, name := range []string{"stays", "running", "stopped"} {
+		all = append(all, f.container(token, "region", name))
+		f.logs("joined and ready", all...)
+	}
+	f.settled(2 + len(all))
+	running, stopped := all[1], all[2]
+	stopped.Stop("region")
+	f.Operator.Run(t, "revoke", "running")
+	f.Operator.Run(t, "revoke", "stopped")
+	create := f.printed(stopped, "token create", alarm.NodeLockedOut)
+	stopped.Start(t, "region")
+
+	for _, p := range []process{running, stopped} {
+		want := regexp.MustCompile(`^Certificate re(vok|fus)ed: iad/` + p.Name + `\. (?s:.*)firebreak ` + strings.Join(create, " ") + `\n(?s:.*)also: `)
+		harness.AwaitCommands(t, p.Name+" blames its own certificate", func() error {
+			r := p.Try(t, "status", "--socket", p.Socket())
+			if !want.MatchString(r.Out) || strings.Contains(r.Out, "firebreak leave") {
+				return errors.New(r.String())
+			}
+			t.Log(r.Out)
+			return nil
+		})
+	}
+	for _, p := range []process{running, stopped} {
+		p.Stop("region")
+		line := f.Operator.Run(t, create...).Out
+		p.Run(t, append(strings.Fields(line)[1:], "--dir", p.Dir)...)
+		p.Start(t, "region")
+	}
+	f.settled(2 + len(all))
 }
 
 func TestAHostThatWasOffForTooLongJoinsAgainAsStatusSays(t *testing.T) {
