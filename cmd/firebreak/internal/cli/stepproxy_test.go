@@ -60,7 +60,7 @@ func proxiesHangAndRestart(s *scene) {
 	stop2 := s.proxy("hung-p2", hangs)
 	s.printsLine(`Proxy hangs: hung-p1 and hung-p2 \(critical`, "status")
 	t := s.shows(alarm.ProxyHangs)
-	s.printsLine(`edge +hung +hung-p1 .*not ready`, "status")
+	s.printsLine(`edge +hung +hung-p1, hung-p2 +not ready`, "status")
 	s.printsLine(`hung-p1 .* unready`, "host", "list")
 	s.printsLine(`hung-p1 +late +1 `, "canary", "list")
 	s.printsLine(`(?s)are ready for traffic from edge hung-p1; the check of hung-p1 hangs.*Proxy hangs`, "explain", "hung", "--edge", "hung-p1")

@@ -146,7 +146,7 @@ func (r *Restorer) tablesOf(names []string) (out []schema.Table, _ error) {
 		switch {
 		case strings.HasPrefix(schema.Lower(name), "fleet_"), strings.HasPrefix(schema.Lower(name), "_fb_"):
 			return nil, fmt.Errorf("%s is one of Firebreak's own tables: its earlier rows would undo drains, and send traffic "+
-				"to machines that have ended. Daemons publish their machines again; for others, use 'firebreak machine publish'", name)
+				"to machines that have ended. Daemons publish their machines again; publish the others by hand", name)
 		case i < 0 && r.cfg.DataLost():
 			return nil, notFound("the node has no table %q, because its data was lost with a disk: start a node that still has its disk, "+
 				"or run 'firebreak region restore %s'", name, r.region())
