@@ -57,7 +57,7 @@ func (h *testHost) awaitOwnStatus() {
 	h.t.Setenv("XDG_CONFIG_HOME", h.path("none"))
 	h.t.Setenv("XDG_STATE_HOME", h.path("none"))
 	harness.AwaitCommands(h.t, "status shows "+h.name, func() error {
-		r := exectest.Run(h.t, exec.Command(unshare, "--mount", "sh", "-c", inPod, h.layout.Config, os.Getenv("TEST_PROGRAM"), "status"))
+		r := exectest.Run(h.t, exec.Command(unshare, "--mount", "sh", "-c", inPod, h.layout.Config, os.Getenv("TEST_PROGRAM"), "status", "-v"))
 		if r.Code != 0 && r.Code != 4 || !strings.Contains(r.Out, " "+h.name+" ") {
 			return errors.New(r.String())
 		}
