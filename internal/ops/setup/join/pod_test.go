@@ -50,7 +50,7 @@ func (h *testHost) awaitProbe(path string, code int) {
 // It hides /run and /var/lib, so neither $0 nor the program may be there.
 const inPod = `mount -t tmpfs none /run && mount -t tmpfs none /var/lib && ln -s "$0" /var/lib/firebreak && exec "$@"`
 
-// awaitOwnStatus waits until 'firebreak status' without flags lists the pod's process.
+// awaitOwnStatus waits until 'firebreak status', without any address, lists the pod's process.
 func (h *testHost) awaitOwnStatus() {
 	need.Root(h.t, "mount the volume of a pod")
 	unshare := need.Program(h.t, "unshare")
