@@ -113,10 +113,11 @@ func (f *finder) contactCause(p Process) Cause {
 	return "" // its peers hear it, and it was too slow for one round
 }
 
-// willExpire reports whether a process is a short-lived region node that has ended without a word.
+// willExpire reports whether a process is a short-lived region node that has ended. One that has announced
+// its stop counts too, because its peers report its expiry a moment later.
 func (f *finder) willExpire(p Process) bool {
 	cause := f.contactCause(p)
-	return p.Role == RoleRegion && fleet.IsShortLived(p.Name) && (cause == NodeDown || cause == NodeQuiet)
+	return p.Role == RoleRegion && fleet.IsShortLived(p.Name) && (cause == NodeDown || cause == NodeQuiet || cause == NodeStopped)
 }
 
 func (f *finder) had(id string) bool {

@@ -59,3 +59,17 @@ func TestEachPhaseOfAGroupHasItsOwnAge(t *testing.T) {
 		}
 	}
 }
+
+func TestAShortLivedHostThatHasJustStoppedIsNoOutage(t *testing.T) {
+	ended := func(name, state string) alarm.Process {
+		return alarm.Process{Role: alarm.RoleRegion, Region: "ams", Name: fleet.ShortLivedName(name, "key"), Peers: state}
+	}
+	alarms := alarm.Find(alarm.Fleet{
+		Now:       now,
+		Regions:   []alarm.Region{{Name: "ams", Asked: true, Answers: true, Known: true, Reports: alarm.ReportsArrive}},
+		Processes: []alarm.Process{readyNode("w1"), ended("a", alarm.Dead), ended("b", "restarting")},
+	}, nil)
+	if len(alarms) != 2 || alarms[0].Cause != alarm.HostVanished || alarms[1].Cause != alarm.HostVanished {
+		t.Errorf("want two hosts that will expire, got %+v", alarms)
+	}
+}
