@@ -50,7 +50,8 @@ func BlameRefusal(lines []Alarm, node Process) []Alarm {
 	return append([]Alarm{root}, others...)
 }
 
-// knowsItIsRevoked reports whether a process says that it was revoked. What it says of others then proves nothing.
+// knowsItIsRevoked reports whether a process says that it was revoked. Its peers then refuse it, so its
+// reports about them prove nothing.
 func (p Process) knowsItIsRevoked() bool {
 	return slices.ContainsFunc(p.Report.Alarms, func(a Finding) bool { return a.Cause == CertificateRevoked })
 }

@@ -9,7 +9,7 @@ import (
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
-// Headline returns the first line of status. Unless a router has answered, it says what the survey covers.
+// Headline returns the first line of status. If only one node was asked, the line says so.
 func (s Survey) Headline() string {
 	if routers := s.silentRouters(); len(routers) > 0 {
 		return "Router not answering: " + alarm.JoinNames(routers) + ". The rest of the fleet is unknown: ask a node with --node or --socket."

@@ -14,7 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
 )
 
-// What the port refuses keeps SQLite's meaning at the command line and over HTTP, with a warning.
+// The port refuses misleading SQL. The command line and HTTP run it with SQLite's meaning, and warn.
 func (w *world) warningsWhileDead(t *testing.T) {
 	const recent = "SELECT count(*) FROM fleet_health WHERE since > "
 	router := []string{"--router", w.router.GRPC, "--ca", w.file("ca.pem"), "--cert", w.file("tool.pem"), "--key", w.file("tool.key")}
