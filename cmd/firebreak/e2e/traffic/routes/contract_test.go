@@ -17,7 +17,7 @@ import (
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
-// This test follows the table in docs/reference/requests.md. Most of its time is one wait of 75 s, which
+// This test follows the rules in docs/reference/requests.md. Most of its time is one wait of 75 s, which
 // all proxies share.
 func TestTheAppGetsTheRequestAsItWasSent(t *testing.T) {
 	w := newWorld(t, real.Config{NoCanary: true})
