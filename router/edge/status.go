@@ -10,6 +10,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
+	"github.com/firebreak-dev/firebreak/router/edge/nameserver"
 	"github.com/firebreak-dev/firebreak/router/edge/poolstream"
 )
 
@@ -34,7 +35,7 @@ func (e *Edge) Ready() error {
 func (e *Edge) serves() error { return errors.Join(e.Ready(), e.pools.Hung()) }
 
 // alive returns once the proxy has taken or refused all that the catalog shows. DNS has
-// nothing to wait for: it answers from the catalog.
+// nothing to wait for: it answers from the catalog, or from a recent snapshot of it.
 func (e *Edge) alive(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx) // side by side, so that the waits do not add up
 	g.Go(func() error { return e.templates.Alive(ctx) })
@@ -54,6 +55,11 @@ func (e *Edge) check(ctx context.Context) error {
 
 // loaded returns nil if the proxy has an app as the catalog shows it.
 func (e *Edge) loaded(ctx context.Context, app string) error {
+	for _, server := range []*nameserver.Server{e.dns, e.resolver} {
+		if server != nil {
+			server.Refresh(app)
+		}
+	}
 	if err := e.templates.Loaded(app); err != nil {
 		return err
 	}

@@ -32,21 +32,26 @@ func unranked(targets []Target, usable func(Target) bool) []Target {
 	return targets[:ofRank(targets, last)]
 }
 
-// AppendHosts appends the IPv4 or IPv6 addresses of targets for a client that knows neither
-// ranks, weights nor ports, as with A and AAAA records. Such a client uses all addresses alike, so
-// it gets each one once, and only those of Unranked. If regions share the traffic, the numbers of
-// their machines approximate their shares.
-func AppendHosts(out []netip.Addr, targets []Target, ipv6 bool) []netip.Addr {
-	inFamily := func(t Target) bool {
+// UnrankedIn is Unranked for a client that can use only IPv4 or only IPv6. The result may have targets
+// without such an address.
+func UnrankedIn(targets []Target, ipv6 bool) []Target {
+	return unranked(targets, func(t Target) bool {
 		for addr := range t.addresses {
 			if addr.Is6() == ipv6 {
 				return true
 			}
 		}
 		return false
-	}
-	var seen socketSet
-	for rank := range runs(unranked(targets, inFamily), sameRank) {
+	})
+}
+
+// AppendHosts appends the IPv4 or IPv6 addresses of targets for a client that knows neither
+// ranks, weights nor ports, as with A and AAAA records. Such a client uses all addresses alike, so
+// it gets each one once, and only those of Unranked. If regions share the traffic, the numbers of
+// their machines approximate their shares.
+func AppendHosts(out []netip.Addr, targets []Target, ipv6 bool) []netip.Addr {
+	seen := socketSet{expected: len(targets)}
+	for rank := range runs(UnrankedIn(targets, ipv6), sameRank) {
 		quota := quotas(rank)
 		for _, t := range rank {
 			if quota != nil && quota[t.Region] == 0 {

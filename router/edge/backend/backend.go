@@ -19,22 +19,25 @@ const maxLabelID = 24
 
 // Label returns a DNS label that names a machine on its worker: the letters and digits of
 // the start of its id, and a hash that keeps it apart from other machines.
-func Label(e *catalog.Endpoint) string {
-	label := make([]byte, 0, 64)
+func Label(e *catalog.Endpoint) string { return string(AppendLabel(make([]byte, 0, 64), e)) }
+
+// AppendLabel appends the Label of a machine.
+func AppendLabel(label []byte, e *catalog.Endpoint) []byte {
+	start := len(label)
 	for _, c := range []byte(e.Machine[:min(len(e.Machine), maxLabelID)]) {
 		switch {
 		case 'a' <= c && c <= 'z', '0' <= c && c <= '9':
 			label = append(label, c)
 		case 'A' <= c && c <= 'Z':
 			label = append(label, c-'A'+'a')
-		case len(label) > 0 && label[len(label)-1] != '-':
+		case len(label) > start && label[len(label)-1] != '-':
 			label = append(label, '-')
 		}
 	}
-	if len(label) > 0 && label[len(label)-1] != '-' {
+	if len(label) > start && label[len(label)-1] != '-' {
 		label = append(label, '-')
 	}
 	var hash [8]byte
 	binary.BigEndian.PutUint64(hash[:], xxh3.HashStringSeed(e.Machine, xxh3.HashStringSeed(e.Worker, xxh3.HashString(e.Region))))
-	return string(hex.AppendEncode(label, hash[:6]))
+	return hex.AppendEncode(label, hash[:6])
 }

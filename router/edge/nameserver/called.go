@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
@@ -60,6 +61,8 @@ func openCalledApps(c *catalog.Client, dir string, log *slog.Logger) *calledApps
 	called.saved = string(data)
 	for app := range strings.FieldsSeq(called.saved) {
 		called.add(app, time.Now())
+		view, _ := c.Lookup(app)
+		called.noteHome(app, needOf(endpoint.HomeOf(view.Candidates)), time.Now())
 	}
 	return called
 }
@@ -82,7 +85,6 @@ func (c *calledApps) add(name string, now time.Time) (delivered bool) {
 		c.apps[name] = app
 	}
 	app.usedAt = now
-	app.noteHome(view, now)
 	delivered = app.delivered
 	c.mu.Unlock()
 	if !added {
@@ -119,12 +121,13 @@ func (c *calledApps) run(ctx context.Context) error {
 // without machines, so that invented names do not keep real ones out.
 func (c *calledApps) sweep(now time.Time) []string {
 	var dropped []*calledApp
+	running := map[string]catalog.View{}
 	c.mu.Lock()
 	full := len(c.apps) >= maxCalled
 	for name, app := range c.apps {
 		if view, _ := c.catalog.Lookup(name); backend.HasMachines(view) { // it takes no lock
 			app.usedAt = now
-			app.noteHome(view, now)
+			running[name] = view
 		} else if full || now.Sub(app.usedAt) >= keepCalledFor {
 			dropped = append(dropped, app)
 			delete(c.apps, name)
@@ -132,6 +135,9 @@ func (c *calledApps) sweep(now time.Time) []string {
 	}
 	names := slices.Sorted(maps.Keys(c.apps))
 	c.mu.Unlock()
+	for name, view := range running { // without the lock, which queries need, because an app may be large
+		c.noteHome(name, needOf(endpoint.HomeOf(view.Candidates)), now)
+	}
 	for _, app := range dropped {
 		app.release()
 	}

@@ -99,7 +99,7 @@ func TestADatabasesNameLeadsToItsMachinesAndTheHomeDecides(t *testing.T) {
 	set("odd-abroad", abroad) // the home's HTTP machine restarts
 	check("odd-abroad", proxy)
 	view, _ := f.catalog.Lookup("odd-abroad")
-	if _, direct := f.server.names.(*resolver).directView("odd-abroad", view, time.Now().Add(2*keepCalledFor)); !direct {
+	if _, direct := f.server.names.(*resolver).directView(&exchange{}, "odd-abroad", appView{View: view}, time.Now().Add(2*keepCalledFor)); !direct {
 		t.Error("an app that has left the home for two days still leads to the proxy")
 	}
 	set("odd-abroad", home, abroad) // it gets its label

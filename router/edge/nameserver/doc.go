@@ -35,8 +35,18 @@
 //   - A query over the rate limit gets no records: TC on UDP, and REFUSED on TCP.
 //
 // No answer is larger than the query allows. UDP allows 512 bytes without EDNS, and at most 1,232
-// to other hosts. Additional records are dropped first, then the worst machines, with TC set on
-// UDP. Every truncated answer has the same machines.
+// to other hosts. Additional records are dropped first, then the worst ranks, with TC set on UDP. A
+// rank that does not fit is sampled by load: see rank.sample. Each A or AAAA answer has a new sample.
+// The SRV answers to one socket have the same one: see steadyDraw.
+//
+// # Large apps
+//
+// An answer costs what it holds. An app of more than 32 machines has a snapshot, which keeps the machines
+// of each name that was asked for, and their samplers. The first query that needs such a part builds
+// it, outside the goroutine that reads datagrams. Invented names add no parts.
+//
+// A change replaces the snapshot, but not before that is 10 µs old for each machine, or a second. So the
+// answers about an app of 20,000 machines lag by up to 200 ms while it changes often. Server.Refresh ends that lag.
 //
 // # Pools
 //
@@ -49,7 +59,8 @@
 // With "one" in place of "all", the answer has one of the best machines, chosen by weight. With
 // "not-10-0-0-1-80", it lacks the machine at 10.0.0.1:80, unless that is the only one. An empty
 // pool has the target none._ip.DOMAIN, which has no address, because Caddy cannot tell NXDOMAIN from
-// an edge that is restarting. These queries never wait: they get SERVFAIL while a first answer is due.
+// an edge that is restarting. These queries never wait for a router: they get SERVFAIL while a first
+// answer is due.
 //
 // # The resolver
 //
@@ -68,7 +79,9 @@
 // # Limits
 //
 // The server accepts 256 connections per address and 1,024 in total. At most 1,024 datagrams wait
-// for a first answer. A machine has at most 8 addresses of each type.
+// for a first answer, and 4,096 for parts of snapshots, 1,024 of them for one app. The parts of a snapshot
+// list each machine at most 32 times, and end within a minute of the last query. A machine
+// has at most 8 addresses of each type.
 //
 // This package is not a supported API: any release may change it.
 package nameserver

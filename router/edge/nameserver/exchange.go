@@ -1,11 +1,8 @@
 package nameserver
 
 import (
-	"cmp"
 	"encoding/binary"
-	"math/rand/v2"
 	"net/netip"
-	"slices"
 
 	"github.com/miekg/dns"
 )
@@ -25,10 +22,13 @@ type exchange struct {
 	opt     *dns.OPT // of the reply; nil if the question has none
 	size    int      // bytes that the reply may have
 	client  netip.Addr
+	port    uint16 // of the client
 	tcp     bool
-	done    bool // the reply is final
-	cut     bool // pack has left machines out
-	scratch scratch
+	done    bool    // the reply is final
+	records records // of machines; if there are any, reply has none
+
+	deferredTo *largeApp // if set, there is no answer yet, because the app's snapshot lacks a part
+	mayBuild   bool      // the exchange has its turn to build such parts
 }
 
 // read begins the exchange anew with a message. If that is no question that can be answered,
@@ -38,8 +38,7 @@ func (x *exchange) read(message []byte, from source) bool {
 	if len(message) < headerSize || message[2]&responseBit != 0 { // a reply to a reply could start a loop
 		return false
 	}
-	x.reply, x.opt, x.size, x.tcp, x.done, x.cut = dns.Msg{}, nil, dns.MinMsgSize, from.tcp, false, false
-	x.client = from.addr
+	*x = exchange{size: dns.MinMsgSize, client: from.addr, tcp: from.tcp, records: records{data: x.records.data[:0]}}
 	var q dns.Msg
 	err := q.Unpack(message[:min(len(message), maxQuestion)])
 	x.reply.MsgHdr = dns.MsgHdr{
@@ -107,50 +106,28 @@ func (z *zone) waits(x *exchange) bool {
 	return n.app != "" && !view.Whole && z.routerMayAnswer()
 }
 
-// fits reports whether the reply needs no cut.
-func (x *exchange) fits() bool {
-	room := x.size
-	if x.opt != nil {
-		room -= dns.Len(x.opt)
-	}
-	if x.reply.Compress = false; x.reply.Len() <= room { // this needs no allocation
-		return true
-	}
-	x.reply.Compress = true
-	return x.reply.Len() <= room
-}
-
-// pack encodes the reply within its size. It drops additional records first, which is no
-// truncation (RFC 2181, section 9), and then the worst machines.
+// pack encodes the reply within its size.
 func (x *exchange) pack(buffer []byte) ([]byte, error) {
 	m := &x.reply
 	if x.opt != nil {
 		m.Extra = append(m.Extra, x.opt)
+	}
+	if x.records.answers > 0 {
+		m.Truncated = x.records.cut && !x.tcp // TC sends the client to TCP
+		out, err := m.PackBuffer(buffer)
+		if err != nil {
+			return nil, err
+		}
+		return x.records.insertInto(out), nil
 	}
 	m.Compress = true
 	out, err := m.PackBuffer(buffer)
 	if err != nil || len(out) <= x.size {
 		return out, err
 	}
-	answers, authority := len(m.Answer), len(m.Ns)
+	records := len(m.Answer) + len(m.Ns) // to drop additional records is no truncation (RFC 2181, section 9)
 	m.Truncate(x.size)
-	if m.Authoritative { // a forwarded answer has no machines, and its order matters
-		x.cut = len(m.Answer) < answers
-		takeTurns(m.Answer) // answerApp does not shuffle an answer that is too large
-	}
-	m.Truncated = !x.tcp && (len(m.Answer) < answers || len(m.Ns) < authority) // TC sends the client to TCP
+	m.Truncated = !x.tcp && len(m.Answer)+len(m.Ns) < records
 	m.Compress = true
 	return m.PackBuffer(buffer)
-}
-
-// takeTurns shuffles the records of equal priority, for clients that use only the first one.
-func takeTurns(records []dns.RR) {
-	priority := func(rr dns.RR) uint16 {
-		if srv, ok := rr.(*dns.SRV); ok {
-			return srv.Priority
-		}
-		return 0
-	}
-	rand.Shuffle(len(records), func(i, j int) { records[i], records[j] = records[j], records[i] })
-	slices.SortStableFunc(records, func(a, b dns.RR) int { return cmp.Compare(priority(a), priority(b)) })
 }

@@ -95,6 +95,10 @@ func (s *Server) listen(sockets net.ListenConfig, at netip.AddrPort) error {
 // Addr returns host:port of both sockets.
 func (s *Server) Addr() string { return s.tcp.Addr().String() }
 
+// Refresh makes all further answers about an app include the changes that the catalog shows now. Without
+// it, those about a large app may lag a little.
+func (s *Server) Refresh(app string) { s.zone.snapshots.refresh(app) }
+
 // Close closes the sockets.
 func (s *Server) Close() error { return errors.Join(s.udp.Close(), s.tcp.Close()) }
 
@@ -103,6 +107,7 @@ func (s *Server) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return s.serveUDP(ctx) })
 	g.Go(func() error { return s.serveTCP(ctx) })
+	g.Go(func() error { return s.zone.snapshots.run(ctx) })
 	if r, ok := s.names.(*resolver); ok {
 		g.Go(func() error { return r.called.run(ctx) })
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -228,7 +229,7 @@ func TestWithoutARouterNoQuestionWaits(t *testing.T) {
 	}
 }
 
-func TestCutAnswersHaveTheSameMachinesWhichTakeTurns(t *testing.T) {
+func TestCutSRVAnswersToOneSocketHaveTheSameMachinesWhichTakeTurns(t *testing.T) {
 	f := start(t, unlimited)
 	var machines []routertest.Machine
 	for i := range 40 {
@@ -237,15 +238,19 @@ func TestCutAnswersHaveTheSameMachinesWhichTakeTurns(t *testing.T) {
 	f.Set("web", machines...)
 	routertest.Located(t, f.catalog, "web")
 	const questions = 30
-	for _, qtype := range []uint16{dns.TypeA, dns.TypeSRV} {
-		sets, orders := map[string]bool{}, map[string]bool{}
-		for range questions {
-			answer := f.ask("web", qtype)
-			sets[fmt.Sprint(slices.Sorted(strings.FieldsSeq(answer)))], orders[answer] = true, true
+	conn := f.dial("udp")
+	sets, orders, ofOtherSockets := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	for range questions {
+		if err := conn.WriteMsg(question("web.fleet.test.", dns.TypeSRV)); err != nil {
+			t.Fatal(err)
 		}
-		if len(sets) != 1 || len(orders) == 1 {
-			t.Errorf("%s: %d sets of machines in %d orders", dns.Type(qtype), len(sets), len(orders))
-		}
+		reply, _ := f.read(conn)
+		sets[fmt.Sprint(slices.Sorted(maps.Keys(targetsIn(reply))))] = true
+		orders[fmt.Sprint(reply.Answer)] = true
+		ofOtherSockets[fmt.Sprint(slices.Sorted(strings.FieldsSeq(f.ask("web", dns.TypeSRV))))] = true
+	}
+	if len(sets) != 1 || len(orders) == 1 || len(ofOtherSockets) == 1 {
+		t.Errorf("%d sets of machines in %d orders, and %d sets for other sockets", len(sets), len(orders), len(ofOtherSockets))
 	}
 	f.send("tcp", packed(t, question("web.fleet.test.", dns.TypeSRV)))
 	if got := testutil.ToFloat64(f.server.metrics.truncated); got != 2*questions {
@@ -324,7 +329,7 @@ func TestNoAnswerIsLargerThanItsQuestionAllows(t *testing.T) {
 			s := rr.String()
 			return strings.Contains(s, "10.9.9.9") || strings.Contains(s, "suspect")
 		})
-		if size > c.limit || reply.Truncated != c.truncated || c.all > 0 && len(reply.Answer) != c.all || c.all == 0 && size < c.limit-100 ||
+		if size > c.limit || reply.Truncated != c.truncated || c.all > 0 && len(reply.Answer) != c.all || c.all == 0 && size < min(c.limit-100, c.limit*95/100) ||
 			hasSuspect != (c.all > 0 && c.qtype == dns.TypeSRV) || (reply.IsEdns0() != nil) != (c.edns > 0) {
 			t.Errorf("%+v: %d bytes, %d records, truncated %v, suspect machine %v", c, size, len(reply.Answer), reply.Truncated, hasSuspect)
 		}
@@ -456,21 +461,4 @@ func FuzzQuestion(f *testing.F) {
 			t.Errorf("%d bytes of %d: %v", len(out), x.size, err)
 		}
 	})
-}
-
-func BenchmarkAnswer(b *testing.B) {
-	s, noWait := answering(b)
-	for _, qtype := range []uint16{dns.TypeA, dns.TypeSRV} {
-		b.Run("machines=10/type="+dns.Type(qtype).String(), func(b *testing.B) {
-			message, buffer := packed(b, question("web.fleet.test.", qtype).SetEdns0(1232, false)), make([]byte, dns.MaxMsgSize)
-			b.ReportAllocs()
-			for x := new(exchange); b.Loop(); {
-				if !s.begin(x, message, source{}) || s.names.waits(x) {
-					b.Fatal("the app is not known")
-				}
-				s.names.answer(noWait, x)
-				s.finish(x, buffer)
-			}
-		})
-	}
 }

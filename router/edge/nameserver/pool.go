@@ -2,12 +2,11 @@ package nameserver
 
 import (
 	"context"
-	"fmt"
-	"math"
-	"math/rand/v2"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/miekg/dns"
 
@@ -33,95 +32,122 @@ func isForPools(below string) bool {
 	return strings.HasSuffix(below, "."+routeLabel+".") || strings.HasSuffix(below, "."+appLabel+".") || strings.HasSuffix(below, "."+addressLabel+".")
 }
 
-// answerPool answers a name for pools. It never waits: Caddy looks up one name at a time, so a slow
+// answerPool answers a name for pools. It never waits for a router: Caddy looks up one name at a time, so a slow
 // answer would delay all its routes.
 func (z *zone) answerPool(ctx context.Context, x *exchange) {
 	labels := strings.Split(strings.TrimSuffix(strings.ToLower(x.reply.Question[0].Name), "."+z.domain), ".")
-	var targets []endpoint.Target
+	room := scratches.Get().(*scratch)
+	defer room.release()
+	var machines selection
 	var known bool
 	switch {
 	case len(labels) == 2 && labels[1] == addressLabel:
 		z.answerAddress(x, labels[0])
 		return
 	case len(labels) >= 3 && labels[len(labels)-1] == routeLabel:
-		targets, known = z.poolOfRoute(x, strings.Join(labels[1:len(labels)-1], "."))
+		machines, known = z.poolOfRoute(x, room, strings.Join(labels[1:len(labels)-1], "."))
 	case len(labels) == 4 && labels[3] == appLabel:
-		targets, known = z.poolOfApp(ctx, x, labels[1], labels[2])
+		machines, known = z.poolOfApp(ctx, x, room, labels[1], labels[2])
 	default:
 		z.deny(x, dns.RcodeNameError)
 		return
 	}
-	failed, isRetry := strings.CutPrefix(labels[0], "not-")
-	switch {
-	case labels[0] != "one" && labels[0] != "all" && !isRetry:
+	switch which := labels[0]; {
+	case x.deferredTo != nil:
+	case which != "one" && which != "all" && !strings.HasPrefix(which, "not-"):
 		z.deny(x, dns.RcodeNameError)
 	case x.reply.Question[0].Qtype != dns.TypeSRV:
 		z.deny(x, dns.RcodeSuccess)
-	case len(targets) == 0 && !known && z.routerMayAnswer():
+	case len(machines.targets) > 0:
+		z.addPool(x, room, machines, which)
+	case !known && z.routerMayAnswer():
 		x.fail(dns.RcodeServerFailure) // the proxy asks again
-	case labels[0] == "one":
-		endpoint.Shuffle(targets, rand.Float64)
-		z.addPool(x, targets[:min(1, len(targets))])
-	case isRetry && len(targets) > 1:
-		z.addPool(x, slices.DeleteFunc(targets, func(t endpoint.Target) bool {
-			return failed == fmt.Sprintf("%s-%d", labelOfAddress(t.Addr.Addr()), t.Addr.Port())
-		}))
 	default:
-		z.addPool(x, targets)
+		x.reply.Answer = []dns.RR{&dns.SRV{
+			Hdr: z.header(x.reply.Question[0].Name, dns.TypeSRV), Port: 1, Target: noMachine + "." + addressLabel + "." + z.domain,
+		}}
 	}
 }
 
 // poolOfRoute returns the machines of a route, and whether the catalog has had its first answer.
-func (z *zone) poolOfRoute(x *exchange, name string) (_ []endpoint.Target, known bool) {
+func (z *zone) poolOfRoute(x *exchange, room *scratch, name string) (_ selection, known bool) {
 	all, _ := z.catalog.Lookup(catalog.AllApps)
 	r := z.routeIndex().byName[name]
-	if r == nil {
-		return nil, all.Whole
+	if r == nil || r.Vacant() {
+		return selection{}, all.Whole
 	}
-	view, _ := z.catalog.Lookup(r.App)
-	return endpoint.SelectInto(x.scratch.endpoints[:], view.Candidates, route.SelectorOf(*r), z.catalog.Locality()), all.Whole
+	return z.selectPool(x, room, z.snapshots.view(r.App, time.Now()), backend.PoolOf(*r), route.SelectorOf(*r)), all.Whole
 }
 
 // poolOfApp is poolOfRoute for an app of the private listener. The catalog watches the app from then on.
-func (z *zone) poolOfApp(ctx context.Context, x *exchange, app, protocol string) (_ []endpoint.Target, known bool) {
+func (z *zone) poolOfApp(ctx context.Context, x *exchange, room *scratch, app, protocol string) (_ selection, known bool) {
 	if fleet.App(app).Check() != nil {
-		return nil, true
+		return selection{}, true
 	}
 	noWait, cancel := context.WithCancel(ctx)
 	cancel()
-	view, _ := z.catalog.Get(noWait, app) // after an error it has what is known
+	view := z.viewOf(noWait, app)
+	if protocol != endpoint.HTTP1 && protocol != endpoint.H2C && protocol != endpoint.HTTPS {
+		return selection{}, view.Whole
+	}
 	selector := endpoint.HTTP
 	selector.Speaks = protocol
-	return endpoint.SelectInto(x.scratch.endpoints[:], view.Candidates, selector, z.catalog.Locality()), view.Whole
+	return z.selectPool(x, room, view, backend.Pool{App: app, Protocol: protocol}, selector), view.Whole
 }
 
-// addPool adds an SRV record for each machine, or one that says that there is none.
-func (z *zone) addPool(x *exchange, targets []endpoint.Target) {
-	header := z.header(x.reply.Question[0].Name, dns.TypeSRV)
-	suffix := "." + addressLabel + "." + z.domain
-	x.reply.Answer = x.scratch.answer[:0]
-	if len(targets) == 0 {
-		x.reply.Answer = append(x.reply.Answer, &dns.SRV{Hdr: header, Port: 1, Target: noMachine + suffix})
+// addPool adds the SRV records of a pool that has machines. which is the first label of the name.
+func (z *zone) addPool(x *exchange, room *scratch, machines selection, which string) {
+	sampler := machines.srvSampler(x, room, z.appendAddressName)
+	if sampler == nil {
+		return
 	}
-	targets = endpoint.Scale(targets, srvWeight, math.MaxUint16)
-	for _, t := range targets[:min(len(targets), x.size/minSRV+1)] { // one more than fit
-		x.reply.Answer = append(x.reply.Answer, &dns.SRV{
-			Hdr: header, Priority: uint16(t.Rank), Weight: t.Share, Port: t.Addr.Port(), Target: labelOfAddress(t.Addr.Addr()) + suffix,
-		})
+	z.beginRecords(x)
+	if which == "one" {
+		room.sample = sampler.ranks[0].sample(room.sample[:0], 1, freshDraw())
+	} else {
+		room.sample, x.records.cut = sampler.sample(room.sample[:0], x.records.room(), steadyDraw(x))
 	}
+	targets := room.sample
+	if failed, isRetry := socketOf(which); isRetry && len(targets) > 1 {
+		targets = slices.DeleteFunc(targets, func(t endpoint.Target) bool { return t.Addr == failed })
+	}
+	x.records.addSRV(room, targets, z.appendAddressName)
+}
+
+// socketOf returns the address and port in a label such as not-10-0-0-1-80.
+func socketOf(label string) (_ netip.AddrPort, ok bool) {
+	text, isRetry := strings.CutPrefix(label, "not-")
+	i := strings.LastIndexByte(text, '-')
+	if !isRetry || i < 0 {
+		return netip.AddrPort{}, false
+	}
+	addr, ok := addressOf(text[:i])
+	port, err := strconv.ParseUint(text[i+1:], 10, 16)
+	return netip.AddrPortFrom(addr, uint16(port)), ok && err == nil
+}
+
+// appendAddressName is the targetName of pools.
+func (z *zone) appendAddressName(out []byte, t *endpoint.Target) []byte {
+	return append(appendLabel(appendLabel(out, labelOfAddress(t.Addr.Addr())), addressLabel), z.encoded...)
 }
 
 func labelOfAddress(addr netip.Addr) string {
 	return strings.ReplaceAll(strings.ReplaceAll(addr.Unmap().StringExpanded(), ".", "-"), ":", "-")
 }
 
-// answerAddress answers with the address in a result of labelOfAddress.
-func (z *zone) answerAddress(x *exchange, label string) {
+// addressOf is the inverse of labelOfAddress.
+func addressOf(label string) (_ netip.Addr, ok bool) {
 	addr, err := netip.ParseAddr(strings.ReplaceAll(label, "-", "."))
 	if err != nil {
 		addr, err = netip.ParseAddr(strings.ReplaceAll(label, "-", ":"))
 	}
-	if err != nil {
+	return addr, err == nil
+}
+
+// answerAddress answers with the address in a result of labelOfAddress.
+func (z *zone) answerAddress(x *exchange, label string) {
+	addr, ok := addressOf(label)
+	if !ok {
 		z.deny(x, dns.RcodeNameError)
 		return
 	}

@@ -1,8 +1,9 @@
 package nameserver
 
 import (
-	"math"
+	"math/rand/v2"
 	"net/netip"
+	"sync"
 
 	"github.com/miekg/dns"
 
@@ -10,97 +11,83 @@ import (
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
 
-const (
-	serverName = "localhost." // of the zone's name server: each edge serves its own copy
-	minRecord  = 16           // bytes of the smallest record, an A record with a compressed name
-	minSRV     = 32           // bytes that an SRV record has at least
-	// srvWeight is the weight of the SRV record of a machine of weight 1. HAProxy divides it by
-	// 256, and rounds up.
-	srvWeight = 256
-)
+const serverName = "localhost." // of the zone's name server: each edge serves its own copy
 
-// scratch is preallocated memory for a usual answer. An exchange that is used again and again answers
-// nearly without allocations.
+// scratch is the memory in which one answer is made. With it, most answers need no allocation.
 type scratch struct {
-	endpoints     [usualRecords]endpoint.Target
-	hosts         [usualRecords]netip.Addr
-	answer, extra [usualRecords]dns.RR
-	records       [usualRecords]dns.A
-	addresses     [usualRecords][4]byte
-	used          int // of records and addresses
+	selected [fewMachines]endpoint.Target
+	sample   []endpoint.Target
+	hosts    []netip.Addr
+	name     []byte
 }
 
-const usualRecords = 32
+var scratches = sync.Pool{New: func() any { return new(scratch) }}
 
-// newA returns an A record, without an allocation for the first usualRecords.
-func (r *scratch) newA(header dns.RR_Header, addr netip.Addr) *dns.A {
-	i := r.used
-	if i == usualRecords {
-		return &dns.A{Hdr: header, A: addr.AsSlice()}
-	}
-	r.used++
-	r.addresses[i] = addr.As4()
-	r.records[i] = dns.A{Hdr: header, A: r.addresses[i][:]}
-	return &r.records[i]
+// release gives the memory back. It must not keep the machines of an old snapshot alive.
+func (s *scratch) release() {
+	clear(s.selected[:])
+	clear(s.sample)
+	s.sample = s.sample[:0]
+	scratches.Put(s)
 }
 
 // addRecords adds the records of the asked type. ANY gets one type that the name has (RFC
 // 8482).
-func (z *zone) addRecords(x *exchange, n name, endpoints []endpoint.Target) {
-	q := x.reply.Question[0]
-	x.reply.Answer, x.scratch.used = x.scratch.answer[:0], 0
+func (z *zone) addRecords(x *exchange, room *scratch, n name, machines selection) {
 	if n.tagged && n.tag == "" {
 		return // the name exists only because of those below it
 	}
-	asked := func(t uint16) bool { return q.Qtype == t || q.Qtype == dns.TypeANY && len(x.reply.Answer) == 0 }
+	z.beginRecords(x)
+	asked := func(t uint16) bool {
+		qtype := x.reply.Question[0].Qtype
+		return qtype == t || qtype == dns.TypeANY && x.records.answers == 0 && x.deferredTo == nil
+	}
 	for _, t := range []uint16{dns.TypeA, dns.TypeAAAA} {
-		if n.protocol != "" || !asked(t) {
-			continue
+		if n.protocol == "" && asked(t) {
+			addAddresses(x, room, machines, t == dns.TypeAAAA)
 		}
-		x.reply.Answer = z.appendAddresses(x, x.reply.Answer, q.Name, t, endpoints)
 	}
 	if asked(dns.TypeSRV) && (n.protocol == "" || n.service != "") {
-		z.addSRV(x, n, endpoints)
+		z.addSRV(x, room, n.app, machines)
 	}
+}
+
+// addAddresses adds the A or AAAA records of a name. If not all fit, each answer has other machines.
+func addAddresses(x *exchange, room *scratch, machines selection, ipv6 bool) {
+	most := x.records.room()/addressSize(ipv6) + 1 // one more than fit
+	if len(machines.targets) <= most {
+		room.sample = append(room.sample[:0], machines.targets...)
+	} else if sampler := machines.addressSampler(x, ipv6); sampler != nil {
+		room.sample, _ = sampler.sample(room.sample[:0], most, freshDraw())
+	} else {
+		return
+	}
+	endpoint.Shuffle(room.sample, rand.Float64)
+	room.hosts = endpoint.AppendHosts(room.hosts[:0], room.sample, ipv6)
+	x.records.addAddresses(room.hosts)
 }
 
 // HasSentSRV reports whether anybody has asked for SRV records, from which proxies fill their pools.
 func (s *Server) HasSentSRV() bool { return s.zone.sentSRV.Load() }
 
-// addSRV adds an SRV record for each machine, and the addresses of the targets.
-func (z *zone) addSRV(x *exchange, n name, endpoints []endpoint.Target) {
+// addSRV adds the SRV records of a name, and the addresses of their targets.
+func (z *zone) addSRV(x *exchange, room *scratch, app string, machines selection) {
 	z.sentSRV.Store(true)
-	x.reply.Extra = x.scratch.extra[:0]
-	endpoints = endpoint.Scale(endpoints, srvWeight, math.MaxUint16)
-	for i, e := range endpoints {
-		if e.Service.Port == 0 {
-			return // no machine has the service
-		}
-		target := backend.Label(e.Endpoint) + "." + e.Region + "." + n.app + "." + z.domain
-		for _, t := range []uint16{dns.TypeA, dns.TypeAAAA} {
-			x.reply.Extra = z.appendAddresses(x, x.reply.Extra, target, t, endpoints[i:i+1])
-		}
-		x.reply.Answer = append(x.reply.Answer, &dns.SRV{
-			Hdr: z.header(x.reply.Question[0].Name, dns.TypeSRV), Weight: e.Share,
-			Priority: uint16(e.Rank), Port: e.Addr.Port(), Target: target,
-		})
-		if len(x.reply.Answer)*minSRV > x.size {
-			return // more than fit
-		}
+	if len(machines.targets) == 0 || machines.targets[0].Service.Port == 0 {
+		return // no machine has the service
 	}
-}
-
-// appendAddresses appends the records of type A or AAAA that stand for some machines.
-func (z *zone) appendAddresses(x *exchange, records []dns.RR, owner string, t uint16, machines []endpoint.Target) []dns.RR {
-	hosts := endpoint.AppendHosts(x.scratch.hosts[:0], machines, t == dns.TypeAAAA)
-	for _, addr := range hosts[:min(len(hosts), x.size/minRecord+1)] { // one more than fit
-		if t == dns.TypeA {
-			records = append(records, x.scratch.newA(z.header(owner, t), addr))
-		} else {
-			records = append(records, &dns.AAAA{Hdr: z.header(owner, t), AAAA: addr.AsSlice()})
-		}
+	nameOf := func(out []byte, t *endpoint.Target) []byte {
+		var label [64]byte
+		out = appendLabel(out, backend.AppendLabel(label[:0], t.Endpoint))
+		return append(appendLabel(appendLabel(out, t.Region), app), z.encoded...)
 	}
-	return records
+	sampler := machines.srvSampler(x, room, nameOf)
+	if sampler == nil {
+		return
+	}
+	room.sample, x.records.cut = sampler.sample(room.sample[:0], x.records.room(), steadyDraw(x))
+	added := x.records.addSRV(room, room.sample, nameOf)
+	x.records.addTargets(room, added)
 }
 
 // deny makes the reply say that the name, or a record of the asked type, does not exist. The

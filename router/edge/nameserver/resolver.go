@@ -100,8 +100,9 @@ func (r *resolver) answer(ctx context.Context, x *exchange) {
 
 func (r *resolver) answerApp(x *exchange, n name) {
 	x.reply.Authoritative = true
-	view, _ := r.zone.catalog.Lookup(n.app)
-	switch view, direct := r.directView(n.app, view, time.Now()); {
+	now := time.Now()
+	switch view, direct := r.directView(x, n.app, r.zone.snapshots.view(n.app, now), now); {
+	case x.deferredTo != nil:
 	case direct:
 		r.zone.answerFrom(x, view, n)
 	case n != name{app: n.app}:

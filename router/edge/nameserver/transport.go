@@ -18,12 +18,14 @@ import (
 )
 
 const (
-	maxQuestion = 4096    // bytes; a question has one name of at most 255
-	readBuffer  = 1 << 20 // bytes of datagrams that wait in the kernel
-	maxWaiting  = 1024    // datagrams that wait for the first answer about their app; further ones get SERVFAIL
-	batchSize   = 32      // datagrams of one system call
-	tcpTimeout  = 10 * time.Second
-	acceptPause = 100 * time.Millisecond // after an error, such as too many open files
+	maxQuestion    = 4096    // bytes; a question has one name of at most 255
+	readBuffer     = 1 << 20 // bytes of datagrams that wait in the kernel
+	maxWaiting     = 1024    // datagrams that wait for the first answer about their app; further ones get SERVFAIL
+	maxDeferred    = 4096    // datagrams that wait for a part of a snapshot; further ones get SERVFAIL
+	maxDeferredOne = 1024    // the same for one app
+	batchSize      = 32      // datagrams of one system call
+	tcpTimeout     = 10 * time.Second
+	acceptPause    = 100 * time.Millisecond // after an error, such as too many open files
 
 	// firstAnswerTimeout is how long a question waits for the first answer about its app. A
 	// router waits 2 s for a silent region, and resolvers give up after 5.
@@ -31,11 +33,12 @@ const (
 )
 
 // serveUDP answers datagrams in one goroutine, as many with one system call as have come. Only
-// questions that have to wait get another goroutine.
+// questions that have to wait, or to read all machines of a large app, get another goroutine.
 func (s *Server) serveUDP(ctx context.Context) error {
-	var waiting errgroup.Group
+	var waiting, deferred errgroup.Group
 	waiting.SetLimit(maxWaiting)
-	defer func() { _ = waiting.Wait() }() // they return no errors
+	deferred.SetLimit(maxDeferred)
+	defer func() { _ = errors.Join(waiting.Wait(), deferred.Wait()) }() // they return no errors
 	noWait, cancel := context.WithCancel(ctx)
 	cancel()
 	conn := ipv4.NewPacketConn(s.udp) // its batches work for IPv6 too
@@ -54,11 +57,16 @@ func (s *Server) serveUDP(ctx context.Context) error {
 			if from == nil || !s.begin(x, m.Buffers[0][:m.N], source{from.AddrPort().Addr(), false}) {
 				continue
 			}
-			if s.names.waits(x) && s.answerLater(ctx, &waiting, x, from) {
+			x.port = uint16(from.Port)
+			if s.names.waits(x) && s.answerLater(ctx, &waiting, x, from, s.awaitAnswer) {
 				x = &exchange{}
 				continue
 			}
 			s.names.answer(noWait, x)
+			if x.deferredTo != nil && s.buildLater(noWait, &deferred, x, from) {
+				x = &exchange{}
+				continue
+			}
 			out[replies].Addr, out[replies].Buffers[0] = from, append(out[replies].Buffers[0][:0], s.finish(x, buffer)...)
 			replies++
 		}
@@ -79,17 +87,40 @@ func newBatch(bytes int) []ipv4.Message {
 
 // answerLater hands an exchange over to a goroutine. If too many wait, it fails the exchange
 // and returns false.
-func (s *Server) answerLater(ctx context.Context, waiting *errgroup.Group, x *exchange, to *net.UDPAddr) bool {
+func (s *Server) answerLater(ctx context.Context, waiting *errgroup.Group, x *exchange, to *net.UDPAddr, answer func(context.Context, *exchange)) bool {
 	started := waiting.TryGo(func() error {
-		s.awaitAnswer(ctx, x)
+		answer(ctx, x)
 		_, _ = s.udp.WriteToUDP(s.finish(x, nil), to) // the client asks again
 		return nil
 	})
 	if !started {
-		s.metrics.limited.Inc()
-		x.fail(dns.RcodeServerFailure)
+		s.shed(x)
 	}
 	return started
+}
+
+// buildLater is answerLater for a deferred exchange. One app cannot take the places of all others.
+func (s *Server) buildLater(noWait context.Context, deferred *errgroup.Group, x *exchange, to *net.UDPAddr) bool {
+	app := x.deferredTo
+	if app.waiting.Load() >= maxDeferredOne {
+		s.shed(x)
+		return false
+	}
+	app.waiting.Add(1)
+	started := s.answerLater(noWait, deferred, x, to, func(noWait context.Context, x *exchange) {
+		defer app.waiting.Add(-1)
+		s.buildAnswer(noWait, x)
+	})
+	if !started {
+		app.waiting.Add(-1)
+	}
+	return started
+}
+
+// shed fails an exchange for which no goroutine is left.
+func (s *Server) shed(x *exchange) {
+	s.metrics.limited.Inc()
+	x.fail(dns.RcodeServerFailure)
 }
 
 func (s *Server) serveTCP(ctx context.Context) error {
@@ -103,7 +134,8 @@ func (s *Server) serveTCP(ctx context.Context) error {
 			}
 			continue
 		}
-		from := conn.RemoteAddr().(*net.TCPAddr).AddrPort().Addr()
+		client := conn.RemoteAddr().(*net.TCPAddr).AddrPort()
+		from := client.Addr()
 		if !s.limits.connect(from) {
 			s.metrics.limited.Inc()
 			_ = conn.Close()
@@ -113,7 +145,7 @@ func (s *Server) serveTCP(ctx context.Context) error {
 			defer s.limits.disconnect(from)
 			defer conn.Close()
 			defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-			for s.exchangeTCP(ctx, conn, from) == nil {
+			for s.exchangeTCP(ctx, conn, client) == nil {
 			}
 			return nil
 		})
@@ -121,7 +153,7 @@ func (s *Server) serveTCP(ctx context.Context) error {
 }
 
 // exchangeTCP answers one question of a connection. An error ends the connection.
-func (s *Server) exchangeTCP(ctx context.Context, conn net.Conn, from netip.Addr) error {
+func (s *Server) exchangeTCP(ctx context.Context, conn net.Conn, from netip.AddrPort) error {
 	if err := conn.SetDeadline(time.Now().Add(tcpTimeout)); err != nil {
 		return err
 	}
@@ -137,9 +169,10 @@ func (s *Server) exchangeTCP(ctx context.Context, conn net.Conn, from netip.Addr
 		return err
 	}
 	x := &exchange{}
-	if !s.begin(x, in, source{from, true}) {
+	if !s.begin(x, in, source{from.Addr(), true}) {
 		return errors.New("the message is not a DNS query")
 	}
+	x.port = from.Port()
 	s.awaitAnswer(ctx, x)
 	out := s.finish(x, nil)
 	if err := conn.SetDeadline(time.Now().Add(tcpTimeout)); err != nil {
@@ -156,6 +189,21 @@ func (s *Server) awaitAnswer(ctx context.Context, x *exchange) {
 		cancel()
 	}
 	s.names.answer(ctx, x)
+	if x.deferredTo != nil {
+		cancel()
+		s.buildAnswer(ctx, x)
+	}
+}
+
+// buildAnswer answers a deferred exchange, and builds the parts that it lacks. The exchanges of one app take
+// turns, so they use one core at most, and no two build the same part.
+func (s *Server) buildAnswer(noWait context.Context, x *exchange) {
+	app := x.deferredTo
+	app.building.Lock()
+	defer app.building.Unlock()
+	x.deferredTo = nil
+	x.mayBuild = true
+	s.names.answer(noWait, x)
 }
 
 // begin reads a question into x. It returns false if the message gets no reply.
@@ -184,7 +232,7 @@ func (s *Server) finish(x *exchange, buffer []byte) []byte {
 		x.reply = dns.Msg{MsgHdr: dns.MsgHdr{Id: x.reply.Id, Response: true, Rcode: dns.RcodeServerFailure}}
 		out, _ = x.reply.PackBuffer(buffer) // a header alone always fits
 	}
-	if x.cut {
+	if x.records.cut {
 		s.metrics.truncated.Inc()
 	}
 	s.metrics.answered(x.reply.Rcode)

@@ -3,8 +3,6 @@ package nameserver
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -20,12 +18,14 @@ import (
 // zone answers questions from a catalog. Safe for concurrent use.
 type zone struct {
 	domain  string // in lower case, with a dot at its end
+	encoded []byte // the domain as a message has it
 	ttl     uint32
 	catalog *catalog.Client
 	opened  time.Time
 
-	sentSRV atomic.Bool
-	routes  atomic.Pointer[routeIndex] // of the last table that was asked for
+	snapshots *snapshots
+	sentSRV   atomic.Bool
+	routes    atomic.Pointer[routeIndex] // of the last table that was asked for
 }
 
 func newZone(domain string, ttl uint32, c *catalog.Client) (*zone, error) {
@@ -33,7 +33,11 @@ func newZone(domain string, ttl uint32, c *catalog.Client) (*zone, error) {
 		return nil, err
 	}
 	domain = dns.CanonicalName(domain)
-	return &zone{domain: domain, ttl: ttl, catalog: c, opened: time.Now()}, nil
+	var encoded []byte
+	for label := range strings.SplitSeq(domain, ".") { // the last one is empty, as in a message
+		encoded = appendLabel(encoded, label)
+	}
+	return &zone{domain: domain, encoded: encoded, ttl: ttl, catalog: c, opened: time.Now(), snapshots: newSnapshots(c.Lookup)}, nil
 }
 
 // routerMayAnswer reports whether it is worth waiting for the first answer about an app: a
@@ -143,23 +147,28 @@ func (z *zone) answer(ctx context.Context, x *exchange) {
 }
 
 func (z *zone) answerApp(ctx context.Context, x *exchange, n name) {
-	view, _ := z.catalog.Get(ctx, n.app) // after an error it has what is known, which is not covered
-	z.answerFrom(x, view, n)
+	z.answerFrom(x, z.viewOf(ctx, n.app), n)
+}
+
+// viewOf watches an app, and waits for its first answer until ctx ends. Before that answer, the view is not covered.
+func (z *zone) viewOf(ctx context.Context, app string) appView {
+	if _, err := z.catalog.Get(ctx, app); errors.Is(err, catalog.ErrTooManyApps) {
+		return appView{}
+	}
+	return z.snapshots.view(app, time.Now())
 }
 
 // answerFrom answers for a name with the machines of a view.
-func (z *zone) answerFrom(x *exchange, view catalog.View, n name) {
-	endpoints := z.endpoints(x, view, n)
-	endpoint.Shuffle(endpoints, rand.Float64)
-	if z.addRecords(x, n, endpoints); !x.fits() {
-		// Each cut answer gets the same machines. HAProxy removes a server that one answer lacks.
-		z.addRecords(x, n, z.endpoints(x, view, n))
-	}
+func (z *zone) answerFrom(x *exchange, view appView, n name) {
+	room := scratches.Get().(*scratch)
+	defer room.release()
+	machines := z.selectName(x, room, view, n)
+	z.addRecords(x, room, n, machines)
 	switch {
-	case len(x.reply.Answer) > 0:
-	case len(endpoints) > 0 && view.WasCovered: // the name has no record of this type
+	case x.records.answers > 0 || x.deferredTo != nil:
+	case len(machines.targets) > 0 && view.WasCovered: // the name has no record of this type
 		z.deny(x, dns.RcodeSuccess)
-	case len(endpoints) == 0 && (view.Covered || z.emptiesPool(x, view)):
+	case len(machines.targets) == 0 && (view.Covered || z.emptiesPool(x, view.View)):
 		// Also while the app's machines start or stop. After an empty answer HAProxy would keep
 		// their old addresses, which may belong to another app by now.
 		z.deny(x, dns.RcodeNameError)
@@ -177,31 +186,4 @@ func (z *zone) answerFrom(x *exchange, view catalog.View, n name) {
 // remove them too.
 func (z *zone) emptiesPool(x *exchange, view catalog.View) bool {
 	return x.reply.Question[0].Qtype == dns.TypeSRV && backend.Known(view) && (z.catalog.Err() == nil || z.catalog.Direct())
-}
-
-// endpoints returns the machines of a name, the best first.
-// A name without a service has the machines with the service http. If there are none, it has
-// all machines, with port 0. If the home has machines, only they decide that.
-func (z *zone) endpoints(x *exchange, view catalog.View, n name) []endpoint.Target {
-	candidates := view.Candidates
-	if n.machine != "" {
-		i := slices.IndexFunc(candidates, func(e catalog.Endpoint) bool { return e.Region == n.region && backend.Label(&e) == n.machine })
-		if i < 0 {
-			return nil
-		}
-		candidates = candidates[i : i+1]
-	}
-	selector := n.selector()
-	anyService := endpoint.Selector{Region: n.region, Tag: n.tag}
-	if home := endpoint.HomeOf(candidates); n.service == "" && !selector.Matches(home) && anyService.Matches(home) {
-		selector = anyService
-	}
-	out := endpoint.SelectInto(x.scratch.endpoints[:], candidates, selector, z.catalog.Locality())
-	if len(out) == 0 && n.service == "" {
-		out = endpoint.SelectInto(out, candidates, anyService, z.catalog.Locality())
-	}
-	if n.best {
-		return endpoint.Unranked(out)
-	}
-	return out
 }

@@ -38,6 +38,8 @@ func Benches() []bench.Bench {
 			About: "From the write of a machine to the first request that a real proxy sends there."},
 		{Name: "edge", Run: edgeCost,
 			About: "Cost of 1,000 apps with 10,000 machines at an edge, compared with a bare catalog, and its DNS throughput."},
+		{Name: "dns", Run: dnsAnswers,
+			About: "CPU cost of one DNS answer about an app of 10, 200 and 20,000 machines, also while it changes."},
 		{Name: "formation", Run: largestRegion, Large: true,
 			About: "128 nodes of one region start at once; half are killed and restarted; all are paused."},
 		{Name: "machines", Run: manyMachines, Large: true,

@@ -28,6 +28,9 @@ func TestLargeBenchesRunAtASmallSize(t *testing.T) {
 		"unrouted": func(ctx context.Context, r *bench.Run) error {
 			return unrouted(ctx, r, unroutedSize{routed: 20, unrouted: 100, duration: time.Second / 2})
 		},
+		"dns": func(ctx context.Context, r *bench.Run) error {
+			return dnsCost(ctx, r, dnsSize{apps: []int{100}, duration: time.Second / 10})
+		},
 		"crowd": func(ctx context.Context, r *bench.Run) error {
 			return manyProxies(ctx, r, crowdSize{proxies: 20, duration: time.Second / 2})
 		},
