@@ -28,6 +28,7 @@ var pure = []string{
 	"internal/fleet",
 	"internal/fleet/brake",
 	"internal/fleet/claim",
+	"internal/fleet/claim/watchbundle",
 	"internal/fleet/endpoint",
 	"internal/fleet/evidence",
 	"internal/fleet/instant",

@@ -119,6 +119,7 @@ func (h *Hub) applyWorker(c store.Change, now time.Time, wake wakeups) (counted 
 func (h *Hub) queueEffect(t machineindex.Effect, wake wakeups) {
 	for _, app := range t.Apps {
 		h.touchApp(app)
+		h.noteApp(app, wake)
 		h.lastChanges.note(app, h.position.Sequence)
 	}
 	for _, name := range t.Keys {

@@ -24,6 +24,9 @@ func (s *session) sendPending(ctx context.Context) error {
 	if err := s.sendRound(ctx, s.nextPending); err != nil || s.backlog.isPaused() {
 		return err
 	}
+	if err := s.flush(); err != nil { // the changes do not wait while snapshots are read
+		return err
+	}
 	return s.sendRound(ctx, s.backlog.next)
 }
 

@@ -183,11 +183,16 @@ func (n *node) watch(interests ...*regionv1.WatchInterest) *client {
 
 func (n *node) watchAs(name string, interests ...*regionv1.WatchInterest) *client {
 	n.t.Helper()
+	return n.greet(&regionv1.WatchHello{Client: name}, interests...)
+}
+
+func (n *node) greet(hello *regionv1.WatchHello, interests ...*regionv1.WatchInterest) *client {
+	n.t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &client{t: n.t, ctx: ctx, cancel: cancel, in: make(chan *regionv1.WatchRequest), out: make(chan *regionv1.WatchResponse), done: make(chan error, 1)}
 	go func() { c.done <- n.srv.Serve(c) }()
 	n.t.Cleanup(c.end)
-	c.say(&regionv1.WatchRequest{Part: &regionv1.WatchRequest_Hello{Hello: &regionv1.WatchHello{Client: name}}})
+	c.say(&regionv1.WatchRequest{Part: &regionv1.WatchRequest_Hello{Hello: hello}})
 	if ev := c.next(); ev.GetStatus() == nil {
 		n.t.Fatalf("first event = %v, want status", ev)
 	}

@@ -85,6 +85,7 @@ type Hub struct {
 	suspectsSum  uint64                // see Position.Suspects
 	alive        map[fleet.Worker]bool // see SetAlive
 	interests    interests
+	appLists     []*appList
 	machineCache readCache[record.Key, machineAnswer] // machines as readers see them, by row key
 	rowCache     readCache[Target, tableRow]
 }
@@ -226,6 +227,9 @@ func (h *Hub) load(ctx context.Context, first bool) error {
 	h.machineCache.clearLocked()
 	h.rowCache.clearLocked()
 	wake := h.interests.overflowAll()
+	for _, l := range h.appLists {
+		h.compareApps(l, wake)
+	}
 	h.queueDisplaced(displaced, wake)
 	h.mu.Unlock()
 	h.wakeSessions(wake)

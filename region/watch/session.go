@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim/watchbundle"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/internal/api/machinequery"
@@ -82,6 +83,12 @@ func (s *Server) Serve(stream Stream) error {
 	requests := make(chan *request, requestsAhead)
 	g.Go(func() error { return s.receive(ctx, stream, requests) })
 	ses := &session{Server: s, send: stream.Send, inbox: newInbox(), interests: map[uint64]*interest{}}
+	ses.flush = func() error { return nil }
+	if first.GetHello().GetBundles() {
+		bundles := watchbundle.NewRegionWriter(stream.Send)
+		ses.send = bundles.Add
+		ses.flush = bundles.Flush
+	}
 	ses.wantsPositions = first.GetHello().GetWorkerPositions()
 	if strings.HasPrefix(first.GetHello().GetClient(), routerPrefix) {
 		ses.pacer = newPacer()
@@ -124,13 +131,15 @@ func (s *Server) receive(ctx context.Context, stream Stream, requests chan<- *re
 // session serves one stream. The goroutine of run owns all its fields.
 type session struct {
 	*Server
-	send      func(*regionv1.WatchResponse) error
+	send      func(*regionv1.WatchResponse) error // may keep the message until flush
+	flush     func() error
 	inbox     *inbox
 	interests map[uint64]*interest
 	backlog   backlog     // interests that have not begun
 	pending   []*interest // interests that have begun and have something to send, in the order of their turns
 	pacer     pacer       // zero unless the client is a router
 	routed    routedInterest
+	apps      *appList // nil if the client does not watch the names of apps
 	status    *regionv1.WatchStatus
 
 	wantsPositions bool // see WatchHello.worker_positions
@@ -195,7 +204,7 @@ func (s *session) run(ctx context.Context, requests <-chan *request) error {
 	close(ready)
 	tick := time.NewTicker(every)
 	defer tick.Stop()
-	if err := s.sendStatus(ctx, true); err != nil {
+	if err := errors.Join(s.sendStatus(ctx, true), s.flush()); err != nil {
 		return err
 	}
 	for {
@@ -211,7 +220,7 @@ func (s *session) run(ctx context.Context, requests <-chan *request) error {
 				return err
 			}
 		}
-		if err := s.sendPending(ctx); err != nil {
+		if err := errors.Join(s.sendApps(), s.sendPending(ctx), s.flush()); err != nil {
 			return err
 		}
 		var more <-chan struct{}
@@ -252,6 +261,7 @@ func (s *session) run(ctx context.Context, requests <-chan *request) error {
 }
 
 func (s *session) unsubscribeAll() {
+	s.removeApps()
 	for _, in := range s.interests {
 		s.Hub.unsubscribe(in.subscription)
 	}
@@ -272,6 +282,8 @@ func (s *session) request(ctx context.Context, req *request) error {
 			s.remove(in)
 		} else if part.Remove == s.routed.id {
 			s.routed = routedInterest{}
+		} else if s.isAppList(part.Remove) {
+			s.removeApps()
 		}
 	}
 	return nil // acknowledgements are ignored; routers of other versions send them
@@ -294,6 +306,9 @@ func (s *session) add(ctx context.Context, req *regionv1.WatchInterest) error {
 	}
 	if req.GetRoutedApps() {
 		return s.addRouted(req)
+	}
+	if req.GetAppNames() {
+		return s.addApps(req)
 	}
 	if what.Table != "" {
 		// The rows come from the store. If the hub lags behind it, an earlier write would

@@ -16,9 +16,9 @@ func (s *session) checkTarget(req *regionv1.WatchInterest) (Target, error) {
 	switch {
 	case id == 0:
 		return Target{}, errors.New("interest id 0 is reserved for the stream itself: choose another id")
-	case s.interests[id] != nil || id == s.routed.id:
+	case s.interests[id] != nil || id == s.routed.id || s.isAppList(id):
 		return Target{}, fmt.Errorf("interest id %d is already in use on this stream", id)
-	case req.GetRoutedApps():
+	case req.GetRoutedApps(), req.GetAppNames():
 		return Target{}, nil
 	case len(s.interests) >= MaxInterests:
 		return Target{}, fmt.Errorf("interest limit reached (%d per stream): open another stream", MaxInterests)

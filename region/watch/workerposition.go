@@ -42,6 +42,9 @@ func (s *session) sentPositions(ctx context.Context) ([]*clusterv1.Point, error)
 	if err := s.Hub.CatchUp(ctx); err != nil {
 		return nil, err
 	}
+	if err := s.sendApps(); err != nil { // the positions say that the client knows of every app
+		return nil, err
+	}
 	s.collectDirty()
 	if len(s.pending) > 0 || s.backlog.Len() > 0 || len(s.pacer.line) > 0 {
 		return nil, nil

@@ -229,7 +229,9 @@ func (c *Client) drive(ctx context.Context, s streams) error {
 		case <-s.probe.answered:
 			c.core.RouterAnswered(time.Now())
 		case msg := <-s.home.messages:
-			c.stepHome(r, msg, s.home.messages)
+			if err := s.home.drain(msg, func(msg *routerv1.WatchResponse) { c.stepHome(r, msg) }); err != nil {
+				return err
+			}
 		case msg := <-s.watch.messages:
 			if !c.staleSince.IsZero() {
 				c.setErr(nil)
@@ -237,7 +239,9 @@ func (c *Client) drive(ctx context.Context, s streams) error {
 				c.answered = true
 				c.cfg.Logger.Info("receiving machines from a router", "client", c.cfg.Client)
 			}
-			c.step(r, msg, s.watch.messages)
+			if err := s.watch.drain(msg, func(msg *routerv1.WatchResponse) { c.step(r, msg) }); err != nil {
+				return err
+			}
 			if c.core.TakeRestart() {
 				return errRegionRemoved
 			}
@@ -262,19 +266,13 @@ func (c *Client) drive(ctx context.Context, s streams) error {
 	}
 }
 
-// step processes a message and those that wait behind it, so that a burst becomes visible
-// at once.
-func (c *Client) step(r *requester, msg *routerv1.WatchResponse, more <-chan *routerv1.WatchResponse) {
-	for left := queueLength; ; left-- {
-		if c.metrics.messages.Inc(); !r.stepRoutes(msg) && r.accepts(msg) {
-			c.core.Step(msg, time.Now())
-		}
-		if msg.GetRegionList() != nil {
-			wakeup.Send(c.home.relist)
-		}
-		if left == 0 || len(more) == 0 {
-			return
-		}
-		msg = <-more
+// step processes a message of Watch.
+func (c *Client) step(r *requester, msg *routerv1.WatchResponse) {
+	c.metrics.messages.Inc()
+	if !r.stepRoutes(msg) && r.accepts(msg) {
+		c.core.Step(msg, time.Now())
+	}
+	if msg.GetRegionList() != nil {
+		wakeup.Send(c.home.relist)
 	}
 }

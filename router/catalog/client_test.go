@@ -26,7 +26,7 @@ func TestASessionThatEndsQueuesNoFurtherMessage(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	messages := make(chan *routerv1.WatchResponse, 100)
-	_ = receive(ctx, &finiteStream{left: cap(messages)}, messages)
+	_ = receive(ctx, &finiteStream{left: cap(messages)}, pipe{messages: messages})
 	if len(messages) > 0 {
 		t.Errorf("%d of %d messages were queued, with gaps between them", len(messages), cap(messages))
 	}

@@ -98,17 +98,11 @@ func (c *Client) watchHome(ctx context.Context, addr string, p pipe) error {
 	}
 }
 
-// stepHome processes a message of WatchHome, and those that wait behind it.
-func (c *Client) stepHome(r *requester, msg *routerv1.WatchResponse, more <-chan *routerv1.WatchResponse) {
-	for left := len(more); ; left-- {
-		c.metrics.messages.Inc()
-		if r.acceptsAtHome(msg) {
-			c.core.StepHome(msg, time.Now())
-		}
-		if left == 0 {
-			return
-		}
-		msg = <-more
+// stepHome processes a message of WatchHome.
+func (c *Client) stepHome(r *requester, msg *routerv1.WatchResponse) {
+	c.metrics.messages.Inc()
+	if r.acceptsAtHome(msg) {
+		c.core.StepHome(msg, time.Now())
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/peer"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim/watchbundle"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
@@ -24,6 +25,7 @@ const (
 	pingAfter     = 10 * time.Second // after this time without a message
 	pingTimeout   = 5 * time.Second
 	queueLength   = 256                    // messages read ahead of their processing; then the stream has to wait
+	bundlesAhead  = 2                      // of those, bundles
 	goodbyeWithin = 500 * time.Millisecond // how long a stop waits for the router to take the goodbye
 	maxReceive    = 4 << 20
 
@@ -53,10 +55,49 @@ type watchMethod func(routerv1.RouterServiceClient, context.Context, ...grpc.Cal
 type pipe struct {
 	requests chan []*routerv1.WatchRequest
 	messages chan *routerv1.WatchResponse
+	bundles  chan struct{}             // has a value for each bundle in messages
+	reader   *watchbundle.RouterReader // only drive uses it
 }
 
 func newPipe() pipe {
-	return pipe{make(chan []*routerv1.WatchRequest), make(chan *routerv1.WatchResponse, queueLength)}
+	return pipe{
+		requests: make(chan []*routerv1.WatchRequest), messages: make(chan *routerv1.WatchResponse, queueLength),
+		bundles: make(chan struct{}, bundlesAhead), reader: &watchbundle.RouterReader{},
+	}
+}
+
+// put queues a message. It drops the message once ctx has ended.
+func (p pipe) put(ctx context.Context, msg *routerv1.WatchResponse) {
+	if msg.GetBundle() != nil {
+		select {
+		case p.bundles <- struct{}{}:
+		case <-ctx.Done():
+			return
+		}
+	}
+	select {
+	case p.messages <- msg:
+	case <-ctx.Done():
+	}
+}
+
+// drain calls fn with a message that came from p.messages and with those that wait behind it, so that a
+// burst becomes visible at once. It opens bundles, and stops after about queueLength calls.
+func (p pipe) drain(msg *routerv1.WatchResponse, fn func(*routerv1.WatchResponse)) error {
+	calls := 0
+	count := func(msg *routerv1.WatchResponse) {
+		calls++
+		fn(msg)
+	}
+	for {
+		if msg.GetBundle() != nil {
+			<-p.bundles
+		}
+		if err := p.reader.Each(msg, count); err != nil || calls > queueLength || len(p.messages) == 0 {
+			return err
+		}
+		msg = <-p.messages
+	}
 }
 
 // takes returns the channel for a queue of requests, or nil if the queue is empty.
@@ -117,7 +158,7 @@ func (l *link) run(ctx context.Context, p pipe, polite func() bool) error {
 		}
 		l.endStream()
 	})
-	g.Go(func() error { return receive(running, l.stream, p.messages) })
+	g.Go(func() error { return receive(running, l.stream, p) })
 	g.Go(func() error { return send(running, l.stream, p.requests, saysGoodbye) })
 	err := g.Wait()
 	if l.distrusted.Load() {
@@ -128,18 +169,14 @@ func (l *link) run(ctx context.Context, p pipe, polite func() bool) error {
 
 // receive reads until the stream ends. Once ctx has ended it drops every message: drive may still
 // empty the queue, and a message after a dropped one would leave a gap in the catalog.
-func receive(ctx context.Context, stream watchStream, messages chan<- *routerv1.WatchResponse) error {
+func receive(ctx context.Context, stream watchStream, p pipe) error {
 	for {
 		msg, err := stream.Recv()
 		if err != nil {
 			return fmt.Errorf("receive: %w", err)
 		}
-		if ctx.Err() != nil {
-			continue
-		}
-		select {
-		case messages <- msg:
-		case <-ctx.Done():
+		if ctx.Err() == nil {
+			p.put(ctx, msg)
 		}
 	}
 }

@@ -35,7 +35,10 @@ func drivenCatalog(t *testing.T, machines int) driven {
 	d.install()
 	ctx, stop := context.WithCancel(context.Background())
 	t.Cleanup(stop)
-	go func() { _ = d.drive(ctx, streams{watch: pipe{make(chan []*routerv1.WatchRequest, 1000), d.messages}}) }()
+	watch := newPipe()
+	watch.requests = make(chan []*routerv1.WatchRequest, 1000)
+	watch.messages = d.messages
+	go func() { _ = d.drive(ctx, streams{watch: watch}) }()
 	return d
 }
 

@@ -56,6 +56,7 @@ func newRequester(c *Client) *requester {
 		Answers: !c.cfg.NoCanary, Checks: c.cfg.Alive != nil, AnswerWithinMs: uint32((c.cfg.AliveWithin + time.Millisecond - 1).Milliseconds()),
 	}
 	hello.RegionList = true
+	hello.Bundles = true
 	hello.ServedOnly = c.narrowed
 	hello.Home = c.cfg.Home
 	hello.WithoutHome = c.cfg.Home != ""
@@ -66,7 +67,7 @@ func newRequester(c *Client) *requester {
 	r.queue = append(r.queue, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Hello{Hello: hello}})
 	r.sendHome(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Hello{Hello: &routerv1.WatchHello{
 		Client: hello.Client, Home: hello.Home, AllApps: hello.AllApps, Position: c.core.HomePosition(apps, maxPositions),
-		Answers: hello.Answers, Checks: hello.Checks, AnswerWithinMs: hello.AnswerWithinMs,
+		Answers: hello.Answers, Checks: hello.Checks, AnswerWithinMs: hello.AnswerWithinMs, Bundles: true,
 	}}})
 	r.reportChecking()
 	for _, app := range apps {

@@ -72,7 +72,7 @@ func (s *Session) resolveClaims(j *watchedApp, id fleet.MachineID, changed *clie
 	claims := j.claims.appendAll(make([]*clientClaim, 0, 2), func(c *clientClaim) int { return cmp.Compare(keyOf(c.machine).ID, id) })
 	if len(claims) == 1 && !claims[0].adjusted() { // as nearly always: the region's marks hold
 		if changed != nil {
-			s.sendMachine(j.name, changed.share.region, changed.machine.Unpack())
+			s.out = append(s.out, Message{App: j.name, Region: changed.share.region, Machine: changed.machine})
 		}
 		return
 	}

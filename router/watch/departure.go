@@ -141,6 +141,7 @@ func (r *Region) take(it *interest, k Key, o outdated, received packed.Machine, 
 		r.change(it, canary.Change{Row: r.row(it, k), Machine: received, AsOf: o.asOf})
 		return
 	}
+	o.machine = received.Unpack() // the caller may reuse its message
 	r.past.keep(it, k, o)
 	if e != nil {
 		e.round = it.round

@@ -34,7 +34,7 @@ func (w *watched) told(now instant.Instant) (msgs []*routerv1.WatchResponse, don
 	events, _ := w.r.Drain(nil, w.sub, all, now)
 	w.Handle("iad", events)
 	w.Announce([]fleet.Region{"iad"}, 0, func(fleet.Region, fleet.App) directory.AppStatus { return runsIt }, now)
-	msgs = w.TakeResponses()
+	msgs = watch.Responses(w.TakeMessages())
 	for _, m := range msgs {
 		if m.GetAppSynced() != nil {
 			done = m.GetAppSynced()

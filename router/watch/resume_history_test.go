@@ -174,7 +174,7 @@ func (c *client) take(limit, read int, now time.Duration) {
 		events, _ := c.router[region].core.Drain(nil, c.sub, limit, at(now))
 		c.session.Handle(region, events)
 	}
-	c.down = append(c.down, c.session.TakeResponses()...)
+	c.down = append(c.down, watch.Responses(c.session.TakeMessages())...)
 	for ; read > 0 && len(c.down) > 0; read-- {
 		c.core.Step(c.down[0], at(now).Time())
 		c.down = c.down[1:]

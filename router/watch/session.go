@@ -25,7 +25,7 @@ type Session struct {
 	listCurrent bool        // whether the list of regions is current, as the client was told
 	reannounce  []fleet.App // apps that get AppSynced again once the list is current
 	all         allApps
-	out         []*routerv1.WatchResponse
+	out         []Message
 }
 
 // watchedApp is one app in all its regions.
@@ -249,10 +249,9 @@ func (s *Session) Handle(region fleet.Region, events []Event) {
 // addWorkerPosition completes the message about an event's machine, if there is one from the given index on.
 // The others are about claims whose marks have changed with it.
 func (s *Session) addWorkerPosition(index int, region fleet.Region, e Event) {
-	for _, resp := range s.out[index:] {
-		worker := cmp.Or(resp.GetMachine().GetWorker(), resp.GetGone().GetWorker())
-		if resp.GetRegion() == string(region) && worker == string(e.Key.Worker) {
-			resp.WorkerPosition = e.AsOf.Proto()
+	for i := index; i < len(s.out); i++ {
+		if m := &s.out[i]; m.Region == region && m.worker() == e.Key.Worker {
+			m.AsOf = e.AsOf
 		}
 	}
 }
@@ -261,8 +260,8 @@ func (s *Session) addWorkerPosition(index int, region fleet.Region, e Event) {
 func (s *Session) HandleTrial(region fleet.Region, events []Event) {
 	before := len(s.out)
 	s.Handle(region, events)
-	for _, resp := range s.out[before:] {
-		resp.OnTrial = true
+	for i := before; i < len(s.out); i++ {
+		s.out[i].OnTrial = true
 	}
 }
 
@@ -300,12 +299,13 @@ func (s *Session) countAdjusted(app fleet.App, sh *regionShare, before, after bo
 // Otherwise it sends a message of its own.
 func (s *Session) sendPosition(app fleet.App, region fleet.Region, at []byte) {
 	if n := len(s.out); n > 0 {
-		if last := s.out[n-1]; last.GetApp() == string(app) && last.GetRegion() == string(region) {
+		if last := &s.out[n-1]; last.App == app && last.Region == region {
 			last.Position = at
 			return
 		}
 	}
-	s.send(app, region, &routerv1.WatchResponse{Position: at, Event: &routerv1.WatchResponse_Bookmark{Bookmark: &routerv1.Bookmark{}}})
+	s.send(app, region, &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Bookmark{Bookmark: &routerv1.Bookmark{}}})
+	s.out[len(s.out)-1].Position = at
 }
 
 // Unproven returns the apps and regions that the directory cannot rule out.
@@ -320,13 +320,12 @@ func (s *Session) sendStatus(app fleet.App, p coverage.Part) {
 
 func (s *Session) sendShareStatus(app fleet.App, sh *regionShare) {
 	s.sendStatus(app, sh.reportedPart())
-	status := s.out[len(s.out)-1].GetStatus()
+	status := s.out[len(s.out)-1].Other.GetStatus()
 	status.Held, status.Waits = sh.missing, sh.waits
 }
 
 func (s *Session) send(app fleet.App, region fleet.Region, resp *routerv1.WatchResponse) {
-	resp.App, resp.Region = string(app), string(region)
-	s.out = append(s.out, resp)
+	s.out = append(s.out, Message{App: app, Region: region, Other: resp})
 }
 
 // SendRegionList sends the settings of all regions.
@@ -358,11 +357,4 @@ func (s *Session) UpdateListAge(age time.Duration) {
 			Current: current, AgeMs: ms,
 		}}})
 	}
-}
-
-// TakeResponses returns the messages to send to the client, and clears them.
-func (s *Session) TakeResponses() []*routerv1.WatchResponse {
-	out := s.out
-	s.out = nil
-	return out
 }

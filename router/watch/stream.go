@@ -62,6 +62,12 @@ func addRequest(id uint64, app fleet.App, from string) *regionv1.WatchRequest {
 // Handle processes one message of the stream. It returns an error if the message was
 // malformed; the app then has the state Refused until the next snapshot.
 func (r *Region) Handle(msg *regionv1.WatchResponse, now instant.Instant) error {
+	return r.HandlePacked(msg, packed.None, now)
+}
+
+// HandlePacked is Handle for a caller that has the result of packed.Pack for the message's machine, or
+// None. It keeps only strings and bytes of such a message, so the caller may reuse the rest.
+func (r *Region) HandlePacked(msg *regionv1.WatchResponse, machine packed.Machine, now instant.Instant) error {
 	if st := msg.GetStatus(); st != nil {
 		wasLive := r.Live()
 		r.gatewayStatus, r.statusAt, r.hasStatus = coverage.FromProto(st.GetCoverage()), now, true
@@ -103,7 +109,7 @@ func (r *Region) Handle(msg *regionv1.WatchResponse, now instant.Instant) error 
 			r.queueEnds(it, it.subscribers)
 		}
 	case *regionv1.WatchResponse_Machine:
-		err = r.upsert(it, e.Machine, claim.PositionOf(msg.GetWorkerPosition()), now)
+		err = r.upsert(it, e.Machine, machine, claim.PositionOf(msg.GetWorkerPosition()), now)
 	case *regionv1.WatchResponse_Gone:
 		r.gone(it, e.Gone, claim.PositionOf(msg.GetWorkerPosition()))
 	case *regionv1.WatchResponse_Resync:
@@ -126,7 +132,7 @@ func (r *Region) Handle(msg *regionv1.WatchResponse, now instant.Instant) error 
 	return err
 }
 
-func (r *Region) upsert(it *interest, m *regionv1.Machine, asOf claim.Position, now instant.Instant) error {
+func (r *Region) upsert(it *interest, m *regionv1.Machine, received packed.Machine, asOf claim.Position, now instant.Instant) (err error) {
 	k := Key{fleet.Worker(m.GetWorker()), fleet.MachineID(m.GetId())}
 	switch {
 	case k.Worker.Check() != nil || k.ID.Check() != nil:
@@ -134,9 +140,10 @@ func (r *Region) upsert(it *interest, m *regionv1.Machine, asOf claim.Position, 
 	case m.GetApp() != string(it.app):
 		return fmt.Errorf("it sent a machine of app %q to the watch of %q", m.GetApp(), it.app)
 	}
-	received, err := packed.Pack(m)
-	if err != nil {
-		return err
+	if received == packed.None {
+		if received, err = packed.Pack(m); err != nil {
+			return err
+		}
 	}
 	it.atPosition = false
 	r.take(it, k, outdated{machine: m, asOf: asOf, listed: !it.synced, readySince: now.Mono}, received, now)

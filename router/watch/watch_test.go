@@ -347,7 +347,7 @@ func marks(region fleet.Region, class int, s coverage.State) directory.AppStatus
 // told returns the messages that a client got, in short.
 func told(s *watch.Session) []string {
 	var out []string
-	for _, resp := range s.TakeResponses() {
+	for _, resp := range watch.Responses(s.TakeMessages()) {
 		what := ""
 		switch e := resp.GetEvent().(type) {
 		case *routerv1.WatchResponse_Machine:

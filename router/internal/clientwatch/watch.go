@@ -37,6 +37,7 @@ type clientWatch struct {
 	stream  routerv1.RouterService_WatchServer
 	wakeup  chan struct{} // of size 1: a wake-up that is pending covers later ones
 	transit *transit.Client
+	sender  *sender
 	routes  routeWatch
 
 	reader       bool // a person, who is neither an edge nor a canary
@@ -71,6 +72,7 @@ func (s *Server) serve(stream routerv1.RouterService_WatchServer, onlyHome bool)
 	}
 	w := &clientWatch{server: s, stream: stream, wakeup: make(chan struct{}, 1), transit: s.cfg.Transit.NewClient()}
 	w.routes = newRouteWatch(hello)
+	w.sender = newSender(hello, stream.Send, w.transit)
 	defer w.transit.Close()
 	positions, bad := position.DecodeAll(hello.GetPosition())
 	s.cfg.Metrics.Positions.WithLabelValues("refused").Add(float64(bad))
@@ -138,15 +140,12 @@ func (w *clientWatch) run(ctx context.Context, requests requestQueue) error {
 	t := time.NewTicker(hub.TickEvery)
 	defer t.Stop()
 	for {
-		messages, more := w.client.Step()
+		messages, more := w.client.StepPacked()
 		if err := w.sendDecisions(); err != nil {
 			return err
 		}
-		for _, resp := range messages {
-			w.transit.Sending(resp, time.Now)
-			if err := w.stream.Send(resp); err != nil {
-				return err
-			}
+		if err := w.sender.sendAll(messages); err != nil {
+			return err
 		}
 		if more {
 			wakeup.Send(w.wakeup)

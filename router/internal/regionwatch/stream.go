@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim/watchbundle"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
@@ -208,7 +209,7 @@ func (h *regionWatch) runStream(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	hello := &regionv1.WatchHello{Client: "router/" + h.self, WorkerPositions: true}
+	hello := &regionv1.WatchHello{Client: "router/" + h.self, WorkerPositions: true, Bundles: true}
 	if err := stream.Send(&regionv1.WatchRequest{Part: &regionv1.WatchRequest_Hello{Hello: hello}}); err != nil {
 		_, rerr := stream.Recv() // Recv returns the reason
 		return errors.Join(err, rerr)
@@ -339,18 +340,30 @@ func (h *regionWatch) checkStream(begun, idle instant.Instant) error {
 // receive passes messages of the region to the core until the stream ends.
 func (h *regionWatch) receive(stream watchStream) (err error) {
 	defer h.client.RecoverPanic(&err)
+	var bundles watchbundle.RegionReader
 	for {
 		msg, err := stream.Recv()
 		if err != nil {
 			return err
 		}
 		h.heardAt.Store(int64(h.now().Mono))
-		h.transit.Received(h.name, msg, time.Now())
-		h.feed.Update(func(core *watch.Region) {
-			if err := core.Handle(msg, h.now()); err != nil {
-				h.metrics.BadRows.WithLabelValues(string(h.name)).Inc()
-				h.log.Warn("a region sent a malformed watch message", "region", h.name, "err", err)
-			}
-		})
+		h.feed.Update(func(core *watch.Region) { err = h.handle(core, &bundles, msg) })
+		if err != nil {
+			return err
+		}
 	}
+}
+
+// handle passes a message, or each one of a bundle, to the core. It fails if it cannot decode one.
+func (h *regionWatch) handle(core *watch.Region, bundles *watchbundle.RegionReader, received *regionv1.WatchResponse) error {
+	now := h.now()
+	wall := time.Now()
+	return bundles.Each(received, func(msg *regionv1.WatchResponse, machine string) error {
+		h.transit.Received(h.name, msg, wall) // it keeps only messages with times, which are not reused
+		if err := core.HandlePacked(msg, packed.Machine(machine), now); err != nil {
+			h.metrics.BadRows.WithLabelValues(string(h.name)).Inc()
+			h.log.Warn("a region sent a malformed watch message", "region", h.name, "err", err)
+		}
+		return nil
+	})
 }

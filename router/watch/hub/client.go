@@ -168,6 +168,7 @@ func (c *Client) Handle(req *routerv1.WatchRequest) error {
 // Tick does what depends on the time. An error ends the watch.
 func (c *Client) Tick() error {
 	c.events = nil
+	c.session.ReleaseBuffer()
 	if err := c.applyDenials(); err != nil {
 		return err
 	}
@@ -200,9 +201,15 @@ func (c *Client) applyDenials() error {
 	return nil
 }
 
-// Step returns the messages to send now. If more is true, the caller calls it again without
-// waiting for Connection.Wake.
-func (c *Client) Step() (messages []*routerv1.WatchResponse, more bool) {
+// Step is StepPacked for a caller that wants each machine decoded.
+func (c *Client) Step() (responses []*routerv1.WatchResponse, more bool) {
+	messages, more := c.StepPacked()
+	return watch.Responses(messages), more
+}
+
+// StepPacked returns the messages to send now. They are valid until the next call of any method. If more
+// is true, the caller calls it again without waiting for Connection.Wake.
+func (c *Client) StepPacked() (messages []watch.Message, more bool) {
 	changes := c.inbox.takeChanges()
 	regionChanged := slices.ContainsFunc(changes, func(p directoryChange) bool { return p.app == "" })
 	if regionChanged {
@@ -225,9 +232,10 @@ func (c *Client) Step() (messages []*routerv1.WatchResponse, more bool) {
 		f.updated()
 	}
 	c.untold = nil
-	messages = c.session.TakeResponses()
+	messages = c.session.TakeMessages()
 	if c.flagsPart && len(messages) > 0 {
-		messages[0].WithoutHome = true
+		messages[0].Other = messages[0].Response()
+		messages[0].Other.WithoutHome = true
 		c.flagsPart = false
 	}
 	return messages, more

@@ -167,6 +167,12 @@ func (c *Client) Close() { c.meter.clients.Add(-1) }
 // changes that are older than its watch, whose time says nothing.
 func (c *Client) Subscribed(now time.Time) { c.subscribed = now }
 
+// MayTime reports whether Sending has to see a response with this machine.
+func (c *Client) MayTime(region fleet.Region, id fleet.MachineID) bool {
+	_, found := c.meter.byMachine.Load(machineKey{region, string(id)})
+	return found
+}
+
 // Sending must be called with each response before it is sent. If the response has a timed change,
 // Sending may ask for a confirmation in it. Chance picks the clients, so that quick and slow ones
 // count alike.

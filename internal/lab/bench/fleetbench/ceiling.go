@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -16,7 +15,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/dev/realproxy"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
-	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
@@ -25,13 +23,15 @@ import (
 type ceilingSize struct {
 	regions, nodes, machines, apps int // the last three of each region
 	rest                           time.Duration
-	seconds                        float64 // goal for the next change after a restart
-	newEdge                        float64 // goal in seconds until time for a new edge to load all apps
+	seconds                        float64    // goal for the next change after a restart
+	newEdge                        float64    // goal in seconds until time for a new edge to load all apps
+	cpu                            *loadGoals // nil leaves the CPU time of that load out
 }
 
 func manyMachines(ctx context.Context, r *bench.Run) error {
 	return ceiling(ctx, r, ceilingSize{
 		regions: 1, nodes: 4, machines: r.Scaled(250_000), apps: r.Scaled(9_000), rest: 30 * time.Second, seconds: 2, newEdge: 10,
+		cpu: halfOfRelease05,
 	})
 }
 
@@ -50,21 +50,33 @@ type ceilingFleet struct {
 }
 
 // ceiling fills a fleet, starts an edge, lets all rest, and then kills the router and each gateway.
-func ceiling(ctx context.Context, r *bench.Run, size ceilingSize) (err error) {
-	spec := devfleet.Spec{Workers: size.nodes, Globals: 1, Routers: 1}
-	for i := range size.regions {
-		spec.Regions = append(spec.Regions, fleet.Region(fmt.Sprintf("r%02d", i)))
-	}
-	f := &ceilingFleet{run: r, size: size}
-	if f.processes, err = start(ctx, r, real.Config{Spec: spec, Portable: true}); err != nil {
+func ceiling(ctx context.Context, r *bench.Run, size ceilingSize) error {
+	f, err := startCeiling(ctx, r, size)
+	if err != nil {
 		return err
 	}
-	for _, step := range []func(context.Context) error{f.fill, f.startEdge, f.rest, f.restartRouter, f.killGateways} {
+	for _, step := range []func(context.Context) error{f.loadEdges, f.rest, f.restartRouter, f.killGateways} {
 		if err := step(ctx); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// startCeiling starts a fleet and fills it.
+func startCeiling(ctx context.Context, r *bench.Run, size ceilingSize) (f *ceilingFleet, err error) {
+	spec := devfleet.Spec{Workers: size.nodes, Globals: 1, Routers: 1}
+	if size.cpu != nil {
+		spec.Routers = 2 // see loadEdges
+	}
+	for i := range size.regions {
+		spec.Regions = append(spec.Regions, fleet.Region(fmt.Sprintf("r%02d", i)))
+	}
+	f = &ceilingFleet{run: r, size: size}
+	if f.processes, err = start(ctx, r, real.Config{Spec: spec, Portable: true}); err != nil {
+		return nil, err
+	}
+	return f, f.fill(ctx)
 }
 
 // fill publishes all machines, and waits until every node has those of its region.
@@ -119,35 +131,6 @@ func served(app string, n int64) *regionv1.Machine {
 }
 
 func (f *ceilingFleet) router() devfleet.Node { return f.Plan().Of(devfleet.Router)[0] }
-
-// startEdge measures the time until a new edge has every machine of 50 apps from all over the list.
-func (f *ceilingFleet) startEdge(ctx context.Context) (err error) {
-	began := time.Now()
-	f.edge, err = realproxy.Start(ctx, realproxy.Config{
-		Fleet: f.Fleet, Binary: f.binary, Dir: filepath.Join(f.Dir(), "edge"),
-		Change: func(e *config.Edge) { e.XDS = config.XDS{} },
-	})
-	if err != nil {
-		return err
-	}
-	f.run.Cleanup(func() error { f.edge.Close(); return nil })
-	for app := 0; app < f.size.apps; app += max(1, f.size.apps/50) {
-		want := (f.size.machines - app + f.size.apps - 1) / f.size.apps * f.size.regions
-		err := await(ctx, "the machines of "+appName(app), func() error {
-			got, err := f.resolve(ctx, appName(app))
-			if err == nil && len(got) != want {
-				err = fmt.Errorf("the edge has %d of %d", len(got), want)
-			}
-			return err
-		})
-		if err != nil {
-			return err
-		}
-	}
-	name := fmt.Sprintf("%d machines, %d pairs: time for a new edge to load all", f.size.regions*f.size.machines, f.size.regions*f.size.apps)
-	f.run.Count(name, time.Since(began).Seconds(), "s", bench.AtMost(f.size.newEdge))
-	return nil
-}
 
 // resolve asks the edge for the addresses of an app.
 func (f *ceilingFleet) resolve(ctx context.Context, app string) (addresses []string, err error) {

@@ -44,6 +44,8 @@ func Benches() []bench.Bench {
 			About: "128 nodes of one region start at once; half are killed and restarted; all are paused."},
 		{Name: "machines", Run: manyMachines, Large: true,
 			About: "250,000 machines in one region, and an edge for all apps; the router and each gateway are killed."},
+		{Name: "cold", Run: coldEdge, Large: true,
+			About: "CPU cost of each tier when a new edge loads 240,000 machines behind a cold router, with a home and without."},
 		{Name: "regions", Run: manyWatchedPairs, Large: true,
 			About: "64 regions with 1,500 apps each, and an edge for all apps; the router is killed."},
 		{Name: "directory", Run: millionPairs, Large: true,

@@ -49,7 +49,7 @@ func startMergedFleet(ctx context.Context, r *bench.Run, apps int, rest time.Dur
 	if f.processes, err = start(ctx, r, real.Config{Spec: spec}); err != nil {
 		return nil, err
 	}
-	for _, step := range []func(context.Context) error{f.fill, f.fillHealth, f.startEdge} {
+	for _, step := range []func(context.Context) error{f.fill, f.fillHealth, f.loadEdges} {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}

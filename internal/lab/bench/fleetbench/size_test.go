@@ -17,7 +17,7 @@ func TestLargeBenchesRunAtASmallSize(t *testing.T) {
 			return formation(ctx, r, formationSize{nodes: 3, rest: time.Second / 2, paused: time.Second / 2})
 		},
 		"machines": func(ctx context.Context, r *bench.Run) error {
-			return ceiling(ctx, r, ceilingSize{regions: 1, nodes: 3, machines: 100, apps: 7, rest: time.Second / 2})
+			return ceiling(ctx, r, ceilingSize{regions: 1, nodes: 3, machines: 100, apps: 7, rest: time.Second / 2, cpu: &loadGoals{}})
 		},
 		"directory": func(ctx context.Context, r *bench.Run) error {
 			return directory(ctx, r, directorySize{regions: 2, regionsOfApp: 4, apps: 600, steady: time.Second / 2})

@@ -5371,6 +5371,7 @@ type WatchHello struct {
 	Client          string                 `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`                                           // for logs and status
 	Ring            string                 `protobuf:"bytes,2,opt,name=ring,proto3" json:"ring,omitempty"`                                               // there are no delivery rings: refused unless empty
 	WorkerPositions bool                   `protobuf:"varint,3,opt,name=worker_positions,json=workerPositions,proto3" json:"worker_positions,omitempty"` // send worker_position and worker_positions; nodes of release 0.5 ignore this
+	Bundles         bool                   `protobuf:"varint,4,opt,name=bundles,proto3" json:"bundles,omitempty"`                                        // the node may send bundles; nodes of release 0.5 ignore this
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -5426,6 +5427,13 @@ func (x *WatchHello) GetWorkerPositions() bool {
 	return false
 }
 
+func (x *WatchHello) GetBundles() bool {
+	if x != nil {
+		return x.Bundles
+	}
+	return false
+}
+
 // WatchInterest asks for one set of rows. The answer is a snapshot and then
 // changes.
 type WatchInterest struct {
@@ -5437,6 +5445,7 @@ type WatchInterest struct {
 	//	*WatchInterest_Table
 	//	*WatchInterest_Key
 	//	*WatchInterest_RoutedApps
+	//	*WatchInterest_AppNames
 	What          isWatchInterest_What `protobuf_oneof:"what"`
 	Position      []byte               `protobuf:"bytes,5,opt,name=position,proto3" json:"position,omitempty"`                           // resume after this position; empty means from a snapshot
 	After         *After               `protobuf:"bytes,6,opt,name=after,proto3" json:"after,omitempty"`                                 // begin once this node has these points; else it is refused
@@ -5525,6 +5534,15 @@ func (x *WatchInterest) GetRoutedApps() bool {
 	return false
 }
 
+func (x *WatchInterest) GetAppNames() bool {
+	if x != nil {
+		if x, ok := x.What.(*WatchInterest_AppNames); ok {
+			return x.AppNames
+		}
+	}
+	return false
+}
+
 func (x *WatchInterest) GetPosition() []byte {
 	if x != nil {
 		return x.Position
@@ -5566,6 +5584,10 @@ type WatchInterest_RoutedApps struct {
 	RoutedApps bool `protobuf:"varint,8,opt,name=routed_apps,json=routedApps,proto3,oneof"` // names of the apps that have a route; once per stream, without positions; older nodes refuse it
 }
 
+type WatchInterest_AppNames struct {
+	AppNames bool `protobuf:"varint,9,opt,name=app_names,json=appNames,proto3,oneof"` // likewise for the apps that have a machine which has not ended; release 0.5 refuses it
+}
+
 func (*WatchInterest_App) isWatchInterest_What() {}
 
 func (*WatchInterest_Table) isWatchInterest_What() {}
@@ -5573,6 +5595,8 @@ func (*WatchInterest_Table) isWatchInterest_What() {}
 func (*WatchInterest_Key) isWatchInterest_What() {}
 
 func (*WatchInterest_RoutedApps) isWatchInterest_What() {}
+
+func (*WatchInterest_AppNames) isWatchInterest_What() {}
 
 // WatchKey names one row.
 type WatchKey struct {
@@ -5698,6 +5722,8 @@ type WatchResponse struct {
 	//	*WatchResponse_Refused
 	//	*WatchResponse_Bookmark
 	//	*WatchResponse_RoutedApps
+	//	*WatchResponse_AppNames
+	//	*WatchResponse_Bundle
 	Event isWatchResponse_Event `protobuf_oneof:"event"`
 	Times *ChangeTimes          `protobuf:"bytes,13,opt,name=times,proto3" json:"times,omitempty"` // with some events of a machine whose row has just changed
 	// With machine and gone, if the hello asks for worker_positions: how far the node had received the
@@ -5857,6 +5883,24 @@ func (x *WatchResponse) GetRoutedApps() *RoutedApps {
 	return nil
 }
 
+func (x *WatchResponse) GetAppNames() *AppNames {
+	if x != nil {
+		if x, ok := x.Event.(*WatchResponse_AppNames); ok {
+			return x.AppNames
+		}
+	}
+	return nil
+}
+
+func (x *WatchResponse) GetBundle() []byte {
+	if x != nil {
+		if x, ok := x.Event.(*WatchResponse_Bundle); ok {
+			return x.Bundle
+		}
+	}
+	return nil
+}
+
 func (x *WatchResponse) GetTimes() *ChangeTimes {
 	if x != nil {
 		return x.Times
@@ -5919,6 +5963,14 @@ type WatchResponse_RoutedApps struct {
 	RoutedApps *RoutedApps `protobuf:"bytes,14,opt,name=routed_apps,json=routedApps,proto3,oneof"`
 }
 
+type WatchResponse_AppNames struct {
+	AppNames *AppNames `protobuf:"bytes,16,opt,name=app_names,json=appNames,proto3,oneof"`
+}
+
+type WatchResponse_Bundle struct {
+	Bundle []byte `protobuf:"bytes,17,opt,name=bundle,proto3,oneof"` // an encoded WatchBundle, only if the hello asks for bundles; no other field is set
+}
+
 func (*WatchResponse_Snapshot) isWatchResponse_Event() {}
 
 func (*WatchResponse_Synced) isWatchResponse_Event() {}
@@ -5941,6 +5993,109 @@ func (*WatchResponse_Bookmark) isWatchResponse_Event() {}
 
 func (*WatchResponse_RoutedApps) isWatchResponse_Event() {}
 
+func (*WatchResponse_AppNames) isWatchResponse_Event() {}
+
+func (*WatchResponse_Bundle) isWatchResponse_Event() {}
+
+// WatchBundle stands for its messages, one after the other. It has at most 32 KiB, and contains no
+// bundle. The first message of a stream is never a bundle.
+type WatchBundle struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Messages      []*WatchResponse       `protobuf:"bytes,1,rep,name=messages,proto3" json:"messages,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WatchBundle) Reset() {
+	*x = WatchBundle{}
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[83]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WatchBundle) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WatchBundle) ProtoMessage() {}
+
+func (x *WatchBundle) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[83]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WatchBundle.ProtoReflect.Descriptor instead.
+func (*WatchBundle) Descriptor() ([]byte, []int) {
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{83}
+}
+
+func (x *WatchBundle) GetMessages() []*WatchResponse {
+	if x != nil {
+		return x.Messages
+	}
+	return nil
+}
+
+// AppNames changes the list of apps that have machines. The list begins empty, and is whole at synced.
+type AppNames struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Added         []string               `protobuf:"bytes,1,rep,name=added,proto3" json:"added,omitempty"`
+	Removed       []string               `protobuf:"bytes,2,rep,name=removed,proto3" json:"removed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AppNames) Reset() {
+	*x = AppNames{}
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[84]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AppNames) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AppNames) ProtoMessage() {}
+
+func (x *AppNames) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[84]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AppNames.ProtoReflect.Descriptor instead.
+func (*AppNames) Descriptor() ([]byte, []int) {
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{84}
+}
+
+func (x *AppNames) GetAdded() []string {
+	if x != nil {
+		return x.Added
+	}
+	return nil
+}
+
+func (x *AppNames) GetRemoved() []string {
+	if x != nil {
+		return x.Removed
+	}
+	return nil
+}
+
 // ChangeTimes says how long a change was on its way in the region.
 type ChangeTimes struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
@@ -5952,7 +6107,7 @@ type ChangeTimes struct {
 
 func (x *ChangeTimes) Reset() {
 	*x = ChangeTimes{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[83]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5964,7 +6119,7 @@ func (x *ChangeTimes) String() string {
 func (*ChangeTimes) ProtoMessage() {}
 
 func (x *ChangeTimes) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[83]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5977,7 +6132,7 @@ func (x *ChangeTimes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTimes.ProtoReflect.Descriptor instead.
 func (*ChangeTimes) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{83}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ChangeTimes) GetCommittedUnixUs() int64 {
@@ -6005,7 +6160,7 @@ type RoutedApps struct {
 
 func (x *RoutedApps) Reset() {
 	*x = RoutedApps{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[84]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6017,7 +6172,7 @@ func (x *RoutedApps) String() string {
 func (*RoutedApps) ProtoMessage() {}
 
 func (x *RoutedApps) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[84]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6030,7 +6185,7 @@ func (x *RoutedApps) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoutedApps.ProtoReflect.Descriptor instead.
 func (*RoutedApps) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{84}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RoutedApps) GetAdded() []string {
@@ -6055,7 +6210,7 @@ type WatchSnapshot struct {
 
 func (x *WatchSnapshot) Reset() {
 	*x = WatchSnapshot{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[85]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6067,7 +6222,7 @@ func (x *WatchSnapshot) String() string {
 func (*WatchSnapshot) ProtoMessage() {}
 
 func (x *WatchSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[85]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6080,7 +6235,7 @@ func (x *WatchSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchSnapshot.ProtoReflect.Descriptor instead.
 func (*WatchSnapshot) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{85}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{87}
 }
 
 type WatchSynced struct {
@@ -6091,7 +6246,7 @@ type WatchSynced struct {
 
 func (x *WatchSynced) Reset() {
 	*x = WatchSynced{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[86]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6103,7 +6258,7 @@ func (x *WatchSynced) String() string {
 func (*WatchSynced) ProtoMessage() {}
 
 func (x *WatchSynced) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[86]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6116,7 +6271,7 @@ func (x *WatchSynced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchSynced.ProtoReflect.Descriptor instead.
 func (*WatchSynced) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{86}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{88}
 }
 
 type WatchBookmark struct {
@@ -6127,7 +6282,7 @@ type WatchBookmark struct {
 
 func (x *WatchBookmark) Reset() {
 	*x = WatchBookmark{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[87]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6139,7 +6294,7 @@ func (x *WatchBookmark) String() string {
 func (*WatchBookmark) ProtoMessage() {}
 
 func (x *WatchBookmark) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[87]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6152,7 +6307,7 @@ func (x *WatchBookmark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchBookmark.ProtoReflect.Descriptor instead.
 func (*WatchBookmark) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{87}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{89}
 }
 
 type MachineGone struct {
@@ -6166,7 +6321,7 @@ type MachineGone struct {
 
 func (x *MachineGone) Reset() {
 	*x = MachineGone{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[88]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6178,7 +6333,7 @@ func (x *MachineGone) String() string {
 func (*MachineGone) ProtoMessage() {}
 
 func (x *MachineGone) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[88]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6191,7 +6346,7 @@ func (x *MachineGone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineGone.ProtoReflect.Descriptor instead.
 func (*MachineGone) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{88}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *MachineGone) GetWorker() string {
@@ -6226,7 +6381,7 @@ type WatchRow struct {
 
 func (x *WatchRow) Reset() {
 	*x = WatchRow{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[89]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6238,7 +6393,7 @@ func (x *WatchRow) String() string {
 func (*WatchRow) ProtoMessage() {}
 
 func (x *WatchRow) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[89]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6251,7 +6406,7 @@ func (x *WatchRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRow.ProtoReflect.Descriptor instead.
 func (*WatchRow) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{89}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *WatchRow) GetTable() string {
@@ -6284,7 +6439,7 @@ type WatchResync struct {
 
 func (x *WatchResync) Reset() {
 	*x = WatchResync{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[90]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6296,7 +6451,7 @@ func (x *WatchResync) String() string {
 func (*WatchResync) ProtoMessage() {}
 
 func (x *WatchResync) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[90]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6309,7 +6464,7 @@ func (x *WatchResync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResync.ProtoReflect.Descriptor instead.
 func (*WatchResync) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{90}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *WatchResync) GetReason() string {
@@ -6336,7 +6491,7 @@ type WatchStatus struct {
 
 func (x *WatchStatus) Reset() {
 	*x = WatchStatus{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[91]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6348,7 +6503,7 @@ func (x *WatchStatus) String() string {
 func (*WatchStatus) ProtoMessage() {}
 
 func (x *WatchStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[91]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6361,7 +6516,7 @@ func (x *WatchStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchStatus.ProtoReflect.Descriptor instead.
 func (*WatchStatus) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{91}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *WatchStatus) GetCoverage() *v1.Coverage {
@@ -6408,7 +6563,7 @@ type WatchRefused struct {
 
 func (x *WatchRefused) Reset() {
 	*x = WatchRefused{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[92]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6420,7 +6575,7 @@ func (x *WatchRefused) String() string {
 func (*WatchRefused) ProtoMessage() {}
 
 func (x *WatchRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[92]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6433,7 +6588,7 @@ func (x *WatchRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRefused.ProtoReflect.Descriptor instead.
 func (*WatchRefused) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{92}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *WatchRefused) GetReason() string {
@@ -6454,7 +6609,7 @@ type PrepareReseedRequest struct {
 
 func (x *PrepareReseedRequest) Reset() {
 	*x = PrepareReseedRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[93]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6466,7 +6621,7 @@ func (x *PrepareReseedRequest) String() string {
 func (*PrepareReseedRequest) ProtoMessage() {}
 
 func (x *PrepareReseedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[93]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6479,7 +6634,7 @@ func (x *PrepareReseedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareReseedRequest.ProtoReflect.Descriptor instead.
 func (*PrepareReseedRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{93}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *PrepareReseedRequest) GetFrom() string {
@@ -6516,7 +6671,7 @@ type PrepareReseedResponse struct {
 
 func (x *PrepareReseedResponse) Reset() {
 	*x = PrepareReseedResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[94]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6528,7 +6683,7 @@ func (x *PrepareReseedResponse) String() string {
 func (*PrepareReseedResponse) ProtoMessage() {}
 
 func (x *PrepareReseedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[94]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6541,7 +6696,7 @@ func (x *PrepareReseedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareReseedResponse.ProtoReflect.Descriptor instead.
 func (*PrepareReseedResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{94}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *PrepareReseedResponse) GetMomentUnixMs() int64 {
@@ -6593,7 +6748,7 @@ type Undone struct {
 
 func (x *Undone) Reset() {
 	*x = Undone{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[95]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6605,7 +6760,7 @@ func (x *Undone) String() string {
 func (*Undone) ProtoMessage() {}
 
 func (x *Undone) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[95]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6618,7 +6773,7 @@ func (x *Undone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Undone.ProtoReflect.Descriptor instead.
 func (*Undone) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{95}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *Undone) GetDrains() []string {
@@ -6669,7 +6824,7 @@ type TableChange struct {
 
 func (x *TableChange) Reset() {
 	*x = TableChange{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[96]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6681,7 +6836,7 @@ func (x *TableChange) String() string {
 func (*TableChange) ProtoMessage() {}
 
 func (x *TableChange) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[96]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6694,7 +6849,7 @@ func (x *TableChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableChange.ProtoReflect.Descriptor instead.
 func (*TableChange) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{96}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *TableChange) GetTable() string {
@@ -6737,7 +6892,7 @@ type ReseedRequest struct {
 
 func (x *ReseedRequest) Reset() {
 	*x = ReseedRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[97]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6749,7 +6904,7 @@ func (x *ReseedRequest) String() string {
 func (*ReseedRequest) ProtoMessage() {}
 
 func (x *ReseedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[97]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6762,7 +6917,7 @@ func (x *ReseedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReseedRequest.ProtoReflect.Descriptor instead.
 func (*ReseedRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{97}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ReseedRequest) GetGeneration() *v1.Generation {
@@ -6787,7 +6942,7 @@ type ReseedResponse struct {
 
 func (x *ReseedResponse) Reset() {
 	*x = ReseedResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[98]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6799,7 +6954,7 @@ func (x *ReseedResponse) String() string {
 func (*ReseedResponse) ProtoMessage() {}
 
 func (x *ReseedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[98]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6812,7 +6967,7 @@ func (x *ReseedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReseedResponse.ProtoReflect.Descriptor instead.
 func (*ReseedResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{98}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{100}
 }
 
 type RecoverRequest struct {
@@ -6829,7 +6984,7 @@ type RecoverRequest struct {
 
 func (x *RecoverRequest) Reset() {
 	*x = RecoverRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[99]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6841,7 +6996,7 @@ func (x *RecoverRequest) String() string {
 func (*RecoverRequest) ProtoMessage() {}
 
 func (x *RecoverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[99]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6854,7 +7009,7 @@ func (x *RecoverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverRequest.ProtoReflect.Descriptor instead.
 func (*RecoverRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{99}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *RecoverRequest) GetStep() RecoverStep {
@@ -6906,7 +7061,7 @@ type RecoverResponse struct {
 
 func (x *RecoverResponse) Reset() {
 	*x = RecoverResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[100]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6918,7 +7073,7 @@ func (x *RecoverResponse) String() string {
 func (*RecoverResponse) ProtoMessage() {}
 
 func (x *RecoverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[100]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6931,7 +7086,7 @@ func (x *RecoverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverResponse.ProtoReflect.Descriptor instead.
 func (*RecoverResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{100}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *RecoverResponse) GetMissing() bool {
@@ -6975,7 +7130,7 @@ type LaterCheckpoint struct {
 
 func (x *LaterCheckpoint) Reset() {
 	*x = LaterCheckpoint{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[101]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6987,7 +7142,7 @@ func (x *LaterCheckpoint) String() string {
 func (*LaterCheckpoint) ProtoMessage() {}
 
 func (x *LaterCheckpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[101]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7000,7 +7155,7 @@ func (x *LaterCheckpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaterCheckpoint.ProtoReflect.Descriptor instead.
 func (*LaterCheckpoint) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{101}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *LaterCheckpoint) GetNode() string {
@@ -7044,7 +7199,7 @@ type MergedCheckpoint struct {
 
 func (x *MergedCheckpoint) Reset() {
 	*x = MergedCheckpoint{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[102]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7056,7 +7211,7 @@ func (x *MergedCheckpoint) String() string {
 func (*MergedCheckpoint) ProtoMessage() {}
 
 func (x *MergedCheckpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[102]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7069,7 +7224,7 @@ func (x *MergedCheckpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergedCheckpoint.ProtoReflect.Descriptor instead.
 func (*MergedCheckpoint) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{102}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *MergedCheckpoint) GetNode() string {
@@ -7113,7 +7268,7 @@ type RestoreTablesRequest struct {
 
 func (x *RestoreTablesRequest) Reset() {
 	*x = RestoreTablesRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[103]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7125,7 +7280,7 @@ func (x *RestoreTablesRequest) String() string {
 func (*RestoreTablesRequest) ProtoMessage() {}
 
 func (x *RestoreTablesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[103]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7138,7 +7293,7 @@ func (x *RestoreTablesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreTablesRequest.ProtoReflect.Descriptor instead.
 func (*RestoreTablesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{103}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *RestoreTablesRequest) GetTables() []string {
@@ -7189,7 +7344,7 @@ type RestoreTablesResponse struct {
 
 func (x *RestoreTablesResponse) Reset() {
 	*x = RestoreTablesResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[104]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7201,7 +7356,7 @@ func (x *RestoreTablesResponse) String() string {
 func (*RestoreTablesResponse) ProtoMessage() {}
 
 func (x *RestoreTablesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[104]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7214,7 +7369,7 @@ func (x *RestoreTablesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreTablesResponse.ProtoReflect.Descriptor instead.
 func (*RestoreTablesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{104}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *RestoreTablesResponse) GetNode() string {
@@ -7273,7 +7428,7 @@ type RestoredTable struct {
 
 func (x *RestoredTable) Reset() {
 	*x = RestoredTable{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[105]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7285,7 +7440,7 @@ func (x *RestoredTable) String() string {
 func (*RestoredTable) ProtoMessage() {}
 
 func (x *RestoredTable) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[105]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7298,7 +7453,7 @@ func (x *RestoredTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoredTable.ProtoReflect.Descriptor instead.
 func (*RestoredTable) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{105}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *RestoredTable) GetTable() string {
@@ -7395,7 +7550,7 @@ type RestoredRows struct {
 
 func (x *RestoredRows) Reset() {
 	*x = RestoredRows{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[106]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7407,7 +7562,7 @@ func (x *RestoredRows) String() string {
 func (*RestoredRows) ProtoMessage() {}
 
 func (x *RestoredRows) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[106]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7420,7 +7575,7 @@ func (x *RestoredRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoredRows.ProtoReflect.Descriptor instead.
 func (*RestoredRows) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{106}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *RestoredRows) GetCount() uint64 {
@@ -7449,7 +7604,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[107]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7461,7 +7616,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[107]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7474,7 +7629,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{107}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *StatusRequest) GetNode() string {
@@ -7561,7 +7716,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[108]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7573,7 +7728,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[108]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7586,7 +7741,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{108}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *StatusResponse) GetFleet() string {
@@ -7925,7 +8080,7 @@ type ShortApp struct {
 
 func (x *ShortApp) Reset() {
 	*x = ShortApp{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[109]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7937,7 +8092,7 @@ func (x *ShortApp) String() string {
 func (*ShortApp) ProtoMessage() {}
 
 func (x *ShortApp) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[109]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7950,7 +8105,7 @@ func (x *ShortApp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShortApp.ProtoReflect.Descriptor instead.
 func (*ShortApp) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{109}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ShortApp) GetApp() string {
@@ -8003,7 +8158,7 @@ type ReportContactRequest struct {
 
 func (x *ReportContactRequest) Reset() {
 	*x = ReportContactRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[110]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8015,7 +8170,7 @@ func (x *ReportContactRequest) String() string {
 func (*ReportContactRequest) ProtoMessage() {}
 
 func (x *ReportContactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[110]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8028,7 +8183,7 @@ func (x *ReportContactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportContactRequest.ProtoReflect.Descriptor instead.
 func (*ReportContactRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{110}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ReportContactRequest) GetRoutersProtocol() uint32 {
@@ -8074,7 +8229,7 @@ type ReportContactResponse struct {
 
 func (x *ReportContactResponse) Reset() {
 	*x = ReportContactResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[111]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8086,7 +8241,7 @@ func (x *ReportContactResponse) String() string {
 func (*ReportContactResponse) ProtoMessage() {}
 
 func (x *ReportContactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[111]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8099,7 +8254,7 @@ func (x *ReportContactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportContactResponse.ProtoReflect.Descriptor instead.
 func (*ReportContactResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{111}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{113}
 }
 
 type Member struct {
@@ -8124,7 +8279,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[112]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8136,7 +8291,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[112]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8149,7 +8304,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{112}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *Member) GetNode() string {
@@ -8249,7 +8404,7 @@ type WatchQueryRequest struct {
 
 func (x *WatchQueryRequest) Reset() {
 	*x = WatchQueryRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[113]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8261,7 +8416,7 @@ func (x *WatchQueryRequest) String() string {
 func (*WatchQueryRequest) ProtoMessage() {}
 
 func (x *WatchQueryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[113]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8274,7 +8429,7 @@ func (x *WatchQueryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchQueryRequest.ProtoReflect.Descriptor instead.
 func (*WatchQueryRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{113}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *WatchQueryRequest) GetSql() string {
@@ -8328,7 +8483,7 @@ type WatchQueryResponse struct {
 
 func (x *WatchQueryResponse) Reset() {
 	*x = WatchQueryResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[114]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8340,7 +8495,7 @@ func (x *WatchQueryResponse) String() string {
 func (*WatchQueryResponse) ProtoMessage() {}
 
 func (x *WatchQueryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[114]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8353,7 +8508,7 @@ func (x *WatchQueryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchQueryResponse.ProtoReflect.Descriptor instead.
 func (*WatchQueryResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{114}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *WatchQueryResponse) GetEvent() isWatchQueryResponse_Event {
@@ -8453,7 +8608,7 @@ type QueryWatch struct {
 
 func (x *QueryWatch) Reset() {
 	*x = QueryWatch{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[115]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8465,7 +8620,7 @@ func (x *QueryWatch) String() string {
 func (*QueryWatch) ProtoMessage() {}
 
 func (x *QueryWatch) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[115]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8478,7 +8633,7 @@ func (x *QueryWatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryWatch.ProtoReflect.Descriptor instead.
 func (*QueryWatch) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{115}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *QueryWatch) GetId() string {
@@ -8506,7 +8661,7 @@ type QueryRow struct {
 
 func (x *QueryRow) Reset() {
 	*x = QueryRow{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[116]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8518,7 +8673,7 @@ func (x *QueryRow) String() string {
 func (*QueryRow) ProtoMessage() {}
 
 func (x *QueryRow) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[116]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8531,7 +8686,7 @@ func (x *QueryRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryRow.ProtoReflect.Descriptor instead.
 func (*QueryRow) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{116}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *QueryRow) GetId() uint64 {
@@ -8557,7 +8712,7 @@ type QueryResync struct {
 
 func (x *QueryResync) Reset() {
 	*x = QueryResync{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[117]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8569,7 +8724,7 @@ func (x *QueryResync) String() string {
 func (*QueryResync) ProtoMessage() {}
 
 func (x *QueryResync) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[117]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8582,7 +8737,7 @@ func (x *QueryResync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryResync.ProtoReflect.Descriptor instead.
 func (*QueryResync) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{117}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *QueryResync) GetReason() string {
@@ -8605,7 +8760,7 @@ type QueryChange struct {
 
 func (x *QueryChange) Reset() {
 	*x = QueryChange{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[118]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8617,7 +8772,7 @@ func (x *QueryChange) String() string {
 func (*QueryChange) ProtoMessage() {}
 
 func (x *QueryChange) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[118]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8630,7 +8785,7 @@ func (x *QueryChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryChange.ProtoReflect.Descriptor instead.
 func (*QueryChange) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{118}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *QueryChange) GetNumber() uint64 {
@@ -8664,7 +8819,7 @@ type Statement struct {
 
 func (x *Statement) Reset() {
 	*x = Statement{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[119]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8676,7 +8831,7 @@ func (x *Statement) String() string {
 func (*Statement) ProtoMessage() {}
 
 func (x *Statement) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[119]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8689,7 +8844,7 @@ func (x *Statement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Statement.ProtoReflect.Descriptor instead.
 func (*Statement) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{119}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *Statement) GetSql() string {
@@ -8717,7 +8872,7 @@ type ExecRequest struct {
 
 func (x *ExecRequest) Reset() {
 	*x = ExecRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[120]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8729,7 +8884,7 @@ func (x *ExecRequest) String() string {
 func (*ExecRequest) ProtoMessage() {}
 
 func (x *ExecRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[120]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8742,7 +8897,7 @@ func (x *ExecRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecRequest.ProtoReflect.Descriptor instead.
 func (*ExecRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{120}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ExecRequest) GetStatements() []*Statement {
@@ -8776,7 +8931,7 @@ type ExecResponse struct {
 
 func (x *ExecResponse) Reset() {
 	*x = ExecResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[121]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8788,7 +8943,7 @@ func (x *ExecResponse) String() string {
 func (*ExecResponse) ProtoMessage() {}
 
 func (x *ExecResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[121]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8801,7 +8956,7 @@ func (x *ExecResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecResponse.ProtoReflect.Descriptor instead.
 func (*ExecResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{121}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ExecResponse) GetResults() []*StatementResult {
@@ -8829,7 +8984,7 @@ type StatementResult struct {
 
 func (x *StatementResult) Reset() {
 	*x = StatementResult{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[122]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8841,7 +8996,7 @@ func (x *StatementResult) String() string {
 func (*StatementResult) ProtoMessage() {}
 
 func (x *StatementResult) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[122]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8854,7 +9009,7 @@ func (x *StatementResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatementResult.ProtoReflect.Descriptor instead.
 func (*StatementResult) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{122}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *StatementResult) GetRowsAffected() int64 {
@@ -9224,19 +9379,21 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x03add\x18\x02 \x01(\v2\".firebreak.region.v1.WatchInterestH\x00R\x03add\x12\x18\n" +
 	"\x06remove\x18\x03 \x01(\x04H\x00R\x06remove\x121\n" +
 	"\x03ack\x18\x04 \x01(\v2\x1d.firebreak.region.v1.WatchAckH\x00R\x03ackB\x06\n" +
-	"\x04part\"c\n" +
+	"\x04part\"}\n" +
 	"\n" +
 	"WatchHello\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x12\n" +
 	"\x04ring\x18\x02 \x01(\tR\x04ring\x12)\n" +
-	"\x10worker_positions\x18\x03 \x01(\bR\x0fworkerPositions\"\x9a\x02\n" +
+	"\x10worker_positions\x18\x03 \x01(\bR\x0fworkerPositions\x12\x18\n" +
+	"\abundles\x18\x04 \x01(\bR\abundles\"\xb9\x02\n" +
 	"\rWatchInterest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x03app\x18\x02 \x01(\tH\x00R\x03app\x12\x16\n" +
 	"\x05table\x18\x03 \x01(\tH\x00R\x05table\x121\n" +
 	"\x03key\x18\x04 \x01(\v2\x1d.firebreak.region.v1.WatchKeyH\x00R\x03key\x12!\n" +
 	"\vrouted_apps\x18\b \x01(\bH\x00R\n" +
-	"routedApps\x12\x1a\n" +
+	"routedApps\x12\x1d\n" +
+	"\tapp_names\x18\t \x01(\bH\x00R\bappNames\x12\x1a\n" +
 	"\bposition\x18\x05 \x01(\fR\bposition\x120\n" +
 	"\x05after\x18\x06 \x01(\v2\x1a.firebreak.region.v1.AfterR\x05after\x12!\n" +
 	"\fchanges_only\x18\a \x01(\bR\vchangesOnlyB\x06\n" +
@@ -9246,7 +9403,7 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x03key\x18\x02 \x03(\v2\x1b.firebreak.cluster.v1.ValueR\x03key\"B\n" +
 	"\bWatchAck\x12\x1a\n" +
 	"\binterest\x18\x01 \x01(\x04R\binterest\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\fR\bposition\"\xe9\x06\n" +
+	"\bposition\x18\x02 \x01(\fR\bposition\"\xc1\a\n" +
 	"\rWatchResponse\x12\x1a\n" +
 	"\binterest\x18\x01 \x01(\x04R\binterest\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\fR\bposition\x12@\n" +
@@ -9262,10 +9419,17 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\arefused\x18\v \x01(\v2!.firebreak.region.v1.WatchRefusedH\x00R\arefused\x12@\n" +
 	"\bbookmark\x18\f \x01(\v2\".firebreak.region.v1.WatchBookmarkH\x00R\bbookmark\x12B\n" +
 	"\vrouted_apps\x18\x0e \x01(\v2\x1f.firebreak.region.v1.RoutedAppsH\x00R\n" +
-	"routedApps\x126\n" +
+	"routedApps\x12<\n" +
+	"\tapp_names\x18\x10 \x01(\v2\x1d.firebreak.region.v1.AppNamesH\x00R\bappNames\x12\x18\n" +
+	"\x06bundle\x18\x11 \x01(\fH\x00R\x06bundle\x126\n" +
 	"\x05times\x18\r \x01(\v2 .firebreak.region.v1.ChangeTimesR\x05times\x12D\n" +
 	"\x0fworker_position\x18\x0f \x01(\v2\x1b.firebreak.cluster.v1.PointR\x0eworkerPositionB\a\n" +
-	"\x05event\"[\n" +
+	"\x05event\"M\n" +
+	"\vWatchBundle\x12>\n" +
+	"\bmessages\x18\x01 \x03(\v2\".firebreak.region.v1.WatchResponseR\bmessages\":\n" +
+	"\bAppNames\x12\x14\n" +
+	"\x05added\x18\x01 \x03(\tR\x05added\x12\x18\n" +
+	"\aremoved\x18\x02 \x03(\tR\aremoved\"[\n" +
 	"\vChangeTimes\x12*\n" +
 	"\x11committed_unix_us\x18\x01 \x01(\x03R\x0fcommittedUnixUs\x12 \n" +
 	"\fsent_unix_us\x18\x02 \x01(\x03R\n" +
@@ -9618,7 +9782,7 @@ func file_firebreak_region_v1_region_proto_rawDescGZIP() []byte {
 }
 
 var file_firebreak_region_v1_region_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_firebreak_region_v1_region_proto_msgTypes = make([]protoimpl.MessageInfo, 123)
+var file_firebreak_region_v1_region_proto_msgTypes = make([]protoimpl.MessageInfo, 125)
 var file_firebreak_region_v1_region_proto_goTypes = []any{
 	(MachineState)(0),               // 0: firebreak.region.v1.MachineState
 	(HealthStatus)(0),               // 1: firebreak.region.v1.HealthStatus
@@ -9712,53 +9876,55 @@ var file_firebreak_region_v1_region_proto_goTypes = []any{
 	(*WatchKey)(nil),                // 89: firebreak.region.v1.WatchKey
 	(*WatchAck)(nil),                // 90: firebreak.region.v1.WatchAck
 	(*WatchResponse)(nil),           // 91: firebreak.region.v1.WatchResponse
-	(*ChangeTimes)(nil),             // 92: firebreak.region.v1.ChangeTimes
-	(*RoutedApps)(nil),              // 93: firebreak.region.v1.RoutedApps
-	(*WatchSnapshot)(nil),           // 94: firebreak.region.v1.WatchSnapshot
-	(*WatchSynced)(nil),             // 95: firebreak.region.v1.WatchSynced
-	(*WatchBookmark)(nil),           // 96: firebreak.region.v1.WatchBookmark
-	(*MachineGone)(nil),             // 97: firebreak.region.v1.MachineGone
-	(*WatchRow)(nil),                // 98: firebreak.region.v1.WatchRow
-	(*WatchResync)(nil),             // 99: firebreak.region.v1.WatchResync
-	(*WatchStatus)(nil),             // 100: firebreak.region.v1.WatchStatus
-	(*WatchRefused)(nil),            // 101: firebreak.region.v1.WatchRefused
-	(*PrepareReseedRequest)(nil),    // 102: firebreak.region.v1.PrepareReseedRequest
-	(*PrepareReseedResponse)(nil),   // 103: firebreak.region.v1.PrepareReseedResponse
-	(*Undone)(nil),                  // 104: firebreak.region.v1.Undone
-	(*TableChange)(nil),             // 105: firebreak.region.v1.TableChange
-	(*ReseedRequest)(nil),           // 106: firebreak.region.v1.ReseedRequest
-	(*ReseedResponse)(nil),          // 107: firebreak.region.v1.ReseedResponse
-	(*RecoverRequest)(nil),          // 108: firebreak.region.v1.RecoverRequest
-	(*RecoverResponse)(nil),         // 109: firebreak.region.v1.RecoverResponse
-	(*LaterCheckpoint)(nil),         // 110: firebreak.region.v1.LaterCheckpoint
-	(*MergedCheckpoint)(nil),        // 111: firebreak.region.v1.MergedCheckpoint
-	(*RestoreTablesRequest)(nil),    // 112: firebreak.region.v1.RestoreTablesRequest
-	(*RestoreTablesResponse)(nil),   // 113: firebreak.region.v1.RestoreTablesResponse
-	(*RestoredTable)(nil),           // 114: firebreak.region.v1.RestoredTable
-	(*RestoredRows)(nil),            // 115: firebreak.region.v1.RestoredRows
-	(*StatusRequest)(nil),           // 116: firebreak.region.v1.StatusRequest
-	(*StatusResponse)(nil),          // 117: firebreak.region.v1.StatusResponse
-	(*ShortApp)(nil),                // 118: firebreak.region.v1.ShortApp
-	(*ReportContactRequest)(nil),    // 119: firebreak.region.v1.ReportContactRequest
-	(*ReportContactResponse)(nil),   // 120: firebreak.region.v1.ReportContactResponse
-	(*Member)(nil),                  // 121: firebreak.region.v1.Member
-	(*WatchQueryRequest)(nil),       // 122: firebreak.region.v1.WatchQueryRequest
-	(*WatchQueryResponse)(nil),      // 123: firebreak.region.v1.WatchQueryResponse
-	(*QueryWatch)(nil),              // 124: firebreak.region.v1.QueryWatch
-	(*QueryRow)(nil),                // 125: firebreak.region.v1.QueryRow
-	(*QueryResync)(nil),             // 126: firebreak.region.v1.QueryResync
-	(*QueryChange)(nil),             // 127: firebreak.region.v1.QueryChange
-	(*Statement)(nil),               // 128: firebreak.region.v1.Statement
-	(*ExecRequest)(nil),             // 129: firebreak.region.v1.ExecRequest
-	(*ExecResponse)(nil),            // 130: firebreak.region.v1.ExecResponse
-	(*StatementResult)(nil),         // 131: firebreak.region.v1.StatementResult
-	(*v1.Coverage)(nil),             // 132: firebreak.cluster.v1.Coverage
-	(*v1.Point)(nil),                // 133: firebreak.cluster.v1.Point
-	(*v1.Value)(nil),                // 134: firebreak.cluster.v1.Value
-	(*v1.Row)(nil),                  // 135: firebreak.cluster.v1.Row
-	(*v1.Generation)(nil),           // 136: firebreak.cluster.v1.Generation
-	(*v1.Checkpoints)(nil),          // 137: firebreak.cluster.v1.Checkpoints
-	(*v1.Facts)(nil),                // 138: firebreak.cluster.v1.Facts
+	(*WatchBundle)(nil),             // 92: firebreak.region.v1.WatchBundle
+	(*AppNames)(nil),                // 93: firebreak.region.v1.AppNames
+	(*ChangeTimes)(nil),             // 94: firebreak.region.v1.ChangeTimes
+	(*RoutedApps)(nil),              // 95: firebreak.region.v1.RoutedApps
+	(*WatchSnapshot)(nil),           // 96: firebreak.region.v1.WatchSnapshot
+	(*WatchSynced)(nil),             // 97: firebreak.region.v1.WatchSynced
+	(*WatchBookmark)(nil),           // 98: firebreak.region.v1.WatchBookmark
+	(*MachineGone)(nil),             // 99: firebreak.region.v1.MachineGone
+	(*WatchRow)(nil),                // 100: firebreak.region.v1.WatchRow
+	(*WatchResync)(nil),             // 101: firebreak.region.v1.WatchResync
+	(*WatchStatus)(nil),             // 102: firebreak.region.v1.WatchStatus
+	(*WatchRefused)(nil),            // 103: firebreak.region.v1.WatchRefused
+	(*PrepareReseedRequest)(nil),    // 104: firebreak.region.v1.PrepareReseedRequest
+	(*PrepareReseedResponse)(nil),   // 105: firebreak.region.v1.PrepareReseedResponse
+	(*Undone)(nil),                  // 106: firebreak.region.v1.Undone
+	(*TableChange)(nil),             // 107: firebreak.region.v1.TableChange
+	(*ReseedRequest)(nil),           // 108: firebreak.region.v1.ReseedRequest
+	(*ReseedResponse)(nil),          // 109: firebreak.region.v1.ReseedResponse
+	(*RecoverRequest)(nil),          // 110: firebreak.region.v1.RecoverRequest
+	(*RecoverResponse)(nil),         // 111: firebreak.region.v1.RecoverResponse
+	(*LaterCheckpoint)(nil),         // 112: firebreak.region.v1.LaterCheckpoint
+	(*MergedCheckpoint)(nil),        // 113: firebreak.region.v1.MergedCheckpoint
+	(*RestoreTablesRequest)(nil),    // 114: firebreak.region.v1.RestoreTablesRequest
+	(*RestoreTablesResponse)(nil),   // 115: firebreak.region.v1.RestoreTablesResponse
+	(*RestoredTable)(nil),           // 116: firebreak.region.v1.RestoredTable
+	(*RestoredRows)(nil),            // 117: firebreak.region.v1.RestoredRows
+	(*StatusRequest)(nil),           // 118: firebreak.region.v1.StatusRequest
+	(*StatusResponse)(nil),          // 119: firebreak.region.v1.StatusResponse
+	(*ShortApp)(nil),                // 120: firebreak.region.v1.ShortApp
+	(*ReportContactRequest)(nil),    // 121: firebreak.region.v1.ReportContactRequest
+	(*ReportContactResponse)(nil),   // 122: firebreak.region.v1.ReportContactResponse
+	(*Member)(nil),                  // 123: firebreak.region.v1.Member
+	(*WatchQueryRequest)(nil),       // 124: firebreak.region.v1.WatchQueryRequest
+	(*WatchQueryResponse)(nil),      // 125: firebreak.region.v1.WatchQueryResponse
+	(*QueryWatch)(nil),              // 126: firebreak.region.v1.QueryWatch
+	(*QueryRow)(nil),                // 127: firebreak.region.v1.QueryRow
+	(*QueryResync)(nil),             // 128: firebreak.region.v1.QueryResync
+	(*QueryChange)(nil),             // 129: firebreak.region.v1.QueryChange
+	(*Statement)(nil),               // 130: firebreak.region.v1.Statement
+	(*ExecRequest)(nil),             // 131: firebreak.region.v1.ExecRequest
+	(*ExecResponse)(nil),            // 132: firebreak.region.v1.ExecResponse
+	(*StatementResult)(nil),         // 133: firebreak.region.v1.StatementResult
+	(*v1.Coverage)(nil),             // 134: firebreak.cluster.v1.Coverage
+	(*v1.Point)(nil),                // 135: firebreak.cluster.v1.Point
+	(*v1.Value)(nil),                // 136: firebreak.cluster.v1.Value
+	(*v1.Row)(nil),                  // 137: firebreak.cluster.v1.Row
+	(*v1.Generation)(nil),           // 138: firebreak.cluster.v1.Generation
+	(*v1.Checkpoints)(nil),          // 139: firebreak.cluster.v1.Checkpoints
+	(*v1.Facts)(nil),                // 140: firebreak.cluster.v1.Facts
 }
 var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	0,   // 0: firebreak.region.v1.Machine.state:type_name -> firebreak.region.v1.MachineState
@@ -9767,7 +9933,7 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	1,   // 3: firebreak.region.v1.Machine.health:type_name -> firebreak.region.v1.HealthStatus
 	13,  // 4: firebreak.region.v1.GetAppHistoryResponse.samples:type_name -> firebreak.region.v1.AppSample
 	14,  // 5: firebreak.region.v1.GetAppHistoryResponse.spans:type_name -> firebreak.region.v1.RecordedSpan
-	132, // 6: firebreak.region.v1.GetAppHistoryResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
+	134, // 6: firebreak.region.v1.GetAppHistoryResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
 	15,  // 7: firebreak.region.v1.PlanSchemaRequest.files:type_name -> firebreak.region.v1.SchemaFile
 	18,  // 8: firebreak.region.v1.PlanSchemaResponse.plan:type_name -> firebreak.region.v1.SchemaPlan
 	19,  // 9: firebreak.region.v1.SchemaPlan.steps:type_name -> firebreak.region.v1.SchemaStep
@@ -9778,7 +9944,7 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	19,  // 14: firebreak.region.v1.SchemaStatusResponse.pending:type_name -> firebreak.region.v1.SchemaStep
 	26,  // 15: firebreak.region.v1.SchemaStatusResponse.idle:type_name -> firebreak.region.v1.SchemaIdle
 	29,  // 16: firebreak.region.v1.SchemaHistoryResponse.changes:type_name -> firebreak.region.v1.SchemaChange
-	133, // 17: firebreak.region.v1.After.points:type_name -> firebreak.cluster.v1.Point
+	135, // 17: firebreak.region.v1.After.points:type_name -> firebreak.cluster.v1.Point
 	10,  // 18: firebreak.region.v1.PublishRequest.machines:type_name -> firebreak.region.v1.Machine
 	46,  // 19: firebreak.region.v1.PublishResponse.written:type_name -> firebreak.region.v1.Written
 	33,  // 20: firebreak.region.v1.PublishResponse.taken:type_name -> firebreak.region.v1.Taken
@@ -9790,8 +9956,8 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	4,   // 26: firebreak.region.v1.Problem.kind:type_name -> firebreak.region.v1.ProblemKind
 	44,  // 27: firebreak.region.v1.InstructionsResponse.list:type_name -> firebreak.region.v1.ListInstruction
 	45,  // 28: firebreak.region.v1.InstructionsResponse.superseded:type_name -> firebreak.region.v1.SupersededInstruction
-	133, // 29: firebreak.region.v1.Written.points:type_name -> firebreak.cluster.v1.Point
-	133, // 30: firebreak.region.v1.Written.standing:type_name -> firebreak.cluster.v1.Point
+	135, // 29: firebreak.region.v1.Written.points:type_name -> firebreak.cluster.v1.Point
+	135, // 30: firebreak.region.v1.Written.standing:type_name -> firebreak.cluster.v1.Point
 	10,  // 31: firebreak.region.v1.PublishStreamRequest.machine:type_name -> firebreak.region.v1.Machine
 	46,  // 32: firebreak.region.v1.PublishStreamResponse.written:type_name -> firebreak.region.v1.Written
 	2,   // 33: firebreak.region.v1.WithdrawRequest.why:type_name -> firebreak.region.v1.EndWhy
@@ -9806,18 +9972,18 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	46,  // 42: firebreak.region.v1.SetHealthResponse.written:type_name -> firebreak.region.v1.Written
 	46,  // 43: firebreak.region.v1.SetWorkerResponse.written:type_name -> firebreak.region.v1.Written
 	65,  // 44: firebreak.region.v1.CountMachinesResponse.apps:type_name -> firebreak.region.v1.CountedApp
-	132, // 45: firebreak.region.v1.CountMachinesResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
+	134, // 45: firebreak.region.v1.CountMachinesResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
 	66,  // 46: firebreak.region.v1.CountedApp.count:type_name -> firebreak.region.v1.MachineCount
 	30,  // 47: firebreak.region.v1.GetMachineRequest.after:type_name -> firebreak.region.v1.After
 	10,  // 48: firebreak.region.v1.GetMachineResponse.claims:type_name -> firebreak.region.v1.Machine
 	30,  // 49: firebreak.region.v1.ListMachinesRequest.after:type_name -> firebreak.region.v1.After
 	10,  // 50: firebreak.region.v1.ListMachinesResponse.machines:type_name -> firebreak.region.v1.Machine
-	134, // 51: firebreak.region.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	136, // 51: firebreak.region.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
 	30,  // 52: firebreak.region.v1.QueryRequest.after:type_name -> firebreak.region.v1.After
-	135, // 53: firebreak.region.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
+	137, // 53: firebreak.region.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
 	73,  // 54: firebreak.region.v1.QueryResponse.end:type_name -> firebreak.region.v1.QueryEnd
-	132, // 55: firebreak.region.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
-	133, // 56: firebreak.region.v1.WaitRequest.points:type_name -> firebreak.cluster.v1.Point
+	134, // 55: firebreak.region.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
+	135, // 56: firebreak.region.v1.WaitRequest.points:type_name -> firebreak.cluster.v1.Point
 	5,   // 57: firebreak.region.v1.WaitRequest.scope:type_name -> firebreak.region.v1.WaitScope
 	85,  // 58: firebreak.region.v1.WaitResponse.lacks:type_name -> firebreak.region.v1.Lack
 	76,  // 59: firebreak.region.v1.AskEdgesRequest.question:type_name -> firebreak.region.v1.EdgeQuestion
@@ -9825,140 +9991,142 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	82,  // 61: firebreak.region.v1.ListEdgesResponse.edges:type_name -> firebreak.region.v1.ListedEdge
 	77,  // 62: firebreak.region.v1.AnswerQuestionsRequest.answer:type_name -> firebreak.region.v1.EdgeAnswer
 	76,  // 63: firebreak.region.v1.AnswerQuestionsResponse.question:type_name -> firebreak.region.v1.EdgeQuestion
-	133, // 64: firebreak.region.v1.Lack.point:type_name -> firebreak.cluster.v1.Point
+	135, // 64: firebreak.region.v1.Lack.point:type_name -> firebreak.cluster.v1.Point
 	87,  // 65: firebreak.region.v1.WatchRequest.hello:type_name -> firebreak.region.v1.WatchHello
 	88,  // 66: firebreak.region.v1.WatchRequest.add:type_name -> firebreak.region.v1.WatchInterest
 	90,  // 67: firebreak.region.v1.WatchRequest.ack:type_name -> firebreak.region.v1.WatchAck
 	89,  // 68: firebreak.region.v1.WatchInterest.key:type_name -> firebreak.region.v1.WatchKey
 	30,  // 69: firebreak.region.v1.WatchInterest.after:type_name -> firebreak.region.v1.After
-	134, // 70: firebreak.region.v1.WatchKey.key:type_name -> firebreak.cluster.v1.Value
-	94,  // 71: firebreak.region.v1.WatchResponse.snapshot:type_name -> firebreak.region.v1.WatchSnapshot
-	95,  // 72: firebreak.region.v1.WatchResponse.synced:type_name -> firebreak.region.v1.WatchSynced
+	136, // 70: firebreak.region.v1.WatchKey.key:type_name -> firebreak.cluster.v1.Value
+	96,  // 71: firebreak.region.v1.WatchResponse.snapshot:type_name -> firebreak.region.v1.WatchSnapshot
+	97,  // 72: firebreak.region.v1.WatchResponse.synced:type_name -> firebreak.region.v1.WatchSynced
 	10,  // 73: firebreak.region.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
-	97,  // 74: firebreak.region.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
-	98,  // 75: firebreak.region.v1.WatchResponse.row:type_name -> firebreak.region.v1.WatchRow
-	98,  // 76: firebreak.region.v1.WatchResponse.deleted:type_name -> firebreak.region.v1.WatchRow
-	99,  // 77: firebreak.region.v1.WatchResponse.resync:type_name -> firebreak.region.v1.WatchResync
-	100, // 78: firebreak.region.v1.WatchResponse.status:type_name -> firebreak.region.v1.WatchStatus
-	101, // 79: firebreak.region.v1.WatchResponse.refused:type_name -> firebreak.region.v1.WatchRefused
-	96,  // 80: firebreak.region.v1.WatchResponse.bookmark:type_name -> firebreak.region.v1.WatchBookmark
-	93,  // 81: firebreak.region.v1.WatchResponse.routed_apps:type_name -> firebreak.region.v1.RoutedApps
-	92,  // 82: firebreak.region.v1.WatchResponse.times:type_name -> firebreak.region.v1.ChangeTimes
-	133, // 83: firebreak.region.v1.WatchResponse.worker_position:type_name -> firebreak.cluster.v1.Point
-	135, // 84: firebreak.region.v1.WatchRow.row:type_name -> firebreak.cluster.v1.Row
-	132, // 85: firebreak.region.v1.WatchStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
-	133, // 86: firebreak.region.v1.WatchStatus.worker_positions:type_name -> firebreak.cluster.v1.Point
-	105, // 87: firebreak.region.v1.PrepareReseedResponse.changes:type_name -> firebreak.region.v1.TableChange
-	104, // 88: firebreak.region.v1.PrepareReseedResponse.undone:type_name -> firebreak.region.v1.Undone
-	136, // 89: firebreak.region.v1.ReseedRequest.generation:type_name -> firebreak.cluster.v1.Generation
-	136, // 90: firebreak.region.v1.ReseedRequest.back:type_name -> firebreak.cluster.v1.Generation
-	6,   // 91: firebreak.region.v1.RecoverRequest.step:type_name -> firebreak.region.v1.RecoverStep
-	111, // 92: firebreak.region.v1.RecoverResponse.checkpoints:type_name -> firebreak.region.v1.MergedCheckpoint
-	110, // 93: firebreak.region.v1.RecoverResponse.later:type_name -> firebreak.region.v1.LaterCheckpoint
-	136, // 94: firebreak.region.v1.LaterCheckpoint.generation:type_name -> firebreak.cluster.v1.Generation
-	114, // 95: firebreak.region.v1.RestoreTablesResponse.tables:type_name -> firebreak.region.v1.RestoredTable
-	115, // 96: firebreak.region.v1.RestoredTable.returned:type_name -> firebreak.region.v1.RestoredRows
-	115, // 97: firebreak.region.v1.RestoredTable.changed:type_name -> firebreak.region.v1.RestoredRows
-	115, // 98: firebreak.region.v1.RestoredTable.newer:type_name -> firebreak.region.v1.RestoredRows
-	115, // 99: firebreak.region.v1.RestoredTable.refused:type_name -> firebreak.region.v1.RestoredRows
-	136, // 100: firebreak.region.v1.StatusResponse.generation:type_name -> firebreak.cluster.v1.Generation
-	121, // 101: firebreak.region.v1.StatusResponse.members:type_name -> firebreak.region.v1.Member
-	117, // 102: firebreak.region.v1.StatusResponse.nodes:type_name -> firebreak.region.v1.StatusResponse
-	137, // 103: firebreak.region.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
-	136, // 104: firebreak.region.v1.StatusResponse.put_aside:type_name -> firebreak.cluster.v1.Generation
-	138, // 105: firebreak.region.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
-	40,  // 106: firebreak.region.v1.StatusResponse.source_notes:type_name -> firebreak.region.v1.SourceNote
-	118, // 107: firebreak.region.v1.StatusResponse.short_apps:type_name -> firebreak.region.v1.ShortApp
-	7,   // 108: firebreak.region.v1.StatusResponse.global_contact:type_name -> firebreak.region.v1.GlobalContact
-	134, // 109: firebreak.region.v1.WatchQueryRequest.args:type_name -> firebreak.cluster.v1.Value
-	30,  // 110: firebreak.region.v1.WatchQueryRequest.after:type_name -> firebreak.region.v1.After
-	124, // 111: firebreak.region.v1.WatchQueryResponse.opened:type_name -> firebreak.region.v1.QueryWatch
-	125, // 112: firebreak.region.v1.WatchQueryResponse.row:type_name -> firebreak.region.v1.QueryRow
-	127, // 113: firebreak.region.v1.WatchQueryResponse.change:type_name -> firebreak.region.v1.QueryChange
-	126, // 114: firebreak.region.v1.WatchQueryResponse.resync:type_name -> firebreak.region.v1.QueryResync
-	135, // 115: firebreak.region.v1.QueryRow.cells:type_name -> firebreak.cluster.v1.Row
-	8,   // 116: firebreak.region.v1.QueryChange.kind:type_name -> firebreak.region.v1.QueryChangeKind
-	125, // 117: firebreak.region.v1.QueryChange.row:type_name -> firebreak.region.v1.QueryRow
-	134, // 118: firebreak.region.v1.Statement.args:type_name -> firebreak.cluster.v1.Value
-	128, // 119: firebreak.region.v1.ExecRequest.statements:type_name -> firebreak.region.v1.Statement
-	131, // 120: firebreak.region.v1.ExecResponse.results:type_name -> firebreak.region.v1.StatementResult
-	46,  // 121: firebreak.region.v1.ExecResponse.written:type_name -> firebreak.region.v1.Written
-	135, // 122: firebreak.region.v1.StatementResult.rows:type_name -> firebreak.cluster.v1.Row
-	31,  // 123: firebreak.region.v1.RegionService.Publish:input_type -> firebreak.region.v1.PublishRequest
-	47,  // 124: firebreak.region.v1.RegionService.PublishStream:input_type -> firebreak.region.v1.PublishStreamRequest
-	49,  // 125: firebreak.region.v1.RegionService.Withdraw:input_type -> firebreak.region.v1.WithdrawRequest
-	53,  // 126: firebreak.region.v1.RegionService.EndBoot:input_type -> firebreak.region.v1.EndBootRequest
-	55,  // 127: firebreak.region.v1.RegionService.Reconcile:input_type -> firebreak.region.v1.ReconcileRequest
-	58,  // 128: firebreak.region.v1.RegionService.SetHealth:input_type -> firebreak.region.v1.SetHealthRequest
-	61,  // 129: firebreak.region.v1.RegionService.SetWorker:input_type -> firebreak.region.v1.SetWorkerRequest
-	51,  // 130: firebreak.region.v1.RegionService.DrainMachines:input_type -> firebreak.region.v1.DrainMachinesRequest
-	34,  // 131: firebreak.region.v1.RegionService.Move:input_type -> firebreak.region.v1.MoveRequest
-	36,  // 132: firebreak.region.v1.RegionService.Destroy:input_type -> firebreak.region.v1.DestroyRequest
-	38,  // 133: firebreak.region.v1.RegionService.Instructions:input_type -> firebreak.region.v1.InstructionsRequest
-	39,  // 134: firebreak.region.v1.RegionService.ReportProblems:input_type -> firebreak.region.v1.ReportProblemsRequest
-	63,  // 135: firebreak.region.v1.RegionService.CountMachines:input_type -> firebreak.region.v1.CountMachinesRequest
-	67,  // 136: firebreak.region.v1.RegionService.GetMachine:input_type -> firebreak.region.v1.GetMachineRequest
-	11,  // 137: firebreak.region.v1.RegionService.GetAppHistory:input_type -> firebreak.region.v1.GetAppHistoryRequest
-	69,  // 138: firebreak.region.v1.RegionService.ListMachines:input_type -> firebreak.region.v1.ListMachinesRequest
-	71,  // 139: firebreak.region.v1.RegionService.Query:input_type -> firebreak.region.v1.QueryRequest
-	74,  // 140: firebreak.region.v1.RegionService.Wait:input_type -> firebreak.region.v1.WaitRequest
-	78,  // 141: firebreak.region.v1.RegionService.AskEdges:input_type -> firebreak.region.v1.AskEdgesRequest
-	80,  // 142: firebreak.region.v1.RegionService.ListEdges:input_type -> firebreak.region.v1.ListEdgesRequest
-	83,  // 143: firebreak.region.v1.RegionService.AnswerQuestions:input_type -> firebreak.region.v1.AnswerQuestionsRequest
-	86,  // 144: firebreak.region.v1.RegionService.Watch:input_type -> firebreak.region.v1.WatchRequest
-	122, // 145: firebreak.region.v1.RegionService.WatchQuery:input_type -> firebreak.region.v1.WatchQueryRequest
-	129, // 146: firebreak.region.v1.RegionService.Exec:input_type -> firebreak.region.v1.ExecRequest
-	116, // 147: firebreak.region.v1.RegionService.Status:input_type -> firebreak.region.v1.StatusRequest
-	119, // 148: firebreak.region.v1.RegionService.ReportContact:input_type -> firebreak.region.v1.ReportContactRequest
-	102, // 149: firebreak.region.v1.RegionService.PrepareReseed:input_type -> firebreak.region.v1.PrepareReseedRequest
-	106, // 150: firebreak.region.v1.RegionService.Reseed:input_type -> firebreak.region.v1.ReseedRequest
-	108, // 151: firebreak.region.v1.RegionService.Recover:input_type -> firebreak.region.v1.RecoverRequest
-	112, // 152: firebreak.region.v1.RegionService.RestoreTables:input_type -> firebreak.region.v1.RestoreTablesRequest
-	16,  // 153: firebreak.region.v1.RegionService.PlanSchema:input_type -> firebreak.region.v1.PlanSchemaRequest
-	20,  // 154: firebreak.region.v1.RegionService.ApplySchema:input_type -> firebreak.region.v1.ApplySchemaRequest
-	22,  // 155: firebreak.region.v1.RegionService.AddSchema:input_type -> firebreak.region.v1.AddSchemaRequest
-	24,  // 156: firebreak.region.v1.RegionService.SchemaStatus:input_type -> firebreak.region.v1.SchemaStatusRequest
-	27,  // 157: firebreak.region.v1.RegionService.SchemaHistory:input_type -> firebreak.region.v1.SchemaHistoryRequest
-	32,  // 158: firebreak.region.v1.RegionService.Publish:output_type -> firebreak.region.v1.PublishResponse
-	48,  // 159: firebreak.region.v1.RegionService.PublishStream:output_type -> firebreak.region.v1.PublishStreamResponse
-	50,  // 160: firebreak.region.v1.RegionService.Withdraw:output_type -> firebreak.region.v1.WithdrawResponse
-	54,  // 161: firebreak.region.v1.RegionService.EndBoot:output_type -> firebreak.region.v1.EndBootResponse
-	57,  // 162: firebreak.region.v1.RegionService.Reconcile:output_type -> firebreak.region.v1.ReconcileResponse
-	60,  // 163: firebreak.region.v1.RegionService.SetHealth:output_type -> firebreak.region.v1.SetHealthResponse
-	62,  // 164: firebreak.region.v1.RegionService.SetWorker:output_type -> firebreak.region.v1.SetWorkerResponse
-	52,  // 165: firebreak.region.v1.RegionService.DrainMachines:output_type -> firebreak.region.v1.DrainMachinesResponse
-	35,  // 166: firebreak.region.v1.RegionService.Move:output_type -> firebreak.region.v1.MoveResponse
-	37,  // 167: firebreak.region.v1.RegionService.Destroy:output_type -> firebreak.region.v1.DestroyResponse
-	43,  // 168: firebreak.region.v1.RegionService.Instructions:output_type -> firebreak.region.v1.InstructionsResponse
-	41,  // 169: firebreak.region.v1.RegionService.ReportProblems:output_type -> firebreak.region.v1.ReportProblemsResponse
-	64,  // 170: firebreak.region.v1.RegionService.CountMachines:output_type -> firebreak.region.v1.CountMachinesResponse
-	68,  // 171: firebreak.region.v1.RegionService.GetMachine:output_type -> firebreak.region.v1.GetMachineResponse
-	12,  // 172: firebreak.region.v1.RegionService.GetAppHistory:output_type -> firebreak.region.v1.GetAppHistoryResponse
-	70,  // 173: firebreak.region.v1.RegionService.ListMachines:output_type -> firebreak.region.v1.ListMachinesResponse
-	72,  // 174: firebreak.region.v1.RegionService.Query:output_type -> firebreak.region.v1.QueryResponse
-	75,  // 175: firebreak.region.v1.RegionService.Wait:output_type -> firebreak.region.v1.WaitResponse
-	79,  // 176: firebreak.region.v1.RegionService.AskEdges:output_type -> firebreak.region.v1.AskEdgesResponse
-	81,  // 177: firebreak.region.v1.RegionService.ListEdges:output_type -> firebreak.region.v1.ListEdgesResponse
-	84,  // 178: firebreak.region.v1.RegionService.AnswerQuestions:output_type -> firebreak.region.v1.AnswerQuestionsResponse
-	91,  // 179: firebreak.region.v1.RegionService.Watch:output_type -> firebreak.region.v1.WatchResponse
-	123, // 180: firebreak.region.v1.RegionService.WatchQuery:output_type -> firebreak.region.v1.WatchQueryResponse
-	130, // 181: firebreak.region.v1.RegionService.Exec:output_type -> firebreak.region.v1.ExecResponse
-	117, // 182: firebreak.region.v1.RegionService.Status:output_type -> firebreak.region.v1.StatusResponse
-	120, // 183: firebreak.region.v1.RegionService.ReportContact:output_type -> firebreak.region.v1.ReportContactResponse
-	103, // 184: firebreak.region.v1.RegionService.PrepareReseed:output_type -> firebreak.region.v1.PrepareReseedResponse
-	107, // 185: firebreak.region.v1.RegionService.Reseed:output_type -> firebreak.region.v1.ReseedResponse
-	109, // 186: firebreak.region.v1.RegionService.Recover:output_type -> firebreak.region.v1.RecoverResponse
-	113, // 187: firebreak.region.v1.RegionService.RestoreTables:output_type -> firebreak.region.v1.RestoreTablesResponse
-	17,  // 188: firebreak.region.v1.RegionService.PlanSchema:output_type -> firebreak.region.v1.PlanSchemaResponse
-	21,  // 189: firebreak.region.v1.RegionService.ApplySchema:output_type -> firebreak.region.v1.ApplySchemaResponse
-	23,  // 190: firebreak.region.v1.RegionService.AddSchema:output_type -> firebreak.region.v1.AddSchemaResponse
-	25,  // 191: firebreak.region.v1.RegionService.SchemaStatus:output_type -> firebreak.region.v1.SchemaStatusResponse
-	28,  // 192: firebreak.region.v1.RegionService.SchemaHistory:output_type -> firebreak.region.v1.SchemaHistoryResponse
-	158, // [158:193] is the sub-list for method output_type
-	123, // [123:158] is the sub-list for method input_type
-	123, // [123:123] is the sub-list for extension type_name
-	123, // [123:123] is the sub-list for extension extendee
-	0,   // [0:123] is the sub-list for field type_name
+	99,  // 74: firebreak.region.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
+	100, // 75: firebreak.region.v1.WatchResponse.row:type_name -> firebreak.region.v1.WatchRow
+	100, // 76: firebreak.region.v1.WatchResponse.deleted:type_name -> firebreak.region.v1.WatchRow
+	101, // 77: firebreak.region.v1.WatchResponse.resync:type_name -> firebreak.region.v1.WatchResync
+	102, // 78: firebreak.region.v1.WatchResponse.status:type_name -> firebreak.region.v1.WatchStatus
+	103, // 79: firebreak.region.v1.WatchResponse.refused:type_name -> firebreak.region.v1.WatchRefused
+	98,  // 80: firebreak.region.v1.WatchResponse.bookmark:type_name -> firebreak.region.v1.WatchBookmark
+	95,  // 81: firebreak.region.v1.WatchResponse.routed_apps:type_name -> firebreak.region.v1.RoutedApps
+	93,  // 82: firebreak.region.v1.WatchResponse.app_names:type_name -> firebreak.region.v1.AppNames
+	94,  // 83: firebreak.region.v1.WatchResponse.times:type_name -> firebreak.region.v1.ChangeTimes
+	135, // 84: firebreak.region.v1.WatchResponse.worker_position:type_name -> firebreak.cluster.v1.Point
+	91,  // 85: firebreak.region.v1.WatchBundle.messages:type_name -> firebreak.region.v1.WatchResponse
+	137, // 86: firebreak.region.v1.WatchRow.row:type_name -> firebreak.cluster.v1.Row
+	134, // 87: firebreak.region.v1.WatchStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
+	135, // 88: firebreak.region.v1.WatchStatus.worker_positions:type_name -> firebreak.cluster.v1.Point
+	107, // 89: firebreak.region.v1.PrepareReseedResponse.changes:type_name -> firebreak.region.v1.TableChange
+	106, // 90: firebreak.region.v1.PrepareReseedResponse.undone:type_name -> firebreak.region.v1.Undone
+	138, // 91: firebreak.region.v1.ReseedRequest.generation:type_name -> firebreak.cluster.v1.Generation
+	138, // 92: firebreak.region.v1.ReseedRequest.back:type_name -> firebreak.cluster.v1.Generation
+	6,   // 93: firebreak.region.v1.RecoverRequest.step:type_name -> firebreak.region.v1.RecoverStep
+	113, // 94: firebreak.region.v1.RecoverResponse.checkpoints:type_name -> firebreak.region.v1.MergedCheckpoint
+	112, // 95: firebreak.region.v1.RecoverResponse.later:type_name -> firebreak.region.v1.LaterCheckpoint
+	138, // 96: firebreak.region.v1.LaterCheckpoint.generation:type_name -> firebreak.cluster.v1.Generation
+	116, // 97: firebreak.region.v1.RestoreTablesResponse.tables:type_name -> firebreak.region.v1.RestoredTable
+	117, // 98: firebreak.region.v1.RestoredTable.returned:type_name -> firebreak.region.v1.RestoredRows
+	117, // 99: firebreak.region.v1.RestoredTable.changed:type_name -> firebreak.region.v1.RestoredRows
+	117, // 100: firebreak.region.v1.RestoredTable.newer:type_name -> firebreak.region.v1.RestoredRows
+	117, // 101: firebreak.region.v1.RestoredTable.refused:type_name -> firebreak.region.v1.RestoredRows
+	138, // 102: firebreak.region.v1.StatusResponse.generation:type_name -> firebreak.cluster.v1.Generation
+	123, // 103: firebreak.region.v1.StatusResponse.members:type_name -> firebreak.region.v1.Member
+	119, // 104: firebreak.region.v1.StatusResponse.nodes:type_name -> firebreak.region.v1.StatusResponse
+	139, // 105: firebreak.region.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
+	138, // 106: firebreak.region.v1.StatusResponse.put_aside:type_name -> firebreak.cluster.v1.Generation
+	140, // 107: firebreak.region.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
+	40,  // 108: firebreak.region.v1.StatusResponse.source_notes:type_name -> firebreak.region.v1.SourceNote
+	120, // 109: firebreak.region.v1.StatusResponse.short_apps:type_name -> firebreak.region.v1.ShortApp
+	7,   // 110: firebreak.region.v1.StatusResponse.global_contact:type_name -> firebreak.region.v1.GlobalContact
+	136, // 111: firebreak.region.v1.WatchQueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	30,  // 112: firebreak.region.v1.WatchQueryRequest.after:type_name -> firebreak.region.v1.After
+	126, // 113: firebreak.region.v1.WatchQueryResponse.opened:type_name -> firebreak.region.v1.QueryWatch
+	127, // 114: firebreak.region.v1.WatchQueryResponse.row:type_name -> firebreak.region.v1.QueryRow
+	129, // 115: firebreak.region.v1.WatchQueryResponse.change:type_name -> firebreak.region.v1.QueryChange
+	128, // 116: firebreak.region.v1.WatchQueryResponse.resync:type_name -> firebreak.region.v1.QueryResync
+	137, // 117: firebreak.region.v1.QueryRow.cells:type_name -> firebreak.cluster.v1.Row
+	8,   // 118: firebreak.region.v1.QueryChange.kind:type_name -> firebreak.region.v1.QueryChangeKind
+	127, // 119: firebreak.region.v1.QueryChange.row:type_name -> firebreak.region.v1.QueryRow
+	136, // 120: firebreak.region.v1.Statement.args:type_name -> firebreak.cluster.v1.Value
+	130, // 121: firebreak.region.v1.ExecRequest.statements:type_name -> firebreak.region.v1.Statement
+	133, // 122: firebreak.region.v1.ExecResponse.results:type_name -> firebreak.region.v1.StatementResult
+	46,  // 123: firebreak.region.v1.ExecResponse.written:type_name -> firebreak.region.v1.Written
+	137, // 124: firebreak.region.v1.StatementResult.rows:type_name -> firebreak.cluster.v1.Row
+	31,  // 125: firebreak.region.v1.RegionService.Publish:input_type -> firebreak.region.v1.PublishRequest
+	47,  // 126: firebreak.region.v1.RegionService.PublishStream:input_type -> firebreak.region.v1.PublishStreamRequest
+	49,  // 127: firebreak.region.v1.RegionService.Withdraw:input_type -> firebreak.region.v1.WithdrawRequest
+	53,  // 128: firebreak.region.v1.RegionService.EndBoot:input_type -> firebreak.region.v1.EndBootRequest
+	55,  // 129: firebreak.region.v1.RegionService.Reconcile:input_type -> firebreak.region.v1.ReconcileRequest
+	58,  // 130: firebreak.region.v1.RegionService.SetHealth:input_type -> firebreak.region.v1.SetHealthRequest
+	61,  // 131: firebreak.region.v1.RegionService.SetWorker:input_type -> firebreak.region.v1.SetWorkerRequest
+	51,  // 132: firebreak.region.v1.RegionService.DrainMachines:input_type -> firebreak.region.v1.DrainMachinesRequest
+	34,  // 133: firebreak.region.v1.RegionService.Move:input_type -> firebreak.region.v1.MoveRequest
+	36,  // 134: firebreak.region.v1.RegionService.Destroy:input_type -> firebreak.region.v1.DestroyRequest
+	38,  // 135: firebreak.region.v1.RegionService.Instructions:input_type -> firebreak.region.v1.InstructionsRequest
+	39,  // 136: firebreak.region.v1.RegionService.ReportProblems:input_type -> firebreak.region.v1.ReportProblemsRequest
+	63,  // 137: firebreak.region.v1.RegionService.CountMachines:input_type -> firebreak.region.v1.CountMachinesRequest
+	67,  // 138: firebreak.region.v1.RegionService.GetMachine:input_type -> firebreak.region.v1.GetMachineRequest
+	11,  // 139: firebreak.region.v1.RegionService.GetAppHistory:input_type -> firebreak.region.v1.GetAppHistoryRequest
+	69,  // 140: firebreak.region.v1.RegionService.ListMachines:input_type -> firebreak.region.v1.ListMachinesRequest
+	71,  // 141: firebreak.region.v1.RegionService.Query:input_type -> firebreak.region.v1.QueryRequest
+	74,  // 142: firebreak.region.v1.RegionService.Wait:input_type -> firebreak.region.v1.WaitRequest
+	78,  // 143: firebreak.region.v1.RegionService.AskEdges:input_type -> firebreak.region.v1.AskEdgesRequest
+	80,  // 144: firebreak.region.v1.RegionService.ListEdges:input_type -> firebreak.region.v1.ListEdgesRequest
+	83,  // 145: firebreak.region.v1.RegionService.AnswerQuestions:input_type -> firebreak.region.v1.AnswerQuestionsRequest
+	86,  // 146: firebreak.region.v1.RegionService.Watch:input_type -> firebreak.region.v1.WatchRequest
+	124, // 147: firebreak.region.v1.RegionService.WatchQuery:input_type -> firebreak.region.v1.WatchQueryRequest
+	131, // 148: firebreak.region.v1.RegionService.Exec:input_type -> firebreak.region.v1.ExecRequest
+	118, // 149: firebreak.region.v1.RegionService.Status:input_type -> firebreak.region.v1.StatusRequest
+	121, // 150: firebreak.region.v1.RegionService.ReportContact:input_type -> firebreak.region.v1.ReportContactRequest
+	104, // 151: firebreak.region.v1.RegionService.PrepareReseed:input_type -> firebreak.region.v1.PrepareReseedRequest
+	108, // 152: firebreak.region.v1.RegionService.Reseed:input_type -> firebreak.region.v1.ReseedRequest
+	110, // 153: firebreak.region.v1.RegionService.Recover:input_type -> firebreak.region.v1.RecoverRequest
+	114, // 154: firebreak.region.v1.RegionService.RestoreTables:input_type -> firebreak.region.v1.RestoreTablesRequest
+	16,  // 155: firebreak.region.v1.RegionService.PlanSchema:input_type -> firebreak.region.v1.PlanSchemaRequest
+	20,  // 156: firebreak.region.v1.RegionService.ApplySchema:input_type -> firebreak.region.v1.ApplySchemaRequest
+	22,  // 157: firebreak.region.v1.RegionService.AddSchema:input_type -> firebreak.region.v1.AddSchemaRequest
+	24,  // 158: firebreak.region.v1.RegionService.SchemaStatus:input_type -> firebreak.region.v1.SchemaStatusRequest
+	27,  // 159: firebreak.region.v1.RegionService.SchemaHistory:input_type -> firebreak.region.v1.SchemaHistoryRequest
+	32,  // 160: firebreak.region.v1.RegionService.Publish:output_type -> firebreak.region.v1.PublishResponse
+	48,  // 161: firebreak.region.v1.RegionService.PublishStream:output_type -> firebreak.region.v1.PublishStreamResponse
+	50,  // 162: firebreak.region.v1.RegionService.Withdraw:output_type -> firebreak.region.v1.WithdrawResponse
+	54,  // 163: firebreak.region.v1.RegionService.EndBoot:output_type -> firebreak.region.v1.EndBootResponse
+	57,  // 164: firebreak.region.v1.RegionService.Reconcile:output_type -> firebreak.region.v1.ReconcileResponse
+	60,  // 165: firebreak.region.v1.RegionService.SetHealth:output_type -> firebreak.region.v1.SetHealthResponse
+	62,  // 166: firebreak.region.v1.RegionService.SetWorker:output_type -> firebreak.region.v1.SetWorkerResponse
+	52,  // 167: firebreak.region.v1.RegionService.DrainMachines:output_type -> firebreak.region.v1.DrainMachinesResponse
+	35,  // 168: firebreak.region.v1.RegionService.Move:output_type -> firebreak.region.v1.MoveResponse
+	37,  // 169: firebreak.region.v1.RegionService.Destroy:output_type -> firebreak.region.v1.DestroyResponse
+	43,  // 170: firebreak.region.v1.RegionService.Instructions:output_type -> firebreak.region.v1.InstructionsResponse
+	41,  // 171: firebreak.region.v1.RegionService.ReportProblems:output_type -> firebreak.region.v1.ReportProblemsResponse
+	64,  // 172: firebreak.region.v1.RegionService.CountMachines:output_type -> firebreak.region.v1.CountMachinesResponse
+	68,  // 173: firebreak.region.v1.RegionService.GetMachine:output_type -> firebreak.region.v1.GetMachineResponse
+	12,  // 174: firebreak.region.v1.RegionService.GetAppHistory:output_type -> firebreak.region.v1.GetAppHistoryResponse
+	70,  // 175: firebreak.region.v1.RegionService.ListMachines:output_type -> firebreak.region.v1.ListMachinesResponse
+	72,  // 176: firebreak.region.v1.RegionService.Query:output_type -> firebreak.region.v1.QueryResponse
+	75,  // 177: firebreak.region.v1.RegionService.Wait:output_type -> firebreak.region.v1.WaitResponse
+	79,  // 178: firebreak.region.v1.RegionService.AskEdges:output_type -> firebreak.region.v1.AskEdgesResponse
+	81,  // 179: firebreak.region.v1.RegionService.ListEdges:output_type -> firebreak.region.v1.ListEdgesResponse
+	84,  // 180: firebreak.region.v1.RegionService.AnswerQuestions:output_type -> firebreak.region.v1.AnswerQuestionsResponse
+	91,  // 181: firebreak.region.v1.RegionService.Watch:output_type -> firebreak.region.v1.WatchResponse
+	125, // 182: firebreak.region.v1.RegionService.WatchQuery:output_type -> firebreak.region.v1.WatchQueryResponse
+	132, // 183: firebreak.region.v1.RegionService.Exec:output_type -> firebreak.region.v1.ExecResponse
+	119, // 184: firebreak.region.v1.RegionService.Status:output_type -> firebreak.region.v1.StatusResponse
+	122, // 185: firebreak.region.v1.RegionService.ReportContact:output_type -> firebreak.region.v1.ReportContactResponse
+	105, // 186: firebreak.region.v1.RegionService.PrepareReseed:output_type -> firebreak.region.v1.PrepareReseedResponse
+	109, // 187: firebreak.region.v1.RegionService.Reseed:output_type -> firebreak.region.v1.ReseedResponse
+	111, // 188: firebreak.region.v1.RegionService.Recover:output_type -> firebreak.region.v1.RecoverResponse
+	115, // 189: firebreak.region.v1.RegionService.RestoreTables:output_type -> firebreak.region.v1.RestoreTablesResponse
+	17,  // 190: firebreak.region.v1.RegionService.PlanSchema:output_type -> firebreak.region.v1.PlanSchemaResponse
+	21,  // 191: firebreak.region.v1.RegionService.ApplySchema:output_type -> firebreak.region.v1.ApplySchemaResponse
+	23,  // 192: firebreak.region.v1.RegionService.AddSchema:output_type -> firebreak.region.v1.AddSchemaResponse
+	25,  // 193: firebreak.region.v1.RegionService.SchemaStatus:output_type -> firebreak.region.v1.SchemaStatusResponse
+	28,  // 194: firebreak.region.v1.RegionService.SchemaHistory:output_type -> firebreak.region.v1.SchemaHistoryResponse
+	160, // [160:195] is the sub-list for method output_type
+	125, // [125:160] is the sub-list for method input_type
+	125, // [125:125] is the sub-list for extension type_name
+	125, // [125:125] is the sub-list for extension extendee
+	0,   // [0:125] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_region_v1_region_proto_init() }
@@ -9985,6 +10153,7 @@ func file_firebreak_region_v1_region_proto_init() {
 		(*WatchInterest_Table)(nil),
 		(*WatchInterest_Key)(nil),
 		(*WatchInterest_RoutedApps)(nil),
+		(*WatchInterest_AppNames)(nil),
 	}
 	file_firebreak_region_v1_region_proto_msgTypes[82].OneofWrappers = []any{
 		(*WatchResponse_Snapshot)(nil),
@@ -9998,12 +10167,14 @@ func file_firebreak_region_v1_region_proto_init() {
 		(*WatchResponse_Refused)(nil),
 		(*WatchResponse_Bookmark)(nil),
 		(*WatchResponse_RoutedApps)(nil),
+		(*WatchResponse_AppNames)(nil),
+		(*WatchResponse_Bundle)(nil),
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[108].OneofWrappers = []any{}
 	file_firebreak_region_v1_region_proto_msgTypes[110].OneofWrappers = []any{}
 	file_firebreak_region_v1_region_proto_msgTypes[112].OneofWrappers = []any{}
-	file_firebreak_region_v1_region_proto_msgTypes[113].OneofWrappers = []any{}
-	file_firebreak_region_v1_region_proto_msgTypes[114].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[114].OneofWrappers = []any{}
+	file_firebreak_region_v1_region_proto_msgTypes[115].OneofWrappers = []any{}
+	file_firebreak_region_v1_region_proto_msgTypes[116].OneofWrappers = []any{
 		(*WatchQueryResponse_Opened)(nil),
 		(*WatchQueryResponse_Row)(nil),
 		(*WatchQueryResponse_Synced)(nil),
@@ -10016,7 +10187,7 @@ func file_firebreak_region_v1_region_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_region_v1_region_proto_rawDesc), len(file_firebreak_region_v1_region_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   123,
+			NumMessages:   125,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -296,6 +296,16 @@ func (x *Index) ClaimsFor(app fleet.App) []Key {
 	return out
 }
 
+// HasClaims reports whether an app has a claim.
+func (x *Index) HasClaims(app fleet.App) bool {
+	for e := range x.apps[app] { // in any order
+		if e.rest.Value().IsClaim() {
+			return true
+		}
+	}
+	return false
+}
+
 // Apps returns the apps that have rows, in no particular order.
 func (x *Index) Apps() []fleet.App { return slices.Collect(maps.Keys(x.apps)) }
 

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim/watchbundle"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
@@ -115,6 +116,14 @@ func (w *Watcher) follow(ctx context.Context, l *link, state *watch) (better *li
 	g.Go(func() error {
 		state.begin(l.first, w.Apps())
 		var pause <-chan time.Time
+		bundles := watchbundle.RegionReader{Keep: true}
+		step := func(msg *regionv1.WatchResponse, _ string) error {
+			err := state.step(msg)
+			if msg.GetInterest() == workersID && !state.unlisted[workersID] {
+				wakeup.Send(workersChanged)
+			}
+			return err
+		}
 		for appsChanged := w.AppsChanged; ; {
 			w.emit(ctx, state.takeEvents()...)
 			sender := requests
@@ -133,14 +142,12 @@ func (w *Watcher) follow(ctx context.Context, l *link, state *watch) (better *li
 			case <-pause:
 				appsChanged = w.AppsChanged
 			case msg := <-messages:
-				if err := state.step(msg); err != nil {
+				if err := bundles.Each(msg, step); err != nil {
+					w.emit(ctx, state.takeEvents()...) // of the messages before it
 					return fmt.Errorf("watch: %w", err)
 				}
 				ready.Store(state.ready)
 				w.Book.fromNode(state.takeGateways())
-				if msg.GetInterest() == workersID && !state.unlisted[workersID] {
-					wakeup.Send(workersChanged)
-				}
 			}
 		}
 	})

@@ -123,7 +123,7 @@ func (w *Watcher) greet(ctx context.Context, l *link) (err error) {
 	if p, ok := peer.FromContext(l.stream.Context()); ok && w.Guard != nil {
 		l.release = w.Guard(p.AuthInfo.(credentials.TLSInfo).State.PeerCertificates, l.cancel)
 	}
-	hello := &regionv1.WatchHello{Client: "proxy/" + w.Client, WorkerPositions: true}
+	hello := &regionv1.WatchHello{Client: "proxy/" + w.Client, WorkerPositions: true, Bundles: true}
 	_ = l.stream.Send(&regionv1.WatchRequest{Part: &regionv1.WatchRequest_Hello{Hello: hello}}) // Recv returns the reason
 	first, err := l.stream.Recv()
 	l.first = first.GetStatus()

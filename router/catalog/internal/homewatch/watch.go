@@ -12,7 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
 )
 
-// Ids of the interests in tables. Those of apps follow.
+// Ids of the first interests. Those of apps follow.
 const (
 	workersID  = 1 // for the addresses of the gateways
 	machinesID = 2 // for the names of all apps
@@ -35,11 +35,13 @@ type streamState struct {
 	byID     map[uint64]*interest
 	unlisted map[uint64]bool // interests whose snapshot is not complete
 
-	appOf    map[[2]string]string // by worker and id, for machines that have not ended
-	machines map[string]int       // how often each app is in appOf
+	machines map[string]int       // above zero for each app that has machines
+	appOf    map[[2]string]string // only with a node of release 0.5: by worker and id, the machines that are counted
 	gateways map[string]string    // worker → address
 
 	ready, synced, gatewaysChanged bool
+
+	readsTable bool // the node is of release 0.5, and cannot list the names of apps
 }
 
 // interest is the watch of one app.
@@ -78,7 +80,7 @@ func (w *watch) begin(first *regionv1.WatchStatus, wanted []string) {
 	w.events = append(w.events, core.NodeEvent{Kind: core.NodeConnected, Ready: ready, Positions: positionsOf(first)})
 	w.request(&regionv1.WatchInterest{Id: workersID, What: &regionv1.WatchInterest_Table{Table: "fleet_workers"}})
 	if w.all {
-		w.request(&regionv1.WatchInterest{Id: machinesID, What: &regionv1.WatchInterest_Table{Table: "fleet_machines"}})
+		w.request(&regionv1.WatchInterest{Id: machinesID, What: &regionv1.WatchInterest_AppNames{AppNames: true}})
 	}
 	for _, app := range slices.Sorted(maps.Keys(w.apps)) {
 		w.add(app)
@@ -152,7 +154,7 @@ func (w *watch) step(msg *regionv1.WatchResponse) error {
 	case id == workersID:
 		w.stepWorkers(msg)
 	case id == machinesID:
-		w.stepMachines(msg)
+		w.stepAppNames(msg)
 	case w.byID[id] != nil:
 		w.stepApp(w.byID[id], msg)
 	}
@@ -202,12 +204,36 @@ func (w *watch) reportEnds(it *interest) {
 	w.events = append(w.events, core.NodeEvent{Kind: core.NodeChange, App: it.app, Rows: ends})
 }
 
-func (w *watch) stepMachines(msg *regionv1.WatchResponse) {
-	if msg.GetSynced() != nil {
+func (w *watch) stepAppNames(msg *regionv1.WatchResponse) {
+	switch {
+	case msg.GetSynced() != nil:
 		delete(w.unlisted, machinesID)
 		w.updateInterests()
-		return
+	case msg.GetAppNames() != nil:
+		w.changeApps(msg.GetAppNames())
+	case msg.GetRefused() != nil && !w.readsTable:
+		w.readsTable = true
+		w.request(&regionv1.WatchInterest{Id: machinesID, What: &regionv1.WatchInterest_Table{Table: "fleet_machines"}})
+	default:
+		w.countMachine(msg)
 	}
+}
+
+func (w *watch) changeApps(names *regionv1.AppNames) {
+	for _, app := range names.GetAdded() {
+		if fleet.App(app).Check() == nil {
+			w.machines[app] = 1
+			w.updateInterest(app)
+		}
+	}
+	for _, app := range names.GetRemoved() {
+		delete(w.machines, app)
+		w.updateInterest(app)
+	}
+}
+
+// countMachine finds the names of apps in a row of fleet_machines.
+func (w *watch) countMachine(msg *regionv1.WatchResponse) {
 	key := [2]string{column(msg, "worker"), column(msg, "id")}
 	before, had := w.appOf[key]
 	delete(w.appOf, key)

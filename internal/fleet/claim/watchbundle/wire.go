@@ -1,0 +1,85 @@
+package watchbundle
+
+import "unicode/utf8"
+
+// A tag is the number of a field, shifted left by three bits, plus one of these wire types.
+const (
+	varintType = 0
+	bytesType  = 2
+)
+
+// entryTag is the tag of WatchBundle.messages.
+const entryTag = 1<<3 | bytesType
+
+// fields reads a message that is encoded as package proto encodes it: the shortest form of each number,
+// and no field that has its zero value. Any other input sets unusual and ends the reading.
+type fields[T string | []byte] struct {
+	rest    T
+	unusual bool
+}
+
+func (f *fields[T]) more() bool { return len(f.rest) > 0 }
+
+func (f *fields[T]) giveUp() {
+	f.rest = f.rest[:0]
+	f.unusual = true
+}
+
+// varint reads a number, which may be zero.
+func (f *fields[T]) varint() uint64 {
+	var n uint64
+	for i := 0; i < len(f.rest); i++ {
+		b := f.rest[i]
+		if i > 0 && b == 0 || i == 9 && b > 1 {
+			break
+		}
+		n |= uint64(b&0x7f) << (7 * i)
+		if b < 0x80 {
+			f.rest = f.rest[i+1:]
+			return n
+		}
+	}
+	f.giveUp()
+	return 0
+}
+
+// number reads a number from 1 to most.
+func (f *fields[T]) number(most uint64) uint64 {
+	n := f.varint()
+	if n == 0 || n > most {
+		f.giveUp()
+	}
+	return n
+}
+
+func (f *fields[T]) flag() bool { return f.number(1) == 1 }
+
+// bytes reads a value with a length, which may be zero. The result shares the input's memory.
+func (f *fields[T]) bytes() T {
+	size := f.varint()
+	if size > uint64(len(f.rest)) {
+		f.giveUp()
+		size = 0
+	}
+	value := f.rest[:size]
+	f.rest = f.rest[size:]
+	return value
+}
+
+// tagAfter reads a tag, which must be above last.
+func (f *fields[T]) tagAfter(last uint64) uint64 {
+	tag := f.varint()
+	if tag <= last {
+		f.giveUp()
+	}
+	return tag
+}
+
+// text reads a string that is not empty.
+func text(f *fields[string]) string {
+	s := f.bytes()
+	if s == "" || !utf8.ValidString(s) {
+		f.giveUp()
+	}
+	return s
+}
