@@ -90,7 +90,7 @@ func (n *Node) openMesh() (err error) {
 // openLive opens the engine for live queries.
 func (n *Node) openLive() (err error) {
 	n.liveQueries, err = subscription.New(subscription.Config{
-		DB: n.db, Path: filepath.Join(n.cfg.Data, "watches"),
+		DB: n.db, Views: table.ViewDescriptions(), Path: filepath.Join(n.cfg.Data, "watches"),
 		Progress: n.watchdog.Loop("live", loopTimeout).Mark, Logger: n.log, Metrics: n.cfg.Registry,
 	})
 	return err

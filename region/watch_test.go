@@ -2,11 +2,52 @@ package region_test
 
 import (
 	"context"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
+
+func TestEveryAPISaysWhichChangesRunAWholeQuery(t *testing.T) {
+	t.Parallel()
+	n := newCluster(t, "w1").nodes["w1"]
+	base := "http://" + n.addr.HTTP
+	header := func(res *http.Response, err error) string {
+		t.Helper()
+		if err != nil || res.StatusCode != http.StatusOK {
+			t.Fatal(res, err)
+		}
+		defer res.Body.Close()
+		return res.Header.Get("Firebreak-Rerun-Tables")
+	}
+	for sql, want := range map[string]string{
+		"SELECT id FROM fleet_machines": "",
+		"SELECT id, status FROM fleet_current LEFT JOIN fleet_health USING (worker, id)": "fleet_workers",
+		"SELECT count(*) FROM fleet_current":                                             "fleet_machines, fleet_workers",
+	} {
+		stream, err := n.daemon.WatchQuery(t.Context(), &regionv1.WatchQueryRequest{Sql: sql})
+		if err != nil {
+			t.Fatal(err)
+		}
+		first, err := stream.Recv()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for api, got := range map[string]string{
+			"gRPC":    strings.Join(first.GetOpened().GetRerunTables(), ", "),
+			"/v1":     header(http.Post(base+"/v1/subscriptions", "application/json", strings.NewReader(strconv.Quote(sql)))),
+			"/api/v1": header(http.Get(base + "/api/v1/watch?sql=" + url.QueryEscape(sql))),
+		} {
+			if got != want {
+				t.Errorf("%s, %s: got %q, want %q", api, sql, got, want)
+			}
+		}
+	}
+}
 
 // Columns are added and removed while clients watch a table. Each row is sent with the
 // columns that it has, to existing and to new watches.

@@ -18,6 +18,7 @@ type comparison struct {
 	maxRows int
 	plan    *plan
 	rows    map[string]*Row // the known rows, by identity
+	origins *origins        // of the known rows, and afterwards of the new ones; nil unless the plan needs them
 	isNew   bool            // no reader has got anything of the watch yet
 
 	step step // the outcome
@@ -27,6 +28,7 @@ type comparison struct {
 type resultRow struct {
 	identity string
 	cells    store.Row
+	keys     []originKey // nil unless the plan needs origins
 }
 
 // queryError is an error that the database returned for the query itself: the schema
@@ -37,14 +39,13 @@ func (e *queryError) Error() string { return e.err.Error() }
 
 func (e *queryError) Unwrap() error { return e.err }
 
-// run runs a query and determines the identity of every row.
-func (c *comparison) run(ctx context.Context, sql string, extra int, args []record.Value) ([]resultRow, error) {
+// run runs the query or a part of it. The identities of its rows have no numbers yet.
+func (c *comparison) run(ctx context.Context, sql string, args []record.Value) ([]resultRow, error) {
 	var out []resultRow
-	seen := map[string]int{}
 	width := len(c.plan.columns)
-	_, err := c.db.Query(ctx, query(sql, args), func(columns []string, r store.Row) error {
+	err := c.query(ctx, sql, args, func(columns []string, r store.Row) error {
 		if r == nil {
-			if len(columns) != width+extra || !slices.Equal(columns[:width], c.plan.columns) {
+			if len(columns) != width+c.plan.extra || !slices.Equal(columns[:width], c.plan.columns) {
 				return fmt.Errorf("the query's columns changed to %v", columns) // column numbers would refer to other columns
 			}
 			return nil
@@ -52,22 +53,38 @@ func (c *comparison) run(ctx context.Context, sql string, extra int, args []reco
 		if len(out) == c.maxRows {
 			return c.tooMany(c.maxRows + 1)
 		}
-		id := identityOf(c.plan.identity(r))
-		n := seen[id]
-		if seen[id] = n + 1; n > 0 {
-			id = fmt.Sprintf("%s#%d", id, n)
-		}
-		out = append(out, resultRow{id, r[:width:width]})
+		out = append(out, resultRow{identityOf(c.plan.identity(r)), r[:width:width], c.plan.originKeys(r[width:])})
 		return nil
 	})
+	return out, err
+}
+
+// query runs SQL. It returns a queryError if the SQL itself fails.
+func (c *comparison) query(ctx context.Context, sql string, args []record.Value, row func([]string, store.Row) error) error {
+	if len(args) > maxParameters {
+		return errTooWide
+	}
+	_, err := c.db.Query(ctx, query(sql, args), row)
 	var over *sqlite.LimitError
 	switch {
-	case err == nil, ctx.Err() != nil, errors.Is(err, store.ErrClosed), errors.Is(err, ErrTooLarge):
-		return out, err
+	case err == nil, ctx.Err() != nil, errors.Is(err, store.ErrClosed), errors.Is(err, ErrTooLarge), errors.Is(err, errTooWide):
+		return err
 	case errors.As(err, &over):
-		return nil, fmt.Errorf("%w: %w", ErrTooLarge, err)
+		return fmt.Errorf("%w: %w", ErrTooLarge, err)
 	}
-	return nil, &queryError{err}
+	return &queryError{err}
+}
+
+// number gives equal rows different identities, and adds the origins of all rows.
+func (c *comparison) number(rows []resultRow) {
+	seen := numbering{}
+	for i, r := range rows {
+		if c.origins != nil {
+			rows[i].identity = c.origins.add(r.identity, r.keys)
+		} else {
+			rows[i].identity = seen.add(r.identity)
+		}
+	}
 }
 
 func (c *comparison) tooMany(n int) error {
@@ -86,12 +103,33 @@ func (p *plan) identity(r store.Row) []record.Value {
 	return out
 }
 
+// originKeys splits the appended columns of a row into the keys of the relations.
+func (p *plan) originKeys(extra store.Row) []originKey {
+	if !p.needsOrigins() {
+		return nil
+	}
+	keys := make([]originKey, len(p.rows.keys))
+	for i, columns := range p.rows.keys {
+		n := len(columns)
+		if n > 0 && extra[0].Type != record.Null {
+			keys[i].key = identityOf(extra[:n])
+		}
+		extra = extra[n:]
+	}
+	return keys
+}
+
 // compareAll runs the whole query and compares its result with the known rows.
 func (c *comparison) compareAll(ctx context.Context) error {
-	rows, err := c.run(ctx, c.plan.sql, c.plan.extra, c.plan.args)
+	rows, err := c.run(ctx, c.plan.sql, c.plan.args)
 	if err != nil {
 		return err
 	}
+	c.origins = nil
+	if c.plan.needsOrigins() {
+		c.origins = newOrigins(len(c.plan.rows.keys))
+	}
+	c.number(rows)
 	if c.isNew {
 		s := &c.step
 		s.initial = make(map[string]*Row, len(rows))
@@ -109,35 +147,6 @@ func (c *comparison) compareAll(ctx context.Context) error {
 	var gone []string
 	for id := range c.rows {
 		if !there[id] {
-			gone = append(gone, id)
-		}
-	}
-	c.compare(gone, rows)
-	return nil
-}
-
-// compareKeys checks the rows with the given keys. It needs a plan with a rowQuery, in
-// which the table's key identifies a row.
-func (c *comparison) compareKeys(ctx context.Context, keys map[record.Key]struct{}) error {
-	p := c.plan
-	args := slices.Clone(p.args)
-	asked := make([]string, 0, len(keys))
-	for k := range keys {
-		cols, err := k.Columns()
-		if err != nil {
-			return err
-		}
-		asked = append(asked, identityOf(cols))
-		args = append(args, cols...)
-	}
-	rows, err := c.run(ctx, p.rows.sql(len(keys)), len(p.rows.key), args)
-	if err != nil {
-		return err
-	}
-	var gone []string
-	for _, id := range asked {
-		_, known := c.rows[id]
-		if known && !slices.ContainsFunc(rows, func(f resultRow) bool { return f.identity == id }) {
 			gone = append(gone, id)
 		}
 	}

@@ -8,14 +8,16 @@ import (
 
 // content has the rows of a watch and its last changes. Guarded by Watch.mu.
 type content struct {
-	ready    bool            // the query was run since the watch was activated
-	unread   bool            // the watch is new: no reader has got anything of it
-	rows     map[string]*Row // by identity; only written by apply, which one evaluator calls at a time; nil until they are loaded
-	bytes    int             // size of rows
-	progress progress
-	recent   []Change // the last changes; its elements are never modified
-	size     int      // size of recent
-	latest   *result  // for readers of snapshots; nil if none came since the last change
+	ready       bool            // the query was run since the watch was activated
+	unread      bool            // the watch is new: no reader has got anything of it
+	rows        map[string]*Row // by identity; only written by apply, which one evaluator calls at a time; nil until they are loaded
+	origins     *origins        // nil unless the plan needs them
+	bytes       int             // size of rows and origins
+	originBytes int             // the part of bytes that origins had at the last step
+	progress    progress
+	recent      []Change // the last changes; its elements are never modified
+	size        int      // size of recent
+	latest      *result  // for readers of snapshots; nil if none came since the last change
 }
 
 // check returns an error if the changes that follow the change after cannot be read.
@@ -33,7 +35,7 @@ func (c *content) check(after uint64) error {
 // change.
 func (c *content) result() *result {
 	if c.latest == nil {
-		c.latest = &result{change: c.progress.last, bytes: c.bytes, rows: make([]Row, 0, len(c.rows))}
+		c.latest = &result{change: c.progress.last, bytes: c.bytes - c.originBytes, rows: make([]Row, 0, len(c.rows))}
 		for _, r := range c.rows {
 			c.latest.rows = append(c.latest.rows, *r)
 		}
@@ -59,6 +61,8 @@ func (c *content) apply(s step) (old *result) {
 		}
 	}
 	c.bytes += s.bytes
+	c.origins = s.origins
+	c.originBytes = s.origins.size()
 	c.progress, c.ready, c.unread = s.progress, true, false
 	c.recent = append(c.recent, s.changes...)
 	for _, change := range s.changes {

@@ -3,15 +3,18 @@
 // after a restart.
 //
 // SQLite reports which tables a query reads, including those in subqueries and views. If
-// a query reads one table and has no aggregates, the engine checks a change by running
-// the query for the changed key only; if the query compares a column with constants,
-// changes of rows with other values are skipped. Any other query is run as a whole and
-// its result compared with the last one. It uses at most a tenth of one processor for
-// that.
+// a query only joins, filters and projects rows, the engine checks a change by running the
+// query for the affected keys only. Its sources may be tables, functions such as json_each,
+// and the views in Config.Views. The plan has a rule for each way in which a change reaches
+// the result. If the query compares a column with constants, changes of rows with other
+// values are skipped.
+//
+// Any other query is run as a whole and its result compared with the last one. It uses at
+// most a tenth of one processor for that, and so does a join whose checks are slow: see pace.
 //
 // A row is identified by the keys of the tables in FROM, or by the values of GROUP BY. If
-// the query has DISTINCT, a set operation, or a view or subquery in FROM, the whole row
-// is its identity.
+// the query has DISTINCT, a set operation, or a view, function or subquery in FROM, the
+// whole row is its identity.
 //
 // All readers of the same query with the same parameters share one watch. A change is
 // written to the journal, a file of its own, before a reader gets it. A watch without
@@ -36,6 +39,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/timescale"
@@ -56,17 +60,21 @@ var (
 
 // Limits of one watch.
 const (
-	maxDirty      = 200                   // changed keys that are checked one by one; with more, the whole query is run
-	maxPause      = time.Minute           // longest pause between two runs of an expensive query
+	maxDirty      = 200                   // changed keys that are always checked one by one: see maxKeys
 	slowQuery     = 50 * time.Millisecond // queries that take longer share a queue, so that they delay no others
 	maxRead       = 1000                  // changes that one call of Next returns
 	maxRecent     = 1024                  // changes kept in memory
 	maxRecentSize = 256 << 10             // bytes of these changes
 )
 
+// maxKeys returns how many changed keys are checked one by one, for a result with so many rows. With
+// more, the whole query is run.
+func maxKeys(rows int) int { return min(max(maxDirty, rows/10), 10*maxDirty) }
+
 // Config configures an Engine. Zero limits mean their defaults.
 type Config struct {
 	DB       *sqlite.DB            // the database; required
+	Views    []schema.View         // the views of DB whose rows can be checked one by one; may be nil
 	Path     string                // path of the journal; required
 	Keep     int                   // changes that are kept per watch; zero means 10,000
 	Retain   time.Duration         // how long a watch without readers is kept; zero means one hour
@@ -115,8 +123,9 @@ type Engine struct {
 	oldResults *oldResults
 	metrics    *metrics
 	rowQueue   *queue // watches with changed keys to check
+	joinQueue  *queue // the same, for joins and views: one change may reach all of them, and that delays no watch of a table
 	queryQueue *queue // watches whose query must be run
-	slowQueue  *queue // the same, for queries that take long
+	slowQueue  *queue // the same, for queries that take long, and for throttled joins
 	ready      chan struct{}
 	stopped    chan struct{}
 	bytes      atomic.Int64 // size of all watched rows in memory
@@ -139,7 +148,7 @@ type Engine struct {
 func New(cfg Config) (*Engine, error) {
 	cfg = cfg.withDefaults()
 	e := &Engine{
-		cfg: cfg, metrics: newMetrics(cfg.Metrics), rowQueue: newQueue(), queryQueue: newQueue(), slowQueue: newQueue(),
+		cfg: cfg, metrics: newMetrics(cfg.Metrics), rowQueue: newQueue(), joinQueue: newQueue(), queryQueue: newQueue(), slowQueue: newQueue(),
 		oldResults: &oldResults{limit: cfg.MaxBytes / 4}, ready: make(chan struct{}), stopped: make(chan struct{}),
 		byID: map[uuid.UUID]*Watch{}, byText: map[string]*Watch{}, index: newIndex(), updates: map[string]map[*Updates]struct{}{},
 	}
@@ -195,6 +204,7 @@ func (e *Engine) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return e.follow(ctx) })
 	group.Go(func() error { return e.rowQueue.serve(ctx) })
+	group.Go(func() error { return e.joinQueue.serve(ctx) })
 	group.Go(func() error { return e.queryQueue.serve(ctx) })
 	group.Go(func() error { return e.slowQueue.serve(ctx) })
 	group.Go(func() error { return e.sweepLoop(ctx) })
@@ -259,7 +269,7 @@ func (e *Engine) continueFrom(from store.Position) {
 	}
 	e.mu.Unlock()
 	for _, w := range all {
-		w.markChanged("", true)
+		w.markChanged(nil)
 	}
 	select {
 	case <-e.ready:
@@ -282,15 +292,16 @@ func (e *Engine) queryPosition() store.Position {
 // markAffected marks each watch that the changes may affect.
 func (e *Engine) markAffected(entries []store.Entry) {
 	type touch struct {
-		w   *Watch
-		key record.Key
+		w      *Watch
+		change *store.Change
 	}
 	var touched []touch
 	blind := map[string]int{} // changes without their old row, by table; each affects all its watches
 	e.replanAll()             // the changed rows may have other columns than the plans expect
 	e.mu.Lock()
 	for _, entry := range entries {
-		for _, c := range entry.Changes {
+		for i := range entry.Changes {
+			c := &entry.Changes[i]
 			if unchanged(c) {
 				continue // only its timestamp changed
 			}
@@ -299,19 +310,19 @@ func (e *Engine) markAffected(entries []store.Entry) {
 			}
 			switch n := blind[c.Table]; {
 			case n <= maxDirty:
-				e.index.affected(c, func(w *Watch) { touched = append(touched, touch{w, c.Key}) })
+				e.index.affected(c, func(w *Watch) { touched = append(touched, touch{w, c}) })
 			case n == maxDirty+1 && !c.OldKnown: // the whole queries are run, so further keys do not matter
 				e.index.affected(c, func(w *Watch) { touched = append(touched, touch{w: w}) })
 			}
 			for u := range e.updates[c.Table] {
-				u.add(c)
+				u.add(*c)
 			}
 		}
 		e.position = entry.Position
 	}
 	e.mu.Unlock()
 	for _, t := range touched {
-		t.w.markChanged(t.key, t.key == "")
+		t.w.markChanged(t.change)
 	}
 }
 

@@ -2,14 +2,14 @@ package subscription
 
 import (
 	"context"
-	"time"
+	"errors"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 )
 
-// evaluate runs the query, or checks the rows with the given keys only, and publishes the
+// evaluate runs the query, or checks the rows that are marked, and publishes the
 // changes.
-func (w *Watch) evaluate(ctx context.Context, keys map[record.Key]struct{}, all bool) error {
+func (w *Watch) evaluate(ctx context.Context, marks map[mark]struct{}, all bool) error {
 	w.mu.Lock()
 	first := w.content.rows == nil
 	w.mu.Unlock()
@@ -22,23 +22,22 @@ func (w *Watch) evaluate(ctx context.Context, keys map[record.Key]struct{}, all 
 	w.mu.Lock()
 	c := comparison{
 		db: w.e.cfg.DB, maxRows: w.e.cfg.MaxRows, plan: w.plan, rows: w.content.rows, isNew: w.content.unread,
-		step: step{progress: w.content.progress, position: position},
+		origins: w.content.origins, step: step{progress: w.content.progress, position: position},
 	}
+	origins := w.content.origins
+	originBytes := w.content.originBytes
 	w.mu.Unlock()
-	var err error
-	if all || first || c.plan.rows == nil {
-		w.e.metrics.looks.WithLabelValues("query").Inc()
-		start := w.e.cfg.Now()
-		err = c.compareAll(ctx)
-		w.pauseAfter(start)
-	} else {
-		w.e.metrics.looks.WithLabelValues("rows").Inc()
-		err = c.compareKeys(ctx, keys)
+	err := w.compare(ctx, &c, marks, all || first || c.plan.rows == nil)
+	if errors.Is(err, errTooWide) {
+		w.markChanged(nil) // the whole query runs after its pause
+		return nil
 	}
 	if err != nil {
 		return err
 	}
 	s := c.step
+	s.origins = c.origins
+	s.bytes += c.origins.size() - originBytes
 	if n := len(c.rows) + s.rows; n > c.maxRows {
 		return c.tooMany(n)
 	}
@@ -50,7 +49,7 @@ func (w *Watch) evaluate(ctx context.Context, keys map[record.Key]struct{}, all 
 			w.e.bytes.Add(int64(-s.bytes))
 			return err
 		}
-	} else if !first {
+	} else if !first && s.origins == origins && s.bytes == 0 {
 		return nil
 	}
 	w.e.metrics.changes.Add(float64(len(s.changes)))
@@ -58,14 +57,25 @@ func (w *Watch) evaluate(ctx context.Context, keys map[record.Key]struct{}, all 
 	return nil
 }
 
-// pauseAfter delays the next run of the whole query, so that it uses at most a tenth of one
-// processor. The time to store its changes does not count: a large transaction would otherwise delay
-// the changes after it by up to maxPause.
-func (w *Watch) pauseAfter(start time.Time) {
+// compare runs the whole query or checks the marked rows, and counts the time for that.
+func (w *Watch) compare(ctx context.Context, c *comparison, marks map[mark]struct{}, whole bool) (err error) {
+	start := w.e.cfg.Now()
+	if whole {
+		w.e.metrics.looks.WithLabelValues("query").Inc()
+		err = c.compareAll(ctx)
+	} else {
+		w.e.metrics.looks.WithLabelValues("rows").Inc()
+		err = c.compareRows(ctx, marks)
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	now := w.e.cfg.Now()
-	w.nextQuery = now.Add(min(9*now.Sub(start), maxPause))
+	switch {
+	case whole:
+		w.pace.afterQuery(start, w.e.cfg.Now())
+	case len(c.plan.rows.keys) > 1:
+		w.pace.afterCheck(start, w.e.cfg.Now(), len(marks))
+	}
+	return err
 }
 
 // load reads the rows that the watch had before it rested.

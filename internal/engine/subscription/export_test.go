@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	bolt "go.etcd.io/bbolt"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 )
@@ -35,13 +36,16 @@ func StallJournal(e *Engine, write, meanwhile func()) error {
 func Pause(w *Watch) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return max(w.nextQuery.Sub(w.e.cfg.Now()), 0)
+	return max(w.pace.pause(w.e.cfg.Now(), true), 0)
 }
 
 // Looks returns how often results were checked.
 func Looks(e *Engine) float64 {
 	return testutil.ToFloat64(e.metrics.looks.WithLabelValues("query")) + testutil.ToFloat64(e.metrics.looks.WithLabelValues("rows"))
 }
+
+// Reruns returns how often a whole query was run.
+func Reruns(e *Engine) float64 { return testutil.ToFloat64(e.metrics.looks.WithLabelValues("query")) }
 
 // Whole reads all pages of a snapshot.
 func Whole(ctx context.Context, w *Watch) (rows []Row, change uint64, err error) {
@@ -80,7 +84,7 @@ func Described(e *Engine) (n int) {
 func Concerned(e *Engine, c store.Change) (n int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.index.affected(c, func(*Watch) { n++ })
+	e.index.affected(&c, func(*Watch) { n++ })
 	return n
 }
 
@@ -100,24 +104,33 @@ func Break(e *Engine, m Mutant) {
 	e.mutate = func(p *plan, sh shape) {
 		switch m {
 		case FromOnly:
-			p.tables = nil
-			for _, src := range sh.from {
-				p.tables = append(p.tables, src.name)
-			}
+			p.rules = slices.DeleteFunc(p.rules, func(r rule) bool {
+				return !slices.ContainsFunc(sh.from, func(src source) bool { return src.name == r.table })
+			})
 		case FirstTable:
-			p.tables = p.tables[:1]
+			p.rules = p.rules[:1]
 		case ChangedRows:
 			if len(sh.from) == 1 && (sh.grouped || sh.aggregate) && len(p.tables) == 1 {
 				key := map[string][]string{"m": {"id"}, "a": {"name", "zone"}}[p.tables[0]]
 				head := p.sql[:strings.Index(p.sql, " FROM ")] + " FROM " + sh.sources + " WHERE "
-				p.rows = &rowQuery{table: p.tables[0], head: head, key: key, parameters: len(p.args)}
+				p.rows = &rowQuery{heads: []string{head}, keys: [][]string{key}, parameters: len(p.args)}
+				p.rules = []rule{{table: p.tables[0]}}
 			}
 		case AnyCondition:
-			if p.rows != nil && contains(sh.where, "OR") {
+			if p.rows != nil && len(sh.from) == 1 && contains(sh.where, "OR") {
 				sh.where = sqltext.Split(sh.where, "OR")[0]
-				p.rows.equality = findEquality(sh, tableOf(p.rows.table), p.args)
+				rs := resolve(sh.from, map[string]schema.Table{"m": tableOf("m")}, nil)
+				p.rules[0].equality = findEquality(sh, rs, 0, p.args)
 			}
 		}
+	}
+}
+
+// RunWhole makes an engine run every query as a whole.
+func RunWhole(e *Engine) {
+	e.mutate = func(p *plan, _ shape) {
+		p.rows = nil
+		p.rules = wholeRules(p.tables)
 	}
 }
 
@@ -194,3 +207,30 @@ func Renewed(ctx context.Context, e *Engine, times float64) error {
 		}
 	}
 }
+
+// CheckQuery is a statement that a watch runs to check rows.
+type CheckQuery struct {
+	SQL        string
+	Parameters int
+}
+
+// CheckQueries returns the statements of a watch without parameters, for one changed row and for more.
+func CheckQueries(w *Watch) (out []CheckQuery) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	q := w.plan.rows
+	for _, r := range w.plan.rules {
+		for _, n := range []int{1, 2, maxDirty} {
+			if !r.whole {
+				out = append(out, CheckQuery{q.sql(r.relation, n), n * len(q.keys[r.relation])})
+			}
+			if r.lookup != nil {
+				out = append(out, CheckQuery{r.lookup.sql(n), n * len(r.lookup.columns)})
+			}
+		}
+	}
+	return out
+}
+
+// ShareAQueue reports whether one evaluator checks the rows of both watches.
+func ShareAQueue(a, b *Watch) bool { return a.currentQueue() == b.currentQueue() }

@@ -1,18 +1,23 @@
 package subscription
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 )
 
 // index finds the watches that a change may affect: those that check every change of the
-// table, and those that compare a column with the changed row's old or new value.
+// table, those that compare a column with the changed row's old or new value, and those of
+// a view to which the change matters.
 type index struct {
-	tables     map[string]map[*Watch]struct{}
-	equalities map[equalityKey]map[*Watch]struct{}
-	columns    map[string]map[int]int // table → column → number of equalities
+	watches      map[*Watch]struct{}
+	tables       map[string]map[*Watch]struct{}
+	dependencies map[*schema.Dependency]map[*Watch]struct{}
+	equalities   map[equalityKey]map[*Watch]struct{}
+	columns      map[string]map[int]int // table → column → number of equalities
 }
 
 type equalityKey struct {
@@ -22,47 +27,56 @@ type equalityKey struct {
 }
 
 func newIndex() index {
-	return index{map[string]map[*Watch]struct{}{}, map[equalityKey]map[*Watch]struct{}{}, map[string]map[int]int{}}
+	return index{
+		watches: map[*Watch]struct{}{}, tables: map[string]map[*Watch]struct{}{}, dependencies: map[*schema.Dependency]map[*Watch]struct{}{},
+		equalities: map[equalityKey]map[*Watch]struct{}{}, columns: map[string]map[int]int{},
+	}
 }
 
 func (x *index) add(w *Watch) {
-	if m, table := w.indexedEquality(); m != nil {
-		for _, v := range m.values {
-			addWatchTo(x.equalities, equalityKey{table, m.column, v}, w)
+	x.watches[w] = struct{}{}
+	for _, r := range w.plan.rules {
+		switch {
+		case r.dependency != nil:
+			addWatchTo(x.dependencies, r.dependency, w)
+		case r.equality == nil || w.tableIndexed:
+			addWatchTo(x.tables, r.table, w)
+		default:
+			for _, v := range r.equality.values {
+				addWatchTo(x.equalities, equalityKey{r.table, r.equality.column, v}, w)
+			}
+			x.countColumn(r.table, r.equality.column, 1)
 		}
-		if x.columns[table] == nil {
-			x.columns[table] = map[int]int{}
-		}
-		x.columns[table][m.column]++
-		return
-	}
-	for _, t := range w.plan.tables {
-		addWatchTo(x.tables, t, w)
 	}
 }
 
-func (x *index) empty() bool { return len(x.tables)+len(x.equalities) == 0 }
+func (x *index) empty() bool { return len(x.watches) == 0 }
 
 func (x *index) remove(w *Watch) {
-	if m, table := w.indexedEquality(); m != nil {
-		for _, v := range m.values {
-			removeWatchFrom(x.equalities, equalityKey{table, m.column, v}, w)
+	delete(x.watches, w)
+	for _, r := range w.plan.rules {
+		switch {
+		case r.dependency != nil:
+			removeWatchFrom(x.dependencies, r.dependency, w)
+		case r.equality == nil || w.tableIndexed:
+			removeWatchFrom(x.tables, r.table, w)
+		default:
+			for _, v := range r.equality.values {
+				removeWatchFrom(x.equalities, equalityKey{r.table, r.equality.column, v}, w)
+			}
+			x.countColumn(r.table, r.equality.column, -1)
 		}
-		if x.columns[table][m.column]--; x.columns[table][m.column] == 0 {
-			delete(x.columns[table], m.column)
-		}
-		return
-	}
-	for _, t := range w.plan.tables {
-		removeWatchFrom(x.tables, t, w)
 	}
 }
 
-func (w *Watch) indexedEquality() (*equality, string) {
-	if w.tableIndexed || w.plan.rows == nil {
-		return nil, ""
+func (x *index) countColumn(table string, column, more int) {
+	if x.columns[table] == nil {
+		x.columns[table] = map[int]int{}
 	}
-	return w.plan.rows.equality, w.plan.rows.table
+	x.columns[table][column] += more
+	if x.columns[table][column] == 0 {
+		delete(x.columns[table], column)
+	}
 }
 
 func addWatchTo[K comparable](m map[K]map[*Watch]struct{}, k K, w *Watch) {
@@ -79,9 +93,16 @@ func removeWatchFrom[K comparable](m map[K]map[*Watch]struct{}, k K, w *Watch) {
 }
 
 // affected calls fn for every watch that c may affect, for some of them twice.
-func (x *index) affected(c store.Change, fn func(*Watch)) {
+func (x *index) affected(c *store.Change, fn func(*Watch)) {
 	for w := range x.tables[c.Table] {
 		fn(w)
+	}
+	for d, of := range x.dependencies {
+		if matters(d, c) {
+			for w := range of {
+				fn(w)
+			}
+		}
 	}
 	if !c.OldKnown {
 		for k, of := range x.equalities {
@@ -105,26 +126,9 @@ func (x *index) affected(c store.Change, fn func(*Watch)) {
 }
 
 // all returns every watch.
-func (x *index) all() []*Watch {
-	seen := map[*Watch]struct{}{}
-	for _, of := range x.tables {
-		for w := range of {
-			seen[w] = struct{}{}
-		}
-	}
-	for _, of := range x.equalities {
-		for w := range of {
-			seen[w] = struct{}{}
-		}
-	}
-	out := make([]*Watch, 0, len(seen))
-	for w := range seen {
-		out = append(out, w)
-	}
-	return out
-}
+func (x *index) all() []*Watch { return slices.Collect(maps.Keys(x.watches)) }
 
 // unchanged reports whether a change left the row's values as they were.
-func unchanged(c store.Change) bool {
+func unchanged(c *store.Change) bool {
 	return c.OldKnown && c.Old != nil && c.New != nil && slices.EqualFunc(c.Old, c.New, record.Value.Equal)
 }

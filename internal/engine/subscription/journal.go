@@ -281,7 +281,8 @@ type step struct {
 	progress progress // after the changes
 	position store.Position
 	initial  map[string]*Row // the rows of a new watch, which are not changes
-	bytes    int             // growth of the watch's rows in bytes
+	origins  *origins        // after the changes; not stored
+	bytes    int             // growth of the watch's rows and origins in bytes
 	rows     int             // growth in number, without initial
 }
 

@@ -7,36 +7,35 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
 )
 
-// findEquality returns the most selective equality among the conditions that every row must
-// fulfil. It returns nil if there is none, or if the SQL is too complex to be sure.
-func findEquality(sh shape, t schema.Table, args []record.Value) *equality {
-	for _, word := range []string{"OR", "BETWEEN", "CASE", "COLLATE"} {
-		if contains(sh.where, word) {
-			return nil
-		}
-	}
+// equality is a condition that every row of the query fulfils: a stored column equals one
+// of some values in type and bytes.
+type equality struct {
+	column int // index in a row of the table
+	values []record.Value
+}
+
+// findEquality returns the most selective equality that WHERE demands of relation i. It returns nil if
+// there is none, or if the SQL is too complex to be sure.
+func findEquality(sh shape, rs relations, i int, args []record.Value) *equality {
 	params := map[int]int{} // byte offset → number of the parameter there
 	sqltext.EachParameter(sqltext.Lex(sh.sql), func(at sqltext.Token, number int, _ string) { params[at.Pos] = number })
+	t := rs[i].table
 	var best *equality
-	for _, cond := range sqltext.Split(sh.where, "AND") {
-		column, rest := columnOf(cond, sh.from[0], t)
-		if column < 0 {
+	for _, cond := range conjuncts(sh.where) {
+		left, right := membership(cond)
+		c, ok := rs.column(left)
+		if !ok || c.relation != i {
 			continue
 		}
-		c := slices.Concat(t.Key, t.Columns)[column]
-		if c.Collate != "" {
-			continue // collations make different values equal
-		}
-		values := constants(rest, params, args)
-		kept := affinityOf(c.Type)
-		if len(values) == 0 || !slices.ContainsFunc(values, kept) || slices.ContainsFunc(values, func(v record.Value) bool { return !kept(v) }) {
+		values := constants(right, params, args)
+		kept := affinityOf(columnAt(t, c.at).Type)
+		if len(values) == 0 || slices.ContainsFunc(values, func(v record.Value) bool { return !kept(v) }) {
 			continue
 		}
-		m := &equality{column: column, values: values}
+		m := &equality{column: c.at, values: values}
 		if best == nil || m.better(best, len(t.Key)) {
 			best = m
 		}
@@ -55,29 +54,12 @@ func (m *equality) better(o *equality, key int) bool {
 	return place(m) > place(o) || place(m) == place(o) && len(m.values) < len(o.values)
 }
 
-// columnOf reads a column and "=" or "IN" from the start of a condition, and returns the
-// rest. The column is -1 if the condition has another form.
-func columnOf(cond []sqltext.Token, src source, t schema.Table) (int, []sqltext.Token) {
-	none := func() (int, []sqltext.Token) { return -1, nil }
-	if len(cond) > 2 && cond[1].Is(".") {
-		if q := bare(cond[0]); q != src.name && q != bare(sqltext.Lex(src.alias)[0]) {
-			return none()
-		}
-		cond = cond[2:]
+// membership splits a condition at IN before a list, or else at =.
+func membership(cond []sqltext.Token) (left, right []sqltext.Token) {
+	if parts := sqltext.Split(cond, "IN"); len(parts) == 2 && len(parts[1]) > 0 && parts[1][0].Is("(") {
+		return parts[0], parts[1]
 	}
-	if len(cond) < 3 || cond[0].Kind != sqltext.Word && cond[0].Kind != sqltext.Name {
-		return none()
-	}
-	column := t.Index(bare(cond[0]))
-	switch rest := cond[1:]; {
-	case rest[0].Is("=") && rest[1].Is("="):
-		return column, rest[2:]
-	case rest[0].Is("="):
-		return column, rest[1:]
-	case rest[0].Is("IN") && rest[1].Is("("):
-		return column, rest[1:]
-	}
-	return none()
+	return sides(cond)
 }
 
 // constants reads a literal or parameter, or a list of them in parentheses.

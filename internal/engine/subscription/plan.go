@@ -26,7 +26,7 @@ func refused(format string, args ...any) error {
 
 // plan says how a query is watched.
 type plan struct {
-	sql             string         // the query, with identity columns appended to its own
+	sql             string         // the query, with keys or identity columns appended to its own
 	args            []record.Value // of the query
 	columns         []string       // names of the columns that the client gets
 	extra           int            // number of appended columns
@@ -35,22 +35,28 @@ type plan struct {
 	tables          []string       // tables that the query reads
 	schema          int64          // schema version that the plan was made for, or an earlier one
 	rows            *rowQuery      // query for single rows; nil if the whole query must be run
+	rules           []rule         // what to check after a change; each table has at least one
 }
 
-// rowQuery runs a query of one table for the rows with given keys.
-type rowQuery struct {
-	table      string
-	head       string    // SQL up to the condition on keys
-	key        []string  // key columns as SQL
-	parameters int       // number of the query's own parameters
-	equality   *equality // nil if every change of the table must be checked
+// needsOrigins reports whether single rows can be checked, and a row's identity is not simply the key of
+// its table.
+func (p *plan) needsOrigins() bool { return p.rows != nil && (p.wholeRow || len(p.rows.keys) > 1) }
+
+// isNarrow reports whether the query reads one table, and compares a column with constants.
+func (p *plan) isNarrow() bool {
+	return p.rows != nil && !p.needsOrigins() && p.rules[0].equality != nil
 }
 
-// equality is a condition that every row of the query fulfils: a stored column equals one
-// of some values in type and bytes.
-type equality struct {
-	column int // index in a row of the table
-	values []record.Value
+// rerunTables returns the tables in which one change can make the whole query run, sorted.
+func (p *plan) rerunTables() []string {
+	var out []string
+	for _, r := range p.rules {
+		if r.whole {
+			out = append(out, r.table)
+		}
+	}
+	slices.Sort(out)
+	return slices.Compact(out)
 }
 
 // query returns a query as watches run it.
@@ -84,9 +90,9 @@ func (e *Engine) newPlan(ctx context.Context, sql string, args []record.Value) (
 		return nil, err
 	}
 	sh := parseShape(stmt)
-	p := &plan{sql: stmt, args: args, columns: d.Columns, tables: d.Tables, wholeRow: true, schema: version}
+	p := &plan{sql: stmt, args: args, columns: d.Columns, tables: d.Tables, rules: wholeRules(d.Tables), wholeRow: true, schema: version}
 	p.identify(ctx, &e.descriptions, sh, tables)
-	p.planRowQuery(ctx, &e.descriptions, sh, tables)
+	p.planRows(ctx, &e.descriptions, sh, resolve(sh.from, tables, e.cfg.Views))
 	if e.mutate != nil {
 		e.mutate(p, sh)
 	}
@@ -152,8 +158,8 @@ func (p *plan) identify(ctx context.Context, known *descriptions, sh shape, tabl
 		}
 		for _, src := range sh.from {
 			t, ok := tables[src.name]
-			if !ok {
-				return // a view: its rows have no key
+			if !ok || src.function {
+				return // saved watches of release 0.5 have whole rows as identities here, also for views with keys
 			}
 			for _, k := range t.Key {
 				ids = append(ids, width+len(extra))
@@ -161,67 +167,25 @@ func (p *plan) identify(ctx context.Context, known *descriptions, sh shape, tabl
 			}
 		}
 	}
+	if p.appendColumns(ctx, known, sh, extra) {
+		p.identityColumns = ids
+		p.wholeRow = false
+	}
+}
+
+// appendColumns adds columns that the client does not get. It returns false if SQLite refuses them, or if
+// they change the query's own columns.
+func (p *plan) appendColumns(ctx context.Context, known *descriptions, sh shape, extra []string) bool {
 	sql := p.sql
 	if len(extra) > 0 {
 		sql = sh.sql[:sh.fromAt] + ", " + strings.Join(extra, ", ") + " " + sh.sql[sh.fromAt:]
 	}
+	width := len(p.columns)
 	d, err := known.describe(ctx, sql)
 	if err != nil || len(d.Columns) != width+len(extra) || !slices.Equal(d.Columns[:width], p.columns) || d.Parameters != len(p.args) {
-		return
+		return false
 	}
-	p.sql, p.extra, p.identityColumns, p.wholeRow = sql, len(extra), ids, false
-}
-
-// planRowQuery sets p.rows if single rows of the query can be checked.
-func (p *plan) planRowQuery(ctx context.Context, known *descriptions, sh shape, tables map[string]schema.Table) {
-	if p.wholeRow || sh.aggregate || sh.grouped || sh.windows || sh.limited || sh.nested || len(sh.from) != 1 || len(tables) != 1 {
-		return
-	}
-	t := tables[sh.from[0].name]
-	pt := &rowQuery{table: t.Name, parameters: len(p.args)}
-	for _, k := range t.Key {
-		pt.key = append(pt.key, sh.from[0].alias+"."+schema.Quote(k.Name))
-	}
-	pt.head = sh.sql[:sh.fromAt] + ", " + strings.Join(pt.key, ", ") + " FROM " + sh.sources + " WHERE "
-	if sh.condition != "" {
-		pt.head += "(" + sh.condition + "\n) AND "
-	}
-	// The rest of the query (ORDER BY) is left out; it may have parameters.
-	d, err := known.describe(ctx, pt.sql(1))
-	if err != nil || d.Parameters != len(p.args)+len(pt.key) || !slices.Equal(d.Tables, p.tables) {
-		return
-	}
-	pt.equality = findEquality(sh, t, p.args)
-	p.rows = pt
-}
-
-// sql returns the SQL for the rows with n keys. Their values follow the query's own
-// parameters.
-func (pt *rowQuery) sql(n int) string {
-	var b strings.Builder
-	b.WriteString(pt.head)
-	number := pt.parameters
-	next := func() string { number++; return "?" + strconv.Itoa(number) }
-	if n == 1 {
-		for i, k := range pt.key {
-			if i > 0 {
-				b.WriteString(" AND ")
-			}
-			b.WriteString(k + " = " + next())
-		}
-		return b.String()
-	}
-	b.WriteString("(" + strings.Join(pt.key, ", ") + ") IN (VALUES ")
-	for i := range n {
-		values := make([]string, len(pt.key))
-		for j := range values {
-			values[j] = next()
-		}
-		if i > 0 {
-			b.WriteString(", ")
-		}
-		b.WriteString("(" + strings.Join(values, ", ") + ")")
-	}
-	b.WriteString(")")
-	return b.String()
+	p.sql = sql
+	p.extra = len(extra)
+	return true
 }

@@ -79,6 +79,7 @@ func (w *Watch) replan(ctx context.Context) error {
 	}
 	w.e.index.remove(w)
 	w.plan, w.tableIndexed = p, false
+	w.unchecked.marks = nil // they belong to the old plan, and the whole query runs next
 	w.e.index.add(w)
 	return nil
 }

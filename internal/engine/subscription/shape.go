@@ -22,17 +22,18 @@ type shape struct {
 	grouped   bool     // GROUP BY
 	group     []string // the terms of GROUP BY
 	from      []source
-	opaque    bool   // FROM has a subquery or a function
+	opaque    bool   // FROM has a subquery
+	rightJoin bool   // RIGHT JOIN or FULL JOIN
 	fromAt    int    // byte offset of FROM
+	sourcesAt int    // byte offset of sources
 	sources   string // SQL between FROM and WHERE
 	where     []sqltext.Token
 	condition string // SQL of the WHERE condition; empty if there is none
 }
 
-// source is a table or view in FROM.
-type source struct {
-	name  string // in lower case
-	alias string // as SQL
+// isPlainJoin reports whether the query only joins, filters and projects rows.
+func (s shape) isPlainJoin() bool {
+	return !(s.compound || s.distinct || s.aggregate || s.grouped || s.windows || s.limited || s.nested || s.opaque || s.rightJoin)
 }
 
 // parseShape reads one SELECT.
@@ -130,9 +131,12 @@ func (s *shape) clauses(tokens []sqltext.Token, top []topToken) {
 	s.aggregate = !s.grouped && (at["HAVING"] > 0 || aggregates(results))
 	if from := at["FROM"]; from > 0 {
 		s.fromAt = top[from].Pos
-		e := end(from)
-		s.sources = text(s.sql, tokens[top[from].i+1:tokenAt(e)])
-		s.parseFrom(top[from+1 : e])
+		sources := tokens[top[from].i+1 : tokenAt(end(from))]
+		s.sources = text(s.sql, sources)
+		if len(sources) > 0 {
+			s.sourcesAt = sources[0].Pos
+		}
+		s.parseFrom(sources)
 	}
 	if where := at["WHERE"]; where > 0 {
 		s.where = tokens[top[where].i+1 : tokenAt(end(where))]
@@ -155,52 +159,6 @@ func text(sql string, ts []sqltext.Token) string {
 
 func contains(ts []sqltext.Token, word string) bool {
 	return slices.ContainsFunc(ts, func(t sqltext.Token) bool { return t.Is(word) })
-}
-
-var joinWords = []string{
-	"ON", "USING", "NATURAL", "LEFT", "RIGHT", "FULL", "INNER", "CROSS", "OUTER", "JOIN", "INDEXED", "NOT", ",",
-}
-
-// parseFrom reads the sources in FROM. A source stands at the start, after a comma or after
-// JOIN.
-func (s *shape) parseFrom(top []topToken) {
-	expect := true
-	for i := 0; i < len(top); i++ {
-		p := top[i]
-		switch {
-		case p.Is(","), p.Is("JOIN"):
-			expect = true
-		case !expect:
-		case p.Kind == sqltext.Word || p.Kind == sqltext.Name || p.Kind == sqltext.String:
-			expect = false
-			src := source{name: bare(p.Token), alias: p.Text}
-			if i+2 < len(top) && top[i+1].Is(".") {
-				i += 2
-				src = source{name: bare(top[i].Token), alias: top[i].Text}
-			}
-			if i+1 < len(top) && top[i+1].Is("(") {
-				s.opaque = true // a table-valued function
-				continue
-			}
-			if i+1 < len(top) && top[i+1].Is("AS") {
-				i++
-			}
-			if i+1 < len(top) && isAlias(top[i+1].Token) {
-				i++
-				src.alias = top[i].Text
-			}
-			s.from = append(s.from, src)
-		default:
-			expect, s.opaque = false, true // a subquery, or a join in parentheses
-		}
-	}
-}
-
-func isAlias(t sqltext.Token) bool {
-	if t.Kind == sqltext.Name || t.Kind == sqltext.String {
-		return true
-	}
-	return t.Kind == sqltext.Word && !slices.ContainsFunc(joinWords, t.Is)
 }
 
 // bare returns the name in an identifier, without quotes and in lower case.

@@ -36,19 +36,18 @@ type Watch struct {
 	content content
 
 	unchecked unchecked
-	running   bool          // an evaluator has the watch, or it is queued for one
-	timedOut  bool          // the last run exceeded the time limit
-	nextQuery time.Time     // the whole query must not be run earlier
-	cost      time.Duration // duration of the last such run, with its changes
+	running   bool // an evaluator has the watch, or it is queued for one
+	timedOut  bool // the last run exceeded the time limit
+	pace      pace
 
 	tableIndexed bool // indexed by table, not by value; guarded by Engine.mu
 }
 
 // unchecked says what the next refresh must do.
 type unchecked struct {
-	keys   map[record.Key]struct{} // rows to check
-	all    bool                    // run the whole query
-	replan bool                    // the schema changed since the plan was made
+	marks  map[mark]struct{} // rows to check
+	all    bool              // run the whole query
+	replan bool              // the schema changed since the plan was made
 }
 
 // ID returns the watch's id, which stays the same after a restart.
@@ -68,6 +67,14 @@ func (w *Watch) Columns() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.plan.columns
+}
+
+// RerunTables returns the tables in which a single change can make the whole query run again, sorted.
+// Such a change may wait for a pause. A change of any other table costs only the rows that it affects.
+func (w *Watch) RerunTables() []string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.plan.rerunTables()
 }
 
 // wait waits until cond, which is called with w.mu held, returns true.
@@ -133,22 +140,32 @@ func (w *Watch) Release() {
 	w.used = w.e.cfg.Now()
 }
 
-// markChanged records that the row with a key changed, or, if whole is set, any row.
-func (w *Watch) markChanged(key record.Key, whole bool) {
+// markChanged records what must be checked after a change. Nil means that any row may have changed.
+func (w *Watch) markChanged(c *store.Change) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.resting || w.err != nil {
 		return
 	}
-	if u := &w.unchecked; whole || w.plan.rows == nil || len(u.keys) >= maxDirty {
-		u.all, u.keys = true, nil
-	} else if !u.all {
-		if u.keys == nil {
-			u.keys = map[record.Key]struct{}{}
-		}
-		u.keys[key] = struct{}{}
+	u := &w.unchecked
+	if c == nil || u.all || !u.mark(w.plan, c) || len(u.marks) > maxKeys(len(w.content.rows)) {
+		u.all = true
+		u.marks = nil
 	}
 	w.schedule()
+}
+
+// mark applies the rules of a plan to a change. It returns false if the whole query must run.
+func (u *unchecked) mark(p *plan, c *store.Change) bool {
+	if u.marks == nil {
+		u.marks = map[mark]struct{}{}
+	}
+	for i := range p.rules {
+		if !p.rules[i].mark(c, u.marks) {
+			return false
+		}
+	}
+	return true
 }
 
 // schedule queues the watch for an evaluator, at once or when the query may be run again.
@@ -159,7 +176,7 @@ func (w *Watch) schedule() {
 	}
 	w.running = true
 	q := w.queue()
-	if d := w.nextQuery.Sub(w.e.cfg.Now()); d > 0 && w.unchecked.all && !w.unchecked.replan {
+	if d := w.pace.pause(w.e.cfg.Now(), w.unchecked.all); d > 0 && !w.unchecked.replan {
 		time.AfterFunc(d, func() { q.push(w) })
 		return
 	}
@@ -175,11 +192,15 @@ func (w *Watch) currentQueue() *queue {
 // queue returns the queue in which the watch waits for an evaluator. Called with w.mu held.
 func (w *Watch) queue() *queue {
 	switch {
+	case !w.unchecked.all && w.pace.throttled:
+		return w.e.slowQueue
+	case !w.unchecked.all && w.content.ready && w.plan.needsOrigins():
+		return w.e.joinQueue
 	case !w.unchecked.all && w.content.ready:
 		return w.e.rowQueue
-	case w.cost > slowQuery:
+	case w.pace.cost > slowQuery:
 		return w.e.slowQueue
-	case w.plan.rows != nil && w.plan.rows.equality != nil:
+	case w.plan.isNarrow():
 		return w.e.rowQueue
 	}
 	return w.e.queryQueue
@@ -198,7 +219,7 @@ func (w *Watch) refresh(ctx context.Context) {
 		err = w.replan(ctx)
 	}
 	if err == nil {
-		err = w.evaluate(ctx, todo.keys, todo.all)
+		err = w.evaluate(ctx, todo.marks, todo.all)
 	}
 	if refusal := (*queryError)(nil); errors.As(err, &refusal) {
 		err = w.retryWithNewPlan(ctx, refusal)
@@ -222,9 +243,9 @@ func (w *Watch) refresh(ctx context.Context) {
 		return
 	}
 	if todo.all {
-		w.cost = cost
+		w.pace.cost = cost
 	}
-	if w.unchecked.all || len(w.unchecked.keys) > 0 {
+	if w.unchecked.all || len(w.unchecked.marks) > 0 {
 		w.schedule()
 	}
 }

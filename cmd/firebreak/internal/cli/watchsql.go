@@ -41,12 +41,13 @@ func queryEventText(ev query.Event) string {
 const watchSelectJSON = `
 For a SELECT:
 event | the type of event. Each type is listed with the keys that it has:
- | opened (id, columns): the watch begins
+ | opened (id, columns, rerun_tables): the watch begins
  | row (row_id, cells): a current row
  | synced (change): all current rows were sent
  | insert, update, delete (change, row_id, cells)
  | resync (reason): all rows are sent again
 id, columns, cells, reason |
+rerun_tables | tables in which a change can run the whole query again, after a pause; missing if there are none
 row_id | identifies a row across events
 change | sequence number of the change; it increases, and may have gaps
 `

@@ -24,7 +24,7 @@ type Config struct {
 }
 
 const (
-	watchReaders   = 4  // queries of watches at once
+	watchReaders   = 5  // queries of watches at once: one for each of their queues, and one for new plans
 	routingReaders = 2  // routers' own queries at once
 	maxSnapshots   = 16 // snapshots, and feeds that read from the file, at once
 )

@@ -32,6 +32,8 @@ func Benches() []bench.Bench {
 			About: "A node with an empty disk joins two that have 250,000 rows."},
 		{Name: "watch", Run: watch,
 			About: "Changes on a node with 10,000 watches and a client that reads nothing."},
+		{Name: "subscription", Run: subscriptions,
+			About: "One change among 20,000 machines, with a subscription on their table, on fleet_current, and on its join with fleet_health."},
 		{Name: "router", Run: router,
 			About: "Queries through a router to one region, to 20, and to 20 of which one hangs."},
 		{Name: "proxy", Run: proxies,

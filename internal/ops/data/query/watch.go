@@ -17,13 +17,14 @@ import (
 
 // Event is one event of a watch. Scripts rely on its keys.
 type Event struct {
-	Event   string       `json:"event"` // opened, row, synced, insert, update, delete, resync
-	ID      string       `json:"id,omitempty"`
-	Columns []string     `json:"columns,omitempty"`
-	RowID   uint64       `json:"row_id,omitempty"`
-	Cells   sqlvalue.Row `json:"cells,omitempty"`
-	Change  *uint64      `json:"change,omitempty"`
-	Reason  string       `json:"reason,omitempty"`
+	Event       string       `json:"event"` // opened, row, synced, insert, update, delete, resync
+	ID          string       `json:"id,omitempty"`
+	Columns     []string     `json:"columns,omitempty"`
+	RerunTables []string     `json:"rerun_tables,omitempty"`
+	RowID       uint64       `json:"row_id,omitempty"`
+	Cells       sqlvalue.Row `json:"cells,omitempty"`
+	Change      *uint64      `json:"change,omitempty"`
+	Reason      string       `json:"reason,omitempty"`
 }
 
 // WatchConfig describes a watch.
@@ -123,7 +124,7 @@ func (w *watcher) handle(m *regionpb.WatchQueryResponse, resumed bool) error {
 				return err
 			}
 		}
-		return w.Event(Event{Event: "opened", ID: w.id, Columns: k.Opened.GetColumns()})
+		return w.Event(Event{Event: "opened", ID: w.id, Columns: k.Opened.GetColumns(), RerunTables: k.Opened.GetRerunTables()})
 	case *regionpb.WatchQueryResponse_Row:
 		w.shown = true
 		return w.Event(Event{Event: "row", RowID: k.Row.GetId(), Cells: sqlvalue.FromRow(k.Row.GetCells())})

@@ -8602,6 +8602,7 @@ type QueryWatch struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Columns       []string               `protobuf:"bytes,2,rep,name=columns,proto3" json:"columns,omitempty"`
+	RerunTables   []string               `protobuf:"bytes,3,rep,name=rerun_tables,json=rerunTables,proto3" json:"rerun_tables,omitempty"` // a change of one of these tables can run the whole query again, after a pause
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8646,6 +8647,13 @@ func (x *QueryWatch) GetId() string {
 func (x *QueryWatch) GetColumns() []string {
 	if x != nil {
 		return x.Columns
+	}
+	return nil
+}
+
+func (x *QueryWatch) GetRerunTables() []string {
+	if x != nil {
+		return x.RerunTables
 	}
 	return nil
 }
@@ -9646,11 +9654,12 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x06synced\x18\x03 \x01(\x04H\x00R\x06synced\x12:\n" +
 	"\x06change\x18\x04 \x01(\v2 .firebreak.region.v1.QueryChangeH\x00R\x06change\x12:\n" +
 	"\x06resync\x18\x05 \x01(\v2 .firebreak.region.v1.QueryResyncH\x00R\x06resyncB\a\n" +
-	"\x05event\"6\n" +
+	"\x05event\"Y\n" +
 	"\n" +
 	"QueryWatch\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
-	"\acolumns\x18\x02 \x03(\tR\acolumns\"K\n" +
+	"\acolumns\x18\x02 \x03(\tR\acolumns\x12!\n" +
+	"\frerun_tables\x18\x03 \x03(\tR\vrerunTables\"K\n" +
 	"\bQueryRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12/\n" +
 	"\x05cells\x18\x02 \x01(\v2\x19.firebreak.cluster.v1.RowR\x05cells\"%\n" +

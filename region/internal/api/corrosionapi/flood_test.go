@@ -344,8 +344,9 @@ func TestLimitsOfConnectionsAndRequests(t *testing.T) {
 	if _, err := s.raw().Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("one connection more is kept: %v", err)
 	}
+	held[1].expect(`{"columns":["id"]}`, `{"eoq":{"time":T,"change_id":0}}`) // or the first run may see the write
 	s.write(`["INSERT INTO machines (id) VALUES ('m1')"]`)
-	held[1].expect(`{"columns":["id"]}`, `{"eoq":{"time":T,"change_id":0}}`, `{"change":["insert",1,["m1"],1]}`)
+	held[1].expect(`{"change":["insert",1,["m1"],1]}`)
 	for _, c := range conns {
 		c.Close()
 	}

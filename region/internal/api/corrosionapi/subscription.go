@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -130,6 +131,9 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request, watch *subscript
 	}
 	w.Header().Set("Corro-Query-Id", watch.ID().String())
 	w.Header().Set("Corro-Query-Hash", watch.Hash())
+	if tables := watch.RerunTables(); len(tables) > 0 {
+		w.Header().Set("Firebreak-Rerun-Tables", strings.Join(tables, ", "))
+	}
 	out := newStream(w, h.Stall)
 	out.begin()
 	out.flush()

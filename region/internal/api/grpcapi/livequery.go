@@ -87,7 +87,7 @@ func (s *Server) WatchQuery(req *regionv1.WatchQueryRequest, stream regionv1.Reg
 			return liveError(err)
 		}
 	}
-	opened := &regionv1.QueryWatch{Id: w.ID().String(), Columns: w.Columns()}
+	opened := &regionv1.QueryWatch{Id: w.ID().String(), Columns: w.Columns(), RerunTables: w.RerunTables()}
 	if err := stream.Send(&regionv1.WatchQueryResponse{Event: &regionv1.WatchQueryResponse_Opened{Opened: opened}}); err != nil {
 		return err
 	}

@@ -80,7 +80,7 @@ func (h *handler) watchQuery(w http.ResponseWriter, r *http.Request, last string
 	out := h.Stream(w, r)
 	stop := out.KeepAlive()
 	defer stop()
-	err = h.followQuery(out, req)
+	err = h.followQuery(w.Header(), out, req)
 	if cannotResume(err) && !out.Begun() && r.Header.Get("Last-Event-ID") != "" {
 		// Browsers reconnect by themselves with Last-Event-ID, but give up for good on
 		// any status other than 200. So the client gets a resync event and all rows
@@ -89,7 +89,7 @@ func (h *handler) watchQuery(w http.ResponseWriter, r *http.Request, last string
 		reason := append(jsonvalue.AppendText([]byte(`{"resync":`), status.Convert(err).Message()), '}')
 		_ = out.Add("", "resync", reason) // sent with the next event
 		req.Id, req.From = "", nil
-		err = h.followQuery(out, req)
+		err = h.followQuery(w.Header(), out, req)
 	}
 	stop()
 	out.Finish(err)
@@ -101,12 +101,15 @@ func cannotResume(err error) bool {
 	return code == codes.NotFound || code == codes.OutOfRange
 }
 
-func (h *handler) followQuery(out *httpapi.Stream, req *regionv1.WatchQueryRequest) error {
+func (h *handler) followQuery(header http.Header, out *httpapi.Stream, req *regionv1.WatchQueryRequest) error {
 	id := ""
 	return h.cfg.API.WatchQuery(req, httpapi.SendTo(out.Context(), func(res *regionv1.WatchQueryResponse) error {
 		switch e := res.GetEvent().(type) {
 		case *regionv1.WatchQueryResponse_Opened:
 			id = e.Opened.GetId()
+			if tables := e.Opened.GetRerunTables(); len(tables) > 0 {
+				header.Set("Firebreak-Rerun-Tables", strings.Join(tables, ", "))
+			}
 			return out.Send("", "columns", httpapi.Columns(e.Opened.GetColumns()))
 		case *regionv1.WatchQueryResponse_Row:
 			return out.Add("", "row", queryRow(`{"row":[`, e.Row))

@@ -81,6 +81,59 @@ func TestASubscriptionGoesOnAfterItsNodeChangedItsRelease(t *testing.T) {
 	}
 }
 
+// Release 0.5 runs these queries whole, and this one checks single rows. Each continues the other's saved
+// rows, so a subscriber gets what has changed and nothing else.
+func TestSubscriptionsOnTheViewGoOnAfterTheirNodeChangedItsRelease(t *testing.T) {
+	previous, this := releases(t)
+	t.Parallel()
+	m := start(t, previous)
+	publish := func(id string) {
+		m.run("", this, "machine", "publish", id, "--app", "web", "--address", "10.0.0.7", "--socket", m.Socket(m.w2))
+	}
+	publish("m-1")
+	publish("m-2")
+	m.selects("m-2", this, m.w1, "SELECT id FROM fleet_current")
+	url := "http://" + m.w1.HTTP + "/v1/subscriptions"
+	ids := map[string]string{}
+	var first []*stream
+	for _, sql := range []string{
+		"SELECT app FROM fleet_current WHERE app = 'web'", // its rows are equal
+		"SELECT c.app FROM fleet_current c LEFT JOIN fleet_health h USING (worker, id) WHERE c.app = 'web'",
+		"SELECT c.app FROM fleet_machines c LEFT JOIN fleet_health h USING (worker, id) WHERE c.app = 'web'",
+	} {
+		s := open(t, "POST", url, `"`+sql+`"`)
+		s.upTo(`"change_id":0`)
+		ids[sql] = s.resp.Header.Get("Corro-Query-Id")
+		first = append(first, s)
+	}
+	publish("m-3")
+	for _, s := range first {
+		s.upTo(`["web"],1]`)
+	}
+	seen := 1
+	for _, r := range []release{this, previous, this} {
+		m.check(m.Stop(t.Context(), m.w1))
+		publish(fmt.Sprint("m-", seen+3))
+		m.restart(r, m.w1)
+		streams := map[string]*stream{}
+		for sql, id := range ids {
+			streams[sql] = open(t, "GET", fmt.Sprintf("%s/%s?from=%d", url, id, seen), "")
+		}
+		for i := range 2 { // the change during the restart, and one after it
+			if i == 1 {
+				publish(fmt.Sprint("m-", seen+3))
+			}
+			seen++
+			for sql, s := range streams {
+				want := fmt.Sprintf(`{"change":["insert",%d,["web"],%d]}`, seen+2, seen)
+				if got := s.upTo(`{"change"`); len(got) != 1 || got[0] != want {
+					t.Fatalf("%s at %s release: got %q, want %s", sql, r.name, got, want)
+				}
+			}
+		}
+	}
+}
+
 func TestAWatchGoesOnAtTheOtherRelease(t *testing.T) {
 	previous, this := releases(t)
 	t.Parallel()
