@@ -74,7 +74,9 @@ func PrivateApp(app string, v catalog.View) (Pool, bool) {
 		return Pool{}, false
 	}
 	pool := Pool{App: app, Service: route.DefaultService, Protocol: endpoint.HTTP1}
-	if best := endpoint.Select(v.Candidates, endpoint.HTTP, ""); len(best) > 0 {
+	if protocol, sole := SoleProtocol(v.Candidates, endpoint.HTTP, endpoint.Speaks); sole {
+		pool.Protocol = protocol
+	} else if best := endpoint.Select(v.Candidates, endpoint.HTTP, ""); len(best) > 0 {
 		pool.Protocol = endpoint.Speaks(best[0].Service)
 	}
 	return pool, true

@@ -63,6 +63,16 @@ func (e Endpoint) HasTag(tag any) bool {
 // noteTags lets a file that fails its check be traced to this machine's tags.
 func (e Endpoint) noteTags() { e.seen.noteRead(e.of, "tags "+strings.Join(e.of.Tags, "\n")+";") }
 
+// manyEndpoints is the length from which a rendering keeps a result of endpoints. To keep those of all
+// small apps would cost more memory than it saves time.
+const manyEndpoints = 100
+
+// endpointsCall identifies a call of endpoints. Templates repeat the same call in several parts of a file.
+type endpointsCall struct {
+	name, service string
+	udp           bool
+}
+
 // endpoints returns the machines of APP, or those of APP+TAG.
 func (p *pass) endpoints(name any, service ...any) ([]Endpoint, error) {
 	selector := endpoint.HTTP
@@ -76,11 +86,19 @@ func (p *pass) endpoints(name any, service ...any) ([]Endpoint, error) {
 	if err != nil {
 		return nil, err
 	}
+	call := endpointsCall{name: raw(name), service: selector.Names[0], udp: selector.UDP}
+	if known, found := p.endpointsByCall[call]; found {
+		return known, nil
+	}
 	backends := endpoint.Select(p.seen.candidates(view.Candidates), selector.Tagged(tag), p.inputs.cfg.Catalog.Locality())
 	if p.isLiteral(name) && len(backends) == 0 { // perhaps a typing error
 		p.hintEmpty(app, view, selector.Tagged(tag))
 	}
-	return p.endpointsOf(backends), nil
+	out := p.endpointsOf(backends)
+	if len(out) >= manyEndpoints {
+		p.endpointsByCall[call] = out
+	}
+	return out, nil
 }
 
 func (p *pass) endpointsOf(backends []endpoint.Target) []Endpoint {

@@ -1,6 +1,7 @@
 package template
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
@@ -39,5 +40,19 @@ func TestATagThatTheProxyRefusesStopsOnlyItsMachine(t *testing.T) {
 		routertest.Eventually(t, nil, w.update)
 		f.set("web", tagged("1", "bad"), tagged("2", "fine"))
 		w.want(want, "/1 of app web; fix")
+	}
+}
+
+func TestRepeatedCallsForALargeAppKeepTheirArgumentsApart(t *testing.T) {
+	f := start(t)
+	var machines []routertest.Machine
+	for i := range manyEndpoints {
+		machines = append(machines, healthy("iad", fmt.Sprint("m", i), fmt.Sprint("10.0.0.", i+1)))
+	}
+	f.set("web", machines...)
+	routertest.Located(t, f.catalog, "web")
+	got := f.render(`{{len (endpoints "web")}} {{len (endpoints "web")}} {{endpoints "web" "admin"}} {{endpoints "web" "http/udp"}} {{endpoints "web+x"}}`)
+	if want := "100 100 [] [] []"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -34,6 +34,8 @@ type pass struct {
 	unanswered error    // the first app that it has rendered without an answer
 	hints      []string // probable mistakes, such as why a list of endpoints is empty
 
+	endpointsByCall map[endpointsCall][]Endpoint // emptied when the rendering ends
+
 	routing  routing
 	mentions []mentions
 	expires  time.Time // the first end of a period of the function every; zero for none
@@ -92,7 +94,10 @@ func (p *pass) hint(format string, args ...any) {
 }
 
 func newPass(in *inputs, seen *snapshot) *pass {
-	return &pass{inputs: in, seen: seen, apps: map[string]bool{}, queries: map[string]bool{}, attached: map[string]bool{}}
+	return &pass{
+		inputs: in, seen: seen, apps: map[string]bool{}, queries: map[string]bool{}, attached: map[string]bool{},
+		endpointsByCall: map[endpointsCall][]Endpoint{},
+	}
 }
 
 // functions returns the functions of templates. docs/reference/edge.md lists them.

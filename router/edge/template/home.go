@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"reflect"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -43,7 +42,7 @@ func (h *home) noteChange(c *catalog.Client, app string) bool {
 		return len(before) > 0
 	}
 	h.machines[app] = machines // also if they are equal, so that the old view can be freed
-	return !reflect.DeepEqual(machines, before)
+	return !sameMachines(machines, before)
 }
 
 // setLoaded records that the proxy has the files of a snapshot.

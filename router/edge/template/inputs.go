@@ -69,6 +69,7 @@ func (in *inputs) render(ctx context.Context, from string, seen *snapshot) ([]by
 	in.last, p.literals, p.hints = p, source.apps, source.warnings
 	var out limitedBuffer
 	err = t.Execute(&out, root{p})
+	clear(p.endpointsByCall)
 	in.release(p)
 	if p.missing != nil { // err may only follow from it
 		return nil, p.missing

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/router/catalog"
+	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
 
 func heavyMachines(n int) []catalog.Endpoint {
@@ -47,10 +48,45 @@ func TestTheWeightsOfManyHeavyMachinesFitIn32Bits(t *testing.T) {
 	}
 }
 
+func TestClustersAllocateNothingForEachMachine(t *testing.T) {
+	c := &client{server: &Server{cfg: Config{Catalog: &catalog.Client{}}}}
+	allocations := func(machines int) float64 {
+		view := catalog.View{Candidates: heavyMachines(machines)}
+		return testing.AllocsPerRun(10, func() { c.protocol(clusterNames("web", view)[0], view) })
+	}
+	if one, many := allocations(1), allocations(1000); many > one {
+		t.Errorf("%v allocations for one machine, and %v for 1,000", one, many)
+	}
+}
+
 func BenchmarkEncode5000Endpoints(b *testing.B) {
 	machines := heavyMachines(5000)
 	b.ReportAllocs()
 	for b.Loop() {
 		encodeEndpoints(b, machines)
+	}
+}
+
+func BenchmarkChangeAmong20000Machines(b *testing.B) {
+	view := catalog.View{Candidates: heavyMachines(20_000)}
+	for i := range view.Candidates {
+		view.Candidates[i].Tags = []string{"blue"}
+	}
+	c := &client{server: &Server{cfg: Config{Catalog: &catalog.Client{}}}}
+	for name, build := range map[string]func(){
+		"clusters": func() {
+			for _, name := range clusterNames("web", view) {
+				c.cluster(name, view)
+			}
+		},
+		"endpoints": func() { encodeEndpoints(b, view.Candidates) },
+		"private":   func() { backend.PrivateApp("web", catalog.View{Candidates: view.Candidates, Idle: 1}) },
+	} {
+		b.Run(name, func(b *testing.B) {
+			b.ReportAllocs()
+			for b.Loop() {
+				build()
+			}
+		})
 	}
 }

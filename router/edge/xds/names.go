@@ -22,12 +22,13 @@ const (
 // the services of the home first.
 func clusterNames(app string, view catalog.View) []string {
 	machines := map[string]int{}
-	for i := range view.Candidates {
-		votes := 1
-		if endpoint.AtHome(&view.Candidates[i]) {
-			votes = len(view.Candidates) + 1 // more than all other regions have
+	runs := runsOf(view.Candidates)
+	for _, run := range runs {
+		votes := len(run)
+		if endpoint.AtHome(&run[0]) {
+			votes *= len(view.Candidates) + 1 // more than all other regions have
 		}
-		for _, service := range endpoint.Services(view.Candidates[i : i+1]) {
+		for _, service := range endpoint.Services(run[:1]) {
 			if service != "http" && fleet.App(service).Check() == nil {
 				machines[service] += votes
 			}
@@ -38,18 +39,35 @@ func clusterNames(app string, view catalog.View) []string {
 	for _, service := range services {
 		names = append(names, app+"/"+service)
 	}
-	for _, suffix := range taggedSuffixes(view.Candidates, services) {
+	for _, suffix := range taggedSuffixes(runs, services) {
 		names = append(names, app+suffix)
 	}
 	return names
 }
 
+// runsOf splits the candidates into runs that have the same region, tags and services, but for their ports.
+func runsOf(candidates []catalog.Endpoint) (runs [][]catalog.Endpoint) {
+	sameService := func(a, b catalog.Service) bool { return a.Name == b.Name && a.Protocol == b.Protocol }
+	alike := func(a, b *catalog.Endpoint) bool {
+		return a.Region == b.Region && slices.Equal(a.Tags, b.Tags) && slices.EqualFunc(a.Services, b.Services, sameService)
+	}
+	for len(candidates) > 0 {
+		n := 1
+		for n < len(candidates) && alike(&candidates[0], &candidates[n]) {
+			n++
+		}
+		runs = append(runs, candidates[:n])
+		candidates = candidates[n:]
+	}
+	return runs
+}
+
 // taggedSuffixes returns +TAG for the service http, and +TAG/SERVICE for the given services, as far
 // as some machine has both.
-func taggedSuffixes(candidates []catalog.Endpoint, services []string) (suffixes []string) {
+func taggedSuffixes(runs [][]catalog.Endpoint, services []string) (suffixes []string) {
 	regions := map[string]map[string]int{} // region → suffix → machines
-	for i := range candidates {
-		e := &candidates[i]
+	for _, run := range runs {
+		e := &run[0]
 		tags := plainTags(e)
 		if len(tags) == 0 {
 			continue
@@ -57,7 +75,7 @@ func taggedSuffixes(candidates []catalog.Endpoint, services []string) (suffixes 
 		if regions[e.Region] == nil {
 			regions[e.Region] = map[string]int{}
 		}
-		for _, service := range endpoint.Services(candidates[i : i+1]) {
+		for _, service := range endpoint.Services(run[:1]) {
 			end := "/" + service
 			if service == "http" {
 				end = ""
@@ -65,7 +83,7 @@ func taggedSuffixes(candidates []catalog.Endpoint, services []string) (suffixes 
 				continue
 			}
 			for _, tag := range tags {
-				regions[e.Region]["+"+tag+end]++
+				regions[e.Region]["+"+tag+end] += len(run)
 			}
 		}
 	}

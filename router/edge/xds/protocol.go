@@ -13,6 +13,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/router/catalog"
+	"github.com/firebreak-dev/firebreak/router/edge/backend"
 	"github.com/firebreak-dev/firebreak/router/edge/internal/envoyroute"
 )
 
@@ -31,6 +32,9 @@ func (c *client) pool(name string, view catalog.View) (targets []endpoint.Target
 	if c.grpc || len(targets) == 0 {
 		return targets, endpoint.HTTP1
 	}
+	if protocol, sole := backend.SoleProtocol(view.Candidates, selector, speaks); sole {
+		return targets, protocol
+	}
 	if c.server.cfg.Catalog.Home() == "" {
 		return targets, mostSpeak(view, selector, endpoint.Best(targets))
 	}
@@ -44,6 +48,18 @@ func (c *client) pool(name string, view catalog.View) (targets []endpoint.Target
 		targets = endpoint.Select(slices.DeleteFunc(slices.Clone(view.Candidates), differs), selector, locality)
 	}
 	return targets, protocol
+}
+
+// protocol returns the protocol of pool. For most clusters it needs no machine's rank.
+func (c *client) protocol(name string, view catalog.View) string {
+	if pool, ok := envoyroute.PoolOf(name); ok {
+		return pool.Protocol
+	}
+	protocol, sole := backend.SoleProtocol(view.Candidates, c.selector(name), speaks)
+	if !sole {
+		_, protocol = c.pool(name, view)
+	}
+	return protocol
 }
 
 // mostSpeak counts all machines in the regions of some targets. Failing machines count too,

@@ -126,8 +126,7 @@ func (c *client) cluster(name string, view catalog.View) *clusterv3.Cluster {
 	// ejected. Keep it for when all are ejected, which one bad request can cause.
 	out.CommonLbConfig = &clusterv3.Cluster_CommonLbConfig{HealthyPanicThreshold: &typev3.Percent{Value: 1}}
 	out.UpstreamConnectionOptions = &clusterv3.UpstreamConnectionOptions{TcpKeepalive: tcpKeepalive()}
-	_, protocol := c.pool(name, view)
-	setProtocol(out, protocol, c.server.cfg.Proxy.ReuseConnections)
+	setProtocol(out, c.protocol(name, view), c.server.cfg.Proxy.ReuseConnections)
 	return out
 }
 

@@ -1,0 +1,29 @@
+package template
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/firebreak-dev/firebreak/router/catalog"
+)
+
+func TestEveryFieldOfAMachineCountsAsAChange(t *testing.T) {
+	for field := range reflect.TypeFor[catalog.Endpoint]().Fields() {
+		changed := make([]catalog.Endpoint, 1)
+		switch v := reflect.ValueOf(&changed[0]).Elem().FieldByIndex(field.Index); v.Kind() {
+		case reflect.String:
+			v.SetString("x")
+		case reflect.Bool:
+			v.SetBool(true)
+		case reflect.Slice:
+			v.Set(reflect.MakeSlice(field.Type, 1, 1))
+		case reflect.Pointer:
+			v.Set(reflect.New(field.Type.Elem()))
+		default:
+			v.SetUint(1)
+		}
+		if sameMachines(changed, make([]catalog.Endpoint, 1)) || !sameMachines(changed, changed) {
+			t.Errorf("the field %s is compared wrongly", field.Name)
+		}
+	}
+}
