@@ -23,7 +23,7 @@ import (
 // ask a single peer. Only the gateways of a small region always run full rounds.
 const (
 	firstRoundInterval   = 250 * time.Millisecond // until the node is ready for the first time
-	firstRoundPerPeer    = 15 * time.Millisecond  // the same, per known node
+	firstRoundPerPeer    = 15 * time.Millisecond  // the same, per known node, after a round that could ask them
 	gatewayRoundInterval = time.Second
 	nodeRoundInterval    = 5 * time.Second
 	fullRoundInterval    = time.Minute     // longest time between two full rounds, at least
@@ -148,6 +148,8 @@ func (m *Monitor) nextPeriod() time.Duration {
 	ever, last := m.everReady, m.lastRound
 	m.mu.Unlock()
 	switch {
+	case !ever && last.minority:
+		return time.Duration(m.cfg.Slowdown()) * firstRoundInterval
 	case !ever:
 		return max(firstRoundInterval, time.Duration(last.known*m.cfg.Slowdown())*firstRoundPerPeer)
 	case last.verdict.Fit && !m.gateway.Load():

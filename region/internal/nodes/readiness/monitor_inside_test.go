@@ -21,8 +21,9 @@ type others struct {
 	nodes int
 
 	mu     sync.Mutex
-	silent int // number of asked nodes that do not answer
-	claims int // withheld records that may be claims
+	silent int  // number of asked nodes that do not answer
+	apart  bool // no node is connected
+	claims int  // withheld records that may be claims
 	stuck  bool
 	fails  error
 	asked  []int // number of nodes asked, by round
@@ -39,6 +40,12 @@ func (o *others) Known(context.Context) (out []record.Node, err error) {
 		out = append(out, record.Node(fmt.Sprintf("w%d", i+1)))
 	}
 	return out, nil
+}
+
+func (o *others) isConnected(record.Node) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return !o.apart
 }
 
 func (o *others) Gateways() []record.Node { return []record.Node{"w1"} }
@@ -70,7 +77,7 @@ func among(t *testing.T, nodes int) *others { return startAmong(t, &others{nodes
 func startAmong(t *testing.T, o *others) *others {
 	o.Monitor = New(Config{
 		Source:        o,
-		Connected:     func(record.Node) bool { return true },
+		Connected:     o.isConnected,
 		Slowdown:      func() int { return 1 },
 		Unsettled:     func(context.Context, int) string { return "" },
 		SchemaPending: func() error { return nil },
@@ -171,6 +178,24 @@ func TestGatewayOfALargeRegionKnowsTheOthersWithFewQuestions(t *testing.T) {
 		time.Sleep(maxMissedRounds*gatewayRoundInterval + peer.AskTimeout)
 		if o.IsFit() || len(o.FitGateways()) > 0 {
 			t.Errorf("cut off: ready is %v, and the ready gateways are %v", o.IsFit(), o.FitGateways())
+		}
+	})
+}
+
+// The long pause of a large region protects the peers from questions. A round that asked none needs no such pause.
+func TestStartingNodeCatchesUpSoonAfterAMajorityIsConnected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := startAmong(t, &others{nodes: 255, apart: true})
+		time.Sleep(time.Second + time.Millisecond)
+		o.with(func() {
+			if slices.Max(o.asked) > 0 {
+				t.Errorf("asked %v without a majority", o.asked)
+			}
+			o.apart = false
+		})
+		time.Sleep(firstRoundInterval)
+		if !o.IsFit() {
+			t.Errorf("not ready: %s", o.UnfitReason())
 		}
 	})
 }

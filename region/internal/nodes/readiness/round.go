@@ -15,6 +15,7 @@ type round struct {
 	known           int       // number of known nodes except this one
 	verdict         Verdict
 	withheld        int  // withheld records of any table
+	minority        bool // too few nodes were connected, so it asked none
 	onlyUnreachable bool // the node would be ready if more nodes answered
 }
 
@@ -100,7 +101,12 @@ func (m *Monitor) ask(ctx context.Context, r *round, known []record.Node, atOnce
 		m.tally = tally{began: r.began, answers: map[record.Node]Answer{}}
 	}
 	r.oldest = m.tally.began
-	found, r.newest, err = m.askInBatches(ctx, known)
+	connected := m.connected(known)
+	r.minority = 2*(len(connected)+1) <= len(known)+1
+	if r.minority {
+		connected = nil // their answers could not make it ready
+	}
+	found, r.newest, err = m.askInBatches(ctx, known, connected)
 	return found, err
 }
 

@@ -55,12 +55,8 @@ func (t *tally) add(answers map[record.Node]Answer, allConnected bool) (useful i
 
 // askInBatches adds answers to m.tally until they make the node ready, or most answers of a batch are
 // of no use. It returns all answers, and the time when it asked last.
-func (m *Monitor) askInBatches(ctx context.Context, known []record.Node) (Progress, time.Time, error) {
-	connected := m.connected(known)
+func (m *Monitor) askInBatches(ctx context.Context, known, connected []record.Node) (Progress, time.Time, error) {
 	todo := m.tally.unasked(connected)
-	if 2*(len(connected)+1) <= len(known)+1 {
-		todo = nil // their answers could not make it ready
-	}
 	size := batchSize
 	if !m.FitSinceStart() {
 		size = firstBatchSize
