@@ -6,6 +6,7 @@
 //	proof        the experiments behind docs/claims.md, on fleets of real processes
 //	claims       runs the commands of docs/claims.md, and reports which claims held
 //	soak         runs a small fleet under churn and restarts, and looks for leaks
+//	fakepeer     plays the other nodes of a large region towards one real node
 //	memstore     a store in memory, for the simulator and for tests
 //	plainsqlite  SQLite without the engine, as a baseline
 //	uplink       limits and counts what each node sends on loopback

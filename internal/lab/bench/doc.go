@@ -58,6 +58,9 @@
 //     QUIC 22 %, Go's scheduler and monitor thread 25 %, and garbage collection and stacks 10 %.
 //     128 nodes need 117 s of CPU to form, and 0.7 of a core when idle. 256 nodes have four
 //     times the pairs, and were not all connected after eight minutes.
+//   - One node among 255 peers: each peer syncs from it when it starts. Each request lists all
+//     nodes, and each answer reads all positions from the database. So this cost grows with the
+//     square of the peers. It is 10 to 20 % of the start's one second of CPU time.
 //   - 96,000 watched (app, region) pairs: each has its own coverage, position and canary state.
 //     Loading one costs the router 0.06 ms, the gateways 0.05 ms and the edge 0.02 ms: 13 s of
 //     CPU in total. Garbage collection takes a fifth, protobuf an eighth, and gRPC's message

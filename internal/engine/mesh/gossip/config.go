@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hashicorp/memberlist"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
@@ -52,6 +53,10 @@ type Config struct {
 	// LearnedSeeds may change while the mesh runs. Unless it is nil, it replaces Seeds once
 	// the node has met a peer.
 	LearnedSeeds network.Addresses
+
+	// WrapMembers returns the transport that memberlist uses in place of the given one. A benchmark
+	// uses it to connect many meshes in memory. It is nil in production.
+	WrapMembers func(memberlist.NodeAwareTransport) memberlist.NodeAwareTransport
 }
 
 // Generation identifies one life of a cluster.

@@ -30,7 +30,7 @@ type Mesh struct {
 	peers      *peerTable
 	sender     *sender
 	receiver   *receiver
-	members    *transport
+	members    memberlist.NodeAwareTransport
 	connector  *connector
 	maintainer *maintainer
 	rejoiner   *rejoiner
@@ -101,6 +101,9 @@ func newMesh(cfg Config, t tuning, socket net.PacketConn, advertised netip.AddrP
 	shared := shareSocket(socket, m.receiver.receivePacket, m.metrics.unsent, m.log)
 	m.sender = &sender{socket: shared, wrote: cfg.Wrote, metrics: m.metrics}
 	m.members = &transport{peers: m.peers, sender: m.sender, inbox: inbox, metrics: m.metrics}
+	if cfg.WrapMembers != nil {
+		m.members = cfg.WrapMembers(m.members)
+	}
 
 	// At a higher rate of handshakes, a peer must first prove that it receives packets at
 	// its address.
@@ -186,7 +189,7 @@ func (m *Mesh) Run(ctx context.Context, h mesh.Handler) error {
 		}
 	})
 	m.wg.Go(func() { notifyChanges(serving, m.peers, h) })
-	ml, err := startMembers(m.members, m.self, m.peers.tuning, m.log, &m.wg)
+	ml, err := startMembers(m.members, m.self, m.peers, m.log, &m.wg)
 	var dialers sync.WaitGroup
 	if err == nil {
 		m.rejoiner.members = ml

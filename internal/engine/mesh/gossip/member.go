@@ -16,9 +16,10 @@ import (
 )
 
 // startMembers starts memberlist.
-func startMembers(t *transport, self *localNode, tuning tuning, log *slog.Logger, wg *sync.WaitGroup) (*memberlist.Memberlist, error) {
+func startMembers(t memberlist.Transport, self *localNode, peers *peerTable, log *slog.Logger, wg *sync.WaitGroup) (*memberlist.Memberlist, error) {
+	tuning := peers.tuning
 	c := memberlist.DefaultLANConfig()
-	c.Name = string(t.peers.self)
+	c.Name = string(peers.self)
 	c.Transport = t
 	c.EnableCompression = false // would take a third of the CPU, and packets fit without it
 	c.UDPBufferSize = 1100      // fits into a packet of 1,200 bytes
@@ -32,7 +33,7 @@ func startMembers(t *transport, self *localNode, tuning tuning, log *slog.Logger
 	c.PushPullInterval = tuning.pushPullInterval
 	c.GossipToTheDeadTime = tuning.deadMemory
 	c.Delegate = delegate{self}
-	c.Events = events{self, t.peers, wg}
+	c.Events = events{self, peers, wg}
 	c.Alive = alive{}
 	c.Logger = stdlog.New(memberLog{log}, "", 0)
 	ml, err := memberlist.Create(c)

@@ -16,6 +16,12 @@ func TestLargeBenchesRunAtASmallSize(t *testing.T) {
 		"formation": func(ctx context.Context, r *bench.Run) error {
 			return formation(ctx, r, formationSize{nodes: 3, rest: time.Second / 2, paused: time.Second / 2})
 		},
+		"peers": func(ctx context.Context, r *bench.Run) error {
+			return fakePeers(ctx, r, peersSize{peers: 5, rest: time.Second / 2})
+		},
+		"realpeers": func(ctx context.Context, r *bench.Run) error {
+			return realPeers(ctx, r, peersSize{peers: 2, rest: time.Second / 2})
+		},
 		"machines": func(ctx context.Context, r *bench.Run) error {
 			return ceiling(ctx, r, ceilingSize{regions: 1, nodes: 3, machines: 100, apps: 7, rest: time.Second / 2, cpu: &loadGoals{}})
 		},
