@@ -28,14 +28,17 @@ func (p Place) ArrangeAsleep(asleep []Endpoint) {
 			e.Addresses = p.Reachable(e)
 		}
 	}
-	sortEndpoints(asleep, func(a, b *Endpoint) int {
-		return cmp.Or(
-			cmp.Compare(WakeOrder(a, p.Locality), WakeOrder(b, p.Locality)),
-			cmp.Compare(a.Region, b.Region),
-			cmp.Compare(a.Worker, b.Worker),
-			cmp.Compare(a.Machine, b.Machine),
-		)
-	})
+	sortEndpoints(asleep, p.compareAsleep)
+}
+
+// compareAsleep is the order of ArrangeAsleep.
+func (p Place) compareAsleep(a, b *Endpoint) int {
+	return cmp.Or(
+		cmp.Compare(WakeOrder(a, p.Locality), WakeOrder(b, p.Locality)),
+		cmp.Compare(a.Region, b.Region),
+		cmp.Compare(a.Worker, b.Worker),
+		cmp.Compare(a.Machine, b.Machine),
+	)
 }
 
 // OfAsleep is Of for a sleeping machine. One that lists no port may get any when it wakes, so it has every service.

@@ -1,40 +1,35 @@
 package endpoint
 
-import (
-	"cmp"
-	"hash/maphash"
-	"slices"
-)
+import "slices"
 
 // Offered returns the machines that get traffic for at least one service, for a client that
 // chooses the service itself. unhealthy are the machines that only their failing checks keep
 // out. The candidates must come from Place.Arrange; the results may share their memory.
 func Offered(candidates []Endpoint) (offered, unhealthy []Endpoint) {
-	list := withoutRepeats(candidates)
+	return offeredOf(withoutRepeats(candidates), candidates)
+}
+
+// offeredOf is Offered. list is the result of withoutRepeats.
+func offeredOf(list, candidates []Endpoint) (offered, unhealthy []Endpoint) {
 	if hasHome(list) {
 		return offeredPool(list)
 	}
-	failing := slices.IndexFunc(list, func(e Endpoint) bool { return e.Failing })
-	if failing < 0 {
+	failing := len(list) // they are last
+	for failing > 0 && list[failing-1].Failing {
+		failing--
+	}
+	if failing == len(list) {
 		return list, nil
 	}
-	anySure, served := false, map[portKey]bool{} // services that have a machine which is sure to answer
-	for i := range candidates {
-		if e := &candidates[i]; sure(e) {
-			anySure = true
-			for _, s := range e.Services {
-				served[serviceKey(s)] = true
-			}
-		}
-	}
+	unserved, anySure := unservedOf(list[failing:], candidates)
 	if !anySure {
 		return list, nil
 	}
 	needed := func(e Endpoint) bool {
-		return slices.ContainsFunc(e.Services, func(s Service) bool { return !served[serviceKey(s)] })
+		return slices.ContainsFunc(e.Services, func(s Service) bool { return unserved[serviceKey(s)] })
 	}
 	offered, unhealthy = list[:failing:failing], list[failing:]
-	if !slices.ContainsFunc(unhealthy, needed) {
+	if len(unserved) == 0 {
 		return offered, unhealthy
 	}
 	unhealthy = nil
@@ -46,6 +41,40 @@ func Offered(candidates []Endpoint) (offered, unhealthy []Endpoint) {
 		}
 	}
 	return offered, unhealthy
+}
+
+// unservedOf returns the services of the failing machines for which no candidate is sure to answer. It
+// reports whether any candidate is.
+func unservedOf(failing, candidates []Endpoint) (unserved map[portKey]bool, anySure bool) {
+	unserved = map[portKey]bool{}
+	for i := range failing {
+		if i == 0 || !sameServices(&failing[i-1], &failing[i]) {
+			for _, s := range failing[i].Services {
+				unserved[serviceKey(s)] = true
+			}
+		}
+	}
+	var last *Endpoint
+	for i := 0; i < len(candidates) && (last == nil || len(unserved) > 0); i++ {
+		if e := &candidates[i]; sure(e) && (last == nil || !sameServices(last, e)) {
+			last = e
+			for _, s := range e.Services {
+				delete(unserved, serviceKey(s))
+			}
+		}
+	}
+	return unserved, last != nil
+}
+
+// sameServices reports whether the services of two machines differ at most in their ports.
+func sameServices(a, b *Endpoint) bool {
+	if len(a.Services) != len(b.Services) {
+		return false
+	}
+	if len(a.Services) == 0 || &a.Services[0] == &b.Services[0] {
+		return true
+	}
+	return slices.EqualFunc(a.Services, b.Services, func(a, b Service) bool { return a.Name == b.Name && a.Protocol == b.Protocol })
 }
 
 // portKey identifies a service, or, with address and port, one place where it is served.
@@ -61,51 +90,4 @@ func serviceKey(s Service) portKey { return portKey{name: nameOf(s), udp: isUDP(
 // isOn reports whether a machine has the service.
 func (k portKey) isOn(e *Endpoint) bool {
 	return slices.ContainsFunc(e.Services, func(s Service) bool { return serviceKey(s) == k })
-}
-
-// withoutRepeats removes an address from a machine if better machines have all of its
-// services there, on the same ports. A machine without services may share its host, so it
-// loses an address only to another region. Machines that have no address left are removed.
-func withoutRepeats(candidates []Endpoint) []Endpoint {
-	if !shareAnAddress(candidates) {
-		return candidates
-	}
-	out, taken := make([]Endpoint, 0, len(candidates)), map[portKey]struct{}{}
-	regions, trimmed := map[string]string{}, false // address → region of its best machine
-	for _, e := range candidates {
-		var own []string
-		for _, address := range e.Addresses {
-			before := len(taken)
-			regions[address] = cmp.Or(regions[address], e.Region)
-			for _, s := range e.Services {
-				taken[portKey{nameOf(s), isUDP(s), address, s.Port}] = struct{}{}
-			}
-			if len(taken) > before || len(e.Services) == 0 && regions[address] == e.Region {
-				own = append(own, address)
-			}
-		}
-		if len(own) < len(e.Addresses) {
-			trimmed, e.Addresses = true, own
-			if len(own) == 0 {
-				continue
-			}
-		}
-		out = append(out, e)
-	}
-	if !trimmed {
-		return candidates
-	}
-	return out
-}
-
-// shareAnAddress reports whether an address may occur twice. It compares hashes, so it can err towards yes.
-func shareAnAddress(list []Endpoint) bool {
-	seed, hashes := maphash.MakeSeed(), make([]uint64, 0, 128) // on the stack
-	for i := range list {
-		for _, address := range list[i].Addresses {
-			hashes = append(hashes, maphash.String(seed, address))
-		}
-	}
-	slices.Sort(hashes)
-	return len(slices.Compact(hashes)) < len(hashes)
 }

@@ -1,107 +1,125 @@
 package endpoint
 
 import (
-	"math"
+	"cmp"
 	"slices"
 )
 
 // offeredPool is Offered for a proxy with a home. It applies the rule to all machines together, and
 // puts the result into their Backup and Weight.
 func offeredPool(list []Endpoint) (offered, unhealthy []Endpoint) {
-	targets := poolOf(list, func(*Endpoint) bool { return true })
-	unchanged := true // the pool is the start of the list, as it is for most apps
-	for i, t := range targets {
-		unchanged = unchanged && t.Endpoint == &list[i] && t.Rank == 0 && t.Share == t.Weight
-	}
-	if unchanged && !slices.ContainsFunc(list, func(e Endpoint) bool { return e.Failing }) {
-		return slices.Clip(list[:len(targets)]), nil
-	}
-	used := map[*Endpoint]bool{}
-	served := map[portKey]bool{}
-	add := func(t Target, backup bool) {
-		if used[t.Endpoint] {
-			return
-		}
-		used[t.Endpoint] = true
-		e := *t.Endpoint
-		e.Backup = backup
-		e.Weight = t.Share
-		offered = append(offered, e)
-		for _, s := range e.Services {
-			served[serviceKey(s)] = true
-		}
-	}
-	for _, t := range targets {
-		add(t, t.Rank > 0)
-	}
-	for _, e := range HomeOf(list) { // a service may be only on failing machines of a healthy home
-		for _, s := range e.Services {
-			if key := serviceKey(s); !served[key] {
-				for _, t := range poolOf(list, key.isOn) {
-					add(t, true)
+	alike := runsOf(list)
+	o := offer{list: list, isOffered: make([]bool, len(list)), served: map[portKey]bool{}}
+	o.addPool(alike, func(*Endpoint) bool { return true }, false)
+	for _, r := range alike { // a service may be only on failing machines of a healthy home
+		if e := &list[r.from]; AtHome(e) && slices.Contains(o.isOffered[r.from:r.to], false) {
+			for _, s := range e.Services {
+				if key := serviceKey(s); !o.served[key] {
+					o.addPool(alike, key.isOn, true)
 				}
 			}
 		}
 	}
-	for i, e := range list {
-		if e.Failing && !e.Gone && !used[&list[i]] {
-			unhealthy = append(unhealthy, e)
+	var failing []span
+	for _, r := range alike {
+		if e := &list[r.from]; e.Failing && !e.Gone {
+			failing = o.appendRest(failing, span{r, ownWeight, e.Backup})
 		}
 	}
-	return offered, unhealthy
+	return gather(list, o.spans), gather(list, failing)
 }
 
-// poolOf returns the pool of the machines that count, without a service.
-func poolOf(list []Endpoint, counts func(*Endpoint) bool) []Target {
-	targets := make([]Target, 0, len(list))
-	for i := range list {
-		if counts(&list[i]) {
-			targets = append(targets, Target{Endpoint: &list[i]})
+// offer collects the machines of some pools. A machine keeps what the first pool has given it.
+type offer struct {
+	list      []Endpoint
+	isOffered []bool // for each machine of list
+	spans     []span
+	served    map[portKey]bool // the services of the offered machines
+}
+
+// span is a run with the values that its machines get.
+type span struct {
+	run
+	weight uint16 // or ownWeight
+	backup bool
+}
+
+// ownWeight leaves each machine its weight.
+const ownWeight = 0
+
+// addPool adds the pool of the runs that count. With asBackups, even its first rank gets no traffic.
+func (o *offer) addPool(all []run, counts func(*Endpoint) bool, asBackups bool) {
+	targets := make([]Target, 0, len(all))
+	for _, r := range all {
+		if counts(&o.list[r.from]) {
+			targets = append(targets, r.target(o.list))
 		}
 	}
-	return Scale(pool(targets), 1, math.MaxUint16)
+	for rank := range runs(setRanks(targets), sameRank) {
+		if spansRegions(rank) || slices.ContainsFunc(rank, func(t Target) bool { return t.Weight == 0 }) {
+			rank = scaleRuns(rank, o.list) // otherwise the shares are the weights
+		}
+		o.addRank(rank, asBackups)
+	}
 }
 
-// MaxSpills is how many apps with traffic abroad a proxy names in its report.
-const MaxSpills = 100
-
-// MaxSpillRegions is how many regions a proxy names as the destinations of one spill.
-const MaxSpillRegions = 4
-
-// Abroad returns the percentage of the traffic that leaves the proxy's home. The
-// machines must come from Offered.
-func Abroad(offered []Endpoint) int {
-	var all, abroad int
-	for i := range offered {
-		if e := &offered[i]; !e.Backup {
-			all += Weight(e)
-			if e.Distance > atHome {
-				abroad += Weight(e)
+func (o *offer) addRank(rank []Target, asBackups bool) {
+	o.spans = slices.Grow(o.spans, len(rank))
+	for i := range rank {
+		t := &rank[i]
+		r := t.run()
+		o.spans = o.appendRest(o.spans, span{r, t.Share, asBackups || t.Rank > 0})
+		for at := r.from; at < r.to; at++ {
+			o.isOffered[at] = true
+		}
+		if i == 0 || !sameServices(rank[i-1].Endpoint, t.Endpoint) {
+			for _, s := range t.Services {
+				o.served[serviceKey(s)] = true
 			}
 		}
 	}
-	if abroad == 0 {
-		return 0
-	}
-	return max(1, int(math.Round(100*float64(abroad)/float64(all))))
 }
 
-// Destinations divides a spill of so many percent among the regions that get it. It returns nil if they
-// are more than MaxSpillRegions. The machines must come from Offered.
-func Destinations(offered []Endpoint, percent int) map[string]int {
-	shares := map[string]int{}
-	abroad := 0
-	for i := range offered {
-		if e := &offered[i]; !e.Backup && e.Distance > atHome {
-			shares[e.Region] += Weight(e)
-			abroad += Weight(e)
+// appendRest appends the machines of a span that are not offered yet.
+func (o *offer) appendRest(spans []span, s span) []span {
+	for at := s.from; at < s.to; at++ {
+		if o.isOffered[at] {
+			continue
 		}
+		from := at
+		for at < s.to && !o.isOffered[at] {
+			at++
+		}
+		spans = append(spans, span{run{from, at}, s.weight, s.backup})
 	}
-	if abroad == 0 || len(shares) > MaxSpillRegions {
+	return spans
+}
+
+// gather returns the machines of some spans. It copies none if they are one part of the list, and keep their
+// values, as in most apps.
+func gather(list []Endpoint, spans []span) []Endpoint {
+	if len(spans) == 0 {
 		return nil
 	}
-	for region, weight := range shares { // in any order
-		shares[region] = max(1, int(math.Round(float64(percent)*float64(weight)/float64(abroad))))
+	first := int(spans[0].from)
+	n := 0
+	unchanged := true
+	for _, s := range spans {
+		e := &list[s.from]
+		unchanged = unchanged && int(s.from) == first+n && cmp.Or(s.weight, e.Weight) == e.Weight && s.backup == e.Backup
+		n += int(s.to - s.from)
 	}
-	return shares
+	if unchanged {
+		return slices.Clip(list[first : first+n])
+	}
+	out := make([]Endpoint, 0, n)
+	for _, s := range spans {
+		from := len(out)
+		out = appendInSteps(out, list[s.from:s.to])
+		for i := from; i < len(out); i++ {
+			out[i].Weight = cmp.Or(s.weight, out[i].Weight)
+			out[i].Backup = s.backup
+		}
+	}
+	return out
 }

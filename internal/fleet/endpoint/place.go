@@ -63,23 +63,26 @@ func (p Place) Arrange(candidates []Endpoint) []Endpoint {
 	} else {
 		candidates = slices.DeleteFunc(candidates, func(e Endpoint) bool { return e.Gone }) // no region spills
 	}
-	sortEndpoints(candidates, func(a, b *Endpoint) int {
-		if p.Home != "" && a.Region != b.Region {
-			return cmp.Or(level(a)-level(b), cmp.Compare(a.Region, b.Region))
-		}
-		switch ranks := healthRank(a, p.Locality) - healthRank(b, p.Locality); {
-		case ranks != 0:
-			return ranks
-		case a.Unreachable != b.Unreachable: // the other one keeps an address that they share
-			return orderOf(a.Unreachable) - orderOf(b.Unreachable)
-		case a.Region != b.Region:
-			return strings.Compare(a.Region, b.Region)
-		case a.Worker != b.Worker:
-			return strings.Compare(a.Worker, b.Worker)
-		}
-		return strings.Compare(a.Machine, b.Machine)
-	})
+	sortEndpoints(candidates, p.compare)
 	return candidates
+}
+
+// compare is the order of Arrange.
+func (p Place) compare(a, b *Endpoint) int {
+	if p.Home != "" && a.Region != b.Region {
+		return cmp.Or(level(a)-level(b), cmp.Compare(a.Region, b.Region))
+	}
+	switch ranks := healthRank(a, p.Locality) - healthRank(b, p.Locality); {
+	case ranks != 0:
+		return ranks
+	case a.Unreachable != b.Unreachable: // the other one keeps an address that they share
+		return orderOf(a.Unreachable) - orderOf(b.Unreachable)
+	case a.Region != b.Region:
+		return strings.Compare(a.Region, b.Region)
+	case a.Worker != b.Worker:
+		return strings.Compare(a.Worker, b.Worker)
+	}
+	return strings.Compare(a.Machine, b.Machine)
 }
 
 // orderOf puts false before true.

@@ -7,7 +7,7 @@ import (
 
 // role says why a machine is in the pool of a proxy with a home. The proxy tries the roles in this
 // order. The machines of the first role that has any get the traffic, and the others are backups.
-type role int
+type role int8
 
 const (
 	serving       role = iota // it is healthy, and its region has a share
@@ -26,6 +26,15 @@ const (
 // pool sets the Rank and Load of targets for a proxy with a home, and removes those that the proxy
 // does not need. The targets are in the order of Arrange. It works in place.
 func pool(targets []Target) []Target {
+	targets = setRanks(targets)
+	for rank := range runs(targets, sameRank) {
+		setLoads(rank)
+	}
+	return targets
+}
+
+// setRanks is the part of pool that reads no weight. It sets each Load to the share of the target's region.
+func setRanks(targets []Target) []Target {
 	regions := make([]region, 0, 8)
 	for own := range runs(targets, sameRegion) {
 		r := regionOf(own)
@@ -44,17 +53,36 @@ func pool(targets []Target) []Target {
 			t.Load = r.share
 		}
 	}
-	targets = slices.DeleteFunc(targets, func(t Target) bool { return t.role == unused })
-	slices.SortStableFunc(targets, func(a, b Target) int { return int(a.role - b.role) })
+	targets = sortByRole(targets)
 	rank := 0
 	for equals := range runs(targets, equallyGood) {
 		for i := range equals {
 			equals[i].Rank = rank
 		}
-		setLoads(equals)
 		rank++
 	}
 	return targets
+}
+
+// sortByRole removes the unused targets, and sorts the others. Usually they are sorted already.
+func sortByRole(targets []Target) []Target {
+	n := 0
+	isSorted := true
+	for i := range targets {
+		if targets[i].role == unused {
+			continue
+		}
+		isSorted = isSorted && (n == 0 || targets[n-1].role <= targets[i].role)
+		if n != i {
+			targets[n] = targets[i]
+		}
+		n++
+	}
+	clear(targets[n:])
+	if !isSorted {
+		slices.SortStableFunc(targets[:n], func(a, b Target) int { return int(a.role - b.role) })
+	}
+	return targets[:n]
 }
 
 // roleOf returns the role of one of the region's machines. shared says that some region has a
@@ -87,7 +115,7 @@ func (r *region) roleOf(e *Endpoint, shared, anySure bool) role {
 	return serving
 }
 
-func equallyGood(a, b Target) bool {
+func equallyGood(a, b *Target) bool {
 	return a.role == b.role && (a.role == serving || level(a.Endpoint) == level(b.Endpoint))
 }
 
@@ -95,24 +123,25 @@ func equallyGood(a, b Target) bool {
 // a serving target must be its region's share. Among backups, a region counts by its machines.
 func setLoads(rank []Target) {
 	if !spansRegions(rank) {
-		for i, t := range rank {
-			rank[i].Load = float64(Weight(t.Endpoint))
+		for i := range rank {
+			rank[i].Load = float64(Weight(rank[i].Endpoint))
 		}
 		return
 	}
 	lightest := math.Inf(1)
 	heaviest := 0.0
 	for own := range runs(rank, sameRegion) {
-		share := float64(len(own))
+		share := 0.0
+		weights := 0.0
+		for i := range own {
+			share += float64(own[i].machines())
+			weights += float64(own[i].machines() * Weight(own[i].Endpoint))
+		}
 		if own[0].role == serving {
 			share = own[0].Load
 		}
-		weights := 0.0
-		for _, t := range own {
-			weights += float64(Weight(t.Endpoint))
-		}
-		for i, t := range own {
-			own[i].Load = share * float64(Weight(t.Endpoint)) / weights
+		for i := range own {
+			own[i].Load = share * float64(Weight(own[i].Endpoint)) / weights
 			lightest = min(lightest, own[i].Load)
 			heaviest = max(heaviest, own[i].Load)
 		}
@@ -128,5 +157,13 @@ func setLoads(rank []Target) {
 
 // spansRegions reports whether several regions share a rank, for a proxy with a home.
 func spansRegions(rank []Target) bool {
-	return rank[0].Distance != noHome && slices.ContainsFunc(rank, func(t Target) bool { return t.Region != rank[0].Region })
+	if rank[0].Distance == noHome {
+		return false
+	}
+	for i := range rank {
+		if rank[i].Region != rank[0].Region {
+			return true
+		}
+	}
+	return false
 }

@@ -2,9 +2,11 @@ package endpoint
 
 import (
 	"cmp"
+	"encoding/binary"
 	"iter"
 	"net/netip"
 	"slices"
+	"sort"
 )
 
 // Target is the port of a machine to which the traffic of one service goes.
@@ -18,7 +20,14 @@ type Target struct {
 
 	role role    // used by pool
 	draw float32 // used by Shuffle
+
+	// For Offered, a target stands for a run of machines: see run.
+	at   int32 // position of the first
+	more int32 // how many follow it
 }
+
+// machines returns for how many machines the target stands.
+func (t *Target) machines() int { return 1 + int(t.more) }
 
 // Select returns the pool of a service for a proxy in locality, the best first. The candidates must
 // come from Place.Arrange.
@@ -33,11 +42,7 @@ func usualPool(candidates []Endpoint) int {
 
 // HomeOf returns the candidates in the proxy's home.
 func HomeOf(candidates []Endpoint) []Endpoint {
-	n := 0
-	for n < len(candidates) && AtHome(&candidates[n]) {
-		n++
-	}
-	return candidates[:n]
+	return candidates[:sort.Search(len(candidates), func(i int) bool { return !AtHome(&candidates[i]) })]
 }
 
 // SelectInto is Select, and reuses the memory of room. For a few machines it allocates nothing.
@@ -52,12 +57,13 @@ func SelectInto(room []Target, candidates []Endpoint, s Selector, locality strin
 	if hasHome(candidates) {
 		return pool(out)
 	}
-	for i, t := range out {
+	for i := range out {
+		t := &out[i]
 		if t.Failing && anySure {
 			return out[:i] // the failing machines are last
 		}
-		out[i].Rank = healthRank(t.Endpoint, locality)
-		out[i].Load = float64(Weight(t.Endpoint))
+		t.Rank = healthRank(t.Endpoint, locality)
+		t.Load = float64(Weight(t.Endpoint))
 	}
 	return out
 }
@@ -141,8 +147,9 @@ func parseAddress(text string) (_ netip.Addr, valid bool) {
 // socketSet is a set of addresses with ports. Its first few members need no allocation.
 type socketSet struct {
 	few  [32]netip.AddrPort
-	n    int // members in few
-	more map[netip.AddrPort]struct{}
+	n    int                 // members in few
+	ipv4 map[uint64]struct{} // further members; a map is much faster with numbers
+	ipv6 map[netip.AddrPort]struct{}
 
 	expected int // members; this only saves work
 }
@@ -157,10 +164,19 @@ func (s *socketSet) add(socket netip.AddrPort) bool {
 		s.n++
 		return true
 	}
-	if s.more == nil {
-		s.more = make(map[netip.AddrPort]struct{}, s.expected)
+	if !socket.Addr().Is4() {
+		return addTo(&s.ipv6, socket, s.expected)
 	}
-	before := len(s.more)
-	s.more[socket] = struct{}{}
-	return len(s.more) > before
+	address := socket.Addr().As4()
+	return addTo(&s.ipv4, uint64(binary.BigEndian.Uint32(address[:]))<<16|uint64(socket.Port()), s.expected)
+}
+
+// addTo adds a member to a set that may be nil, and reports whether it is new.
+func addTo[K comparable](set *map[K]struct{}, member K, expected int) bool {
+	if *set == nil {
+		*set = make(map[K]struct{}, expected)
+	}
+	before := len(*set)
+	(*set)[member] = struct{}{}
+	return len(*set) > before
 }

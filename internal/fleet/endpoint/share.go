@@ -14,15 +14,16 @@ type region struct {
 
 func regionOf(targets []Target) region {
 	r := region{targets: targets}
-	for _, t := range targets {
+	for i := range targets {
+		t := &targets[i]
 		if Started(t.Endpoint) {
-			r.started++
+			r.started += t.machines()
 		}
 		if Healthy(t.Endpoint) {
-			r.healthy++
+			r.healthy += t.machines()
 		}
 		if flawless(t.Endpoint) {
-			r.best++
+			r.best += t.machines()
 		}
 	}
 	return r
@@ -40,7 +41,13 @@ func flawless(e *Endpoint) bool { return !e.Failing && !e.Suspect && !e.Warning 
 func (r *region) first() *Endpoint { return r.targets[0].Endpoint }
 
 // capacity returns how much of the traffic that reaches it the region takes.
-func (r *region) capacity() float64 { return min(1, 2*float64(r.healthy)/float64(max(r.started, 1))) }
+func (r *region) capacity() float64 { return Capacity(r.healthy, r.started) }
+
+// Capacity returns how much of the traffic that reaches it a region takes, from 0 to 1. The arguments count
+// its machines that are Healthy, and those that have Started.
+func Capacity(healthy, started int) float64 {
+	return min(1, 2*float64(healthy)/float64(max(started, 1)))
+}
 
 // isHealthyHome reports whether the pool needs no other region, not even as a backup.
 func (r *region) isHealthyHome() bool {
@@ -82,11 +89,11 @@ func divide(regions []region) (shared bool) {
 }
 
 // runs yields the longest parts of a list whose elements are all alike.
-func runs(list []Target, alike func(a, b Target) bool) iter.Seq[[]Target] {
+func runs(list []Target, alike func(a, b *Target) bool) iter.Seq[[]Target] {
 	return func(yield func([]Target) bool) {
 		for len(list) > 0 {
 			n := 1
-			for n < len(list) && alike(list[0], list[n]) {
+			for n < len(list) && alike(&list[0], &list[n]) {
 				n++
 			}
 			if !yield(list[:n]) {
@@ -97,6 +104,6 @@ func runs(list []Target, alike func(a, b Target) bool) iter.Seq[[]Target] {
 	}
 }
 
-func sameRegion(a, b Target) bool { return a.Region == b.Region }
+func sameRegion(a, b *Target) bool { return a.Region == b.Region }
 
-func sameRank(a, b Target) bool { return a.Rank == b.Rank }
+func sameRank(a, b *Target) bool { return a.Rank == b.Rank }

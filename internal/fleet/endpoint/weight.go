@@ -42,14 +42,14 @@ func shuffleByWeight(targets []Target, random func() float64) {
 func Scale(targets []Target, unit, limit uint16) []Target {
 	for rank := range runs(targets, sameRank) {
 		heaviest := 1.0
-		for _, t := range rank {
-			heaviest = max(heaviest, t.Load)
+		for i := range rank {
+			heaviest = max(heaviest, rank[i].Load)
 		}
 		factor := min(float64(unit), float64(limit)/heaviest)
 		spans := spansRegions(rank)
 		carry := 0.0 // the rounding error of the small shares so far
-		for i, t := range rank {
-			exact := factor * t.Load
+		for i := range rank {
+			exact := factor * rank[i].Load
 			share := max(1, math.Round(exact))
 			if spans && exact < smallShare {
 				share = math.Floor(exact + carry + 0.5)
