@@ -8,7 +8,7 @@ const (
 	maxPause    = 200 * time.Millisecond // the longest that a change waits
 )
 
-// pacer makes pauses between two installs while those are costly. A change of an app rebuilds its
+// pacer makes pauses between two installs while those are costly. A change of an app rebuilds or copies its
 // endpoints in all regions. Without pauses, a stream that begins would do that for each app once
 // or twice for each region. The zero value is ready.
 type pacer struct {

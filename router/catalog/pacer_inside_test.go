@@ -49,7 +49,7 @@ func machineMessage(i int) *routerv1.WatchResponse {
 
 func TestOnlyCostlyInstallsArePaced(t *testing.T) {
 	const changes = 100 // one each millisecond
-	for machines, want := range map[int]float64{10: changes, 10_000: 5} {
+	for machines, want := range map[int]float64{10: changes, 10_000: 21} {
 		synctest.Test(t, func(t *testing.T) {
 			d := drivenCatalog(t, machines)
 			synctest.Wait()

@@ -57,7 +57,7 @@ func keepIfSame(earlier, next []Endpoint) []Endpoint {
 	if slices.EqualFunc(earlier, next, sameSleeper) {
 		return earlier
 	}
-	return shrink(next)
+	return next
 }
 
 // sameSleeper compares the fields that a sleeping machine of one app can have.

@@ -1,12 +1,10 @@
 package core
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
-	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 )
 
 // Ready returns the apps that changed since the last call. The value is nil if nothing is
@@ -68,10 +66,7 @@ func (c *Core) build(name string) *App {
 	}
 	c.work += 1 + len(a.parts)
 	if !current || claims != a.chosen.claims { // without a new claim, only their number shows that one has gone
-		parts := c.resolveMoves(a)
-		a.chosen = c.choose(name, a, parts, claims)
-		c.collectClaims(name, parts)
-		c.noteSpillFault(name, a, parts[c.Place.Home])
+		c.choose(name, a, claims)
 	}
 	out.Endpoints, out.Unhealthy, out.Candidates = a.chosen.endpoints, a.chosen.unhealthy, a.chosen.candidates
 	out.Asleep = a.chosen.asleep
@@ -88,52 +83,40 @@ func (c *Core) build(name string) *App {
 	return out
 }
 
-// choose makes the endpoints of an app that has so many claims, from the result of resolveMoves.
-func (c *Core) choose(name string, a *app, parts map[string]*part, claims int) choice {
-	c.work += claims
-	out := choice{claims: claims, regionsVersion: c.regionsVersion}
-	candidates, addresses := slices.Grow([]Endpoint(nil), claims), make([]string, 0, claims)
-	hostNames := map[string][]*HostNames{} // by region
-	for _, region := range slices.Sorted(maps.Keys(a.parts)) {
-		p := a.parts[region]
-		p.claims, p.isChosen, p.wasSilent = shrink(p.claims), true, c.isSilent(a, region)
-		if !c.mayUse(region) {
-			continue
-		}
-		common := Endpoint{App: name, Region: region, Locality: c.localities[region], Suspect: c.drained[region], Silent: p.wasSilent}
-		var idle, asleep uint32
-		before := len(candidates)
-		asleepBefore := len(out.asleep)
-		candidates, idle, asleep = parts[region].endpoints(candidates, flagsOfCandidates, common, &addresses)
-		if asleep > 0 {
-			out.asleep, _, _ = parts[region].endpoints(slices.Grow(out.asleep, int(asleep)), flagAsleep, common, &addresses)
-		}
-		c.demote(name, p, candidates[before:])
-		if names := c.nameHosts(parts[region], candidates[before:], out.asleep[asleepBefore:]); names != nil {
-			hostNames[region] = names
-		}
-		out.idle += idle
+// choose makes the endpoints of an app that has so many claims.
+func (c *Core) choose(name string, a *app, claims int) {
+	var r roster
+	if c.canUpdate(a) {
+		r = c.updateRoster(name, a, claims)
+	} else {
+		r = c.newRoster(name, a, claims)
 	}
-	route.ShareHostNames(hostNames, c.Place.Home)
-	c.place().ArrangeAsleep(out.asleep)
-	out.asleep = keepIfSame(a.chosen.asleep, out.asleep)
-	started := len(candidates)
-	candidates = shrink(c.place().Arrange(candidates))
-	out.endpoints, out.unhealthy = endpoint.Offered(candidates)
-	out.idle += uint32(started - len(out.endpoints))
-	atHome := endpoint.HomeOf(candidates)
-	a.ranAtHome = len(atHome) > 0 || a.ranAtHome && !fellAsleepAtHome(a.chosen.asleep, out.asleep)
-	spill := 0
-	if a.ranAtHome {
-		spill = worstSpill(out.endpoints, candidates, awakeNames(hostNames[c.Place.Home], atHome, out.asleep))
+	before := a.chosen
+	a.chosen = choice{asleep: r.asleep, claims: claims, regionsVersion: c.regionsVersion, ledger: r.ledger}
+	if sameSlice(r.candidates, before.arranged()) {
+		a.chosen.endpoints = before.endpoints
+		a.chosen.unhealthy = before.unhealthy
+	} else {
+		a.chosen.endpoints, a.chosen.unhealthy = r.sockets.Offered(r.candidates)
 	}
-	c.noteDestinations(name, a, out.endpoints, spill)
-	c.setSpill(name, spill)
-	if len(out.endpoints) < len(candidates) || len(candidates) > 0 && &out.endpoints[0] != &candidates[0] {
-		out.candidates = candidates
+	if !sameSlice(r.candidates, a.chosen.endpoints) {
+		a.chosen.candidates = r.candidates
 	}
-	return out
+	if r.ledger == nil { // a ledger needs the very HostNames that it has given out
+		a.chosen.asleep = keepIfSame(before.asleep, r.asleep)
+	}
+	a.chosen.idle = uint32(r.regions.current() - len(a.chosen.endpoints))
+	a.ranAtHome = len(endpoint.HomeOf(r.candidates)) > 0 || a.ranAtHome && !fellAsleepAtHome(before.asleep, r.asleep)
+	c.noteSpill(name, a, r)
+	for region, p := range a.parts { // in any order
+		p.claims = shrink(p.claims)
+		p.isChosen = true
+		p.wasSilent = c.isSilent(a, region)
+		p.ledger = r.ledger
+	}
 }
+
+func sameSlice(a, b []Endpoint) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
 
 // shrink returns s without much spare capacity, because most apps change rarely.
 func shrink[T any](s []T) []T {

@@ -24,6 +24,11 @@ import (
 type claim struct {
 	data       string // worker, id, flags, addresses, metadata if a flag says so, and services
 	listNumber uint32 // number of the last list that contained it
+
+	// Set by put, so that a pass over a large part need not decode its claims.
+	extraRecords uint8 // before the machine's own
+	idHash       uint8 // see hashID
+	isSuspect    bool
 }
 
 // Flags of a claim. Their values are part of the file format.
@@ -122,14 +127,6 @@ func appendStrings(b []byte, list []string) []byte {
 	return b
 }
 
-// records returns how many records a claim has in the file.
-func (c claim) records() uint64 {
-	if _, rest, found := c.cut(flagsOfExtraRecords); found {
-		return 1 + rest.records()
-	}
-	return 1
-}
-
 // cut splits off the first record if it has one of some flags. list is what it has in place of addresses.
 func (c claim) cut(flags uint64) (list fields, rest claim, found bool) {
 	f := fields(c.data[len(c.key()):])
@@ -153,10 +150,21 @@ func (c claim) lastRecord() claim {
 
 // machine returns the flags of a claim's last record, and the fields after them.
 func (c claim) machine() (flags uint64, rest fields) {
-	c = c.lastRecord()
-	rest = fields(c.data[len(c.key()):])
-	flags = rest.number()
+	flags, rest, _ = c.machineAfter()
 	return flags, rest
+}
+
+// machineAfter is machine, and also counts the records before the last.
+func (c claim) machineAfter() (flags uint64, rest fields, extraRecords int) {
+	keyLength := len(c.key()) // each record begins with the key
+	for rest = fields(c.data); ; extraRecords++ {
+		rest = rest[keyLength:]
+		if flags = rest.number(); flags&flagsOfExtraRecords == 0 {
+			return flags, rest, extraRecords
+		}
+		rest.skipStrings()
+		rest.number() // no services
+	}
 }
 
 // key returns what keyOf returned for the claim's machine.
@@ -239,21 +247,27 @@ func (p *part) version(key string) string {
 // put stores a claim, and reports whether that changes what endpoints returns.
 func (p *part) put(key string, c claim) (changed bool) {
 	i, ok := p.find(key)
-	switch {
-	case !ok:
-		p.claims = slices.Insert(p.claims, i, c)
-	case p.claims[i].data != c.data:
-		p.claims[i] = c
-	default:
+	if ok && p.claims[i].data == c.data {
 		p.claims[i].listNumber = c.listNumber
 		return false
 	}
-	p.isChosen = false
+	flags, _, extraRecords := c.machineAfter()
+	c.idHash = hashID(c.id())
+	c.isSuspect = flags&flagSuspect != 0
+	c.extraRecords = uint8(extraRecords)
+	if ok {
+		p.noteEdit(key, p.claims[i].data)
+		p.claims[i] = c
+	} else {
+		p.noteEdit(key, "")
+		p.claims = slices.Insert(p.claims, i, c)
+	}
 	return true
 }
 
 func (p *part) remove(key string) {
 	if i, ok := p.find(key); ok {
+		p.noteEdit(key, p.claims[i].data)
 		p.claims = slices.Delete(p.claims, i, i+1)
 	}
 }
@@ -324,9 +338,9 @@ func (f *fields) stringsIn(room *[]string) []string {
 }
 
 // endpoints appends an endpoint for each claim that has one of the flags `wanted`, and counts the other
-// idle machines, and those of them that sleep. common has what the region decides for all. Machines with the same services
+// machines that sleep. common has what the region decides for all. Machines with the same services
 // share one slice of them. The addresses of all are kept in the spare capacity of room.
-func (p *part) endpoints(out []Endpoint, wanted uint64, common Endpoint, room *[]string) (_ []Endpoint, idle, asleep uint32) {
+func (p *part) endpoints(out []Endpoint, wanted uint64, common Endpoint, room *[]string) (_ []Endpoint, asleep int) {
 	var services []Service
 	var tags []string
 	var said fields // the encoded form of services
@@ -345,9 +359,6 @@ func (p *part) endpoints(out []Endpoint, wanted uint64, common Endpoint, room *[
 			flags = f.number()
 		}
 		if flags&wanted == 0 {
-			if flags&flagIdle != 0 {
-				idle++
-			}
 			if flags&flagAsleep != 0 {
 				asleep++
 			}
@@ -369,5 +380,5 @@ func (p *part) endpoints(out []Endpoint, wanted uint64, common Endpoint, room *[
 		e.Services = services
 		out = append(out, e)
 	}
-	return out, idle, asleep
+	return out, asleep
 }

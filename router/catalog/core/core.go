@@ -11,6 +11,9 @@
 // A machine that has ended, moved or lost its address comes back only by a newer word of its
 // worker: see package departure.
 //
+// A change in a large app decodes only the machines that it concerns, and copies the list of the
+// others: see ledger.
+//
 // This package is not a supported API: any release may change it.
 package core
 
@@ -112,7 +115,16 @@ type choice struct {
 	asleep                           []Endpoint
 	idle                             uint32
 	regionsVersion                   uint32
-	claims                           int // how many there were
+	claims                           int     // how many there were
+	ledger                           *ledger // nil for a small app
+}
+
+// arranged returns all candidates.
+func (ch *choice) arranged() []Endpoint {
+	if ch.candidates != nil {
+		return ch.candidates
+	}
+	return ch.endpoints
 }
 
 // part holds the machines of an app in one region.
@@ -132,7 +144,8 @@ type part struct {
 	awaitedSince time.Time     // when the region appeared in an announced app; zero once its first list has come or failed
 	unheardAt    time.Duration // of the probes' clock: since when nobody speaks for the region; zero while somebody does
 
-	position []byte // from which the next stream can resume with exactly these claims; nil if it cannot
+	ledger   *ledger // of the last choice that has read this part; nil for a small app
+	position []byte  // from which the next stream can resume with exactly these claims; nil if it cannot
 }
 
 // New returns an empty Core. Endpoints in regions of locality come first.

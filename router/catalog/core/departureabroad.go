@@ -76,7 +76,7 @@ func (c *Core) takeAbroad(at appRegion, p *part, key string, o outdated, now tim
 	if data == "" {
 		p.remove(key)
 	} else {
-		changed = p.put(key, claim{data, p.listNumber})
+		changed = p.put(key, claim{data: data, listNumber: p.listNumber})
 	}
 	if changed { // a change of what the catalog does not keep, such as a check's output, wakes no proxy
 		c.dirty[at.app] = struct{}{}
@@ -106,6 +106,7 @@ func (c *Core) removeMissing(at appRegion, p *part, all bool) {
 	p.claims = slices.DeleteFunc(p.claims, func(cl claim) bool {
 		isMissing := all || cl.listNumber != p.listNumber
 		if isMissing {
+			p.noteEdit(cl.key(), cl.data)
 			c.past.log.Note(departureKey(at.region, at.app, cl.key()), departure.Word{Stream: c.past.routerStream()})
 		}
 		return isMissing

@@ -18,3 +18,10 @@ func Seal(body []byte) []byte {
 
 // Unchecked returns how many machines of an app the Core remembers as having passed no check.
 func (c *Core) Unchecked(app string) int { return len(c.trial.apps[app].unchecked) }
+
+// DropLedgers makes the next change of each app build its endpoints anew.
+func (c *Core) DropLedgers() {
+	for _, a := range c.apps { // in any order
+		a.chosen.ledger = nil
+	}
+}

@@ -75,16 +75,22 @@ const drainMark = "\x00\x00\x00\x00\x00"
 
 func (c *Core) appendPart(b []byte, region string, p *part, removals map[string]int64) []byte {
 	b = varint.AppendString(varint.AppendString(b, region), c.localities[region])
-	claims := markRemoval(p.claims, region, removals)
+	var marks []string
 	if c.drained[region] {
-		claims = append([]claim{{data: drainMark}}, claims...)
+		marks = append(marks, drainMark)
 	}
-	var records uint64
-	for _, cl := range claims {
-		records += cl.records()
+	if len(p.claims) > 0 {
+		marks = markRemoval(marks, region, removals)
+	}
+	records := uint64(len(marks) + len(p.claims))
+	for _, cl := range p.claims {
+		records += uint64(cl.extraRecords)
 	}
 	b = binary.AppendUvarint(b, records)
-	for _, cl := range claims {
+	for _, mark := range marks {
+		b = append(b, mark...)
+	}
+	for _, cl := range p.claims {
 		b = append(b, cl.data...)
 	}
 	return b
@@ -153,7 +159,8 @@ func readPart(d *varint.Reader, since time.Time) *part {
 	for n := d.Uvarint(); n > 0 && d.Err == nil; {
 		if key, cl := readClaim(d); d.Err == nil {
 			p.put(key, cl)
-			n -= min(n, cl.records())
+			_, _, extraRecords := cl.machineAfter()
+			n -= min(n, uint64(1+extraRecords))
 		}
 	}
 	return p

@@ -191,8 +191,11 @@ func (c *Core) apply(name string, ha *homeApp, key, served string, n int) {
 // settledMachineServes reports whether a machine takes traffic, and has no change that waits.
 func (ha *homeApp) settledMachineServes() bool {
 	return slices.ContainsFunc(ha.served.claims, func(cl claim) bool {
+		if !serves(cl.data) {
+			return false
+		}
 		m := ha.machines[cl.key()]
-		return (m == nil || len(m.queue) == 0) && serves(cl.data)
+		return m == nil || len(m.queue) == 0
 	})
 }
 

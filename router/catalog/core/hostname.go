@@ -1,28 +1,19 @@
 package core
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
-	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 )
 
 // nameHosts sets the HostNames of the candidates and sleeping machines that p.endpoints has appended.
-// It returns the distinct values, including those of the other machines. route.ShareHostNames must follow.
-func (c *Core) nameHosts(p *part, machines, asleep []Endpoint) (distinct []*endpoint.HostNames) {
-	if !c.KeepRoutes {
-		return nil
+func (p *part) nameHosts(byLabels map[fields]*HostNames, machines, asleep []Endpoint) {
+	if len(byLabels) == 0 {
+		return
 	}
-	byLabels := map[fields]*endpoint.HostNames{}
 	for _, cl := range p.claims {
-		labels := cl.labels()
-		names := byLabels[labels]
-		if names == nil && labels != "" {
-			unread := labels
-			names = route.HostNamesOf(unread.strings(nil))
-			byLabels[labels] = names
-			distinct = append(distinct, names)
-		}
+		names := byLabels[cl.labels()]
 		switch flags, _ := cl.machine(); {
 		case flags&flagsOfCandidates != 0:
 			machines[0].HostNames = names
@@ -32,19 +23,37 @@ func (c *Core) nameHosts(p *part, machines, asleep []Endpoint) (distinct []*endp
 			asleep = asleep[1:]
 		}
 	}
-	return distinct
+}
+
+// rename returns the machines with the successors of their HostNames. It does not modify them.
+func rename(machines []Endpoint, successors map[*HostNames]*HostNames) []Endpoint {
+	out := machines
+	for i := 0; i < len(machines) && len(successors) > 0; i++ {
+		if next := successors[machines[i].HostNames]; next != nil {
+			if sameSlice(out, machines) {
+				out = slices.Clone(machines)
+			}
+			out[i].HostNames = next
+		}
+	}
+	return out
 }
 
 // worstSpill returns the largest percentage of traffic that leaves the home: of the whole app, or of one of
 // the home's host names. Healthy staging machines must not hide that production spills.
-func worstSpill(offered, candidates []Endpoint, ofHome []*endpoint.HostNames) int {
+func worstSpill(offered []Endpoint, r roster, home census) int {
 	percent := endpoint.Abroad(offered)
-	if len(ofHome) < 2 || len(endpoint.HomeOf(candidates)) == len(candidates) {
+	atHome := endpoint.HomeOf(r.candidates)
+	if len(home.names) < 2 || len(atHome) == len(r.candidates) {
 		return percent
 	}
-	index := endpoint.NewHostIndex(candidates)
+	ofHome := awakeNames(slices.Collect(maps.Values(home.names)), atHome, r.asleep)
+	if len(ofHome) < 2 {
+		return percent
+	}
+	index := endpoint.NewHostIndex(r.candidates)
 	tried := map[string]bool{"": true}
-	for _, names := range ailing(ofHome, endpoint.HomeOf(candidates)) {
+	for _, names := range ailing(ofHome, atHome) {
 		for _, host := range names.Own {
 			if percent == 100 {
 				return percent
@@ -58,13 +67,44 @@ func worstSpill(offered, candidates []Endpoint, ofHome []*endpoint.HostNames) in
 	return percent
 }
 
-// ailing returns those of some host names whose machines have not started, or are not all healthy.
-func ailing(all []*endpoint.HostNames, machines []Endpoint) []*endpoint.HostNames {
-	isWell := make(map[*endpoint.HostNames]bool, len(all))
+// health counts the machines that have the same labels.
+type health struct{ all, started, healthy int }
+
+// ailing returns those of some host names whose machines have not started, or are not all healthy. It returns
+// none if the machines of each label are enough for their traffic, because any union of them is too.
+func ailing(all []*HostNames, machines []Endpoint) []*HostNames {
+	counts := healthByNames(machines)
+	anyIsShort := false
+	for _, h := range counts { // in any order
+		anyIsShort = anyIsShort || endpoint.Capacity(h.healthy, h.started) < 1
+	}
+	out := slices.DeleteFunc(all, func(names *HostNames) bool {
+		h := counts[names]
+		return h != nil && (h.healthy == h.all || !anyIsShort)
+	})
+	slices.SortFunc(out, func(a, b *HostNames) int { return slices.Compare(a.Own, b.Own) })
+	return out
+}
+
+func healthByNames(machines []Endpoint) map[*HostNames]*health {
+	counts := map[*HostNames]*health{}
+	var h *health
 	for i := range machines {
 		e := &machines[i]
-		wasWell, seen := isWell[e.HostNames]
-		isWell[e.HostNames] = endpoint.Healthy(e) && (wasWell || !seen)
+		if i == 0 || e.HostNames != machines[i-1].HostNames {
+			h = counts[e.HostNames]
+		}
+		if h == nil {
+			h = &health{}
+			counts[e.HostNames] = h
+		}
+		h.all++
+		if endpoint.Started(e) {
+			h.started++
+		}
+		if endpoint.Healthy(e) {
+			h.healthy++
+		}
 	}
-	return slices.DeleteFunc(slices.Clone(all), func(names *endpoint.HostNames) bool { return isWell[names] })
+	return counts
 }

@@ -61,16 +61,16 @@ func (c claim) row(region string) fleetclaim.Row {
 
 // resolveMoves returns the parts of an app, without the copies that have moved to or from the home, and
 // with a mark on those that run in two places. It modifies no part.
-func (c *Core) resolveMoves(a *app) map[string]*part {
-	ids := c.idsAtHomeAndAbroad(a)
+func (c *Core) resolveMoves(parts map[string]*part) map[string]*part {
+	ids := c.idsAtHomeAndAbroad(parts)
 	if len(ids) == 0 {
-		return a.parts
+		return parts
 	}
 	out := map[string]*part{}
 	copies := map[string][]*claim{}
 	rows := map[string][]fleetclaim.Row{}
-	for _, region := range slices.Sorted(maps.Keys(a.parts)) {
-		p := &part{claims: slices.Clone(a.parts[region].claims)}
+	for _, region := range slices.Sorted(maps.Keys(parts)) {
+		p := &part{claims: slices.Clone(parts[region].claims)}
 		out[region] = p
 		for i, cl := range p.claims {
 			if id := cl.id(); ids[id] {
@@ -92,13 +92,13 @@ func (c *Core) resolveMoves(a *app) map[string]*part {
 }
 
 // idsAtHomeAndAbroad returns the ids of the app's machines that the home shares with another region.
-func (c *Core) idsAtHomeAndAbroad(a *app) (shared map[string]bool) {
-	home := a.parts[c.Place.Home]
-	if home == nil || len(a.parts) == 1 {
+func (c *Core) idsAtHomeAndAbroad(parts map[string]*part) (shared map[string]bool) {
+	home := parts[c.Place.Home]
+	if home == nil || len(parts) == 1 {
 		return nil
 	}
 	few := []*part{home}
-	many := slices.DeleteFunc(slices.Collect(maps.Values(a.parts)), func(p *part) bool { return p == home })
+	many := slices.DeleteFunc(slices.Collect(maps.Values(parts)), func(p *part) bool { return p == home })
 	if countClaims(few) > countClaims(many) {
 		few, many = many, few
 	}

@@ -64,8 +64,8 @@ func (c *Core) Probe(now time.Time) (attempts []probe.Attempt, again time.Time) 
 		p.sampleAt = p.clock + probe.PathEvery
 		p.prober.SetPaths(c.samplePaths(), p.clock)
 	}
-	for name := range p.prober.TakeChanged() { // in any order
-		c.chooseAgain(name)
+	for name, machines := range p.prober.TakeChanged() { // in any order
+		c.chooseAgain(name, machines)
 	}
 	c.publishFindings()
 	attempts = p.prober.Next(p.clock)
@@ -106,12 +106,18 @@ func (p *probes) reviewAt(name string, at time.Duration) {
 	}
 }
 
-func (c *Core) chooseAgain(name string) {
-	if a := c.apps[name]; a != nil {
-		c.dirty[name] = struct{}{}
-		c.probes.markDue(name)      // a machine may have been probed only for the finding that has ended
-		for _, p := range a.parts { // in any order
-			p.isChosen = false
+// chooseAgain makes the next choice of an app read the findings about some of its machines.
+func (c *Core) chooseAgain(name string, machines []probe.Key) {
+	a := c.apps[name]
+	if a == nil {
+		return
+	}
+	c.dirty[name] = struct{}{}
+	c.probes.markDue(name) // a machine may have been probed only for the finding that has ended
+	for _, m := range machines {
+		if p := a.parts[m.Region]; p != nil {
+			key := keyOfNames(m.Worker, m.ID)
+			p.noteEdit(key, p.version(key))
 		}
 	}
 }

@@ -31,7 +31,12 @@ func (c *Core) appendTargets(targets []probe.Target, name, region string, now ti
 	heard := c.hears(name, region, now)
 	silent := c.hasBeenUnheard(name, region, heard)
 	hasEvidence := c.probes.prober.HasApp(name) || c.probes.saved != nil
-	for _, cl := range c.apps[name].parts[region].claims {
+	p := c.apps[name].parts[region]
+	differs := c.differsAtSource(name, region, p)
+	for i, cl := range p.claims {
+		if heard && !cl.isSuspect && (differs == nil || !differs[i]) {
+			continue // it is confirmed, as nearly all are
+		}
 		flags, _ := cl.machine()
 		atSource := cl
 		if heard && region == c.Place.Home {
@@ -55,6 +60,22 @@ func (c *Core) appendTargets(targets []probe.Target, name, region string, now ti
 		}
 	}
 	return targets
+}
+
+// differsAtSource says for each claim of a part whether versionAtSource may return another version. It returns
+// nil if it does for none.
+func (c *Core) differsAtSource(name, region string, p *part) []bool {
+	ha := c.home.apps[name]
+	if region != c.Place.Home || ha == nil || len(ha.machines) == 0 {
+		return nil
+	}
+	differs := make([]bool, len(p.claims))
+	for key := range ha.machines { // in any order
+		if i, ok := p.find(key); ok {
+			differs[i] = true
+		}
+	}
+	return differs
 }
 
 // hears reports whether a ready node of a region speaks for the app's machines, directly or through a router.

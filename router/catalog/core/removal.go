@@ -79,16 +79,14 @@ func (c *Core) TakeRestart() bool {
 // has the form of a claim without a worker, flags, addresses or services, which older releases ignore.
 const removalMark = "removal "
 
-// markRemoval returns the claims of a part for the file. It moves the region's number from unsaved to
-// the first part that has claims.
-func markRemoval(claims []claim, region string, unsaved map[string]int64) []claim {
+// markRemoval moves a region's number from unsaved to the marks of a part, unless an earlier part has it.
+func markRemoval(marks []string, region string, unsaved map[string]int64) []string {
 	number, ok := unsaved[region]
-	if !ok || len(claims) == 0 {
-		return claims
+	if !ok {
+		return marks
 	}
 	delete(unsaved, region)
-	mark := keyOfNames("", removalMark+strconv.FormatInt(number, 10)) + "\x00\x00\x00"
-	return append([]claim{{data: mark}}, claims...)
+	return append(marks, keyOfNames("", removalMark+strconv.FormatInt(number, 10))+"\x00\x00\x00")
 }
 
 // takeRemoval moves the region's number from a part of the file to numbers, if the part has it.

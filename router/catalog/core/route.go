@@ -1,8 +1,6 @@
 package core
 
 import (
-	"iter"
-	"maps"
 	"slices"
 	"time"
 
@@ -144,19 +142,15 @@ func (c *Core) labelsOf(m *regionv1.Machine) []string {
 }
 
 // collectClaims reads the routes that an app's machines claim.
-func (c *Core) collectClaims(name string, parts map[string]*part) {
+func (c *Core) collectClaims(name string, regions censuses) {
 	if !c.KeepRoutes || fleet.App(name).Check() != nil {
 		return
 	}
 	var found appClaims
-	for _, region := range slices.Sorted(maps.Keys(parts)) {
-		if c.mayUse(region) {
-			found.claims = append(found.claims, parts[region].routeClaims(region, name)...)
-		}
+	for _, r := range regions {
+		found.claims = append(found.claims, r.routeClaims(name)...)
 	}
-	if home := parts[c.Place.Home]; home != nil && len(found.claims) > 0 {
-		found.runsAtHome = slices.ContainsFunc(home.claims, claim.isCurrent)
-	}
+	found.runsAtHome = len(found.claims) > 0 && regions.of(c.Place.Home).current > 0
 	c.routes.setClaims(name, found)
 }
 
@@ -175,54 +169,3 @@ func (r *routes) setClaims(app string, next appClaims) {
 		delete(r.claims, app)
 	}
 }
-
-// routeClaims returns the distinct claims of a part's machines. Those of machines that take traffic hide
-// other claims on the same pattern, so a stopping machine does not keep a route at its old service.
-func (p *part) routeClaims(region, app string) (out []route.Claim) {
-	seen := map[route.Claim]bool{}
-	served := map[route.Pattern]bool{}
-	for _, routable := range []bool{true, false} {
-		for labels, services := range p.labelled(routable) {
-			for _, found := range route.ClaimsOf(region, app, labels, services) {
-				found.Idle = !routable
-				if !seen[found] && (routable || !served[found.Pattern]) {
-					seen[found] = true
-					served[found.Pattern] = routable
-					out = append(out, found)
-				}
-			}
-		}
-	}
-	return out
-}
-
-// labelled yields the labels and services of the machines that are routable, or of the others. It skips
-// a machine that repeats the one before, as most do.
-func (p *part) labelled(routable bool) iter.Seq2[[]string, []Service] {
-	return func(yield func([]string, []Service) bool) {
-		var lastLabels fields
-		var lastServices []Service
-		for _, c := range p.claims {
-			labels := c.labels()
-			if labels == "" || c.isRoutable() != routable {
-				continue
-			}
-			services := c.services()
-			if labels == lastLabels && slices.EqualFunc(services, lastServices, sameKind) {
-				continue
-			}
-			lastLabels = labels
-			lastServices = services
-			if !yield(labels.strings(nil), services) {
-				return
-			}
-		}
-	}
-}
-
-func (c claim) services() []Service {
-	_, services := c.sockets()
-	return services.services()
-}
-
-func sameKind(a, b Service) bool { return a.Name == b.Name && a.Protocol == b.Protocol }

@@ -8,6 +8,24 @@ import (
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
+// noteSpill stores how much of an app's traffic leaves the home, where it goes, and why. It must be called
+// after each choice.
+func (c *Core) noteSpill(name string, a *app, r roster) {
+	home := r.regions.of(c.Place.Home)
+	percent := 0
+	if a.ranAtHome {
+		percent = worstSpill(a.chosen.endpoints, r, home)
+	}
+	c.noteDestinations(name, a, a.chosen.endpoints, percent)
+	c.setSpill(name, percent)
+	var fault spillFault
+	if percent > 0 {
+		fault = spillFault{withdrawn: home.current == 0, failing: anyFails(endpoint.HomeOf(r.candidates))}
+	}
+	c.reportChanged = c.reportChanged || fault != a.spillFault
+	a.spillFault = fault
+}
+
 // setSpill stores which percentage of an app's traffic leaves the home.
 func (c *Core) setSpill(name string, percent int) {
 	if c.spills[name] == percent {
@@ -46,17 +64,6 @@ type spillFault struct {
 	failing   bool // a machine in the home fails its checks or the probes
 }
 
-// noteSpillFault stores the fault behind an app's spill. home is nil if the app has no part there.
-func (c *Core) noteSpillFault(name string, a *app, home *part) {
-	var fault spillFault
-	if c.spills[name] > 0 {
-		fault.withdrawn = home == nil || !slices.ContainsFunc(home.claims, claim.isCurrent)
-		fault.failing = slices.ContainsFunc(a.chosen.candidates, failsAtHome) || slices.ContainsFunc(a.chosen.endpoints, failsAtHome)
-	}
-	c.reportChanged = c.reportChanged || fault != a.spillFault
-	a.spillFault = fault
-}
-
 // noteLeftHome must be called after each decision of the routes.
 func (c *Core) noteLeftHome() {
 	left := map[string]bool{}
@@ -79,7 +86,15 @@ func (c *Core) faultOf(name string) spillFault {
 	return fault
 }
 
-func failsAtHome(e Endpoint) bool { return endpoint.AtHome(&e) && e.Failing && endpoint.Started(&e) }
+// anyFails reports whether a started machine of the home fails. Such machines are last.
+func anyFails(atHome []Endpoint) bool {
+	for i := len(atHome) - 1; i >= 0 && atHome[i].Failing; i-- {
+		if endpoint.Started(&atHome[i]) {
+			return true
+		}
+	}
+	return false
+}
 
 // Spilling returns how many apps of the home send traffic to other regions, as of the last Ready.
 func (c *Core) Spilling() int { return len(c.spills) }

@@ -152,7 +152,7 @@ func (p *Prober) judge(m *machine) {
 func (p *Prober) setFinding(m *machine, f evidence.Finding) {
 	if m.finding != f {
 		m.finding = f
-		p.changed[m.app] = struct{}{}
+		p.changed[m.app] = append(p.changed[m.app], m.key)
 		p.news = true
 	}
 	if f == evidence.Vanished { // no answer could change that

@@ -68,14 +68,14 @@ type Prober struct {
 	witnesses witnesses
 	batchAt   time.Duration // the earliest time of the next batch
 
-	changed map[string]struct{} // see TakeChanged
-	news    bool                // see TakeNews
+	changed map[string][]Key // see TakeChanged
+	news    bool             // see TakeNews
 }
 
 // New returns a Prober without machines.
 func New() *Prober {
 	return &Prober{
-		apps: map[string]map[Key]*machine{}, hosts: map[hostKey]*host{}, paths: map[string]*path{}, changed: map[string]struct{}{},
+		apps: map[string]map[Key]*machine{}, hosts: map[hostKey]*host{}, paths: map[string]*path{}, changed: map[string][]Key{},
 	}
 }
 
@@ -128,13 +128,13 @@ func (p *Prober) Done(a Attempt, outcome Outcome, now time.Duration) {
 	}
 }
 
-// TakeChanged returns the apps with a machine whose finding has changed since the last call.
-func (p *Prober) TakeChanged() map[string]struct{} {
+// TakeChanged returns the machines whose finding has changed since the last call, by app.
+func (p *Prober) TakeChanged() map[string][]Key {
 	if len(p.changed) == 0 {
 		return nil
 	}
 	changed := p.changed
-	p.changed = map[string]struct{}{}
+	p.changed = map[string][]Key{}
 	return changed
 }
 
