@@ -88,6 +88,9 @@ type appResolver struct {
 	service endpoint.Selector
 	stop    context.CancelFunc
 	ended   chan struct{}
+
+	// Owned by run.
+	told []resolver.Endpoint // by the last update
 }
 
 // ResolveNow does nothing: every change is sent at once.
@@ -102,12 +105,12 @@ func (r *appResolver) run(ctx context.Context) {
 	late := time.NewTimer(firstAnswerTimeout)
 	defer late.Stop()
 	var cursor catalog.Cursor
-	for told := false; ; {
+	for started := false; ; {
 		changed := r.catalog.Changed()
 		apps, all, next := r.catalog.ChangedApps(cursor)
 		cursor = next
-		if view, _ := r.catalog.Lookup(r.app); view.Whole && (!told || all || slices.Contains(apps, r.app)) {
-			told = true
+		if view, _ := r.catalog.Lookup(r.app); view.Whole && (!started || all || slices.Contains(apps, r.app)) {
+			started = true
 			late.Stop()
 			r.tell(view)
 		}
@@ -123,21 +126,48 @@ func (r *appResolver) run(ctx context.Context) {
 	}
 }
 
-// tell gives the client the endpoints of an answer, or the reason why there are none.
+// tell gives the client the endpoints of an answer, or the reason why there are none. An update costs
+// grpc-go work for each of its connections, so tell skips one that changes nothing.
 func (r *appResolver) tell(view catalog.View) {
-	state := resolver.State{ServiceConfig: r.conn.ParseServiceConfig(`{"loadBalancingConfig": [{"` + Policy + `": {}}]}`)}
-	pool := endpoint.Select(view.Candidates, r.service, r.catalog.Locality())
-	for _, b := range endpoint.Scale(pool, 1, math.MaxUint16) {
-		e := resolver.Endpoint{Attributes: attributes.New(shareKey{}, share{rank: b.Rank, weight: int(b.Share)})}
-		for addr := range endpoint.Addresses(b.Endpoint) {
-			e.Addresses = append(e.Addresses, resolver.Address{Addr: netip.AddrPortFrom(addr, b.Addr.Port()).String()})
-		}
-		state.Endpoints, state.Addresses = append(state.Endpoints, e), append(state.Addresses, e.Addresses...)
+	endpoints := endpointsOf(endpoint.Select(view.Candidates, r.service, r.catalog.Locality()))
+	if len(endpoints) > 0 && slices.EqualFunc(endpoints, r.told, sameEndpoint) {
+		return
+	}
+	r.told = endpoints
+	state := resolver.State{
+		Endpoints: endpoints, Addresses: make([]resolver.Address, 0, len(endpoints)),
+		ServiceConfig: r.conn.ParseServiceConfig(`{"loadBalancingConfig": [{"` + Policy + `": {}}]}`),
+	}
+	for _, e := range endpoints {
+		state.Addresses = append(state.Addresses, e.Addresses...)
 	}
 	_ = r.conn.UpdateState(state) // an error asks for a new answer, and the catalog has no other
-	if len(state.Endpoints) == 0 {
+	if len(endpoints) == 0 {
 		r.conn.ReportError(fmt.Errorf("app %s: %s", r.app, r.whyNone(view)))
 	}
+}
+
+// endpointsOf returns a pool as grpc-go takes it. Neighbours with equal shares have the same attributes.
+func endpointsOf(pool []endpoint.Target) []resolver.Endpoint {
+	pool = endpoint.Scale(pool, 1, math.MaxUint16)
+	out := make([]resolver.Endpoint, len(pool))
+	for i := range pool {
+		t := &pool[i]
+		if i > 0 && t.Rank == pool[i-1].Rank && t.Share == pool[i-1].Share {
+			out[i].Attributes = out[i-1].Attributes
+		} else {
+			out[i].Attributes = attributes.New(shareKey{}, share{rank: t.Rank, weight: int(t.Share)})
+		}
+		for addr := range endpoint.Addresses(t.Endpoint) {
+			out[i].Addresses = append(out[i].Addresses, resolver.Address{Addr: netip.AddrPortFrom(addr, t.Addr.Port()).String()})
+		}
+	}
+	return out
+}
+
+func sameEndpoint(a, b resolver.Endpoint) bool {
+	return a.Attributes.Value(shareKey{}) == b.Attributes.Value(shareKey{}) &&
+		slices.EqualFunc(a.Addresses, b.Addresses, func(a, b resolver.Address) bool { return a.Addr == b.Addr })
 }
 
 func (r *appResolver) whyNone(view catalog.View) string {
