@@ -1,11 +1,17 @@
 package catalog_test
 
 import (
+	"cmp"
 	"fmt"
 	"net"
+	"runtime"
 	"sync/atomic"
+	"syscall"
 	"testing"
+	"time"
 
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
@@ -45,5 +51,55 @@ func TestACatalogDoesNotAnswerEachChange(t *testing.T) {
 	}
 	if sent, most := r.read.Load()-before, int64(changes*smallestFrame/2); sent > most {
 		t.Errorf("the catalog sent %d bytes for %d changes, want at most %d", sent, changes, most)
+	}
+}
+
+// cpuTime includes the time of the garbage collector.
+func cpuTime() time.Duration {
+	var usage syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // it fails only with a bad argument
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+}
+
+// nthOfMany returns a machine of a large app.
+func nthOfMany(i int, healthy bool) *routerv1.WatchResponse {
+	resp := machine(fmt.Sprintf("m%013d", i))
+	m := resp.GetMachine()
+	m.Worker = fmt.Sprint("worker-", i%199)
+	m.Addresses = []string{fmt.Sprintf("10.0.%d.%d", i>>8, i&255)}
+	m.Services = []*regionv1.Service{{Name: "http", Port: 80}}
+	m.State = regionv1.MachineState_MACHINE_STATE_STARTED
+	m.Routable = healthy
+	if !healthy {
+		m.Health = regionv1.HealthStatus_HEALTH_STATUS_FAILING
+	}
+	return resp
+}
+
+// BenchmarkRunningCatalog measures a machine that fails or recovers, from a router's stream to Lookup and the
+// last-good file. The target for cpu-ms/op is a quarter of that of release 0.5.
+func BenchmarkRunningCatalog(b *testing.B) {
+	const size = 20_000
+	for _, home := range []string{"", "iad"} {
+		b.Run("home="+cmp.Or(home, "none"), func(b *testing.B) {
+			e := newEdge(b)
+			r := e.router("r1", live)
+			for i := range size {
+				r.say(nthOfMany(i, true))
+			}
+			r.say(synced(true))
+			c, _ := start(b, catalog.Config{Routers: []string{r.addr}, TLS: e.tls(), Home: home, Dir: b.TempDir()})
+			until(b, c, "all machines", func(v catalog.View) bool { return len(v.Endpoints) == size })
+			r.mu.Lock()
+			clear(r.says) // only the catalog's heap is to count
+			r.mu.Unlock()
+			runtime.GC()
+			begun := cpuTime()
+			for n := 0; b.Loop(); n++ {
+				r.say(nthOfMany(n/2*37%size, n%2 == 1))
+				until(b, c, "the change", func(v catalog.View) bool { return len(v.Endpoints) == size-1+n%2 })
+			}
+			b.ReportMetric((cpuTime()-begun).Seconds()*1000/float64(b.N), "cpu-ms/op")
+		})
 	}
 }

@@ -102,7 +102,8 @@
 //
 // # Guarantees
 //
-//   - A lookup takes no lock and allocates nothing.
+//   - A lookup takes no lock and allocates nothing. A change of one machine in a large app copies the app's
+//     list, and decodes only that machine.
 //   - Known machines stay available when all routers and regions are down, and after
 //     a restart of the process, which reads them from the last-good file. Age then
 //     says how old the answer is.

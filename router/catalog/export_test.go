@@ -40,3 +40,6 @@ var BaseWith = baseWith
 func CheckReuse(conn net.Conn) {
 	new(reuseCheck).start(httptrace.GotConnInfo{Conn: conn, Reused: true})
 }
+
+// Draws returns for how many selectors a large app has a draw.
+func (c *Client) Draws(app string) int { return len(c.table.get(app).rare.draws.bySelector) }

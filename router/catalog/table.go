@@ -59,6 +59,7 @@ type rare struct {
 	asleep                []Endpoint
 	comingUntil           time.Time // until when Get waits for a machine that is on its way; zero for none
 	heldAtHome            bool      // see core.App
+	draws                 *draws    // nil for a small app
 }
 
 // comingWait is how long Get waits for a machine that is on its way. It starts when the router
@@ -196,6 +197,10 @@ func show(name string, app *core.App) entry {
 	if app.HeldAtHome {
 		out.rare = cmp.Or(out.rare, &rare{candidates: app.Endpoints})
 		out.rare.heldAtHome = true
+	}
+	if max(len(app.Endpoints), len(app.Candidates)) >= minDrawn {
+		out.rare = cmp.Or(out.rare, &rare{candidates: app.Endpoints})
+		out.rare.draws = &draws{}
 	}
 	if !app.StaleSince.IsZero() {
 		out.stale = app.StaleSince.UnixNano()

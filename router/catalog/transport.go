@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -137,9 +136,13 @@ func (t *Transport) sendTo(app string, service endpoint.Selector, req *http.Requ
 		service.Tag = t.Tag(req)
 	}
 	changed := t.catalog.Changed()
-	machines, err := t.machines(req.Context(), app, service)
-	if err != nil {
-		return nil, fmt.Errorf("app %q: %w", app, err)
+	first, drawn := t.drawFirst(app, service)
+	machines := []endpoint.Target{first}
+	var err error
+	if !drawn {
+		if machines, err = t.machines(req.Context(), app, service); err != nil {
+			return nil, fmt.Errorf("app %q: %w", app, err)
+		}
 	}
 	begun, arrivals := time.Now(), 0
 	var unanswered netip.AddrPort // where the request got no answer on a new connection
@@ -164,8 +167,12 @@ func (t *Transport) sendTo(app string, service endpoint.Selector, req *http.Requ
 		if req.Context().Err() != nil || a.arrived && (!repeatable(req) || arrivals == maxArrivals) {
 			return nil, fmt.Errorf("app %q: %w", app, err)
 		}
+		if drawn { // only a retry needs the other machines
+			drawn = false
+			machines = t.relist(app, service, nil, map[netip.AddrPort]bool{m.Addr: true})
+		}
 		if !errors.Is(a.err, syscall.ECONNREFUSED) { // its host may be down, or its region unreachable
-			slices.SortStableFunc(machines, func(a, b endpoint.Target) int { return proximity(a, m) - proximity(b, m) })
+			sortByClass(machines, func(other *endpoint.Target) uint8 { return proximity(other, &m) })
 		}
 		if a.reused { // perhaps only the old connection was broken
 			machines = append(machines, m)
@@ -206,7 +213,7 @@ func repeatable(req *http.Request) bool {
 
 // proximity returns how close two machines are: 3 at the same address, 2 on the same worker, 1
 // in the same region, 0 otherwise.
-func proximity(a, b endpoint.Target) int {
+func proximity(a, b *endpoint.Target) uint8 {
 	switch {
 	case a.Addr.Addr() == b.Addr.Addr():
 		return 3
@@ -274,49 +281,13 @@ func (t *Transport) relist(app string, service endpoint.Selector, queue []endpoi
 	out := endpoint.Select(view.Candidates, service, t.catalog.cfg.Locality)
 	out = slices.DeleteFunc(out, func(m endpoint.Target) bool { return failed[m.Addr] })
 	t.order(out)
+	if len(queue) == 0 {
+		return out
+	}
 	position := make(map[netip.AddrPort]int, len(queue))
 	for i, m := range queue {
 		position[m.Addr] = i - len(queue) // before the zero of a new machine
 	}
 	slices.SortStableFunc(out, func(a, b endpoint.Target) int { return position[a.Addr] - position[b.Addr] })
 	return out
-}
-
-// order shuffles equally good machines by their weights, and puts those that could not be reached
-// recently last.
-func (t *Transport) order(list []endpoint.Target) {
-	endpoint.Shuffle(list, rand.Float64)
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	now := time.Now()
-	if now.After(t.avoidUntil) {
-		clear(t.avoided)
-		return
-	}
-	recent := func(at netip.AddrPort) bool { return now.Sub(t.avoided[at]) < avoidFor }
-	lateness := func(m endpoint.Target) int {
-		switch {
-		case recent(m.Addr):
-			return 2
-		case recent(netip.AddrPortFrom(m.Addr.Addr(), 0)):
-			return 1
-		}
-		return 0
-	}
-	slices.SortStableFunc(list, func(a, b endpoint.Target) int { return lateness(a) - lateness(b) })
-}
-
-// avoid notes that a port has failed. If its host did not answer at all, the other machines at
-// that address are tried late too.
-func (t *Transport) avoid(at netip.AddrPort, hostSilent bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	now := time.Now()
-	if len(t.avoided) >= maxAvoided {
-		clear(t.avoided)
-	}
-	t.avoided[at], t.avoidUntil = now, now.Add(avoidFor)
-	if hostSilent {
-		t.avoided[netip.AddrPortFrom(at.Addr(), 0)] = now
-	}
 }
