@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -124,6 +125,28 @@ func TestARequestMakesNoPoolOfALargeApp(t *testing.T) {
 	if small, large := allocations(10), allocations(2000); large > small+1 {
 		t.Errorf("a request makes %v allocations, and %v in a small app", large, small)
 	}
+}
+
+func TestConcurrentRequestsShareADrawWhileTheAppChanges(t *testing.T) {
+	app := &core.App{Endpoints: manyEndpoints(100)}
+	c := holding(app)
+	tr := c.Transport()
+	tr.Base = roundTripper(answers)
+	var running sync.WaitGroup
+	for range 4 {
+		req := request(t, http.MethodGet, "")
+		running.Go(func() {
+			for range 200 {
+				if _, err := tr.RoundTrip(req); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	for range 200 {
+		c.Show(map[string]*core.App{"web": app})
+	}
+	running.Wait()
 }
 
 func BenchmarkRequest(b *testing.B) {

@@ -147,15 +147,21 @@ func parseAddress(text string) (_ netip.Addr, valid bool) {
 // socketSet is a set of addresses with ports. Its first few members need no allocation.
 type socketSet struct {
 	few  [32]netip.AddrPort
-	n    int                 // members in few
-	ipv4 map[uint64]struct{} // further members; a map is much faster with numbers
+	n    int                 // members in few, or inMaps
+	ipv4 map[uint64]struct{} // a map is much faster with numbers
 	ipv6 map[netip.AddrPort]struct{}
 
 	expected int // members; this only saves work
 }
 
+// inMaps means that the members of a socketSet are too many for its array.
+const inMaps = -1
+
 // add adds a member, and reports whether it is new.
 func (s *socketSet) add(socket netip.AddrPort) bool {
+	if s.n == inMaps {
+		return s.addToMaps(socket)
+	}
 	if slices.Contains(s.few[:s.n], socket) {
 		return false
 	}
@@ -164,6 +170,14 @@ func (s *socketSet) add(socket netip.AddrPort) bool {
 		s.n++
 		return true
 	}
+	s.n = inMaps
+	for _, member := range s.few {
+		s.addToMaps(member)
+	}
+	return s.addToMaps(socket)
+}
+
+func (s *socketSet) addToMaps(socket netip.AddrPort) bool {
 	if !socket.Addr().Is4() {
 		return addTo(&s.ipv6, socket, s.expected)
 	}

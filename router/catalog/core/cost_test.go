@@ -22,6 +22,7 @@ type shape struct {
 	spills bool // two machines in three fail in iad
 	ports  bool // the machines of a worker share its address
 	saves  bool // the last-good file is encoded after each change
+	repeat bool // one machine has the address and port of another
 	mixed  bool // neighbours have different weights
 
 	lists float64 // the most that a change may allocate, in copies of the list
@@ -30,6 +31,7 @@ type shape struct {
 var shapes = []shape{
 	{name: "no-home", lists: 1.2},
 	{name: "no-home+ports", ports: true, lists: 1.2},
+	{name: "no-home+repeat", repeat: true, lists: 2.3},
 	{name: "home", home: true, lists: 1.2},
 	{name: "home+weights", home: true, mixed: true, lists: 1.2},
 	{name: "home+node", home: true, node: true, lists: 1.2},
@@ -60,6 +62,9 @@ func (l *large) machine(i int) *regionv1.Machine {
 	if l.ports {
 		m.Addresses[0] = fmt.Sprint("10.0.0.", i%199)
 		m.Services[0].Port = uint32(1024 + i)
+	}
+	if l.repeat && i == 3 {
+		m.Addresses[0] = "10.0.0.2"
 	}
 	if l.mixed {
 		m.Metadata = fmt.Sprintf(`{"firebreak":{"weight":%d}}`, 1+i%4)
