@@ -61,6 +61,8 @@ func withPacing(ctx context.Context) context.Context {
 
 // PublishStream implements the service.
 func (s *Server) PublishStream(stream regionv1.RegionService_PublishStreamServer) error {
+	ctx, end := s.Ledger.Announce(stream.Context())
+	defer end()
 	list := newMachineList(s.Worker, ledger.MaxList, ledger.MaxListBytes)
 	for {
 		req, err := stream.Recv()
@@ -77,7 +79,7 @@ func (s *Server) PublishStream(stream regionv1.RegionService_PublishStreamServer
 	if err := s.waitLoaded(stream.Context()); err != nil {
 		return grpcError(err)
 	}
-	w, err := s.Ledger.PublishList(stream.Context(), list.items)
+	w, err := s.Ledger.PublishList(ctx, list.items)
 	if err != nil {
 		return grpcError(err)
 	}
@@ -118,6 +120,8 @@ func (s *Server) reportBulkRemoval(ctx context.Context, what string, loss ledger
 
 // reconcile handles a full list, and reports whether a person confirmed the rows in place of one.
 func (s *Server) reconcile(stream regionv1.RegionService_ReconcileServer) (out ledger.Reconciled, byPerson bool, err error) {
+	ctx, end := s.Ledger.Announce(stream.Context())
+	defer end()
 	list := newMachineList(s.Worker, ledger.MaxList, ledger.MaxListBytes)
 	var shrink, keep, confirm bool
 	for first := true; ; first = false {
@@ -160,7 +164,7 @@ func (s *Server) reconcile(stream regionv1.RegionService_ReconcileServer) (out l
 	if confirm {
 		out, err = s.Ledger.Confirm(stream.Context())
 	} else if err = s.Daemons.CheckFullList(); err == nil {
-		out, err = s.Ledger.Reconcile(stream.Context(), list.items, shrink)
+		out, err = s.Ledger.Reconcile(ctx, list.items, shrink)
 	}
 	return out, byPerson, err
 }

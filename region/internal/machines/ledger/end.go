@@ -29,7 +29,7 @@ func (l *Ledger) Withdraw(ctx context.Context, ids []fleet.MachineID, why claim.
 		return out, nil, err
 	}
 	defer unlock()
-	had, err := l.claimsIfBulk(ctx, len(ids))
+	had, err := l.claimsIfBulk(ctx, c, len(ids))
 	if err != nil {
 		return out, nil, err
 	}
@@ -45,14 +45,15 @@ func (l *Ledger) Withdraw(ctx context.Context, ids []fleet.MachineID, why claim.
 }
 
 // claimsIfBulk returns ownClaims if so many ends could be a bulk removal, and otherwise nil.
-func (l *Ledger) claimsIfBulk(ctx context.Context, ends int) (map[fleet.MachineID]table.Machine, error) {
+func (l *Ledger) claimsIfBulk(ctx context.Context, c *call, ends int) (had map[fleet.MachineID]table.Machine, err error) {
 	if ends <= fleet.UncheckedEnds {
 		return nil, nil
 	}
 	if err := l.cfg.Index.CatchUp(ctx); err != nil || !fleet.IsBulkRemoval(ends, l.cfg.Index.AwakeOf(l.cfg.Worker)) {
 		return nil, err
 	}
-	return l.ownClaims(ctx)
+	l.unlocked(c, func() { had, err = l.ownClaims(ctx) })
+	return had, err
 }
 
 // StopRequired returns the machines whose rows say that they were destroyed, while the
@@ -70,13 +71,14 @@ func (l *Ledger) endMachines(ctx context.Context, c *call, ids []fleet.MachineID
 	for part := range slices.Chunk(sorted, endsPerPart) {
 		var missing []fleet.MachineID
 		mode := throttle.Never
-		if c != nil && part[len(part)-1] == sorted[len(sorted)-1] { // only the answer may wait, not a later part
+		isLast := part[len(part)-1] == sorted[len(sorted)-1]
+		if c != nil && isLast { // only the answer may wait, not a later part
 			mode = throttle.Urgent
 		}
 		commit, err := l.updateThen(ctx, mode, func(tx store.Tx) error {
 			missing = nil // the store may repeat the transaction
 			for _, id := range part {
-				known, err := l.endMachine(tx, id, why)
+				known, err := l.endUnlessOvertaken(tx, c, id, why)
 				if err != nil {
 					return err
 				}
@@ -95,8 +97,22 @@ func (l *Ledger) endMachines(ctx context.Context, c *call, ids []fleet.MachineID
 		}
 		out.add(commit, len(part)-len(missing))
 		unknown = append(unknown, missing...)
+		if !isLast {
+			l.giveWay(c)
+		}
 	}
 	return unknown, nil
+}
+
+// endUnlessOvertaken is endMachine, but keeps the rows that a later call has written. Nothing overtakes a destroy.
+func (l *Ledger) endUnlessOvertaken(tx store.Tx, c *call, id fleet.MachineID, why claim.EndReason) (known bool, err error) {
+	switch {
+	case why == claim.Destroyed || !c.skips(id, machineRow):
+		return l.endMachine(tx, id, why)
+	case c.skips(id, healthRow):
+		return true, nil
+	}
+	return true, tx.Delete(table.Health, record.Of(string(l.cfg.Worker)), record.Of(string(id)))
 }
 
 func (l *Ledger) endMachine(tx store.Tx, id fleet.MachineID, why claim.EndReason) (known bool, err error) {
@@ -210,35 +226,30 @@ func (l *Ledger) Reconcile(ctx context.Context, list []machine.Input, allowShrin
 	if err != nil {
 		return out, err
 	}
-	had, err := l.ownClaims(ctx)
+	stopBefore := l.StopRequired()
+	overtakes := len(l.callsBefore(c)) > 0
+	var had map[fleet.MachineID]table.Machine
+	l.unlocked(c, func() {
+		list, out.Destroyed = l.admitList(list)
+		had, err = l.ownClaims(ctx)
+	})
 	if err != nil {
 		return out, err
 	}
-	// A destroyed machine in the list must not prevent the others from being published.
-	list = slices.DeleteFunc(slices.Clone(list), func(in machine.Input) bool {
-		refused := l.checkNotDestroyed(in.Machine, l.cfg.Index.MachineRows(in.Machine.ID)) != nil
-		if refused {
-			out.Destroyed = append(out.Destroyed, in.Machine.ID)
-		}
-		return refused
-	})
-	for i := range list { // the list may be a copy of the node's own
-		list[i].Machine.Metadata = machine.WithoutRestored(list[i].Machine.Metadata)
-	}
+	maps.DeleteFunc(had, func(id fleet.MachineID, _ table.Machine) bool { return c.skips(id, machineRow) })
 	if err := checkShrink(had, list); err != nil && !allowShrink {
 		return out, err
 	}
-	writes := l.writes.Load()
-	stopBefore := l.StopRequired()
-	if err = l.publishParts(ctx, c, list, &out.Written); err != nil {
+	if err = l.writeParts(ctx, c, splitList(list), &out.Written); err != nil {
 		return out, err
 	}
-	if l.writes.Load() != writes { // the list was delayed, so earlier calls may have added machines
-		if had, err = l.ownClaims(ctx); err != nil {
+	l.overtakeAll(c, list)
+	if overtakes { // earlier calls may have added machines meanwhile
+		l.unlocked(c, func() { had, err = l.ownClaims(ctx) })
+		if err != nil {
 			return out, err
 		}
 	}
-	l.overtakeAll(c, list)
 	out.Ended = slices.DeleteFunc(unlisted(had, list), func(id fleet.MachineID) bool { return c.skips(id, machineRow) })
 	if _, err = l.endMachines(ctx, c, out.Ended, claim.Withdrawn, &out.Written); err != nil {
 		return out, err
@@ -251,6 +262,22 @@ func (l *Ledger) Reconcile(ctx context.Context, list []machine.Input, allowShrin
 	l.cfg.OnStopRequired()
 	accepted()
 	return out, nil
+}
+
+// admitList returns a full list as it is to be written, sorted by id. It leaves out the machines that
+// were destroyed, because they must not prevent the others from being published.
+func (l *Ledger) admitList(list []machine.Input) (admitted []machine.Input, destroyed []fleet.MachineID) {
+	admitted = slices.DeleteFunc(slices.Clone(list), func(in machine.Input) bool {
+		refused := l.checkNotDestroyed(in.Machine, l.cfg.Index.MachineRows(in.Machine.ID)) != nil
+		if refused {
+			destroyed = append(destroyed, in.Machine.ID)
+		}
+		return refused
+	})
+	for i := range admitted { // the list may be a copy of the node's own
+		admitted[i].Machine.Metadata = machine.WithoutRestored(admitted[i].Machine.Metadata)
+	}
+	return sortedByID(admitted), destroyed
 }
 
 // unlisted returns the sorted ids of the claims that a list lacks.

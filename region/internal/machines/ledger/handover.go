@@ -33,7 +33,7 @@ func (l *Ledger) TakeOver(ctx context.Context, list []machine.Input, above uint6
 	if err != nil {
 		return out, nil, err
 	}
-	c, unlock := l.newCall(unlock)
+	c, unlock := l.newCall(ctx, unlock)
 	defer unlock()
 	var ids []fleet.MachineID
 	commit, err := l.updateThen(ctx, throttle.Urgent, func(tx store.Tx) error {
@@ -150,9 +150,10 @@ func (l *Ledger) Destroy(ctx context.Context, id fleet.MachineID, all bool) (out
 	if err != nil {
 		return out, nil, err
 	}
+	c, unlock := l.newCall(ctx, unlock)
 	defer unlock()
 	ran, rows := false, 0
-	commit, err := l.update(ctx, throttle.Never, func(tx store.Tx) error {
+	commit, err := l.updateThen(ctx, throttle.Never, func(tx store.Tx) error {
 		ran, rows, stops = false, 0, nil // the store may repeat the transaction
 		f, err := l.readMachine(tx, id)
 		if err != nil {
@@ -186,6 +187,10 @@ func (l *Ledger) Destroy(ctx context.Context, id fleet.MachineID, all bool) (out
 			return err
 		}
 		return tx.Delete(table.Health, record.Of(string(l.cfg.Worker)), record.Of(string(id)))
+	}, func() {
+		if rows > 0 {
+			l.overtake(c, id, machineRow|healthRow)
+		}
 	})
 	if err != nil {
 		return out, stops, err

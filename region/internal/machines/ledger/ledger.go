@@ -9,7 +9,8 @@
 //
 // A write that fits into one changeset is atomic. A larger one is validated completely
 // and then written in parts, sorted by id; if the node crashes in between, the caller
-// repeats it.
+// repeats it. Other calls run between the parts, so a failure does not wait for a long list. The
+// list leaves their rows as they are.
 package ledger
 
 import (
@@ -97,14 +98,13 @@ type Ledger struct {
 	writes  atomic.Uint64                // how often the write lock was released
 	sourced atomic.Pointer[sourcedCount] // the last result of CountSourced
 
-	calls []*call // in progress, in order of arrival; guarded by the write lock
-
 	boot         bootState
 	rowsReturned atomic.Bool // rows may have come from the disk or from peers since boot was applied to them
 
 	restoredMarked atomic.Bool // markRestored has succeeded
 
 	mu           sync.Mutex
+	calls        []*call           // in progress, in order of arrival; never modified, only replaced
 	stopRequired []fleet.MachineID // destroyed machines that still run, according to the daemon
 }
 

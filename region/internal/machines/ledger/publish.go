@@ -3,6 +3,7 @@ package ledger
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -56,20 +57,41 @@ func (l *Ledger) PublishList(ctx context.Context, list []machine.Input) (out Wri
 // publishParts publishes a list in parts, sorted by id. Before the first part it checks
 // all machines, so that a destroyed one is refused before anything is written. The caller
 // holds the write lock.
-func (l *Ledger) publishParts(ctx context.Context, c *call, list []machine.Input, out *Written) error {
-	for _, in := range list {
-		if err := l.checkNotDestroyed(in.Machine, l.cfg.Index.MachineRows(in.Machine.ID)); err != nil {
-			return err
-		}
+func (l *Ledger) publishParts(ctx context.Context, c *call, list []machine.Input, out *Written) (err error) {
+	var parts [][]machine.Input
+	l.unlocked(c, func() { parts, err = l.partsOf(list) })
+	if err != nil {
+		return err
 	}
-	sorted := slices.Clone(list)
-	slices.SortStableFunc(sorted, func(a, b machine.Input) int { return strings.Compare(string(a.Machine.ID), string(b.Machine.ID)) })
-	for _, part := range splitList(sorted) {
+	return l.writeParts(ctx, c, parts, out)
+}
+
+// writeParts publishes each part in a transaction, and lets other calls run in between.
+func (l *Ledger) writeParts(ctx context.Context, c *call, parts [][]machine.Input, out *Written) error {
+	for _, part := range parts {
 		if err := l.publish(ctx, c, part, out); err != nil {
 			return err
 		}
+		l.giveWay(c)
 	}
 	return nil
+}
+
+// partsOf checks that no machine of a list was destroyed, and returns the list sorted and in parts.
+func (l *Ledger) partsOf(list []machine.Input) ([][]machine.Input, error) {
+	for _, in := range list {
+		if err := l.checkNotDestroyed(in.Machine, l.cfg.Index.MachineRows(in.Machine.ID)); err != nil {
+			return nil, err
+		}
+	}
+	return splitList(sortedByID(list)), nil
+}
+
+// sortedByID returns a sorted copy of a list, whose ids are unique.
+func sortedByID(list []machine.Input) []machine.Input {
+	sorted := slices.Clone(list)
+	slices.SortFunc(sorted, func(a, b machine.Input) int { return strings.Compare(string(a.Machine.ID), string(b.Machine.ID)) })
+	return sorted
 }
 
 // publish writes machines in one transaction and adds the result to out. The caller holds
@@ -236,6 +258,14 @@ func (l *Ledger) SetHealth(ctx context.Context, list []table.HealthRow) (out Wri
 		return out, err
 	}
 	defer unlock()
+	out, err = l.setHealth(ctx, c, list)
+	if errors.As(err, new(*UnknownError)) && l.awaitEarlier(ctx, c) { // a list may have been about to publish the machine
+		return l.setHealth(ctx, c, list)
+	}
+	return out, err
+}
+
+func (l *Ledger) setHealth(ctx context.Context, c *call, list []table.HealthRow) (out Written, err error) {
 	mode := throttle.BeforeCommit
 	if slices.ContainsFunc(list, func(h table.HealthRow) bool { return h.Status == claim.Failing }) {
 		mode = throttle.Urgent
