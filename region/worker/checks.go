@@ -70,11 +70,10 @@ func (l *loop) runProbe(ctx context.Context, e *entry, p probe) {
 	was := e.result.Result
 	l.tasks.Go(func() {
 		check.Follow(ctx, p.check, p.target, was, func(r check.Result) {
-			send(ctx, l.events, func(context.Context, *loop) {
-				if e.probe == p {
-					e.checked(r)
-				}
-			})
+			select {
+			case l.results <- result{e, p, r}:
+			case <-ctx.Done():
+			}
 		})
 	})
 }

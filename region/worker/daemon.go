@@ -176,6 +176,9 @@ func (d *Daemon) handOver(ctx context.Context, step func(*loop) (uint64, error))
 		if err = l.offline; err == nil {
 			err = l.update(ctx)
 		}
+		for err == nil && l.host.hasBacklog() {
+			err = l.update(ctx)
+		}
 		if err == nil {
 			epoch, err = step(l)
 		}

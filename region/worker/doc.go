@@ -89,6 +89,12 @@
 // that warns or fails is written. The row has a cause in fixed words, such as "HTTP 503" or "connection
 // refused", if the daemon recognizes one. URLs in results and problems lose their credentials and query.
 //
+// # Large changes
+//
+// The daemon writes a large change in parts of 500 machines, and follows checks and sources in between.
+// A machine that fails, stops or ends goes before the parts that wait. If its app waits for a new machine
+// too, one such machine goes with it. A later change of up to 250 machines also goes first.
+//
 // # The limit on writes
 //
 // The daemon writes immediately that a machine fails, stops, ends or has weight 0. For all other

@@ -17,6 +17,7 @@ type entry struct {
 	source *sourceState
 	born   time.Time         // when it was first listed; zero if it was adopted from a row
 	want   *regionv1.Machine // the row that it should have; never modified, only replaced
+	queued *regionv1.Machine // the row with which it is in the backlog; nil if it is not
 
 	// The description from its source. Until there is one, an adopted entry has what its row says.
 	described bool

@@ -1,13 +1,10 @@
 package worker
 
 import (
-	"maps"
 	"math"
 	"slices"
 	"strings"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -28,11 +25,14 @@ type host struct {
 	entries map[string]*entry            // by id: the machines that the daemon manages
 	rows    map[string]*regionv1.Machine // by id: what the node has, of these and of others
 	ending  map[string]bool              // ids of rows that have lost their entry, and must be withdrawn
+	backlog backlog
 	limits  limits
 	lists   uint64 // of all sources so far; they are numbered from 1
 
 	strictNames bool       // see Config.StrictNames
 	ambiguous   []*Machine // newly described machines that StrictNames would refuse; the loop logs and clears them
+
+	meanwhile func() // called during a long merge; it may apply results of checks, and publish them
 
 	unsettled map[string]*entry // has at least the entries that are not settled: see settled.go
 
@@ -60,6 +60,8 @@ type sourceState struct {
 
 func newHost(sources []Source) *host {
 	h := &host{entries: map[string]*entry{}, unsettled: map[string]*entry{}, ending: map[string]bool{}, limits: newLimits()}
+	h.meanwhile = func() {}
+	h.clearBacklog()
 	for _, s := range sources {
 		h.sources = append(h.sources, &sourceState{Source: s, interrupted: true, disproved: map[string]bool{}})
 	}
@@ -150,7 +152,7 @@ func (h *host) setRows(rows []*regionv1.Machine, asked bool) (relist bool) {
 		h.rows[row.Id] = row
 		if e := h.entries[row.Id]; e == nil && !h.ending[row.Id] {
 			h.adopt(row, asked)
-		} else if e != nil && proto.Equal(e.want, row) {
+		} else if e != nil && sameRow(e.want, row) {
 			e.want = row
 		}
 	}
@@ -162,6 +164,7 @@ func (h *host) setRows(rows []*regionv1.Machine, asked bool) (relist bool) {
 			relist = true
 		}
 	}
+	h.clearBacklog()
 	h.unsettleAll()
 	return relist
 }
@@ -181,13 +184,14 @@ func (h *host) adopt(row *regionv1.Machine, asked bool) {
 	s.changed = s.listed
 }
 
-// advance merges new lists, and ends the machines that are gone.
-func (h *host) advance(now time.Time) {
+// advance merges new lists, and ends the machines that are gone. It returns the length of those lists.
+func (h *host) advance(now time.Time) (machines int) {
 	merged := false
 	for _, s := range h.sources {
 		if s.changed {
 			h.merge(s, now)
 			s.changed, s.interrupted, merged = false, s.err != nil, true
+			machines += len(s.list)
 		}
 	}
 	for _, s := range h.sources {
@@ -199,6 +203,7 @@ func (h *host) advance(now time.Time) {
 	h.findRivals()
 	h.expireReserved(now)
 	h.limits.forget(now)
+	return machines
 }
 
 // waits reports whether time alone may change what the host wants.
@@ -220,11 +225,14 @@ func (h *host) drop(e *entry, now time.Time) {
 	}
 }
 
-// toPublish returns the machines whose rows differ and may be written now, sorted by id.
+// toPublish returns the machines whose rows differ, may be written now and are not in the backlog, sorted by id.
 func (h *host) toPublish(now time.Time) (out []*entry) {
 	for id, e := range h.unsettled {
 		row := h.rows[id]
 		delete(h.ending, id)
+		if e.queued != e.want {
+			e.queued = nil
+		}
 		switch {
 		case h.isSettled(e):
 			delete(h.unsettled, id)
@@ -233,8 +241,8 @@ func (h *host) toPublish(now time.Time) (out []*entry) {
 		case e.isOver() || e.refusal != nil && !e.given.Keep:
 			h.endRow(id)
 		case e.refusal != nil:
-		case row == e.want:
-		case proto.Equal(row, e.want):
+		case row == e.want || e.queued != nil:
+		case sameRow(e.want, row):
 			e.want = row
 		case h.limits.allow(e, row, now):
 			out = append(out, e)
@@ -260,6 +268,7 @@ func (h *host) published(e *entry, now time.Time) {
 // refused leaves a machine out until it changes, or until the next full comparison. If its id was
 // destroyed, its source should stop it.
 func (h *host) refused(e *entry, err error, destroyed bool) {
+	h.put(e)
 	if e.refusal = err; !e.given.Keep {
 		h.endRow(e.id)
 	}
@@ -267,8 +276,6 @@ func (h *host) refused(e *entry, err error, destroyed bool) {
 		e.lost = &loss{destroyed: true, due: true}
 	}
 }
-
-func (h *host) toWithdraw() []string { return slices.Sorted(maps.Keys(h.ending)) }
 
 func (h *host) withdrawn(ids []string) {
 	for _, id := range ids {

@@ -84,14 +84,19 @@ func (l *limits) delays() bool { return l.waiting || len(l.unsteady) > 0 }
 // mayLoop reports whether a write could be part of a loop, which the node should delay. It cannot if
 // it takes traffic away, or if the machine has had few writes. Free writes are not counted.
 func (l *limits) mayLoop(e *entry, row *regionv1.Machine, now time.Time) bool {
-	if row != nil && traffic(e.want) < traffic(row) {
+	if losesTraffic(e, row) {
 		return false
 	}
 	return isFree(e, row) || l.machines.tokens(e.id, now) < burst/2
 }
 
 func isFree(e *entry, row *regionv1.Machine) bool {
-	return e.source.Trusted || row != nil && traffic(e.want) < traffic(row) || sleepsOrWakes(e, row)
+	return e.source.Trusted || losesTraffic(e, row) || sleepsOrWakes(e, row)
+}
+
+// losesTraffic reports whether a write takes traffic from a machine. The node has row, or nil.
+func losesTraffic(e *entry, row *regionv1.Machine) bool {
+	return row != nil && traffic(e.want) < traffic(row)
 }
 
 // sleepsOrWakes reports whether a write puts a machine to sleep, or is a step from there to started.
@@ -99,13 +104,16 @@ func sleepsOrWakes(e *entry, row *regionv1.Machine) bool {
 	return row != nil && (claim.Sleeps(row) != claim.Sleeps(e.want) || e.waking && e.want.State == started)
 }
 
+// fullTraffic is the highest result of traffic.
+const fullTraffic = 2
+
 // traffic orders rows by how much traffic they get: none, only as a last resort, or their share.
 func traffic(row *regionv1.Machine) int {
 	switch traits := trait.ForTraffic(row.Metadata); {
 	case traits.Share() == 0 || row.State != started && !traits.Terminating:
 		return 0
 	case row.State == started && row.Health != failing:
-		return 2
+		return fullTraffic
 	case traits.IsLastResort():
 		return 1
 	}

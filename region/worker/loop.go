@@ -53,6 +53,7 @@ type loopStatus struct {
 type loop struct {
 	cfg     Config
 	events  chan event
+	results chan result
 	changed func() // has the sources listed again
 	metrics *metrics
 	names   *nameLog
@@ -73,13 +74,12 @@ type loop struct {
 	failure  error  // of the last attempt to write on this connection
 	stale    bool   // the node's rows must be read before the next write
 	asked    bool   // the node waits for a full list
-	backlog  bool   // the last write has left withdrawals for the next
 	reported bool   // the node has the present problems
 }
 
 func newLoop(cfg Config, events chan event, changed func()) *loop {
 	l := &loop{
-		cfg: cfg, events: events, changed: changed, metrics: newMetrics(cfg.Metrics), names: newNameLog(cfg.Logger),
+		cfg: cfg, events: events, results: make(chan result), changed: changed, metrics: newMetrics(cfg.Metrics), names: newNameLog(cfg.Logger),
 		host: newHost(cfg.Sources), checks: newChecks(), offline: errors.New("the node has not answered yet"),
 	}
 	l.host.strictNames = cfg.StrictNames
@@ -90,6 +90,7 @@ func newLoop(cfg Config, events chan event, changed func()) *loop {
 func (l *loop) run(ctx context.Context, n node) error {
 	defer l.tasks.Wait()
 	l.node = n
+	l.host.meanwhile = func() { l.writeFailures(ctx) }
 	pauses := backoff.New(backoff.Config{Max: 3 * time.Second}, rand.Uint64())
 	compare := time.Tick(l.cfg.Compare)
 	var retry, due <-chan time.Time // retry is nil unless the loop pauses after a failure
@@ -98,6 +99,9 @@ func (l *loop) run(ctx context.Context, n node) error {
 		select {
 		case e := <-l.events:
 			e(ctx, l)
+			l.drain(ctx)
+		case r := <-l.results:
+			r.apply()
 			l.drain(ctx)
 		case <-beats:
 			l.noticeHang()
@@ -123,10 +127,10 @@ func (l *loop) run(ctx context.Context, n node) error {
 			pauses.Reset()
 		}
 		if l.offline == nil && retry == nil {
-			if l.failure = l.update(ctx); l.failure == nil {
-				l.stopSuperseded(ctx)
-			} else {
+			if l.failure = l.update(ctx); l.failure != nil {
 				l.stale, retry = true, time.After(pauses.Next())
+			} else if !l.host.hasBacklog() {
+				l.stopSuperseded(ctx)
 			}
 		}
 		if ctx.Err() != nil {
@@ -140,7 +144,7 @@ func (l *loop) run(ctx context.Context, n node) error {
 		if due = nil; l.host.waits() {
 			due = time.After(time.Second)
 		}
-		if l.backlog && l.offline == nil && l.failure == nil {
+		if l.host.hasBacklog() && l.offline == nil && l.failure == nil {
 			due = time.After(0)
 		}
 	}
@@ -194,6 +198,8 @@ func (l *loop) drain(ctx context.Context) {
 		select {
 		case e := <-l.events:
 			e(ctx, l)
+		case r := <-l.results:
+			r.apply()
 		default:
 			return
 		}
@@ -216,17 +222,18 @@ func (l *loop) disconnected(why error) {
 	l.failure = nil
 }
 
-// update makes the node's rows equal to the machines, as far as the limit on writes allows.
+// update makes the node's rows equal to the machines, as far as the limit on writes allows. If that
+// takes many writes, it leaves a backlog for the next call.
 func (l *loop) update(ctx context.Context) error {
 	if err := l.refresh(ctx); err != nil {
 		return err
 	}
-	l.host.advance(time.Now())
+	merged := l.host.advance(time.Now())
 	for _, m := range l.host.ambiguous {
 		l.names.add(m, l.host.place.worker)
 	}
 	l.host.ambiguous = nil
-	if err := l.write(ctx); err != nil || l.backlog {
+	if err := l.write(ctx, merged); err != nil || l.host.hasBacklog() {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
@@ -286,7 +293,7 @@ func (l *loop) refresh(ctx context.Context) error {
 // publishStatus updates what Ready, Problems and the metrics show, and logs what is new.
 func (l *loop) publishStatus() {
 	now := &loopStatus{unready: cmp.Or(l.offline, l.failure), problems: l.host.problems(), notes: l.host.notes(), awaited: l.host.awaited()}
-	now.current = now.unready == nil && l.host.isCurrent() && (!l.backlog || l.status.Load().current)
+	now.current = now.unready == nil && l.host.isCurrent() && (!l.host.hasBacklog() || l.status.Load().current)
 	was := l.status.Swap(now)
 	l.reported = l.reported && now.current == was.current && slices.Equal(now.notes, was.notes)
 	switch {

@@ -9,6 +9,9 @@ import (
 	"time"
 )
 
+// mergeStep is how many machines a merge takes between two calls of host.meanwhile.
+const mergeStep = 1000
+
 // merge makes the entries of a source equal to its last list.
 func (h *host) merge(s *sourceState, now time.Time) {
 	s.leftOut, s.ignored = nil, nil
@@ -27,6 +30,9 @@ func (h *host) merge(s *sourceState, now time.Time) {
 	var keptPrefixes []string
 	taken := 0
 	for i := range s.list {
+		if (i+1)%mergeStep == 0 {
+			h.meanwhile()
+		}
 		m := &s.list[i]
 		id := ids[i]
 		if _, seen := listed[id]; seen || s.disproved[id] {

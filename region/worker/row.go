@@ -56,6 +56,14 @@ func writable(m *regionv1.Machine) *regionv1.Machine {
 	}
 }
 
+// sameRow reports whether the node's row, which may be nil, has the writable fields of want. It is many
+// times faster than proto.Equal.
+func sameRow(want, row *regionv1.Machine) bool {
+	return row != nil && want.Id == row.Id && want.App == row.App && want.State == row.State && want.Health == row.Health &&
+		want.Image == row.Image && want.Resources == row.Resources && want.Metadata == row.Metadata && sameSockets(want, row) &&
+		slices.EqualFunc(want.Services, row.Services, func(x, y *regionv1.Service) bool { return x.Name == y.Name })
+}
+
 func sameSockets(a, b *regionv1.Machine) bool {
 	return slices.Equal(a.Addresses, b.Addresses) && slices.EqualFunc(a.Services, b.Services,
 		func(x, y *regionv1.Service) bool { return x.Port == y.Port && x.Protocol == y.Protocol })

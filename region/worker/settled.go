@@ -2,13 +2,16 @@ package worker
 
 import "maps"
 
-// An entry is settled if the node has its row, and only its source or the node can change it. The loop
-// visits only the others, because a cluster has thousands of entries, and few of them change.
+// An entry is settled if the node or the backlog has its row, and only its source or the node can change it.
+// The loop visits only the others, because a cluster has thousands of entries, and few of them change.
 
 // put adds or replaces an entry. Call it also after changing an entry, so that the loop visits it.
 func (h *host) put(e *entry) {
 	if old := h.entries[e.id]; old != nil {
 		old.source.entries--
+		if old != e {
+			old.queued = nil
+		}
 	}
 	e.source.entries++
 	h.entries[e.id] = e
@@ -17,6 +20,7 @@ func (h *host) put(e *entry) {
 
 func (h *host) remove(e *entry) {
 	e.source.entries--
+	e.queued = nil
 	delete(h.entries, e.id)
 	delete(h.unsettled, e.id)
 }
@@ -27,5 +31,5 @@ func (h *host) isSettled(e *entry) bool {
 	confirmed := e.described && !e.isUnconfirmed() && e.doubt == nil && !e.overdue
 	uncontested := e.refusal == nil && e.lost == nil && e.reserved.IsZero()
 	mayHaveRival := e.want.Health == failing || e.rival != ""
-	return confirmed && uncontested && !mayHaveRival && e.probe == probe{} && h.rows[e.id] == e.want
+	return confirmed && uncontested && !mayHaveRival && e.probe == probe{} && (h.rows[e.id] == e.want || e.queued == e.want)
 }

@@ -10,53 +10,51 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
-// The size of one Publish, below the node's limits. A machine has two rows.
-const (
-	batchMachines = 500
-	batchBytes    = 512 << 10
-)
+// machinesPerPart is how many machines a round may visit for each part that it writes.
+const machinesPerPart = 20 * batchMachines
 
-// write sends the node what differs. New machines come first, so that an app which replaces its
-// machines always has one. It sets l.backlog if it leaves withdrawals for the next call.
-func (l *loop) write(ctx context.Context) error {
-	changed := l.host.toPublish(time.Now())
-	if len(changed) > batchMachines {
-		endpoint.ServingFirst(changed, func(e *entry) bool { return e.want.State == started && e.want.Health != failing })
-	}
-	for len(changed) > 0 {
-		l.beatIfDue(ctx)
-		n, size := 0, 0
-		for ; n < min(len(changed), batchMachines) && size < batchBytes; n++ {
-			size += proto.Size(changed[n].want)
-		}
-		if err := l.publish(ctx, changed[:n]); err != nil {
+// write adds what differs to the backlog, and sends the node its first part. A round that has merged
+// long lists, or has many unsettled entries, sends several parts. Otherwise a busy source would leave
+// little time for the backlog.
+func (l *loop) write(ctx context.Context, merged int) error {
+	l.host.queue(l.host.toPublish(time.Now()))
+	for more := (merged + len(l.host.unsettled)) / machinesPerPart; ; more-- {
+		if err := l.writePart(ctx); err != nil || more == 0 || len(l.host.backlog.writes) == 0 {
 			return err
 		}
-		changed = changed[n:]
+		l.host.backlog.outdated = true
+		l.writeFailures(ctx)
 	}
-	ending := l.host.toWithdraw()
-	l.backlog = l.cfg.shares() && len(ending) > batchMachines
-	if l.backlog { // a deleted namespace must not hold up the rolling update of another
-		ending = ending[:batchMachines]
+}
+
+func (l *loop) writePart(ctx context.Context) error {
+	maxEnds := 10 * batchMachines // the node's alarm about a bulk removal counts the ends of one call
+	if l.cfg.shares() {
+		maxEnds = batchMachines
 	}
-	for ids := range slices.Chunk(ending, 10*batchMachines) {
+	changed, ended := l.host.nextPart(maxEnds)
+	if len(changed) > 0 {
 		l.beatIfDue(ctx)
-		limited, cancel := context.WithTimeout(ctx, callTimeout)
-		_, err := l.node.Withdraw(paced(limited), &regionv1.WithdrawRequest{Ids: ids})
-		cancel()
-		if err != nil {
-			return fmt.Errorf("withdraw machines: %w", err)
+		if err := l.publish(ctx, changed); err != nil {
+			return err
 		}
-		l.host.withdrawn(ids)
-		l.metrics.writes.Add(float64(len(ids)))
 	}
+	if len(ended) == 0 {
+		return nil
+	}
+	l.beatIfDue(ctx)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	if _, err := l.node.Withdraw(paced(ctx), &regionv1.WithdrawRequest{Ids: ended}); err != nil {
+		return fmt.Errorf("withdraw machines: %w", err)
+	}
+	l.host.withdrawn(ended)
+	l.metrics.writes.Add(float64(len(ended)))
 	return nil
 }
 

@@ -247,8 +247,11 @@ func Edit(metadata string, change func(*Traits)) (string, error) {
 // Set returns metadata with t in place of its traits. Other keys in the object under Key stay. The
 // zero Traits leave the metadata unchanged. Equal arguments give equal text.
 func Set(metadata string, t Traits) (string, error) {
-	if encode(t) == "{}" {
+	switch value := encode(t); {
+	case value == "{}":
 		return metadata, nil
+	case metadata == "" && t.Validate() == nil: // the common case, without two more passes of package json
+		return `{"` + Key + `":` + value + "}", nil
 	}
 	return replace(metadata, t)
 }
