@@ -17,10 +17,13 @@ import (
 	"github.com/firebreak-dev/firebreak/region/internal/machines/machineindex"
 )
 
-// sendPending sends one round of changes, and then one round of the backlog. Rounds are
+// sendPending sends one round each of urgent changes, of other changes and of the backlog. Rounds are
 // short, so that requests and status are handled in between.
 func (s *session) sendPending(ctx context.Context) error {
 	s.collectDirty()
+	if err := s.sendRound(ctx, s.nextUrgent); err != nil {
+		return err
+	}
 	if err := s.sendRound(ctx, s.nextPending); err != nil || s.backlog.isPaused() {
 		return err
 	}
@@ -52,7 +55,7 @@ func (s *session) nextPending() *interest {
 	for len(s.pending) > 0 {
 		in := s.pending[0]
 		s.pending[0], in.isPending = nil, false
-		if s.pending = s.pending[1:]; !in.removed {
+		if s.pending = s.pending[1:]; !in.removed && !in.place.waits() {
 			return in
 		}
 	}

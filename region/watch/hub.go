@@ -13,6 +13,8 @@
 // A client that adds thousands of apps at once gets new changes before old snapshots: the
 // apps that changed last are sent first, and changes of the apps that it has do not wait.
 //
+// A small change does not wait behind a large one in other apps. A failed check does not in its own app either.
+//
 // Machines that keep changing cost a router's stream about 7 Mbit/s at most. Beyond that they take
 // turns, and each is sent in its newest state. Failures, withdrawals, new machines and snapshots
 // never wait. While a machine waits, the events of its app have no position. See pacer.
@@ -267,6 +269,7 @@ func (h *Hub) applyEntries(entries []store.Entry) {
 				c.Wall = 0 // it came as a row, without the time of its commit
 			}
 			counted = h.applyChange(e.Position.Sequence, c, now, wake) || counted
+			h.markUrgent(c, len(e.Changes))
 		}
 		h.position = e.Position
 	}

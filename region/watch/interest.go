@@ -26,9 +26,10 @@ type Subscription struct {
 	owner  *interest // only its session follows this pointer
 
 	// Guarded by the hub's mu.
-	queue queue
-	dirty bool       // listed in inbox.dirty
-	timed commitTime // of one of the queued keys; zero for none
+	queue  queue
+	dirty  bool       // listed in inbox.dirty
+	urgent bool       // it has got a change that must not wait behind a large one: see urgent.go
+	timed  commitTime // of one of the queued keys; zero for none
 }
 
 // commitTime says when a row's change was committed.
@@ -41,7 +42,9 @@ type commitTime struct {
 type inbox struct {
 	wake chan struct{} // capacity 1
 
-	dirty []*Subscription // guarded by the hub's mu
+	// Guarded by the hub's mu.
+	dirty  []*Subscription
+	urgent []*Subscription // those with that flag
 }
 
 func newInbox() *inbox { return &inbox{wake: make(chan struct{}, 1)} }

@@ -1,6 +1,10 @@
 package watch
 
-import "github.com/firebreak-dev/firebreak/internal/engine/record"
+import (
+	"slices"
+
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+)
 
 // queue has the changed keys that a session has not sent yet. A key is queued once,
 // however often it changes. If the queue exceeds its limit, it is emptied and marked as
@@ -10,6 +14,7 @@ type queue struct {
 	has        map[record.Key]struct{} // nil while the queue is empty, as most are
 	limit      int
 	overflowed bool
+	promoted   int // keys that have gone to the front since the last take
 }
 
 // add queues k. It reports whether the queue overflowed just now.
@@ -27,6 +32,21 @@ func (q *queue) add(k record.Key) bool {
 	q.order = append(q.order, k)
 	q.has[k] = struct{}{}
 	return false
+}
+
+// maxPromoted limits the keys that go to the front between two takes, because each costs a pass over the queue.
+const maxPromoted = 16
+
+// promote moves a queued key to the front, unless the next batch has it anyway.
+func (q *queue) promote(k record.Key) {
+	if len(q.order) <= batchSize || q.promoted >= maxPromoted {
+		return
+	}
+	q.promoted++
+	if i := slices.Index(q.order, k); i >= 0 {
+		copy(q.order[1:i+1], q.order[:i])
+		q.order[0] = k
+	}
 }
 
 // restart begins a snapshot: it puts keys before the pending changes, clears an
@@ -48,6 +68,7 @@ func (q *queue) restart(keys []record.Key, limit int) {
 
 // takeFirst removes and returns up to n keys.
 func (q *queue) takeFirst(n int) []record.Key {
+	q.promoted = 0
 	if n >= len(q.order) {
 		all := q.order
 		q.order = nil
