@@ -20,8 +20,8 @@ import (
 // homeLink connects a catalog to a node of its home. It is zero without a home.
 type homeLink struct {
 	watcher *homewatch.Watcher
-	events  chan core.NodeEvent // if it is full, the node's stream waits
-	relist  chan struct{}       // of size 1: the regions have changed, so the home may have its first gateway
+	events  chan []core.NodeEvent // of size 1: further events gather in the watcher
+	relist  chan struct{}         // of size 1: the regions have changed, so the home may have its first gateway
 	ticker  *time.Ticker
 
 	direct, settled, unready atomic.Bool
@@ -54,7 +54,7 @@ func (c *Client) Settled() bool { return c.home.settled.Load() }
 // openHome prepares the watch of the home. nodes must accept only the nodes of the home.
 func (c *Client) openHome(nodes *tls.Config) {
 	cfg := c.cfg
-	c.home.events = make(chan core.NodeEvent, queueLength)
+	c.home.events = make(chan []core.NodeEvent, 1)
 	c.home.relist = make(chan struct{}, 1)
 	c.home.ticker = time.NewTicker(core.TickEvery)
 	c.home.watcher = &homewatch.Watcher{
@@ -126,11 +126,13 @@ func (c *Client) ticks() <-chan time.Time {
 	return c.home.ticker.C
 }
 
-// stepNode processes an event of the home, and those that wait behind it.
-func (c *Client) stepNode(e core.NodeEvent) {
-	c.core.StepNode(e, time.Now())
-	for range len(c.home.events) {
-		c.core.StepNode(<-c.home.events, time.Now())
+// stepNode processes events of the home, and those that wait behind them.
+func (c *Client) stepNode(events []core.NodeEvent) {
+	if len(c.home.events) > 0 {
+		events = append(events, <-c.home.events...)
+	}
+	for _, e := range events {
+		c.core.StepNode(e, time.Now())
 	}
 }
 

@@ -132,11 +132,12 @@ func (c *Core) believe(name string, ha *homeApp) {
 }
 
 // nodeIsBehind reports whether the node lacks a version of a machine that the proxy has tried, or has had
-// from another source.
+// from another source. The try of another machine does not count: during a large change, the router is
+// often ahead of the node.
 func (h *home) nodeIsBehind(key string, m *machine) bool {
 	worker := workerOf(key)
 	hasTried := sameVersion(m.routed, m.node.data) || m.aheadAt.IsKnown() && !m.nodeAt.Later(h.positions.sent[worker]).Before(m.aheadAt)
-	return h.clock < m.aheadUntil && !hasTried || !h.trustsNode() && h.positions.nodeIsBehind(worker, m.nodeAt)
+	return h.clock < m.aheadUntil && !hasTried || !h.trustsNode() && h.positions.nodeLacks(worker, m.nodeAt, h.positions.required[worker])
 }
 
 // routerAloneAt returns from when a router that sees the home overrules the nodes, if none is ready.

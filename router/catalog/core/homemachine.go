@@ -16,6 +16,7 @@ const maxQueue = 16
 type version struct {
 	data   string // of its claim; empty if the machine is gone
 	stops  bool   // it is only stopping, so it may still answer
+	fails  bool   // its check fails
 	evicts bool   // another app may have its address
 
 	displaced bool
@@ -28,7 +29,7 @@ func (c *Core) versionOf(m *regionv1.Machine) version { return c.versionIn(c.Pla
 func (c *Core) versionIn(region string, m *regionv1.Machine) version {
 	return version{
 		data: c.claimOf(region, m), stops: fleetclaim.OnlyStops(m), evicts: evidence.IsGone(m),
-		displaced: m.GetDisplacedBy() != "", confirmed: !m.GetSuspect(),
+		fails: m.GetHealth() == regionv1.HealthStatus_HEALTH_STATUS_FAILING, displaced: m.GetDisplacedBy() != "", confirmed: !m.GetSuspect(),
 	}
 }
 

@@ -271,7 +271,7 @@ func (c *Core) try(name string, ha *homeApp, key string, word routerWord) {
 	m.queue = nil
 	m.aheadUntil = h.clock + trustAfter
 	m.aheadAt = word.at
-	raise(h.positions.required, workerOf(key), word.at)
+	raise(h.positions.tried, workerOf(key), word.at)
 	c.serve(name, ha, key, word.data)
 }
 

@@ -86,11 +86,12 @@ func (r *replacements) add(m queued, applied int) {
 }
 
 // delay reports whether a machine must keep its traffic until a replacement has it. So a deploy that starts
-// a machine before it stops another never leaves a proxy with neither.
+// a machine before it stops another never leaves a proxy with neither. A machine that fails its check
+// would fail requests meanwhile, so it waits only if no other machine stays.
 func (r *replacements) delay(m queued, now time.Duration) bool {
 	ch := m.queue[0]
 	switch {
-	case !serves(m.served):
+	case !serves(m.served), ch.fails && r.staying:
 		return false
 	case r.since <= ch.arrived, r.since != never && !r.staying:
 		return true

@@ -82,6 +82,8 @@ func TestReleaseLetsChangesThroughByTheRules(t *testing.T) {
 		{"the last machine waits for a later one too", machines{m("gone", "gone", "up:81@0.2"), m("up:80", "up:80", "gone@0.1")}, at(0.5), "[0 0]"},
 		{"no other machine does", machines{m("gone", "gone", "up:81@0.2"), m("up:80", "up:80", "gone@0.1")}, veto{now: time.Second / 2, othersServe: true}, "[0 1]"},
 		{"a change of a serving machine is no replacement", machines{m("up:81", "up:81", "warning:81@0"), m("up:80", "up:80", "gone@0.1")}, at(0.5), "[0 1]"},
+		{"a failure waits for no replacement", machines{m("up:81", "up:81", "up:82@0"), m("up:80", "up:80", "failing:80@0.1")}, at(0.5), "[0 1]"},
+		{"unless it leaves no machine", machines{m("gone", "gone", "up:81@0"), m("up:80", "up:80", "failing:80@0.1")}, at(0.5), "[0 0]"},
 		{"a held replacement keeps no failed machine", machines{m("gone", "gone", "up:81@0!"), m("up:80", "up:80", "failing:80@0")}, at(0), "[0 1]"},
 		{"it keeps a stopping one", machines{m("gone", "gone", "up:81@0!"), m("up:80", "up:80", "stopping:80@0")}, at(9), "[0 0]"},
 		{"for ten seconds", machines{m("gone", "gone", "up:81@0!"), m("up:80", "up:80", "stopping:80@0")}, at(10), "[0 1]"},

@@ -108,6 +108,23 @@ func TestACanaryTriesAheadOfItsNodeAndGetsItsRowsBack(t *testing.T) {
 	h.want("1 complete")
 }
 
+func TestATryAheadOfANewNodeDelaysNoOtherMachine(t *testing.T) {
+	h := warmHomed(t)
+	h.at = 5
+	h.watchNode(true, "1")
+	h.at = 9
+	h.router(onTrial(in("iad", withDigit("2"))))
+	h.at = 6
+	h.end("1")
+	h.want("2 complete")
+
+	h.watchNode(true, "1") // another node must have what the proxy has tried
+	h.pass(2 * time.Second)
+	if got := h.apps["web"].Endpoints; len(got) != 1 || got[0].Addresses[0] != "10.0.0.2" {
+		t.Errorf("a node that lags has moved the app back to %v", got)
+	}
+}
+
 func TestAChangeWithoutGoIsSavedOnlyAfterACheck(t *testing.T) {
 	h := warmHomed(t)
 	h.deploy("1", "2")

@@ -140,7 +140,14 @@ func (c *Core) planNextTry(t *topic) {
 }
 
 func (w *watcher) holds(t *topic) bool {
-	return slices.ContainsFunc(w.has, func(one try) bool { return one.topic == t })
+	if t.foundAt < len(w.has) && w.has[t.foundAt].topic == t {
+		return true
+	}
+	i := slices.IndexFunc(w.has, func(one try) bool { return one.topic == t })
+	if i >= 0 {
+		t.foundAt = i
+	}
+	return i >= 0
 }
 
 func (t *topic) hasChanged(rows []Change) bool {

@@ -43,7 +43,7 @@ type Watcher struct {
 	AllApps     bool            // also watch each app that has a machine
 	Apps        func() []string // the apps to watch by name
 	AppsChanged <-chan struct{}
-	Events      chan<- core.NodeEvent // if it is full, the stream waits
+	Events      chan<- []core.NodeEvent // while it is full, events gather: see rowsAhead
 
 	// Answer answers a question of the node, one at a time.
 	Answer func(context.Context, *regionv1.EdgeQuestion) *regionv1.EdgeAnswer
@@ -84,12 +84,28 @@ func (w *Watcher) Run(ctx context.Context) error {
 }
 
 func (w *Watcher) emit(ctx context.Context, events ...core.NodeEvent) {
-	for _, e := range events {
-		select {
-		case w.Events <- e:
-		case <-ctx.Done():
-		}
+	select {
+	case w.Events <- events:
+	case <-ctx.Done():
 	}
+}
+
+// rowsAhead limits the rows that gather while the catalog is busy; then the stream has to wait. The
+// catalog installs them together, and builds each app once. With few rows for each install, it would fall
+// behind a large change, and a failure would wait in the stream.
+const rowsAhead = 8192
+
+// gathered has the events that the catalog has not taken yet.
+type gathered struct {
+	events []core.NodeEvent
+	rows   int // an event without rows counts as one
+}
+
+func (g *gathered) add(events []core.NodeEvent) {
+	for _, e := range events {
+		g.rows += max(len(e.Rows), 1)
+	}
+	g.events = append(g.events, events...)
 }
 
 // follow serves a link until it ends, and closes it. It returns a link to a better node, or nil.
@@ -100,6 +116,7 @@ func (w *Watcher) follow(ctx context.Context, l *link, state *watch) (better *li
 	messages := make(chan *regionv1.WatchResponse)
 	requests := make(chan []*regionv1.WatchRequest)
 	workersChanged := make(chan struct{}, 1)
+	var waiting gathered
 	var ready atomic.Bool
 	ready.Store(l.ready)
 	g.Go(func() error { return l.receive(running, messages) })
@@ -125,7 +142,15 @@ func (w *Watcher) follow(ctx context.Context, l *link, state *watch) (better *li
 			return err
 		}
 		for appsChanged := w.AppsChanged; ; {
-			w.emit(ctx, state.takeEvents()...)
+			waiting.add(state.takeEvents())
+			catalog := w.Events
+			if waiting.rows == 0 {
+				catalog = nil
+			}
+			node := messages
+			if waiting.rows >= rowsAhead {
+				node = nil
+			}
 			sender := requests
 			if len(state.requests) == 0 {
 				sender = nil
@@ -133,6 +158,8 @@ func (w *Watcher) follow(ctx context.Context, l *link, state *watch) (better *li
 			select {
 			case <-running.Done():
 				return nil
+			case catalog <- waiting.events:
+				waiting = gathered{}
 			case sender <- state.requests:
 				state.requests = nil
 			case <-appsChanged:
@@ -141,9 +168,9 @@ func (w *Watcher) follow(ctx context.Context, l *link, state *watch) (better *li
 				pause = time.After(appsEvery)
 			case <-pause:
 				appsChanged = w.AppsChanged
-			case msg := <-messages:
+			case msg := <-node:
 				if err := bundles.Each(msg, step); err != nil {
-					w.emit(ctx, state.takeEvents()...) // of the messages before it
+					waiting.add(state.takeEvents()) // of the messages before it
 					return fmt.Errorf("watch: %w", err)
 				}
 				ready.Store(state.ready)
@@ -152,7 +179,7 @@ func (w *Watcher) follow(ctx context.Context, l *link, state *watch) (better *li
 		}
 	})
 	err := g.Wait()
-	w.emit(ctx, core.NodeEvent{Kind: core.NodeEnded})
+	w.emit(ctx, append(waiting.events, core.NodeEvent{Kind: core.NodeEnded})...)
 	w.Logger.Debug("the watch of a node of the home region has ended", "peer", l.address, "err", err)
 	return better
 }

@@ -100,7 +100,7 @@ func watchNodes(t *testing.T, nodes ...*fakeNode) {
 	log := slog.New(slog.DiscardHandler)
 	w := &Watcher{
 		Book: OpenBook("", "iad", addresses, log), Logger: log,
-		Apps: func() []string { return nil }, Events: make(chan core.NodeEvent, 1000),
+		Apps: func() []string { return nil }, Events: make(chan []core.NodeEvent, 1000),
 		Dial: func(address string, _ *tls.Config) (*grpc.ClientConn, error) {
 			return grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(insecure.NewCredentials()), dialers[address])
 		},
