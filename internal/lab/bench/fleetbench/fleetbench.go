@@ -62,6 +62,12 @@ func Benches() []bench.Bench {
 			About: "Cost for an edge with routes of 100,000 unrouted machines in another region, with 200 changes a second."},
 		{Name: "merged", Run: mergedQueries, Large: true,
 			About: "Merged queries over 240,000 machines in three regions; then changes beside eight runaway queries."},
+		{Name: "bulk-reconcile", Run: bulkBench(60_000, startPlatform), Large: true,
+			About: "Checks fail, and machines stop and start, while a platform changes 60,000 machines with Reconcile; -scale sets the runs."},
+		{Name: "bulk-library", Run: bulkBench(60_000, startLibrary), Large: true,
+			About: "The same with a daemon that uses package worker of this source tree, and runs real checks."},
+		{Name: "bulk-files", Run: bulkBench(19_800, startFiles), Large: true,
+			About: "The same with the program's worker daemon, and 19,800 service files: nearly their limit."},
 		{Name: "crowd", Run: thousandProxies, Large: true,
 			About: "1,000 proxies at one router get 100 changes a second, each for 100 of them; then it restarts."},
 	}

@@ -37,6 +37,9 @@ func TestLargeBenchesRunAtASmallSize(t *testing.T) {
 		"dns": func(ctx context.Context, r *bench.Run) error {
 			return dnsCost(ctx, r, dnsSize{apps: []int{100}, duration: time.Second / 10})
 		},
+		"bulk": func(ctx context.Context, r *bench.Run) error {
+			return bulk(ctx, r, bulkSize{machines: 600, apps: 20, runs: 1, spread: time.Second / 10}, startLibrary)
+		},
 		"crowd": func(ctx context.Context, r *bench.Run) error {
 			return manyProxies(ctx, r, crowdSize{proxies: 20, duration: time.Second / 2})
 		},
