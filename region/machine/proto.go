@@ -32,6 +32,11 @@ func IsDrained(metadata string) bool {
 
 // ToProto returns a machine as readers see it.
 func ToProto(m table.Machine, v claim.Verdict, f Facts) *regionv1.Machine {
+	return ReuseProto(nil, m, v, f)
+}
+
+// ReuseProto is ToProto, but overwrites out and its services unless it is nil.
+func ReuseProto(out *regionv1.Machine, m table.Machine, v claim.Verdict, f Facts) *regionv1.Machine {
 	why := claim.UnroutableReasons(v, claim.Endpoint{Health: f.Health.Status, Addresses: m.Addresses})
 	if m.State != claim.Ended && IsDrained(m.Metadata) {
 		why = append([]string{WhyDrained}, why...) // readers of release 0.4 do not know the trait
@@ -44,7 +49,11 @@ func ToProto(m table.Machine, v claim.Verdict, f Facts) *regionv1.Machine {
 		v.Current = false
 	}
 	node := evidence.Judge(evidence.Evidence{Node: f.Node})
-	out := &regionv1.Machine{
+	if out == nil {
+		out = &regionv1.Machine{}
+	}
+	spare := out.GetServices()
+	*out = regionv1.Machine{
 		Worker: string(m.Worker), Id: string(m.ID), App: string(m.App),
 		State: stateProto(m.State), Why: whyProto(m.Why),
 		Addresses: m.Addresses, Image: m.Image, Resources: m.Resources, Metadata: m.Metadata,
@@ -57,9 +66,13 @@ func ToProto(m table.Machine, v claim.Verdict, f Facts) *regionv1.Machine {
 	out.Restarting = out.Suspect && node.Verdict() == evidence.Reserve && !f.Draining
 	out.Unwritable = out.Suspect && node == evidence.Unwritable
 	out.Expired = out.Suspect && node.Verdict() == evidence.LastResort
-	for _, s := range m.Services {
-		out.Services = append(out.Services, &regionv1.Service{Name: s.Name, Port: s.Port, Protocol: s.Protocol})
+	for i, s := range m.Services {
+		if i == len(spare) {
+			spare = append(spare, &regionv1.Service{})
+		}
+		*spare[i] = regionv1.Service{Name: s.Name, Port: s.Port, Protocol: s.Protocol}
 	}
+	out.Services = spare[:len(m.Services)]
 	return out
 }
 

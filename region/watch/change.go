@@ -155,7 +155,7 @@ func machineKey(k record.Key) (machineindex.Key, error) {
 
 // rowKey encodes a key of fleet_machines or fleet_health.
 func rowKey(k machineindex.Key) record.Key {
-	out, err := record.EncodeKey(record.Of(string(k.Worker)), record.Of(string(k.ID)))
+	out, err := record.EncodeKey(record.Value{Type: record.Text, Data: string(k.Worker)}, record.Value{Type: record.Text, Data: string(k.ID)})
 	if err != nil {
 		panic(err) // text is always a key
 	}

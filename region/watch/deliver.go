@@ -5,12 +5,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/zeebo/xxh3"
-	"google.golang.org/protobuf/proto"
-
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/fleet/claim/watchbundle"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -90,6 +88,9 @@ func (s *session) sendRound(ctx context.Context, next func() *interest) error {
 	}
 	if len(turns) == 0 {
 		return nil
+	}
+	if s.bundles != nil && s.isFirstList(turns) {
+		return s.bundleFirstList(ctx, turns, machines)
 	}
 	answers, err := s.Hub.machineCache.get(ctx, machines, s.readMachines)
 	if err != nil {
@@ -199,12 +200,10 @@ type machineAnswer struct {
 
 // readMachines reads machines from one snapshot.
 func (s *Server) readMachines(ctx context.Context, keys []record.Key) ([]machineAnswer, error) {
-	out, names := make([]machineAnswer, len(keys)), make([]machineindex.Key, len(keys))
-	for i, k := range keys {
-		var err error
-		if names[i], err = machineKey(k); err != nil {
-			return nil, err
-		}
+	out := make([]machineAnswer, len(keys))
+	names, err := machineKeys(keys)
+	if err != nil {
+		return nil, err
 	}
 	machines, err := s.Reader.Machines(ctx, names)
 	if err != nil {
@@ -217,11 +216,11 @@ func (s *Server) readMachines(ctx context.Context, keys []record.Key) ([]machine
 		if m == nil {
 			continue
 		}
-		encoded, err = proto.MarshalOptions{Deterministic: true}.MarshalAppend(encoded[:0], m)
+		encoded, err = watchbundle.AppendMachine(encoded[:0], m)
 		if err != nil {
 			return nil, fmt.Errorf("watch machine %q: %w", m.GetId(), err)
 		}
-		out[i].hash = max(xxh3.Hash(encoded), 1)
+		out[i].hash = hashContent(encoded)
 	}
 	return out, nil
 }

@@ -83,11 +83,9 @@ func (s *Server) Serve(stream Stream) error {
 	requests := make(chan *request, requestsAhead)
 	g.Go(func() error { return s.receive(ctx, stream, requests) })
 	ses := &session{Server: s, send: stream.Send, inbox: newInbox(), interests: map[uint64]*interest{}}
-	ses.flush = func() error { return nil }
 	if first.GetHello().GetBundles() {
-		bundles := watchbundle.NewRegionWriter(stream.Send)
-		ses.send = bundles.Add
-		ses.flush = bundles.Flush
+		ses.bundles = watchbundle.NewRegionWriter(stream.Send)
+		ses.send = ses.bundles.Add
 	}
 	ses.wantsPositions = first.GetHello().GetWorkerPositions()
 	if strings.HasPrefix(first.GetHello().GetClient(), routerPrefix) {
@@ -131,8 +129,8 @@ func (s *Server) receive(ctx context.Context, stream Stream, requests chan<- *re
 // session serves one stream. The goroutine of run owns all its fields.
 type session struct {
 	*Server
-	send      func(*regionv1.WatchResponse) error // may keep the message until flush
-	flush     func() error
+	send      func(*regionv1.WatchResponse) error          // may keep the message until flush
+	bundles   *watchbundle.Writer[*regionv1.WatchResponse] // nil unless the client has asked for bundles
 	inbox     *inbox
 	interests map[uint64]*interest
 	backlog   backlog     // interests that have not begun
@@ -258,6 +256,14 @@ func (s *session) run(ctx context.Context, requests <-chan *request) error {
 			}
 		}
 	}
+}
+
+// flush sends the messages that wait in a bundle.
+func (s *session) flush() error {
+	if s.bundles == nil {
+		return nil
+	}
+	return s.bundles.Flush()
 }
 
 func (s *session) unsubscribeAll() {

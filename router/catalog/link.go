@@ -25,7 +25,7 @@ const (
 	pingAfter     = 10 * time.Second // after this time without a message
 	pingTimeout   = 5 * time.Second
 	queueLength   = 256                    // messages read ahead of their processing; then the stream has to wait
-	bundlesAhead  = 2                      // of those, bundles
+	bundlesAhead  = 2                      // of those, large bundles
 	goodbyeWithin = 500 * time.Millisecond // how long a stop waits for the router to take the goodbye
 	maxReceive    = 4 << 20
 
@@ -55,7 +55,7 @@ type watchMethod func(routerv1.RouterServiceClient, context.Context, ...grpc.Cal
 type pipe struct {
 	requests chan []*routerv1.WatchRequest
 	messages chan *routerv1.WatchResponse
-	bundles  chan struct{}             // has a value for each bundle in messages
+	bundles  chan struct{}             // has a value for each large bundle in messages
 	reader   *watchbundle.RouterReader // only drive uses it
 }
 
@@ -66,9 +66,13 @@ func newPipe() pipe {
 	}
 }
 
+func isLargeBundle(msg *routerv1.WatchResponse) bool {
+	return len(msg.GetBundle()) > watchbundle.SmallBytes
+}
+
 // put queues a message. It drops the message once ctx has ended.
 func (p pipe) put(ctx context.Context, msg *routerv1.WatchResponse) {
-	if msg.GetBundle() != nil {
+	if isLargeBundle(msg) {
 		select {
 		case p.bundles <- struct{}{}:
 		case <-ctx.Done():
@@ -90,7 +94,7 @@ func (p pipe) drain(msg *routerv1.WatchResponse, fn func(*routerv1.WatchResponse
 		fn(msg)
 	}
 	for {
-		if msg.GetBundle() != nil {
+		if isLargeBundle(msg) {
 			<-p.bundles
 		}
 		if err := p.reader.Each(msg, count); err != nil || calls > queueLength || len(p.messages) == 0 {

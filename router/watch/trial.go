@@ -50,6 +50,13 @@ func (r *Region) TakeNotes() []canary.Note {
 	return out
 }
 
+// ReuseNotes takes back the result of TakeNotes, for the next notes.
+func (r *Region) ReuseNotes(notes []canary.Note) {
+	if r.notes == nil {
+		r.notes = notes[:0]
+	}
+}
+
 func (r *Region) note(kind canary.NoteKind, it *interest, sub Subscriber) {
 	if r.useCanaries {
 		r.notes = append(r.notes, canary.Note{Kind: kind, Change: canary.Change{Row: r.row(it, Key{})}, Watcher: sub})

@@ -20,45 +20,52 @@ func newSender(hello *routerv1.WatchHello, send func(*routerv1.WatchResponse) er
 	s := &sender{send: send, transit: timer}
 	if hello.GetBundles() {
 		s.bundles = watchbundle.NewRouterWriter(send)
-		s.send = s.bundles.Add
 	}
 	return s
 }
 
-// sendAll sends the messages of one step.
+// sendAll sends the messages of one step. A single one needs no bundle.
 func (s *sender) sendAll(messages []watch.Message) error {
+	if s.bundles == nil || len(messages) == 1 {
+		for i := range messages {
+			if err := s.send(s.response(&messages[i])); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	var entry []byte
 	for i := range messages {
-		if err := s.add(&messages[i]); err != nil {
+		var err error
+		if m := &messages[i]; s.staysPacked(m) {
+			entry = appendPacked(entry[:0], m)
+			err = s.bundles.AddEncoded(entry)
+		} else {
+			err = s.bundles.Add(s.response(m))
+		}
+		if err != nil {
 			return err
 		}
-	}
-	if s.bundles == nil {
-		return nil
 	}
 	return s.bundles.Flush()
 }
 
-func (s *sender) add(m *watch.Message) error {
-	if added, err := s.addPacked(m); added {
-		return err
-	}
+func (s *sender) response(m *watch.Message) *routerv1.WatchResponse {
 	resp := m.Response()
 	s.transit.Sending(resp, time.Now)
-	return s.send(resp)
+	return resp
 }
 
-// addPacked copies a machine into the bundle without decoding it, if it can.
-func (s *sender) addPacked(m *watch.Message) (added bool, err error) {
-	if s.bundles == nil || m.Other != nil {
-		return false, nil
-	}
-	if _, id := m.Machine.Name(); s.transit.MayTime(m.Region, id) {
-		return false, nil
-	}
+// staysPacked reports whether a message is a machine that a bundle can take without decoding it.
+func (s *sender) staysPacked(m *watch.Message) bool {
+	_, id := m.Machine.Name()
+	return m.Other == nil && !s.transit.MayTime(m.Region, id)
+}
+
+func appendPacked(b []byte, m *watch.Message) []byte {
 	entry := watchbundle.RouterMachine{
 		App: string(m.App), Region: string(m.Region), Machine: string(m.Machine),
 		Position: m.Position, WorkerPosition: m.AsOf, OnTrial: m.OnTrial,
 	}
-	room := make([]byte, 0, 1<<10) // on the stack
-	return s.bundles.AddEncoded(entry.Append(room))
+	return entry.Append(b)
 }

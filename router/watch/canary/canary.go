@@ -179,6 +179,13 @@ func (c *Core) Orders(region fleet.Region) []Order {
 	return out
 }
 
+// NoteAndOrder calls Note and then Orders. It may overwrite buffer, which is an earlier result or nil.
+func (c *Core) NoteAndOrder(region fleet.Region, notes []Note, buffer []Order) []Order {
+	c.orders[region] = append(buffer[:0], c.orders[region]...)
+	c.Note(notes...)
+	return c.Orders(region)
+}
+
 // TakeToWake returns the watchers that must call Take, and clears them.
 func (c *Core) TakeToWake() []Watcher {
 	out := c.toWake

@@ -29,6 +29,7 @@ type Feed struct {
 
 	mu       Locker // guards the fields below
 	core     *watch.Region
+	orders   []canary.Order // a buffer: see consultCanaries
 	inboxes  map[watch.Subscriber]*inbox
 	unproven *rate.Limiter
 	unlisted *rate.Limiter
@@ -72,14 +73,7 @@ func (f *Feed) exchange(fn func(*watch.Region)) {
 	var rerouted []fleet.App
 	f.Read(func(core *watch.Region) {
 		fn(core)
-		if notes := core.TakeNotes(); len(notes) > 0 {
-			var orders []canary.Order
-			e = f.hub.locked(func(canaries *canary.Core) {
-				canaries.Note(notes...)
-				orders = canaries.Orders(f.name)
-			})
-			core.Obey(orders)
-		}
+		e = f.consultCanaries()
 		for _, sub := range core.TakeToWake() {
 			if in := f.inboxes[sub]; in != nil {
 				toWake = append(toWake, in)
@@ -101,6 +95,20 @@ func (f *Feed) exchange(fn func(*watch.Region)) {
 		in.addRegion(f.name)
 		in.wake()
 	}
+}
+
+// consultCanaries passes the region's notes to the canaries, and their orders to the region. It keeps the
+// memory of both until a call without notes, which comes every second. f.mu must be held.
+func (f *Feed) consultCanaries() effects {
+	notes := f.core.TakeNotes()
+	if len(notes) == 0 {
+		f.orders = nil
+		return effects{}
+	}
+	e := f.hub.locked(func(canaries *canary.Core) { f.orders = canaries.NoteAndOrder(f.name, notes, f.orders) })
+	f.core.ReuseNotes(notes)
+	f.core.Obey(f.orders)
+	return e
 }
 
 // obey carries out the orders that wait for the region.

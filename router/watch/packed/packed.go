@@ -72,12 +72,27 @@ func cutField(s string, tag byte) (value, rest string) {
 	return s[start : start+size], s[start+size:]
 }
 
+// nextField returns the number and size of the first field of b. The size is negative if b is malformed.
+func nextField(b []byte) (field protowire.Number, size int) {
+	if len(b) >= 2 && b[0] < 0x80 && b[1] < 0x80 { // most fields have a short tag, and a short value or length
+		field, kind := protowire.DecodeTag(uint64(b[0]))
+		if kind == protowire.VarintType {
+			return field, 2
+		}
+		if size = 2 + int(b[1]); kind == protowire.BytesType && size <= len(b) {
+			return field, size
+		}
+	}
+	field, _, size = protowire.ConsumeField(b)
+	return field, size
+}
+
 const epochField = 11
 
 // Epoch returns the machine's epoch without decoding the rest.
 func (m Machine) Epoch() uint64 {
 	for rest := m.bytes(); len(rest) > 0; {
-		field, _, size := protowire.ConsumeField(rest)
+		field, size := nextField(rest)
 		if size < 0 {
 			return 0
 		}
@@ -101,7 +116,7 @@ const (
 func (m Machine) Serves() bool {
 	var part regionv1.Machine
 	for rest := m.bytes(); len(rest) > 0; {
-		field, _, size := protowire.ConsumeField(rest)
+		field, size := nextField(rest)
 		if size < 0 {
 			return false
 		}

@@ -4,9 +4,6 @@ import (
 	"bytes"
 	"unicode/utf8"
 
-	"google.golang.org/protobuf/encoding/protowire"
-
-	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
@@ -20,42 +17,6 @@ const (
 	onTrialTag        = 15<<3 | varintType
 	workerPositionTag = 22<<3 | bytesType
 )
-
-// RouterMachine is a router's message about a machine that is encoded already.
-type RouterMachine struct {
-	App, Region    string
-	Machine        string
-	Position       []byte
-	WorkerPosition claim.Position
-	OnTrial        bool
-}
-
-// Append appends the encoding of that message, for Writer.AddEncoded.
-func (m *RouterMachine) Append(b []byte) []byte {
-	b = protowire.AppendString(append(b, appTag), m.App)
-	b = protowire.AppendString(append(b, regionTag), m.Region)
-	b = protowire.AppendString(append(b, machineTag), m.Machine)
-	if len(m.Position) > 0 {
-		b = protowire.AppendBytes(append(b, positionTag), m.Position)
-	}
-	if m.OnTrial {
-		b = append(b, onTrialTag, 1)
-	}
-	if m.WorkerPosition.IsKnown() {
-		point := make([]byte, 0, 32) // on the stack
-		point = appendNumber(point, bootTag, m.WorkerPosition.Boot)
-		point = appendNumber(point, versionTag, m.WorkerPosition.Sequence)
-		b = protowire.AppendBytes(protowire.AppendVarint(b, workerPositionTag), point)
-	}
-	return b
-}
-
-func appendNumber(b []byte, tag byte, n uint64) []byte {
-	if n == 0 {
-		return b
-	}
-	return protowire.AppendVarint(append(b, tag), n)
-}
 
 // RouterReader reads the bundles of a router. The zero value is ready. Not safe for concurrent use.
 type RouterReader struct {

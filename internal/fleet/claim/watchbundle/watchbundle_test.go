@@ -84,13 +84,20 @@ func check(t testing.TB, err error) {
 	}
 }
 
-func TestTheDecoderKnowsEveryFieldOfAMachine(t *testing.T) {
+func TestEncoderAndDecoderKnowEveryFieldOfAMachine(t *testing.T) {
 	var d watchbundle.MachineDecoder
 	for seed := range seeded.Range(t, 300) {
 		want := randomMachine(rand.New(rand.NewPCG(seed, 0)))
-		if got := d.Decode(string(encode(t, want))); !proto.Equal(got, want) {
+		encoded, err := watchbundle.AppendMachine(nil, want)
+		if err != nil || !slices.Equal(encoded, encode(t, want)) {
+			t.Fatalf("seed %d: %v is encoded as %q: %v", seed, want, encoded, err)
+		}
+		if got := d.Decode(string(encoded)); !proto.Equal(got, want) {
 			t.Fatalf("seed %d: got %v, want %v", seed, got, want)
 		}
+	}
+	if _, err := watchbundle.AppendMachine(nil, &regionv1.Machine{Image: "\xff"}); err == nil {
+		t.Error("a text that is not UTF-8 was encoded")
 	}
 }
 

@@ -3,10 +3,10 @@
 //
 // A bundle is an encoded WatchBundle. It means exactly what its messages mean one after the other. A server
 // sends bundles only if the client's hello asks for them, and never waits to fill one: it bundles the
-// messages that it has ready. A bundle has at least two messages and at most MaxBytes, and contains no bundle.
+// messages that it has ready. A bundle contains no bundle, and has at most MaxBytes or a single message.
 //
-// Most messages of a large watch are machines. The readers decode those by hand into memory that they
-// reuse. They leave every other message, and every unusual encoding, to package proto.
+// Most messages of a large watch are machines. This package encodes those by hand, and decodes them into
+// memory that it reuses. It leaves every other message, and every unusual encoding, to package proto.
 package watchbundle
 
 import (
@@ -19,7 +19,7 @@ import (
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-// MaxBytes limits a bundle. A larger message is sent alone.
+// MaxBytes limits a bundle of several messages.
 const MaxBytes = 32 << 10
 
 // entryOverhead is the most that a message's tag and length take in a bundle.
@@ -30,10 +30,10 @@ type Writer[M proto.Message] struct {
 	send func(M) error
 	wrap func(bundle []byte) M
 
-	count   int    // of the messages that wait
-	first   M      // the message that waits, while count is 1
-	size    int    // of first
-	encoded []byte // the messages that wait, once there are more
+	hasFirst bool // a single message waits, and is not encoded yet
+	first    M
+	size     int    // of first; zero without hasFirst
+	encoded  []byte // the messages that wait otherwise
 }
 
 // NewRegionWriter returns a writer for the watch of a region node.
@@ -53,62 +53,49 @@ func NewRouterWriter(send func(*routerv1.WatchResponse) error) *Writer[*routerv1
 // Add queues a message, which must not change afterwards. It sends the earlier ones if the bundle is full.
 func (w *Writer[M]) Add(msg M) error {
 	size := proto.Size(msg)
-	if !w.hasRoom(size) {
-		if err := w.Flush(); err != nil {
-			return err
-		}
+	if err := w.makeRoom(size); err != nil {
+		return err
 	}
-	if w.count == 0 {
-		w.count = 1
+	if len(w.encoded) == 0 {
+		w.hasFirst = true
 		w.first = msg
 		w.size = size
 		return nil
 	}
-	if err := w.beginEntry(size); err != nil {
+	return w.encode(msg, size)
+}
+
+// AddEncoded is Add for a message that the caller has encoded. That always goes into a bundle.
+func (w *Writer[M]) AddEncoded(msg []byte) error {
+	if err := w.makeRoom(len(msg)); err != nil {
 		return err
 	}
-	return w.encode(msg)
-}
-
-// AddEncoded is Add for a message that the caller has encoded. It returns false, and does nothing, if that
-// message would be the first of a bundle. The caller then calls Add.
-func (w *Writer[M]) AddEncoded(msg []byte) (added bool, err error) {
-	if w.count == 0 || !w.hasRoom(len(msg)) {
-		return false, nil
-	}
-	err = w.beginEntry(len(msg))
+	w.appendHeader(len(msg))
 	w.encoded = append(w.encoded, msg...)
-	return true, err
-}
-
-func (w *Writer[M]) hasRoom(size int) bool {
-	used := len(w.encoded)
-	if w.count == 1 {
-		used = entryOverhead + w.size
-	}
-	return used+entryOverhead+size <= MaxBytes
-}
-
-// beginEntry appends the tag and length of a message that is not the first.
-func (w *Writer[M]) beginEntry(size int) error {
-	if w.count == 1 {
-		w.appendHeader(w.size)
-		if err := w.encode(w.first); err != nil {
-			return err
-		}
-	}
-	w.count++
-	w.appendHeader(size)
 	return nil
 }
 
-// smallBundle is the first capacity of a bundle. Most hold a change or two, and the others become full.
-const smallBundle = 1 << 10
+// makeRoom sends the messages that wait if another one does not fit. Otherwise it encodes the first.
+func (w *Writer[M]) makeRoom(size int) error {
+	if len(w.encoded)+w.size+size+2*entryOverhead > MaxBytes {
+		return w.Flush()
+	}
+	if !w.hasFirst {
+		return nil
+	}
+	size = w.size
+	w.hasFirst = false
+	w.size = 0
+	return w.encode(w.first, size)
+}
+
+// SmallBytes is enough for a bundle with a change or two. Most larger ones are full.
+const SmallBytes = 1 << 10
 
 func (w *Writer[M]) appendHeader(size int) {
 	if need := len(w.encoded) + entryOverhead + size; need > cap(w.encoded) {
-		room := smallBundle
-		if need > smallBundle {
+		room := SmallBytes
+		if need > SmallBytes {
 			room = MaxBytes
 		}
 		w.encoded = append(make([]byte, 0, room), w.encoded...)
@@ -117,7 +104,8 @@ func (w *Writer[M]) appendHeader(size int) {
 }
 
 // encode appends a message whose size Add has computed.
-func (w *Writer[M]) encode(msg M) (err error) {
+func (w *Writer[M]) encode(msg M, size int) (err error) {
+	w.appendHeader(size)
 	w.encoded, err = proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(w.encoded, msg)
 	if err != nil {
 		return fmt.Errorf("bundle a message: %w", err)
@@ -129,11 +117,11 @@ func (w *Writer[M]) encode(msg M) (err error) {
 func (w *Writer[M]) Flush() error {
 	was := *w
 	*w = Writer[M]{send: w.send, wrap: w.wrap}
-	switch was.count {
-	case 0:
-		return nil
-	case 1:
+	switch {
+	case was.hasFirst:
 		return w.send(was.first)
+	case len(was.encoded) == 0:
+		return nil
 	}
 	return w.send(w.wrap(was.encoded))
 }

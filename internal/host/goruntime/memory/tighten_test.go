@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 func TestALargeHeapIsTightUnlessTheProcessIsBusy(t *testing.T) {
@@ -32,10 +34,29 @@ func TestALargeHeapIsTightUnlessTheProcessIsBusy(t *testing.T) {
 					stop()
 				}
 				return now
-			}, func(percent int) { got = append(got, percent) })
+			}, nil, func(percent int) { got = append(got, percent) })
 			if !slices.Equal(got, c.want) {
 				t.Errorf("%s: %v, want %v", name, got, c.want)
 			}
 		})
 	}
+}
+
+func TestABurstLoosensTheHeapAfterItsFirstCollections(t *testing.T) {
+	const mb = 1 << 20
+	synctest.Test(t, func(t *testing.T) {
+		var allocated, percent atomic.Uint64
+		collected := make(chan struct{})
+		read := func() heap { return heap{live: 200 * mb, allocated: allocated.Load()} }
+		go tighten(t.Context(), 100, read, collected, func(p int) { percent.Store(uint64(p)) })
+		time.Sleep(1500 * time.Millisecond)
+		for _, want := range []uint64{60, 100} {
+			allocated.Add(30 * mb)
+			collected <- struct{}{}
+			synctest.Wait()
+			if got := percent.Load(); got != want {
+				t.Errorf("after %d MB: %d %%, want %d", allocated.Load()/mb, got, want)
+			}
+		}
+	})
 }

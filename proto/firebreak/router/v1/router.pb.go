@@ -2384,7 +2384,8 @@ func (*WatchResponse_RouteQuery) isWatchResponse_Event() {}
 
 func (*WatchResponse_Bundle) isWatchResponse_Event() {}
 
-// WatchBundle stands for its messages, one after the other. It has at most 32 KiB, and contains no bundle.
+// WatchBundle stands for its messages, one after the other. It contains no bundle, and has at most
+// 32 KiB or a single message.
 type WatchBundle struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Messages      []*WatchResponse       `protobuf:"bytes,1,rep,name=messages,proto3" json:"messages,omitempty"`

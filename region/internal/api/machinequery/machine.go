@@ -19,35 +19,54 @@ import (
 // Machines returns a machine for each key, or nil if there is no such row. All are read
 // from one new snapshot.
 func (r *Reader) Machines(ctx context.Context, keys []machineindex.Key) ([]*regionv1.Machine, error) {
+	out := make([]*regionv1.Machine, len(keys))
+	err := r.read(ctx, keys, nil, func(i int, m *regionv1.Machine) error {
+		out[i] = m
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// EachMachine is like Machines, but calls fn for each key that has a row, with the key's index. The machine
+// is valid only during the call. Its strings may be kept.
+func (r *Reader) EachMachine(ctx context.Context, keys []machineindex.Key, fn func(int, *regionv1.Machine) error) error {
+	return r.read(ctx, keys, &regionv1.Machine{}, fn)
+}
+
+// read writes each machine into reused, or into a new message if that is nil.
+func (r *Reader) read(ctx context.Context, keys []machineindex.Key, reused *regionv1.Machine, fn func(int, *regionv1.Machine) error) error {
 	origins := r.originsOf(keys)              // first, so that the snapshot has their rows
 	restored := r.Index.RestoredWorkers(keys) // and the traits that the other workers have written
 	snap, err := r.Store.Snapshot(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("read machines: %w", err)
+		return fmt.Errorf("read machines: %w", err)
 	}
 	defer snap.Close()
 	v := snapshotReader{
-		Reader: r, snap: snap, origins: origins, restored: restored,
+		Reader: r, snap: snap, origins: origins, restored: restored, reused: reused,
 		verdicts: map[machineindex.Key]claim.Verdict{}, workers: map[fleet.Worker]bool{},
 	}
-	out, err := v.machines(keys)
-	if err != nil {
-		return nil, fmt.Errorf("read machines: %w", err)
+	if err := v.machines(keys, fn); err != nil {
+		return fmt.Errorf("read machines: %w", err)
 	}
-	return out, nil
+	return nil
 }
 
 // snapshotReader reads machines from one snapshot and caches what several of them share.
 type snapshotReader struct {
 	*Reader
 	snap     store.Snapshot
+	reused   *regionv1.Machine // nil if each machine needs a new message
 	origins  map[machineindex.Key]origin
 	restored map[fleet.Worker]table.RestoreState
 	verdicts map[machineindex.Key]claim.Verdict // only of machines with several rows
 	workers  map[fleet.Worker]bool              // whether each worker is draining
 }
 
-func (v *snapshotReader) machines(keys []machineindex.Key) ([]*regionv1.Machine, error) {
+func (v *snapshotReader) machines(keys []machineindex.Key, fn func(int, *regionv1.Machine) error) error {
 	columns := v.columnsOf(keys)
 	health := make([]table.HealthRow, len(keys))
 	err := v.snap.Lookup(table.Health, columns, func(i int, row store.Row) (err error) {
@@ -55,14 +74,15 @@ func (v *snapshotReader) machines(keys []machineindex.Key) ([]*regionv1.Machine,
 		return err
 	})
 	if err != nil {
-		return nil, err
-	}
-	out := make([]*regionv1.Machine, len(keys))
-	err = v.snap.Lookup(table.Machines, columns, func(i int, row store.Row) (err error) {
-		out[i], err = v.machineProto(keys[i], row, health[i])
 		return err
+	}
+	return v.snap.Lookup(table.Machines, columns, func(i int, row store.Row) error {
+		m, err := v.machineProto(keys[i], row, health[i])
+		if err != nil {
+			return err
+		}
+		return fn(i, m)
 	})
-	return out, err
 }
 
 // columnsOf returns the keys under which the store has some machines.
@@ -72,7 +92,7 @@ func (v *snapshotReader) columnsOf(keys []machineindex.Key) []record.Value {
 		if o, ok := v.origins[k]; ok {
 			k = o.key
 		}
-		out = append(out, record.Of(string(k.Worker)), record.Of(string(k.ID)))
+		out = append(out, record.Value{Type: record.Text, Data: string(k.Worker)}, record.Value{Type: record.Text, Data: string(k.ID)})
 	}
 	return out
 }
@@ -104,7 +124,7 @@ func (v *snapshotReader) machineProto(k machineindex.Key, row store.Row, health 
 	}
 	drains := v.Index.Drains(k.Worker)
 	m.Metadata = drains.Metadata(m)
-	return machine.ToProto(m, verdict, machine.Facts{
+	return machine.ReuseProto(v.reused, m, verdict, machine.Facts{
 		Node: v.Index.NodeState(k.Worker), Unconfirmed: v.Index.Unconfirmed(k) || isRestored && m.State != claim.Ended, DisplacedBy: v.Index.DisplacedBy(k),
 		Draining: drains.IsDraining(draining), Health: health, CopyOf: replicaset.NameOf(v.Region, m),
 	}), nil
