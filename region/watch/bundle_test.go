@@ -4,13 +4,17 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"testing/synctest"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim/watchbundle"
 	"github.com/firebreak-dev/firebreak/internal/lab/memstore"
 	"github.com/firebreak-dev/firebreak/internal/testkit/seeded"
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/table"
 )
@@ -35,6 +39,13 @@ func (n *node) follow(bundles bool) *follower {
 	return &follower{client: c, machines: map[string]string{}, positions: map[uint64]string{}, apps: map[string]bool{}}
 }
 
+// live makes the node say that it is ready.
+func (n *node) live() {
+	n.srv.Coverage = func() *clusterv1.Coverage {
+		return &clusterv1.Coverage{State: clusterv1.CoverageState_COVERAGE_STATE_LIVE}
+	}
+}
+
 // catchUp reads until the node has nothing to send.
 func (f *follower) catchUp() {
 	var reader watchbundle.RegionReader
@@ -57,9 +68,9 @@ func (f *follower) catchUp() {
 
 func (f *follower) apply(msg *regionv1.WatchResponse, _ string) error {
 	if machine := msg.GetMachine(); machine != nil {
-		f.machines[fmt.Sprint(msg.GetInterest(), machine.GetId())] = machine.String()
+		f.machines[fmt.Sprint(msg.GetInterest(), machine.GetWorker(), machine.GetId())] = machine.String()
 	}
-	delete(f.machines, fmt.Sprint(msg.GetInterest(), msg.GetGone().GetId()))
+	delete(f.machines, fmt.Sprint(msg.GetInterest(), msg.GetGone().GetWorker(), msg.GetGone().GetId()))
 	if len(msg.GetPosition()) > 0 {
 		f.positions[msg.GetInterest()] = string(msg.GetPosition())
 	}
@@ -77,6 +88,10 @@ func TestBundlesAndSingleMessagesGiveTheSameState(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
 			n := start(t, &memstore.Disk{})
+			n.live()
+			other := mach("m0", "app0") // it contests a machine of this worker
+			other.Worker = "w2"
+			n.remote(record.Incarnation{Node: "w2", Boot: 1}, 1, machineRecord(t, other))
 			single, bundled := n.follow(false), n.follow(true)
 			rows := map[int]table.Machine{}
 			for range 30 {
@@ -97,7 +112,13 @@ func TestBundlesAndSingleMessagesGiveTheSameState(t *testing.T) {
 				}
 				single.catchUp()
 				bundled.catchUp()
-				apps := map[string]bool{}
+				anew := n.follow(true)
+				anew.catchUp()
+				anew.end()
+				if !maps.Equal(anew.machines, single.machines) {
+					t.Fatalf("seed %d: a first list has %v, want %v", seed, anew.machines, single.machines)
+				}
+				apps := map[string]bool{"app0": true}
 				for _, m := range rows {
 					if m.State != claim.Ended {
 						apps[string(m.App)] = true
@@ -124,10 +145,17 @@ func TestAFirstListTakesFewMessages(t *testing.T) {
 			}
 			n.put(machines...)
 		}
+		n.live()
+		n.write(func(tx store.Tx) error {
+			return tx.Put(table.Health, table.HealthRow{Worker: "w1", ID: "m0-0", Status: claim.Failing}.Row())
+		})
 		m := n.follow(true)
 		m.catchUp()
 		if len(m.machines) != 1000 || m.received > 10 {
 			t.Errorf("%d machines came in %d messages", len(m.machines), m.received)
+		}
+		if got := m.machines["1w1m0-0"]; !strings.Contains(got, "FAILING") {
+			t.Errorf("the failing machine is %s", got)
 		}
 	})
 }

@@ -201,7 +201,7 @@ type machineAnswer struct {
 // readMachines reads machines from one snapshot.
 func (s *Server) readMachines(ctx context.Context, keys []record.Key) ([]machineAnswer, error) {
 	out := make([]machineAnswer, len(keys))
-	names, err := machineKeys(keys)
+	names, err := appendMachineKeys(nil, keys)
 	if err != nil {
 		return nil, err
 	}

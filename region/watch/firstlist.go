@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/zeebo/xxh3"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
+	"github.com/firebreak-dev/firebreak/region/internal/api/machinequery"
 	"github.com/firebreak-dev/firebreak/region/internal/machines/machineindex"
 )
 
@@ -24,8 +26,16 @@ type listedMachine struct {
 	serves  bool
 }
 
-// listedBytes estimates the size of an encoded machine.
-const listedBytes = 96
+// listBuffer is the memory of one round of bundleFirstList.
+type listBuffer struct {
+	reader    machinequery.Buffer
+	names     []machineindex.Key
+	machines  []listedMachine
+	positions []claim.Position
+	encoded   []byte // of all machines
+}
+
+var listBuffers = sync.Pool{New: func() any { return &listBuffer{} }}
 
 // isFirstList reports whether a round has only machines of snapshots that are new to the client. Then
 // machineEvents would send each of them that exists, and nothing else.
@@ -49,15 +59,14 @@ func (in *interest) isKnown(k record.Key) bool {
 // bundleFirstList sends such a round to a client that takes bundles. It encodes each machine once, and makes no
 // message for it. It does not use the cache, because other sessions rarely read the same lists at that moment.
 func (s *session) bundleFirstList(ctx context.Context, turns []turn, keys []record.Key) error {
-	names, err := machineKeys(keys)
-	if err != nil {
+	b := listBuffers.Get().(*listBuffer)
+	defer listBuffers.Put(b)
+	if err := s.readListed(ctx, keys, b); err != nil {
 		return err
 	}
-	machines, err := s.readListed(ctx, names)
-	if err != nil {
-		return err
-	}
-	positions := s.workerPositions(names) // after the read, so no machine is newer
+	s.readPositions(b) // after the machines, so none of them is newer
+	machines := b.machines
+	positions := b.positions
 	var entry []byte
 	for _, t := range turns {
 		for _, i := range t.list(machines) {
@@ -96,48 +105,48 @@ func (t turn) list(machines []listedMachine) []int {
 // hashContent returns the hash of an encoded machine, which is never zero.
 func hashContent(encoded []byte) uint64 { return max(xxh3.Hash(encoded), 1) }
 
-func machineKeys(keys []record.Key) (names []machineindex.Key, err error) {
-	names = make([]machineindex.Key, len(keys))
-	for i, k := range keys {
-		if names[i], err = machineKey(k); err != nil {
+func appendMachineKeys(names []machineindex.Key, keys []record.Key) ([]machineindex.Key, error) {
+	names = slices.Grow(names, len(keys))
+	for _, k := range keys {
+		name, err := machineKey(k)
+		if err != nil {
 			return nil, err
 		}
+		names = append(names, name)
 	}
 	return names, nil
 }
 
-// readListed reads machines from one snapshot.
-func (s *Server) readListed(ctx context.Context, names []machineindex.Key) ([]listedMachine, error) {
-	out := make([]listedMachine, len(names))
-	all := make([]byte, 0, listedBytes*len(names))
-	err := s.Reader.EachMachine(ctx, names, func(i int, m *regionv1.Machine) (err error) {
+// readListed reads machines from one snapshot into b.
+func (s *Server) readListed(ctx context.Context, keys []record.Key, b *listBuffer) (err error) {
+	if b.names, err = appendMachineKeys(b.names[:0], keys); err != nil {
+		return err
+	}
+	b.machines = append(b.machines[:0], make([]listedMachine, len(keys))...)
+	b.encoded = b.encoded[:0]
+	return s.Reader.EachMachine(ctx, b.names, &b.reader, func(i int, m *regionv1.Machine) (err error) {
 		if m.GetState() == regionv1.MachineState_MACHINE_STATE_ENDED {
 			return nil
 		}
-		start := len(all)
-		if all, err = watchbundle.AppendMachine(all, m); err != nil {
+		start := len(b.encoded)
+		if b.encoded, err = watchbundle.AppendMachine(b.encoded, m); err != nil {
 			return fmt.Errorf("watch machine %q: %w", m.GetId(), err)
 		}
-		out[i] = listedMachine{app: fleet.App(m.GetApp()), encoded: all[start:], serves: endpoint.Serves(m)}
+		b.machines[i] = listedMachine{app: fleet.App(m.GetApp()), encoded: b.encoded[start:], serves: endpoint.Serves(m)}
 		return nil
 	})
-	return out, err
 }
 
-// workerPositions returns the position of each machine's worker. They are unknown unless the client wants them.
-func (s *session) workerPositions(names []machineindex.Key) []claim.Position {
-	out := make([]claim.Position, len(names))
-	if !s.wantsPositions {
-		return out
-	}
+// readPositions sets the position of each machine's worker. They are unknown unless the client wants them.
+func (s *session) readPositions(b *listBuffer) {
+	b.positions = b.positions[:0]
 	byWorker := map[fleet.Worker]claim.Position{}
-	for i, name := range names {
+	for _, name := range b.names {
 		p, ok := byWorker[name.Worker]
-		if !ok {
+		if !ok && s.wantsPositions {
 			p = s.Hub.workerPosition(name.Worker)
 			byWorker[name.Worker] = p
 		}
-		out[i] = p
+		b.positions = append(b.positions, p)
 	}
-	return out
 }

@@ -15,6 +15,9 @@
 //
 // A small change does not wait behind a large one in other apps. A failed check does not in its own app either.
 //
+// A client may ask for bundles, which carry many events in one message: see package watchbundle. It may
+// also watch the names of all apps, and then hears of a new app before any position that covers it.
+//
 // Machines that keep changing cost a router's stream about 7 Mbit/s at most. Beyond that they take
 // turns, and each is sent in its newest state. Failures, withdrawals, new machines and snapshots
 // never wait. While a machine waits, the events of its app have no position. See pacer.

@@ -48,6 +48,13 @@ func (x *index) MachineKeys(id fleet.MachineID) []machineindex.Key {
 	return x.machineIndex.MachineKeys(id)
 }
 
+// HasSeveralRows reports whether a machine has more than one row.
+func (x *index) HasSeveralRows(id fleet.MachineID) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.machineIndex.HasSeveralRows(id)
+}
+
 // MachineRows returns the rows of one machine.
 func (x *index) MachineRows(id fleet.MachineID) []claim.Row {
 	x.mu.Lock()

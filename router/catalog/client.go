@@ -229,7 +229,7 @@ func (c *Client) drive(ctx context.Context, s streams) error {
 		case <-s.probe.answered:
 			c.core.RouterAnswered(time.Now())
 		case msg := <-s.home.messages:
-			if err := s.home.drain(msg, func(msg *routerv1.WatchResponse) { c.stepHome(r, msg) }); err != nil {
+			if err := s.home.drain(msg, func(msg *routerv1.WatchResponse, now time.Time) { c.stepHome(r, msg, now) }); err != nil {
 				return err
 			}
 		case msg := <-s.watch.messages:
@@ -239,7 +239,7 @@ func (c *Client) drive(ctx context.Context, s streams) error {
 				c.answered = true
 				c.cfg.Logger.Info("receiving machines from a router", "client", c.cfg.Client)
 			}
-			if err := s.watch.drain(msg, func(msg *routerv1.WatchResponse) { c.step(r, msg) }); err != nil {
+			if err := s.watch.drain(msg, func(msg *routerv1.WatchResponse, now time.Time) { c.step(r, msg, now) }); err != nil {
 				return err
 			}
 			if c.core.TakeRestart() {
@@ -267,10 +267,10 @@ func (c *Client) drive(ctx context.Context, s streams) error {
 }
 
 // step processes a message of Watch.
-func (c *Client) step(r *requester, msg *routerv1.WatchResponse) {
+func (c *Client) step(r *requester, msg *routerv1.WatchResponse, now time.Time) {
 	c.metrics.messages.Inc()
 	if !r.stepRoutes(msg) && r.accepts(msg) {
-		c.core.Step(msg, time.Now())
+		c.core.Step(msg, now)
 	}
 	if msg.GetRegionList() != nil {
 		wakeup.Send(c.home.relist)

@@ -99,10 +99,10 @@ func (c *Client) watchHome(ctx context.Context, addr string, p pipe) error {
 }
 
 // stepHome processes a message of WatchHome.
-func (c *Client) stepHome(r *requester, msg *routerv1.WatchResponse) {
+func (c *Client) stepHome(r *requester, msg *routerv1.WatchResponse, now time.Time) {
 	c.metrics.messages.Inc()
 	if r.acceptsAtHome(msg) {
-		c.core.StepHome(msg, time.Now())
+		c.core.StepHome(msg, now)
 	}
 }
 

@@ -87,13 +87,15 @@ func (p pipe) put(ctx context.Context, msg *routerv1.WatchResponse) {
 
 // drain calls fn with a message that came from p.messages and with those that wait behind it, so that a
 // burst becomes visible at once. It opens bundles, and stops after about queueLength calls.
-func (p pipe) drain(msg *routerv1.WatchResponse, fn func(*routerv1.WatchResponse)) error {
+func (p pipe) drain(msg *routerv1.WatchResponse, fn func(*routerv1.WatchResponse, time.Time)) error {
+	var now time.Time
 	calls := 0
 	count := func(msg *routerv1.WatchResponse) {
 		calls++
-		fn(msg)
+		fn(msg, now)
 	}
 	for {
+		now = time.Now()
 		if isLargeBundle(msg) {
 			<-p.bundles
 		}

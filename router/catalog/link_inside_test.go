@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -30,7 +31,7 @@ func TestBundlesCountAsTheirMessagesInThePipe(t *testing.T) {
 			synctest.Wait()
 			waiting := len(p.messages)
 			calls := 0
-			err := p.drain(<-p.messages, func(*routerv1.WatchResponse) { calls++ })
+			err := p.drain(<-p.messages, func(*routerv1.WatchResponse, time.Time) { calls++ })
 			if err != nil || waiting != bundlesAhead || calls != 300 {
 				t.Fatalf("%d bundles were read ahead, and %d messages came before an install: %v", waiting, calls, err)
 			}
@@ -41,7 +42,7 @@ func TestBundlesCountAsTheirMessagesInThePipe(t *testing.T) {
 func TestAMalformedBundleEndsTheStream(t *testing.T) {
 	p := newPipe()
 	p.put(t.Context(), bundleOf([]byte("\x0a\x05cut")))
-	if err := p.drain(<-p.messages, func(*routerv1.WatchResponse) {}); err == nil {
+	if err := p.drain(<-p.messages, func(*routerv1.WatchResponse, time.Time) {}); err == nil {
 		t.Error("no error")
 	}
 }

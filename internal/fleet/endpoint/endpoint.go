@@ -87,6 +87,15 @@ type Endpoint struct {
 // Of returns a machine as an endpoint, and whether it is a candidate. The caller sets
 // Region, Locality and Silent.
 func Of(m *regionv1.Machine) (_ Endpoint, candidate bool) {
+	e, candidate := WithoutServices(m)
+	for _, s := range m.GetServices() {
+		e.Services = append(e.Services, Service{Name: s.GetName(), Protocol: s.GetProtocol(), Port: s.GetPort()})
+	}
+	return e, candidate
+}
+
+// WithoutServices is Of, but leaves the services out. It allocates nothing for a machine without traits.
+func WithoutServices(m *regionv1.Machine) (_ Endpoint, candidate bool) {
 	traits := trait.ForTraffic(m.GetMetadata())
 	weight := traits.Share()
 	terminating := traits.Terminating && claim.OnlyStops(m)
@@ -98,9 +107,6 @@ func Of(m *regionv1.Machine) (_ Endpoint, candidate bool) {
 		Failing: lastResort, Terminating: terminating && !m.GetExpired(), Expired: m.GetExpired(),
 		Suspect: m.GetSuspect(), Restarting: m.GetRestarting(), Contested: m.GetContested(), Weight: uint16(weight), Tags: traits.Tags,
 		Moving: m.GetMovedTo() != "" || m.GetState() == regionv1.MachineState_MACHINE_STATE_MOVED, // older regions send that state
-	}
-	for _, s := range m.GetServices() {
-		e.Services = append(e.Services, Service{Name: s.GetName(), Protocol: s.GetProtocol(), Port: s.GetPort()})
 	}
 	if verdict == evidence.Kept { // a catalog that has the machine keeps its own version
 		return e, false

@@ -60,15 +60,15 @@ const (
 
 // claimOf encodes a machine. Of one that the proxy may not use, it keeps only the key and the hand-over.
 func (c *Core) claimOf(region string, m *regionv1.Machine) string {
-	key := keyOf(m)
-	b := append(make([]byte, 0, 256), key...) // on the stack
+	key := appendKey(make([]byte, 0, 128), m.GetWorker(), m.GetId()) // on the stack
+	b := append(make([]byte, 0, 256), key...)                        // likewise
 	if c.Place.Home != "" {
-		b = appendMove(b, key, m)
+		b = appendMove(b, string(key), m)
 	}
 	if !c.Place.MayUse(region, trait.HomeOnly(m.GetMetadata())) {
 		m = &regionv1.Machine{Worker: m.GetWorker(), Id: m.GetId()}
 	}
-	e, candidate := endpoint.Of(m)
+	e, candidate := endpoint.WithoutServices(m)
 	flags := uint64(0)
 	for i, set := range []bool{
 		candidate && !e.Failing, e.Warning, e.Suspect, e.Contested, e.Moving,
@@ -186,7 +186,11 @@ func keyOf(m interface {
 
 func keyOfNames(worker, id string) string {
 	b := make([]byte, 0, 128) // on the stack
-	return string(varint.AppendString(varint.AppendString(b, worker), id))
+	return string(appendKey(b, worker, id))
+}
+
+func appendKey(b []byte, worker, id string) []byte {
+	return varint.AppendString(varint.AppendString(b, worker), id)
 }
 
 // readClaim reads a claim from a file and checks its format.

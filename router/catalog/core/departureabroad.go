@@ -33,10 +33,11 @@ func (c *Core) hearAbroad(p *part, resp *routerv1.WatchResponse, now time.Time) 
 	var key string
 	if m := resp.GetMachine(); m != nil {
 		key = keyOf(m)
-		o.version = c.versionAfter(at.region, m, p.version(key))
+		before := p.version(key)
+		o.version = c.versionAfter(at.region, m, before)
 		o.word.Displaced = o.displaced
 		o.word.Confirmed = o.confirmed
-		o.word.Listed = !p.hasStatus && p.version(key) == ""
+		o.word.Listed = !p.hasStatus && before == ""
 	} else {
 		key = keyOf(resp.GetGone())
 	}

@@ -53,7 +53,7 @@ func (r *RegionReader) readMachine(entry []byte) (encoded string) {
 		case 2<<3 | bytesType:
 			r.msg.Position = bytes.Clone(f.bytes())
 		case 5<<3 | bytesType:
-			encoded = onlyMachine(&f, encoded)
+			encoded = string(onlyMachine(&f, encoded))
 		case 15<<3 | bytesType:
 			readPoint(&f, &r.position)
 			r.msg.WorkerPosition = &r.position
@@ -75,10 +75,10 @@ func (r *RegionReader) readMachine(entry []byte) (encoded string) {
 	return encoded
 }
 
-// onlyMachine copies the machine of a message. It gives up on a second one, which package proto would merge.
-func onlyMachine(f *fields[[]byte], earlier string) string {
+// onlyMachine reads the machine of a message. It gives up on a second one, which package proto would merge.
+func onlyMachine(f *fields[[]byte], earlier string) []byte {
 	if earlier != "" {
 		f.giveUp()
 	}
-	return string(f.bytes())
+	return f.bytes()
 }

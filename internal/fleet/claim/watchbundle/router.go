@@ -3,6 +3,7 @@ package watchbundle
 import (
 	"bytes"
 	"unicode/utf8"
+	"unsafe"
 
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -29,8 +30,8 @@ type RouterReader struct {
 
 // Each calls fn with each message of a bundle, or with msg if that is no bundle. It stops at a malformed one.
 //
-// The message of a machine is valid only during the call, but its strings and bytes may be kept. Any other
-// message may be kept.
+// The message of a machine is valid only during the call, but its app, region and position may be kept. The
+// machine's strings share the memory of the bundle, which must not change. Any other message may be kept.
 func (r *RouterReader) Each(msg *routerv1.WatchResponse, fn func(*routerv1.WatchResponse)) error {
 	bundle := msg.GetBundle()
 	if bundle == nil {
@@ -63,7 +64,8 @@ func (r *RouterReader) readMachine(entry []byte) bool {
 		case regionTag:
 			r.msg.Region = readName(&f, &r.region)
 		case machineTag:
-			encoded = onlyMachine(&f, encoded)
+			machine := onlyMachine(&f, encoded)
+			encoded = unsafe.String(unsafe.SliceData(machine), len(machine))
 		case positionTag:
 			r.msg.Position = bytes.Clone(f.bytes())
 		case onTrialTag:

@@ -194,10 +194,10 @@ func routerMessage() *routerv1.WatchResponse {
 	}
 }
 
-func TestAMachineInABundleCostsOneAllocation(t *testing.T) {
+func TestAMachineInABundleCostsNoAllocation(t *testing.T) {
 	bundle := routerBundle(t, slices.Repeat([]*routerv1.WatchResponse{routerMessage()}, 100)...)
 	var reader watchbundle.RouterReader
-	if n := testing.AllocsPerRun(5, func() { check(t, reader.Each(bundle, func(*routerv1.WatchResponse) {})) }); n > 105 {
+	if n := testing.AllocsPerRun(5, func() { check(t, reader.Each(bundle, func(*routerv1.WatchResponse) {})) }); n > 5 {
 		t.Errorf("%v allocations for 100 machines", n)
 	}
 }

@@ -17,7 +17,7 @@ import (
 // loadGoals are the goals for the seconds of CPU time that each tier spends on a new edge's load.
 type loadGoals struct{ router, node, edge float64 }
 
-// halfOfRelease05 is half of what release 0.5 spends on 240,000 machines.
+// halfOfRelease05 is half of what release 0.5 spends on 240,000 machines without a home, on a 2 GHz Xeon.
 var halfOfRelease05 = &loadGoals{router: 3.5, node: 3.05, edge: 1.65}
 
 // coldEdge is the first part of the bench machines.

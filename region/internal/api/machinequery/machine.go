@@ -20,7 +20,7 @@ import (
 // from one new snapshot.
 func (r *Reader) Machines(ctx context.Context, keys []machineindex.Key) ([]*regionv1.Machine, error) {
 	out := make([]*regionv1.Machine, len(keys))
-	err := r.read(ctx, keys, nil, func(i int, m *regionv1.Machine) error {
+	err := r.read(ctx, keys, &Buffer{}, func(i int, m *regionv1.Machine) error {
 		out[i] = m
 		return nil
 	})
@@ -31,13 +31,23 @@ func (r *Reader) Machines(ctx context.Context, keys []machineindex.Key) ([]*regi
 }
 
 // EachMachine is like Machines, but calls fn for each key that has a row, with the key's index. The machine
-// is valid only during the call. Its strings may be kept.
-func (r *Reader) EachMachine(ctx context.Context, keys []machineindex.Key, fn func(int, *regionv1.Machine) error) error {
-	return r.read(ctx, keys, &regionv1.Machine{}, fn)
+// is valid only during the call. Its strings may be kept. The keys must come from the index: a row that the
+// index lacks may be judged as if it were the only one of its machine.
+func (r *Reader) EachMachine(ctx context.Context, keys []machineindex.Key, buffer *Buffer, fn func(int, *regionv1.Machine) error) error {
+	if buffer.machine == nil {
+		buffer.machine = &regionv1.Machine{}
+	}
+	return r.read(ctx, keys, buffer, fn)
 }
 
-// read writes each machine into reused, or into a new message if that is nil.
-func (r *Reader) read(ctx context.Context, keys []machineindex.Key, reused *regionv1.Machine, fn func(int, *regionv1.Machine) error) error {
+// Buffer is memory that calls of EachMachine share. The zero value is ready.
+type Buffer struct {
+	machine *regionv1.Machine // nil except in EachMachine
+	columns []record.Value
+	health  []table.HealthRow
+}
+
+func (r *Reader) read(ctx context.Context, keys []machineindex.Key, buffer *Buffer, fn func(int, *regionv1.Machine) error) error {
 	origins := r.originsOf(keys)              // first, so that the snapshot has their rows
 	restored := r.Index.RestoredWorkers(keys) // and the traits that the other workers have written
 	snap, err := r.Store.Snapshot(ctx)
@@ -46,7 +56,7 @@ func (r *Reader) read(ctx context.Context, keys []machineindex.Key, reused *regi
 	}
 	defer snap.Close()
 	v := snapshotReader{
-		Reader: r, snap: snap, origins: origins, restored: restored, reused: reused,
+		Reader: r, snap: snap, origins: origins, restored: restored, buffer: buffer,
 		verdicts: map[machineindex.Key]claim.Verdict{}, workers: map[fleet.Worker]bool{},
 	}
 	if err := v.machines(keys, fn); err != nil {
@@ -59,7 +69,7 @@ func (r *Reader) read(ctx context.Context, keys []machineindex.Key, reused *regi
 type snapshotReader struct {
 	*Reader
 	snap     store.Snapshot
-	reused   *regionv1.Machine // nil if each machine needs a new message
+	buffer   *Buffer
 	origins  map[machineindex.Key]origin
 	restored map[fleet.Worker]table.RestoreState
 	verdicts map[machineindex.Key]claim.Verdict // only of machines with several rows
@@ -67,17 +77,14 @@ type snapshotReader struct {
 }
 
 func (v *snapshotReader) machines(keys []machineindex.Key, fn func(int, *regionv1.Machine) error) error {
-	columns := v.columnsOf(keys)
-	health := make([]table.HealthRow, len(keys))
-	err := v.snap.Lookup(table.Health, columns, func(i int, row store.Row) (err error) {
-		health[i], err = table.HealthOf(row)
-		return err
-	})
-	if err != nil {
+	b := v.buffer
+	b.columns = v.appendColumns(b.columns[:0], keys)
+	b.health = append(b.health[:0], make([]table.HealthRow, len(keys))...)
+	if err := v.readHealth(); err != nil {
 		return err
 	}
-	return v.snap.Lookup(table.Machines, columns, func(i int, row store.Row) error {
-		m, err := v.machineProto(keys[i], row, health[i])
+	return v.snap.Lookup(table.Machines, b.columns, func(i int, row store.Row) error {
+		m, err := v.machineProto(keys[i], row, b.health[i])
 		if err != nil {
 			return err
 		}
@@ -85,9 +92,26 @@ func (v *snapshotReader) machines(keys []machineindex.Key, fn func(int, *regionv
 	})
 }
 
-// columnsOf returns the keys under which the store has some machines.
-func (v *snapshotReader) columnsOf(keys []machineindex.Key) []record.Value {
-	out := make([]record.Value, 0, 2*len(keys))
+// manyKeys is the number of lookups from which on it is worth asking whether their table is empty.
+const manyKeys = 100
+
+// readHealth fills the buffer's health for its columns.
+func (v *snapshotReader) readHealth() error {
+	b := v.buffer
+	if len(b.health) >= manyKeys {
+		if some, err := hasRows(v.snap, table.Health); !some {
+			return err
+		}
+	}
+	return v.snap.Lookup(table.Health, b.columns, func(i int, row store.Row) (err error) {
+		b.health[i], err = table.HealthOf(row)
+		return err
+	})
+}
+
+// appendColumns appends the keys under which the store has some machines.
+func (v *snapshotReader) appendColumns(out []record.Value, keys []machineindex.Key) []record.Value {
+	out = slices.Grow(out, 2*len(keys))
 	for _, k := range keys {
 		if o, ok := v.origins[k]; ok {
 			k = o.key
@@ -124,7 +148,7 @@ func (v *snapshotReader) machineProto(k machineindex.Key, row store.Row, health 
 	}
 	drains := v.Index.Drains(k.Worker)
 	m.Metadata = drains.Metadata(m)
-	return machine.ReuseProto(v.reused, m, verdict, machine.Facts{
+	return machine.ReuseProto(v.buffer.machine, m, verdict, machine.Facts{
 		Node: v.Index.NodeState(k.Worker), Unconfirmed: v.Index.Unconfirmed(k) || isRestored && m.State != claim.Ended, DisplacedBy: v.Index.DisplacedBy(k),
 		Draining: drains.IsDraining(draining), Health: health, CopyOf: replicaset.NameOf(v.Region, m),
 	}), nil
@@ -136,12 +160,15 @@ func (v *snapshotReader) judge(own claim.Row) (claim.Verdict, error) {
 	if verdict, ok := v.verdicts[k]; ok {
 		return verdict, nil
 	}
+	if v.buffer.machine != nil && !v.Index.HasSeveralRows(k.ID) { // see EachMachine
+		return claim.Alone(own), nil
+	}
 	others := slices.DeleteFunc(v.Index.MachineKeys(k.ID), func(other machineindex.Key) bool { return other == k })
 	if len(others) == 0 {
 		return claim.Alone(own), nil
 	}
 	claims := []claim.Row{own}
-	err := v.snap.Lookup(table.Machines, v.columnsOf(others), func(_ int, row store.Row) error {
+	err := v.snap.Lookup(table.Machines, v.appendColumns(nil, others), func(_ int, row store.Row) error {
 		other, err := table.ClaimOf(v.Region, row)
 		claims = append(claims, other)
 		return err

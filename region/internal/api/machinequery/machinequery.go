@@ -23,6 +23,8 @@ import (
 type Index interface {
 	// MachineKeys returns the keys of all rows of one machine, in a new slice.
 	MachineKeys(id fleet.MachineID) []machineindex.Key
+	// HasSeveralRows reports whether MachineKeys would return more than one key.
+	HasSeveralRows(id fleet.MachineID) bool
 	// NodeState returns the state of a worker's node.
 	NodeState(w fleet.Worker) evidence.Node
 	// Drains returns the drains that a worker's node has not been able to write.

@@ -23,6 +23,8 @@ type index struct{}
 
 var keys = []machineindex.Key{{Worker: "w1", ID: "m1"}, {Worker: "w2", ID: "m1"}}
 
+func (index) HasSeveralRows(fleet.MachineID) bool { return len(keys) > 1 }
+
 func (index) MachineKeys(fleet.MachineID) []machineindex.Key { return slices.Clone(keys) }
 func (index) NodeState(w fleet.Worker) evidence.Node {
 	return map[fleet.Worker]evidence.Node{"w2": evidence.NodeDown}[w]

@@ -50,8 +50,12 @@ func AnyEvicted(ctx context.Context, db store.Store) (bool, error) {
 		return false, fmt.Errorf("look for evicted nodes: %w", err)
 	}
 	defer snap.Close()
+	return hasRows(snap, table.Evicted)
+}
+
+func hasRows(snap store.Snapshot, name string) (bool, error) {
 	some := errors.New("there are some")
-	err = snap.Scan(table.Evicted, nil, func(store.Row, record.Position, int64) error { return some })
+	err := snap.Scan(name, nil, func(store.Row, record.Position, int64) error { return some })
 	if errors.Is(err, some) {
 		return true, nil
 	}

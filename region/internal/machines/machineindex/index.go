@@ -30,6 +30,7 @@ func (k Key) Compare(o Key) int {
 // Index holds the keys of all machine rows. Create it with New. Not safe for concurrent use.
 type Index struct {
 	rows      map[fleet.MachineID]*entry // the first of the machine's rows, one per worker at most
+	several   map[fleet.MachineID]bool   // the machines that have more than one row
 	apps      groups[fleet.App]          // including ended rows
 	copies    groups[fleet.App]          // the rows of the kind Copy, which apps lacks
 	workers   groups[fleet.Worker]
@@ -53,6 +54,7 @@ type Index struct {
 func New() *Index {
 	return &Index{
 		rows:      map[fleet.MachineID]*entry{},
+		several:   map[fleet.MachineID]bool{},
 		apps:      groups[fleet.App]{},
 		copies:    groups[fleet.App]{},
 		routed:    groups[fleet.App]{},
@@ -136,6 +138,9 @@ func stillClaims(rows []claim.Row, row claim.Row) bool {
 func (x *Index) add(e *entry) {
 	row := e.row()
 	e.next, x.rows[e.id] = x.rows[e.id], e
+	if e.next != nil {
+		x.several[e.id] = true
+	}
 	if e.kind() == Copy {
 		x.copies.add(row.App, e)
 	} else {
@@ -171,6 +176,9 @@ func (x *Index) remove(k Key) {
 		delete(x.rows, k.ID)
 	} else {
 		x.rows[first.id] = first
+	}
+	if first == nil || first.next == nil {
+		delete(x.several, k.ID)
 	}
 	old := e.row()
 	if e.kind() == Copy {
@@ -275,6 +283,9 @@ func (x *Index) MachineKeys(id fleet.MachineID) []Key {
 	slices.SortFunc(out, Key.Compare)
 	return out
 }
+
+// HasSeveralRows reports whether a machine has more than one row. It is much faster than MachineKeys.
+func (x *Index) HasSeveralRows(id fleet.MachineID) bool { return x.several[id] }
 
 // AppRows returns the number of an app's rows, including ended ones and copies.
 func (x *Index) AppRows(app fleet.App) int { return len(x.apps[app]) + len(x.copies[app]) }
