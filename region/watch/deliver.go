@@ -2,6 +2,7 @@ package watch
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -19,13 +20,11 @@ import (
 // short, so that requests and status are handled in between.
 func (s *session) sendPending(ctx context.Context) error {
 	s.collectDirty()
-	if err := s.sendRound(ctx, s.nextUrgent); err != nil {
+	// Each flush keeps the events of a round from waiting while the next one is read.
+	if err := errors.Join(s.sendRound(ctx, s.nextUrgent), s.flush()); err != nil {
 		return err
 	}
-	if err := s.sendRound(ctx, s.nextPending); err != nil || s.backlog.isPaused() {
-		return err
-	}
-	if err := s.flush(); err != nil { // the changes do not wait while snapshots are read
+	if err := errors.Join(s.sendRound(ctx, s.nextPending), s.flush()); err != nil || s.backlog.isPaused() {
 		return err
 	}
 	return s.sendRound(ctx, s.backlog.next)

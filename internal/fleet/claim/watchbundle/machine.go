@@ -25,7 +25,7 @@ type MachineDecoder struct {
 func (d *MachineDecoder) Decode(encoded string) *regionv1.Machine {
 	m := &d.machine
 	*m = regionv1.Machine{Services: m.Services[:0], Addresses: m.Addresses[:0], WhyNot: m.WhyNot[:0]}
-	f := fields[string]{rest: encoded}
+	f := fields[string]{all: encoded}
 	for last := uint64(0); f.more(); {
 		last = f.tagAfter(last)
 		readMachineField(&f, last, m)
@@ -118,7 +118,7 @@ func addService(m *regionv1.Machine) *regionv1.Service {
 }
 
 func readService(outer *fields[string], s *regionv1.Service) {
-	f := fields[string]{rest: outer.bytes()}
+	f := fields[string]{all: outer.bytes()}
 	for last := uint64(0); f.more(); {
 		last = f.tagAfter(last)
 		switch last {

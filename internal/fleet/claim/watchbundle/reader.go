@@ -15,17 +15,24 @@ import (
 // that a later release may add.
 func eachEntry(bundle []byte, fn func(entry []byte) error) error {
 	for len(bundle) > 0 {
-		number, kind, size := protowire.ConsumeField(bundle)
+		number, kind, size := protowire.ConsumeTag(bundle)
+		isEntry := protowire.EncodeTag(number, kind) == entryTag
+		var entry []byte
+		if size >= 0 {
+			bundle = bundle[size:]
+			if isEntry {
+				entry, size = protowire.ConsumeBytes(bundle)
+			} else {
+				size = protowire.ConsumeFieldValue(number, kind, bundle)
+			}
+		}
 		if size < 0 {
 			return fmt.Errorf("a bundle of messages is malformed: %w", protowire.ParseError(size))
 		}
-		field := bundle[:size]
 		bundle = bundle[size:]
-		if protowire.EncodeTag(number, kind) != entryTag {
+		if !isEntry {
 			continue
 		}
-		_, _, tagSize := protowire.ConsumeTag(field)
-		entry, _ := protowire.ConsumeBytes(field[tagSize:])
 		if err := fn(entry); err != nil {
 			return err
 		}
@@ -57,7 +64,7 @@ const (
 
 // readPoint adds the fields of a worker's position to p.
 func readPoint(outer *fields[[]byte], p *clusterv1.Point) {
-	f := fields[[]byte]{rest: outer.bytes()}
+	f := fields[[]byte]{all: outer.bytes()}
 	for f.more() {
 		switch f.varint() {
 		case bootTag:

@@ -45,7 +45,7 @@ func (r *RegionReader) Each(msg *regionv1.WatchResponse, fn func(msg *regionv1.W
 func (r *RegionReader) readMachine(entry []byte) (encoded string) {
 	r.msg = regionv1.WatchResponse{Event: &r.event}
 	r.position = clusterv1.Point{}
-	f := fields[[]byte]{rest: entry}
+	f := fields[[]byte]{all: entry}
 	for f.more() {
 		switch f.varint() {
 		case 1<<3 | varintType:

@@ -56,7 +56,7 @@ func (r *RouterReader) readMachine(entry []byte) bool {
 	r.msg = routerv1.WatchResponse{Event: &r.event}
 	r.position = clusterv1.Point{}
 	var encoded string
-	f := fields[[]byte]{rest: entry}
+	f := fields[[]byte]{all: entry}
 	for f.more() {
 		switch f.varint() {
 		case appTag:

@@ -14,28 +14,34 @@ const entryTag = 1<<3 | bytesType
 // fields reads a message that is encoded as package proto encodes it: the shortest form of each number,
 // and no field that has its zero value. Any other input sets unusual and ends the reading.
 type fields[T string | []byte] struct {
-	rest    T
+	all     T
+	at      int // an index, because each store of a pointer costs time during a garbage collection
 	unusual bool
 }
 
-func (f *fields[T]) more() bool { return len(f.rest) > 0 }
+func (f *fields[T]) more() bool { return f.at < len(f.all) }
 
 func (f *fields[T]) giveUp() {
-	f.rest = f.rest[:0]
+	f.at = len(f.all)
 	f.unusual = true
 }
 
 // varint reads a number, which may be zero.
 func (f *fields[T]) varint() uint64 {
+	rest := f.all[f.at:]
+	if len(rest) > 0 && rest[0] < 0x80 { // as most are
+		f.at++
+		return uint64(rest[0])
+	}
 	var n uint64
-	for i := 0; i < len(f.rest); i++ {
-		b := f.rest[i]
+	for i := 0; i < len(rest); i++ {
+		b := rest[i]
 		if i > 0 && b == 0 || i == 9 && b > 1 {
 			break
 		}
 		n |= uint64(b&0x7f) << (7 * i)
 		if b < 0x80 {
-			f.rest = f.rest[i+1:]
+			f.at += i + 1
 			return n
 		}
 	}
@@ -57,13 +63,13 @@ func (f *fields[T]) flag() bool { return f.number(1) == 1 }
 // bytes reads a value with a length, which may be zero. The result shares the input's memory.
 func (f *fields[T]) bytes() T {
 	size := f.varint()
-	if size > uint64(len(f.rest)) {
+	if size > uint64(len(f.all)-f.at) {
 		f.giveUp()
 		size = 0
 	}
-	value := f.rest[:size]
-	f.rest = f.rest[size:]
-	return value
+	start := f.at
+	f.at += int(size)
+	return f.all[start:f.at]
 }
 
 // tagAfter reads a tag, which must be above last.
