@@ -96,7 +96,7 @@ func (h *host) findRivals() {
 	var healthy map[evidence.Socket][]*entry
 	for _, e := range h.unsettled {
 		rival := ""
-		if e.source.Verify && !(e.source.Shared && e.given.NoLastResort) && e.want.State == started && e.want.Health == failing {
+		if e.isLastResort() {
 			if healthy == nil {
 				healthy = h.healthyBySocket()
 			}
@@ -115,10 +115,25 @@ func (h *host) findRivals() {
 	}
 }
 
+// isLastResort reports whether a failing machine may get traffic at a port that others can take.
+func (e *entry) isLastResort() bool {
+	return e.source.Verify && !(e.source.Shared && e.given.NoLastResort) && e.want.State == started && e.want.Health == failing
+}
+
+// healthyBySocket returns the healthy machines that have an address of a last resort.
 func (h *host) healthyBySocket() map[evidence.Socket][]*entry {
+	contested := map[string]bool{}
+	for _, e := range h.unsettled {
+		if e.isLastResort() {
+			for _, address := range e.want.Addresses {
+				contested[address] = true
+			}
+		}
+	}
+	isContested := func(address string) bool { return contested[address] }
 	out := map[evidence.Socket][]*entry{}
 	for _, e := range h.entries {
-		if e.want.State == started && e.want.Health != failing {
+		if e.want.State == started && e.want.Health != failing && slices.ContainsFunc(e.want.Addresses, isContested) {
 			for _, s := range evidence.SocketsOf(e.want) {
 				out[s] = append(out[s], e)
 			}

@@ -136,8 +136,13 @@ func (c *Core) believe(name string, ha *homeApp) {
 // often ahead of the node.
 func (h *home) nodeIsBehind(key string, m *machine) bool {
 	worker := workerOf(key)
-	hasTried := sameVersion(m.routed, m.node.data) || m.aheadAt.IsKnown() && !m.nodeAt.Later(h.positions.sent[worker]).Before(m.aheadAt)
-	return h.clock < m.aheadUntil && !hasTried || !h.trustsNode() && h.positions.nodeLacks(worker, m.nodeAt, h.positions.required[worker])
+	if !h.trustsNode() && h.positions.nodeLacks(worker, m.nodeAt, h.positions.required[worker]) {
+		return true
+	}
+	if h.clock >= m.aheadUntil || sameVersion(m.routed, m.node.data) {
+		return false
+	}
+	return !m.aheadAt.IsKnown() || m.nodeAt.Later(h.positions.sent[worker]).Before(m.aheadAt)
 }
 
 // routerAloneAt returns from when a router that sees the home overrules the nodes, if none is ready.

@@ -70,7 +70,7 @@ func (c *Core) stepVerdicts(msg *routerv1.Verdicts) {
 		if _, lapsed := h.lapsed[name]; lapsed {
 			continue // the router is behind, so its canary checks what the proxy serves already
 		}
-		c.judge(name, func(_ *homeApp, _ string, ch *change) { ch.due = min(ch.due+waited, h.clock+applyAfter) })
+		c.postpone(name, waited)
 	}
 	for _, apps := range []map[string]bool{v.heldApps, v.deniedApps, denying} {
 		for name := range apps { // in any order
@@ -91,6 +91,20 @@ func (ha *homeApp) unholdUnseen(now time.Duration) {
 		}
 	})
 	ha.forEachChange(func(_ string, ch *change) { ch.unhold(now, began < ch.arrived && now < ch.arrived+unseenFor) })
+}
+
+// postpone lets the changes of an app wait longer. That releases none, so the app need not be looked at
+// again: during a large change, thousands of apps get this verdict ten times a second.
+func (c *Core) postpone(name string, by time.Duration) {
+	h := &c.home
+	ha := h.apps[name]
+	if ha == nil {
+		return
+	}
+	if _, hasNews := h.due[name]; hasNews || h.allDue {
+		c.believe(name, ha)
+	}
+	ha.forEachChange(func(_ string, ch *change) { ch.due = min(ch.due+by, h.clock+applyAfter) })
 }
 
 // judge calls fn with each change of an app that waits.

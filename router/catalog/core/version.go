@@ -41,7 +41,15 @@ func sameSockets(a, b string) bool {
 // sameVersion reports whether two versions differ at most in the mark contested. A router of release 0.5
 // adds that mark if another region has the machine too, and a node never does.
 func sameVersion(a, b string) bool {
-	return a == b || len(a) == len(b) && claim{data: a}.contested() == claim{data: b}.contested()
+	if a == b || len(a) != len(b) {
+		return a == b
+	}
+	i := 0
+	for a[i] == b[i] {
+		i++
+	}
+	mayBeTheMark := a[i]^b[i] == flagContested // this spares most pairs their two copies
+	return mayBeTheMark && claim{data: a}.contested() == claim{data: b}.contested()
 }
 
 // sockets returns the encoded addresses and services of a claim.

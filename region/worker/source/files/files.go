@@ -126,13 +126,14 @@ func (d *directory) holdAbsent(found map[string]worker.Machine, held map[string]
 // keepSwapped gives a file its last machine again if a held file has been moved over it. The two may be
 // swapping their names, and the list would then lack one machine for a moment.
 func (d *directory) keepSwapped(found map[string]worker.Machine, held map[string]bool) {
+	heldNames := slices.DeleteFunc(slices.Collect(maps.Keys(held)), func(name string) bool { return !held[name] })
 	for name, m := range found {
 		last, known := d.last[name]
 		if !known || last.Err != nil || m.Err != nil || isSameProgram(last, m) {
 			continue
 		}
-		for other, isHeld := range held {
-			if isHeld && isSameProgram(d.last[other], m) {
+		for _, other := range heldNames {
+			if isSameProgram(d.last[other], m) {
 				found[name] = last
 			}
 		}
