@@ -32,6 +32,10 @@ type Machine struct {
 	// if its app has no healthy machine.
 	NoLastResort bool
 
+	// Unready says that a failing machine with NoLastResort should work, so that its failure counts
+	// towards a spill. Without it such a machine may be a standby, which fails by design.
+	Unready bool
+
 	// EndsWithBoot says that the machine runs on this host, and that another program may have its
 	// port after a reboot. The node takes its traffic when the host shuts down or has rebooted.
 	EndsWithBoot bool
@@ -118,6 +122,6 @@ func (m *Machine) equal(o *Machine) bool {
 		slices.Equal(m.Addresses, o.Addresses) && slices.Equal(m.Services, o.Services) &&
 		m.Image == o.Image && m.Metadata == o.Metadata && m.Resources == o.Resources &&
 		sameWeight && slices.Equal(m.Tags, o.Tags) && m.HomeOnly == o.HomeOnly && m.State == o.State && m.Boot == o.Boot &&
-		m.NoLastResort == o.NoLastResort && m.EndsWithBoot == o.EndsWithBoot && m.Instance == o.Instance &&
+		m.NoLastResort == o.NoLastResort && m.Unready == o.Unready && m.EndsWithBoot == o.EndsWithBoot && m.Instance == o.Instance &&
 		slices.Equal(m.Routes, o.Routes) && m.Check == o.Check && m.Health == o.Health && m.Result == o.Result
 }

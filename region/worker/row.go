@@ -176,6 +176,7 @@ func (at place) traits(s *sourceState, m *Machine) trait.Traits {
 	if m.NoLastResort {
 		t.LastResort = new(false)
 	}
+	t.Unready = m.Unready
 	if m.EndsWithBoot {
 		t.Boot = at.boot
 	}

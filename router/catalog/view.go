@@ -66,7 +66,7 @@ type View struct {
 	WasCovered bool       // Covered was true once, the home can serve the app, or the answer is from the last-good file
 	Coming     bool       // there is no endpoint, but the router has announced a machine in the last 5 s: Get waits for it
 	Unhealthy  []Endpoint // the idle machines that only their checks keep from getting traffic; shared, must not be modified
-	Candidates []Endpoint // the machines from which Endpoints were chosen: also the Unhealthy, those that repeat an address and port, and those of regions that are not needed; shared
+	Candidates []Endpoint // the machines from which Endpoints were chosen: also the Unhealthy, the Gone, those that repeat an address and port, and those of regions that are not needed; shared
 	Asleep     []Endpoint // the idle machines that their daemons have put to sleep, the nearest first; shared
 }
 

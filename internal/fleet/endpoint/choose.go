@@ -19,9 +19,10 @@ type Machine struct {
 	Share float64 // set by Choose: its part of the traffic, from 0 for a backup to 1
 }
 
-// Endpoint returns the machine as an endpoint, and whether it is a candidate.
+// Endpoint returns the machine as an endpoint, and whether it is a candidate, or counts like one: see Of.
 func (m Machine) Endpoint() (_ Endpoint, candidate bool) {
 	e, candidate := Of(m.Machine)
+	candidate = candidate || e.Gone
 	e.Region = m.Region
 	e.Locality = m.Locality
 	e.Silent = m.Silent

@@ -31,6 +31,8 @@
 // resort is no candidate in any of these cases. Last come those whose hosts do not answer probes:
 // see Demote.
 //
+// A machine that is Gone counts as started, but is in no pool, and takes no address.
+//
 // No weight moves a machine to another rank. A machine of weight 0 is not a candidate, so it
 // is not sure to answer, and takes no address from another machine. Interfaces limit weights,
 // and Scale shrinks a rank to fit: templates get at most 256, and SRV records the weight times
@@ -79,13 +81,14 @@ type Endpoint struct {
 	Terminating                  bool   // it is Failing only because it got its stop signal; its checks still pass
 	Expired                      bool   // it is Failing because its short-lived host has expired
 	Unreachable                  bool   // it is Failing because nobody confirms it, and its host does not answer the proxy's probes
-	Gone                         bool   // a probe has ended its traffic; it is a candidate only so that its region spills
+	Gone                         bool   // it gets no traffic, after a probe or as an unready pod; it is listed only so that its region spills
 	// HostNames is nil if it has no label of a route, or if the catalog keeps no routes.
 	HostNames *HostNames
 }
 
 // Of returns a machine as an endpoint, and whether it is a candidate. The caller sets
-// Region, Locality and Silent.
+// Region, Locality and Silent. A pod that is no longer ready is no candidate, but it is Gone: a
+// caller that makes a pool adds it to the candidates.
 func Of(m *regionv1.Machine) (_ Endpoint, candidate bool) {
 	e, candidate := WithoutServices(m)
 	for _, s := range m.GetServices() {
@@ -112,6 +115,7 @@ func WithoutServices(m *regionv1.Machine) (_ Endpoint, candidate bool) {
 		return e, false
 	}
 	if lastResort {
+		e.Gone = traits.Unready && !traits.IsLastResort() && weight > 0 && claim.OnlyChecksFail(m) && !e.Expired
 		return e, weight > 0 && traits.IsLastResort()
 	}
 	return e, weight > 0 && m.GetRoutable()
@@ -122,7 +126,7 @@ func Demote(e *Endpoint, found evidence.Finding, mayBeLastResort bool) {
 	if verdict := found.Verdict(); verdict >= evidence.LastResort {
 		e.Failing = true
 		e.Unreachable = found != evidence.Refused // such a port may be open again
-		e.Gone = verdict == evidence.Gone || !mayBeLastResort
+		e.Gone = e.Gone || verdict == evidence.Gone || !mayBeLastResort
 	}
 }
 

@@ -17,7 +17,7 @@ func withoutRepeats(candidates []Endpoint) []Endpoint {
 	taken := map[portKey]struct{}{}
 	regions := map[string]string{} // address → region of its best machine
 	for i, isRival := range rivals(candidates) {
-		if !isRival {
+		if !isRival || candidates[i].Gone {
 			continue
 		}
 		e := &candidates[i]

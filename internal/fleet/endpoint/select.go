@@ -87,7 +87,7 @@ func appendTargets(out []Target, candidates []Endpoint, s Selector, taken *socke
 			addr, ok := parseAddress(text)
 			socket := netip.AddrPortFrom(addr, uint16(service.Port))
 			anySure = anySure || ok && sure(e)
-			switch own := ok && taken.add(socket); {
+			switch own := ok && (e.Gone || taken.add(socket)); {
 			case own && !t.Addr.IsValid():
 				t.Addr = socket
 				fallthrough

@@ -66,6 +66,7 @@ type Traits struct {
 
 	HomeOnly    bool  `json:"home_only,omitempty"`   // only proxies of the machine's own region use it
 	LastResort  *bool `json:"last_resort,omitempty"` // false: it gets no traffic while it fails or stops; nil means true
+	Unready     bool  `json:"unready,omitempty"`     // although LastResort is false, its failure counts towards a spill
 	Drained     bool  `json:"drained,omitempty"`     // an operator has drained it; its node keeps this trait
 	Terminating bool  `json:"terminating,omitempty"` // it is stopping, but still passes its check
 	Asleep      bool  `json:"asleep,omitempty"`      // with the state stopping: it does not run, and its daemon can wake it
@@ -89,7 +90,7 @@ func (t Traits) HasLostItsBoot() bool { return t.BootOver || strings.HasPrefix(t
 // keys are the JSON keys of Traits.
 var keys = []string{
 	"weight", "tags", "routes", "source", "name", "result", "output",
-	"home_only", "last_resort", "drained", "terminating", "asleep", "unconfirmed", "restored", "boot_over", "instance", "boot", "verify", "check", "shared",
+	"home_only", "last_resort", "unready", "drained", "terminating", "asleep", "unconfirmed", "restored", "boot_over", "instance", "boot", "verify", "check", "shared",
 }
 
 // Validate returns an error if the weight or a tag is out of its limits.

@@ -51,8 +51,9 @@ const (
 	flagNoLastResort // it gets no traffic while it fails
 	flagDraining     // with flagSuspect: its worker is being drained, and its node may be up
 	flagAsleep       // with flagIdle: see endpoint.IsAsleep
+	flagUnready      // with flagIdle, which is all that older releases see: it is Gone, see endpoint.Of
 
-	flagsOfCandidates   = flagRoutable | flagFailing
+	flagsOfCandidates   = flagRoutable | flagFailing | flagUnready
 	flagsOfExtraRecords = flagMove | flagRoutes | flagTraits
 
 	weightShift = 16 // position of the weight in the flags of a record with flagTraits
@@ -93,6 +94,9 @@ func (c *Core) claimOf(region string, m *regionv1.Machine) string {
 	if m.GetDraining() && !e.Expired {
 		flags |= flagDraining
 	}
+	if e.Gone {
+		flags |= flagUnready
+	}
 	asleep := endpoint.IsAsleep(m)
 	if asleep {
 		flags |= flagAsleep
@@ -104,7 +108,7 @@ func (c *Core) claimOf(region string, m *regionv1.Machine) string {
 		b = appendStrings(binary.AppendUvarint(b, flagRoutes), labels)
 		b = append(append(b, 0), key...) // no services
 	}
-	if (candidate || asleep) && (e.Weight > 1 || len(e.Tags) > 0) {
+	if (candidate || asleep || e.Gone) && (e.Weight > 1 || len(e.Tags) > 0) {
 		b = appendStrings(binary.AppendUvarint(b, flagTraits|uint64(e.Weight)<<weightShift), e.Tags)
 		b = append(append(b, 0), key...) // no services
 	}
@@ -369,7 +373,8 @@ func (p *part) endpoints(out []Endpoint, wanted uint64, common Endpoint, room *[
 			continue
 		}
 		e.Restarting = flags&flagRestarting != 0 && !common.Suspect
-		e.Failing = flags&flagFailing != 0
+		e.Failing = flags&(flagFailing|flagUnready) != 0
+		e.Gone = flags&flagUnready != 0
 		e.Terminating = flags&flagTerminating != 0
 		e.Expired = flags&flagExpired != 0
 		e.Warning, e.Suspect, e.Contested, e.Moving = flags&flagWarning != 0, e.Suspect || flags&flagSuspect != 0, flags&flagContested != 0, flags&flagMoving != 0

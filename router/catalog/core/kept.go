@@ -71,7 +71,7 @@ func (c claim) withNodeOf(m *regionv1.Machine) string {
 		flags |= flagDraining
 	}
 	if m.GetExpired() {
-		flags &^= flagAsleep
+		flags &^= flagAsleep | flagUnready
 	}
 	if m.GetExpired() && flags&flagRoutable != 0 {
 		flags = flags&^flagRoutable | flagExpired | flagFailing

@@ -95,6 +95,10 @@ func (w *twins) machine(id int) *regionv1.Machine {
 		func() { m.Services = []*regionv1.Service{{Name: "http", Protocol: "h2c", Port: 80 * w.Uint32N(2)}} },
 		func() { m.Epoch = 2 + w.Uint64N(2) },
 		func() { m.Current, m.Routable = false, false },
+		func() {
+			failChecks(m)
+			traits = append(traits, `"unready":true`, `"last_resort":false`)
+		},
 		func() { traits = append(traits, fmt.Sprint(`"weight":`, w.IntN(4))) },
 		func() { traits = append(traits, `"tags":["blue"]`, `"last_resort":false`) },
 		func() {

@@ -68,9 +68,15 @@ func (p *pool) update(u *update, indexed indexedView, locality string) {
 	u.changePool(change)
 }
 
-// idleAwake counts the machines that are neither candidates nor asleep.
+// idleAwake counts the machines that are awake, and in no pool of the app.
 func idleAwake(view catalog.View) uint32 {
-	return uint32(max(0, int(view.Idle)+len(view.Endpoints)-len(view.Candidates)-len(view.Asleep)))
+	idle := int(view.Idle) + len(view.Endpoints) - len(view.Asleep)
+	for i := range view.Candidates {
+		if !view.Candidates[i].Gone {
+			idle--
+		}
+	}
+	return uint32(max(0, idle))
 }
 
 // maySend reports whether a view may replace what the client has, perhaps from an earlier stream.

@@ -106,7 +106,6 @@ func (a *app) machine(targets []target) worker.Machine {
 	case worker.Starting:
 		m.State = worker.Running // a pod that was ready stays started, so that its failure counts towards a spill
 		m.Health = worker.Failing
-		m.NoLastResort = true
 		m.Result = "not ready in Kubernetes"
 	default:
 		m.Boot = "stopping" // the daemon then forgets the last health, which a new replica cannot know
@@ -119,6 +118,10 @@ func (a *app) machine(targets []target) worker.Machine {
 			o.reported = true
 			labelparser.Warn(&m, fmt.Sprintf("Service %s: %s", o.name(), strings.Join(o.warnings, "; ")))
 		}
+	}
+	if best.state == worker.Starting {
+		m.Unready = !m.NoLastResort // with last_resort=false, it may be a standby that is unready by design
+		m.NoLastResort = true
 	}
 	return m
 }

@@ -63,7 +63,7 @@ func counts(m endpoint.Machine) bool {
 }
 
 // countFor counts the machines that the proxy may use, now or later, and those of them that are neither
-// candidates nor asleep. A trial or a denial may keep some out of the list.
+// in a pool nor asleep. A trial or a denial may keep some out of the list.
 func (s *State) countFor(q poolview.Query, machines []endpoint.Machine) (usable, idle uint32) {
 	mayUse := func(region string, homeOnly bool) bool {
 		return q.Place.MayUse(region, homeOnly || slices.Contains(q.HomeOnly, region))
@@ -79,7 +79,7 @@ func (s *State) countFor(q poolview.Query, machines []endpoint.Machine) (usable,
 			continue
 		}
 		usable++
-		if _, candidate := m.Endpoint(); !candidate && !endpoint.IsAsleep(m.Machine) {
+		if e, candidate := m.Endpoint(); (!candidate || e.Gone) && !endpoint.IsAsleep(m.Machine) {
 			idle++
 		}
 	}
