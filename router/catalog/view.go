@@ -30,7 +30,7 @@ import (
 //		Terminating                  bool   // it is Failing only because it got its stop signal; its checks still pass
 //		Expired                      bool   // it is Failing because its short-lived host has expired
 //		Unreachable                  bool   // it is Failing because nobody confirms it, and its host does not answer the proxy's probes
-//		Gone                         bool   // a probe has ended its traffic; it is a candidate only so that its region spills
+//		Gone                         bool   // it gets no traffic, after a probe or as an unready pod; it is listed only so that its region spills
 //		// HostNames is nil if it has no label of a route, or if the catalog keeps no routes.
 //		HostNames *HostNames
 //	}
