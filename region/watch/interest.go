@@ -246,7 +246,7 @@ func (h *Hub) queueApp(s *Subscription) {
 	for i, k := range machines {
 		keys[i] = rowKey(k)
 	}
-	s.queue.restart(keys, queueLimit)
+	s.queue.restartWith(keys, queueLimit)
 }
 
 // appClaims returns the claims of an app. An up-to-date client has exactly these

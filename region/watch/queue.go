@@ -11,7 +11,7 @@ import (
 // overflowed, and the client gets a new snapshot.
 type queue struct {
 	order      []record.Key
-	has        map[record.Key]struct{} // nil while the queue is empty, as most are
+	has        map[record.Key]struct{} // nil while the queue is empty, as most are, or has only a snapshot
 	limit      int
 	overflowed bool
 	promoted   int // keys that have gone to the front since the last take
@@ -19,6 +19,9 @@ type queue struct {
 
 // add queues k. It reports whether the queue overflowed just now.
 func (q *queue) add(k record.Key) bool {
+	if q.has == nil && len(q.order) > 0 {
+		q.indexSnapshot()
+	}
 	if _, ok := q.has[k]; ok || q.overflowed {
 		return false
 	}
@@ -32,6 +35,13 @@ func (q *queue) add(k record.Key) bool {
 	q.order = append(q.order, k)
 	q.has[k] = struct{}{}
 	return false
+}
+
+func (q *queue) indexSnapshot() {
+	q.has = make(map[record.Key]struct{}, len(q.order))
+	for _, k := range q.order {
+		q.has[k] = struct{}{}
+	}
 }
 
 // maxPromoted limits the keys that go to the front between two takes, because each costs a pass over the queue.
@@ -61,6 +71,16 @@ func (q *queue) restart(keys []record.Key, limit int) {
 	for _, k := range keys {
 		q.add(k)
 	}
+	for _, k := range waiting {
+		q.add(k)
+	}
+}
+
+// restartWith is restart for keys that all differ, and keeps the slice. Most snapshots are sent before
+// anything changes, and then need no map.
+func (q *queue) restartWith(keys []record.Key, limit int) {
+	waiting := q.order
+	*q = queue{order: keys, limit: limit + len(keys)}
 	for _, k := range waiting {
 		q.add(k)
 	}

@@ -14,11 +14,17 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 )
 
-// loadGoals are the goals for the seconds of CPU time that each tier spends on a new edge's load.
-type loadGoals struct{ router, node, edge float64 }
+// tierGoals are the goals for the seconds of CPU time that each tier spends on a new edge's load.
+type tierGoals struct{ router, node, edge float64 }
 
-// halfOfRelease05 is half of what release 0.5 spends on 240,000 machines without a home, on a 2 GHz Xeon.
-var halfOfRelease05 = &loadGoals{router: 3.5, node: 3.05, edge: 1.65}
+type loadGoals struct{ withHome, withoutHome tierGoals }
+
+// halfOfRelease05 is half of what release 0.5 spends on 240,000 machines, on an AMD EPYC. On another
+// processor, compare with a run of that release.
+var halfOfRelease05 = &loadGoals{
+	withHome:    tierGoals{router: 1.85, node: 3.65, edge: 3.1},
+	withoutHome: tierGoals{router: 1.65, node: 1.5, edge: 0.8},
+}
 
 // coldEdge is the first part of the bench machines.
 func coldEdge(ctx context.Context, r *bench.Run) error {
@@ -76,7 +82,11 @@ func (f *ceilingFleet) loadEdge(ctx context.Context, router devfleet.Node, home 
 		name += ", with a home"
 	}
 	f.run.Count(name+": time for a new edge to load all", took.Seconds(), "s", bench.AtMost(f.size.newEdge))
-	if goals := f.size.cpu; goals != nil {
+	if f.size.cpu != nil {
+		goals := f.size.cpu.withoutHome
+		if home != "" {
+			goals = f.size.cpu.withHome
+		}
 		f.run.Count(name+": CPU of the router", used[0], "s", bench.AtMost(goals.router))
 		f.run.Count(name+": CPU of the busiest node", slices.Max(used[1:]), "s", bench.AtMost(goals.node))
 		f.run.Count(name+": CPU of the edge", edge.Seconds(), "s", bench.AtMost(goals.edge))
