@@ -218,7 +218,9 @@ func (c *Client) drive(ctx context.Context, s streams) error {
 				c.core.Regions(list)
 			}
 		case e := <-c.home.events:
-			c.stepNode(e)
+			if c.stepNode(e) {
+				pace.hurry(time.Now())
+			}
 		case <-c.ticks():
 			if c.core.Tick(time.Now()) {
 				wakeup.Send(s.probe.ask)

@@ -3,6 +3,7 @@ package catalog
 import (
 	"context"
 	"crypto/tls"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
 	"github.com/firebreak-dev/firebreak/router/catalog/internal/homewatch"
@@ -126,14 +128,20 @@ func (c *Client) ticks() <-chan time.Time {
 	return c.home.ticker.C
 }
 
-// stepNode processes events of the home, and those that wait behind them.
-func (c *Client) stepNode(events []core.NodeEvent) {
+// stepNode processes events of the home, and those that wait behind them. It reports whether one has a machine that fails.
+func (c *Client) stepNode(events []core.NodeEvent) (fails bool) {
 	if len(c.home.events) > 0 {
 		events = append(events, <-c.home.events...)
 	}
 	for _, e := range events {
 		c.core.StepNode(e, time.Now())
+		fails = fails || e.Kind == core.NodeChange && slices.ContainsFunc(e.Rows, isFailing)
 	}
+	return fails
+}
+
+func isFailing(row core.NodeRow) bool {
+	return row.Machine.GetHealth() == regionv1.HealthStatus_HEALTH_STATUS_FAILING
 }
 
 // showHome updates the results of Direct, HomeUnready and Settled.

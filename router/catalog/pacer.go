@@ -14,6 +14,16 @@ const (
 type pacer struct {
 	over   <-chan time.Time // gets a value at the end of the pause; nil while there is none
 	paidAt time.Time        // when the work so far is paid for
+	cutAt  time.Time        // when a pause was last cut short
+}
+
+// hurry ends the pause, because a machine has failed. It does so once in maxPause, so that checks which
+// flap cannot keep the catalog busy.
+func (p *pacer) hurry(now time.Time) {
+	if p.over != nil && now.Sub(p.cutAt) >= maxPause {
+		p.over = nil
+		p.cutAt = now
+	}
 }
 
 // spend records the work of an install, and begins a pause if there was too much of late.

@@ -79,3 +79,16 @@ func TestALargeFileThatDoesNotChangeIsSavedLessOften(t *testing.T) {
 		}
 	})
 }
+
+func TestAFailureEndsAPauseButNotEveryOne(t *testing.T) {
+	var p pacer
+	now := time.Now()
+	for i, ends := range []bool{true, false, true} {
+		now = now.Add(maxPause / 2)
+		p.spend(100*freeWork, now)
+		p.hurry(now)
+		if ended := p.over == nil; ended != ends {
+			t.Errorf("failure %d: the pause has ended: %v", i, ended)
+		}
+	}
+}
