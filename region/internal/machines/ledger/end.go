@@ -98,7 +98,7 @@ func (l *Ledger) endMachines(ctx context.Context, c *call, ids []fleet.MachineID
 		out.add(commit, len(part)-len(missing))
 		unknown = append(unknown, missing...)
 		if !isLast {
-			l.giveWay(c)
+			l.giveWay(ctx, c)
 		}
 	}
 	return unknown, nil

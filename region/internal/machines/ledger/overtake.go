@@ -127,8 +127,13 @@ func (l *Ledger) unlocked(c *call, fn func()) {
 	fn()
 }
 
-// giveWay lets the calls run that wait for the write lock.
-func (l *Ledger) giveWay(c *call) { l.unlocked(c, func() {}) }
+// giveWay lets the calls run that wait for the write lock. A call also waits for this node's index, so that
+// it writes no faster than a node applies rows. It waits for no peer, because a slow one must not stall it.
+func (l *Ledger) giveWay(ctx context.Context, c *call) {
+	if c != nil {
+		l.unlocked(c, func() { _ = l.cfg.Index.CatchUp(ctx) }) // the next write meets the same error
+	}
+}
 
 // awaitEarlier waits without the write lock for the calls before c that have begun to write. It
 // reports whether there were any.

@@ -68,11 +68,13 @@ func (l *Ledger) publishParts(ctx context.Context, c *call, list []machine.Input
 
 // writeParts publishes each part in a transaction, and lets other calls run in between.
 func (l *Ledger) writeParts(ctx context.Context, c *call, parts [][]machine.Input, out *Written) error {
-	for _, part := range parts {
+	for i, part := range parts {
+		if i > 0 {
+			l.giveWay(ctx, c)
+		}
 		if err := l.publish(ctx, c, part, out); err != nil {
 			return err
 		}
-		l.giveWay(c)
 	}
 	return nil
 }
