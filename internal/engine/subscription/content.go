@@ -12,8 +12,8 @@ type content struct {
 	unread      bool            // the watch is new: no reader has got anything of it
 	rows        map[string]*Row // by identity; only written by apply, which one evaluator calls at a time; nil until they are loaded
 	origins     *origins        // nil unless the plan needs them
-	bytes       int             // size of rows and origins
-	originBytes int             // the part of bytes that origins had at the last step
+	bytes       int             // size of rows
+	originBytes int             // size of origins, as Engine.originBytes counts it
 	progress    progress
 	recent      []Change // the last changes; its elements are never modified
 	size        int      // size of recent
@@ -35,7 +35,7 @@ func (c *content) check(after uint64) error {
 // change.
 func (c *content) result() *result {
 	if c.latest == nil {
-		c.latest = &result{change: c.progress.last, bytes: c.bytes - c.originBytes, rows: make([]Row, 0, len(c.rows))}
+		c.latest = &result{change: c.progress.last, bytes: c.bytes, rows: make([]Row, 0, len(c.rows))}
 		for _, r := range c.rows {
 			c.latest.rows = append(c.latest.rows, *r)
 		}
@@ -61,8 +61,6 @@ func (c *content) apply(s step) (old *result) {
 		}
 	}
 	c.bytes += s.bytes
-	c.origins = s.origins
-	c.originBytes = s.origins.size()
 	c.progress, c.ready, c.unread = s.progress, true, false
 	c.recent = append(c.recent, s.changes...)
 	for _, change := range s.changes {

@@ -80,7 +80,7 @@ type Config struct {
 	Retain   time.Duration         // how long a watch without readers is kept; zero means one hour
 	Linger   time.Duration         // how long a watch without readers is followed before it rests; zero means 30 s
 	MaxRows  int                   // rows of one watch; zero means 100,000
-	MaxBytes int                   // memory for the rows of all watches; a quarter of it more is for slow readers of old results; zero means 512 MiB
+	MaxBytes int                   // memory for the rows of all watches; origins get half as much again, and slow readers of old results a quarter; zero means 512 MiB
 	Watches  int                   // number of watches, including resting ones; zero means 20,000
 	Now      func() time.Time      // nil means time.Now
 	Progress func()                // called by the feed's loop to tell the watchdog that it works; may be nil
@@ -132,6 +132,7 @@ type Engine struct {
 	once       sync.Once    // guards closing the journal
 
 	descriptions descriptions
+	originBytes  atomic.Int64 // size of the origins of all watches
 
 	mu       sync.Mutex
 	position store.Position

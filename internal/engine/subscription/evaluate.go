@@ -25,10 +25,12 @@ func (w *Watch) evaluate(ctx context.Context, marks map[mark]struct{}, all bool)
 		origins: w.content.origins, step: step{progress: w.content.progress, position: position},
 	}
 	origins := w.content.origins
-	originBytes := w.content.originBytes
+	originBytes := origins.size()
 	w.mu.Unlock()
-	err := w.compare(ctx, &c, marks, all || first || c.plan.rows == nil)
-	if errors.Is(err, errTooWide) {
+	whole := all || first || c.plan.rows == nil
+	err := w.compare(ctx, &c, marks, whole)
+	// A check joins the tables in another order, so it may fail on a row that the whole query never reads.
+	if _, failed := errors.AsType[*queryError](err); failed && !whole || errors.Is(err, errTooWide) {
 		w.markChanged(nil) // the whole query runs after its pause
 		return nil
 	}
@@ -37,7 +39,6 @@ func (w *Watch) evaluate(ctx context.Context, marks map[mark]struct{}, all bool)
 	}
 	s := c.step
 	s.origins = c.origins
-	s.bytes += c.origins.size() - originBytes
 	if n := len(c.rows) + s.rows; n > c.maxRows {
 		return c.tooMany(n)
 	}
@@ -49,12 +50,43 @@ func (w *Watch) evaluate(ctx context.Context, marks map[mark]struct{}, all bool)
 			w.e.bytes.Add(int64(-s.bytes))
 			return err
 		}
-	} else if !first && s.origins == origins && s.bytes == 0 {
+	} else if !first && s.origins == origins && origins.size() == originBytes {
 		return nil
 	}
 	w.e.metrics.changes.Add(float64(len(s.changes)))
 	w.publish(s)
+	if s.origins.size() > originBytes && w.e.originBytes.Load() > int64(w.e.cfg.MaxBytes/2) {
+		w.dropOrigins()
+	}
 	return nil
+}
+
+// dropOrigins frees the origins of a watch. It runs its whole query from then on, until it gets a new plan.
+func (w *Watch) dropOrigins() {
+	w.e.cfg.Logger.Warn("watches of joins and views have used up their memory; one of them runs its whole query for each change", "watch", w.id)
+	w.e.mu.Lock()
+	defer w.e.mu.Unlock()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.err != nil {
+		return
+	}
+	p := *w.plan
+	p.rows = nil
+	p.rules = wholeRules(p.tables)
+	w.e.index.remove(w)
+	w.plan = &p
+	w.e.index.add(w)
+	w.setOrigins(nil)
+	w.unchecked.all = w.unchecked.all || len(w.unchecked.marks) > 0
+	w.unchecked.marks = nil
+}
+
+// setOrigins stores the origins of a watch, and counts their memory. Called with w.mu held.
+func (w *Watch) setOrigins(o *origins) {
+	w.e.originBytes.Add(int64(o.size() - w.content.originBytes))
+	w.content.origins = o
+	w.content.originBytes = o.size()
 }
 
 // compare runs the whole query or checks the marked rows, and counts the time for that.

@@ -175,8 +175,8 @@ func (e *Engine) running() bool {
 	return false
 }
 
-// WatchedBytes returns the size of all watched rows as the engine counts it.
-func WatchedBytes(e *Engine) int64 { return e.bytes.Load() }
+// WatchedBytes returns the size of all watched rows and their origins as the engine counts it.
+func WatchedBytes(e *Engine) int64 { return e.bytes.Load() + e.originBytes.Load() }
 
 // Readers returns the number of readers of all watches.
 func Readers(e *Engine) (n int) {

@@ -57,6 +57,7 @@ func (e *Engine) removeLocked(w *Watch, why error) *result {
 		e.index.remove(w)
 		e.cfg.DB.TellOld(!e.index.empty())
 		e.bytes.Add(int64(-w.content.bytes))
+		w.setOrigins(nil)
 		w.resting, w.content.bytes = true, 0
 	}
 	if w.err == nil {

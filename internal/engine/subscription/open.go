@@ -256,6 +256,7 @@ func (e *Engine) stopFollowing(w *Watch) {
 	e.index.remove(w)
 	e.cfg.DB.TellOld(!e.index.empty())
 	e.bytes.Add(int64(-w.content.bytes))
+	w.setOrigins(nil)
 	w.resting, w.unchecked = true, unchecked{}
 	w.content = content{unread: w.content.unread, progress: w.content.progress}
 	w.plan = nil // the schema may change meanwhile

@@ -271,6 +271,7 @@ func (w *Watch) publish(s step) {
 		return
 	}
 	old := w.content.apply(s)
+	w.setOrigins(s.origins)
 	w.wake()
 	w.mu.Unlock()
 	w.e.oldResults.retire(old)
