@@ -112,7 +112,7 @@ func (x *exchange) pack(buffer []byte) ([]byte, error) {
 	if x.opt != nil {
 		m.Extra = append(m.Extra, x.opt)
 	}
-	if x.records.answers > 0 {
+	if x.records.exist() {
 		m.Truncated = x.records.cut && !x.tcp // TC sends the client to TCP
 		out, err := m.PackBuffer(buffer)
 		if err != nil {

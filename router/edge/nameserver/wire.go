@@ -59,6 +59,9 @@ func (z *zone) beginRecords(x *exchange) {
 	}
 }
 
+// exist reports whether the name has records, even if none of them fits.
+func (r *records) exist() bool { return r.answers > 0 || r.cut }
+
 // room returns how many more bytes fit.
 func (r *records) room() int { return r.limit - len(r.data) }
 

@@ -165,7 +165,7 @@ func (z *zone) answerFrom(x *exchange, view appView, n name) {
 	machines := z.selectName(x, room, view, n)
 	z.addRecords(x, room, n, machines)
 	switch {
-	case x.records.answers > 0 || x.deferredTo != nil:
+	case x.records.exist() || x.deferredTo != nil:
 	case len(machines.targets) > 0 && view.WasCovered: // the name has no record of this type
 		z.deny(x, dns.RcodeSuccess)
 	case len(machines.targets) == 0 && (view.Covered || z.emptiesPool(x, view.View)):
