@@ -110,6 +110,19 @@ func TestAHomeThatSleepsOrWakesDoesNotSpill(t *testing.T) {
 	}
 }
 
+// The list of sleeping machines outlasts a change of other machines, and their host names do not.
+func TestAHostThatSleepsDoesNotSpillWhenAnotherMachineChanges(t *testing.T) {
+	c := startedWithRoutes()
+	c.feed(labelled("iad", 1, "shop.x", asleep), labelled("ams", 2, "shop.x"))
+	for i := range 200 { // the app gets a ledger on the way
+		c.feed(labelled("iad", 3+i, "staging.x"))
+		if got := c.firstSpill(); got != "none" {
+			t.Fatalf("with %d staging machines, the spill is %q", i+1, got)
+		}
+	}
+	c.wantPool(t, now, "shop.x", "http m2")
+}
+
 func TestAMachineThatFallsAsleepWaitsForNoCanary(t *testing.T) {
 	h := warmHomed(t)
 	h.change(machine("1", "", asleep, noAddress))

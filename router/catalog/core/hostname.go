@@ -70,8 +70,8 @@ func worstSpill(offered []Endpoint, r roster, home census) int {
 // health counts the machines that have the same labels.
 type health struct{ all, started, healthy int }
 
-// ailing returns those of some host names whose machines have not started, or are not all healthy. It returns
-// none if the machines of each label are enough for their traffic, because any union of them is too.
+// ailing returns the host names that may spill: those without machines, and those with an unhealthy one. It omits
+// the latter if each label has enough healthy machines, because a host that several labels serve then has enough too.
 func ailing(all []*HostNames, machines []Endpoint) []*HostNames {
 	counts := healthByNames(machines)
 	anyIsShort := false
