@@ -104,7 +104,8 @@ func (l *Ledger) endMachines(ctx context.Context, c *call, ids []fleet.MachineID
 	return unknown, nil
 }
 
-// endUnlessOvertaken is endMachine, but keeps the rows that a later call has written. Nothing overtakes a destroy.
+// endUnlessOvertaken is endMachine, but keeps the rows that a later call has written. If that call has published
+// the machine without a health, only the old health is deleted. A destroy always ends the machine.
 func (l *Ledger) endUnlessOvertaken(tx store.Tx, c *call, id fleet.MachineID, why claim.EndReason) (known bool, err error) {
 	switch {
 	case why == claim.Destroyed || !c.skips(id, machineRow):
@@ -227,7 +228,8 @@ func (l *Ledger) Reconcile(ctx context.Context, list []machine.Input, allowShrin
 		return out, err
 	}
 	stopBefore := l.StopRequired()
-	overtakes := len(l.callsBefore(c)) > 0
+	c.list = list
+	earlier := l.callsBefore(c)
 	var had map[fleet.MachineID]table.Machine
 	l.unlocked(c, func() {
 		list, out.Destroyed = l.admitList(list)
@@ -236,7 +238,14 @@ func (l *Ledger) Reconcile(ctx context.Context, list []machine.Input, allowShrin
 	if err != nil {
 		return out, err
 	}
-	maps.DeleteFunc(had, func(id fleet.MachineID, _ table.Machine) bool { return c.skips(id, machineRow) })
+	addLists(had, earlier)
+	ends := unlisted(had, list)
+	isOvertaken := func(id fleet.MachineID) bool { return c.skips(id, machineRow) }
+	for _, id := range ends {
+		if isOvertaken(id) {
+			delete(had, id) // the list will not end it
+		}
+	}
 	if err := checkShrink(had, list); err != nil && !allowShrink {
 		return out, err
 	}
@@ -244,14 +253,15 @@ func (l *Ledger) Reconcile(ctx context.Context, list []machine.Input, allowShrin
 		return out, err
 	}
 	l.overtakeAll(c, list)
-	if overtakes { // earlier calls may have added machines meanwhile
+	if len(earlier) > 0 { // they may have added machines meanwhile
 		l.unlocked(c, func() { had, err = l.ownClaims(ctx) })
 		if err != nil {
 			return out, err
 		}
+		ends = unlisted(had, list)
 	}
-	out.Ended = slices.DeleteFunc(unlisted(had, list), func(id fleet.MachineID) bool { return c.skips(id, machineRow) })
-	if _, err = l.endMachines(ctx, c, out.Ended, claim.Withdrawn, &out.Written); err != nil {
+	out.Ended = slices.DeleteFunc(slices.Clone(ends), isOvertaken)
+	if _, err = l.endMachines(ctx, c, ends, claim.Withdrawn, &out.Written); err != nil {
 		return out, err
 	}
 	out.Written.BulkRemoval = bulkRemovalOf(had, out.Ended)
@@ -262,6 +272,16 @@ func (l *Ledger) Reconcile(ctx context.Context, list []machine.Input, allowShrin
 	l.cfg.OnStopRequired()
 	accepted()
 	return out, nil
+}
+
+// addLists adds the machines that calls are publishing to claims. The guard against shrinking must count
+// them, because a later full list keeps these calls from writing the machines that it lacks.
+func addLists(claims map[fleet.MachineID]table.Machine, calls []*call) {
+	for _, c := range calls {
+		for _, in := range c.list {
+			claims[in.Machine.ID] = in.Machine
+		}
+	}
 }
 
 // admitList returns a full list as it is to be written, sorted by id. It leaves out the machines that

@@ -10,7 +10,7 @@
 // A write that fits into one changeset is atomic. A larger one is validated completely
 // and then written in parts, sorted by id; if the node crashes in between, the caller
 // repeats it. Other calls run between the parts, so a failure does not wait for a long list. The
-// list leaves their rows as they are.
+// list does not overwrite the rows that they write.
 package ledger
 
 import (

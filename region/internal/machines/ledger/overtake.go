@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -26,9 +27,10 @@ const (
 // call is a client's request that replaces rows of machines. It belongs to the holder of the write
 // lock. A nil call stands for the node's own writes, which never wait and overtake nothing.
 type call struct {
+	list      []machine.Input                 // of PublishList or Reconcile, once it has been received
 	overtaken map[fleet.MachineID]rowKinds    // written by later calls
 	states    map[fleet.MachineID]claim.State // set by later take-overs, which kept the rest of the row
-	listed    map[fleet.MachineID]bool        // the machines of the last full list that has overtaken it; nil if none has
+	listed    map[fleet.MachineID]bool        // the machines that are in every full list that has overtaken it; nil if none has
 	done      chan struct{}                   // closed when the call has ended
 
 	lapses time.Time // while its list is being received: when it loses its place; guarded by Ledger.mu
@@ -127,8 +129,8 @@ func (l *Ledger) unlocked(c *call, fn func()) {
 	fn()
 }
 
-// giveWay lets the calls run that wait for the write lock. A call also waits for this node's index, so that
-// it writes no faster than a node applies rows. It waits for no peer, because a slow one must not stall it.
+// giveWay releases the write lock until this node's index has applied all rows. So waiting calls run, and a
+// list is written no faster than a node applies it. It waits for no peer, because a slow one must not stall c.
 func (l *Ledger) giveWay(ctx context.Context, c *call) {
 	if c != nil {
 		l.unlocked(c, func() { _ = l.cfg.Index.CatchUp(ctx) }) // the next write meets the same error
@@ -186,6 +188,9 @@ func (l *Ledger) overtakeAll(c *call, list []machine.Input) {
 		listed[in.Machine.ID] = true
 	}
 	for _, earlier := range l.callsBefore(c) {
-		earlier.listed = listed
+		if earlier.listed == nil {
+			earlier.listed = maps.Clone(listed)
+		}
+		maps.DeleteFunc(earlier.listed, func(id fleet.MachineID, _ bool) bool { return !listed[id] })
 	}
 }

@@ -161,3 +161,38 @@ func TestAListKeepsItsPlaceForAMinuteWhileItIsReceived(t *testing.T) {
 		})
 	}
 }
+
+// stalled is an index that catches up only when the test lets it.
+type stalled struct {
+	ledger.Index
+	proceed chan struct{}
+}
+
+func (s stalled) CatchUp(context.Context) error {
+	<-s.proceed
+	return nil
+}
+
+func TestAListWaitsForTheIndexAfterEachPartAndAFailureDoesNot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.publish(in("z", claim.Started))
+		index := stalled{w.hub, make(chan struct{})}
+		defer close(index.proceed)
+		s := &interrupted{Store: w.store, arrive: func() {}}
+		l, err := ledger.New(ledger.Config{Region: "iad", Worker: "w1", Store: s, Index: index, Peers: w.peers})
+		if err != nil {
+			t.Fatal(err)
+		}
+		go func() { _, _ = l.PublishList(t.Context(), longList("new")) }()
+		synctest.Wait()
+		if err := failingZ(t.Context(), l); err != nil {
+			t.Fatal(err)
+		}
+		index.proceed <- struct{}{}
+		synctest.Wait()
+		if want := []int{1000, 1, 1000}; !slices.Equal(s.commits, want) {
+			t.Errorf("the commits have %v records, want %v", s.commits, want)
+		}
+	})
+}

@@ -50,6 +50,7 @@ func (l *Ledger) PublishList(ctx context.Context, list []machine.Input) (out Wri
 		return out, err
 	}
 	defer unlock()
+	c.list = list
 	err = l.publishParts(ctx, c, list, &out)
 	return out, err
 }
