@@ -4,8 +4,6 @@ import (
 	"slices"
 
 	"google.golang.org/protobuf/proto"
-
-	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
 // The size of one Publish, below the node's limits. A machine has two rows.
@@ -18,7 +16,7 @@ const (
 // that a steady flow of changes cannot keep older ones from being written.
 const maxOvertaking = batchMachines / 2
 
-// backlog has the writes that the daemon has decided on, and has not made yet. The loop makes them in parts,
+// backlog has the writes that the daemon has decided on, and has not sent yet. The loop sends them in parts,
 // and handles events in between. A write that takes traffic away goes first, and so does a small
 // change. So neither waits for a long list.
 type backlog struct {
@@ -27,17 +25,15 @@ type backlog struct {
 	outdated bool            // results of checks may have changed entries since the last call of queue
 }
 
-// write publishes a row of an entry, or withdraws a machine.
+// write publishes an entry, or withdraws a machine. It publishes the row that the entry has by then. So a
+// replacement that changes while it waits stays ahead of the end of the old machine.
 type write struct {
 	id    string
-	entry *entry            // nil for a withdrawal
-	row   *regionv1.Machine // nil for a withdrawal
+	entry *entry // nil for a withdrawal
 }
 
-// isDue reports whether a write publishes a row that is still wanted.
-func (w write) isDue() bool {
-	return w.entry != nil && w.entry.queued == w.row && w.entry.want == w.row
-}
+// isDue reports whether a write publishes an entry that still waits for that.
+func (w write) isDue() bool { return w.entry != nil && w.entry.queued != nil }
 
 // queue adds the rows that differ, and the machines that have ended, to the backlog.
 func (h *host) queue(changed []*entry) {
@@ -46,7 +42,7 @@ func (h *host) queue(changed []*entry) {
 	others := make([]write, 0, len(changed))
 	for _, e := range changed {
 		e.queued = e.want
-		w := write{id: e.id, entry: e, row: e.want}
+		w := write{id: e.id, entry: e}
 		if losesTraffic(e, h.rows[e.id]) {
 			losses = append(losses, w)
 		} else {
@@ -67,9 +63,18 @@ func (h *host) queue(changed []*entry) {
 	if len(others) <= maxOvertaking {
 		others = append(others, older...)
 	} else {
-		others = append(older, others...)
+		others = appendMissing(older, others)
 	}
 	h.backlog.writes = h.withLossesFirst(losses, others)
+}
+
+// appendMissing appends the writes whose entries are not in the list yet.
+func appendMissing(list, writes []write) []write {
+	has := make(map[*entry]bool, len(list))
+	for _, w := range list {
+		has[w.entry] = true
+	}
+	return append(list, slices.DeleteFunc(writes, func(w write) bool { return has[w.entry] })...)
 }
 
 // toWithdraw returns the sorted ids of the machines that have ended, and are not in the backlog.
@@ -95,8 +100,11 @@ func (h *host) withLossesFirst(losses, others []write) []write {
 	}
 	replacements := map[string][]write{}
 	others = slices.DeleteFunc(others, func(w write) bool {
-		app := w.row.GetApp()
-		taken := len(replacements[app]) < needed[app] && h.replaces(w)
+		if !w.isDue() {
+			return false
+		}
+		app := w.entry.want.App
+		taken := len(replacements[app]) < needed[app] && h.replaces(w.entry)
 		if taken {
 			replacements[app] = append(replacements[app], w)
 		}
@@ -113,13 +121,13 @@ func (h *host) withLossesFirst(losses, others []write) []write {
 	return append(first, others...)
 }
 
-// replaces reports whether a write gives its app a socket that takes traffic.
-func (h *host) replaces(w write) bool {
-	if !w.isDue() || traffic(w.row) < fullTraffic {
+// replaces reports whether publishing an entry gives its app a new socket that takes traffic.
+func (h *host) replaces(e *entry) bool {
+	if traffic(e.want) < fullTraffic {
 		return false
 	}
-	row := h.rows[w.id]
-	return row == nil || traffic(row) < fullTraffic || row.App != w.row.App || !sameSockets(row, w.row)
+	row := h.rows[e.id]
+	return row == nil || traffic(row) < fullTraffic || row.App != e.want.App || !sameSockets(row, e.want)
 }
 
 // nextPart takes the first writes from the backlog: one Publish, and up to maxEnds withdrawals that
@@ -133,7 +141,7 @@ func (h *host) nextPart(maxEnds int) (publish []*entry, withdraw []string) {
 		case w.isDue():
 			w.entry.queued = nil
 			publish = append(publish, w.entry)
-			size += proto.Size(w.row)
+			size += proto.Size(w.entry.want)
 		case w.entry == nil:
 			delete(b.ends, w.id)
 			if h.ending[w.id] {

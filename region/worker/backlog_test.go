@@ -173,3 +173,45 @@ func TestListsThatChangeDuringTheirWritesEndInTheLastOne(t *testing.T) {
 		}
 	})
 }
+
+func TestAReplacementThatChangesWhileItWaitsStaysAheadOfTheEnd(t *testing.T) {
+	inOwnApps := func(list []worker.Machine) []worker.Machine {
+		for i := range list {
+			list[i].App = fmt.Sprint("app-", i)
+		}
+		return list
+	}
+	play(t, func(s *scene) {
+		from, n := s.startLogged(inOwnApps(many("old", 2000, 80))...)
+		from.set(inOwnApps(many("new", 2000, 81))...)
+		time.Sleep(callTakes / 2)
+		from.set(inOwnApps(many("new", 2000, 82))...)
+		synced(s.T, s.daemon)
+		ids := n.take()
+		if started, ended := slices.Index(ids, "new1999"), slices.Index(ids, "old1999"); started > ended {
+			t.Errorf("the new machine was write %d, and the end of the old one write %d", started, ended)
+		}
+	})
+}
+
+func TestAPartThatFailsDuringAHandOverIsWrittenAgain(t *testing.T) {
+	play(t, func(s *scene) {
+		from, _ := s.startLogged()
+		from.set(many("m", 2000, 80)...)
+		time.Sleep(callTakes / 2)
+		writes := 0
+		s.node.Fail(func() (before, after error) {
+			if writes++; writes == 2 {
+				return context.DeadlineExceeded, nil
+			}
+			return nil, nil
+		})
+		if _, err := s.daemon.Move(s.T.Context(), "m0000", "fra/w2"); err == nil {
+			t.Error("the move has not met the failure")
+		}
+		time.Sleep(5 * time.Second)
+		if n := len(s.node.Rows()); n != 2000 {
+			t.Errorf("the node has %d of 2000 machines", n)
+		}
+	})
+}

@@ -17,7 +17,7 @@ type entry struct {
 	source *sourceState
 	born   time.Time         // when it was first listed; zero if it was adopted from a row
 	want   *regionv1.Machine // the row that it should have; never modified, only replaced
-	queued *regionv1.Machine // the row with which it is in the backlog; nil if it is not
+	queued *regionv1.Machine // what want was when it was last added to the backlog; nil unless it waits there
 
 	// The description from its source. Until there is one, an adopted entry has what its row says.
 	described bool

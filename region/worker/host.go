@@ -263,6 +263,7 @@ func (h *host) endRow(id string) {
 func (h *host) published(e *entry, now time.Time) {
 	h.limits.wrote(e, h.rows[e.id], now)
 	h.rows[e.id] = e.want
+	e.queued = nil
 }
 
 // refused leaves a machine out until it changes, or until the next full comparison. If its id was

@@ -40,7 +40,7 @@ func TestAFailedCheckIsWrittenDuringALongMerge(t *testing.T) {
 	l.node = node{n}
 	l.results = make(chan result, 1)
 	l.host.setRows(nil, true)
-	list := []Machine{{ID: "checked", App: "web", State: Started, Addresses: []string{"10.0.0.1"}, Services: []Service{{Port: 80}}, Check: check.Check{Kind: check.TCP}}}
+	list := []Machine{machineWithCheck("checked")}
 	l.host.sourceListed("test", list, 0)
 	if err := l.write(t.Context(), l.host.advance(time.Now())); err != nil {
 		t.Fatal(err)
@@ -63,4 +63,26 @@ func TestAFailedCheckIsWrittenDuringALongMerge(t *testing.T) {
 	if n.Rows()["checked"].GetHealth() != failing || described > mergeStep {
 		t.Errorf("the failure has waited for %d machines, and the node has %v", described, n.Rows()["checked"])
 	}
+}
+
+func TestAResultBetweenTwoPartsLeavesAReplacementAheadOfTheEnd(t *testing.T) {
+	h := newHost([]Source{{Name: "test", Trusted: true}})
+	h.setRows(nil, true)
+	for _, id := range []string{"old", "new"} {
+		for _, e := range h.entries {
+			h.published(e, time.Now())
+		}
+		h.clearBacklog()
+		h.sourceListed("test", []Machine{machineWithCheck(id)}, 0)
+		h.advance(time.Now())
+		h.queue(h.toPublish(time.Now()))
+	}
+	h.entries["new"].checked(check.Result{Status: check.Passing})
+	if publish, withdraw := h.nextPart(batchMachines); len(publish) != 1 || len(withdraw) != 1 {
+		t.Errorf("the part publishes %d machines and withdraws %v, want one of each", len(publish), withdraw)
+	}
+}
+
+func machineWithCheck(id string) Machine {
+	return Machine{ID: id, App: "web", State: Started, Addresses: []string{"10.0.0.1"}, Services: []Service{{Port: 80}}, Check: check.Check{Kind: check.TCP}}
 }

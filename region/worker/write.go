@@ -24,8 +24,12 @@ const machinesPerPart = 20 * batchMachines
 func (l *loop) write(ctx context.Context, merged int) error {
 	l.host.queue(l.host.toPublish(time.Now()))
 	for more := (merged + len(l.host.unsettled)) / machinesPerPart; ; more-- {
-		if err := l.writePart(ctx); err != nil || more == 0 || len(l.host.backlog.writes) == 0 {
+		if err := l.writePart(ctx); err != nil {
+			l.stale = true // the part has left the backlog, so only the node's rows show what is missing
 			return err
+		}
+		if more == 0 || len(l.host.backlog.writes) == 0 {
+			return nil
 		}
 		l.host.backlog.outdated = true
 		l.writeFailures(ctx)
