@@ -21,7 +21,7 @@ import (
 func (s *session) sendPending(ctx context.Context) error {
 	s.collectDirty()
 	// Each flush keeps the events of a round from waiting while the next one is read.
-	if err := errors.Join(s.sendRound(ctx, s.nextUrgent), s.flush()); err != nil {
+	if err := errors.Join(s.sendRound(ctx, s.urgentRound()), s.flush()); err != nil {
 		return err
 	}
 	if err := errors.Join(s.sendRound(ctx, s.nextPending), s.flush()); err != nil || s.backlog.isPaused() {

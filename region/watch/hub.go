@@ -13,7 +13,8 @@
 // A client that adds thousands of apps at once gets new changes before old snapshots: the
 // apps that changed last are sent first, and changes of the apps that it has do not wait.
 //
-// A small change does not wait behind a large one in other apps. A failed check does not in its own app either.
+// A small change does not wait behind a large one in other apps. A failed check also overtakes the
+// changes of its own app.
 //
 // A client may ask for bundles, which carry many events in one message: see package watchbundle. It may
 // also watch the names of all apps, and then hears of a new app before any position that covers it.

@@ -44,7 +44,7 @@ type inbox struct {
 
 	// Guarded by the hub's mu.
 	dirty  []*Subscription
-	urgent []*Subscription // those with that flag
+	urgent []*Subscription // those that get an extra turn, the oldest first
 }
 
 func newInbox() *inbox { return &inbox{wake: make(chan struct{}, 1)} }

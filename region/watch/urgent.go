@@ -10,7 +10,7 @@ import (
 // an extra turn at once. Its changes keep their order, so that no machine leaves before its replacement
 // has come. Only a failure goes to the front, if the app has more changes than one turn sends.
 
-// smallChange is the most rows of a transaction that is no part of a large change.
+// smallChange is the most rows that a transaction may have to count as a small change.
 const smallChange = 32
 
 // markUrgent marks the subscriptions to the app of a change that was just applied, if it is urgent. rows
@@ -29,33 +29,47 @@ func (h *Hub) markUrgent(c store.Change, rows int) {
 		if fails {
 			s.queue.promote(c.Key)
 		}
-		if !s.urgent {
-			s.urgent = true
-			s.inbox.urgent = append(s.inbox.urgent, s)
-		}
+		s.inbox.addUrgent(s)
 	}
 }
 
-// takeUrgent returns the first urgent subscription of a session and unmarks it, or returns nil.
+func (i *inbox) addUrgent(s *Subscription) {
+	if !s.urgent {
+		s.urgent = true
+		i.urgent = append(i.urgent, s)
+	}
+}
+
+// countUrgent returns the number of urgent subscriptions of a session.
+func (h *Hub) countUrgent(in *inbox) int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(in.urgent)
+}
+
+// takeUrgent returns the first urgent subscription of a session, which must have one, and unmarks it.
 func (h *Hub) takeUrgent(in *inbox) *Subscription {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if len(in.urgent) == 0 {
-		in.urgent = nil
-		return nil
-	}
 	s := in.urgent[0]
+	in.urgent[0] = nil
 	in.urgent = in.urgent[1:]
 	s.urgent = false
 	return s
 }
 
-// nextUrgent takes the interest that gets an extra turn, or returns nil. None needs one while no other waits.
-func (s *session) nextUrgent() *interest {
-	for sub := s.Hub.takeUrgent(s.inbox); sub != nil; sub = s.Hub.takeUrgent(s.inbox) {
-		if in := sub.owner; len(s.pending) > 1 && !in.removed && !in.place.waits() {
-			return in
+// urgentRound returns a function that takes the next interest with an extra turn, or returns nil. An interest
+// that becomes urgent again waits for the next round: of two turns in one round, the second could send older
+// rows than the first. No interest needs an extra turn unless others wait too.
+func (s *session) urgentRound() (next func() *interest) {
+	left := s.Hub.countUrgent(s.inbox)
+	return func() *interest {
+		for left > 0 {
+			left--
+			if in := s.Hub.takeUrgent(s.inbox).owner; len(s.pending) > 1 && !in.removed && !in.place.waits() {
+				return in
+			}
 		}
+		return nil
 	}
-	return nil
 }
