@@ -48,7 +48,7 @@ func sameVersion(a, b string) bool {
 	for a[i] == b[i] {
 		i++
 	}
-	mayBeTheMark := a[i]^b[i] == flagContested // this spares most pairs their two copies
+	mayBeTheMark := a[i]^b[i] == flagContested // if not, the two calls of contested need not copy them
 	return mayBeTheMark && claim{data: a}.contested() == claim{data: b}.contested()
 }
 

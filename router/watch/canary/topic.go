@@ -22,7 +22,7 @@ type topic struct {
 	empty     bool          // see Emptied
 
 	hasReverts bool // a row may have Reverts; this only saves work
-	foundAt    int  // its last index in a watcher's tries, of which a large change makes thousands; likewise
+	foundAt    int  // where watcher.holds last found it among thousands of tries; this only saves work
 
 	first     *watcher            // without a trial: the busy proxy that gets rows next; nil means any of group
 	group     func(*watcher) bool // the proxies that may get rows next, as of the last review

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -29,6 +30,7 @@ type fakeNode struct {
 	delay    time.Duration // before that status
 	members  []*regionv1.Member
 	unlisted bool // the watcher does not know its address at the start
+	changes  int  // of the app web, which it sends after an empty list
 
 	off     atomic.Bool // its host answers nothing
 	refuses atomic.Bool // its host is up, but it has not started
@@ -52,7 +54,20 @@ func (n *fakeNode) Watch(stream regionv1.RegionService_WatchServer) error {
 		err = stream.Send(&regionv1.WatchResponse{Interest: workersID, Event: &regionv1.WatchResponse_Synced{}})
 	}
 	for err == nil {
-		_, err = stream.Recv()
+		var req *regionv1.WatchRequest
+		req, err = stream.Recv()
+		if req.GetAdd().GetApp() == "web" {
+			err = n.sendChanges(stream, req.GetAdd().GetId())
+		}
+	}
+	return err
+}
+
+func (n *fakeNode) sendChanges(stream regionv1.RegionService_WatchServer, interest uint64) error {
+	err := stream.Send(&regionv1.WatchResponse{Interest: interest, Event: &regionv1.WatchResponse_Synced{Synced: &regionv1.WatchSynced{}}})
+	for i := 0; i < n.changes && err == nil; i++ {
+		gone := &regionv1.MachineGone{Worker: "w1", Id: fmt.Sprint("m", i)}
+		err = stream.Send(&regionv1.WatchResponse{Interest: interest, Event: &regionv1.WatchResponse_Gone{Gone: gone}})
 	}
 	return err
 }
@@ -88,6 +103,10 @@ func (n *fakeNode) serve(t *testing.T) func(context.Context, string) (net.Conn, 
 
 // watchNodes runs a watcher until the test ends.
 func watchNodes(t *testing.T, nodes ...*fakeNode) {
+	watchApps(t, nil, make(chan []core.NodeEvent, 1000), nodes...)
+}
+
+func watchApps(t *testing.T, apps []string, events chan<- []core.NodeEvent, nodes ...*fakeNode) {
 	var addresses []string
 	dialers := map[string]grpc.DialOption{}
 	for i, n := range nodes {
@@ -100,7 +119,7 @@ func watchNodes(t *testing.T, nodes ...*fakeNode) {
 	log := slog.New(slog.DiscardHandler)
 	w := &Watcher{
 		Book: OpenBook("", "iad", addresses, log), Logger: log,
-		Apps: func() []string { return nil }, Events: make(chan []core.NodeEvent, 1000),
+		Apps: func() []string { return apps }, Events: events,
 		Dial: func(address string, _ *tls.Config) (*grpc.ClientConn, error) {
 			return grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(insecure.NewCredentials()), dialers[address])
 		},
@@ -159,5 +178,26 @@ func TestAStandbyIsFoundWhenAllKnownGatewaysAreGone(t *testing.T) {
 		wantWatched(t, gateway, time.Second)
 		gateway.off.Store(true)
 		wantWatched(t, standby, 3*time.Second)
+	})
+}
+
+func TestRowsGatherUpToALimitWhileTheCatalogIsBusy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &fakeNode{ready: true, changes: rowsAhead + 100}
+		events := make(chan []core.NodeEvent)
+		watchApps(t, []string{"web"}, events, n)
+		wantWatched(t, n, time.Second)
+		first := <-events
+		synctest.Wait()
+		all := append(first, <-events...)
+		changes := slices.DeleteFunc(all, func(e core.NodeEvent) bool { return e.Kind != core.NodeChange })
+		if len(first) != rowsAhead || len(changes) != n.changes {
+			t.Fatalf("the catalog has got %d events at once, and %d changes in two goes", len(first), len(changes))
+		}
+		for i, e := range changes {
+			if id := e.Rows[0].Gone.GetId(); id != fmt.Sprint("m", i) {
+				t.Fatalf("change %d is of machine %s", i, id)
+			}
+		}
 	})
 }
