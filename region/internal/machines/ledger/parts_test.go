@@ -189,6 +189,9 @@ func TestAListWaitsForTheIndexAfterEachPartAndAFailureDoesNot(t *testing.T) {
 		if err := failingZ(t.Context(), l); err != nil {
 			t.Fatal(err)
 		}
+		if len(s.commits) != 2 {
+			t.Fatalf("the commits have %v records, although the index has not caught up", s.commits)
+		}
 		index.proceed <- struct{}{}
 		synctest.Wait()
 		if want := []int{1000, 1, 1000}; !slices.Equal(s.commits, want) {
