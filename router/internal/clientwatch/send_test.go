@@ -3,6 +3,7 @@ package clientwatch
 import (
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -73,5 +74,13 @@ func TestBundlesBringTheMessagesThatOtherClientsGetOneByOne(t *testing.T) {
 		if !slices.ContainsFunc(got, (*routerv1.WatchResponse).GetConfirm) {
 			t.Errorf("seed %d: no change was timed", seed)
 		}
+	}
+}
+
+// A bundle gets a machine's message from appendPacked, and not from Message.Response.
+func TestABundleHasEveryFieldOfAMessage(t *testing.T) {
+	const other = 1 // Message.Other, which appendPacked never gets
+	if got, want := reflect.TypeFor[watchbundle.RouterMachine]().NumField(), reflect.TypeFor[watch.Message]().NumField()-other; got != want {
+		t.Errorf("a bundle has %d of %d fields: add the new one to watchbundle.RouterMachine, appendPacked and randomMessages", got, want)
 	}
 }

@@ -13,7 +13,14 @@ import (
 
 // eachEntry calls fn with each encoded message of a bundle, up to the first error. It skips fields
 // that a later release may add.
+//
+// It enforces MaxBytes, because a caller may hold a lock for a whole bundle.
 func eachEntry(bundle []byte, fn func(entry []byte) error) error {
+	if len(bundle) > MaxBytes {
+		if _, _, size := protowire.ConsumeField(bundle); size != len(bundle) {
+			return fmt.Errorf("a bundle of %d bytes is not a single message, so its limit is %d bytes", len(bundle), MaxBytes)
+		}
+	}
 	for len(bundle) > 0 {
 		number, kind, size := protowire.ConsumeTag(bundle)
 		isEntry := protowire.EncodeTag(number, kind) == entryTag

@@ -1,6 +1,7 @@
 package watchbundle_test
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -22,19 +23,22 @@ func fill(r *rand.Rand, m protoreflect.Message) {
 	for i := range all.Len() {
 		f := all.Get(i)
 		switch {
-		case r.IntN(2) == 0 || f.IsMap() || f.Name() == "bundle":
+		case r.IntN(2) == 0 || f.Name() == "bundle":
+		case f.IsMap():
+			entries := m.Mutable(f).Map()
+			entries.Set(randomValue(r, f.MapKey().Default()).MapKey(), randomValue(r, entries.NewValue()))
 		case f.IsList():
 			list := m.Mutable(f).List()
 			for range r.IntN(3) {
-				list.Append(randomValue(r, f, list.NewElement()))
+				list.Append(randomValue(r, list.NewElement()))
 			}
 		default:
-			m.Set(f, randomValue(r, f, m.NewField(f)))
+			m.Set(f, randomValue(r, m.NewField(f)))
 		}
 	}
 }
 
-func randomValue(r *rand.Rand, f protoreflect.FieldDescriptor, zero protoreflect.Value) protoreflect.Value {
+func randomValue(r *rand.Rand, zero protoreflect.Value) protoreflect.Value {
 	n := r.Uint64() >> r.IntN(64)
 	switch zero.Interface().(type) {
 	case bool:
@@ -47,14 +51,18 @@ func randomValue(r *rand.Rand, f protoreflect.FieldDescriptor, zero protoreflect
 		return protoreflect.ValueOf(n)
 	case int64:
 		return protoreflect.ValueOf(int64(n))
+	case int32:
+		return protoreflect.ValueOf(int32(n))
+	case float32:
+		return protoreflect.ValueOf(float32(n))
+	case float64:
+		return protoreflect.ValueOf(float64(n))
 	case uint32:
 		return protoreflect.ValueOf(uint32(n))
 	case protoreflect.EnumNumber:
 		return protoreflect.ValueOfEnum(protoreflect.EnumNumber(n % 9))
 	}
-	if f.Message() != nil {
-		fill(r, zero.Message())
-	}
+	fill(r, zero.Message())
 	return zero
 }
 
@@ -209,6 +217,37 @@ func TestABundleInABundleIsRefused(t *testing.T) {
 	}
 }
 
+func TestOnlyASingleMessageMayExceedTheSizeOfABundle(t *testing.T) {
+	calls := 0
+	count := func(*routerv1.WatchResponse) { calls++ }
+	large := &routerv1.WatchResponse{App: strings.Repeat("x", watchbundle.MaxBytes)}
+	check(t, new(watchbundle.RouterReader).Each(routerBundle(t, large), count))
+	flood := routerBundle(t, slices.Repeat([]*routerv1.WatchResponse{{}}, watchbundle.MaxBytes)...)
+	if err := new(watchbundle.RouterReader).Each(flood, count); err == nil || calls != 1 {
+		t.Errorf("got %d messages and %v, want the large message and an error", calls, err)
+	}
+}
+
+// A router stores what package proto encodes for a machine that its decoder refuses.
+func TestAFieldOfALaterReleasePassesThroughARouter(t *testing.T) {
+	later := proto.CloneOf(usual)
+	later.ProtoReflect().SetUnknown([]byte("\xf8\x07\x01"))
+	fromNode := encode(t, &regionv1.WatchBundle{Messages: []*regionv1.WatchResponse{{Event: &regionv1.WatchResponse_Machine{Machine: later}}}})
+	var got *regionv1.Machine
+	toEdge := watchbundle.NewRouterWriter(func(bundle *routerv1.WatchResponse) error {
+		return new(watchbundle.RouterReader).Each(bundle, func(msg *routerv1.WatchResponse) { got = msg.GetMachine() })
+	})
+	forward := func(msg *regionv1.WatchResponse, encoded string) error {
+		entry := watchbundle.RouterMachine{App: "web", Region: "iad", Machine: cmp.Or(encoded, string(encode(t, msg.GetMachine())))}
+		return toEdge.AddEncoded(entry.Append(nil))
+	}
+	check(t, new(watchbundle.RegionReader).Each(&regionv1.WatchResponse{Event: &regionv1.WatchResponse_Bundle{Bundle: fromNode}}, forward))
+	check(t, toEdge.Flush())
+	if !proto.Equal(got, later) {
+		t.Errorf("got %v, want %v", got, later)
+	}
+}
+
 // sameAsProto compares what a reader has returned with the result of package proto.
 func sameAsProto[M interface {
 	proto.Message
@@ -232,7 +271,7 @@ func FuzzReadersAgreeWithPackageProto(f *testing.F) {
 		f.Add(encode(f, &regionv1.WatchBundle{Messages: []*regionv1.WatchResponse{msg, {Event: &regionv1.WatchResponse_Machine{Machine: usual}}}}))
 	}
 	f.Fuzz(func(t *testing.T, bundle []byte) {
-		bundle = append([]byte{}, bundle...) // not nil
+		bundle = append([]byte{}, bundle[:min(len(bundle), watchbundle.MaxBytes)]...) // not nil
 		var ofRouter []*routerv1.WatchResponse
 		err := new(watchbundle.RouterReader).Each(&routerv1.WatchResponse{Event: &routerv1.WatchResponse_Bundle{Bundle: bundle}},
 			func(msg *routerv1.WatchResponse) { ofRouter = append(ofRouter, proto.CloneOf(msg)) })
