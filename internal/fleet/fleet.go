@@ -144,9 +144,13 @@ func CheckAddress(s string) (string, error) {
 	case a.Zone() != "":
 		return "", fmt.Errorf("address %q must not have an IPv6 zone", s)
 	}
+	isCanonical := a.Is4() // package netip accepts one form of such an address
 	a = a.Unmap()
 	if a.IsUnspecified() || a.IsMulticast() || a == broadcast {
 		return "", fmt.Errorf("address %q cannot receive traffic", s)
+	}
+	if isCanonical {
+		return s, nil
 	}
 	return a.String(), nil
 }

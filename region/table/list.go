@@ -26,8 +26,9 @@ type cutter[T any] func(text string) (item T, rest string, ok bool)
 
 // decodeList parses a JSON list. It returns nil for an empty list, and false if the text is invalid.
 // Every write and read of a machine decodes two lists, so only unusual ones go to package json.
-func decodeList[T any](text string, cut cutter[T]) ([]T, bool) {
-	if items, ok := cutList(text, cut); ok {
+// It may overwrite spare.
+func decodeList[T any](spare []T, text string, cut cutter[T]) ([]T, bool) {
+	if items, ok := cutList(spare[:0], text, cut); ok {
 		return items, true
 	}
 	var items []T
@@ -37,7 +38,7 @@ func decodeList[T any](text string, cut cutter[T]) ([]T, bool) {
 	return items, true
 }
 
-func cutList[T any](text string, cut cutter[T]) (items []T, ok bool) {
+func cutList[T any](items []T, text string, cut cutter[T]) (_ []T, ok bool) {
 	if text == "[]" {
 		return nil, true
 	}

@@ -23,18 +23,18 @@ func FuzzListsDecodeAsJSON(f *testing.F) {
 func checkList[T comparable](t *testing.T, text string, cut cutter[T]) {
 	var want []T
 	err := json.Unmarshal([]byte(text), &want)
-	if got, ok := decodeList(text, cut); ok != (err == nil) || ok && !slices.Equal(got, want) {
+	if got, ok := decodeList(make([]T, 1), text, cut); ok != (err == nil) || ok && !slices.Equal(got, want) {
 		t.Errorf("%q: got %v, %v, want %v, %v", text, got, ok, want, err)
 	}
 }
 
 func TestUsualListsDoNotNeedPackageJSON(t *testing.T) {
 	services := []Service{{Port: 80}, {Name: "dns", Port: 53, Protocol: "udp"}, {Name: "http", Port: 8080}}
-	if got, _ := cutList(encodeList(services).Data, cutService); !slices.Equal(got, services) {
+	if got, _ := cutList(nil, encodeList(services).Data, cutService); !slices.Equal(got, services) {
 		t.Errorf("got %v, want %v", got, services)
 	}
 	addresses := []string{"10.0.0.1", "fd00::1"}
-	if got, _ := cutList(encodeList(addresses).Data, cutString); !slices.Equal(got, addresses) {
+	if got, _ := cutList(nil, encodeList(addresses).Data, cutString); !slices.Equal(got, addresses) {
 		t.Errorf("got %v, want %v", got, addresses)
 	}
 }

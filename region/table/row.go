@@ -78,7 +78,10 @@ func MetadataOf(r store.Row) string { return decodeObject(r[9]) }
 // MachineOf decodes a row of fleet_machines. Invalid values, written by another version
 // or forged, are decoded so that the machine gets no traffic, but its row is still
 // shown.
-func MachineOf(r store.Row) (Machine, error) {
+func MachineOf(r store.Row) (Machine, error) { return ReuseMachine(&Machine{}, r) }
+
+// ReuseMachine is MachineOf, but may overwrite the services and addresses of spare.
+func ReuseMachine(spare *Machine, r store.Row) (Machine, error) {
 	c, err := ClaimOf("", r)
 	if err != nil {
 		return Machine{}, err
@@ -87,9 +90,9 @@ func MachineOf(r store.Row) (Machine, error) {
 		Worker: c.Location.Worker, ID: c.ID, App: c.App, State: c.State, Why: c.EndReason,
 		Image: r[7].Data, Resources: decodeObject(r[8]), Metadata: MetadataOf(r), Epoch: c.Epoch, MovedTo: c.MovedTo,
 	}
-	m.Services, _ = decodeList(r[5].Data, cutService)
+	m.Services, _ = decodeList(spare.Services, r[5].Data, cutService)
 	var ok bool
-	if m.Addresses, ok = decodeList(r[6].Data, cutString); !ok {
+	if m.Addresses, ok = decodeList(spare.Addresses, r[6].Data, cutString); !ok {
 		m.Addresses = []string{r[6].Data} // an invalid address; the list of reasons for no traffic names it
 	}
 	return m, nil
@@ -143,7 +146,7 @@ func WorkerOf(r store.Row) (Worker, error) {
 		return Worker{}, fmt.Errorf("table %s: row has %d values, want 6", Workers, len(r))
 	}
 	w := Worker{Worker: fleet.Worker(r[0].Data), Locality: r[1].Data, Capacity: decodeObject(r[3]), State: r[4].Data, Gateway: r[5].Data}
-	w.Addresses, _ = decodeList(r[2].Data, cutString)
+	w.Addresses, _ = decodeList(nil, r[2].Data, cutString)
 	return w, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -25,7 +26,8 @@ type follower struct {
 	machines  map[string]string // by interest and id
 	positions map[uint64]string
 	apps      map[string]bool
-	received  int // gRPC messages
+	ids       []string // of the machines, as they came
+	received  int      // gRPC messages
 	bundles   int
 }
 
@@ -69,6 +71,7 @@ func (f *follower) catchUp() {
 func (f *follower) apply(msg *regionv1.WatchResponse, _ string) error {
 	if machine := msg.GetMachine(); machine != nil {
 		f.machines[fmt.Sprint(msg.GetInterest(), machine.GetWorker(), machine.GetId())] = machine.String()
+		f.ids = append(f.ids, machine.GetId())
 	}
 	delete(f.machines, fmt.Sprint(msg.GetInterest(), msg.GetGone().GetWorker(), msg.GetGone().GetId()))
 	if len(msg.GetPosition()) > 0 {
@@ -156,6 +159,23 @@ func TestAFirstListTakesFewMessages(t *testing.T) {
 		}
 		if got := m.machines["1w1m0-0"]; !strings.Contains(got, "FAILING") {
 			t.Errorf("the failing machine is %s", got)
+		}
+	})
+}
+
+// A router then appends each machine to its lists.
+func TestAFirstListInBundlesIsInTheOrderOfTheTable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := start(t, &memstore.Disk{})
+		n.live()
+		other := mach("a", "app0")
+		other.Worker = "w2"
+		n.remote(record.Incarnation{Node: "w2", Boot: 1}, 1, machineRecord(t, other))
+		n.put(mach("c", "app0"), mach("b", "app0"))
+		f := n.follow(true)
+		f.catchUp()
+		if want := []string{"b", "c", "a"}; !slices.Equal(f.ids, want) {
+			t.Errorf("got %v, want %v", f.ids, want)
 		}
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
@@ -81,9 +82,13 @@ func (s *session) sendRound(ctx context.Context, next func() *interest) error {
 		}
 		b := s.Hub.nextBatch(in.subscription, batchSize)
 		turns, rows = append(turns, turn{in, b}), rows+max(len(b.keys), 1)
-		if in.subscription.target.App != "" {
-			machines = append(machines, b.keys...)
+		if in.subscription.target.App == "" {
+			continue
 		}
+		if in.syncing {
+			slices.Sort(b.keys) // the order of the table, and of a router's lists
+		}
+		machines = append(machines, b.keys...)
 	}
 	if len(turns) == 0 {
 		return nil

@@ -53,6 +53,7 @@ type Region struct {
 
 	useCanaries bool
 	lastVersion uint64 // number of the last change
+	lastRoutes  routeCheck
 	notes       []canary.Note
 }
 

@@ -177,7 +177,25 @@ func routesOf(m packed.Machine) []string {
 	if !strings.Contains(string(m), "routes") {
 		return nil
 	}
-	return trait.Routes(m.Unpack().GetMetadata())
+	return trait.Routes(m.Metadata())
+}
+
+// routeCheck has the last result of addsRoute. The machines of an app come together, and often have the
+// same metadata.
+type routeCheck struct {
+	before, after string // metadata
+	adds          bool
+}
+
+func (c *routeCheck) addsRoute(before, after packed.Machine) bool {
+	if !strings.Contains(string(after), "routes") {
+		return false
+	}
+	if next := (routeCheck{before.Metadata(), after.Metadata(), c.adds}); next != *c {
+		next.adds = addsRoute(before, after)
+		*c = next
+	}
+	return c.adds
 }
 
 // addsRoute reports whether a version of a machine has a route that the one before lacks.

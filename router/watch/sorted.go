@@ -24,6 +24,14 @@ func (s *sorted[T]) search(compare func(*T) int) (chunk, i int) {
 	if len(s.chunks) == 0 {
 		return 0, 0
 	}
+	// A region sends an app's list in order, and it then passes in order. So most places are at an end.
+	if compare(&s.chunks[0][0]) >= 0 {
+		return 0, 0
+	}
+	chunk = len(s.chunks) - 1
+	if last := s.chunks[chunk]; compare(&last[len(last)-1]) < 0 {
+		return chunk, len(last)
+	}
 	chunk = sort.Search(len(s.chunks)-1, func(c int) bool { return compare(&s.chunks[c][len(s.chunks[c])-1]) >= 0 })
 	in := s.chunks[chunk]
 	return chunk, sort.Search(len(in), func(i int) bool { return compare(&in[i]) >= 0 })
@@ -49,7 +57,7 @@ func (s *sorted[T]) insert(compare func(*T) int) *T {
 		return &s.chunks[chunk][i]
 	}
 	if len(s.chunks) == 0 {
-		s.chunks = make([][]T, 1)
+		s.chunks = slices.Grow(s.chunks, 1)[:1] // see reserve
 	}
 	if full := s.chunks[chunk]; len(full) == maxChunk {
 		const half = maxChunk / 2
@@ -61,6 +69,13 @@ func (s *sorted[T]) insert(compare func(*T) int) *T {
 	var zero T
 	s.chunks[chunk] = slices.Insert(s.chunks[chunk], i, zero)
 	return &s.chunks[chunk][i]
+}
+
+// reserve gives an empty list room for n elements, or for a whole chunk.
+func (s *sorted[T]) reserve(n int) {
+	if s.chunks == nil {
+		s.chunks = [][]T{make([]T, 0, min(n, maxChunk))}[:0]
+	}
 }
 
 // delete removes the element at a place, if there is one.

@@ -14,6 +14,7 @@ func TestASortedListIsASet(t *testing.T) {
 	const values = 8 * maxChunk
 	rng := rand.New(rand.NewPCG(seeded.First(t), 2))
 	var list sorted[int]
+	list.reserve(values)
 	model := map[int]bool{}
 	for _, adds := range []int{90, 50, 0} { // percent: it grows, churns and empties
 		for range 12 * values {

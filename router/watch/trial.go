@@ -115,7 +115,7 @@ func (r *Region) change(it *interest, ch canary.Change) {
 	ch.Stops = ch.Withdraws && claim.OnlyStops(m.Unpack())
 	ch.Evicts = !ch.Serves && u.isSent() && evidence.IsGone(m.Unpack())
 	ch.TakesOver = ch.Serves && m.Epoch() > 1 && !u.passed.machine.Serves()
-	ch.AddsRoute = addsRoute(u.passed.machine, m)
+	ch.AddsRoute = r.lastRoutes.addsRoute(u.passed.machine, m)
 	ch.HomeOnly = staysHome(u.passed.machine) && staysHome(m)
 	u.newest = ch
 	switch {
@@ -154,14 +154,18 @@ func (it *interest) store(k Key, ch canary.Change) {
 
 // Obey carries out orders of the canaries.
 func (r *Region) Obey(orders []canary.Order) {
-	for _, o := range orders {
+	for i := range orders {
+		o := &orders[i]
+		if i == 0 || o.App != orders[i-1].App {
+			r.reserveEvents(orders[i:])
+		}
 		switch it, k, u := r.find(o.Change); {
 		case it != nil && (o.Kind == canary.Wait || o.Kind == canary.Resume):
 			it.waits, it.waitsSince = o.Kind == canary.Wait, o.Since
 			r.startTicks(it)
 			r.queueStatus(it, it.subscribers)
 		case it != nil && o.Kind == canary.Withdraw:
-			r.withdraw(it, o)
+			r.withdraw(it, *o)
 		case u == nil:
 		case o.Kind == canary.Pass:
 			r.pass(it, k, u, o.Change)
@@ -171,6 +175,25 @@ func (r *Region) Obey(orders []canary.Order) {
 			r.takeBack(it, k, u, o.Watcher)
 		case o.Kind == canary.Deny && o.Version == u.newest.Version:
 			r.deny(it, k, u)
+		}
+	}
+}
+
+// reserveEvents makes room for the changes of one app with which orders begins. It does so only for
+// the subscribers that wait for the end of the app's list, because these get every change.
+func (r *Region) reserveEvents(orders []canary.Order) {
+	it := r.interests[orders[0].App]
+	if it == nil {
+		return
+	}
+	n := 1
+	for n < len(orders) && orders[n].App == it.app {
+		n++
+	}
+	for _, sub := range it.unsynced {
+		if d := r.outboxes[sub].apps[it.app]; d != nil {
+			d.keys = slices.Grow(d.keys, n)
+			d.changes.reserve(n)
 		}
 	}
 }

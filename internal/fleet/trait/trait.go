@@ -157,6 +157,9 @@ func Of(metadata string) Traits {
 // ForTraffic is Of for a reader that only decides about traffic. It is cheap for most machines: if
 // metadata has none of the traits that change a pool, it parses nothing and returns the zero Traits.
 func ForTraffic(metadata string) Traits {
+	if !strings.Contains(metadata, `"`+Key+`"`) {
+		return Traits{}
+	}
 	for _, key := range trafficKeys {
 		if strings.Contains(metadata, key) {
 			return Of(metadata)

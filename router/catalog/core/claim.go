@@ -1,10 +1,10 @@
 package core
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"slices"
+	"sort"
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
@@ -101,7 +101,7 @@ func (c *Core) claimOf(region string, m *regionv1.Machine) string {
 	if asleep {
 		flags |= flagAsleep
 	}
-	if !c.KeepRoutes && candidate && len(trait.Routes(m.GetMetadata())) > 0 {
+	if !c.KeepRoutes && candidate && len(c.lastLabels.of(m.GetMetadata())) > 0 {
 		flags |= flagHasRoute
 	}
 	if labels := c.labelsOf(m); len(labels) > 0 {
@@ -236,12 +236,8 @@ func readRecord(d *varint.Reader) (key string, flags, services uint64) {
 
 // find returns the index of the claim with a key, or where to insert it.
 func (p *part) find(key string) (int, bool) {
-	return slices.BinarySearchFunc(p.claims, key, func(c claim, key string) int {
-		if strings.HasPrefix(c.data, key) {
-			return 0
-		}
-		return cmp.Compare(c.data, key)
-	})
+	i := sort.Search(len(p.claims), func(i int) bool { return p.claims[i].data >= key })
+	return i, i < len(p.claims) && strings.HasPrefix(p.claims[i].data, key)
 }
 
 // version returns the data of the claim with a key, or "" if there is none.

@@ -82,6 +82,7 @@ type Core struct {
 	dirty             map[string]struct{}                // apps that changed since the last call of Ready
 	regionsVersion    uint32                             // rises when localities, drained or homeOnly change
 	work              int                                // see Work
+	lastLabels        labelCache
 	removals          removals
 	trial             trial
 	past              past

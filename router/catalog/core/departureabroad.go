@@ -30,28 +30,29 @@ func (c *Core) partAt(at appRegion) *part {
 func (c *Core) hearAbroad(p *part, resp *routerv1.WatchResponse, now time.Time) {
 	at := appRegion{resp.GetApp(), resp.GetRegion()}
 	o := outdated{word: departure.Word{Stream: c.past.routerStream(), At: fleetclaim.PositionOf(resp.GetWorkerPosition())}}
-	var key string
+	var key, before string
 	if m := resp.GetMachine(); m != nil {
 		key = keyOf(m)
-		before := p.version(key)
+		before = p.version(key)
 		o.version = c.versionAfter(at.region, m, before)
 		o.word.Displaced = o.displaced
 		o.word.Confirmed = o.confirmed
 		o.word.Listed = !p.hasStatus && before == ""
 	} else {
 		key = keyOf(resp.GetGone())
+		before = p.version(key)
 	}
 	if last, ok := c.past.outdated[at][key]; ok && !o.word.At.IsKnown() && o.data != "" && sameSockets(last.data, o.data) {
 		o.word = last.word // only a mark has changed, because of a claim in another region
 	}
-	if c.takeAbroad(at, p, key, o, now) && resp.GetOnTrial() {
+	if c.takeAbroad(at, p, key, before, o, now) && resp.GetOnTrial() {
 		c.past.untried = append(c.past.untried, departureKey(at.region, at.app, key))
 	}
 }
 
 // takeAbroad stores a version unless it is from the past, and reports whether it is a departure.
-func (c *Core) takeAbroad(at appRegion, p *part, key string, o outdated, now time.Time) (departed bool) {
-	before := p.version(key)
+// before is the part's version of the machine.
+func (c *Core) takeAbroad(at appRegion, p *part, key, before string, o outdated, now time.Time) (departed bool) {
 	verdict := departure.Believe
 	ends := (o.data == "" || o.evicts && !o.displaced) && o.word.At.IsKnown() // it may have started again since
 	if !c.past.log.IsEmpty() && (arrives(before, o.data) || ends && before != "" && isCandidate(before)) {
@@ -138,6 +139,6 @@ func (c *Core) reviewOutdated(at appRegion, now time.Time) {
 		return
 	}
 	for key, o := range c.past.outdated[at] { // in any order
-		c.takeAbroad(at, p, key, o, now)
+		c.takeAbroad(at, p, key, p.version(key), o, now)
 	}
 }

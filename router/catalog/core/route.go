@@ -138,7 +138,21 @@ func (c *Core) labelsOf(m *regionv1.Machine) []string {
 	if !c.KeepRoutes || !m.GetCurrent() {
 		return nil
 	}
-	return trait.Routes(m.GetMetadata())
+	return c.lastLabels.of(m.GetMetadata())
+}
+
+// labelCache has the routes in the last metadata. The machines of an app come together, and often have the same.
+type labelCache struct {
+	metadata string
+	labels   []string
+}
+
+// of is trait.Routes. The caller must not modify the result.
+func (l *labelCache) of(metadata string) []string {
+	if metadata != l.metadata {
+		*l = labelCache{metadata, trait.Routes(metadata)}
+	}
+	return l.labels
 }
 
 // collectClaims reads the routes that an app's machines claim.

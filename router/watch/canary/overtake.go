@@ -46,11 +46,13 @@ func (c *Core) passReverts(t *topic) {
 
 // servingFirst sorts the changes that a proxy gets together. It may install after any of them, so
 // a replacement must arrive before the machine that it replaces is gone.
-func servingFirst(a, b Change) int {
+func servingFirst(a, b Change) int { return a.compareServingFirst(&b) }
+
+func (ch *Change) compareServingFirst(other *Change) int {
 	switch {
-	case a.Serves == b.Serves:
-		return oldestFirst(a, b)
-	case a.Serves:
+	case ch.Serves == other.Serves:
+		return cmp.Compare(ch.Version, other.Version)
+	case ch.Serves:
 		return -1
 	}
 	return 1

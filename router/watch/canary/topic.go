@@ -55,8 +55,13 @@ const (
 // Note processes reports of a region.
 func (c *Core) Note(notes ...Note) {
 	var changed []*topic
-	for _, n := range notes {
-		t := c.topic(n.Topic)
+	var t *topic
+	for i := range notes {
+		n := &notes[i]
+		if t == nil || t.Topic != n.Topic {
+			t = c.topic(n.Topic)
+			t.makeRoom(notes[i:])
+		}
 		c.note(t, n)
 		if c.hasHomes && n.Kind == Changed && t.trial != nil && len(t.rows) > largeTopic {
 			c.reviewBy(c.now + largeReviewAfter)
@@ -67,6 +72,17 @@ func (c *Core) Note(notes ...Note) {
 		}
 	}
 	c.review(changed)
+}
+
+// makeRoom sizes the map of a topic without rows for the changes with which notes begins.
+func (t *topic) makeRoom(notes []Note) {
+	n := 0
+	for n < len(notes) && notes[n].Kind == Changed && notes[n].Topic == t.Topic {
+		n++
+	}
+	if n > 0 && len(t.rows) == 0 {
+		t.rows = make(map[rowName]*Change, n)
+	}
 }
 
 // topic returns a topic, and adds it if it is new.
@@ -80,7 +96,7 @@ func (c *Core) topic(name Topic) *topic {
 // about returns the Change of an order about the whole topic.
 func (t *topic) about() Change { return Change{Row: Row{Topic: t.Topic}} }
 
-func (c *Core) note(t *topic, n Note) {
+func (c *Core) note(t *topic, n *Note) {
 	switch w := c.watchers[n.Watcher]; {
 	case n.Kind == Changed:
 		c.change(t, n.Change)
@@ -140,11 +156,11 @@ func (c *Core) change(t *topic, ch Change) {
 		c.export(t, []Change{ch})
 		return
 	}
-	if len(t.rows) == 0 {
+	if t.rows == nil {
 		t.rows = map[rowName]*Change{}
-		if t.trial == nil || t.trial.state != restored {
-			t.since = c.now
-		}
+	}
+	if len(t.rows) == 0 && (t.trial == nil || t.trial.state != restored) {
+		t.since = c.now
 	}
 	if tr := t.trial; tr != nil {
 		tr.recognize(ch)
@@ -168,16 +184,18 @@ func (t *topic) remove(w *watcher) {
 func (t *topic) newest() []Change { return t.selectRows(anyChange) }
 
 // selectRows is like newest, for some rows.
-func (t *topic) selectRows(which func(*Change) bool) (out []Change) {
-	for _, ch := range t.rows { // in any order
+func (t *topic) selectRows(which func(*Change) bool) []Change {
+	rows := make([]*Change, 0, largeTopic) // on the stack; changes are too large to sort
+	for _, ch := range t.rows {            // in any order
 		if which(ch) {
-			if out == nil {
-				out = make([]Change, 0, min(len(t.rows), largeTopic))
-			}
-			out = append(out, *ch)
+			rows = append(rows, ch)
 		}
 	}
-	slices.SortFunc(out, servingFirst)
+	slices.SortFunc(rows, (*Change).compareServingFirst)
+	out := slices.Grow([]Change(nil), len(rows))
+	for _, ch := range rows {
+		out = append(out, *ch)
+	}
 	return out
 }
 

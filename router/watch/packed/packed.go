@@ -91,18 +91,29 @@ const epochField = 11
 
 // Epoch returns the machine's epoch without decoding the rest.
 func (m Machine) Epoch() uint64 {
+	epoch, _ := protowire.ConsumeVarint(m.value(epochField))
+	return epoch
+}
+
+// Metadata returns the machine's metadata without decoding the rest. It shares m's memory.
+func (m Machine) Metadata() string {
+	text, _ := protowire.ConsumeBytes(m.value(metadataField))
+	return unsafe.String(unsafe.SliceData(text), len(text))
+}
+
+// value returns the bytes of a field after its tag of one byte, or nil.
+func (m Machine) value(wanted protowire.Number) []byte {
 	for rest := m.bytes(); len(rest) > 0; {
 		field, size := nextField(rest)
 		if size < 0 {
-			return 0
+			return nil
 		}
-		if field == epochField {
-			epoch, _ := protowire.ConsumeVarint(rest[1:size])
-			return epoch
+		if field == wanted {
+			return rest[1:size]
 		}
 		rest = rest[size:]
 	}
-	return 0
+	return nil
 }
 
 // The numbers of the fields that endpoint.Serves reads.

@@ -28,11 +28,15 @@ func (f *fields[T]) giveUp() {
 
 // varint reads a number, which may be zero.
 func (f *fields[T]) varint() uint64 {
-	rest := f.all[f.at:]
-	if len(rest) > 0 && rest[0] < 0x80 { // as most are
+	if at := f.at; at < len(f.all) && f.all[at] < 0x80 { // as most are
 		f.at++
-		return uint64(rest[0])
+		return uint64(f.all[at])
 	}
+	return f.longVarint()
+}
+
+func (f *fields[T]) longVarint() uint64 {
+	rest := f.all[f.at:]
 	var n uint64
 	for i := 0; i < len(rest); i++ {
 		b := rest[i]

@@ -9,6 +9,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
+	"github.com/firebreak-dev/firebreak/internal/fleet/evidence"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/internal/machines/machineindex"
 	"github.com/firebreak-dev/firebreak/region/internal/machines/replicaset"
@@ -43,6 +44,7 @@ func (r *Reader) EachMachine(ctx context.Context, keys []machineindex.Key, buffe
 // Buffer is memory that calls of EachMachine share. The zero value is ready.
 type Buffer struct {
 	machine *regionv1.Machine // nil except in EachMachine
+	row     table.Machine     // likewise zero
 	columns []record.Value
 	health  []table.HealthRow
 }
@@ -57,7 +59,7 @@ func (r *Reader) read(ctx context.Context, keys []machineindex.Key, buffer *Buff
 	defer snap.Close()
 	v := snapshotReader{
 		Reader: r, snap: snap, origins: origins, restored: restored, buffer: buffer,
-		verdicts: map[machineindex.Key]claim.Verdict{}, workers: map[fleet.Worker]bool{},
+		verdicts: map[machineindex.Key]claim.Verdict{}, workers: map[fleet.Worker]*host{},
 	}
 	if err := v.machines(keys, fn); err != nil {
 		return fmt.Errorf("read machines: %w", err)
@@ -73,7 +75,14 @@ type snapshotReader struct {
 	origins  map[machineindex.Key]origin
 	restored map[fleet.Worker]table.RestoreState
 	verdicts map[machineindex.Key]claim.Verdict // only of machines with several rows
-	workers  map[fleet.Worker]bool              // whether each worker is draining
+	workers  map[fleet.Worker]*host
+}
+
+// host has the facts that all machines of a worker share.
+type host struct {
+	node     evidence.Node
+	drains   machineindex.Drains
+	draining bool
 }
 
 func (v *snapshotReader) machines(keys []machineindex.Key, fn func(int, *regionv1.Machine) error) error {
@@ -122,9 +131,13 @@ func (v *snapshotReader) appendColumns(out []record.Value, keys []machineindex.K
 }
 
 func (v *snapshotReader) machineProto(k machineindex.Key, row store.Row, health table.HealthRow) (*regionv1.Machine, error) {
-	m, err := table.MachineOf(row)
+	m, err := table.ReuseMachine(&v.buffer.row, row)
 	if err != nil {
 		return nil, err
+	}
+	if v.buffer.machine != nil {
+		v.buffer.row.Services = m.Services
+		v.buffer.row.Addresses = m.Addresses
 	}
 	worker, isRestored := v.restored[k.Worker]
 	switch {
@@ -142,15 +155,14 @@ func (v *snapshotReader) machineProto(k machineindex.Key, row store.Row, health 
 		o.facts.Health = health
 		return sharedProto(k, m, verdict, o.facts), nil
 	}
-	draining, err := v.draining(k.Worker)
+	h, err := v.host(k.Worker)
 	if err != nil {
 		return nil, err
 	}
-	drains := v.Index.Drains(k.Worker)
-	m.Metadata = drains.Metadata(m)
+	m.Metadata = h.drains.Metadata(m)
 	return machine.ReuseProto(v.buffer.machine, m, verdict, machine.Facts{
-		Node: v.Index.NodeState(k.Worker), Unconfirmed: v.Index.Unconfirmed(k) || isRestored && m.State != claim.Ended, DisplacedBy: v.Index.DisplacedBy(k),
-		Draining: drains.IsDraining(draining), Health: health, CopyOf: replicaset.NameOf(v.Region, m),
+		Node: h.node, Unconfirmed: v.Index.Unconfirmed(k) || isRestored && m.State != claim.Ended, DisplacedBy: v.Index.DisplacedBy(k),
+		Draining: h.draining, Health: health, CopyOf: replicaset.NameOf(v.Region, m),
 	}), nil
 }
 
@@ -182,22 +194,20 @@ func (v *snapshotReader) judge(own claim.Row) (claim.Verdict, error) {
 	return v.verdicts[k], nil
 }
 
-func (v *snapshotReader) draining(w fleet.Worker) (bool, error) {
-	if d, ok := v.workers[w]; ok {
-		return d, nil
+func (v *snapshotReader) host(w fleet.Worker) (*host, error) {
+	if h := v.workers[w]; h != nil {
+		return h, nil
 	}
+	var worker table.Worker
 	row, err := get(v.snap, table.Workers, record.Of(string(w)))
+	if row != nil && err == nil {
+		worker, err = table.WorkerOf(row)
+	}
 	if err != nil {
-		return false, err
+		return nil, err
 	}
-	var d bool
-	if row != nil {
-		worker, err := table.WorkerOf(row)
-		if err != nil {
-			return false, err
-		}
-		d = worker.Draining()
-	}
-	v.workers[w] = d
-	return d, nil
+	h := &host{node: v.Index.NodeState(w), drains: v.Index.Drains(w)}
+	h.draining = h.drains.IsDraining(worker.Draining())
+	v.workers[w] = h
+	return h, nil
 }

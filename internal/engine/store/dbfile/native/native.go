@@ -129,12 +129,19 @@ func (r *Rows) Next(out []record.Value) ([]record.Value, bool) {
 	if r.s = r.s[1:]; !more {
 		return out, false
 	}
-	out = slices.Grow(out, r.width)
-	for range r.width {
-		var v record.Value
-		v, r.s = cutValue(r.s)
-		out = append(out, v)
+	first := len(out)
+	out = slices.Grow(out, r.width)[:first+r.width]
+	rest := r.s
+	for i := first; i < len(out); i++ {
+		if record.Type(rest[0]) != record.Text || rest[1] >= 0x80 {
+			out[i], rest = cutValue(rest)
+			continue
+		}
+		end := 2 + int(rest[1]) // most values are short texts
+		out[i] = record.Value{Type: record.Text, Data: rest[2:end]}
+		rest = rest[end:]
 	}
+	r.s = rest
 	return out, true
 }
 
