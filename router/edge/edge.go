@@ -257,7 +257,8 @@ func (e *Edge) openDNS() (_ io.Closer, err error) {
 		return nil, nil
 	}
 	e.dns, err = nameserver.Open(nameserver.Config{
-		Listen: e.cfg.DNS, Domain: e.cfg.DNSDomain, TTL: e.cfg.DNSTTL, Rate: e.cfg.DNSRate, Catalog: e.catalog, Logger: e.cfg.Logger, Metrics: e.cfg.Registry,
+		Name: e.cfg.Identity.ID().Name, Listen: e.cfg.DNS, Domain: e.cfg.DNSDomain, TTL: e.cfg.DNSTTL, Rate: e.cfg.DNSRate,
+		Catalog: e.catalog, Logger: e.cfg.Logger, Metrics: e.cfg.Registry,
 	})
 	return e.dns, err
 }

@@ -37,7 +37,7 @@
 // No answer is larger than the query allows. UDP allows 512 bytes without EDNS, and at most 1,232
 // to other hosts. Additional records are dropped first, then the worst ranks, with TC set on UDP. A
 // rank that does not fit is sampled by load: see rank.sample. Each A or AAAA answer has a new sample.
-// The SRV answers to one socket have the same one: see steadyDraw.
+// The SRV answers to one client have the same one: see zone.steadyDraw.
 //
 // # Large apps
 //

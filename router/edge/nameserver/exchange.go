@@ -22,7 +22,7 @@ type exchange struct {
 	opt     *dns.OPT // of the reply; nil if the question has none
 	size    int      // bytes that the reply may have
 	client  netip.Addr
-	port    uint16 // of the client
+	tcpPort uint16 // of the client; zero for UDP
 	tcp     bool
 	done    bool    // the reply is final
 	records records // of machines; if there are any, reply has none

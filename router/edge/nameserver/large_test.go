@@ -24,12 +24,14 @@ type largeFixture struct {
 	buffer []byte
 }
 
-func startLarge(t testing.TB) *largeFixture {
+func startLarge(t testing.TB) *largeFixture { return startLargeEdge(t, "") }
+
+func startLargeEdge(t testing.TB, name string) *largeFixture {
 	f := &largeFixture{fixture: &fixture{Router: routertest.Start(t), t: t}, buffer: make([]byte, dns.MaxMsgSize)}
 	f.catalog, _ = f.Catalog(catalog.Config{})
 	routertest.Located(t, f.catalog, "web")
 	var err error
-	f.server, err = Open(Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Domain: "fleet.test", Rate: unlimited, Catalog: f.catalog})
+	f.server, err = Open(Config{Name: name, Listen: netip.MustParseAddrPort("127.0.0.1:0"), Domain: "fleet.test", Rate: unlimited, Catalog: f.catalog})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +74,7 @@ func (f *largeFixture) query(name string, qtype, size uint16) []byte {
 func (f *largeFixture) reply(query []byte, port uint16) (_ []byte, built bool) {
 	x := &f.x
 	f.server.begin(x, query, source{addr: netip.IPv6Loopback()})
-	x.port = port
+	x.tcpPort = port
 	f.server.names.answer(f.t.Context(), x)
 	if x.deferredTo != nil {
 		f.server.buildAnswer(f.t.Context(), x)

@@ -10,6 +10,7 @@ import (
 	"net/netip"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/zeebo/xxh3"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/router/catalog"
@@ -18,6 +19,7 @@ import (
 // Config configures a Server.
 type Config struct {
 	Listen  netip.AddrPort        // for UDP and TCP; one address, so that answers come from it; port 0 picks a free one
+	Name    string                // of the edge; edges with different names send different samples of a large app
 	Domain  string                // such as firebreak.internal; required
 	TTL     uint32                // in seconds; of every record, except a Resolver's own address
 	Rate    int                   // questions a second of one address; required
@@ -60,6 +62,7 @@ func Open(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	z.seed = xxh3.HashString(cfg.Name)
 	s := &Server{zone: z, names: z, limits: newLimits(cfg.Rate), log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))}
 	const portTries = 10 // a free port of TCP may be taken for UDP
 	for range portTries {

@@ -229,7 +229,7 @@ func TestWithoutARouterNoQuestionWaits(t *testing.T) {
 	}
 }
 
-func TestCutSRVAnswersToOneSocketHaveTheSameMachinesWhichTakeTurns(t *testing.T) {
+func TestCutSRVAnswersToOneAddressHaveTheSameMachinesWhichTakeTurns(t *testing.T) {
 	f := start(t, unlimited)
 	var machines []routertest.Machine
 	for i := range 40 {
@@ -238,22 +238,17 @@ func TestCutSRVAnswersToOneSocketHaveTheSameMachinesWhichTakeTurns(t *testing.T)
 	f.Set("web", machines...)
 	routertest.Located(t, f.catalog, "web")
 	const questions = 30
-	conn := f.dial("udp")
-	sets, orders, ofOtherSockets := map[string]bool{}, map[string]bool{}, map[string]bool{}
-	for range questions {
-		if err := conn.WriteMsg(question("web.fleet.test.", dns.TypeSRV)); err != nil {
-			t.Fatal(err)
-		}
-		reply, _ := f.read(conn)
+	sets, orders := map[string]bool{}, map[string]bool{}
+	for range questions { // each from a new socket, as HAProxy has one after a restart of the edge
+		reply, _ := f.send("udp", packed(t, question("web.fleet.test.", dns.TypeSRV)))
 		sets[fmt.Sprint(slices.Sorted(maps.Keys(targetsIn(reply))))] = true
 		orders[fmt.Sprint(reply.Answer)] = true
-		ofOtherSockets[fmt.Sprint(slices.Sorted(strings.FieldsSeq(f.ask("web", dns.TypeSRV))))] = true
 	}
-	if len(sets) != 1 || len(orders) == 1 || len(ofOtherSockets) == 1 {
-		t.Errorf("%d sets of machines in %d orders, and %d sets for other sockets", len(sets), len(orders), len(ofOtherSockets))
+	if len(sets) != 1 || len(orders) == 1 {
+		t.Errorf("%d sets of machines in %d orders", len(sets), len(orders))
 	}
 	f.send("tcp", packed(t, question("web.fleet.test.", dns.TypeSRV)))
-	if got := testutil.ToFloat64(f.server.metrics.truncated); got != 2*questions {
+	if got := testutil.ToFloat64(f.server.metrics.truncated); got != questions {
 		t.Errorf("%v answers are counted as cut", got)
 	}
 }

@@ -105,7 +105,7 @@ func (z *zone) addPool(x *exchange, room *scratch, machines selection, which str
 	if which == "one" {
 		room.sample = sampler.ranks[0].sample(room.sample[:0], 1, freshDraw())
 	} else {
-		room.sample, x.records.cut = sampler.sample(room.sample[:0], x.records.room(), steadyDraw(x))
+		room.sample, x.records.cut = sampler.sample(room.sample[:0], x.records.room(), freshDraw())
 	}
 	targets := room.sample
 	if failed, isRetry := socketOf(which); isRetry && len(targets) > 1 {

@@ -85,7 +85,7 @@ func (z *zone) addSRV(x *exchange, room *scratch, app string, machines selection
 	if sampler == nil {
 		return
 	}
-	room.sample, x.records.cut = sampler.sample(room.sample[:0], x.records.room(), steadyDraw(x))
+	room.sample, x.records.cut = sampler.sample(room.sample[:0], x.records.room(), z.steadyDraw(x))
 	added := x.records.addSRV(room, room.sample, nameOf)
 	x.records.addTargets(room, added)
 }

@@ -151,11 +151,12 @@ type draw struct {
 // freshDraw chooses other machines each time.
 func freshDraw() draw { return draw{bits: rand.Uint64()} }
 
-// steadyDraw chooses the same machines for all queries from one socket, also after a restart of the edge.
-// HAProxy keeps its socket, and removes a server that one answer lacks. Resolvers use a new port for each query.
-func steadyDraw(x *exchange) draw {
+// steadyDraw chooses the same machines for all datagrams from one address, also after a restart of the edge,
+// because HAProxy removes a server that one answer lacks. Other clients ask again over TCP, where each
+// connection has a sample of its own. Each edge draws differently, because most proxies ask from loopback.
+func (z *zone) steadyDraw(x *exchange) draw {
 	addr := x.client.As16()
-	return draw{bits: xxh3.HashSeed(addr[:], uint64(x.port)), steady: true}
+	return draw{bits: xxh3.HashSeed(addr[:], z.seed+uint64(x.tcpPort)), steady: true}
 }
 
 // fraction returns a number above 0 and below 1.

@@ -2,6 +2,7 @@ package nameserver
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -113,5 +114,17 @@ func TestMachinesThatShareFewAddressesFitOneAnswer(t *testing.T) {
 	f.set("iad", machines)
 	if reply := f.decoded(f.query("web", dns.TypeA, 0), 1); len(reply.Answer) != 25 || reply.Truncated {
 		t.Error(reply)
+	}
+}
+
+func TestEdgesSendDifferentSRVSamplesToTheSameAddress(t *testing.T) {
+	var samples []map[string]bool
+	for _, name := range []string{"edge-1", "edge-2", "edge-1"} {
+		f := startLargeEdge(t, name)
+		f.set("iad", machinesIn("iad", 0, 1000))
+		samples = append(samples, targetsIn(f.decoded(f.query("web", dns.TypeSRV, 0), 0)))
+	}
+	if maps.Equal(samples[0], samples[1]) || !maps.Equal(samples[0], samples[2]) {
+		t.Errorf("one edge, another, and the first after a restart: %v", samples)
 	}
 }

@@ -57,7 +57,6 @@ func (s *Server) serveUDP(ctx context.Context) error {
 			if from == nil || !s.begin(x, m.Buffers[0][:m.N], source{from.AddrPort().Addr(), false}) {
 				continue
 			}
-			x.port = uint16(from.Port)
 			if s.names.waits(x) && s.answerLater(ctx, &waiting, x, from, s.awaitAnswer) {
 				x = &exchange{}
 				continue
@@ -172,7 +171,7 @@ func (s *Server) exchangeTCP(ctx context.Context, conn net.Conn, from netip.Addr
 	if !s.begin(x, in, source{from.Addr(), true}) {
 		return errors.New("the message is not a DNS query")
 	}
-	x.port = from.Port()
+	x.tcpPort = from.Port()
 	s.awaitAnswer(ctx, x)
 	out := s.finish(x, nil)
 	if err := conn.SetDeadline(time.Now().Add(tcpTimeout)); err != nil {

@@ -22,6 +22,7 @@ type zone struct {
 	ttl     uint32
 	catalog *catalog.Client
 	opened  time.Time
+	seed    uint64 // see steadyDraw
 
 	snapshots *snapshots
 	sentSRV   atomic.Bool
