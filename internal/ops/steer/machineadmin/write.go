@@ -106,6 +106,9 @@ func (w Writer) write(
 		writing, cancel := context.WithTimeout(ctx, w.Client.Timeout()*time.Duration(1+len(machines)/unaryMachines))
 		defer cancel()
 		written, err = send(writing, conn.Region(), machines)
+		if err != nil && errors.Is(ctx.Err(), context.Canceled) {
+			return exit.With(exit.Failed, errors.New("interrupted: some machines may have been written: it is safe to run this command again"))
+		}
 		if exit.Code(err) != exit.Unanswered || writing.Err() == nil && len(machines) <= unaryMachines {
 			return err
 		}

@@ -103,3 +103,27 @@ func TestAListThatBreaksOffSaysHowMuchIsWritten(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// interrupted is a node whose caller is interrupted during a write.
+type interrupted struct {
+	brokenOff
+	interrupt func()
+}
+
+func (n *interrupted) Reconcile(s regionpb.RegionService_ReconcileServer) error {
+	n.interrupt()
+	<-s.Context().Done()
+	return s.Context().Err()
+}
+
+func TestAnInterruptedListSaysThatPartOfItMayBeWritten(t *testing.T) {
+	t.Parallel()
+	ctx, interrupt := context.WithCancel(t.Context())
+	f := fleettest.New(t)
+	c := f.Client(identity.Operator, client.Settings{Node: f.ServeRegion(&interrupted{interrupt: interrupt})})
+	list := machineadmin.List{Machines: []*regionpb.Machine{{Id: "m", App: "web"}}}
+	_, err := machineadmin.Writer{Client: c}.Reconcile(ctx, list, false)
+	if exit.Code(err) != exit.Failed || !strings.Contains(err.Error(), "some machines may have been written") {
+		t.Error(err)
+	}
+}
