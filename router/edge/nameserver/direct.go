@@ -8,16 +8,16 @@ import (
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
-// need says whether some machines need the proxy.
-type need uint8
+// proxyNeed says whether some machines need the proxy.
+type proxyNeed uint8
 
 const (
-	noMachines need = iota
-	proxied         // at least one needs it
+	noMachines proxyNeed = iota
+	proxied              // at least one needs it
 	dialed
 )
 
-func needOf(machines []catalog.Endpoint) need {
+func needOf(machines []catalog.Endpoint) proxyNeed {
 	switch {
 	case len(machines) == 0:
 		return noMachines
@@ -29,7 +29,7 @@ func needOf(machines []catalog.Endpoint) need {
 
 // needs are what the machines of one view need.
 type needs struct {
-	home, all need
+	home, all proxyNeed
 	dialable  []catalog.Endpoint // those that need no proxy; nil if the home's do
 }
 
@@ -59,7 +59,7 @@ func (r *resolver) directView(x *exchange, app string, view appView, now time.Ti
 // noteHome records what the home's machines need, if there are any. It reports whether its last machines needed
 // the proxy. So a foreign machine cannot take the name of an HTTP app that restarts, from clients that may keep an
 // address for ever.
-func (c *calledApps) noteHome(name string, home need, now time.Time) (wasProxied bool) {
+func (c *calledApps) noteHome(name string, home proxyNeed, now time.Time) (wasProxied bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	app := c.apps[name]
