@@ -69,10 +69,10 @@ func (c *Core) Skip(id Watcher, apps []fleet.App) {
 	}
 	w.has = slices.DeleteFunc(w.has, func(one try) bool {
 		tr := one.topic.trial
-		if !skipped[one.topic.App] || tr == nil || tr.tries < 2 {
+		if !skipped[one.topic.App] || tr == nil || tr.tries < 2 && !one.retry {
 			return false
 		}
-		tr.failed++
+		tr.noteFailed(one)
 		c.takeBack(w, []try{one})
 		c.reviewSoon()
 		return true
@@ -96,7 +96,7 @@ func (c *Core) failed(w *watcher, failure string) {
 	}
 	for _, one := range blamed {
 		if tr := one.topic.trial; tr != nil && slices.Contains(tr.holders, w) {
-			tr.failed++
+			tr.noteFailed(one)
 		}
 	}
 	w.noteHurt(blamed)

@@ -1,23 +1,16 @@
 package canary
 
-import (
-	"time"
+import "github.com/firebreak-dev/firebreak/internal/fleet"
 
-	"github.com/firebreak-dev/firebreak/internal/fleet"
-)
+const maxBatchRows = 1000 // a batch takes no further app of a region that has so many rows in it
 
-const (
-	maxBatchRows = 1000 // a batch takes no further app of a region that has so many rows in it
-	maxAlone     = 32   // apps of a lost batch that always go to the second proxy one at a time
-)
-
-// fill gives an idle proxy its next batch: all new changes that are for it, or one app that
-// another proxy has not answered for. The two kinds take turns.
+// fill gives an idle proxy its next batch: all new changes that are for it, or changes that were
+// tried before. Those are all apps with which it has crashed, or else one app. The two kinds take turns.
 func (c *Core) fill(w *watcher) {
 	if !w.isIdle() || c.off {
 		return
 	}
-	var fresh, again []*topic
+	var fresh, again, retries []*topic
 	rows := map[fleet.Region]int{}
 	ping := len(w.has) > 0 // it has got rows early
 	brakes := c.brakes("")
@@ -35,9 +28,14 @@ func (c *Core) fill(w *watcher) {
 		case tr.isOther(w) && (t.isHome(w) && brakesAtHome || !t.isHome(w) && brakes):
 		case w.provenAt < tr.due: // it may have died with the first
 			ping = true
+		case tr.mayRetry(w):
+			retries = append(retries, t)
 		case again == nil || t.isHome(w) && !again[0].isHome(w): // alone, so that a bad app takes no other with it
 			again = []*topic{t}
 		}
+	}
+	if retries != nil {
+		again = retries
 	}
 	w.repeats = again != nil && len(w.has) == 0 && (!w.repeats || len(fresh) == 0)
 	if w.repeats {
@@ -48,20 +46,6 @@ func (c *Core) fill(w *watcher) {
 	}
 	if len(fresh) > 0 || ping {
 		c.ask(w)
-	}
-}
-
-// restartTrials lets the apps of a proxy that has left begin anew, if it said goodbye, or if trying
-// them one at a time would take too long. It does so once for each app.
-func (c *Core) restartTrials(w *watcher) {
-	large := len(w.has) > maxAlone && time.Duration(len(w.has))*w.pace >= firstPause
-	if !large && !w.saidGoodbye {
-		return
-	}
-	for _, one := range w.has {
-		if t := one.topic; t.trial != nil && t.trial.tries == 1 && !t.restarted && !t.isHeld() {
-			t.trial, t.restarted = nil, true
-		}
 	}
 }
 
@@ -81,11 +65,17 @@ func (c *Core) give(w *watcher, t *topic) {
 		tr.suspects = tr.rows
 	}
 	tr.saved = nil
-	tr.tries++
+	retry := tr.mayRetry(w)
+	if retry {
+		tr.retry = retryUsed
+	} else {
+		tr.tries++
+	}
 	tr.triedAt = c.now
 	tr.aloneAt = c.now
 	tr.due = never
 	t.addHolder(w)
+	w.has[len(w.has)-1].retry = retry
 	w.unsent.Changes = append(w.unsent.Changes, tr.rows)
 	c.reviewBy(c.now + secondAfter)
 	c.issueVerdictsSoon()

@@ -11,6 +11,7 @@
 //     late, all get them. Later changes of the app wait for that answer.
 //  2. After 250 ms, or when that proxy is gone, the next one that has just answered a ping gets
 //     them too. It gets one app at a time, so that a bad app does not block another.
+//     If the first proxy has crashed and returns, it gets the remaining apps together, once.
 //  3. If two proxies have not answered, that app waits in that region. Nothing else does.
 //  4. One more proxy tries the newest rows: one of the two after 2 s, or any other after 10 s
 //     if both are gone or a row that they got has changed. These pauses double, up to 1 and 5
@@ -107,6 +108,8 @@
 //     connect to that router later get the row too.
 //   - Each app with a bad row costs its own two proxies. If a slow proxy disconnects while it tries
 //     more than 32 apps, one more proxy gets all of them, once. A bad row then costs three.
+//   - The apps of a smaller batch take one check each if their proxy hangs, fails its check, or
+//     does not return under its name: see retryState.
 //   - An app's lost proxies are remembered for 10 minutes after the last try, even if the bad
 //     machine is withdrawn.
 //   - After a restart, the router tries every row again that is missing from its last-good file,

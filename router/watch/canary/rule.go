@@ -125,8 +125,8 @@ func (c *Core) planNextTry(t *topic) {
 	}
 	switch {
 	case len(tr.names) == 1 && hasOther:
-		after(second, other)
-	case tr.tries == 1 && hasTried:
+		after(second, func(w *watcher) bool { return other(w) || tr.mayRetry(w) && tried(w) })
+	case tr.tries == 1 && hasTried && tr.retry != retryUsed:
 		after(second, tried)
 	case hasTried:
 		after(tr.pause(), tried)

@@ -37,6 +37,7 @@ type trial struct {
 	names    []string // of the proxies that were tried
 	tries    int
 	failed   int // tries that ended with a failed check
+	retry    retryState
 	beganAt  time.Duration
 	triedAt  time.Duration
 

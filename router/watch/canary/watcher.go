@@ -55,6 +55,7 @@ type try struct {
 	topic *topic
 	rows  []Change
 	early bool // the rows were sent after the end of the batch; see giveEarly
+	retry bool // see retryState
 }
 
 // Hello is what is known of a new connection.
@@ -114,6 +115,7 @@ func (c *Core) SetChecks(id Watcher, checks bool) {
 	}
 	w.noteHurt(w.has)
 	w.noteLossInSoaks()
+	c.offerRetry(w)
 	w.Checks = checks
 	c.missed(w, "its proxy has disconnected")
 	c.takeBack(w, w.has)
@@ -168,6 +170,7 @@ func (c *Core) Leave(id Watcher) {
 	if w.Checks {
 		c.missed(w, "its connection closed")
 		c.restartTrials(w)
+		c.offerRetry(w)
 		c.rememberLeft(w)
 		w.has = nil
 		c.reviewSoon()
