@@ -27,6 +27,9 @@ func (c *Core) passAtHomeFirst(t *topic, rows []Change) {
 			atOnce = append(atOnce, ch)
 			continue
 		}
+		if t.soaksNewerThan(ch) { // the answer is late, and the soaks must stay in the order of their versions
+			continue
+		}
 		c.order(Order{Kind: PassAtHome, Change: ch})
 		t.soakUntil((c.now + soakTime + soakStep - 1).Truncate(soakStep)).rows[ch.name()] = ch
 	}
@@ -54,6 +57,10 @@ func (t *topic) soakingRows() (out []Change) {
 
 func (t *topic) isSoaking(name rowName) bool {
 	return slices.ContainsFunc(t.soaks, func(s soak) bool { return s.rows[name].Version != 0 })
+}
+
+func (t *topic) soaksNewerThan(ch Change) bool {
+	return slices.ContainsFunc(t.soaks, func(s soak) bool { return s.rows[ch.name()].Version > ch.Version })
 }
 
 // dropFromSoaks removes the versions of a row up to ch, which has passed.

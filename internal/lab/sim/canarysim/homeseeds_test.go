@@ -36,6 +36,7 @@ func TestUpgradeSeedsThatFoundAFault(t *testing.T) {
 		"the loss of a proxy at home was forgotten":             1625,
 		"a proxy that changed its router left a hold behind":    1141,
 		"a canary that had the fix passed the bad row unloaded": 1116,
+		"a late answer kept a newer row from foreign proxies":   299,
 	} {
 		if _, err := live(seed, "", "r0", "r0", ""); err != nil {
 			t.Errorf("%s: seed %d: %v", fault, seed, err)
