@@ -47,8 +47,7 @@
 //     gRPC, TLS, the kernel and Go's runtime.
 //   - An idle node wakes five times a second for memberlist. Its probes are 2.5 packets a second,
 //     with 157 bytes a second of headers. Fewer probes would detect a dead node later.
-//   - A DNS answer from an edge: system calls take 45 %, finding the records 24 %, and encoding
-//     them 14 %.
+//   - One change in a large app: a catalog copies the app's list, and collects the old one.
 //
 // # Limits of the large benches
 //
@@ -62,9 +61,9 @@
 //     nodes, and each answer reads all positions from the database. So this cost grows with the
 //     square of the peers. It is 10 to 20 % of the start's one second of CPU time.
 //   - 96,000 watched (app, region) pairs: each has its own coverage, position and canary state.
-//     Loading one costs the router 0.06 ms, the gateways 0.05 ms and the edge 0.02 ms: 13 s of
-//     CPU in total. Garbage collection takes a fifth, protobuf an eighth, and gRPC's message
-//     handling a sixth, which is about what sending many apps per message would save.
+//   - A new edge for 240,000 machines: the gateway looks up each row in SQLite, and each health row
+//     too. The router passes each machine to its canaries. At the edge, garbage collection takes a
+//     quarter, and decoding and building the lists an eighth each.
 //   - A million watched pairs: the router's heap is 1.1 GB when idle and up to 2.1 GB while it
 //     loads. Garbage collection then takes half its time, so load time grows faster than linearly.
 //   - An edge's memory: 250,000 machines need 80 MB of heap, of which 45 MB are the Endpoint
