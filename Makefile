@@ -277,6 +277,10 @@ SEEDED = $$($(GO) list -tags integration -f '{{.ImportPath}} {{.TestImports}} {{
 properties: ## As root, after make deps, run the packages that have property tests with other seeds (SEED=n)
 	FIRST_SEED=$(SEED) $(GO) test -tags integration -count=1 -vet=off -p 4 -timeout 30m $(SEEDED)
 
+.PHONY: fuzz
+fuzz: compiler ## Run each fuzz test with new inputs for 20 seconds: about an hour (FOR=1m, ONLY=pattern)
+	@.ci/fuzz $(or $(FOR),20s)
+
 .PHONY: bench
 bench: lab ## Measure against the targets, within 10 minutes, and print a verdict for each figure (ONLY=path,proxy, PROGRAM=/usr/bin/firebreak)
 	bin/lab bench $(if $(ONLY),-only '$(ONLY)') $(if $(PROGRAM),-program '$(PROGRAM)')
