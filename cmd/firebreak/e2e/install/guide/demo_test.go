@@ -45,5 +45,5 @@ func TestGuidesForTheDemoWorkAsPasted(t *testing.T) {
 	dir := workplace(t)
 	cmd := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", terminals+script(t, demoPages))
 	cmd.Dir, cmd.Env = dir, append(patient(t, dir), "XDG_STATE_HOME="+dir, "FIREBREAK_DEV=")
-	run(t, cmd, "| bad-deploy region iad", "edge with a home  | 0 of 900", "the node is up to date")
+	run(t, cmd, demoPages, "| bad-deploy region iad", "edge with a home  | 0 of 900", "the node is up to date")
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/corrosiontest"
 	"github.com/firebreak-dev/firebreak/internal/testkit/need"
+	"github.com/firebreak-dev/firebreak/internal/testkit/transcript"
 )
 
 const guides = "../../../../../docs/guides"
@@ -39,25 +40,30 @@ var directoryPages = []page{{name: "first-region.md"}, {name: "your-tables.md"}}
 
 var shellBlock = regexp.MustCompile("(?s)\n *```sh\n(.*?)```")
 
+// blocksOf returns the shell blocks of pages.
+func blocksOf(t *testing.T, pages ...page) (all []transcript.Block) {
+	t.Helper()
+	for _, p := range pages {
+		blocks := transcript.Read(t, filepath.Join(guides, p.name))
+		if len(blocks) == 0 {
+			t.Fatalf("%s has no shell block", p.name)
+		}
+		all = append(all, blocks...)
+	}
+	return all
+}
+
 // script joins the shell blocks of pages, as a reader pastes them.
 func script(t *testing.T, pages []page) string {
 	t.Helper()
 	var out strings.Builder
 	for _, p := range pages {
-		text, err := os.ReadFile(filepath.Join(guides, p.name))
-		if err != nil {
-			t.Fatal(err)
-		}
-		blocks := shellBlock.FindAllStringSubmatch(string(text), -1)
-		if len(blocks) == 0 {
-			t.Fatalf("%s has no shell block", p.name)
-		}
 		fmt.Fprintln(&out, p.before)
 		if p.host != "" {
 			fmt.Fprintf(&out, "ssh root@%s 'bash -euxo pipefail -s' <<'END OF PAGE'\n", p.host)
 		}
-		for _, b := range blocks {
-			out.WriteString(strings.NewReplacer(p.means...).Replace(b[1]))
+		for _, b := range blocksOf(t, p) {
+			out.WriteString(b.Script(strings.NewReplacer(p.means...)))
 		}
 		if p.host != "" {
 			out.WriteString("END OF PAGE\n")
@@ -135,9 +141,9 @@ func needPrograms(t *testing.T, tools ...string) {
 	}
 }
 
-// run runs a command until it ends, or the test does, and wants each of the
-// words in what it prints.
-func run(t *testing.T, cmd *exec.Cmd, want ...string) {
+// run runs a command that pastes pages, until it ends or the test does. It wants the outputs that the
+// pages show, and each of the words.
+func run(t *testing.T, cmd *exec.Cmd, pages []page, want ...string) {
 	t.Helper()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 	var out strings.Builder
@@ -146,6 +152,9 @@ func run(t *testing.T, cmd *exec.Cmd, want ...string) {
 	if err := cmd.Run(); err != nil {
 		t.Error(err)
 		return
+	}
+	if err := transcript.CheckScript(blocksOf(t, pages...), out.String()); err != nil {
+		t.Error(err)
 	}
 	for _, w := range want {
 		if !strings.Contains(out.String(), w) {
@@ -161,7 +170,7 @@ func TestGuidesForOneHostWorkAsPasted(t *testing.T) {
 	text = strings.NewReplacer("127.0.0.1", loopback.Host(), "--for 1s", "--for 5s").Replace(text)
 	cmd := exec.CommandContext(t.Context(), "bash", "-euxo", "pipefail", "-c", text)
 	cmd.Dir, cmd.Env = dir, patient(t, dir)
-	run(t, cmd, "+ a | try it\n", "\na|try it|\n", "+ vol-1 | web\n")
+	run(t, cmd, directoryPages, "+ a | try it\n", "\na|try it|\n", "+ vol-1 | web\n")
 }
 
 // A reader of this page has a region on one host, and a Corrosion agent: here its mock.
@@ -171,7 +180,8 @@ func TestCorrosionGuideWorksAsPasted(t *testing.T) {
 	agent := corrosiontest.Start(t, corrosiontest.Config{Schema: `CREATE TABLE machines (
 		id TEXT NOT NULL PRIMARY KEY, app TEXT NOT NULL DEFAULT '', region TEXT NOT NULL DEFAULT '')`})
 	agent.Exec("INSERT INTO machines VALUES ('m1', 'web', 'iad'), ('m2', 'web', 'ams')")
-	text := "trap 'kill $(jobs -p); wait' EXIT\n" + script(t, []page{{name: "first-region.md"}, {name: "from-corrosion.md"}})
+	pages := []page{{name: "first-region.md"}, {name: "from-corrosion.md"}}
+	text := "trap 'kill $(jobs -p); wait' EXIT\n" + script(t, pages)
 	text = strings.NewReplacer("127.0.0.1", loopback.Host(), "--for 1s", "--for 5s", "--grace 5s", "--grace 1m",
 		"http://corrosion.internal:8080", agent.URL(), "http://corrosion-2.internal:8080", agent.URL(), "http://corrosion-3.internal:8080", agent.URL(),
 		"# Let Firebreak's m1 win.", `curl -s $corrosion/v1/transactions -H 'content-type: application/json' -d "[\"UPDATE machines SET app = 'api' WHERE id = 'm1'\"]" #`,
@@ -179,7 +189,7 @@ func TestCorrosionGuideWorksAsPasted(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), "bash", "-euxo", "pipefail", "-c", text)
 	cmd.Dir, cmd.Env = dir, patient(t, dir)
 	const unselected = "rows in Corrosion that do not match --where"
-	run(t, cmd, "machines: 1 rows in Corrosion; wrote 1", "\nm1|web|iad\n", "restored 1 rows in Corrosion", `{"row":[1,["m4","web","iad"]]}`,
+	run(t, cmd, pages, "machines: 1 rows in Corrosion; wrote 1", "\nm1|web|iad\n", "restored 1 rows in Corrosion", `{"row":[1,["m4","web","iad"]]}`,
 		"1 "+unselected)
 	if page, err := os.ReadFile(filepath.Join(guides, "from-corrosion.md")); !strings.Contains(string(page), "`"+unselected+"`") {
 		t.Errorf("day 5 does not quote %q (%v)", unselected, err)

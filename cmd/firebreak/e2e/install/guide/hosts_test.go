@@ -142,11 +142,11 @@ func onHosts(t *testing.T, reader string, pages []page, want ...string) {
 	for _, p := range pages { // each page stands alone, so it gets a new shell and an empty directory
 		text += "(\ncd \"$(mktemp -d -p \"$HOME\")\"\n" + script(t, []page{p}) + ")\n"
 	}
-	runOnHosts(t, reader, text, want...)
+	runOnHosts(t, reader, text, pages, want...)
 }
 
-// runOnHosts is onHosts for a script.
-func runOnHosts(t *testing.T, reader, text string, want ...string) {
+// runOnHosts is onHosts for a script, which pastes the pages if there are any.
+func runOnHosts(t *testing.T, reader, text string, pages []page, want ...string) {
 	t.Helper()
 	need.Root(t, "make network namespaces")
 	needPrograms(t, "unshare", "nsenter", "pivot_root", "ip", "setpriv", "useradd", "curl", "sqlite3", "python3")
@@ -163,7 +163,7 @@ func runOnHosts(t *testing.T, reader, text string, want ...string) {
 		ctx, cancel = context.WithDeadline(ctx, end.Add(-10*time.Second))
 		defer cancel()
 	}
-	run(t, exec.CommandContext(ctx, "unshare", append(args, hostsOf(reader, text)...)...), want...)
+	run(t, exec.CommandContext(ctx, "unshare", append(args, hostsOf(reader, text)...)...), pages, want...)
 	if t.Failed() {
 		logs, _ := filepath.Glob(filepath.Join(dir, "hosts", "*.log"))
 		for _, log := range logs {

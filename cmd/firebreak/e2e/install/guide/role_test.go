@@ -22,7 +22,7 @@ func TestRoleCannotOpenTheKeysOfAnother(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	runOnHosts(t, "global-1", "PREVIOUS="+previous+"\n"+string(units), "\nthe units hide the keys\n")
+	runOnHosts(t, "global-1", "PREVIOUS="+previous+"\n"+string(units), nil, "\nthe units hide the keys\n")
 }
 
 // The users and the volume are those of the two containers in install.md.
@@ -38,5 +38,5 @@ func TestDaemonWithItsOwnUserCannotReadTheKeysOnASharedVolume(t *testing.T) {
 		for _ in {1..240}; do
 			if as 990 machine list --socket $PWD/region.sock -o ndjson | grep 'exit status'; then break; fi
 			sleep 0.5
-		done`, `"output":"permission denied"`)
+		done`, nil, `"output":"permission denied"`)
 }

@@ -19,11 +19,11 @@ until eval "$line" | grep '^ web '; do kill -0 $dev; sleep 0.2; done
 func TestSQLGuideWorksAsPasted(t *testing.T) {
 	needPrograms(t, "bash", "psql")
 	dir := workplace(t)
-	text := script(t, []page{{name: "sql.md", means: []string{
+	pages := []page{{name: "sql.md", means: []string{
 		"firebreak dev --traffic 20/s", devForSQL,
 		"postgres://127.0.0.1:24817/merged", `$(grep -o 'postgres://[^ ]*' dev.log)`,
-	}}})
-	cmd := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", text)
+	}}}
+	cmd := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", script(t, pages))
 	cmd.Dir, cmd.Env = dir, append(patient(t, dir), "XDG_STATE_HOME="+dir, "FIREBREAK_DEV=", "LC_ALL=C")
-	run(t, cmd, "| fleet_machines ", "| machines", "\nno answer without iad\n", "WARNING: ", "| live")
+	run(t, cmd, pages, "| fleet_machines ", "| machines", "\nno answer without iad\n", "WARNING: ", "| live")
 }
