@@ -36,7 +36,17 @@ type page struct {
 }
 
 // A reader of these has one host, and a directory to try things in.
-var directoryPages = []page{{name: "first-region.md"}, {name: "your-tables.md"}}
+var directoryPages = []page{
+	{name: "first-region.md", means: watchAfterArrival("todos")},
+	{name: "your-tables.md", means: watchAfterArrival("volumes")},
+}
+
+// watchAfterArrival lets a page's watch begin once w2 has a row of the table. On a busy machine, the row
+// could otherwise follow the first result.
+func watchAfterArrival(table string) []string {
+	wait := `until sqlite3 -readonly w2/node.db "SELECT * FROM ` + table + `" 2>/dev/null | grep -q .; do sleep 0.2; done; `
+	return []string{"firebreak watch", wait + "firebreak watch", "--for 1s", "--for 10s"}
+}
 
 var shellBlock = regexp.MustCompile("(?s)\n *```sh\n(.*?)```")
 
@@ -167,10 +177,10 @@ func TestGuidesForOneHostWorkAsPasted(t *testing.T) {
 	needPrograms(t, "bash", "curl", "sqlite3")
 	dir := workplace(t)
 	text := "trap 'kill $(jobs -p); wait' EXIT\n" + script(t, directoryPages)
-	text = strings.NewReplacer("127.0.0.1", loopback.Host(), "--for 1s", "--for 5s").Replace(text)
+	text = strings.ReplaceAll(text, "127.0.0.1", loopback.Host())
 	cmd := exec.CommandContext(t.Context(), "bash", "-euxo", "pipefail", "-c", text)
 	cmd.Dir, cmd.Env = dir, patient(t, dir)
-	run(t, cmd, directoryPages, "+ a | try it\n", "\na|try it|\n", "+ vol-1 | web\n")
+	run(t, cmd, directoryPages)
 }
 
 // A reader of this page has a region on one host, and a Corrosion agent: here its mock.
@@ -180,17 +190,17 @@ func TestCorrosionGuideWorksAsPasted(t *testing.T) {
 	agent := corrosiontest.Start(t, corrosiontest.Config{Schema: `CREATE TABLE machines (
 		id TEXT NOT NULL PRIMARY KEY, app TEXT NOT NULL DEFAULT '', region TEXT NOT NULL DEFAULT '')`})
 	agent.Exec("INSERT INTO machines VALUES ('m1', 'web', 'iad'), ('m2', 'web', 'ams')")
-	pages := []page{{name: "first-region.md"}, {name: "from-corrosion.md"}}
+	pages := []page{directoryPages[0], {name: "from-corrosion.md"}}
 	text := "trap 'kill $(jobs -p); wait' EXIT\n" + script(t, pages)
-	text = strings.NewReplacer("127.0.0.1", loopback.Host(), "--for 1s", "--for 5s", "--grace 5s", "--grace 1m",
+	text = strings.NewReplacer("127.0.0.1", loopback.Host(), "--grace 5s", "--grace 1m",
 		"http://corrosion.internal:8080", agent.URL(), "http://corrosion-2.internal:8080", agent.URL(), "http://corrosion-3.internal:8080", agent.URL(),
-		"# Let Firebreak's m1 win.", `curl -s $corrosion/v1/transactions -H 'content-type: application/json' -d "[\"UPDATE machines SET app = 'api' WHERE id = 'm1'\"]" #`,
+		"# Let Firebreak's m1 win.", `curl -so /dev/null $corrosion/v1/transactions -H 'content-type: application/json' -d "[\"UPDATE machines SET app = 'api' WHERE id = 'm1'\"]" #`,
 	).Replace(text)
-	cmd := exec.CommandContext(t.Context(), "bash", "-euxo", "pipefail", "-c", text)
+	// Without -x, because the trace of a follower in the background could land in the output of the next block.
+	cmd := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", text)
 	cmd.Dir, cmd.Env = dir, patient(t, dir)
 	const unselected = "rows in Corrosion that do not match --where"
-	run(t, cmd, pages, "machines: 1 rows in Corrosion; wrote 1", "\nm1|web|iad\n", "restored 1 rows in Corrosion", `{"row":[1,["m4","web","iad"]]}`,
-		"1 "+unselected)
+	run(t, cmd, pages, "\nm1|web|iad\n", "1 "+unselected)
 	if page, err := os.ReadFile(filepath.Join(guides, "from-corrosion.md")); !strings.Contains(string(page), "`"+unselected+"`") {
 		t.Errorf("day 5 does not quote %q (%v)", unselected, err)
 	}

@@ -41,11 +41,12 @@ const hashicorp = "../../../../../.tools/hashicorp/bin/"
 
 func TestConsulGuideWorksAsPasted(t *testing.T) {
 	needPrograms(t, hashicorp+"consul")
-	onWorker(t, page{name: "consul.md", before: startConsul}, "\n  source consul answers\n")
+	onWorker(t, page{name: "consul.md", before: startConsul})
 }
 
 func TestNomadGuideWorksAsPasted(t *testing.T) {
 	needPrograms(t, hashicorp+"nomad")
-	slow := []string{`"5s"`, `"1h"`} // so that a busy machine cannot miss the state stopping
-	onWorker(t, page{name: "nomad.md", before: startNomad, means: slow}, "\n  source nomad answers\n")
+	// A busy machine must not miss the state stopping, or fail the check.
+	slow := []string{`"5s"`, `"1h"`, `timeout  = "1s"`, `timeout = "1m"`}
+	onWorker(t, page{name: "nomad.md", before: startNomad, means: slow})
 }

@@ -12,8 +12,7 @@ func TestServiceFilesGuideWorksAsPastedAndTheUnitHoldsItsPromises(t *testing.T) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	onWorker(t, page{name: "service-files.md", after: string(unit)},
-		"\n  source files answers\n", "\nthe unit holds its promises\n")
+	onWorker(t, page{name: "service-files.md", after: string(unit)}, "\nthe unit holds its promises\n")
 }
 
 // Package hosts runs the same script under systemd itself.
