@@ -45,6 +45,7 @@ func (c *Core) admit(name string, ha *homeApp, key string, v version) (version, 
 		word = departure.Word{At: m.routedAt, Ready: ha.routerIsCurrent()}
 	} else if ha.nodeListed {
 		word.At = word.At.Later(h.positions.sent[workerOf(key)])
+		heard.stream = c.past.nodeStream() // dropAgreed may have forgotten it
 	}
 	if !word.Ready {
 		heard.readySince = h.clock

@@ -260,6 +260,22 @@ func TestATrialFromALaggingGatewayMovesNoMachineBack(t *testing.T) {
 	}
 }
 
+// The node's status with the position of these changes has not come yet.
+func TestAMachineReturnsToItsNodesAddressAfterALateTrial(t *testing.T) {
+	h := warmHomed(t)
+	h.at = 4
+	h.watchNode(true, "1")
+	h.at = 5
+	h.change(machine("1", "10.0.0.5"))
+	h.at = 6
+	h.publish("1")
+	h.at = 5
+	h.router(onTrial(in("iad", machine("1", "10.0.0.5"))))
+	h.at = 6
+	h.router(onTrial(in("iad", withDigit("1"))))
+	h.wantAt("10.0.0.1")
+}
+
 func TestATrialRevivesNoMachineWhileBothNodeAndGatewayLag(t *testing.T) {
 	h := warmHomed(t)
 	h.at = 9
