@@ -49,7 +49,10 @@ func (c *Core) stepVerdicts(msg *routerv1.Verdicts) {
 		key := keyOf(&regionv1.MachineGone{Worker: d.GetWorker(), Id: d.GetId()})
 		v.denied[[2]string{d.GetApp(), key}] = true
 		denying[d.GetApp()] = true
-		c.takeBack(d.GetApp(), key)
+		// A router that is still reading the app's list may not know that the denied version has been fixed.
+		if ha := h.apps[d.GetApp()]; ha != nil && (covered(ha.told.state) || ha.told.waits) {
+			c.takeBack(d.GetApp(), key)
+		}
 	}
 	if c.trial.failing { // the proxy may have loaded a suspect before the hold began
 		for name := range v.heldApps { // in any order

@@ -199,6 +199,24 @@ func TestAHoldTakesBackAMachineThatCameBeforeTheFirstRouter(t *testing.T) {
 	h.want("1")
 }
 
+func TestADenialTakesNothingBackUntilTheRouterHasListedTheAppAgain(t *testing.T) {
+	h := coldHomed(t)
+	h.watchNode(true, "1", "2")
+	h.pass(time.Minute)
+	h.check(true)
+	h.restartRouter("2")
+	catchesUp := in("iad", stale)
+	catchesUp.GetStatus().Held = 1
+	h.router(catchesUp)
+	h.judge(&routerv1.Verdicts{DeniedMachines: []*routerv1.DeniedMachine{{App: "web", Worker: "w1", Id: "2"}}})
+	if got := h.apps["web"].Endpoints; len(got) != 2 {
+		t.Errorf("the denial may be about an earlier version, but the pool is %v", got)
+	}
+	h.router(in("iad", live))
+	h.pass(time.Second)
+	h.want("1 complete")
+}
+
 func TestADenialTakesBackAMachineThatCameWithoutARouter(t *testing.T) {
 	h := coldHomed(t)
 	h.watchNode(true, "1", "2")

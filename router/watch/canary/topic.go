@@ -56,13 +56,16 @@ const (
 func (c *Core) Note(notes ...Note) {
 	var changed []*topic
 	var t *topic
+	denialEnded := false
 	for i := range notes {
 		n := &notes[i]
 		if t == nil || t.Topic != n.Topic {
 			t = c.topic(n.Topic)
 			t.makeRoom(notes[i:])
 		}
+		denied := len(t.denied)
 		c.note(t, n)
+		denialEnded = denialEnded || len(t.denied) < denied
 		if c.hasHomes && n.Kind == Changed && t.trial != nil && len(t.rows) > largeTopic {
 			c.reviewBy(c.now + largeReviewAfter)
 			continue
@@ -72,6 +75,9 @@ func (c *Core) Note(notes ...Note) {
 		}
 	}
 	c.review(changed)
+	if denialEnded { // a watch repeats the last verdicts, and a proxy would take the new version back
+		c.issueVerdicts()
+	}
 }
 
 // makeRoom sizes the map of a topic without rows for the changes with which notes begins.

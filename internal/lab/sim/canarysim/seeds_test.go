@@ -203,6 +203,7 @@ func (l *life) decide(r *routerLife, release bool) {
 	}
 	h := holds[0]
 	l.reached["an operator decides"]++
+	l.tracef("router %v: an operator decides about %v: release %v", r.started, h.Row, release)
 	l.passedAt[h.Topic] = l.Now()
 	if !release {
 		r.hub.Canaries(func(c *canary.Core) { c.Deny(h.Region, h.Worker, h.ID) })
