@@ -37,10 +37,18 @@ func TestUpgradeSeedsThatFoundAFault(t *testing.T) {
 		"a proxy that changed its router left a hold behind":    1141,
 		"a canary that had the fix passed the bad row unloaded": 1116,
 		"a late answer kept a newer row from foreign proxies":   299,
+		"a machine did not return from a late trial":            249,
+		"an ended denial took the fix back":                     1799087415,
 	} {
 		if _, err := live(seed, "", "r0", "r0", ""); err != nil {
 			t.Errorf("%s: seed %d: %v", fault, seed, err)
 		}
+	}
+}
+
+func TestAProxyThatRestartsDuringAHoldGetsTheRowsOfTheOthers(t *testing.T) {
+	if err := liveAtHome(545, ""); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -83,17 +83,30 @@ func (l *routerLife) checkProtection() {
 // checkKept is called when a proxy has lost a machine. It holds the property Kept: no proxy loses
 // a machine that runs, unless it has tried that machine itself, or an operator has denied its
 // version. A proxy at home has also tried a version that it loaded without a verdict, if its checks
-// have failed ever since.
+// have failed ever since. A machine whose recovery is held may count as failing again.
 func (p *proxy) checkKept(lost *value) {
 	w, now := p.world, p.world.newest[lost.row]
 	if p.home != "" && p.home != string(lost.row.Region) || !now.orNil().GetRoutable() || now.machine.GetMetadata() == noWeight {
 		return // it need not be in the pool
+	}
+	if p.awaitsRecovery(lost.row) {
+		return
 	}
 	_, unchecked := p.unchecked[lost.row]
 	tried := p.tried[lost.row] || p.followsNode() && p.failing && unchecked
 	if !tried && !lost.denied && now != nil && now.born == lost.born && w.Now() > now.born+settled {
 		w.failf("kept: %s has lost %v, which runs", p.name, lost.row)
 	}
+}
+
+// awaitsRecovery reports whether the proxy has a machine as failing, while its router holds a later version.
+// A proxy that connects gets the versions that have passed at that router, even if it had later ones before.
+func (p *proxy) awaitsRecovery(row canary.Row) bool {
+	app := p.views[string(row.App)]
+	fails := func(e core.Endpoint) bool { return e.Machine == string(row.ID) && e.Failing }
+	held := func(h canary.Hold) bool { return h.Topic == row.Topic }
+	return app != nil && slices.ContainsFunc(slices.Concat(app.Endpoints, app.Unhealthy), fails) &&
+		p.conn != nil && slices.ContainsFunc(p.conn.router.holds(), held)
 }
 
 // checkSaved holds the property Saved: no proxy starts with a bad row from its own file.
