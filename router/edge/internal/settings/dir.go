@@ -6,8 +6,12 @@
 //	_.example.com.conf
 //
 // A file covers all URLs of its pattern, and the most specific file wins, as for routes. So no label can
-// remove the login of a host from one of its paths. A file that cannot be used closes its URLs. So does a file
-// whose name lacks the extension, unless its pattern has a proper file too.
+// remove the login of a host from one of its paths. A file that cannot be used closes its URLs.
+//
+// A name without an extension of settings is a pattern as a whole. Its URLs are closed, unless that pattern has a
+// proper file too. So shop.example.com.txt leaves shop.example.com open, and only raises an alarm. To guess the
+// pattern would close the shop for a password file shop.example.com.users, or for a login that was turned off
+// by renaming it to shop.example.com.conf.off.
 package settings
 
 import (

@@ -137,6 +137,7 @@ func TestAFileWithoutAnExtensionClosesItsRouteButABackupDoesNot(t *testing.T) {
 		{"blog.test+api,blog.test.conf", "blog.test/api", closes},
 		{"blog.test+wp-login.php", "blog.test/wp-login.php", closes},
 		{"blog.test+admin.users,blog.test+admin.conf", "blog.test/admin.users", closes}, // no name tells it from /admin.php
+		{"blog.test+api.txt", "blog.test/api.txt", closes},
 		{"_.w.test", "*.w.test", closes},
 		{"one.w.test", "one.w.test", closes},
 		{"intranet", "intranet", closes},
@@ -145,6 +146,8 @@ func TestAFileWithoutAnExtensionClosesItsRouteButABackupDoesNot(t *testing.T) {
 		{"blog.test,blog.test.conf", "", ignored},
 		{"other.test", "", ignored},
 		{"blog.test.txt", "", ignored},
+		{"blog.test.users,blog.test+api.conf", "", ignored}, // the password file of that login
+		{"blog.test.conf.off", "", ignored},
 		{"blog.test.conf.save,blog.test.conf.1,blog.test.conf.dpkg-old,blog.test.BAK,_.w.test.conf.rpmsave", "", ignored},
 		{"blog.test+api.conf.save,blog.test+api.conf-2030-01-01,blog.test+api.CONF.BAK", "", ignored},
 		{"blog.test copy.conf,blog.test (1).conf,blog.test - Copy", "", ignored},
