@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
@@ -73,21 +74,29 @@ func (w WaitConfig) reachesHome(ctx context.Context) ([]string, error) {
 }
 
 // reachedByRouter checks the process's gRPC port from outside, which only a router can do.
-func (w WaitConfig) reachedByRouter(ctx context.Context) (warnings []string, _ error) {
+func (w WaitConfig) reachedByRouter(ctx context.Context) ([]string, error) {
 	routers := knownTo(w.File).routers
 	routers = routers[:min(len(routers), maxRouters)]
 	fleets, errs := askAll(ctx, w.files(), routers,
 		func(ctx context.Context, conn *client.Conn) (*routerv1.FleetResponse, error) {
 			return conn.Router().Fleet(ctx, &routerv1.FleetRequest{})
 		})
+	return w.judgeReach(ctx, routers, fleets, errs)
+}
+
+// judgeReach is the check reachedByRouter, given each router's answer or error.
+func (w WaitConfig) judgeReach(ctx context.Context, routers []string, fleets []*routerv1.FleetResponse, errs []error) (warnings []string, _ error) {
 	own := renewal.AddressesOf(w.File).GetGrpc()
 	var missing []error
 	reached := false
+	refused := false
 	for i, f := range fleets {
 		if errs[i] != nil || !tellsReach(f) {
 			continue
 		}
-		switch alarm.Reach(w.findSelf(f).GetReach()) {
+		reach := alarm.Reach(w.findSelf(f).GetReach())
+		refused = refused || reach == alarm.Closed
+		switch reach {
 		case alarm.Answered:
 			reached = true
 		case alarm.Denied, alarm.Revoked:
@@ -105,6 +114,8 @@ func (w WaitConfig) reachedByRouter(ctx context.Context) (warnings []string, _ e
 		}
 	}
 	switch {
+	case reached && refused: // that router may have tried before the process listened, and tries again soon
+		return nil, doubt{errors.New(strings.Join(warnings, "; "))}
 	case reached:
 		return warnings, nil
 	case len(missing) > 0 && w.mayBeFirewalled(ctx):
