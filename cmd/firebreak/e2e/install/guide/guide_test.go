@@ -239,6 +239,7 @@ func TestEveryGuideWithCommandsIsRun(t *testing.T) {
 	elsewhere := append([]string{
 		"any-language.md", "bad-data.md",
 		"deploy.md", "from-corrosion.md", "https.md", "kubernetes.md", "kubernetes-fleet.md", "schema.md", "sql.md", "two-providers.md",
+		"docker.md", "failover.md", "before-production.md",
 	}, sourceGuides...)
 	files, err := filepath.Glob(filepath.Join(guides, "*.md"))
 	runbooks, err2 := filepath.Glob(filepath.Join(guides, "../runbooks/*.md"))

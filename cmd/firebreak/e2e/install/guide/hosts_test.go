@@ -20,7 +20,7 @@ import (
 
 // A reader of these pages sets up a fleet with tokens, and goes on with it.
 var tokenPages = []page{
-	{name: "two-regions.md"},
+	twoRegions,
 	{name: "alerts.md", means: []string{ // Prometheus may not be installed
 		"chown prometheus:", "chown firebreak:",
 		"promtool", "! command -v promtool || promtool",
