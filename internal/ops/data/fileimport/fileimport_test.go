@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/host/file/textfile"
 	"github.com/firebreak-dev/firebreak/internal/ops/data/fileimport"
 	"github.com/firebreak-dev/firebreak/internal/ops/data/query"
 )
@@ -177,8 +178,8 @@ func FuzzFiles(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		if strings.HasPrefix(text, "\x1f\x8b") {
-			return // a damaged archive ends the load
+		if _, err := io.Copy(io.Discard, textfile.Reader(strings.NewReader(text))); err != nil {
+			return // a damaged archive or encoding ends the load
 		}
 		for _, kind := range []string{"csv", "ndjson"} {
 			var src fileimport.Source = ndjson(t, text)

@@ -6,10 +6,12 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/host/file/textfile"
 	"github.com/firebreak-dev/firebreak/internal/ops/data/query"
 	"github.com/firebreak-dev/firebreak/internal/ops/data/shell"
 )
@@ -106,6 +108,9 @@ func FuzzScript(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		var db database
 		err := shell.Run(t.Context(), shell.Config{DB: &db, Lines: shell.NewScript(strings.NewReader(text)), Out: io.Discard, Err: io.Discard, Script: true, KeepGoing: true})
+		if decoded, err := io.ReadAll(textfile.Reader(strings.NewReader(text))); err != nil || string(decoded) != text || !utf8.ValidString(text) {
+			return // the shell converts or refuses this file
+		}
 		var failed *shell.FailedError
 		if err != nil && !errors.As(err, &failed) {
 			t.Fatal(err)
