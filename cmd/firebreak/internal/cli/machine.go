@@ -249,6 +249,9 @@ The command prints the machines. If one of them is not running, remove it with
 				if err := printMachineTable(&e.printer, confirmed.Machines); err != nil {
 					return err
 				}
+				if confirmed.Count == 1 {
+					return e.line("1 machine of worker %s is confirmed", worker)()
+				}
 				return e.line("%d machines of worker %s are confirmed", confirmed.Count, worker)()
 			})
 		},

@@ -216,6 +216,10 @@ func Confirm(ctx context.Context, c *client.Client) (worker string, out Confirme
 		}
 		written, err := reconcile(ctx, conn.Region(), &regionpb.ReconcileOptions{Confirm: true}, nil)
 		out.Count = written.Unchanged
+		if err == nil && uint64(len(out.Machines)) < out.Count {
+			// A node with an empty disk answers reads at once, but confirms only after it has recovered its rows.
+			out.Machines, err = Fetch(ctx, conn.Region(), &regionpb.ListMachinesRequest{Worker: worker})
+		}
 		return err
 	})
 	return worker, out, err

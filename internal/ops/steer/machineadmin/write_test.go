@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
+	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/ops/steer/machineadmin"
@@ -125,5 +127,37 @@ func TestAnInterruptedListSaysThatPartOfItMayBeWritten(t *testing.T) {
 	_, err := machineadmin.Writer{Client: c}.Reconcile(ctx, list, false)
 	if exit.Code(err) != exit.Failed || !strings.Contains(err.Error(), "some machines may have been written") {
 		t.Error(err)
+	}
+}
+
+// recovering is a node with an empty disk. It gets its machine back while a write waits.
+type recovering struct {
+	regionpb.UnimplementedRegionServiceServer
+	recovered atomic.Bool
+}
+
+func (*recovering) Status(context.Context, *regionpb.StatusRequest) (*regionpb.StatusResponse, error) {
+	return &regionpb.StatusResponse{Node: "w1", Protocol: uint32(release.Newest)}, nil
+}
+
+func (n *recovering) ListMachines(_ *regionpb.ListMachinesRequest, s regionpb.RegionService_ListMachinesServer) error {
+	if !n.recovered.Load() {
+		return nil
+	}
+	return s.Send(&regionpb.ListMachinesResponse{Machines: []*regionpb.Machine{{Id: "m", App: "web"}}})
+}
+
+func (n *recovering) Reconcile(s regionpb.RegionService_ReconcileServer) error {
+	n.recovered.Store(true)
+	return s.SendAndClose(&regionpb.ReconcileResponse{Written: &regionpb.Written{Unchanged: 1}})
+}
+
+func TestConfirmListsTheMachinesThatANodeRecoversMeanwhile(t *testing.T) {
+	t.Parallel()
+	f := fleettest.New(t)
+	c := f.Client(identity.Operator, client.Settings{Node: f.ServeRegion(&recovering{})})
+	_, got, err := machineadmin.Confirm(t.Context(), c)
+	if err != nil || got.Count != 1 || len(got.Machines) != 1 {
+		t.Errorf("confirmed %d machines and listed %d, want 1 and 1; %v", got.Count, len(got.Machines), err)
 	}
 }

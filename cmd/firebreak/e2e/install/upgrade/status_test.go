@@ -80,7 +80,7 @@ func TestTheCommandsOfEachReleaseWorkWithTheOther(t *testing.T) {
 			at := func(args ...string) []string { return append(args, "--socket", m.Socket(m.w1)) }
 			m.run("", cli, at("machine", "publish", "m-1", "--app", "web", "--address", "10.0.0.7", "--port", "http=80")...)
 			m.observe("m-1", cli, at("machine", "list")...)
-			m.run("1 machines", cli, at("machine", "confirm")...)
+			m.run("1 machine", cli, at("machine", "confirm")...)
 			m.observe("", cli, "canary", "list")
 			m.observe("m-1", cli, "machine", "get", "m-1")
 			m.observe("iad", cli, "where", "web")
