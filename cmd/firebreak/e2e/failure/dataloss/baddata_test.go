@@ -19,18 +19,19 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/testkit/exectest"
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
+	"github.com/firebreak-dev/firebreak/internal/testkit/transcript"
 )
 
 var timeText = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z`)
 
-// runbookSteps returns the shell blocks of the runbook for bad data.
-func runbookSteps(t *testing.T) (blocks []string) {
-	page, err := os.ReadFile("../../../../../docs/runbooks/bad-data.md")
-	harness.Check(t, err)
-	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
-		blocks = append(blocks, m[1])
+// follow pastes a step of a runbook with another time, and wants the output that the page shows.
+func (h *host) follow(step transcript.Block, moment string) string {
+	h.f.t.Helper()
+	out := h.paste("exec 2>&1\n" + timeText.ReplaceAllString(step.Commands, moment))
+	if err := step.Check(strings.ReplaceAll(out, " --socket "+h.Socket(), "")); err != nil { // an installed host needs no flag
+		h.f.t.Error(err)
 	}
-	return blocks
+	return out
 }
 
 // paste runs a shell block as on an installed host, and wants some texts in its output.
@@ -88,14 +89,14 @@ CREATE TABLE flags (name TEXT NOT NULL PRIMARY KEY, value TEXT NOT NULL) STRICT;
 	const state = "SELECT id, state, metadata FROM fleet_machines ORDER BY id"
 	machines := h.paste(`firebreak query "`+state+`"`, `"drained":true`, "db-1")
 
-	steps := runbookSteps(t)
+	steps := transcript.Read(t, "../../../../../docs/runbooks/bad-data.md")
 	if len(steps) != 3 {
 		t.Fatalf("the runbook has %d shell blocks", len(steps))
 	}
-	moment := timeText.FindString(h.paste(steps[0], `iad-2/\S+ +201 +200`))
-	preview := h.paste(timeText.ReplaceAllString(steps[1], moment), `200 +would return`, `1 +newer, kept +'holiday'`, "--yes\n")
+	moment := timeText.FindString(h.follow(steps[0], ""))
+	preview := h.follow(steps[1], moment)
 	flagsAtPeer(1)
-	done := h.paste(timeText.ReplaceAllString(steps[2], timeText.FindString(preview)), `200 +returned`)
+	done := h.follow(steps[2], timeText.FindString(preview))
 	flagsAtPeer(201)
 	if now := h.paste(`firebreak query "` + state + `"`); now != machines {
 		t.Errorf("the machines were\n%s\nand are\n%s", machines, now)

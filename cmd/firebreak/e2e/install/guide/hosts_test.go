@@ -26,7 +26,9 @@ var tokenPages = []page{
 		"promtool", "! command -v promtool || promtool",
 		"systemctl restart prometheus", "true",
 	}},
-	{name: "access.md"},
+	{name: "access.md", means: []string{ // without --yes, sign exits with 1
+		"--dir /etc/firebreak/authority\n", "--dir /etc/firebreak/authority || [ $? = 1 ]\n",
+	}},
 	{name: "route.md"},
 	{name: "edge.md", means: []string{ // deploy/package/test and ../../traffic/proxies run the real proxies
 		"firebreak dev --edge", ":",
@@ -34,17 +36,27 @@ var tokenPages = []page{
 	}},
 	{name: "reading-the-file.md", host: "iad-1"},
 	{name: "checkpoints.md", host: "iad-1", means: []string{
-		"--node w1", "--node iad-1",
-		"--at 2026-11-25T13:00:00Z", `--at "$(date -u +%FT%TZ)"`,
+		"--at 2027-01-04T18:37:01Z", `--at "$(date -u +%FT%TZ)"`,
 	}},
 	{name: "replace-authority.md", before: startTraffic, after: stopTraffic},
 	{
-		name: "operate.md",
+		name:   "operate.md",
+		before: `while firebreak host list | grep -v -e 'STATE$' -e '  ready$'; do sleep 1; done # all have reconnected`,
 		after: `ssh root@iad-1 firebreak machine get m-1 # though the region's first host has lost its disk
 			until firebreak region list --json | grep 192.0.2.14:7401; do sleep 1; done # iad-4 replaces a gateway`,
 	},
 	{
-		name: "../runbooks/region-gone.md",
+		name:   "../runbooks/stolen-key.md",
+		before: theft,
+		means: []string{ // a router collects the history with a delay
+			"firebreak events", "until firebreak events --since 7d 2>&1 | grep 'carol created.*region iad' > /dev/null; do sleep 1; done; firebreak events",
+		},
+		after: `ssh root@iad-9 systemctl disable --now firebreak-region
+			until firebreak status; do sleep 1; done`,
+	},
+	{
+		name:  "../runbooks/region-gone.md",
+		means: []string{"firebreak status", `"$GUIDE_PROGRAM" status || [ $? = 4 ]`},
 		before: `for host in iad-1 iad-2 iad-4; do ssh root@$host 'systemctl stop firebreak-region && rm -r /var/lib/firebreak/region'; done
 			for host in iad-1 iad-2 iad-4; do ssh root@$host systemctl start firebreak-region; done
 			until grep 'Data lost with a disk.*iad-1' <<< "$("$GUIDE_PROGRAM" status)"; do sleep 1; done`,
@@ -64,7 +76,20 @@ var tokenPages = []page{
 		before: "ssh root@fra-1 'systemctl stop firebreak-region && rm /etc/firebreak/tls/region/region.pem'", // as if expired
 		after:  "until firebreak status; do sleep 1; done",
 	},
+	{name: "hosts.md", means: []string{
+		"firebreak join - --docker", "ssh root@iad-5 firebreak join -",
+		"firebreak host list", "until firebreak host list | grep 'iad-5--.* ready' > /dev/null; do sleep 1; done; firebreak host list",
+	}},
 }
+
+// theft uses the key of the operator carol to admit a host and a reader, and leaves one token valid.
+const theft = `
+firebreak tls issue --dir /etc/firebreak/authority --role operator --name carol --out carol
+carol="--cert carol/carol.pem --key carol/carol.key --ca carol/ca.pem"
+ssh root@iad-9 "$(firebreak token create --region iad --uses 1 $carol)"
+ssh root@spare-9 "$(firebreak access invite eve $carol)"
+firebreak token create --role edge --region iad $carol > /dev/null
+until firebreak status; do sleep 1; done`
 
 // Between these two, requests go through the proxy of route.md and to a router. None is tried again.
 const (
@@ -142,8 +167,11 @@ func onHosts(t *testing.T, reader string, pages []page, want ...string) {
 	for _, p := range pages { // each page stands alone, so it gets a new shell and an empty directory
 		text += "(\ncd \"$(mktemp -d -p \"$HOME\")\"\n" + script(t, []page{p}) + ")\n"
 	}
-	runOnHosts(t, reader, text, pages, want...)
+	runOnHosts(t, reader, inBackground.ReplaceAllString(text, "$1 2>> /run/guide/hosts/background.log &"), pages, want...)
 }
+
+// inBackground finds the commands whose logs would appear in the outputs of later pages.
+var inBackground = regexp.MustCompile(`(?m)^([^>\n]*) &$`)
 
 // runOnHosts is onHosts for a script, which pastes the pages if there are any.
 func runOnHosts(t *testing.T, reader, text string, pages []page, want ...string) {
