@@ -52,6 +52,17 @@ func TestAProxyThatRestartsDuringAHoldGetsTheRowsOfTheOthers(t *testing.T) {
 	}
 }
 
+func TestUpgradeSeedsThatReachALimit(t *testing.T) {
+	for limit, seed := range map[string]uint64{
+		"a skipped row counts as passed":                  1799087871,
+		"a canary learns of a hold with the next verdict": 1799087751,
+	} {
+		if _, err := live(seed, "", "r0", "r0", ""); err != nil {
+			t.Errorf("%s: seed %d: %v", limit, seed, err)
+		}
+	}
+}
+
 func TestARouterThatIgnoresHomesIsCaught(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(100) {

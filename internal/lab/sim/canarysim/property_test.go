@@ -80,6 +80,20 @@ func (l *routerLife) checkProtection() {
 	}
 }
 
+// excuseSkipped excuses the bad rows that their first canary has skipped, because its node had replaced
+// them already. They count as passed, which the manual names as a limit.
+func (c *conn) excuseSkipped(apps []string) {
+	for _, v := range c.values {
+		if v == nil || v.spell == nil || !slices.Contains(apps, string(v.row.App)) {
+			continue
+		}
+		isReplaced := c.router.world.newest[v.row] != v
+		if isReplaced && c.proxy.has[v.row] != v && len(v.spell.tries[c.router]) == 1 {
+			v.spell.excused = true
+		}
+	}
+}
+
 // checkKept is called when a proxy has lost a machine. It holds the property Kept: no proxy loses
 // a machine that runs, unless it has tried that machine itself, or an operator has denied its
 // version. A proxy at home has also tried a version that it loaded without a verdict, if its checks
@@ -164,6 +178,8 @@ func (w *world) checkNews() {
 				case p.kind == inspects:
 					w.failf("news: %s asks for the newest rows, and has %v of %v", p.name, p.has[row], row)
 				case w.Now() < w.passedAt[row.Topic]+time.Second: // a pause has just ended, and the rows are on their way
+				case waits && p.followsNode() && p.tried[row] && w.Now() < w.failedAt[row.Topic]+time.Second:
+					// It has just given the row back, and learns of the hold with the next verdict.
 				case waits && p.age(string(row.App)) > 0:
 					w.reached["a proxy knows that an app waits"]++
 				case slices.ContainsFunc(holds, func(h canary.Hold) bool { return h.Row == row && h.Denied }):

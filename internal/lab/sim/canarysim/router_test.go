@@ -251,6 +251,9 @@ func (c *conn) answer(batch uint64, failure string, skipped ...string) {
 			w.passedAt[t] = w.Now()
 		}
 	}
+	if failure == "" {
+		c.excuseSkipped(skipped)
+	}
 	before := slices.DeleteFunc(c.router.holds(), func(h canary.Hold) bool {
 		isNewest := func(v *value) bool { return v != nil && v.row.Topic == h.Topic && w.newest[v.row] == v }
 		return slices.Contains(c.tries, h.Topic) && !slices.ContainsFunc(c.values, isNewest) // an outdated answer must end no trial
