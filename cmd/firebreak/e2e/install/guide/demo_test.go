@@ -18,32 +18,46 @@ trap interrupt EXIT
 firebreak() {
   case "$*" in
     "dev ctl"*)
-      if [ -z "$dev" ]; then firebreak dev; fi
-      command firebreak "$@"
+      if [ -z "$dev" ]; then firebreak dev > /dev/null; fi
+      command firebreak "$@" | as_if_idle
+      if [ "$3" = bad-deploy ]; then headline='Requests fail: checkout'; fi
       ;;
+    status) await_headline ;;
     "dev compare"*) interrupt; command firebreak "$@" --duration 4s ;;
     *--trace-until*) interrupt; command firebreak "$@" ;;
     dev*)
       interrupt
-      command firebreak "$@" > /dev/null &
+      : > dev.log
+      command firebreak "$@" >> dev.log 2>&1 &
       dev=$!
+      until grep -q 'press Ctrl-C' dev.log; do kill -0 "$dev" || { cat dev.log; exit 1; }; sleep 0.2; done
       until command firebreak where web &> /dev/null; do kill -0 "$dev"; sleep 0.2; done
+      sed '/press Ctrl-C/q' dev.log
       ;;
     watch*) command firebreak "$@" --for 1s ;;
     *) command firebreak "$@" ;;
   esac
 }
-workerd() {
-  if [ -z "$dev" ]; then firebreak dev; fi
-  command workerd "$@"
+# A busy machine sends fewer than 900 requests to a proxy. All or none of them must still fail.
+as_if_idle() { sed -E 's/\| 0 of [0-9]+ /| 0 of 900 /; s/\| ([0-9]+) of \1 /| 900 of 900 /'; }
+# A warning takes a moment to appear, and a busy machine may cause one that passes.
+headline='Nothing needs attention'
+await_headline() {
+  for _ in {1..60}; do
+    command firebreak status > status.txt || true
+    if grep -q "^$headline" status.txt; then break; fi
+    sleep 1
+  done
+  cat status.txt
 }
+port_in() { sed -n "s,.*at the edge in $1: .*localhost:\([0-9]*\)/,\1,p" dev.log; }
 `
 
 // It runs alone, because dev checks how late its edges are.
 func TestGuidesForTheDemoWorkAsPasted(t *testing.T) {
-	needPrograms(t, "bash")
+	needPrograms(t, "bash", "curl", "grep", "sed")
 	dir := workplace(t)
 	cmd := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", terminals+script(t, demoPages))
 	cmd.Dir, cmd.Env = dir, append(patient(t, dir), "XDG_STATE_HOME="+dir, "FIREBREAK_DEV=")
-	run(t, cmd, demoPages, "| bad-deploy region iad", "edge with a home  | 0 of 900", "the node is up to date")
+	run(t, cmd, demoPages)
 }

@@ -229,15 +229,18 @@ func TestCorrosionGuideStopsAtAFailedComparison(t *testing.T) {
 // A reader of these pages has two terminals: one for dev, one for the rest.
 var demoPages = []page{
 	{name: "migrate.md"},
-	{name: "dev.md"},
-	{name: "worker-daemon.md", means: []string{"/tmp/workerd.db", "$PWD/workerd.db", "go run ./deploy/examples/workerd", "workerd"}},
+	{name: "dev.md", means: []string{
+		"42697", "$(port_in iad)",
+		"/tmp/workerd.db", "$PWD/workerd.db",
+		"go run ./deploy/examples/workerd", "workerd",
+	}},
 }
 
 // A page with commands belongs to one of the lists above, or to the test of
 // another package.
 func TestEveryGuideWithCommandsIsRun(t *testing.T) {
 	elsewhere := append([]string{
-		"any-language.md", "bad-data.md",
+		"any-language.md", "bad-data.md", "own-failover.md", "worker-daemon.md",
 		"deploy.md", "from-corrosion.md", "https.md", "kubernetes.md", "kubernetes-fleet.md", "schema.md", "sql.md", "two-providers.md",
 		"docker.md", "failover.md", "before-production.md",
 	}, sourceGuides...)

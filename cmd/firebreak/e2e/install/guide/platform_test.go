@@ -1,0 +1,39 @@
+//go:build integration
+
+package guide
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
+)
+
+// A reader of these pages has a daemon and a proxy of their own, and has installed the package.
+var platformPages = []page{
+	{name: "two-regions.md"},
+	{name: "worker-daemon.md", means: []string{ // the test has built them
+		"CGO_ENABLED=0 go build -o bin/ ./deploy/examples/workerd ./deploy/examples/proxy",
+		"install -D -t bin /run/guide/bin/workerd /run/guide/bin/proxy",
+	}},
+	{name: "route.md"},
+	{name: "own-failover.md"},
+}
+
+func TestThePathForAPlatformLeadsToAFailover(t *testing.T) {
+	onHosts(t, "global-1", platformPages)
+}
+
+func TestEachPageOfThePathForAPlatformLinksToTheNext(t *testing.T) {
+	from := "install.md"
+	for _, next := range append(platformPages, page{name: "before-production.md"}) {
+		text, err := os.ReadFile(filepath.Join(guides, from))
+		harness.Check(t, err)
+		if !strings.Contains(string(text), "]("+next.name) {
+			t.Errorf("%s has no link to %s", from, next.name)
+		}
+		from = next.name
+	}
+}
