@@ -6,23 +6,21 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/internal/testkit/exectest"
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
 	"github.com/firebreak-dev/firebreak/internal/testkit/need"
+	"github.com/firebreak-dev/firebreak/internal/testkit/transcript"
 )
 
 const repository = "../../../../.."
 
-var shellBlock = regexp.MustCompile("(?s)\n```sh\n(.*?)\n```")
-
 // guide has the shell blocks of the guide, with the paths and addresses of the edge's host.
 type guide struct {
 	text                string
-	install, start, try string
+	install, start, try transcript.Block
 	dir                 string // where the reader types them
 }
 
@@ -47,11 +45,12 @@ func (w *world) openGuide() guide {
 	harness.Check(w.t, err)
 	here := strings.NewReplacer("/usr/share", w.edge.Path("root/usr/share"),
 		"127.0.0.1:7701", edge.(*config.Edge).XDS.Listen, "127.0.0.1:8080", w.proxy)
-	blocks := shellBlock.FindAllStringSubmatch(here.Replace(string(text)), -1)
+	blocks, err := transcript.Parse(here.Replace(string(text)))
+	harness.Check(w.t, err)
 	if len(blocks) != 3 {
 		w.t.Fatalf("the guide has %d shell blocks, and the test runs 3", len(blocks))
 	}
-	return guide{text: string(text), install: blocks[0][1], start: blocks[1][1], try: blocks[2][1], dir: w.t.TempDir()}
+	return guide{text: string(text), install: blocks[0], start: blocks[1], try: blocks[2], dir: w.t.TempDir()}
 }
 
 func (w *world) shell(g guide, script string) *exec.Cmd {

@@ -69,16 +69,18 @@ func TestTheExampleServesWhileTheFleetChangesAndFails(t *testing.T) {
 
 func (s *story) followGuide() {
 	s.guide = s.openGuide()
-	s.run(s.shell(s.guide, s.guide.install))
-	s.edge.Launch(s.t, "proxy", s.shell(s.guide, "exec env "+s.guide.start+" cart news mail absent In.Valid"))
+	s.run(s.shell(s.guide, s.guide.install.Commands))
+	s.edge.Launch(s.t, "proxy", s.shell(s.guide, "exec env "+strings.TrimSpace(s.guide.start.Commands)+" cart news mail absent In.Valid"))
 	for _, m := range []*machine{s.web[0], s.shop[0], s.cart} {
 		s.awaitFirst(m)
 	}
-	if out := s.run(s.shell(s.guide, s.guide.try)); !strings.Contains(out, judge.AppHeader+": web") {
-		s.t.Errorf("the guide's request printed:\n%s", out)
+	answer := s.run(s.shell(s.guide, s.guide.try.Commands))
+	harness.Check(s.t, s.guide.try.Check(answer))
+	if !strings.Contains(answer, judge.AppHeader+": web") {
+		s.t.Errorf("the guide's request printed:\n%s", answer)
 	}
-	s.awaitPrinted("web: endpoints 2, iad 100%\n")
-	s.awaitPrinted("shop: endpoints 10, iad 100%\n")
+	harness.Await(s.t, "the proxy prints what the guide shows", func() error { return s.guide.start.Check(s.edge.Log("proxy")) })
+	s.awaitPrinted("shop: endpoints 10, iad 100%")
 }
 
 // awaitPrinted waits for a line of the proxy that the guide shows.
@@ -87,7 +89,7 @@ func (s *story) awaitPrinted(line string) {
 	if !strings.Contains(s.guide.text, line) {
 		s.t.Errorf("the guide does not show %q", line)
 	}
-	s.edge.AwaitLog(s.t, "proxy", line)
+	s.edge.AwaitLog(s.t, "proxy", line+"\n")
 }
 
 // The proxy follows absent, which has no machine. It does not follow other.
@@ -130,7 +132,7 @@ func (s *story) spill() {
 	s.shopAbroad[1].row.Metadata = `{"firebreak": {"weight": 3}}`
 	s.ams.publish(s.shopAbroad[1])
 	s.iad.setHealth(regionv1.HealthStatus_HEALTH_STATUS_FAILING, s.shop[1:]...)
-	s.awaitPrinted("shop: endpoints 3, iad 20%, ams 80%\n")
+	s.awaitPrinted("shop: endpoints 3, iad 20%, ams 80%")
 	s.awaitShares("shop", map[*machine]int{s.shop[0]: 20, s.shopAbroad[0]: 20, s.shopAbroad[1]: 60})
 	s.iad.setHealth(regionv1.HealthStatus_HEALTH_STATUS_PASSING, s.shop[1:]...)
 	s.awaitOnly(s.shop...)
