@@ -80,15 +80,19 @@ func (l *routerLife) checkProtection() {
 	}
 }
 
-// excuseSkipped excuses the bad rows that their first canary has skipped, because its node had replaced
-// them already. They count as passed, which the manual names as a limit.
-func (c *conn) excuseSkipped(apps []string) {
+// excuseReplaced excuses the bad rows that a canary passes because its node has replaced them: before their
+// first try, or during the check. The manual names both as a limit.
+func (c *conn) excuseReplaced(skipped []string) {
+	w, p := c.router.world, c.proxy
 	for _, v := range c.values {
-		if v == nil || v.spell == nil || !slices.Contains(apps, string(v.row.App)) {
+		if v == nil || v.spell == nil || !p.followsNode() || w.newest[v.row] == v || p.has[v.row] == v {
 			continue
 		}
-		isReplaced := c.router.world.newest[v.row] != v
-		if isReplaced && c.proxy.has[v.row] != v && len(v.spell.tries[c.router]) == 1 {
+		tries := v.spell.tries[c.router]
+		isFirst := len(tries) < 2 || w.restartedSince(v.row.Topic, tries[len(tries)-2].at)
+		if slices.Contains(skipped, string(v.row.App)) {
+			v.spell.excused = v.spell.excused || isFirst
+		} else if slices.Contains(v.loadedBy, p) {
 			v.spell.excused = true
 		}
 	}

@@ -125,6 +125,7 @@ func (p *proxy) start() {
 	if p.life != nil && !p.hung {
 		p.connect()
 		p.world.After(7*time.Second, p.life, p.save)
+		p.world.After(reviewEvery, p.life, p.review)
 		if p.followsNode() {
 			p.watchNode(ms / 2)
 		}
@@ -153,6 +154,22 @@ func (p *proxy) save() {
 		p.file = p.core.Append(nil, "sim", p.clock())
 	}
 	p.world.After(7*time.Second, p.life, p.save)
+}
+
+const reviewEvery = 5 * time.Second
+
+// review lets the catalog believe a version that has seemed to be from the past for long enough. A proxy
+// that follows a node has its own ticks.
+func (p *proxy) review() {
+	if p.hung {
+		return
+	}
+	p.world.After(reviewEvery, p.life, p.review)
+	p.core.ReviewOutdated(p.clock())
+	if !p.followsNode() && p.core.NeedsTick() {
+		p.core.Tick(p.clock())
+	}
+	p.install(true)
 }
 
 // stop ends the process.
@@ -484,6 +501,7 @@ func (p *proxy) installApp(name string, app *core.App, isNews bool) {
 				p.badSince = p.world.Now()
 			}
 			p.bad++
+			v.loadedBy = append(v.loadedBy, p)
 		}
 	}
 }

@@ -244,15 +244,15 @@ func (c *conn) answer(batch uint64, failure string, skipped ...string) {
 	} else if len(c.tries) > 0 && w.Now() > c.askedAt+250*ms {
 		w.reached["a late answer"]++
 	}
+	if failure == "" {
+		c.excuseReplaced(skipped)
+	}
 	for _, t := range c.tries {
 		if failure != "" || slices.Contains(skipped, string(t.App)) {
 			w.failedAt[t] = w.Now()
 		} else if w.passedAt[t] <= c.askedAt { // otherwise another answer has ended its trial
 			w.passedAt[t] = w.Now()
 		}
-	}
-	if failure == "" {
-		c.excuseSkipped(skipped)
 	}
 	before := slices.DeleteFunc(c.router.holds(), func(h canary.Hold) bool {
 		isNewest := func(v *value) bool { return v != nil && v.row.Topic == h.Topic && w.newest[v.row] == v }

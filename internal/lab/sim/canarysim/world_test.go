@@ -67,6 +67,8 @@ type value struct {
 	born    time.Duration // since when the machine has existed
 	denied  bool          // by an operator
 	spell   *spell        // nil unless it is bad
+
+	loadedBy []*proxy // only if it is bad
 }
 
 // spell is bad values of one row that follow each other.
