@@ -10,34 +10,47 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/judge"
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	fleetrelease "github.com/firebreak-dev/firebreak/internal/fleet/release"
 	"github.com/firebreak-dev/firebreak/internal/testkit/external/hosttest"
 )
 
-// oldDeb is the package of the previous release, from .ci/previous-deb.
-const oldDeb = repository + ".tools/previous/firebreak_OLD.deb"
+const (
+	oldDeb              = repository + ".tools/previous/firebreak_OLD.deb" // from .ci/previous-deb
+	upgradeRequestEvery = 200 * time.Millisecond                           // on each route
+)
 
 // upgrade is a fleet that the previous release has set up, with an operator who reads the guide.
 type upgrade struct {
 	*world
-	guide upgradeGuide
-	ssh   string // defines a shell function
-	old   string // the version of the previous release
+	traffic []judge.Route
+	guide   upgradeGuide
+	ssh     string // defines a shell function
+	old     string // the version of the previous release
 }
 
 func newUpgrade(t *testing.T) *upgrade {
-	w := bootWorld(t, "iad", "fra")
-	w.second = hosttest.New(t, "global-2")
-	w.boot(w.second)
+	w := bootWithSecond(t, "iad", "fra")
 	w.installDeb(oldDeb, w.hosts()...)
-	w.manual.edgeToken = "firebreak token create --role edge" // the guide adds the homes later
-	w.setUp()
-	for _, r := range w.regions {
-		deploy(r, v1).play(w)
+	u := &upgrade{world: w, guide: readUpgradeGuide(t), ssh: w.serveSSH(), old: run(t, w.first, "firebreak version")}
+	if strings.HasPrefix(u.old, fleetrelease.Number) {
+		t.Fatalf("%s has release %s, which is this one", oldDeb, u.old)
 	}
-	return &upgrade{world: w, guide: readUpgradeGuide(t), ssh: w.serveSSH(), old: run(t, w.first, "firebreak version")}
+	u.traffic = w.setUpWithRoutes(upgradeRequestEvery)
+	u.traffic = append(u.traffic, u.addHAProxy()...)
+	w.awaitAtHome(u.traffic)
+	w.awaitHealthy()
+	return u
+}
+
+// addHAProxy gives iad a second edge, on the host of the second router.
+func (u *upgrade) addHAProxy() []judge.Route {
+	run(u.t, u.second, "systemctl enable --now haproxy")
+	u.paste(u.second, u.paste(u.first, u.manual.edgeToken)+" --acme off --proxy haproxy")
+	return u.routesThrough(u.regions[0], u.second.Name+"/haproxy", u.second.IP+":80", upgradeRequestEvery)
 }
 
 // serveSSH returns a shell function that stands in for ssh, which the hosts lack. It asks the test
@@ -98,73 +111,65 @@ func (u *upgrade) down(hosts []*hosttest.Host) event {
 	}}
 }
 
-// stage plays events, in which no request may fail.
-func (u *upgrade) stage(name string, events ...event) judge.Results {
-	u.t.Log(name)
-	routes := u.awaitRoutes(shopApps)
-	for i := range routes {
-		routes[i].Every *= 2 // a stage takes minutes
-	}
-	results := u.judgeRoutes(routes, events...)
-	if err := results.Check(); err != nil {
-		u.t.Errorf("%s: %v", name, err)
-		u.logJournals(results[0].Sent)
-	}
-	u.awaitHealthy()
-	return results
+// joinAgain repeats join --proxy, as the guide asks after the upgrade.
+func (u *upgrade) joinAgain() event {
+	return event{"join each proxy again", func(*world) {
+		u.paste(u.second, "firebreak join --proxy haproxy")
+		for _, r := range u.regions {
+			u.paste(r.edge, "firebreak join --proxy "+r.kind)
+		}
+	}}
 }
 
-// A proxy with frozen routes would fail no request either. So each stage has a deploy, while the
-// routers, the edges and the nodes of iad run both releases.
+// addRoute starts an app with a new route on a worker, and waits until each proxy serves it.
+func (u *upgrade) addRoute(h worker, app fleet.App) event {
+	return event{fmt.Sprint("start ", app, " on ", h.Name), func(*world) {
+		u.dockerRunForGood(h, app)
+		u.awaitRoute(app)
+	}}
+}
+
+func (u *upgrade) awaitRoute(app fleet.App) {
+	for _, route := range u.traffic {
+		route.App = app
+		poll.Until(u.t, fmt.Sprint(route.Proxy, " routes ", app), func() error { return route.Try(u.t.Context()).Check() })
+	}
+}
+
+// stage plays events, in which no request may fail, reach the wrong app or leave a healthy home.
+func (u *upgrade) stage(name string, events ...event) {
+	results := u.judgeRoutes(u.traffic, events...)
+	u.t.Logf("%s, in %v: %v", name, time.Since(results[0].Sent).Round(time.Second), results.Count())
+	bad := results.Where(func(r judge.Result) bool { return verdict(r, false) != nil })
+	for _, r := range bad[:min(len(bad), printedPerRound)] {
+		u.t.Errorf("%s: %v", name, verdict(r, false))
+	}
+	if len(bad) > 0 {
+		u.logJournals(bad[0].Sent.Add(-10 * time.Second))
+	}
+	u.awaitHealthy()
+}
+
+// A proxy with frozen routes would fail no request either. So the way up and the way back each have a
+// deploy and a new route, while the routers, the edges and the nodes of iad run both releases.
 func TestAFleetOfThePreviousReleaseGoesUpAndKeepsHomesAndRoutesOnTheWayBack(t *testing.T) {
 	u := newUpgrade(t)
 	iad := u.regions[0]
 	fra := u.regions[1]
 	early := []*hosttest.Host{u.first, iad.workers[0].Host, iad.workers[1].Host, fra.edge}
 	late := slices.DeleteFunc(u.hosts(), func(h *hosttest.Host) bool { return slices.Contains(early, h) })
-	u.stage("up", u.up(early), deploy(iad, v2), u.up(late))
-	if counts := u.stage("no homes").Count(); counts.LeftRegion < counts.Requests/3 {
-		t.Errorf("the upgrade alone has moved traffic: %v", counts)
-	}
-	u.stage("homes", event{"add homes", func(*world) {
-		for _, r := range u.regions {
-			u.operate(u.guide.home, "edge-1", r.edge.Name, "iad", string(r.name))
-		}
-	}})
-	results := u.stage("routes, and a reboot with the hooks",
-		event{"add routes", func(*world) { u.addRoutes() }},
-		swapping(fra.workers[:1], reboot(fra.workers[0].Host)))
-	if counts := results.Count(); counts.LeftRegion > 0 {
-		t.Errorf("with homes: %v", counts)
-	}
-	u.stage("back", u.down(early), deploy(iad, v1), u.down(late))
-	u.awaitBlog()
-	if counts := u.stage("homes at the previous release").Count(); counts.LeftRegion > 0 {
-		t.Errorf("after the rollback: %v", counts)
-	}
-	u.stage("up again",
+	u.stage("up", u.up(early), deploy(iad, v2), u.addRoute(iad.workers[0], "blog"), u.up(late))
+	u.stage("at this release", u.joinAgain(), swapping(fra.workers[:1], reboot(fra.workers[0].Host)))
+	u.stage("back", u.down(early), deploy(iad, v1), u.addRoute(iad.workers[2], "wiki"), u.down(late))
+	u.awaitRoute("blog")
+	u.stage("up again, with all packages first",
 		event{"install everywhere", func(*world) { u.install(u.hosts()...) }},
-		deploy(iad, v2), // the previous release renders the new template
+		deploy(iad, v2), // the previous release renders the new templates
 		event{"restart everything", func(*world) {
 			for _, h := range slices.Backward(u.hosts()) {
 				u.restart(h, fleetrelease.Number)
 			}
 		}})
-	u.awaitBlog()
-}
-
-func (u *upgrade) addRoutes() {
-	for _, r := range u.regions {
-		u.operate(u.guide.proxy, "edge-1", r.edge.Name)
-	}
-	u.operate(u.guide.dockerRun, "IMAGE", u.image(u.regions[0].workers[0], "blog", v1))
-	u.awaitBlog()
-}
-
-// awaitBlog waits until each edge serves the route of addRoutes.
-func (u *upgrade) awaitBlog() {
-	for _, r := range u.regions {
-		u.await(u.first, strings.ReplaceAll(u.guide.curl, "edge-1", r.edge.IP), "blog iad/")
-	}
-	u.await(u.first, "firebreak status", "shop-api") // is exposed without a route
+	u.awaitRoute("blog")
+	u.awaitRoute("wiki")
 }

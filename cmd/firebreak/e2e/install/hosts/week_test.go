@@ -14,7 +14,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/judge"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
-	"github.com/firebreak-dev/firebreak/internal/testkit/external/hosttest"
 )
 
 const (
@@ -22,8 +21,7 @@ const (
 	printedPerRound  = 20                     // bad requests; the others are only counted
 )
 
-// week is a fleet under traffic, with three regions and two routers. Each worker runs shop and its
-// region's local app. Each edge has the example for nginx on port 8080, and routes on port 80.
+// week is a fleet from setUpWithRoutes under traffic, with three regions and two routers.
 type week struct {
 	*world
 	traffic []judge.Route
@@ -107,14 +105,7 @@ func (k *week) awaitServing(t *testing.T) {
 			k.in(t).awaitContainers(h)
 		}
 	}
-	poll.Until(t, "all routes work", func() error {
-		for _, route := range slices.Repeat(k.traffic, 10) {
-			if err := verdict(route.Try(t.Context()), false); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	k.in(t).awaitAtHome(k.traffic)
 }
 
 // awaitWhole waits until there is no alarm, no machine is missing or left over, and the nodes of each
@@ -147,30 +138,9 @@ func (k *week) awaitWhole(t *testing.T) {
 }
 
 func newWeek(t *testing.T) *week {
-	w := bootWorld(t, weekRegions...)
-	w.public = true
-	w.second = hosttest.New(t, "global-2")
-	w.boot(w.second)
+	w := bootWithSecond(t, weekRegions...)
 	w.install(w.hosts()...)
-	w.setUp()
-	k := &week{world: w, outages: newOutages()}
-	for i, kind := range []string{"caddy", "haproxy", "nginx"} {
-		r := w.regions[i]
-		run(t, r.edge, "rm /etc/nginx/sites-enabled/default; systemctl restart nginx; systemctl enable --now "+kind)
-		w.paste(r.edge, "firebreak join --acme off --proxy "+kind)
-		for _, h := range r.workers {
-			w.composeUp(h, v1)
-			w.dockerRunForGood(h, localApp(r.name))
-		}
-		foreign := localApp(weekRegions[(i+1)%len(weekRegions)])
-		for name, address := range map[string]string{"example": r.proxy(), kind: r.edge.IP + ":80"} {
-			for _, app := range append([]fleet.App{foreign}, shopApps...) {
-				k.traffic = append(k.traffic, judge.Route{
-					Proxy: r.edge.Name + "/" + name, Region: r.name, App: app, Send: judge.HTTP(address, judge.Mixed...), Every: weekRequestEvery,
-				})
-			}
-		}
-	}
+	k := &week{world: w, outages: newOutages(), traffic: w.setUpWithRoutes(weekRequestEvery)}
 	k.awaitServing(t)
 	k.awaitWhole(t)
 	return k

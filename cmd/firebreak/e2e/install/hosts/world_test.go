@@ -46,6 +46,7 @@ type world struct {
 type region struct {
 	name    fleet.Region
 	edge    *hosttest.Host
+	kind    string // the proxy that serves routes there; empty before setUpWithRoutes
 	workers []worker
 }
 
