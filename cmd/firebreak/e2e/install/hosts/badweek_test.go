@@ -5,6 +5,7 @@ package hosts
 import (
 	"flag"
 	"fmt"
+	"regexp"
 	"testing"
 	"time"
 
@@ -14,11 +15,18 @@ import (
 var (
 	weekSeed   = flag.Uint64("seed", 1, "seed of the bad week's plan")
 	weekLength = flag.Duration("for", 0, "length of the bad week; 0 plays each incident once, without pauses")
+	weekOnly   = flag.String("incidents", "", "play only the incidents whose names match this regular expression")
 )
 
-// To replay some rounds of a plan, add their numbers to the test's name: -run 'BadWeek/0[34]'.
+// To replay some rounds of a plan, add their numbers to the test's name: -run 'BadWeek/0[34]'. To try
+// some incidents, name them: -incidents 'Docker|disk'.
 func TestABadWeekReachesNoWrongAppAndSparesOtherRegions(t *testing.T) {
-	plan := newPlan(*weekSeed, *weekLength)
+	names, err := regexp.Compile(*weekOnly)
+	must(t, err)
+	plan := newPlan(*weekSeed, *weekLength, names)
+	if len(plan) == 0 {
+		t.Fatalf("no incident's name matches %q", names)
+	}
 	t.Logf("make test-week SEED=%d FOR=%v", *weekSeed, *weekLength)
 	for i, r := range plan {
 		t.Logf("round %02d: %v", i+1, r)

@@ -71,12 +71,17 @@ func (w *world) dockerRunForGood(h worker, apps ...fleet.App) {
 
 // composeUp starts or replaces the containers of shop on a host.
 func (w *world) composeUp(h worker, r release) {
+	w.compose(h, r, "docker compose up -d")
+	w.awaitContainers(h)
+}
+
+// compose builds a release of shop on a host, and runs a command in that project.
+func (w *world) compose(h worker, r release, command string) {
 	for _, app := range shopApps {
 		w.image(h, app, r)
 	}
 	must(w.t, h.Write(w.t.Context(), "compose.yaml", []byte(shop)))
-	run(w.t, h.Host, "TAG="+r.tag+" docker compose up -d")
-	w.awaitContainers(h)
+	run(w.t, h.Host, "export TAG="+r.tag+"; "+command)
 }
 
 // awaitContainers waits until each container of a host has answered through its region's proxy.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/judge"
@@ -27,7 +28,8 @@ type services int
 const (
 	// operator is the first host's router, which the operator's commands use.
 	operator services = 1 << iota
-	// anyRouter is the only way for an edge to learn that an address in another region has changed hands.
+	// anyRouter is the only way for a proxy to learn that an address in another region has changed hands.
+	// A proxy that is cut off, or that hangs, lacks it too.
 	anyRouter
 )
 
@@ -42,16 +44,32 @@ var regionIncidents = []incident{
 	{name: "a worker loses power", play: (*scene).cutWorker, outage: true, needs: anyRouter},
 	{name: "a region loses power", play: (*scene).cutRegion, outage: true, needs: anyRouter},
 	{name: "an edge loses power", play: (*scene).cutEdge, outage: true},
-	{name: "a host is replaced", play: (*scene).replaceWorker, outage: true, needs: operator},
+	{name: "a host is replaced", play: (*scene).replaceWorker, outage: true, needs: operator | anyRouter},
 	{name: "a short-lived host comes and goes", play: (*scene).shortLivedHost, needs: operator},
 	{name: "a node loses its data", play: (*scene).lostData},
 	{name: "a region is drained", play: (*scene).drainRegion, outage: true, needs: operator},
+	{name: "a deploy by the script", play: (*scene).scriptedDeploy},
+	{name: "an edge is killed during a deploy", play: (*scene).killEdge, outage: true},
+	{name: "a proxy hangs during a deploy", play: (*scene).hangProxy, outage: true, removes: anyRouter},
+	{name: "a region is cut off during a deploy", play: (*scene).cutOffRegion, removes: operator | anyRouter},
+	{name: "the path to a region closes", play: (*scene).closePath, outage: true, needs: operator},
+	{name: "a bad release has a new name", play: (*scene).badRename, outage: true, needs: operator},
+	{name: "staging claims another region's route", play: (*scene).claimForeignRoute, needs: operator},
+	{name: "previews add many routes", play: (*scene).previews, needs: anyRouter},
+	{name: "Docker hangs", play: (*scene).hangDocker},
+	{name: "Docker stops", play: (*scene).stopDocker, outage: true, needs: anyRouter},
+	{name: "a disk fills up", play: (*scene).fillDisk},
+	{name: "a stale node returns alone", play: (*scene).staleNode, outage: true, needs: anyRouter},
+	{name: "a stranger gets a vanished host's IP", play: (*scene).strangerAtAddress, outage: true, needs: operator | anyRouter},
 }
 
 var routerIncidents = []incident{
 	{name: "the first router is lost", play: func(s *scene) { s.loseRouter(s.first, s.second) }, removes: operator},
 	{name: "the second router is lost", play: func(s *scene) { s.loseRouter(s.second, s.first) }, removes: operator},
 	{name: "all routers are lost", play: (*scene).loseAllRouters, removes: operator | anyRouter},
+	{name: "all routers hang", play: (*scene).hangRouters, removes: operator | anyRouter},
+	{name: "all routers keep crashing", play: (*scene).crashRouters, removes: operator | anyRouter},
+	{name: "all global nodes hang", play: (*scene).hangGlobals, removes: operator | anyRouter},
 }
 
 // scene is the world of one incident.
@@ -75,6 +93,11 @@ func (s *scene) awaitRequest(what string, match func(judge.Result) bool) {
 	})
 }
 
+// isRouted reports whether a request went through the proxy that serves the region's routes.
+func (s *scene) isRouted(r judge.Result) bool {
+	return strings.HasSuffix(r.Route.Proxy, "/"+s.region.kind)
+}
+
 // awaitAlarm waits until the status on a host has an alarm, and the words.
 func (s *scene) awaitAlarm(h *hosttest.Host, words ...string) {
 	s.await(h, "! firebreak status 2>&1", words...)
@@ -86,8 +109,11 @@ func (s *scene) awaitVictim(state string) {
 	s.await(peer.Host, `{ firebreak status --json || true; } | tr -d ' \n'`, fmt.Sprintf(`"node":%q,"state":%q`, s.victim.Name, state))
 }
 
+// nextRelease returns a good release that no host runs yet.
+func nextRelease() release { return release{fmt.Sprint("v", time.Now().Unix()), v1.status} }
+
 func (s *scene) goodDeploy() {
-	next := release{fmt.Sprint("v", time.Now().Unix()), v1.status}
+	next := nextRelease()
 	s.composeUp(s.victim, next)
 	s.hold()
 	deploy(s.region, next).play(s.world)
@@ -100,14 +126,19 @@ func (s *scene) badDeploy() {
 	s.hold()
 }
 
-func (s *scene) failingChecks() {
-	tell := func(path string) {
-		for _, h := range s.region.workers {
-			run(s.t, h.Host, "curl -fsS http://"+h.IP+":$(docker port shop-web-1 8080 | sed -n '1s/.*://p')"+path)
-		}
+// webPort prints the host port of a worker's container of shop-web.
+const webPort = "docker port $(docker ps -q -f label=com.docker.compose.service=web) 8080 | sed -n '1s/.*://p'"
+
+// tellWeb asks the workers' containers of shop-web for a path that changes their checks.
+func (s *scene) tellWeb(path string, workers ...worker) {
+	for _, h := range workers {
+		run(s.t, h.Host, "curl -fsS http://"+h.IP+":$("+webPort+")"+path)
 	}
-	defer tell("/pass")
-	tell("/fail")
+}
+
+func (s *scene) failingChecks() {
+	defer s.tellWeb("/pass", s.region.workers...)
+	s.tellWeb("/fail", s.region.workers...)
 	s.awaitRequest("requests spill", judge.Result.LeftRegion)
 	s.hold()
 }
@@ -169,7 +200,9 @@ func (s *scene) cutWorker() {
 func (s *scene) cutRegion() {
 	s.whileOff(s.region.workers, func() {
 		cut(s.region.workerHosts()...).play(s.world)
-		s.awaitRequest("requests spill", judge.Result.LeftRegion)
+		s.awaitRequest("the proxy no longer tries the dead hosts first", func(r judge.Result) bool {
+			return s.isRouted(r) && r.LeftRegion() && !r.Failed() && !r.Slow()
+		})
 	})
 }
 
@@ -180,13 +213,18 @@ func (s *scene) cutEdge() {
 	s.hold()
 }
 
-// addWorker lets a fresh host join. Its apps start in another order than in newWeek, so they get
-// each other's ports.
-func (s *scene) addWorker(h worker, tokenFlags string) {
+// joinFresh boots a host with an empty disk, and lets it join the region.
+func (s *scene) joinFresh(h worker, tokenFlags string) {
 	s.boot(h.Host)
 	s.install(h.Host)
 	join := s.paste(s.first, fmt.Sprint("firebreak token create --region ", s.region.name, " ", tokenFlags))
 	s.paste(h.Host, join+" --docker")
+}
+
+// addWorker lets a fresh host join. Its apps start in another order than in setUpWithRoutes, so they get
+// each other's ports.
+func (s *scene) addWorker(h worker, tokenFlags string) {
+	s.joinFresh(h, tokenFlags)
 	s.dockerRunForGood(h, localApp(s.region.name))
 	s.composeUp(h, v1)
 }
@@ -221,24 +259,5 @@ func (s *scene) drainRegion() {
 	defer s.paste(s.first, "firebreak undrain region/"+string(s.region.name))
 	s.paste(s.first, "firebreak drain region/"+string(s.region.name))
 	s.awaitRequest("requests leave the region", judge.Result.LeftRegion)
-	s.hold()
-}
-
-// loseRouter first moves the edges to the router that they are to lose.
-func (s *scene) loseRouter(lost, other *hosttest.Host) {
-	const clients = "ss -Hnt state established sport 7601"
-	run(s.t, other, "systemctl stop firebreak-router")
-	s.await(lost, clients, s.week.spared.edge.IP)
-	run(s.t, other, "systemctl start firebreak-router")
-	must(s.t, lost.Cut())
-	defer s.boot(lost)
-	s.await(other, clients, s.week.spared.edge.IP)
-	s.hold()
-}
-
-func (s *scene) loseAllRouters() {
-	cut(s.first, s.second).play(s.world)
-	defer s.boot(s.first, s.second)
-	s.await(s.week.spared.edge, "curl -fsS http://127.0.0.1:7702/metrics | grep '^firebreak_catalog_direct.* 1$'")
 	s.hold()
 }

@@ -5,6 +5,7 @@ package hosts
 import (
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -18,7 +19,7 @@ const roundEvery = 150 * time.Second
 
 var weekRegions = []fleet.Region{"iad", "fra", "nrt"}
 
-// A round has incidents in two regions, and may have one at the routers. They all overlap.
+// A round has incidents in up to two regions, and may have one at the routers. They all overlap.
 type round struct {
 	spared fleet.Region // nothing happens here
 	steps  []step
@@ -44,40 +45,53 @@ func (r round) String() string {
 	return text
 }
 
-// newPlan returns rounds that fill the length, and have each incident at least once.
-func newPlan(seed uint64, length time.Duration) []round {
+// newPlan returns rounds that fill the length, and have each incident whose name matches at least once.
+// It returns none if no name matches.
+func newPlan(seed uint64, length time.Duration, names *regexp.Regexp) []round {
 	random := rand.New(rand.NewPCG(seed, 0))
-	plan := deal(random)
+	plan := deal(random, names)
+	if len(plan) == 0 {
+		return nil
+	}
 	want := max(len(plan), int(length/roundEvery))
 	for len(plan) < want {
-		plan = append(plan, deal(random)...)
+		plan = append(plan, deal(random, names)...)
 	}
 	return plan[:want]
 }
 
-// deal returns rounds that have each incident exactly once.
-func deal(random *rand.Rand) []round {
+// deal returns rounds that have each incident whose name matches exactly once. Each incident goes to
+// the first round that has a free place for it, and no conflict with it.
+func deal(random *rand.Rand, names *regexp.Regexp) (rounds []round) {
 	seconds := func(n int) time.Duration { return time.Duration(random.IntN(n)) * time.Second }
-	newStep := func(i incident, place fleet.Region) step {
-		return step{incident: i, place: place, victim: random.IntN(workersPerRegion), after: seconds(10), lasts: seconds(15)}
+	all := slices.Concat(regionIncidents, routerIncidents)
+	var free [][]fleet.Region // the places that each round has left
+	for _, n := range random.Perm(len(all)) {
+		if !names.MatchString(all[n].name) {
+			continue
+		}
+		s := step{incident: all[n], victim: random.IntN(workersPerRegion), after: seconds(10), lasts: seconds(15)}
+		suits := func(place fleet.Region) bool { return (place == "") == (n >= len(regionIncidents)) }
+		i := 0
+		for i < len(rounds) && (!slices.ContainsFunc(free[i], suits) || rounds[i].with(s).hasConflict()) {
+			i++
+		}
+		if i == len(rounds) {
+			order := random.Perm(len(weekRegions))
+			rounds = append(rounds, round{spared: weekRegions[order[0]]})
+			free = append(free, []fleet.Region{weekRegions[order[1]], weekRegions[order[2]], ""})
+		}
+		place := slices.IndexFunc(free[i], suits)
+		s.place = free[i][place]
+		free[i] = slices.Delete(free[i], place, place+1)
+		rounds[i] = rounds[i].with(s)
 	}
-	for {
-		var rounds []round
-		for pair := range slices.Chunk(random.Perm(len(regionIncidents)), 2) {
-			places := random.Perm(len(weekRegions))
-			r := round{spared: weekRegions[places[2]]}
-			for i, n := range pair {
-				r.steps = append(r.steps, newStep(regionIncidents[n], weekRegions[places[i]]))
-			}
-			rounds = append(rounds, r)
-		}
-		for i, n := range random.Perm(len(rounds))[:len(routerIncidents)] {
-			rounds[n].steps = append(rounds[n].steps, newStep(routerIncidents[i], ""))
-		}
-		if !slices.ContainsFunc(rounds, round.hasConflict) {
-			return rounds
-		}
-	}
+	return rounds
+}
+
+func (r round) with(s step) round {
+	r.steps = append(slices.Clip(r.steps), s)
+	return r
 }
 
 // hasConflict reports whether one incident removes what another needs.
@@ -92,14 +106,30 @@ func (r round) hasConflict() bool {
 
 // This test needs no host.
 func TestASeedGivesOnePlanWithEveryIncident(t *testing.T) {
+	all := regexp.MustCompile("")
 	for seed := range uint64(20) {
-		plan := fmt.Sprint(newPlan(seed, 0))
-		if plan != fmt.Sprint(newPlan(seed, 0)) || plan == fmt.Sprint(newPlan(seed+1, 0)) {
+		plan := fmt.Sprint(newPlan(seed, 0, all))
+		if plan != fmt.Sprint(newPlan(seed, 0, all)) || plan == fmt.Sprint(newPlan(seed+1, 0, all)) {
 			t.Errorf("seed %d does not decide the plan", seed)
 		}
 		for _, i := range slices.Concat(regionIncidents, routerIncidents) {
 			if !strings.Contains(plan, i.name) {
 				t.Errorf("seed %d lacks %q", seed, i.name)
+			}
+		}
+	}
+}
+
+// This test needs no host.
+func TestEachRoundSparesARegionAndHasNoConflict(t *testing.T) {
+	for seed := range uint64(20) {
+		for _, r := range newPlan(seed, time.Hour, regexp.MustCompile("")) {
+			taken := map[fleet.Region]bool{r.spared: true}
+			for _, s := range r.steps {
+				if taken[s.place] || r.hasConflict() {
+					t.Fatalf("seed %d has the round: %v", seed, r)
+				}
+				taken[s.place] = true
 			}
 		}
 	}
