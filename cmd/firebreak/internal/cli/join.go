@@ -92,7 +92,8 @@ systemd, and an edge's token unless the host has an edge. join checks the proxy
 and its ports before it uses the token. It adds [proxy] and a template to
 edge.toml, and restarts the edge as root. Your own sites stay:
 
-    caddy    gets one import line at the end of /etc/caddy/Caddyfile
+    caddy    gets one import line at the end of /etc/caddy/Caddyfile, and
+             the kernel gets net.ipv4.tcp_migrate_req=1 for its reloads
     nginx    gets a file in sites-enabled, or else in conf.d
     haproxy  gets /etc/haproxy/firebreak.d, and restarts once
     traefik  gets a unit and /etc/traefik/traefik.yml, unless it has them,

@@ -48,6 +48,7 @@ func removeRoutes(ctx context.Context, l installation.Layout, name, output strin
 		if _, err = setCaddyImport(l, false); errors.Is(err, fs.ErrNotExist) {
 			err = nil
 		}
+		err = errors.Join(err, removeOurs(l.SystemPath(migrateFile)))
 	case name == "nginx":
 		err = restoreConnections(l)
 	case name == "haproxy": // its directory stays, because the running process reads that at each reload

@@ -158,7 +158,7 @@ func TestAFleetOfThePreviousReleaseGoesUpAndKeepsHomesAndRoutesOnTheWayBack(t *t
 	fra := u.regions[1]
 	early := []*hosttest.Host{u.first, iad.workers[0].Host, iad.workers[1].Host, fra.edge}
 	late := slices.DeleteFunc(u.hosts(), func(h *hosttest.Host) bool { return slices.Contains(early, h) })
-	u.stage("up", u.up(early), deploy(iad, v2), u.addRoute(iad.workers[0], "blog"), u.up(late))
+	u.stage("up", command(iad.edge, u.guide.forCaddy), u.up(early), deploy(iad, v2), u.addRoute(iad.workers[0], "blog"), u.up(late))
 	u.stage("at this release", u.joinAgain(), swapping(fra.workers[:1], reboot(fra.workers[0].Host)))
 	u.stage("back", u.down(early), deploy(iad, v1), u.addRoute(iad.workers[2], "wiki"), u.down(late))
 	u.awaitRoute("blog")
