@@ -3,12 +3,16 @@
 package hosts
 
 import (
+	"cmp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/judge"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/testkit/exectest"
 	"github.com/firebreak-dev/firebreak/internal/testkit/external/hosttest"
+	"github.com/firebreak-dev/firebreak/internal/testkit/transcript"
 )
 
 func TestTheHTTPSGuideWorksAsPasted(t *testing.T) {
@@ -35,6 +39,17 @@ func TestTheHTTPSGuideWorksAsPasted(t *testing.T) {
 	s.step("an edge with the example for nginx keeps what it serves", s.addRoutesToExample)
 }
 
+// awaitOutput repeats commands that only read, until they print what their page shows.
+func (w *world) awaitOutput(h *hosttest.Host, b transcript.Block) {
+	w.t.Helper()
+	var out string
+	exectest.Poll{Within: poll.Within, Every: time.Second}.Until(w.t, h.Name+"# "+b.Commands, func() (err error) {
+		out, err = h.Run(w.t.Context(), "exec 2>&1\n"+b.Commands)
+		return cmp.Or(err, b.Check(out))
+	})
+	w.t.Log(out)
+}
+
 func (s *site) threeLines() {
 	edge := s.iad.region.edge
 	run(s.t, edge, addOwnSite)
@@ -42,6 +57,7 @@ func (s *site) threeLines() {
 	find(s.t, s.joinProxy(edge, "iad", s.guide.join, acmeDirectory), "(certificates from "+acmeDirectory+")")
 	id := s.paste(s.iad.Host, s.guide.dockerRun, "IMAGE", s.image(s.iad, "shop", v1))
 	s.await(s.first, s.guide.curl, "shop iad/")
+	s.awaitOutput(s.first, s.guide.routes)
 	s.paste(s.fra.Host, s.guide.dockerRun, "shop", "blog", "IMAGE", s.image(s.fra, "blog", v1))
 	s.await(s.first, "curl -L http://blog.example.com/", "blog fra/")
 	run(s.t, s.iad.Host, "docker rm -f "+id)
@@ -69,7 +85,11 @@ func (s *site) deployWeb() {
 	deploy := func(r release) event {
 		return event{"deploy " + r.tag, func(*world) {
 			run(s.t, s.iad.Host, "docker tag "+s.image(s.iad, "shop", r)+" shop-web")
-			s.paste(s.iad.Host, s.guide.deploy)
+			out := s.paste(s.iad.Host, s.guide.deploy+" 2>&1")
+			s.t.Log(out)
+			if err := s.guide.deployed.Check(out); err != nil {
+				s.t.Error(err)
+			}
 		}}
 	}
 	routes := append(s.routesAt(s.iad.region, s.root), s.routesAt(s.fra.region, s.wildcard.cert)...)
@@ -117,7 +137,7 @@ func (s *site) rebootEdges() {
 
 func (s *site) addLogin() {
 	s.paste(s.iad.region.edge, s.guide.settings)
-	s.await(s.first, s.guide.curl+"api -i", " 401")
+	s.awaitOutput(s.first, s.guide.refused)
 	s.await(s.first, s.guide.curl+"api -i -u admin:PASSWORD", "api iad/", "DENY")
 	s.await(s.first, s.guide.curl, "shop iad/")
 }

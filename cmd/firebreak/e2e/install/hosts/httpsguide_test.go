@@ -3,8 +3,11 @@
 package hosts
 
 import (
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/testkit/transcript"
 )
 
 // httpsGuide holds the commands of the guide to HTTPS.
@@ -14,12 +17,27 @@ type httpsGuide struct {
 	project, up, deploy                 string
 	privateOnly, private, dnsLine, call string
 	database, certificate, settings     string
+
+	routes, deployed, refused transcript.Block
+}
+
+// shown returns the one shell block of a section whose output the page shows.
+func shown(t *testing.T, section string) transcript.Block {
+	t.Helper()
+	blocks, err := transcript.Parse(section)
+	must(t, err)
+	blocks = slices.DeleteFunc(blocks, func(b transcript.Block) bool { return b.Output == "" })
+	if len(blocks) != 1 {
+		t.Fatalf("want one output block in:\n%s", section)
+	}
+	return blocks[0]
 }
 
 func readHTTPSGuide(t *testing.T) httpsGuide {
 	part := func(heading string) string { return section(t, "docs/guides/https.md", "## "+heading) }
 	start := part("Three lines")
 	calls := part("Calls between apps")
+	deploy := section(t, "docs/guides/deploy.md", "## Deploy a Compose service")
 	lines := strings.Split(block(t, start, "sh"), "\n")
 	return httpsGuide{
 		token:       inline(t, start, "firebreak token"),
@@ -29,7 +47,7 @@ func readHTTPSGuide(t *testing.T) httpsGuide {
 		leave:       inline(t, start, "firebreak leave"),
 		project:     block(t, part("A Compose project"), "yaml"),
 		up:          block(t, part("A Compose project"), "sh"),
-		deploy:      block(t, section(t, "docs/guides/deploy.md", "## Deploy a Compose service"), "sh"),
+		deploy:      block(t, deploy, "sh"),
 		privateOnly: block(t, calls, "sh"),
 		private:     inline(t, calls, "firebreak join"),
 		dnsLine:     inline(t, calls, "dns:"),
@@ -37,6 +55,9 @@ func readHTTPSGuide(t *testing.T) httpsGuide {
 		database:    block(t, part("A database by name"), "sh"),
 		certificate: block(t, part("Your own certificates"), "sh"),
 		settings:    block(t, part("Your own settings"), "sh"),
+		routes:      shown(t, start),
+		deployed:    shown(t, deploy),
+		refused:     shown(t, part("Your own settings")),
 	}
 }
 

@@ -22,12 +22,13 @@ func TestTheGuideToTwoProvidersEncryptsAFailover(t *testing.T) {
 	p := newProviders(t)
 	p.backbone.admit(webPorts)
 	p.buildTunnel()
-	if out := p.start(); !strings.Contains(out, p.guide.chosen) {
-		t.Errorf("init does not print %q", p.guide.chosen)
+	if err := p.guide.init.Check(p.start()); err != nil { // init runs first, and the page ends its output with …
+		t.Error(err)
 	}
 	p.paste(p.first, p.guide.reload)
 	p.awaitNoNetworkRisk()
 	p.failOver(false)
+	p.awaitOutput(p.first, p.guide.explain)
 
 	must(t, p.fra.Reboot(t.Context()))
 	run(t, p.fra.Host, "docker start shop")

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/firebreak-dev/firebreak/internal/testkit/transcript"
 )
 
 // providersGuide holds the commands of the guide to two providers.
@@ -13,7 +15,7 @@ type providersGuide struct {
 	key, tunnel, reload string // for each host
 	fleet, run, stop    []placedCommand
 	curl, risks, move   string
-	chosen              string // what init prints about its address
+	init, explain       transcript.Block
 }
 
 // placedCommand is a line whose comment says where it runs.
@@ -29,16 +31,17 @@ func readProvidersGuide(t *testing.T) providersGuide {
 	fleet := part("3. Start the fleet")
 	failover := part("4. Fail over")
 	return providersGuide{
-		key:    block(t, tunnel, "sh"),
-		tunnel: block(t, find(t, tunnel, "Fill in(.*)"), "sh"),
-		reload: inline(t, tunnel, "systemctl reload"),
-		fleet:  placedCommands(t, fleet),
-		chosen: find(t, fleet, "(using the address .*?)\n"),
-		run:    placedCommands(t, failover),
-		curl:   inline(t, failover, "curl"),
-		stop:   placedCommands(t, find(t, failover, "Once(.*)")),
-		risks:  inline(t, part("Check it before an outage"), "firebreak status"),
-		move:   block(t, part("Move a running fleet"), "sh"),
+		key:     block(t, tunnel, "sh"),
+		tunnel:  block(t, find(t, tunnel, "Fill in(.*)"), "sh"),
+		reload:  inline(t, tunnel, "systemctl reload"),
+		fleet:   append(placedCommands(t, fleet), placedCommands(t, find(t, fleet, "```output(.*)"))...),
+		init:    shown(t, fleet),
+		explain: shown(t, failover),
+		run:     placedCommands(t, failover),
+		curl:    inline(t, failover, "curl"),
+		stop:    placedCommands(t, find(t, failover, "Once(.*)")),
+		risks:   inline(t, part("Check it before an outage"), "firebreak status"),
+		move:    block(t, part("Move a running fleet"), "sh"),
 	}
 }
 
