@@ -209,6 +209,11 @@ func (c *Core) holdSoaks(t *topic, names []string) {
 		}
 	}
 	tr := c.beginTrial(t, true)
+	for _, ch := range tr.suspects { // the canary may have been lost with later rows, which it was trying
+		if _, soaks := suspects[ch.name()]; !soaks && t.isNewest(ch) {
+			suspects[ch.name()] = ch
+		}
+	}
 	t.since = t.soaks[0].due - soakTime
 	tr.state = max(tr.state, overdue)
 	tr.afterAnswer = true

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/router/watch/packed"
 )
 
 // firstGroup returns a test for the proxies that may begin a topic's trial. It takes the first of
@@ -49,7 +50,7 @@ func (c *Core) nextGroup(t *topic) func(*watcher) bool {
 	case !tr.isOverdue(),
 		tr.afterAnswer && t.suspectsRemain(),
 		!braked && c.anyWorks(t, func(w *watcher) bool { return atHome(w) && isNext(w) }),
-		t.hasRow(func(ch *Change) bool { return ch.HomeOnly }):
+		t.hasRow(func(ch *Change) bool { return ch.HomeOnly && ch.Machine != packed.None }): // an end has nothing to load
 		return atHome
 	case c.anyWorks(t, t.isHome):
 		return func(w *watcher) bool { return atHome(w) || w.Home == "" && allowed(w) }

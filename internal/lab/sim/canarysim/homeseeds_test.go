@@ -39,6 +39,7 @@ func TestUpgradeSeedsThatFoundAFault(t *testing.T) {
 		"a late answer kept a newer row from foreign proxies":   299,
 		"a machine did not return from a late trial":            249,
 		"an ended denial took the fix back":                     1799087415,
+		"the hold of a soak forgot the rows on trial":           1799500419,
 	} {
 		if _, err := live(seed, "", "r0", "r0", ""); err != nil {
 			t.Errorf("%s: seed %d: %v", fault, seed, err)

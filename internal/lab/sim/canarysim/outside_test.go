@@ -169,6 +169,15 @@ func TestAFixGoesAbroadWithoutTheRowThatCostItsHome(t *testing.T) {
 	h.after(30 * time.Second).wantLost("a2").wantEverywhere(jobA).wantHolds()
 }
 
+func TestABadRowStaysHeldWhenTheMachineThatSoakedBeforeItEnds(t *testing.T) {
+	h := beginHomes(t, hangs, "a1 b1")
+	brief := rowOf(0, "w", "job", "brief")
+	h.write(brief, false)
+	h.after(50*ms).write(jobA, true)
+	h.after(200*ms).set(brief, nil)
+	h.after(time.Minute).wantLost("a1")
+}
+
 func TestAnEndedBootLeavesEveryProxyDuringAHold(t *testing.T) {
 	h := beginHomes(t, hangs, "a1 a2 a3 b1 p1", only("p", func(p *proxy) { p.kind = unchecked }))
 	h.write(rowOf(0, "w2", "job", "bad"), true)
