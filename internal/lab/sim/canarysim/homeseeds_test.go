@@ -57,6 +57,7 @@ func TestUpgradeSeedsThatReachALimit(t *testing.T) {
 	for limit, seed := range map[string]uint64{
 		"a skipped row counts as passed":                  1799087871,
 		"a canary learns of a hold with the next verdict": 1799087751,
+		"the last canary of a home waits for an operator": 1799700387,
 		"a row is skipped in a trial that began anew":     1799300543,
 		"a row is replaced during its check":              1799300347,
 		"a move back seems old at another router":         1799300364,

@@ -197,7 +197,7 @@ func (w *world) checkNews() {
 }
 
 // checkEnd holds the property Ends: without bad rows nothing waits, and all are equal. No
-// operator is needed for that.
+// operator is needed for that, except as in releaseForLastCanary.
 func (w *world) checkEnd() {
 	if w.Failed() {
 		return

@@ -116,6 +116,7 @@ func live(seed uint64, m mutant, homes ...string) (*world, error) {
 	l.checkNews()
 	l.repair()
 	_ = l.wait(310 * time.Second) // the longest pause
+	l.releaseForLastCanary()
 	l.checkEnd()
 	return l.world, l.wait(0)
 }
@@ -239,6 +240,26 @@ func (l *life) repair() {
 				p.stop()
 				p.kind, p.file, p.apps, p.restarts = fails, nil, slices.Clone(l.apps), 0
 				p.start()
+			}
+		}
+	}
+}
+
+// releaseForLastCanary is the operator whom the manual asks for: the proxies that got some rows cannot
+// return under their names, and the rows never go to the last canary of their home.
+func (l *life) releaseForLastCanary() {
+	for _, r := range l.routers {
+		if r.now == nil {
+			continue
+		}
+		for _, h := range r.now.holds() {
+			canReturn := slices.ContainsFunc(l.proxies, func(p *proxy) bool { return slices.Contains(h.Proxies, p.name) })
+			atHome := slices.DeleteFunc(slices.Clone(r.now.conns), func(c *conn) bool {
+				return c.proxy.home != string(h.Region) || !c.watches(h.Row) || !c.proxy.isHonest()
+			})
+			if !h.Denied && !canReturn && len(atHome) == 1 {
+				r.now.hub.Canaries(func(c *canary.Core) { c.Release(h.Region, h.Worker, h.ID) })
+				_ = l.wait(15 * time.Second)
 			}
 		}
 	}
