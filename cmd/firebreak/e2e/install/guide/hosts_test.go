@@ -32,7 +32,6 @@ var tokenPages = []page{
 	{name: "route.md"},
 	{name: "edge.md", means: []string{ // deploy/package/test and ../../traffic/proxies run the real proxies
 		"firebreak dev --edge", ":",
-		"ssh root@edge-1 dig", "! command -v dig || ssh root@edge-1 dig",
 	}},
 	{name: "reading-the-file.md", host: "iad-1"},
 	{name: "checkpoints.md", host: "iad-1", means: []string{
@@ -177,7 +176,7 @@ var inBackground = regexp.MustCompile(`(?m)^([^>\n]*) &$`)
 func runOnHosts(t *testing.T, reader, text string, pages []page, want ...string) {
 	t.Helper()
 	need.Root(t, "make network namespaces")
-	needPrograms(t, "unshare", "nsenter", "pivot_root", "ip", "setpriv", "useradd", "curl", "sqlite3", "python3")
+	needPrograms(t, "unshare", "nsenter", "pivot_root", "ip", "setpriv", "useradd", "curl", "dig", "sqlite3", "python3")
 	need.Previous(t, "firebreak") // testdata/hosts mounts its directory
 	dir := workplace(t)
 	text = "PS4='+ ${SECONDS}s '; set -x\n" + text
