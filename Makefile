@@ -140,10 +140,15 @@ demo: build ## Run a dev fleet with light traffic until Ctrl-C (EXIT_AFTER=20s: 
 package: build $(TOOLS)/nfpm ## Build a tarball, a deb and an rpm of a static program for this machine in dist/
 	deploy/package/build $(TOOLS)/nfpm '$(LDFLAGS)' dist
 
+.PHONY: image
+image: package ## On Debian, also build this machine's container image in dist/, as an archive for podman load or docker load
+	deploy/package/image dist/firebreak-*.tar.gz
+	cd dist && sha256sum firebreak* >SHA256SUMS
+
 # Go 1.26 has known vulnerabilities in code that the program calls.
 release vulncheck test-release: export GOTOOLCHAIN := go1.27.3
 .PHONY: release vulncheck
-release: cross-compiler vulncheck build $(TOOLS)/nfpm ## On Debian, build the packages and images for amd64 and arm64 in dist/release/
+release: cross-compiler vulncheck build $(TOOLS)/nfpm ## On Debian, build the packages and images for amd64 and arm64 in dist/release/, with the C library's source
 	deploy/package/release $(TOOLS)/nfpm '$(LDFLAGS)'
 
 .PHONY: cross-compiler

@@ -21,11 +21,16 @@ func TestTheRelease(t *testing.T) {
 	}
 
 	t.Run("HasOneProgramForEachArchitecture", func(t *testing.T) {
-		shell(t, "cd dist/release; sha256sum firebreak* | sort | diff - <(sort SHA256SUMS)")
+		shell(t, "cd dist/release; sha256sum $(ls | grep -vx SHA256SUMS) | sort | diff - <(sort SHA256SUMS)")
 		checkStatic(t, unpackAll(t, "amd64", "x86_64"), elf.EM_X86_64, 4<<10)
 		root := unpackAll(t, "arm64", "aarch64")
 		checkStatic(t, root, elf.EM_AARCH64, 64<<10)
 		shell(t, `cp "$1" "$2/emulator"; chroot "$2" /emulator /usr/bin/curl --version`, emulator, root)
+	})
+	t.Run("HasTheSourceOfEachCLibrary", func(t *testing.T) {
+		for _, arch := range []string{"amd64", "arm64"} {
+			checkLibcSource(t, built(t, "dist/release/*"+arch+".tar.gz"), built(t, "dist/release"))
+		}
 	})
 	t.Run("MixesArchitecturesInOneRegion", func(t *testing.T) {
 		runScript(t, "deploy/package/test-static", built(t, "dist/release/*amd64.tar.gz"), built(t, "dist/release/*arm64.tar.gz"), emulator)
@@ -60,6 +65,18 @@ func unpackAll(t *testing.T, arch, rpmArch string) string {
 		dpkg-deb --fsys-tarfile *_$2.deb | tar -xO ./usr/bin/firebreak | cmp - "$program"
 		rpm --dbpath "$1/rpm" -qp --dump *.$3.rpm | grep "^/usr/bin/firebreak .* $(sha256sum <"$program" | cut -c-64) "`, root, arch, rpmArch)
 	return root
+}
+
+// checkLibcSource checks that a directory has the complete source package of the glibc that a tarball's
+// notices name.
+func checkLibcSource(t *testing.T, tarball, dir string) {
+	t.Helper()
+	shell(t, `version=$(tar -xOzf "$1" --wildcards '*/share/firebreak/THIRD-PARTY-NOTICES' | grep -oP '^This build comes from.* glibc \(= \K[^)]+')
+		cd "$2"
+		test -e "glibc_$version.dsc"
+		for dsc in *.dsc; do
+			grep -E '^ [0-9a-f]{64} [0-9]+ ' "$dsc" | awk '{print $1 "  " $3}' | sha256sum --check
+		done`, tarball, dir)
 }
 
 // checkStatic checks that the program below root needs no loader, and fits the largest page size of its machine.
