@@ -241,7 +241,7 @@ var demoPages = []page{
 func TestEveryGuideWithCommandsIsRun(t *testing.T) {
 	elsewhere := append([]string{
 		"any-language.md", "bad-data.md", "own-failover.md", "worker-daemon.md",
-		"deploy.md", "from-corrosion.md", "https.md", "kubernetes.md", "kubernetes-fleet.md", "schema.md", "sql.md", "two-providers.md",
+		"deploy.md", "from-corrosion.md", "https.md", "install.md", "kubernetes.md", "kubernetes-fleet.md", "schema.md", "sql.md", "two-providers.md",
 		"docker.md", "failover.md", "before-production.md",
 	}, sourceGuides...)
 	files, err := filepath.Glob(filepath.Join(guides, "*.md"))
