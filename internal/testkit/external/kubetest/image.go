@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"os/exec"
@@ -65,12 +66,18 @@ func (c *Cluster) Import(ctx context.Context, image Image) error {
 	if err != nil {
 		return err
 	}
-	cmd := c.command(ctx, "ctr", "--namespace", "k8s.io", "images", "import", "-")
-	cmd.Stdin = bytes.NewReader(data)
-	if _, err := output(cmd); err != nil {
+	if err := c.Load(ctx, bytes.NewReader(data)); err != nil {
 		return fmt.Errorf("import the image %s: %w", image.Name, err)
 	}
 	return nil
+}
+
+// Load gives the node the images in an archive, such as podman save writes.
+func (c *Cluster) Load(ctx context.Context, archive io.Reader) error {
+	cmd := c.command(ctx, "ctr", "--namespace", "k8s.io", "images", "import", "-")
+	cmd.Stdin = archive
+	_, err := output(cmd)
+	return err
 }
 
 var libraryPath = regexp.MustCompile(`(/\S+) \(0x`)

@@ -41,7 +41,7 @@ func TestEdgePodsServeTheRoutesOfTheFleet(t *testing.T) {
 	iad.Run(t, "machine", "publish", string(m.ID), "--socket", iad.Socket(),
 		"--app", "shop", "--address", iad.IP, "--port", "8000", "--route", "shop.example.com")
 	w.addRestrictedNamespace()
-	w.paste(w.global, w.blocks("kubernetes.md", "bash")[1], "fra", "iad")
+	w.pasteBlock("generic firebreak-edge", "fra", "iad")
 	w.write(filepath.Join(w.Dir, "overlay", "shop.example.com.yaml"), "response_headers_to_add: [{header: {key: x-own, value: set}}]")
 	w.applyShipped("edge", quickEdges+
 		"configMapGenerator: [{name: firebreak-edge-routes, namespace: firebreak, behavior: merge, files: [shop.example.com.yaml]}]")
@@ -131,6 +131,7 @@ func (o overTLS) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // slowUpload keeps a request open until the next POST begins, so a proxy that stops without draining cuts one.
+// Its pause plays a slow client, and waits for nothing.
 type slowUpload struct{ io.ReadCloser }
 
 func (s slowUpload) Read(p []byte) (int, error) {

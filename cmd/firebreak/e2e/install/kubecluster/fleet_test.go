@@ -12,9 +12,10 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/testkit/external/kubetest"
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
+	"github.com/firebreak-dev/firebreak/internal/testkit/transcript"
 )
 
-// The blocks of the guide, in their order.
+// The blocks of the guide that change something, in their order.
 const (
 	stepInstall = iota
 	stepAuthority
@@ -39,11 +40,12 @@ func TestFleetWithoutHostsOutlivesItsPodsAndVolumes(t *testing.T) {
 	for _, step := range f.steps[stepAuthority:stepReplace] {
 		f.enter(step)
 	}
+	f.awaitShownOutput(fleetGuide, "firebreak status")
 	if left := f.kubectl("-n", "firebreak", "get", "pods,secrets", "-o", "name"); strings.Contains(left, "init") {
 		t.Errorf("the CA's key or the temporary pod is left:\n%s", left)
 	}
 	f.deployApp("web", "fra", 1)
-	f.enter(f.blocks("kubernetes.md", "sh")[0], "kubectl create namespace firebreak\n", "")
+	f.enter(f.block(regionGuide, "kubectl apply -k fra").Commands, "kubectl create namespace firebreak\n", "")
 	f.addMachine(f.addRegion("iad"), "db", 0)
 	f.awaitHealthy()
 
@@ -67,7 +69,12 @@ func TestGlobalNodesAndRoutersInPodsJoinAFleetOfHosts(t *testing.T) {
 
 func newPodFleet(t *testing.T) podFleet {
 	w := newWorld(t)
-	f := podFleet{w, w.blocks("kubernetes-fleet.md", "sh")}
+	f := podFleet{world: w}
+	for _, block := range transcript.Read(t, repository+"docs/guides/"+fleetGuide) {
+		if block.Output == "" {
+			f.steps = append(f.steps, block.Commands)
+		}
+	}
 	if len(f.steps) != fleetSteps {
 		t.Fatalf("the guide has %d blocks, want %d", len(f.steps), fleetSteps)
 	}
@@ -76,10 +83,7 @@ func newPodFleet(t *testing.T) podFleet {
 	return f
 }
 
-var (
-	shellFunction = regexp.MustCompile(`(?m)^\w+\(\) \{.*\n`)
-	exampleImage  = regexp.MustCompile(`registry\.example\.com/[^"]+`)
-)
+var shellFunction = regexp.MustCompile(`(?m)^\w+\(\) \{.*\n`)
 
 // enter pastes commands as the operator, in a shell that has the guide's functions. It limits their
 // time, because the guide's loops do not.
@@ -101,6 +105,7 @@ func (f podFleet) install() {
 		_, err := f.cluster.Balance(f.t.Context(), "firebreak", service)
 		harness.Check(f.t, err)
 	}
+	f.awaitShownOutput(fleetGuide, "get services")
 	if jobs := f.list("firebreak", "jobs", "metadata.name"); len(jobs) > 0 {
 		f.t.Fatalf("the manifests alone have started %v", jobs)
 	}
@@ -162,7 +167,8 @@ func (f podFleet) rebuild() {
 	f.enter(f.steps[stepInit])
 	f.enter(f.steps[stepJoin], "first token create --role=router", "#")
 	temporary := f.kubectl("-n", "firebreak", "get", "pods", "-l", "job-name", "-o", "jsonpath={.items[*].status.podIP}")
-	f.awaitOutput("firebreak status", "finish-rebuild", temporary+":7501", temporary+":7601")
+	f.awaitOutput("firebreak status", "finish-rebuild")
+	f.awaitOutput("firebreak host list", temporary+":7501", temporary+":7601")
 	f.enter(f.steps[stepRemoveInit])
 	for i := range 3 { // any of them may get the next command, and needs the temporary node's data for it
 		f.global.Observe(f.t, "global", "token", "list", fmt.Sprintf("--node=firebreak-global-%d.firebreak.example.net:7501", i))

@@ -32,13 +32,14 @@ func TestPodsReachImportedApps(t *testing.T) {
 	first := w.addMachine(iad, "billing", 32768)
 	w.addRestrictedNamespace()
 	w.apply(usersSlice)
-	w.paste(w.global, w.blocks("kubernetes.md", "bash")[0], `"billing"`, `"billing", "big_app"`)
+	w.pasteBlock("generic firebreak-import", `"billing"`, `"billing", "big_app"`)
 	w.kubectl("-n", "firebreak", "label", "service", "billing", "firebreak.app=loop")
 	w.applyShipped("import", "")
 	w.awaitRollout("firebreak", "deployment/firebreak-import")
 	node := w.hostIn(w.cluster.Node, "kube-proxy")
 	route := node.route(w.kubectl("-n", "firebreak", "get", "service", "billing", "-o", "jsonpath={.spec.clusterIP}"), "billing")
 	w.awaitServed(route, "iad")
+	w.awaitShownOutput(regionGuide, "get endpointslices")
 	w.kubectl("run", "caller", "--rm", "--attach", "--restart=Never", "--image", kubetest.Pause, "--command", "--",
 		"wget", "-qO-", "http://billing.firebreak/")
 	addBilling := func(h *host, port int) { w.addMachine(h, "billing", port) } // outlives a subtest

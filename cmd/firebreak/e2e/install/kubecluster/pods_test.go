@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -63,18 +62,6 @@ func (f *guideRegion) awaitOutput(text string, args ...string) {
 		}
 		return err
 	})
-}
-
-// pasteBlock pastes the guide's first block that contains a text. Each pair of fill is a placeholder and its value.
-func (f *guideRegion) pasteBlock(text string, fill ...string) {
-	f.t.Helper()
-	for _, block := range regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindAllStringSubmatch(read(repository+"docs/guides/kubernetes.md"), -1) {
-		if strings.Contains(block[1], text) {
-			f.paste(f.global, block[1], append(fill, "registry.example.com/firebreak:0.5", firebreakImage, "rollout status", "rollout status --timeout 3m")...)
-			return
-		}
-	}
-	f.t.Fatalf("the guide has no block with %q", text)
 }
 
 func (f *guideRegion) install() { f.pasteBlock("kubectl apply -k fra") }

@@ -64,8 +64,9 @@ func followGuide(w *world) *site {
 	w.addMachine(w.addRegion("iad"), "billing", 0)
 	plain := regexp.MustCompile(`, labels: \{firebreak.app: APP\}| *lifecycle: .*`).ReplaceAllString(appManifests, "")
 	w.apply(strings.NewReplacer("APP", "web", "REGION", "fra", "REPLICAS", fmt.Sprint(webPods)).Replace(plain))
-	commands := strings.Join(w.blocks("kubernetes.md", "sh"), "")
-	w.paste(w.global, regexp.MustCompile(`registry\.example\.com/firebreak:[\w.]+`).ReplaceAllString(commands, firebreakImage))
+	w.pasteBlock("kubectl apply -k fra")
+	w.awaitShownOutput(regionGuide, "firebreak status")
+	w.pasteBlock("firebreak.app=web")
 	s := &site{w, w.addEdge("fra"), w.addEdge("iad")}
 	s.awaitWebPods(webPods)
 	s.awaitSettled()
@@ -74,6 +75,7 @@ func followGuide(w *world) *site {
 		w.awaitServed(edge.route(proxyAddress, "billing"), "iad")
 	}
 	w.global.Observe(w.t, "", "status")
+	w.awaitShownOutput(regionGuide, "firebreak explain web")
 	return s
 }
 

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -167,18 +166,6 @@ func (w *world) loseVolumes(pods ...string) {
 		objects = append(objects, "pvc/data-"+pod, "pod/"+pod)
 	}
 	w.deleteOwn(objects...)
-}
-
-// blocks returns the code blocks in a language of a page in docs/guides.
-func (w *world) blocks(page, language string) (blocks []string) {
-	w.t.Helper()
-	for _, match := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(read(repository+"docs/guides/"+page), -1) {
-		blocks = append(blocks, match[1])
-	}
-	if blocks == nil {
-		w.t.Fatalf("%s has no block in %s", page, language)
-	}
-	return blocks
 }
 
 // paste runs commands once in a host's shell, which has firebreak and kubectl. Each pair of fill is a
