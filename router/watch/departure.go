@@ -133,7 +133,10 @@ func (r *Region) take(it *interest, k Key, o outdated, received packed.Machine, 
 	e := it.machines.find(k.compareEntry)
 	if e != nil && e.machine == received {
 		e.round = it.round
-		e.asOf = e.asOf.Later(o.asOf)
+		if e.asOf.Before(o.asOf) {
+			e.asOf = o.asOf
+			r.repeat(it, k)
+		}
 		return
 	}
 	verdict := r.admit(it, k, e, o, now)
@@ -148,6 +151,16 @@ func (r *Region) take(it *interest, k Key, o outdated, received packed.Machine, 
 	}
 	if e != nil && verdict == departure.Drop {
 		r.change(it, canary.Change{Row: r.row(it, k)})
+	}
+}
+
+// repeat sends a machine with its later position to the subscribers that still read the app's list. One of
+// them may have seen the machine move at another router, and so have refused the earlier position.
+func (r *Region) repeat(it *interest, k Key) {
+	for _, sub := range it.unsynced {
+		if r.machineFor(it, k, sub) == it.machine(k) {
+			r.touch(it, sub).add(k, changed)
+		}
 	}
 }
 

@@ -190,6 +190,24 @@ func TestASavedMachineIsNotRestoredAfterItsEnd(t *testing.T) {
 	g.want("")
 }
 
+// Subscriber 2 may have seen the machine at another address, at position 6.
+func TestASubscriberThatListedWithoutAGatewayGetsTheLaterPosition(t *testing.T) {
+	g := newGateways(t)
+	g.connect(true, 5, "a@x")
+	g.want("a@x")
+	g.Lost("gone", at(0))
+	g.Add(2, "web", at(0))
+	g.Drain(nil, 2, all, at(0))
+	g.connect(true, 7, "a@x")
+	for sub, want := range map[watch.Subscriber]bool{1: false, 2: true} {
+		events, _ := g.Drain(nil, sub, all, at(0))
+		got := slices.ContainsFunc(events, func(e watch.Event) bool { return e.Kind == watch.Upsert && e.AsOf.Sequence == 7 })
+		if got != want {
+			t.Errorf("subscriber %d gets the machine again: got %v, want %v", sub, got, want)
+		}
+	}
+}
+
 func TestSubscribersGetNoPositionWhileTheGatewayHasOtherMachines(t *testing.T) {
 	g := deployed(t, true)
 	g.send(&regionv1.WatchResponse{Interest: g.interest, Position: []byte("p"), Event: &regionv1.WatchResponse_Bookmark{}})

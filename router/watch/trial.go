@@ -231,9 +231,8 @@ func (r *Region) pass(it *interest, k Key, u *untried, ch canary.Change) {
 		it.untried.delete(k.compareUntried)
 	}
 	for _, sub := range it.subscribers {
-		has := r.versionFor(u, sub)
-		// A subscriber may have a machine from another router, so it always hears of an end.
-		if r.outboxes[sub].role != Exposed && has.number < ch.Version && (has.machine != ch.Machine || ch.Machine == packed.None) {
+		// Even a version that equals the passed one is sent: a subscriber may have another from another router.
+		if r.outboxes[sub].role != Exposed && r.versionFor(u, sub).number < ch.Version {
 			r.touch(it, sub).addChange(ch)
 		} else if it.untried.isEmpty() {
 			r.touch(it, sub) // for the position
@@ -306,10 +305,13 @@ func (r *Region) machineFor(it *interest, k Key, sub Subscriber) packed.Machine 
 	return r.versionSent(it, k, sub).machine
 }
 
-// versionSent returns the version of a machine that a subscriber gets.
+// versionSent returns the version of a machine that a subscriber gets. If the machine has returned to
+// that version, the result has the position of its return.
 func (r *Region) versionSent(it *interest, k Key, sub Subscriber) version {
 	if u := it.untriedOf(k); u != nil && r.outboxes[sub].role != Exposed {
-		return r.versionFor(u, sub)
+		if v := r.versionFor(u, sub); v.machine != u.newest.Machine {
+			return v
+		}
 	}
 	return it.newest(k)
 }
