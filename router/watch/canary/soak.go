@@ -59,6 +59,10 @@ func (t *topic) isSoaking(name rowName) bool {
 	return slices.ContainsFunc(t.soaks, func(s soak) bool { return s.rows[name].Version != 0 })
 }
 
+func (t *topic) soaksVersion(ch Change) bool {
+	return slices.ContainsFunc(t.soaks, func(s soak) bool { return s.rows[ch.name()].Version == ch.Version })
+}
+
 func (t *topic) soaksNewerThan(ch Change) bool {
 	return slices.ContainsFunc(t.soaks, func(s soak) bool { return s.rows[ch.name()].Version > ch.Version })
 }
@@ -127,7 +131,7 @@ func (c *Core) endFirstSoak(t *topic) {
 		})
 	}
 	if t.holdsSoaks() {
-		c.endTrial(t, nil)
+		c.endSoakHold(t)
 	}
 	for _, ch := range rows {
 		if t.isNewest(ch) {
@@ -136,6 +140,23 @@ func (c *Core) endFirstSoak(t *topic) {
 		}
 	}
 	c.export(t, rows)
+}
+
+// endSoakHold ends the trial of the soaking rows, after their second answer. If it has tried later machines
+// too, it goes on for those. A new trial would cost two more proxies.
+func (c *Core) endSoakHold(t *topic) {
+	tr := t.trial
+	later := slices.DeleteFunc(slices.Clone(tr.rows), func(ch Change) bool {
+		return ch.passedAtHome || ch.Withdraws || t.rows[ch.name()] == nil
+	})
+	if len(later) == 0 {
+		c.endTrial(t, nil)
+		return
+	}
+	tr.afterAnswer = false
+	tr.rows = later
+	tr.suspects = later
+	t.forgot = true // the next proxy gets the withdrawals too
 }
 
 // noteLossInSoaks records that a canary has failed or vanished while rows of its home were soaking.
@@ -210,7 +231,7 @@ func (c *Core) holdSoaks(t *topic, names []string) {
 	}
 	tr := c.beginTrial(t, true)
 	for _, ch := range tr.suspects { // the canary may have been lost with later rows, which it was trying
-		if _, soaks := suspects[ch.name()]; !soaks && t.isNewest(ch) {
+		if _, soaks := suspects[ch.name()]; !soaks && t.rows[ch.name()] != nil {
 			suspects[ch.name()] = ch
 		}
 	}

@@ -102,6 +102,10 @@ func (c *Core) SeenElsewhere(names map[string]bool) {
 		}
 		some := slices.ContainsFunc(tr.names, func(name string) bool { return names[name] })
 		all := !slices.ContainsFunc(tr.names, func(name string) bool { return !names[name] })
+		if all && tr.others > 0 { // rule 4 has lost none of them: see brakes
+			tr.others = 0
+			c.reviewSoon()
+		}
 		if all && tr.lost() <= len(tr.names) || some && t.hasChanged(tr.suspects) {
 			tr.survived = true
 			c.reviewSoon()

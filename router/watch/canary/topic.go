@@ -156,6 +156,9 @@ func (c *Core) change(t *topic, ch Change) {
 		return
 	}
 	delete(t.denied, ch.Row)
+	if t.soaksVersion(ch) { // a snapshot repeats it; as a row again, it would let a late answer end the next trial
+		return
+	}
 	if ch.Evicts {
 		delete(t.rows, ch.name())
 		t.forgot = true
