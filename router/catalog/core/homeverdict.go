@@ -51,6 +51,9 @@ func (c *Core) stepVerdicts(msg *routerv1.Verdicts) {
 		denying[d.GetApp()] = true
 		// A router that is still reading the app's list may not know that the denied version has been fixed.
 		if ha := h.apps[d.GetApp()]; ha != nil && (covered(ha.told.state) || ha.told.waits) {
+			if m := ha.machines[key]; m != nil && len(m.queue) > 0 { // the denial is about that change, or outdated
+				delete(ha.unpassed, key)
+			}
 			c.takeBack(d.GetApp(), key)
 		}
 	}
