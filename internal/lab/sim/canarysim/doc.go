@@ -8,7 +8,7 @@
 //   - A bad row reaches a third proxy only after a pause.
 //   - A proxy knows when an app is stale.
 //   - No proxy loses a running machine.
-//   - All proxies converge in the end. That needs an operator only if a home is left with one canary.
+//   - All proxies converge in the end. That needs an operator only if a home is left with one canary or none.
 //   - A bad row of region A hurts no proxy of B, if A has canaries or B runs the app itself.
 //   - B's proxies get B's changes within a second, whatever happens at other regions' proxies.
 //

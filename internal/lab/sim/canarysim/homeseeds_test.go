@@ -40,6 +40,10 @@ func TestUpgradeSeedsThatFoundAFault(t *testing.T) {
 		"a machine did not return from a late trial":            249,
 		"an ended denial took the fix back":                     1799087415,
 		"the hold of a soak forgot the rows on trial":           1799500419,
+		"a snapshot put a soaking row on trial again":           1800100116,
+		"proxies at another router counted as taken down":       1800201827,
+		"a second answer ended the trial of a later row":        1800300108,
+		"a denial on its way took the previous version back":    1800301707,
 	} {
 		if _, err := live(seed, "", "r0", "r0", ""); err != nil {
 			t.Errorf("%s: seed %d: %v", fault, seed, err)
@@ -58,10 +62,10 @@ func TestUpgradeSeedsThatReachALimit(t *testing.T) {
 		"a skipped row counts as passed":                  1799087871,
 		"a canary learns of a hold with the next verdict": 1799087751,
 		"the last canary of a home waits for an operator": 1799700387,
+		"no canary at home gives the second answer":       1800200920,
+		"a router repeats an old end of a silent region":  1800301847,
 		"a row is skipped in a trial that began anew":     1799300543,
 		"a row is replaced during its check":              1799300347,
-		"a move back seems old at another router":         1799300364,
-		"so it does for a proxy without a home":           1799300612,
 	} {
 		if _, err := live(seed, "", "r0", "r0", ""); err != nil {
 			t.Errorf("%s: seed %d: %v", limit, seed, err)

@@ -170,12 +170,49 @@ func TestAFixGoesAbroadWithoutTheRowThatCostItsHome(t *testing.T) {
 }
 
 func TestABadRowStaysHeldWhenTheMachineThatSoakedBeforeItEnds(t *testing.T) {
-	h := beginHomes(t, hangs, "a1 b1")
-	brief := rowOf(0, "w", "job", "brief")
-	h.write(brief, false)
-	h.after(50*ms).write(jobA, true)
-	h.after(200*ms).set(brief, nil)
-	h.after(time.Minute).wantLost("a1")
+	for _, changesAgain := range []bool{false, true} {
+		h := beginHomes(t, hangs, "a1 b1")
+		brief := rowOf(0, "w", "job", "brief")
+		h.write(brief, false)
+		h.after(50*ms).write(jobA, true)
+		h.after(200*ms).set(brief, nil)
+		if changesAgain {
+			h.write(jobA, true)
+		}
+		h.after(time.Minute).wantLost("a1")
+	}
+}
+
+// p1 has seen a machine move. It changes to a router that holds the move, and the machine moves back.
+func TestAProxyThatChangesItsRouterFollowsAMachineBack(t *testing.T) {
+	for name, test := range map[string]func(h *history, moveBack, changeRouter func()){
+		"during a hold": func(h *history, moveBack, changeRouter func()) {
+			h.write(rowOf(0, "w", "job", "new"), false)
+			h.after(time.Second)
+			moveBack()
+			changeRouter()
+		},
+		"after the list": func(h *history, moveBack, changeRouter func()) {
+			h.regions[0].reconnect(10 * ms) // so p1 cannot resume
+			changeRouter()
+			moveBack()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := &history{newHomeWorld(1, 2, ""), t}
+			p := h.add(&proxy{name: "p1", kind: unchecked, apps: slices.Clone(homeApps), delay: ms})
+			canary := h.add(&proxy{name: "p2", kind: hangs, apps: slices.Clone(homeApps), delay: ms, firstRouter: 1, patience: canary.MaxPatience})
+			first := h.after(23 * time.Second).newest[jobA]
+			canary.reloadTime = time.Minute
+			h.write(jobA, false)
+			h.after(100*ms).wantAt(jobA, "p1", "p2")
+			test(h, func() { h.set(jobA, first) }, func() {
+				p.lost(p.conn)
+				h.after(time.Second)
+			})
+			h.after(2*time.Second).want("the machine at p1", p.has[jobA].String(), first.String())
+		})
+	}
 }
 
 func TestAnEndedBootLeavesEveryProxyDuringAHold(t *testing.T) {

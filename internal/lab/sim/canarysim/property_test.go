@@ -4,8 +4,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
+	"github.com/firebreak-dev/firebreak/router/watch"
 	"github.com/firebreak-dev/firebreak/router/watch/canary"
 )
 
@@ -22,7 +24,7 @@ func (c *conn) checkSent(m *routerv1.WatchResponse) {
 	if v != nil && v.spell != nil && m.GetOnTrial() && v.spell.excusedAtHome && c.proxy.home == string(v.row.Region) {
 		w.passedAt[v.row.Topic] = w.Now() // the trial may have begun anew, at home
 	}
-	if v == nil || v.spell == nil || v.spell.isExcusedAt(c.proxy) || w.liars || c.proxy.kind == inspects {
+	if v == nil || v.spell == nil || v.isExcusedAt(c.proxy) || w.liars || c.proxy.kind == inspects {
 		return
 	}
 	if !m.GetOnTrial() {
@@ -80,8 +82,8 @@ func (l *routerLife) checkProtection() {
 	}
 }
 
-// excuseReplaced excuses the bad rows that a canary passes because its node has replaced them: before their
-// first try, or during the check. The manual names both as a limit.
+// excuseReplaced excuses the bad values that a canary passes because its node has replaced them: before their
+// first try, or during the check. The manual names both as a limit. The newer values get no excuse.
 func (c *conn) excuseReplaced(skipped []string) {
 	w, p := c.router.world, c.proxy
 	for _, v := range c.values {
@@ -89,11 +91,13 @@ func (c *conn) excuseReplaced(skipped []string) {
 			continue
 		}
 		tries := v.spell.tries[c.router]
-		isFirst := len(tries) < 2 || w.restartedSince(v.row.Topic, tries[len(tries)-2].at)
-		if slices.Contains(skipped, string(v.row.App)) {
-			v.spell.excused = v.spell.excused || isFirst
-		} else if slices.Contains(v.loadedBy, p) {
-			v.spell.excused = true
+		isHeld := slices.ContainsFunc(c.router.holds(), func(h canary.Hold) bool { return h.Topic == v.row.Topic && !h.Denied })
+		isFirst := !isHeld && (len(tries) < 2 || w.restartedSince(v.row.Topic, tries[len(tries)-2].at))
+		skips := slices.Contains(skipped, string(v.row.App))
+		if skips && isFirst || !skips && v.droppedAt[p] >= c.triedAt {
+			w.tracef("router %v: %s passes %v, which its node has replaced; skipped: %v", c.router.started, p.name, v, skips)
+			v.excused = true
+			w.passedAt[v.row.Topic] = w.Now()
 		}
 	}
 }
@@ -101,13 +105,13 @@ func (c *conn) excuseReplaced(skipped []string) {
 // checkKept is called when a proxy has lost a machine. It holds the property Kept: no proxy loses
 // a machine that runs, unless it has tried that machine itself, or an operator has denied its
 // version. A proxy at home has also tried a version that it loaded without a verdict, if its checks
-// have failed ever since. A machine whose recovery is held may count as failing again.
+// have failed ever since. A machine whose recovery is held may count as failing again. Also see noteOldEnd.
 func (p *proxy) checkKept(lost *value) {
 	w, now := p.world, p.world.newest[lost.row]
 	if p.home != "" && p.home != string(lost.row.Region) || !now.orNil().GetRoutable() || now.machine.GetMetadata() == noWeight {
 		return // it need not be in the pool
 	}
-	if p.awaitsRecovery(lost.row) {
+	if p.awaitsRecovery(lost.row) || p.conn != nil && slices.Contains(p.conn.oldEnds, lost.row.ID) {
 		return
 	}
 	_, unchecked := p.unchecked[lost.row]
@@ -117,20 +121,39 @@ func (p *proxy) checkKept(lost *value) {
 	}
 }
 
-// awaitsRecovery reports whether the proxy has a machine as failing, while its router holds a later version.
-// A proxy that connects gets the versions that have passed at that router, even if it had later ones before.
+// awaitsRecovery reports whether a proxy that has just connected has a machine as failing, while its router
+// holds a later version. It gets the versions that have passed at that router, even if it had later ones before.
 func (p *proxy) awaitsRecovery(row canary.Row) bool {
+	if p.conn == nil || p.world.Now() > p.conn.began+time.Second {
+		return false
+	}
 	app := p.views[string(row.App)]
 	fails := func(e core.Endpoint) bool { return e.Machine == string(row.ID) && e.Failing }
 	held := func(h canary.Hold) bool { return h.Topic == row.Topic }
 	return app != nil && slices.ContainsFunc(slices.Concat(app.Endpoints, app.Unhealthy), fails) &&
-		p.conn != nil && slices.ContainsFunc(p.conn.router.holds(), held)
+		slices.ContainsFunc(p.conn.router.holds(), held)
+}
+
+// noteOldEnd records the end of an earlier machine that a router repeats while its region is silent. The
+// manual names that as a limit, in the reference of addresses.
+func (c *conn) noteOldEnd(m *routerv1.WatchResponse) {
+	at := int(m.GetWorkerPosition().GetVersion())
+	if m.GetGone() == nil || m.GetOnTrial() || at == 0 {
+		return
+	}
+	id := fleet.MachineID(m.GetGone().GetId())
+	startsAgain := func(ch change) bool { return ch.row.ID == id && ch.before == nil }
+	c.router.feeds[fleet.Region(m.GetRegion())].Read(func(r *watch.Region) {
+		if !r.Live() && slices.ContainsFunc(c.router.world.region(m.GetRegion()).log[at:], startsAgain) {
+			c.oldEnds = append(c.oldEnds, id)
+		}
+	})
 }
 
 // checkSaved holds the property Saved: no proxy starts with a bad row from its own file.
 func (p *proxy) checkSaved() {
 	for _, row := range sortedRows(p.has) {
-		if s := p.has[row].spell; s != nil && p.isHonest() && !s.isExcusedAt(p) && !p.world.liars {
+		if v := p.has[row]; v.spell != nil && p.isHonest() && !v.isExcusedAt(p) && !p.world.liars {
 			p.world.failf("saved: %s starts with %v from its own file", p.name, row)
 		}
 	}
@@ -197,7 +220,7 @@ func (w *world) checkNews() {
 }
 
 // checkEnd holds the property Ends: without bad rows nothing waits, and all are equal. No
-// operator is needed for that, except as in releaseForLastCanary.
+// operator is needed for that, except as in releaseByOperator.
 func (w *world) checkEnd() {
 	if w.Failed() {
 		return

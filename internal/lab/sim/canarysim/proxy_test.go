@@ -484,6 +484,7 @@ func (p *proxy) installApp(name string, app *core.App, isNews bool) {
 		delete(p.has, v.row)
 		if v.spell != nil {
 			p.bad--
+			v.droppedAt[p] = p.world.Now()
 		}
 		if isNews && !slices.ContainsFunc(now, func(o *value) bool { return o.row == v.row }) {
 			p.checkKept(v)
@@ -501,7 +502,6 @@ func (p *proxy) installApp(name string, app *core.App, isNews bool) {
 				p.badSince = p.world.Now()
 			}
 			p.bad++
-			v.loadedBy = append(v.loadedBy, p)
 		}
 	}
 }

@@ -60,7 +60,10 @@ type conn struct {
 	failed  bool           // its last answer was a failure, or it has reported that its check hangs
 	askedAt time.Duration  // 0 if it owes no answer
 	tries   []canary.Topic // of the batch that it owes
+	triedAt time.Duration  // when the first of them was sent
 	values  []*value       // of that batch; nil for the end of a machine
+
+	oldEnds []fleet.MachineID // see noteOldEnd
 }
 
 func (r *router) start() {
@@ -305,6 +308,9 @@ func (c *conn) step() {
 	msgs, more := c.client.Step()
 	for _, m := range msgs {
 		if m.GetOnTrial() {
+			if len(c.tries) == 0 {
+				c.triedAt = w.Now()
+			}
 			c.tries = append(c.tries, canary.Topic{Region: fleet.Region(m.GetRegion()), App: fleet.App(m.GetApp())})
 			c.values = append(c.values, w.valueOf(m.GetMachine()))
 			w.tracef("router %v: %s tries %v of %s", c.router.started, c.proxy.name, w.valueOf(m.GetMachine()), m.GetApp())
@@ -312,6 +318,7 @@ func (c *conn) step() {
 		if m.GetBatchEnd() != nil {
 			c.askedAt = w.Now()
 		}
+		c.noteOldEnd(m)
 		c.checkSent(m)
 	}
 	for _, t := range c.tries {

@@ -116,7 +116,7 @@ func live(seed uint64, m mutant, homes ...string) (*world, error) {
 	l.checkNews()
 	l.repair()
 	_ = l.wait(310 * time.Second) // the longest pause
-	l.releaseForLastCanary()
+	l.releaseByOperator()
 	l.checkEnd()
 	return l.world, l.wait(0)
 }
@@ -230,7 +230,8 @@ func (l *life) repair() {
 			l.write(row, false)
 		}
 	}
-	if l.liars || slices.ContainsFunc(l.spells, func(s *spell) bool { return s.excused || s.excusedAtHome }) {
+	hasPassed := func(v *value) bool { return v.spell != nil && (v.excused || v.spell.excused || v.spell.excusedAtHome) }
+	if l.liars || slices.ContainsFunc(l.values, hasPassed) {
 		l.switchOff(15 * time.Second) // a bad row has passed, so it hurts proxies before they can try its fix
 	}
 	for range 3 {
@@ -245,19 +246,23 @@ func (l *life) repair() {
 	}
 }
 
-// releaseForLastCanary is the operator whom the manual asks for: the proxies that got some rows cannot
-// return under their names, and the rows never go to the last canary of their home.
-func (l *life) releaseForLastCanary() {
+// releaseByOperator is the operator whom the manual asks for if the proxies that got some rows cannot return
+// under their names. The rows never go to the last canary of their home, and only a canary at home can
+// give their second answer.
+func (l *life) releaseByOperator() {
 	for _, r := range l.routers {
 		if r.now == nil {
 			continue
 		}
 		for _, h := range r.now.holds() {
 			canReturn := slices.ContainsFunc(l.proxies, func(p *proxy) bool { return slices.Contains(h.Proxies, p.name) })
-			atHome := slices.DeleteFunc(slices.Clone(r.now.conns), func(c *conn) bool {
-				return c.proxy.home != string(h.Region) || !c.watches(h.Row) || !c.proxy.isHonest()
+			canaries := slices.DeleteFunc(slices.Clone(r.now.conns), func(c *conn) bool {
+				return !c.watches(h.Row) || !c.proxy.isHonest()
 			})
-			if !h.Denied && !canReturn && len(atHome) == 1 {
+			atHome := slices.ContainsFunc(canaries, func(c *conn) bool { return c.proxy.home == string(h.Region) })
+			isLast := atHome && len(canaries) == 1
+			lacksAnswer := !atHome && h.AtHome
+			if !h.Denied && len(h.Proxies) > 0 && !canReturn && (isLast || lacksAnswer) {
 				r.now.hub.Canaries(func(c *canary.Core) { c.Release(h.Region, h.Worker, h.ID) })
 				_ = l.wait(15 * time.Second)
 			}

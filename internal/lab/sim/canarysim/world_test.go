@@ -68,7 +68,9 @@ type value struct {
 	denied  bool          // by an operator
 	spell   *spell        // nil unless it is bad
 
-	loadedBy []*proxy // only if it is bad
+	// Only if it is bad.
+	droppedAt map[*proxy]time.Duration // when each proxy last removed it
+	excused   bool                     // see excuseReplaced
 }
 
 // spell is bad values of one row that follow each other.
@@ -81,8 +83,9 @@ type spell struct {
 	excusedAtHome bool // no canary in its region could try it
 }
 
-func (s *spell) isExcusedAt(p *proxy) bool {
-	return s.excused || s.excusedAtHome && p.home == string(s.row.Region)
+// isExcusedAt reports whether a bad value may reach a proxy without a trial.
+func (v *value) isExcusedAt(p *proxy) bool {
+	return v.excused || v.spell.excused || v.spell.excusedAtHome && p.home == string(v.row.Region)
 }
 
 // try is one time that a router sent a bad row.
@@ -178,6 +181,9 @@ func (w *world) write(row canary.Row, bad bool) {
 	before := w.newest[row]
 	if before != nil {
 		v.born = before.born
+	}
+	if bad {
+		v.droppedAt = map[*proxy]time.Duration{}
 	}
 	if bad && before != nil && before.spell != nil {
 		v.spell = before.spell
