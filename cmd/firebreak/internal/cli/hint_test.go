@@ -68,6 +68,7 @@ func promised() map[string][]string {
 		"guides/schema.md":              {"rename", "drop", "--regions"},
 		"guides/two-providers.md":       {"--address wg0", "clear-text"},
 		"guides/upgrade.md":             {"restart"},
+		"guides/without-package.md":     {"--example caddy-routes"},
 		"reference/alarms.md":           alarms,
 		"reference/canary.md":           {"deny", "release"},
 		"reference/cli.md":              {`{"blob":`, `{"text":`, `{"real":`},

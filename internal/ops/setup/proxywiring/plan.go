@@ -52,7 +52,7 @@ func NewPlan(ctx context.Context, l installation.Layout, o Options, text []byte)
 	}
 	if !l.Units {
 		return nil, exit.Usagef("--proxy needs systemd, and does not work with --dir: leave it out, "+
-			"and follow the comment in 'firebreak template --example %s-routes'", proxy.Kind)
+			"and give the edge 'firebreak template --example %s-routes' yourself: docs/guides/without-package.md shows how", proxy.Kind)
 	}
 	p := &Plan{Edge: new(*old), layout: l, kind: kinds[proxy.Kind], text: text, files: map[string]string{}}
 	p.Edge.Proxy = proxy

@@ -242,7 +242,7 @@ func TestEveryGuideWithCommandsIsRun(t *testing.T) {
 	elsewhere := append([]string{
 		"any-language.md", "bad-data.md", "own-failover.md", "worker-daemon.md",
 		"deploy.md", "from-corrosion.md", "https.md", "install.md", "kubernetes.md", "kubernetes-fleet.md", "schema.md", "sql.md", "two-providers.md",
-		"docker.md", "failover.md", "before-production.md",
+		"docker.md", "failover.md", "before-production.md", "without-package.md",
 	}, sourceGuides...)
 	files, err := filepath.Glob(filepath.Join(guides, "*.md"))
 	runbooks, err2 := filepath.Glob(filepath.Join(guides, "../runbooks/*.md"))

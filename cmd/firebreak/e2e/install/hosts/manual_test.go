@@ -57,9 +57,13 @@ func readmeFleet(t *testing.T) []string {
 
 // section returns the text of a page from a heading to the next one.
 func section(t *testing.T, page, heading string) string {
+	return find(t, readPage(t, page), heading+`\n(.*?)(?:\n## |$)`)
+}
+
+func readPage(t *testing.T, page string) string {
 	text, err := os.ReadFile(repository + page)
 	must(t, err)
-	return find(t, string(text), heading+`\n(.*?)(?:\n## |$)`)
+	return string(text)
 }
 
 // block returns the first code block in a language.

@@ -10,7 +10,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 )
 
-func TestTheREADMEWorksAsPasted(t *testing.T) {
+func TestTheGuidesToDockerAndEdgesWorkAsPasted(t *testing.T) {
 	w := newWorld(t, "iad")
 	iad := w.regions[0]
 	for _, h := range iad.workers {
