@@ -14,7 +14,7 @@ func (s *scene) scriptedDeploy() {
 	next := nextRelease()
 	s.compose(s.victim, next, "/usr/share/firebreak/deploy.sh web")
 	s.hold()
-	s.compose(s.victim, next, "/usr/share/firebreak/deploy.sh api")
+	run(s.t, s.victim.Host, "TAG="+next.tag+" /usr/share/firebreak/deploy.sh api")
 }
 
 // keepKilling kills a unit's process on hosts again and again, and systemd restarts it. It returns after

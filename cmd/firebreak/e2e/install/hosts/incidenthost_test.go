@@ -95,7 +95,9 @@ func (s *scene) strangerAtAddress() {
 	s.dockerRun(spot, "report")
 	s.awaitAnswer(s.region, "report.example.com", "report")
 	port := run(s.t, spot.Host, "docker port $(docker ps -q) 8080 | sed -n '1s/.*://p'")
+	node := find(s.t, run(s.t, spot.Host, "cat /etc/firebreak/region.toml"), `\nnode = "(.*?)"`)
 	must(s.t, spot.Cut())
+	defer s.paste(s.first, fmt.Sprintf("firebreak leave --allow-shrink %s/%s", s.region.name, node))
 	s.await(s.first, "firebreak explain report --edge "+s.region.edge.Name+" 2>&1 || true", "could not reach its short-lived host for a minute")
 
 	stranger := hosttest.New(s.t, "stranger")

@@ -4,6 +4,7 @@ package hosts
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -13,7 +14,9 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/judge"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
+	"github.com/firebreak-dev/firebreak/internal/testkit/exectest"
 )
 
 const (
@@ -108,22 +111,21 @@ func (k *week) awaitServing(t *testing.T) {
 	k.in(t).awaitAtHome(k.traffic)
 }
 
-// awaitWhole waits until there is no alarm, no machine is missing or left over, and the nodes of each
+// awaitWhole waits until the alarms have ended, no machine is missing or left over, and the nodes of each
 // region have equal data.
 func (k *week) awaitWhole(t *testing.T) {
 	w := k.in(t)
-	w.awaitHealthy()
+	w.awaitNoAlarmButCrashes()
 	workers := len(k.regions) * workersPerRegion
 	w.await(w.first, `firebreak query --merged "SELECT '<' || count(*) || '>' FROM fleet_current WHERE state = 'started'"`,
 		fmt.Sprintf("<%d>", workers*(len(shopApps)+1)))
 	poll.Until(t, "the nodes of each region are equal", func() error {
 		type node struct{ Region, Root string }
 		var status struct{ Nodes []node }
-		out, err := w.first.Run(t.Context(), "firebreak status --json")
-		if err != nil {
-			return err
+		out, err := w.first.Run(t.Context(), "firebreak status --json") // fails with any alarm
+		if json.Unmarshal([]byte(out), &status) != nil {
+			return fmt.Errorf("the status is %q, with the error %v", out, err)
 		}
-		must(t, json.Unmarshal([]byte(out), &status))
 		equal := map[node]int{}
 		for _, n := range status.Nodes {
 			if n.Root != "" {
@@ -135,6 +137,30 @@ func (k *week) awaitWhole(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// awaitNoAlarmButCrashes allows the alarm that lasts for ten minutes after a process's third kill or power
+// cut. That alarm could hide a real crash, so the journals must show none.
+func (w *world) awaitNoAlarmButCrashes() {
+	exectest.Poll{Within: poll.Within, Every: time.Second}.Until(w.t, "no alarm is left", func() error {
+		out, err := w.first.Run(w.t.Context(), "firebreak status --json")
+		var status struct{ Attention []alarm.Alarm }
+		if err == nil || json.Unmarshal([]byte(out), &status) != nil || len(status.Attention) == 0 {
+			return err
+		}
+		for _, a := range status.Attention {
+			if a.Cause != alarm.Crashes || len(a.Effects) > 0 {
+				return errors.New(a.Title + ": " + a.What)
+			}
+		}
+		return nil
+	})
+	for _, h := range w.hosts() {
+		const crashes = `journalctl -q -u 'firebreak-*' | { grep -E ': (panic|fatal error): |code=dumped' || true; }`
+		if out := run(w.t, h, crashes); out != "" {
+			w.t.Errorf("a process on %s has crashed:\n%s", h.Name, out)
+		}
+	}
 }
 
 func newWeek(t *testing.T) *week {
