@@ -56,6 +56,6 @@ func printProxy(p *printer, r *join.ProxyResult) {
 	}
 	if public != "" {
 		fmt.Fprintln(p.out, "Next, point a name at this host in DNS, open these ports, and run on a worker:\n"+
-			"  docker run -d -p 8080 -l firebreak.app=shop -l firebreak.route=shop.example.com IMAGE")
+			"  docker run -d --restart unless-stopped -p 8080 -l firebreak.app=shop -l firebreak.route=shop.example.com IMAGE")
 	}
 }
