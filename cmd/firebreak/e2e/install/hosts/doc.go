@@ -6,6 +6,8 @@
 //	make test-hosts REBOOTS=10      # ten reboots and ten power cuts, instead of three
 //	make test-week SEED=7 FOR=1h    # overlapping incidents in one fleet; FOR=0 plays each once
 //
+// To play only some incidents of the week, run go test with the flag -incidents PATTERN.
+//
 // The tests with the tag integration need no host. They check that the guides still have the commands
 // that the others paste, and they check the plan and the verdicts of the bad week.
 //
