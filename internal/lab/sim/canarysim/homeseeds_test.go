@@ -59,13 +59,14 @@ func TestAProxyThatRestartsDuringAHoldGetsTheRowsOfTheOthers(t *testing.T) {
 
 func TestUpgradeSeedsThatReachALimit(t *testing.T) {
 	for limit, seed := range map[string]uint64{
-		"a skipped row counts as passed":                  1799087871,
-		"a canary learns of a hold with the next verdict": 1799087751,
-		"the last canary of a home waits for an operator": 1799700387,
-		"no canary at home gives the second answer":       1800200920,
-		"a router repeats an old end of a silent region":  1800301847,
-		"a row is skipped in a trial that began anew":     1799300543,
-		"a row is replaced during its check":              1799300347,
+		"a skipped row counts as passed":                     1799087871,
+		"a canary learns of a hold with the next verdict":    1799087751,
+		"the last canary of a home waits for an operator":    1799700387,
+		"no canary at home gives the second answer":          1800200920,
+		"a router repeats an old end of a silent region":     1800301847,
+		"a trial begins anew for a canary that is then lost": 1800500028,
+		"a row is skipped in a trial that began anew":        1799300543,
+		"a row is replaced during its check":                 1799300347,
 	} {
 		if _, err := live(seed, "", "r0", "r0", ""); err != nil {
 			t.Errorf("%s: seed %d: %v", limit, seed, err)

@@ -36,7 +36,9 @@ func (c *conn) checkSent(m *routerv1.WatchResponse) {
 	}
 	before := v.spell.tries[c.router]
 	atHome := c.proxy.home == string(v.row.Region)
-	if atHome && !slices.ContainsFunc(before, func(t try) bool { return t.atHome }) {
+	// The canary at home may be lost before the router can send it the row.
+	cameHome := len(before) > 1 && c.router.joinedAtHome[v.row.Topic] > before[0].at
+	if (atHome || cameHome) && !slices.ContainsFunc(before, func(t try) bool { return t.atHome }) {
 		before = nil // the trial begins anew
 	}
 	v.spell.tries[c.router] = append(before, try{w.Now(), c.proxy.name, atHome})

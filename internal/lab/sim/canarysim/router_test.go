@@ -35,6 +35,8 @@ type routerLife struct {
 	streams     map[fleet.Region]*stream
 	conns       []*conn
 	tried       map[triedBy]bool // in earlier batches
+
+	joinedAtHome map[canary.Topic]time.Duration // when a canary at home last did
 }
 
 // triedBy is an app of which a proxy has had rows on trial.
@@ -74,6 +76,7 @@ func (r *router) start() {
 	l := &routerLife{
 		world: w, life: &kernel.Life{}, timer: &kernel.Life{}, started: w.Now(),
 		feeds: map[fleet.Region]*hub.Feed{}, streams: map[fleet.Region]*stream{}, tried: map[triedBy]bool{},
+		joinedAtHome: map[canary.Topic]time.Duration{},
 	}
 	r.now = l
 	l.hub = hub.New(hub.Config{
@@ -201,6 +204,11 @@ func (l *routerLife) accept(c *conn, positions []byte) {
 	}
 	if p.home != "" {
 		l.checkProtection() // it may be the first proxy at home, and no canary
+	}
+	if p.home != "" && p.isHonest() {
+		for _, app := range p.apps {
+			l.joinedAtHome[canary.Topic{Region: fleet.Region(p.home), App: fleet.App(app)}] = w.Now()
+		}
 	}
 	hello := &routerv1.WatchHello{
 		Answers: p.certificate() != "", Newest: p.kind == inspects, Checks: p.kind != unchecked || w.mutant == uncheckedCounts,
