@@ -125,7 +125,8 @@ func (c *Core) waitsAtHome(t *topic) bool {
 		case t.trial == nil:
 			return c.works(w)
 		}
-		return w.holds(t) && (w == t.trial.reporter || w.Part == Whole)
+		// A proxy that hangs may still hold the rows of an earlier trial.
+		return w.holds(t) && (w == t.trial.reporter || w.Part == Whole && t.trial.hasTried(w))
 	}
 	return t.trial != nil && t.trial.hurt || slices.ContainsFunc(t.watchers, isBusy)
 }

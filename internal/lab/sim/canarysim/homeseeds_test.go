@@ -44,6 +44,7 @@ func TestUpgradeSeedsThatFoundAFault(t *testing.T) {
 		"proxies at another router counted as taken down":       1800201827,
 		"a second answer ended the trial of a later row":        1800300108,
 		"a denial on its way took the previous version back":    1800301707,
+		"a hung proxy of an earlier trial made a home wait":     1800500138,
 	} {
 		if _, err := live(seed, "", "r0", "r0", ""); err != nil {
 			t.Errorf("%s: seed %d: %v", fault, seed, err)
