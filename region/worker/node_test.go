@@ -260,14 +260,17 @@ func TestHandOverStopsTheOldCopyOnceTheNewOneRuns(t *testing.T) {
 	}
 	w1.has("")
 
-	// A source that cannot stop its machines leaves that to an operator.
+	// A source that cannot stop its machines leaves that to an operator. This needs another machine,
+	// because w1 refuses to take m back until it has dropped its order to stop m.
+	next.set(web("m", 81), web("n", 82))
+	w2.has("m started, n started")
 	back, err := w1.Publish(t.Context(), &regionv1.PublishRequest{TakeOver: true, Above: 2, Machines: []*regionv1.Machine{
-		{Id: "m", App: "web", State: regionv1.MachineState_MACHINE_STATE_STARTED},
+		{Id: "n", App: "web", State: regionv1.MachineState_MACHINE_STATE_STARTED},
 	}})
 	if err != nil || !slices.ContainsFunc(back.GetTaken(), func(t *regionv1.Taken) bool { return t.GetEpoch() == 3 }) {
 		t.Fatal(back, err)
 	}
-	w2.has("")
+	w2.has("m started")
 	w2.shows("worker iad/w1 has taken over the machine: stop it on this host", true)
 }
 
