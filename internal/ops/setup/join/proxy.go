@@ -5,11 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/file/configfile"
+	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/ops/setup/installation"
 	"github.com/firebreak-dev/firebreak/internal/ops/setup/proxywiring"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
@@ -75,7 +78,7 @@ func (cfg Config) startWithProxy(ctx context.Context, e Enrolled) (Result, error
 	r.Proxy = &ProxyResult{
 		Kind: p.Kind, Unit: plan.Unit(), HTTP: p.HTTP, HTTPS: p.HTTPS, Private: p.Private, ACME: p.ACME, Certificates: p.Certificates,
 	}
-	r.Warnings = slices.Concat(r.Warnings, plan.Warnings, cfg.exposure())
+	r.Warnings = slices.Concat(r.Warnings, plan.Warnings, cfg.keysBesideRoot(), cfg.exposure())
 	ctx, cancel := regardless(ctx)
 	defer cancel()
 	if err := plan.CheckRuns(ctx); err != nil {
@@ -102,6 +105,19 @@ func (cfg Config) wireProxy(ctx context.Context, e *Enrolled) (*proxywiring.Plan
 		return nil, err
 	}
 	return plan, cfg.whileStopped(ctx, func() error { return nil })
+}
+
+// keysBesideRoot warns if an edge that runs as root can read a key that issues certificates.
+func (cfg Config) keysBesideRoot() (warnings []string) {
+	const asRoot = "the edge now runs as root, so a break-in there would yield "
+	if slices.Contains(cfg.Layout.Roles(), config.RoleGlobal) {
+		warnings = append(warnings, asRoot+"the keys of this host's global node: before production, move the edge to another host")
+	}
+	key := filepath.Join(cfg.Layout.AuthorityDir(), identity.AuthorityKey)
+	if _, err := os.Stat(key); err == nil {
+		warnings = append(warnings, asRoot+"the CA's key: before production, move "+key+" off this host")
+	}
+	return warnings
 }
 
 // exposure warns if this host's edge gives every app to its templates and to Envoy.

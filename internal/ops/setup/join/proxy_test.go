@@ -66,6 +66,9 @@ func TestAnEdgeGetsItsProxyWithOrWithoutAToken(t *testing.T) {
 	if err != nil || strings.Contains(warnings+h.read("edge.toml"), "apps =") {
 		t.Fatal(warnings, err)
 	}
+	if !strings.Contains(warnings, "this host's global node") || !strings.Contains(warnings, "the CA's key") {
+		t.Errorf("an edge runs as root on the first host, and join said %q", warnings)
+	}
 	harness.Await(t, "the edge writes the routes", func() error {
 		_, err := os.Stat(h.path(nginxRoutes))
 		return err
@@ -111,8 +114,11 @@ func testASecondEdgeIsWarnedOfMissingSettings(t *testing.T, first *testHost) {
 			early += text
 		}
 	}
-	_, err = join.JoinAll(h.enter(), cfg)
+	results, err := join.JoinAll(h.enter(), cfg)
 	must(t, err)
+	if warnings := strings.Join(results[0].Warnings, "\n"); strings.Contains(warnings, "as root") {
+		t.Errorf("this host has only an edge, and join said %q", warnings)
+	}
 	if !strings.Contains(early, "shop.test/admin has settings at h1") || !strings.Contains(early, "by a DNS challenge") {
 		t.Errorf("before the proxy had routes, join said %q", early)
 	}
