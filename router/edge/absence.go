@@ -15,23 +15,24 @@ import (
 
 const (
 	findProxyEvery = 5 * time.Second
-	maxAbsence     = 30 * time.Second // a restart or an upgrade of the proxy takes less
+	maxAbsence     = 30 * time.Second // a restart or an upgrade of the proxy takes less, and so does a rewrite of its files
 )
 
-// proxyAbsence raises an alarm while an edge runs without its proxy. Safe for concurrent use.
+// proxyAbsence raises an alarm while an edge runs without its proxy, or the proxy without the edge's routes.
+// Safe for concurrent use.
 type proxyAbsence struct {
 	finding atomic.Pointer[alarm.Finding] // nil for none
 }
 
-// run calls find again and again until ctx ends. find returns the evidence that the proxy is absent, or nil.
-func (a *proxyAbsence) run(ctx context.Context, find func(context.Context) error) error {
+// run calls find again and again until ctx ends. find returns what is absent, or nil.
+func (a *proxyAbsence) run(ctx context.Context, find func(context.Context) *alarm.Finding) error {
 	seen := time.Now()
 	for {
-		if err := find(ctx); err == nil {
+		if finding := find(ctx); finding == nil {
 			seen = time.Now()
 			a.finding.Store(nil)
 		} else if time.Since(seen) >= maxAbsence {
-			a.finding.Store(new(alarm.NewFinding(alarm.ProxyAbsent, alarm.Args{"detail": err.Error()})))
+			a.finding.Store(finding)
 		}
 		select {
 		case <-beat.Next(findProxyEvery):
@@ -48,7 +49,22 @@ func (a *proxyAbsence) alarms() alarm.Findings {
 	return nil
 }
 
-// proxyFinder returns the function for proxyAbsence.run.
+// absenceFinder returns the function for proxyAbsence.run.
+func (e *Edge) absenceFinder() func(context.Context) *alarm.Finding {
+	findProxy := e.proxyFinder()
+	return func(ctx context.Context) *alarm.Finding {
+		// This comes first, because a proxy without the routes may close its port too.
+		if lost := e.findLostRoutes(ctx); lost != nil {
+			return lost
+		}
+		if err := findProxy(ctx); err != nil {
+			return new(alarm.NewFinding(alarm.ProxyAbsent, alarm.Args{"detail": err.Error()}))
+		}
+		return nil
+	}
+}
+
+// proxyFinder returns a function that returns the evidence that the proxy is absent, or nil.
 func (e *Edge) proxyFinder() func(context.Context) error {
 	port := listenerWatch{address: e.cfg.Proxy.HTTP}
 	return func(ctx context.Context) error {

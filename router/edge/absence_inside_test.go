@@ -2,7 +2,6 @@ package edge
 
 import (
 	"context"
-	"errors"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -15,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
 )
 
@@ -23,11 +23,11 @@ func TestOnlyALastingAbsenceOfTheProxyIsAnAlarm(t *testing.T) {
 		var absence proxyAbsence
 		var runs atomic.Bool
 		routertest.Run(t, func(ctx context.Context) error {
-			return absence.run(ctx, func(context.Context) error {
+			return absence.run(ctx, func(context.Context) *alarm.Finding {
 				if runs.Load() {
 					return nil
 				}
-				return errors.New("it is gone")
+				return &alarm.Finding{Text: "it is gone"}
 			})
 		})
 		for i, step := range []struct {

@@ -330,7 +330,7 @@ func (e *Edge) Run(ctx context.Context) error {
 		start(e.poolSocket.Run)
 	}
 	g.Go(func() error { return e.lag.run(ctx, e.alive) })
-	g.Go(func() error { return e.absence.run(ctx, e.proxyFinder()) })
+	g.Go(func() error { return e.absence.run(ctx, e.absenceFinder()) })
 	if err := g.Wait(); err != nil {
 		return fmt.Errorf("edge: %w", err)
 	}

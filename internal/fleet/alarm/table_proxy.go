@@ -22,6 +22,7 @@ const (
 	XDSNoClusters      Cause = "xds-no-clusters"
 	XDSWaits           Cause = "xds-waits"
 	ProxyAbsent        Cause = "proxy-absent"
+	RoutesNotLoaded    Cause = "routes-not-loaded"
 	EdgeHasNoRouter    Cause = "edge-has-no-router"
 )
 
@@ -60,6 +61,14 @@ var proxyRows = []Row{
 		Cause: ProxyAbsent, Kind: XDS, Severity: Critical, Alert: "FirebreakProxyNotUpdated", Title: "Proxy not running",
 		Text:  []string{"The edge runs, but {detail}.", "Requests to this proxy fail, or go to outdated machines."},
 		Steps: []Step{{Text: "Start the proxy. If it is running, check its log."}, {Text: "If this edge needs no proxy, remove the tables [pools] and [proxy] from its configuration file, and restart it."}},
+	},
+	{
+		Cause: RoutesNotLoaded, Kind: Template, Severity: Critical, Alert: "FirebreakProxyNotUpdated", Title: "Proxy does not load the routes",
+		Text: []string{"{config} no longer loads {file}.", "So the proxy serves no routes, or will lose them at its next reload."},
+		Steps: []Step{
+			{Text: "To add the missing line again", Command: firebreak("join", "--proxy", "{proxy}"), Host: "{place}"},
+			{Text: "If you or a tool write that file, keep the line '{line}' after your own sites, and reload the proxy."},
+		},
 	},
 	{
 		Cause: RegionOverAppLimit, Kind: TooManyApps, Severity: Warning, Title: "Too many apps",

@@ -93,6 +93,9 @@ func TestEveryCommandOfAnAlarmWorksAsPrinted(t *testing.T) {
 		if r.Cause == alarm.CertificateRevoked {
 			continue // likewise, in cmd/firebreak/e2e/security/issuing
 		}
+		if r.Cause == alarm.RoutesNotLoaded {
+			continue // it needs a host with Caddy, so cmd/firebreak/e2e/install/guide runs it
+		}
 		for i, s := range r.Steps {
 			if _, ok := shared.ran.Load(stepID{r.Cause, i}); !ok && len(s.Command) > 0 {
 				t.Errorf("no case runs step %d of %s: %s", i, r.Cause, s.Line())

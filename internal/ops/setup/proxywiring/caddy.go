@@ -10,10 +10,12 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/ops/setup/installation"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/router/edge/proxyconfig"
 )
 
 const (
-	caddyfile = "/etc/caddy/Caddyfile"
+	caddyfile   = "/etc/caddy/Caddyfile"
+	caddyOutput = "/etc/caddy/firebreak.caddy"
 
 	// caddyImport has a pattern, so that Caddy also starts without the file.
 	caddyImport  = "import /etc/caddy/firebreak*.caddy"
@@ -89,10 +91,12 @@ func setCaddyImport(l installation.Layout, wanted bool) (bool, error) {
 	}
 	const lines = caddyComment + caddyImport + "\n"
 	text := string(old)
+	// A second import would define each site twice. In doubt, the text of the Caddyfile decides.
+	imported, _ := proxyconfig.Includes("caddy", l.SystemPath(caddyfile), l.SystemPath(caddyOutput))
 	if !wanted {
 		text = strings.TrimSuffix(text, lines)
 		text = strings.Replace(text, lines, "\n", 1) // the user has added a site below them
-	} else if !caddyImports.MatchString(text) {
+	} else if !imported && !caddyImports.MatchString(text) {
 		text += lines
 	}
 	if text == string(old) {

@@ -35,7 +35,7 @@ const (
 var kinds = map[string]kind{
 	"caddy": {
 		unit: "caddy", install: "install a current Caddy from https://caddyserver.com/docs/install",
-		template: "caddy-routes.Caddyfile.tmpl", output: "/etc/caddy/firebreak.caddy", empty: noRoutes,
+		template: "caddy-routes.Caddyfile.tmpl", output: caddyOutput, empty: noRoutes,
 		prepare: (*Plan).prepareCaddy,
 	},
 	"traefik": {

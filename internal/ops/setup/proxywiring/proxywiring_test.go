@@ -40,6 +40,19 @@ func TestWiringIsRepeatableAndCanBeUndone(t *testing.T) {
 	}
 }
 
+func TestCaddyGetsItsImportAgainUnlessAnotherFileHasIt(t *testing.T) {
+	h := newHost(t, "caddy")
+	h.wire(Options{Kind: "caddy"})
+	h.write("/etc/caddy/sites/routes", "import ../firebreak.caddy\n")
+	for text, lacksIt := range map[string]bool{":80 {\n}\n": true, "import sites/*\n": false} {
+		h.write(caddyfile, text)
+		h.wire(Options{Kind: "caddy"})
+		if got := h.read(caddyfile); strings.Contains(got, caddyImport) != lacksIt || h.called("reload-or-restart caddy") != lacksIt {
+			t.Errorf("%q became %q, with these calls:\n%s", text, got, h.read("/bin/calls"))
+		}
+	}
+}
+
 func TestAnOldEdgeKeepsItsLinesAndOmittedFlagsTheirValues(t *testing.T) {
 	h := newHost(t, "caddy")
 	old := h.read("/edge.toml") + "[[template]] # mine\nfrom = '/a'\nto = '/b'\n"

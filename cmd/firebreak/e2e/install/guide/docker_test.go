@@ -17,7 +17,7 @@ func TestThePathForDockerHostsWorksAsPasted(t *testing.T) {
 	needPrograms(t, "caddy", "ss", "runuser")
 	start := twoRegions
 	start.after = installDocker(t) + installCaddy(t)
-	text := script(t, []page{start}) + dockerScript(t) + script(t, []page{failover, beforeProduction})
+	text := script(t, []page{start}) + dockerScript(t) + script(t, []page{failover, beforeProduction}) + replacedCaddyfile
 	runOnHosts(t, "global-1", text, []page{start, docker, failover, beforeProduction}, "\n  source docker answers\n")
 }
 
@@ -53,6 +53,20 @@ var (
 			"^single-operator", "fra .*elsewhere[.]$", "iad .*elsewhere[.]$"),
 	}}
 )
+
+// replacedCaddyfile takes the import away, as an upgrade of Caddy's package can, and runs the alarm's command
+// as printed. The shop's route has no machines by now, so it answers 503.
+var replacedCaddyfile = `shop_status() { curl -s -o /dev/null -w '%{http_code}\n' -H 'Host: shop.example.com' http://edge-1/; }
+printf ':80 {\n\trespond 200\n}\n' | ssh root@edge-1 'cat >/etc/caddy/Caddyfile && systemctl reload caddy'
+test "$(shop_status)" = 200
+` + repeated("$GUIDE_PROGRAM status", "Proxy does not load the routes") +
+	`remedy=$(grep -o 'firebreak join --proxy.*' <<< "$shown")
+ssh root@edge-1 "$remedy"
+for _ in {1..120}; do [ "$(shop_status)" != 503 ] || break; sleep 1; done
+test "$(shop_status)" = 503
+for _ in {1..120}; do $GUIDE_PROGRAM status >/dev/null && break; sleep 1; done
+firebreak status
+`
 
 // repeated returns a line that runs a command until its output matches all patterns, but at most 120 times.
 // It prints the last output.
