@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -88,12 +89,19 @@ func contextSetCommand(e *env) *cobra.Command {
 	var s client.Settings
 	c := &cobra.Command{
 		Use: "set CONTEXT", Short: "Create or replace a context", Args: cobra.ExactArgs(1),
+		Long: `Create a context, or replace one. If --router is the only setting that you give,
+an existing context gets that list of routers, and keeps its other settings.`,
 		Example: `  firebreak context set prod --router router.example.net:7601 --cert me.pem --key me.key --ca ca.pem
-  firebreak context use prod`,
+  firebreak context use prod
+  firebreak context set prod --router 192.0.2.1:7601,192.0.2.2:7601`,
 		RunE: func(_ *cobra.Command, args []string) error {
 			all, err := client.ReadContexts()
 			if err != nil {
 				return err
+			}
+			if old, ok := all.Contexts[args[0]]; ok && hasOnlyRouters(s) {
+				old.Router = s.Router
+				s = old
 			}
 			if err := all.Set(args[0], s); err != nil {
 				return err
@@ -101,8 +109,10 @@ func contextSetCommand(e *env) *cobra.Command {
 			if err := all.Write(); err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(e.out, "context %s is set; 'firebreak context use %s' makes it the default\n", args[0], args[0])
-			return err
+			if all.Current == args[0] {
+				return e.line("context %s is set, and commands use it", args[0])()
+			}
+			return e.line("context %s is set; 'firebreak context use %s' makes it the default", args[0], args[0])()
 		},
 	}
 	f := c.Flags()
@@ -113,6 +123,10 @@ func contextSetCommand(e *env) *cobra.Command {
 	f.StringVar(&s.Key, "key", "", "key file of the client certificate")
 	f.StringVar(&s.CA, "ca", "", "CA certificate file of the fleet")
 	return c
+}
+
+func hasOnlyRouters(s client.Settings) bool {
+	return len(s.Router) > 0 && cmp.Or(s.Node, s.Socket, s.Cert, s.Key, s.CA) == ""
 }
 
 func contextRemoveCommand(e *env) *cobra.Command {

@@ -122,6 +122,12 @@ func TestContextsNameFleets(t *testing.T) {
 		{"where web", 0, "iad"},
 		{"where web --context test", 0, "ams"},
 		{"context list", 0, "*        prod"},
+		{"context set prod --router " + f.ServeRouter(foundIn("fra")) + ",127.0.0.1:1", 0, "commands use it"},
+		{"where web", 0, "fra"}, // the context has kept its certificate
+		{"context set prod --router nonsense", 2, "nonsense"},
+		{"context set prod --router 127.0.0.1:1 --cert " + me.Cert, 2, "must be given together"},
+		{"context set prod", 2, "give --router"},
+		{"where web", 0, "fra"},
 		{"context remove prod", 0, ""},
 		{"context remove prod", 3, ""},
 		{"where web", 2, "no fleet to connect to"},
