@@ -216,6 +216,7 @@ func (h *first) startAll(ctx context.Context, roles []join.Config, enrolled []jo
 		}
 	}
 	for i, role := range roles {
+		role.RouterStarts = h.Layout.Units
 		one, err := join.Start(ctx, role, enrolled[i])
 		if err != nil {
 			return r, err

@@ -45,6 +45,8 @@ type Config struct {
 	NewAuthority bool
 	// Alone says that the other hosts may be lost, so Start does not wait for them. NewAuthority implies it.
 	Alone bool
+	// RouterStarts says that a router has only just been started, so Start waits for its answer.
+	RouterStarts bool
 
 	Sources Sources             // for JoinAll and StartWorker
 	Proxy   proxywiring.Options // for JoinAll
@@ -113,7 +115,7 @@ func Start(ctx context.Context, cfg Config, e Enrolled) (Result, error) {
 			role, fleet.Command(l.Words("join")...)))
 		return r, waitAlone(ctx, WaitConfig{Layout: l, Role: role, File: e.File, Note: cfg.Note})
 	}
-	warnings, err := Wait(ctx, WaitConfig{Layout: l, Role: role, File: e.File, Note: cfg.Note})
+	warnings, err := Wait(ctx, WaitConfig{Layout: l, Role: role, File: e.File, Note: cfg.Note, RouterStarts: cfg.RouterStarts})
 	r.Ready, r.Warnings = err == nil, append(r.Warnings, warnings...)
 	if errors.Is(err, ErrPeersGone) {
 		r.Warnings = append(r.Warnings, err.Error())

@@ -124,7 +124,7 @@ func (w WaitConfig) judgeReach(ctx context.Context, routers []string, fleets []*
 		return nil, errors.Join(missing...)
 	case len(routers) > 0:
 		unknown := fmt.Errorf("no router could check whether TCP port %s of this host is open", portOf(own))
-		if slices.ContainsFunc(fleets, func(f *routerv1.FleetResponse) bool { return len(f.GetProcesses()) > 0 }) {
+		if w.RouterStarts || slices.ContainsFunc(fleets, func(f *routerv1.FleetResponse) bool { return len(f.GetProcesses()) > 0 }) {
 			return nil, doubt{unknown} // a router that has just started reaches a global node soon
 		}
 		return []string{unknown.Error()}, nil

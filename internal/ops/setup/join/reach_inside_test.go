@@ -37,3 +37,19 @@ func TestOneRouterThatWasRefusedIsAskedAgainBeforeAWarning(t *testing.T) {
 		t.Errorf("both routers reach it: got %q and %v", warnings, err)
 	}
 }
+
+// init starts a global node and the first router together, and checks the global node first.
+func TestARouterThatStartsIsAskedAgainBeforeAWarning(t *testing.T) {
+	for name, answer := range map[string]error{"does not listen yet": errors.New("refused"), "knows no process yet": nil} {
+		judge := func(starts bool) ([]string, error) {
+			w := WaitConfig{Role: config.RoleGlobal, File: &config.Global{}, RouterStarts: starts}
+			return w.judgeReach(t.Context(), []string{"r1:7601"}, make([]*routerv1.FleetResponse, 1), []error{answer})
+		}
+		if warnings, err := judge(true); len(warnings) != 0 || !errors.As(err, new(doubt)) {
+			t.Errorf("a new router that %s: got %q and %v, want a doubt", name, warnings, err)
+		}
+		if warnings, err := judge(false); len(warnings) != 1 || err != nil {
+			t.Errorf("another router that %s: got %q and %v, want a warning at once", name, warnings, err)
+		}
+	}
+}

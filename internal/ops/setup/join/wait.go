@@ -24,6 +24,8 @@ type WaitConfig struct {
 	Role   config.Role
 	File   config.File
 	Note   func(text string) // gets what the wait is for, when that lasts; required
+
+	RouterStarts bool // a router has only just been started, so its silence is worth a wait
 }
 
 func (w WaitConfig) files() identity.Files { return w.File.Shared().TLS.Files() }
