@@ -85,3 +85,29 @@ func TestADrainIsAdvisedOnlyIfItIsNeededAndPossible(t *testing.T) {
 		}
 	}
 }
+
+// A region that only a token has created can look like a dead one, so its alarm names both cases.
+func TestARegionNotSeenYetIsCriticalAndMayOnlyLackItsFirstHost(t *testing.T) {
+	for name, c := range map[string]struct {
+		region alarm.Region
+		unused bool
+	}{
+		"nothing is known": {alarm.Region{Reports: alarm.ReportsMissing}, true},
+		"it had machines":  {alarm.Region{Reports: alarm.ReportsMissing, Machines: 3}, false},
+		"it had apps":      {alarm.Region{Reports: alarm.ReportsMissing, OnlyApps: 1}, false},
+		"it reports":       {alarm.Region{Reports: alarm.ReportsArrive}, false},
+	} {
+		c.region.Name, c.region.Asked = "fra", true
+		fleet := alarm.Fleet{Now: now, Regions: []alarm.Region{c.region}}
+		fleet.Observer.Role, fleet.Observer.Name = alarm.RoleRouter, "r1"
+		all := alarm.Find(fleet, nil)
+		if len(all) != 1 || all[0].Cause != alarm.RegionNeverSeen || all[0].Severity != alarm.Critical {
+			t.Fatalf("%s: got %+v, want one critical alarm", name, all)
+		}
+		for words, want := range map[string]bool{"start their nodes": true, "join command": c.unused, "firebreak leave region/fra": c.unused} {
+			if strings.Contains(all[0].What, words) != want {
+				t.Errorf("%s: want %q to be %v in: %s", name, words, want, all[0].What)
+			}
+		}
+	}
+}

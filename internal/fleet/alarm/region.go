@@ -146,5 +146,10 @@ func (f *finder) regionArgs(r Region, nodes []Process) Args {
 	if r.Known && (r.Reports != ReportsArrive || f.outageCause(r, false) == RegionDown) {
 		args["remove"] = r.Name
 	}
+	// Perhaps only a token has created the region. But a dead one looks the same to a new router after
+	// the global nodes have lost their disks, so the alarm stays critical.
+	if !r.Known && r.Reports != ReportsArrive && r.Machines == 0 && r.OnlyApps == 0 {
+		args["unused"] = r.Name
+	}
 	return args
 }

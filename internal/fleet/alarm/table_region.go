@@ -64,7 +64,9 @@ var regionRows = []Row{
 	outageRow(RegionCutOff, RegionSilent, "Region running but unreachable", "Region {region} reports to the global nodes, but {observer} cannot reach it.",
 		Step{Text: "Check the network from {observer} to the TCP ports of the region's gateways."}),
 	outageRow(RegionNeverSeen, RegionUnknown, "Region not seen yet", "No node of region {region} has ever answered {observer}.",
-		Step{Text: "Start the region's nodes. If they are running, check the network to them."}),
+		Step{Text: "If a token has created region {unused} and no host has joined yet, run the token's join command on a host."},
+		Step{Text: "If the region has hosts, start their nodes. If those are running, check the network to them."},
+		Step{Text: "If the region has no hosts and you do not need it", Command: firebreak("leave", "region/{unused}"), Destroys: true}),
 	{
 		Cause: RegionShutDown, Kind: RegionSilent, Severity: Notice, Title: "All hosts were shut down",
 		Text: []string{
