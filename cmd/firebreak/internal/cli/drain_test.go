@@ -84,7 +84,7 @@ func TestVerbsWorkWhileARegionIsDead(t *testing.T) {
 	s.workers["ams"].stop()
 	me.sees(says("Start the region's nodes"), "status")
 	me.tries(
-		verbCase{"drain iad", 0, "1 apps; not answering: ams\n"},
+		verbCase{"drain iad", 0, "has 1 app; not answering: ams\n"},
 		verbCase{"drain iad", 0, "warning: no region is left"},
 		verbCase{"undrain iad", 0, "not answering: ams; left to take traffic: iad\n"},
 		verbCase{"drain ams", 0, "region ams is being drained"},
@@ -108,7 +108,7 @@ func TestADrainWarnsOfAppsThatNoOtherRegionCanServe(t *testing.T) {
 	s.workers["iad"].says("publish db1 --app db --address 10.0.0.3", 0)
 	s.workers["ams"].says("publish db2 --app db --address 10.0.0.4 --state starting", 0)
 	me.sees(says("1 of 2 machines"), "explain", "db")
-	me.tries(verbCase{"drain iad", 0, "so they are down without iad: db\n"})
+	me.tries(verbCase{"drain iad", 0, "so they go down if you shut iad down: db\n"})
 }
 
 func TestVerbsSayThatNoGlobalNodeAnswers(t *testing.T) {

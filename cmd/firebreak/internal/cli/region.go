@@ -141,7 +141,7 @@ Exits with 1 if the region is running or may be down only temporarily, and with
 func regionRemoval(force *bool) regionChange {
 	return func(ctx context.Context, conn *client.Conn, region string) (string, map[string]any, error) {
 		r, err := conn.Operator().RemoveRegion(ctx, &globalpb.RemoveRegionRequest{Region: region, Force: *force})
-		return fmt.Sprintf("region %s is removed; the directory had %d apps there", region, r.GetApps()),
+		return fmt.Sprintf("region %s is removed; the directory had %s there", region, appsText(r.GetApps())),
 			map[string]any{"apps": r.GetApps()}, err
 	}
 }

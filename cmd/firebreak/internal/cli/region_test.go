@@ -186,7 +186,7 @@ func TestADrainSaysWhichRegionsAreLeft(t *testing.T) {
 		{"region set stagign --home-only", "", "not in the list"},
 		{"region set staging --home-only", "is home-only", ""},
 		{"region list", "home-only", ""},
-		{"region drain ams", "1 apps; not answering: silent; left to take traffic: iad\n", "no router could check"},
+		{"region drain ams", "has 1 app; not answering: silent; left to take traffic: iad\n", "no router could check"},
 		{"region drain iad", "other drained regions: ams; not answering: silent\n", "no region is left"},
 		{"region set staging --home-only=false", "is open", ""},
 		{"region undrain ams", "other drained regions: iad; not answering: silent; left to take traffic: ams, staging\n", ""},

@@ -46,7 +46,7 @@ func (e *env) regionDrain(undo bool) regionChange {
 		if err != nil {
 			return "", nil, err
 		}
-		text := fmt.Sprintf("region %s %s; it has %d apps", region, state, r.GetApps())
+		text := fmt.Sprintf("region %s %s; it has %s", region, state, appsText(r.GetApps()))
 		fields := map[string]any{"apps": r.GetApps(), "draining": !undo}
 		list, err := conn.Directory().ListRegions(ctx, &globalpb.ListRegionsRequest{})
 		if err != nil { // the change has been made, so the command must not fail
@@ -65,6 +65,14 @@ func (e *env) regionDrain(undo bool) regionChange {
 		}
 		return text + summary.text(), fields, nil
 	}
+}
+
+// appsText returns "1 app" or "2 apps".
+func appsText(n uint64) string {
+	if n == 1 {
+		return "1 app"
+	}
+	return fmt.Sprintf("%d apps", n)
 }
 
 // undrainedState returns the words for a region whose drain is about to end.

@@ -109,10 +109,10 @@ func (s drainSummary) notes(region string) (notes []string) {
 		notes = append(notes, "warning: no router could check that the apps have healthy machines elsewhere: "+
 			"see 'firebreak status' before you shut "+region+" down")
 	case len(s.stranded) > 0:
-		notes = append(notes, fmt.Sprintf("warning: these apps have no healthy machine in the regions that are left, so they are down without %s: %s",
+		notes = append(notes, fmt.Sprintf("warning: these apps have no healthy machine in the regions that are left, so they go down if you shut %s down: %s",
 			region, alarm.Abbreviate(s.stranded)))
 	}
-	return append(notes, "an app's traffic stays if it runs in no other region that the edge may use: see 'firebreak explain APP --edge NAME'")
+	return append(notes, "an edge keeps sending to "+region+" if it has no other region for an app: see 'firebreak explain APP --edge NAME'")
 }
 
 // text returns the clauses that follow the command's sentence.

@@ -108,6 +108,8 @@ func sentence(v claim.Verdict, all []claim.Verdict, m Machine, held string) stri
 		return say(" has a copy, epoch %d, which is %s: %s", r.Epoch, m.StateText(), idle)
 	case m.Asleep:
 		return say(" has a copy, epoch %d, which is asleep: it gets traffic once its daemon has woken it", r.Epoch)
+	case r.State == claim.Starting && len(all) == 1:
+		return say(" is starting the machine, which gets traffic once it is published as started")
 	case r.State == claim.Starting:
 		return say(" is starting a copy, epoch %d, which gets traffic once it is published as started", r.Epoch)
 	}

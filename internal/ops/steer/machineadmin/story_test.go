@@ -51,6 +51,15 @@ func TestTheStoryNamesTheNextCommandForEachCopy(t *testing.T) {
 	}
 }
 
+func TestTheStoryOfANewMachineNamesNoCopyAndNoEpoch(t *testing.T) {
+	t.Parallel()
+	m := &regionpb.Machine{Id: "m", App: "web", Worker: "w1", State: regionpb.MachineState_MACHINE_STATE_STARTING, Epoch: 1, Current: true}
+	want := []string{"iad/w1 is starting the machine, which gets traffic once it is published as started"}
+	if diff := cmp.Diff(want, describe([]regionClaim{{m, "iad"}}).Story); diff != "" {
+		t.Errorf("story (-want +got):\n%s", diff)
+	}
+}
+
 func TestTheStorySaysWhetherAFailingMachineIsALastResort(t *testing.T) {
 	t.Parallel()
 	for traits, want := range map[string]string{
