@@ -51,7 +51,7 @@ var (
 	beforeProduction = page{name: "before-production.md", means: []string{
 		"firebreak status --risks\n", repeated("firebreak status --risks",
 			"^single-operator", "fra .*elsewhere[.]$", "iad .*elsewhere[.]$"),
-	}}
+	}, after: "firebreak context list | grep 192.0.2.2:7601\nfirebreak host list"}
 )
 
 // replacedCaddyfile takes the import away, as an upgrade of Caddy's package can, and runs the alarm's command

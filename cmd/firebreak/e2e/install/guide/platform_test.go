@@ -19,7 +19,7 @@ var platformPages = []page{
 		"install -D -t bin /run/guide/bin/workerd /run/guide/bin/proxy",
 	}},
 	{name: "route.md"},
-	{name: "own-failover.md"},
+	{name: "own-failover.md", after: "ssh root@edge-1 firebreak leave"},
 }
 
 func TestThePathForAPlatformLeadsToAFailover(t *testing.T) {
