@@ -66,9 +66,16 @@ var remedies = map[string][]remedy{
 		{cause: alarm.NodesDown, command: "drain region/", fault: killPeers, victim: "iad/w3", place: "iad/w1,iad/w2", prints: "left to take traffic: ams"},
 	},
 	"g1 iad/w1 fra/w1 r1": {
+		{cause: alarm.RegionNeverSeen, command: removeRegion, fault: addEmptyRegion, victim: "g1", place: "region nrt", guard: "--force", ends: true},
 		{cause: alarm.NodeDown, command: "leave global/", fault: killStrayGlobal, victim: "g1", place: "g9", ends: true},
 		{cause: alarm.RegionQuiet, command: removeRegion, fault: suspend, victim: "fra/w1", place: "region fra", guard: "--force", ends: true},
 	},
+}
+
+// addEmptyRegion adds a region without a host, as its first token does.
+func addEmptyRegion(global *process) func() {
+	global.f.must("region", "add", "nrt")
+	return func() {}
 }
 
 // killStrayGlobal lets the router meet a global node that never joins the known one, and kills it.
