@@ -13,7 +13,7 @@ import (
 
 // A reader of these pages has a daemon and a proxy of their own, and has installed the package.
 var platformPages = []page{
-	{name: "two-regions.md"},
+	twoRegions,
 	{name: "worker-daemon.md", means: []string{ // the test has built them
 		"CGO_ENABLED=0 go build -o bin/ ./deploy/examples/workerd ./deploy/examples/proxy",
 		"install -D -t bin /run/guide/bin/workerd /run/guide/bin/proxy",
