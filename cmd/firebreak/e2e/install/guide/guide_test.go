@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -47,8 +46,6 @@ func watchAfterArrival(table string) []string {
 	wait := `until sqlite3 -readonly w2/node.db "SELECT * FROM ` + table + `" 2>/dev/null | grep -q .; do sleep 0.2; done; `
 	return []string{"firebreak watch", wait + "firebreak watch", "--for 1s", "--for 10s"}
 }
-
-var shellBlock = regexp.MustCompile("(?s)\n *```sh\n(.*?)```")
 
 // blocksOf returns the shell blocks of pages.
 func blocksOf(t *testing.T, pages ...page) (all []transcript.Block) {
@@ -219,7 +216,11 @@ func TestCorrosionGuideStopsAtAFailedComparison(t *testing.T) {
 	const failing = `firebreak() { echo "ran $*"; return 1; }; curl() { echo ran; }; kill() { echo ran; }; `
 	for _, day := range []string{"## Day 4", "## Day 5"} {
 		_, section, _ := strings.Cut(string(text), day)
-		out, _ := exec.CommandContext(t.Context(), "bash", "-c", failing+shellBlock.FindStringSubmatch(section)[1]+"wait").CombinedOutput()
+		blocks, err := transcript.Parse(section)
+		if err != nil || len(blocks) == 0 {
+			t.Fatalf("%s has %d shell blocks: %v", day, len(blocks), err)
+		}
+		out, _ := exec.CommandContext(t.Context(), "bash", "-c", failing+blocks[0].Commands+"wait").CombinedOutput()
 		if strings.Count(string(out), "ran") != 1 || !strings.Contains(string(out), "--compare --agents") {
 			t.Errorf("%s:\n%s", day, out)
 		}
@@ -254,12 +255,8 @@ func TestEveryGuideWithCommandsIsRun(t *testing.T) {
 		run[filepath.Base(p.name)] = true
 	}
 	for _, file := range append(files, runbooks...) {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
 		name := filepath.Base(file)
-		if shellBlock.Match(text) && !run[name] && !slices.Contains(elsewhere, name) {
+		if len(transcript.Read(t, file)) > 0 && !run[name] && !slices.Contains(elsewhere, name) {
 			t.Errorf("no test runs the commands of %s", name)
 		}
 	}
