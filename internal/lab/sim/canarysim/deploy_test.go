@@ -91,7 +91,35 @@ func (p *proxy) checkServed(name string, app *core.App) {
 			return
 		}
 	}
-	p.world.failf("served: %s has no machine of %v", p.name, t)
+	if !p.isOutrun(t) {
+		p.world.failf("served: %s has no machine of %v", p.name, t)
+	}
+}
+
+// isOutrun reports whether machines have just ended before their trial did, and the proxy loses none that
+// still exists. The manual names that as a limit.
+func (p *proxy) isOutrun(t canary.Topic) bool {
+	w := p.world
+	exists := func(v *value) bool { return w.newest[v.row] != nil }
+	return w.outrunAt != 0 && w.Now() < w.outrunAt+10*time.Second && !slices.ContainsFunc(p.byApp[string(t.App)], exists)
+}
+
+// noteOutrun must be called after a router has got an answer. It records whether the served app is held because
+// a canary has skipped its rows.
+func (l *routerLife) noteOutrun(skipped []string) {
+	w := l.world
+	isServed := func(h canary.Hold) bool { return h.Topic == w.served }
+	if slices.Contains(skipped, string(w.served.App)) && slices.ContainsFunc(l.holds(), isServed) {
+		w.outrunAt = w.Now()
+	}
+}
+
+func TestDeploysThatOutrunTheirTrialsLoseOnlyEndedMachines(t *testing.T) {
+	for _, seed := range []uint64{1900200006, 1900600342} {
+		if err := liveWithDeploys(seed); err != nil {
+			t.Errorf("seed %d: %v", seed, err)
+		}
+	}
 }
 
 func TestADeployNeverEmptiesAPool(t *testing.T) {

@@ -68,6 +68,7 @@ func TestUpgradeSeedsThatReachALimit(t *testing.T) {
 		"a trial begins anew for a canary that is then lost": 1800500028,
 		"a row is skipped in a trial that began anew":        1799300543,
 		"a row is replaced during its check":                 1799300347,
+		"a row that was held waits for the second answer":    1900400233,
 	} {
 		if _, err := live(seed, "", "r0", "r0", ""); err != nil {
 			t.Errorf("%s: seed %d: %v", limit, seed, err)

@@ -206,7 +206,7 @@ func (w *world) checkNews() {
 				case !slices.Contains(p.apps, string(row.App)) || p.has[row] == want:
 				case p.kind == inspects:
 					w.failf("news: %s asks for the newest rows, and has %v of %v", p.name, p.has[row], row)
-				case w.Now() < w.passedAt[row.Topic]+time.Second: // a pause has just ended, and the rows are on their way
+				case w.Now() < w.passedAt[row.Topic]+p.timeToGet(row): // a pause has just ended, and the rows are on their way
 				case waits && p.followsNode() && p.tried[row] && w.Now() < w.failedAt[row.Topic]+time.Second:
 					// It has just given the row back, and learns of the hold with the next verdict.
 				case waits && p.age(string(row.App)) > 0:
@@ -219,6 +219,16 @@ func (w *world) checkNews() {
 			}
 		}
 	}
+}
+
+// timeToGet is how long a row may take from a canary's answer to the proxy. If that canary is at home, and
+// the proxy is not, the row waits for the second answer.
+func (p *proxy) timeToGet(row canary.Row) time.Duration {
+	isAtHome := func(o *proxy) bool { return o.home == string(row.Region) }
+	if !isAtHome(p) && slices.ContainsFunc(p.world.proxies, isAtHome) {
+		return 2 * time.Second
+	}
+	return time.Second
 }
 
 // checkEnd holds the property Ends: without bad rows nothing waits, and all are equal. No

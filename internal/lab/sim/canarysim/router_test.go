@@ -271,6 +271,7 @@ func (c *conn) answer(batch uint64, failure string, skipped ...string) {
 	})
 	c.askedAt, c.tries, c.values, c.failed = 0, nil, nil, failure != ""
 	c.request(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Answer{Answer: &routerv1.BatchAnswer{Batch: batch, Failure: failure, Unchecked: c.proxy.detached, SkippedApps: skipped}}})
+	c.router.noteOutrun(skipped)
 	after := c.router.holds()
 	for _, h := range before { // an answer for the newest rows ends a trial, however late it is
 		if failure == "" && !slices.ContainsFunc(after, func(o canary.Hold) bool { return o.Topic == h.Topic }) {
