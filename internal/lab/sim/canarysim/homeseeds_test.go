@@ -69,6 +69,8 @@ func TestUpgradeSeedsThatReachALimit(t *testing.T) {
 		"a row is skipped in a trial that began anew":        1799300543,
 		"a row is replaced during its check":                 1799300347,
 		"a row that was held waits for the second answer":    1900400233,
+		"a failed check of early rows shortens the pause":    1910200191,
+		"a canary gives a machine back, and changes routers": 1910500124,
 	} {
 		if _, err := live(seed, "", "r0", "r0", ""); err != nil {
 			t.Errorf("%s: seed %d: %v", limit, seed, err)

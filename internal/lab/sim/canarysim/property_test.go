@@ -209,6 +209,7 @@ func (w *world) checkNews() {
 				case w.Now() < w.passedAt[row.Topic]+p.timeToGet(row): // a pause has just ended, and the rows are on their way
 				case waits && p.followsNode() && p.tried[row] && w.Now() < w.failedAt[row.Topic]+time.Second:
 					// It has just given the row back, and learns of the hold with the next verdict.
+				case p.doubtsReturn(row):
 				case waits && p.age(string(row.App)) > 0:
 					w.reached["a proxy knows that an app waits"]++
 				case slices.ContainsFunc(holds, func(h canary.Hold) bool { return h.Row == row && h.Denied }):
@@ -219,6 +220,14 @@ func (w *world) checkNews() {
 			}
 		}
 	}
+}
+
+// doubtsReturn reports whether a proxy has given a machine back to one router, and may still take another
+// router's version of it for old news. The manual names that as a limit.
+func (p *proxy) doubtsReturn(row canary.Row) bool {
+	from := p.gaveBack[row]
+	since := max(p.world.passedAt[row.Topic], p.conn.began)
+	return p.has[row] == nil && from != nil && from != p.conn.router && p.world.Now() < since+40*time.Second
 }
 
 // timeToGet is how long a row may take from a canary's answer to the proxy. If that canary is at home, and

@@ -72,12 +72,14 @@ type proxy struct {
 	session    int                          // rises when its connections begin or end, which drops the result of a running check
 	failing    bool                         // its last check has failed
 	unchecked  map[canary.Row]time.Duration // when it installed the rows that have passed no check
+	gaveBack   map[canary.Row]*routerLife   // machines that it lost after a failed check, and the router that took each back
 	// Of the present connection.
 	tried map[canary.Row]bool // rows that it got on trial
 }
 
 func (w *world) add(p *proxy) *proxy {
 	p.world, p.views = w, map[string]*core.App{}
+	p.gaveBack = map[canary.Row]*routerLife{}
 	p.catalogRuns = p.followsNode()
 	w.proxies = append(w.proxies, p)
 	w.liars = w.liars || p.kind == saysYes
@@ -488,6 +490,9 @@ func (p *proxy) installApp(name string, app *core.App, isNews bool) {
 		}
 		if isNews && !slices.ContainsFunc(now, func(o *value) bool { return o.row == v.row }) {
 			p.checkKept(v)
+			if p.failing && p.tried[v.row] && p.conn != nil {
+				p.gaveBack[v.row] = p.conn.router
+			}
 		}
 	}
 	for _, v := range now {

@@ -65,7 +65,8 @@ type conn struct {
 	triedAt time.Duration  // when the first of them was sent
 	values  []*value       // of that batch; nil for the end of a machine
 
-	oldEnds []fleet.MachineID // see noteOldEnd
+	previousTries []canary.Topic    // what tries was at the last answer
+	oldEnds       []fleet.MachineID // see noteOldEnd
 }
 
 func (r *router) start() {
@@ -252,6 +253,9 @@ func (c *conn) answer(batch uint64, failure string, skipped ...string) {
 	w.tracef("router %v: %s answers %d %q", c.router.started, c.proxy.name, batch, failure)
 	if failure != "" {
 		w.reached["a failed check"]++
+		for _, t := range c.previousTries { // a busy canary gets rows early, and answers for them with its next batch
+			w.failedAt[t] = w.Now()
+		}
 	} else if len(c.tries) > 0 && w.Now() > c.askedAt+250*ms {
 		w.reached["a late answer"]++
 	}
@@ -269,6 +273,7 @@ func (c *conn) answer(batch uint64, failure string, skipped ...string) {
 		isNewest := func(v *value) bool { return v != nil && v.row.Topic == h.Topic && w.newest[v.row] == v }
 		return slices.Contains(c.tries, h.Topic) && !slices.ContainsFunc(c.values, isNewest) // an outdated answer must end no trial
 	})
+	c.previousTries = c.tries
 	c.askedAt, c.tries, c.values, c.failed = 0, nil, nil, failure != ""
 	c.request(&routerv1.WatchRequest{Part: &routerv1.WatchRequest_Answer{Answer: &routerv1.BatchAnswer{Batch: batch, Failure: failure, Unchecked: c.proxy.detached, SkippedApps: skipped}}})
 	c.router.noteOutrun(skipped)
