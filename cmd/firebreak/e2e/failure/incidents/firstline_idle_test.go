@@ -45,7 +45,7 @@ var manual = []incident{
 	{"the only global node is dead", hit("g1", kill), `No global node answers: g1`, false},
 	{"one of two routers is dead", hit("r2", kill), `Process not running: r2`, false},
 	{"a region is cut off", func(s *shop) { s.drop("to "+s.get("ams/w1").ip, "from "+s.get("ams/w1").ip) }, `Region not answering: region ams`, true},
-	{"the checkpoint storage fails", (*shop).breakCheckpoints, `Checkpoints failing: iad/w1`, false},
+	{"the checkpoint storage is full", (*shop).breakCheckpoints, `No room for checkpoints: iad/w1`, false},
 	{"the router's clock is wrong", hit("r1", restartWithWrongClock), `Wrong clock: r1$`, false},
 
 	{"a full disk and a dead region", after(hit("iad/w2", fillDisk), "iad/w2", hit("ams/w1", killCluster)), `Region down: region ams`, true},
