@@ -70,7 +70,7 @@ func (r rollout) play(w *world, old canary.Row) error {
 		_ = w.wait(r.pause())
 		old = next.row
 	}
-	_ = w.wait(15 * time.Second)
+	_ = w.wait(20 * time.Second) // for two trials; each may wait for a foreign check, and a check takes up to 4 s
 	for _, p := range w.proxies {
 		if has := p.byApp[string(old.App)]; p.home == string(old.Region) && !slices.Equal(has, []*value{w.newest[old]}) {
 			w.failf("after the deploys, %s has %v", p.name, has)
@@ -114,8 +114,8 @@ func (l *routerLife) noteOutrun(skipped []string) {
 	}
 }
 
-func TestDeploysThatOutrunTheirTrialsLoseOnlyEndedMachines(t *testing.T) {
-	for _, seed := range []uint64{1900200006, 1900600342} {
+func TestSeedsWhoseDeploysOutrunTheirTrials(t *testing.T) {
+	for _, seed := range []uint64{1900200006, 1900600342, 1911000463} {
 		if err := liveWithDeploys(seed); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
 		}
