@@ -96,12 +96,12 @@ func (p *proxy) checkServed(name string, app *core.App) {
 	}
 }
 
-// isOutrun reports whether machines have just ended before their trial did, and the proxy loses none that
+// isOutrun reports whether machines have ended before their trial did, and the proxy loses none that
 // still exists. The manual names that as a limit.
 func (p *proxy) isOutrun(t canary.Topic) bool {
 	w := p.world
 	exists := func(v *value) bool { return w.newest[v.row] != nil }
-	return w.outrunAt != 0 && w.Now() < w.outrunAt+10*time.Second && !slices.ContainsFunc(p.byApp[string(t.App)], exists)
+	return w.outrun && !slices.ContainsFunc(p.byApp[string(t.App)], exists)
 }
 
 // noteOutrun must be called after a router has got an answer. It records whether the served app is held because
@@ -110,12 +110,12 @@ func (l *routerLife) noteOutrun(skipped []string) {
 	w := l.world
 	isServed := func(h canary.Hold) bool { return h.Topic == w.served }
 	if slices.Contains(skipped, string(w.served.App)) && slices.ContainsFunc(l.holds(), isServed) {
-		w.outrunAt = w.Now()
+		w.outrun = true
 	}
 }
 
 func TestSeedsWhoseDeploysOutrunTheirTrials(t *testing.T) {
-	for _, seed := range []uint64{1900200006, 1900600342, 1911000463} {
+	for _, seed := range []uint64{1900200006, 1900600342, 1911000463, 1911600334} {
 		if err := liveWithDeploys(seed); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
 		}

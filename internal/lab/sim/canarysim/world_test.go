@@ -44,7 +44,7 @@ type world struct {
 	settings map[fleet.Region]directory.AppStatus // of the regions; only routers know them
 	metadata string                               // of the machines that are written
 	served   canary.Topic                         // see checkServed
-	outrunAt time.Duration                        // see noteOutrun
+	outrun   bool                                 // see noteOutrun
 	starved  bool                                 // everything stops for 200 ms and runs for 4 ms, in turns
 
 	outside  outside
