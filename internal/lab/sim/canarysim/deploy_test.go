@@ -100,7 +100,7 @@ func (p *proxy) checkServed(name string, app *core.App) {
 // still exists. The manual names that as a limit.
 func (p *proxy) isOutrun(t canary.Topic) bool {
 	w := p.world
-	exists := func(v *value) bool { return w.newest[v.row] != nil }
+	exists := func(v *value) bool { return v.row.Topic == t && w.newest[v.row] != nil }
 	return w.outrun && !slices.ContainsFunc(p.byApp[string(t.App)], exists)
 }
 
