@@ -48,7 +48,9 @@ start_api() {
     --service-account-issuer https://kubernetes.default.svc --service-cluster-ip-range 10.96.0.0/24 \
     --kubelet-preferred-address-types InternalIP
   await api /readyz
+  # Tests freeze the controllers for minutes. With the default grace period, they would then take the node for dead.
   start kube-controller-manager --kubeconfig kubeconfig --leader-elect=false --secure-port 0 --root-ca-file api.crt \
+    --node-monitor-grace-period 1h \
     --service-account-private-key-file accounts.key --flex-volume-plugin-dir $S/plugins --controllers "$(<controllers)"
   if [ "$(<controllers)" = "*" ]; then start kube-scheduler --kubeconfig kubeconfig --leader-elect=false --secure-port 0; fi
 }
