@@ -40,10 +40,12 @@ func (s *scene) killEdge() {
 	s.hold()
 }
 
+// hangProxy deploys one app only. Two could swap their ports, and a proxy that hangs cannot load that: the
+// manual names this limit.
 func (s *scene) hangProxy() {
 	defer run(s.t, s.region.edge, "systemctl kill --signal CONT "+s.region.kind)
 	run(s.t, s.region.edge, "systemctl kill --signal STOP "+s.region.kind)
-	s.compose(s.victim, nextRelease(), "docker compose up -d")
+	s.compose(s.victim, nextRelease(), "docker compose up -d web")
 	s.await(s.victim.Host, "curl --max-time 2 http://"+s.region.edge.IP+"/ 2>&1 || true", "timed out")
 	s.hold()
 }

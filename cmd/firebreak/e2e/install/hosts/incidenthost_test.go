@@ -48,17 +48,25 @@ systemctl start firebreak-region`
 )
 
 // fillDisk then fails a check, which the node cannot write.
+// publishBallast rewrites a large machine. On a full disk, that works until the space inside the node's files is used up.
+const publishBallast = `printf '{"id": "ballast", "app": "job", "metadata": {"state": "%s"}}' $(head -c 11000 /dev/urandom | base64 -w 0) ` +
+	`>ballast.json && firebreak machine publish -f ballast.json`
+
 func (s *scene) fillDisk() {
 	const filler = "/var/lib/firebreak/region/filler"
 	run(s.t, s.victim.Host, toSmallDisk)
 	defer run(s.t, s.victim.Host, fromSmallDisk)
 	s.awaitContainers(s.victim)
+	run(s.t, s.victim.Host, publishBallast)
 	defer func() {
 		s.tellWeb("/pass", s.victim)
 		run(s.t, s.victim.Host, "rm "+filler)
+		s.await(s.victim.Host, "firebreak status 2>&1 | { ! grep 'Cannot write to disk'; }")
+		run(s.t, s.victim.Host, "firebreak machine withdraw ballast")
 		s.awaitContainers(s.victim) // without a restart
 	}()
 	run(s.t, s.victim.Host, "! cat /dev/zero >"+filler)
+	run(s.t, s.victim.Host, "for _ in {1..1000}; do "+publishBallast+" || break; done")
 	s.tellWeb("/fail", s.victim)
 	s.awaitAlarm(s.victim.Host, "Cannot write to disk")
 	s.hold()
