@@ -47,11 +47,11 @@ mv -T moved region
 systemctl start firebreak-region`
 )
 
-// fillDisk then fails a check, which the node cannot write.
 // publishBallast rewrites a large machine. On a full disk, that works until the space inside the node's files is used up.
 const publishBallast = `printf '{"id": "ballast", "app": "job", "metadata": {"state": "%s"}}' $(head -c 11000 /dev/urandom | base64 -w 0) ` +
 	`>ballast.json && firebreak machine publish -f ballast.json`
 
+// fillDisk then fails a check, which the node cannot write.
 func (s *scene) fillDisk() {
 	const filler = "/var/lib/firebreak/region/filler"
 	run(s.t, s.victim.Host, toSmallDisk)
