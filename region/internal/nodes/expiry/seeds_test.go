@@ -43,7 +43,12 @@ func TestHalfOfAGroupIsReadyAfterAMinuteAndSpillsUntilTheOtherHalfIsReplaced(t *
 		g.join(0)
 		g.join(0)
 		g.pass(7 * time.Minute)
-		g.want(0, true, 1, 1)
+		g.want(0, true, 1, 2) // a host that has joined together with another may overlook it, as the guide says
+		for _, h := range g.hosts[4:9] {
+			if h.missed() != 1 {
+				g.t.Errorf("%s has seen both hosts join, and misses %d hosts; want 1", h.name, h.missed())
+			}
+		}
 		g.pass(2 * time.Minute)
 		g.want(0, true, 0, 0)
 	})
