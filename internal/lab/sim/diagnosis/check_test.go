@@ -44,6 +44,7 @@ func (r *run) noneHasEnded() error {
 		case slices.Contains(contactKinds, f.named[0]) && r.isCovered(f):
 			f.replaced = true
 		case f.replaced && r.isHidden(f): // the worse alarm is over, and no witness is left to raise the first again
+		case r.blamesWitness(f):
 		default:
 			return fmt.Errorf("the alarm of %v has ended", f)
 		}
@@ -83,6 +84,15 @@ func (r *run) isHidden(f *fault) bool {
 		return r.hasFault(f.hit[0], "UDP dropped") || !slices.ContainsFunc(r.witnesses(f.hit[0]), (*process).gossips)
 	}
 	return false
+}
+
+// blamesWitness reports whether a fault is flapping, and the alarm names a node whose peers all flap or
+// crash. The manual names that as a limit.
+func (r *run) blamesWitness(f *fault) bool {
+	isSteady := func(p *process) bool { return !r.hasFault(p, "flapping") && !r.hasFault(p, "crash loop") }
+	return f.name == "flapping" && slices.ContainsFunc(r.peers(f.hit[0]), func(p *process) bool {
+		return r.has(p.path(), f.named) && !slices.ContainsFunc(r.peers(p), isSteady)
+	})
 }
 
 // witnesses returns the peers of a node that are not in a crash loop. A restart resets the count
