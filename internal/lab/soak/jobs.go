@@ -20,6 +20,11 @@ const (
 	apps     = 50
 	machines = 100 // of each worker
 	notes    = 100 // rows of a shared table that each worker has written
+
+	// A worker replaces this many machines with one request. Routers and edges remember 16,384 to 32,768
+	// departed machines, so their heap rises and falls. That cycle must fit into a third of the run, or it
+	// looks like a leak. It takes under three minutes at the fleet's 100 machines a second.
+	batch = 10
 )
 
 // job is one kind of request that is repeated for the whole run.
@@ -68,7 +73,7 @@ func (f *fleet) jobs() (jobs []*job, done func(), err error) {
 				return nil, nil, err
 			}
 			conns = append(conns, conn)
-			add("replace a machine", p, 300*time.Millisecond, p.replaceMachine(regionv1.NewRegionServiceClient(conn)))
+			add("replace machines", p, 300*time.Millisecond, p.replaceMachines(regionv1.NewRegionServiceClient(conn)))
 			add("replace a shared row", p, 300*time.Millisecond, p.replaceNote(i<<32))
 			add("subscribe and leave", p, time.Second, p.subscribe)
 		case "edge":
@@ -91,19 +96,25 @@ func appOf(n int) string {
 	return fmt.Sprint("app-", n%apps)
 }
 
-// replaceMachine publishes a machine with a new id, and withdraws or destroys the oldest.
-func (p *process) replaceMachine(node regionv1.RegionServiceClient) func(context.Context, int) error {
+// replaceMachines publishes a batch of machines with new ids, and withdraws or destroys the oldest batch.
+func (p *process) replaceMachines(node regionv1.RegionServiceClient) func(context.Context, int) error {
 	id := func(n int) string { return fmt.Sprint(p.host, "-", n) }
-	return func(ctx context.Context, n int) error {
-		_, err := node.Publish(ctx, &regionv1.PublishRequest{Machines: []*regionv1.Machine{{
-			Id: id(n), App: appOf(n), State: regionv1.MachineState_MACHINE_STATE_STARTED,
-			Addresses: []string{fmt.Sprint("192.0.2.", 1+n%250)}, Services: []*regionv1.Service{{Name: "http", Port: 80}},
-		}}})
-		if err != nil || n < machines {
+	return func(ctx context.Context, round int) error {
+		publish, end := &regionv1.PublishRequest{}, &regionv1.WithdrawRequest{}
+		for n := round * batch; n < (round+1)*batch; n++ {
+			publish.Machines = append(publish.Machines, &regionv1.Machine{
+				Id: id(n), App: appOf(n), State: regionv1.MachineState_MACHINE_STATE_STARTED,
+				Addresses: []string{fmt.Sprint("192.0.2.", 1+n%250)}, Services: []*regionv1.Service{{Name: "http", Port: 80}},
+			})
+			if n >= machines {
+				end.Ids = append(end.Ids, id(n-machines))
+			}
+		}
+		_, err := node.Publish(ctx, publish)
+		if err != nil || len(end.Ids) == 0 {
 			return err
 		}
-		end := &regionv1.WithdrawRequest{Ids: []string{id(n - machines)}}
-		if n%2 == 0 {
+		if round%2 == 0 {
 			end.Why = regionv1.EndWhy_END_WHY_DESTROYED
 		}
 		_, err = node.Withdraw(ctx, end)
