@@ -136,15 +136,13 @@ func (s storm) verdict(r stormResult, busy bool) error {
 	if rates.Busiest == 0 || s.nodes == realNodes && r.whole.Watched == 0 {
 		fail("no bytes were counted, so the experiment shows nothing")
 	}
-	// Without spare CPU time the onset may last any time. So count from the start, and leave out the first
-	// write of each row, a burst of two seconds, and the write that is being paid for.
-	loadMbit := float64((loopRows+s.batch)*s.size) * 8 / 1e6
-	seconds := r.whole.Over.Seconds()
-	if s.nodes == realNodes && (busy || s.lacksCPU()) {
-		rates.Busiest = r.whole.Busiest - (loadMbit*float64(s.nodes)+2*maxNodeMbit)/seconds
-	}
-	if s.nodes == realNodes && busy {
-		rates.Watched = r.whole.Watched - (loadMbit*float64(s.looping)+2*maxRouterMbit)/seconds
+	if busy && s.nodes == realNodes {
+		// On a busy machine the onset may last any time. So count from the start, and leave out the first
+		// write of each row, a burst of two seconds, and the write that is being paid for.
+		loadMbit := float64((loopRows+s.batch)*s.size) * 8 / 1e6
+		rates = r.whole
+		rates.Busiest -= (loadMbit*float64(s.nodes) + 2*maxNodeMbit) / rates.Over.Seconds()
+		rates.Watched -= (loadMbit*float64(s.looping) + 2*maxRouterMbit) / rates.Over.Seconds()
 	}
 	if rates.Busiest > maxNodeMbit {
 		fail("a node sent %.1f Mbit/s, want at most %d", rates.Busiest, maxNodeMbit)

@@ -26,6 +26,7 @@ import (
 const (
 	servedApp = "shop" // gets the judge's requests
 	failures  = 50     // machines that fail during a storm
+	maxHolds  = 4      // a storm that lacks CPU time lasts at most so many times Config.Hold
 )
 
 // stormRun is a storm among real nodes.
@@ -174,6 +175,13 @@ func (r *stormRun) measure(ctx context.Context, start uplink.Sample) error {
 		}
 	}
 	end, err := r.network.Sample(ctx)
+	// Without spare CPU time, the onset ends late. It adds a fixed number of bytes, so a longer run
+	// brings the mean below the target. It does not if the limit is broken.
+	mayExtend := r.storm.lacksCPU() && !r.cfg.Busy
+	for holds := 1; mayExtend && holds < maxHolds && err == nil && end.Since(onset).Busiest > maxNodeMbit; holds++ {
+		_ = backoff.Wait(ctx, r.cfg.Hold)
+		end, err = r.network.Sample(ctx)
+	}
 	if err != nil {
 		return err
 	}
