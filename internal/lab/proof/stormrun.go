@@ -176,7 +176,7 @@ func (r *stormRun) measure(ctx context.Context, start uplink.Sample) error {
 	}
 	end, err := r.network.Sample(ctx)
 	// Without spare CPU time, the onset ends late. It adds a fixed number of bytes, so a longer run
-	// brings the mean below the target. It does not if the limit is broken.
+	// brings the mean below the target, unless the node keeps sending too much.
 	mayExtend := r.storm.lacksCPU() && !r.cfg.Busy
 	for holds := 1; mayExtend && holds < maxHolds && err == nil && end.Since(onset).Busiest > maxNodeMbit; holds++ {
 		_ = backoff.Wait(ctx, r.cfg.Hold)
