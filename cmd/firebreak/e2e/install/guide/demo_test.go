@@ -2,10 +2,7 @@
 
 package guide
 
-import (
-	"os/exec"
-	"testing"
-)
+import "testing"
 
 // terminals plays both: dev runs until the next one starts, or until it ends by
 // itself; what follows changes until Ctrl-C is stopped after a second.
@@ -57,7 +54,7 @@ port_in() { sed -n "s,.*at the edge in $1: .*localhost:\([0-9]*\)/,\1,p" dev.log
 func TestGuidesForTheDemoWorkAsPasted(t *testing.T) {
 	needPrograms(t, "bash", "curl", "grep", "sed")
 	dir := workplace(t)
-	cmd := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", terminals+script(t, demoPages))
+	cmd := shell(t, "bash", "-euo", "pipefail", "-c", terminals+script(t, demoPages))
 	cmd.Dir, cmd.Env = dir, append(patient(t, dir), "XDG_STATE_HOME="+dir, "FIREBREAK_DEV=")
 	run(t, cmd, demoPages)
 }

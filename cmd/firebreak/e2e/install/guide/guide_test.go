@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/loopback"
 	"github.com/firebreak-dev/firebreak/internal/lab/gobuild"
@@ -148,23 +148,39 @@ func needPrograms(t *testing.T, tools ...string) {
 	}
 }
 
-// run runs a command that pastes pages, until it ends or the test does. It wants the outputs that the
-// pages show, and each of the words.
+// shell returns a command that pastes pages. It ends before the test's timeout, so that a page that waits
+// for ever fails with its output.
+func shell(t *testing.T, program string, args ...string) *exec.Cmd {
+	t.Helper()
+	ctx := t.Context()
+	if end, ok := t.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, end.Add(-time.Minute))
+		t.Cleanup(cancel)
+	}
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
+	cmd.WaitDelay = 45 * time.Second // the jobs of a killed shell keep its output open
+	return cmd
+}
+
+// run runs a [shell]. It wants the outputs that the pages show, and each of the words. It reports what has
+// failed before the whole output, because that is long and a CI system may cut it.
 func run(t *testing.T, cmd *exec.Cmd, pages []page, want ...string) {
 	t.Helper()
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
-	var out strings.Builder
-	cmd.Stdout = io.MultiWriter(&out, t.Output()) // go test -v shows it at once
-	cmd.Stderr = cmd.Stdout
-	if err := cmd.Run(); err != nil {
-		t.Error(err)
+	printed, err := cmd.CombinedOutput()
+	out := string(printed)
+	defer t.Logf("the whole output:\n%s", out)
+	if err != nil {
+		lines := strings.SplitAfter(out, "\n")
+		t.Errorf("%v, after these lines:\n%s", err, strings.Join(lines[max(0, len(lines)-30):], ""))
 		return
 	}
-	if err := transcript.CheckScript(blocksOf(t, pages...), out.String()); err != nil {
+	if err := transcript.CheckScript(blocksOf(t, pages...), out); err != nil {
 		t.Error(err)
 	}
 	for _, w := range want {
-		if !strings.Contains(out.String(), w) {
+		if !strings.Contains(out, w) {
 			t.Errorf("no %q in the output", w)
 		}
 	}
@@ -175,7 +191,7 @@ func TestGuidesForOneHostWorkAsPasted(t *testing.T) {
 	dir := workplace(t)
 	text := "trap 'kill $(jobs -p); wait' EXIT\n" + script(t, directoryPages)
 	text = strings.ReplaceAll(text, "127.0.0.1", loopback.Host())
-	cmd := exec.CommandContext(t.Context(), "bash", "-euxo", "pipefail", "-c", text)
+	cmd := shell(t, "bash", "-euxo", "pipefail", "-c", text)
 	cmd.Dir, cmd.Env = dir, patient(t, dir)
 	run(t, cmd, directoryPages)
 }
@@ -194,7 +210,7 @@ func TestCorrosionGuideWorksAsPasted(t *testing.T) {
 		"# Let Firebreak's m1 win.", `curl -so /dev/null $corrosion/v1/transactions -H 'content-type: application/json' -d "[\"UPDATE machines SET app = 'api' WHERE id = 'm1'\"]" #`,
 	).Replace(text)
 	// Without -x, because the trace of a follower in the background could land in the output of the next block.
-	cmd := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", text)
+	cmd := shell(t, "bash", "-euo", "pipefail", "-c", text)
 	cmd.Dir, cmd.Env = dir, patient(t, dir)
 	const unselected = "rows in Corrosion that do not match --where"
 	run(t, cmd, pages, "\nm1|web|iad\n", "1 "+unselected)

@@ -3,7 +3,6 @@
 package guide
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -12,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
 	"github.com/firebreak-dev/firebreak/internal/testkit/need"
@@ -184,13 +182,7 @@ func runOnHosts(t *testing.T, reader, text string, pages []page, want ...string)
 		t.Fatal(err)
 	}
 	args := []string{"--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "testdata/hosts", dir}
-	ctx := t.Context()
-	if end, ok := t.Deadline(); ok { // a page that waits for ever fails with its output
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx, end.Add(-10*time.Second))
-		defer cancel()
-	}
-	run(t, exec.CommandContext(ctx, "unshare", append(args, hostsOf(reader, text)...)...), pages, want...)
+	run(t, shell(t, "unshare", append(args, hostsOf(reader, text)...)...), pages, want...)
 	if t.Failed() {
 		logs, _ := filepath.Glob(filepath.Join(dir, "hosts", "*.log"))
 		for _, log := range logs {

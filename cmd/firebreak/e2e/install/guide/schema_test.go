@@ -2,10 +2,7 @@
 
 package guide
 
-import (
-	"os/exec"
-	"testing"
-)
+import "testing"
 
 // healthyDev starts dev, and waits until its fleet has no alarm.
 const healthyDev = `
@@ -23,7 +20,7 @@ func TestSchemaGuideWorksAsPasted(t *testing.T) {
 		"--soak 10m", "--soak 1s",
 		status, "until " + status + " &> /dev/null; do kill -0 $dev; sleep 0.2; done; " + status,
 	}}}
-	cmd := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", script(t, pages))
+	cmd := shell(t, "bash", "-euo", "pipefail", "-c", script(t, pages))
 	cmd.Dir, cmd.Env = dir, append(patient(t, dir), "XDG_STATE_HOME="+dir, "FIREBREAK_DEV=")
 	run(t, cmd, pages)
 }

@@ -2,10 +2,7 @@
 
 package guide
 
-import (
-	"os/exec"
-	"testing"
-)
+import "testing"
 
 // devForSQL starts dev, and pastes the psql line that it prints.
 const devForSQL = `
@@ -36,7 +33,7 @@ func TestSQLGuideWorksAsPasted(t *testing.T) {
 		"firebreak dev --traffic 20/s", devForSQL,
 		"postgres://127.0.0.1:24817/merged", `$(grep -o 'postgres://[^ ]*' dev.log)`,
 	}}}
-	cmd := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", script(t, pages))
+	cmd := shell(t, "bash", "-euo", "pipefail", "-c", script(t, pages))
 	cmd.Dir, cmd.Env = dir, append(patient(t, dir), "XDG_STATE_HOME="+dir, "FIREBREAK_DEV=", "LC_ALL=C")
 	run(t, cmd, pages, "| fleet_machines ")
 }
