@@ -9,14 +9,15 @@ import (
 
 // Script returns bash commands for the block, for a test that pastes many blocks into one shell. The
 // replacer fills in the reader's own names. If the page shows an output, the commands run without
-// bash's trace, between two marks that [CheckScript] finds.
+// bash's trace, between two marks that [CheckScript] finds. They can read that output in $page_shows.
 func (b Block) Script(names *strings.Replacer) string {
 	commands := names.Replace(b.Commands)
 	if b.Output == "" {
 		return commands
 	}
-	return fmt.Sprintf("{ options=$-; set +x; } 2>/dev/null; echo '%s'\n{\n%s} 2>&1\necho '%s'; [[ $options != *x* ]] || set -x\n",
-		b.mark("begin"), commands, b.mark("end"))
+	quoted := "'" + strings.ReplaceAll(b.Output, "'", `'\''`) + "'"
+	return fmt.Sprintf("{ options=$-; set +x; } 2>/dev/null; page_shows=%s\necho '%s'\n{\n%s} 2>&1\necho '%s'; [[ $options != *x* ]] || set -x\n",
+		quoted, b.mark("begin"), commands, b.mark("end"))
 }
 
 func (b Block) mark(side string) string {

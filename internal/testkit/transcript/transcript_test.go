@@ -1,6 +1,7 @@
 package transcript_test
 
 import (
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -55,7 +56,7 @@ func TestEachBlockOfAScriptIsComparedWithItsOwnOutput(t *testing.T) {
 	printing := func(first, second string) string { // the script has the marks, so it can stand for its output
 		marks := func(b transcript.Block) []string { return strings.Split(b.Script(strings.NewReplacer()), "'") }
 		a, c := marks(blocks[0]), marks(blocks[2])
-		return strings.Join([]string{a[1], first, a[3], "noise", c[1], second, c[3]}, "\n")
+		return strings.Join([]string{a[3], first, a[5], "noise", c[3], second, c[5]}, "\n")
 	}
 	if err := transcript.CheckScript(blocks, printing("one", "two")); err != nil {
 		t.Error(err)
@@ -65,5 +66,16 @@ func TestEachBlockOfAScriptIsComparedWithItsOwnOutput(t *testing.T) {
 	}
 	if transcript.CheckScript(blocks, "one\ntwo\n") == nil {
 		t.Error("commands that never ran were accepted")
+	}
+}
+
+func TestTheCommandsOfAScriptCanReadWhatThePageShows(t *testing.T) {
+	block := transcript.Block{Commands: `printf %s "$page_shows"` + "\n", Output: "run 'echo $HOME'\n`id` \"a\\b\"\n"}
+	printed, err := exec.CommandContext(t.Context(), "bash", "-c", block.Script(strings.NewReplacer())).Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := transcript.CheckScript([]transcript.Block{block}, string(printed)); err != nil {
+		t.Error(err)
 	}
 }

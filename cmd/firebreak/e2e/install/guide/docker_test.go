@@ -22,61 +22,67 @@ func TestThePathForDockerHostsWorksAsPasted(t *testing.T) {
 }
 
 // On a busy machine, the fleet needs longer than the pages say. So the test does not sleep, but repeats
-// each observation until it shows the state that the page describes.
+// each observation until it shows the state that the page describes. A page must therefore show a state
+// that lasts.
 var (
 	twoRegions = page{name: "two-regions.md", means: []string{
-		"firebreak status\n", repeated("firebreak status",
-			"^Nothing needs", "fra-1, fra-2, fra-3 *ready", "iad-1, iad-2, iad-3 *ready",
-			" global-1, global-2 *ready", "global-3 *ready", "edge-1 *ready"),
-		"firebreak where web\n", repeated("firebreak where web", "^iad .*live"),
+		"firebreak status\n", awaited("firebreak status", asShown),
+		"firebreak where web\n", awaited("firebreak where web", asShown),
+		mergedQuery + "\n", awaited(mergedQuery, asShown),
 	}}
 	docker = page{name: "docker.md", means: []string{
 		"busybox httpd", podmantest.Image + " httpd",
-		"firebreak explain shop\n", repeated("firebreak explain shop", "^6 of 6"),
+		"firebreak explain shop\n", awaited("firebreak explain shop", asShown),
 		"IMAGE", podmantest.Image,
-		"firebreak status\n", repeated("$GUIDE_PROGRAM status", "wieght"), // without waiting for the alarm to end
+		"firebreak status\n", awaited("$GUIDE_PROGRAM status", asShown), // without waiting for the alarm to end
 		"docker stop", "docker stop --timeout 1", // the image ignores SIGTERM
 	}}
 	failover = page{name: "failover.md", means: []string{
-		"uniq -c; }\nvisit\n", "uniq -c; }\n" + repeated("visit", "100 shop in iad"),
-		"sleep 15\nvisit\n", repeated("visit", "100 shop in fra"),
-		"sleep 30\nfirebreak status\n", repeated("firebreak status", "^No healthy machine.*iad[.]$", "fail on 3"),
-		"firebreak explain shop --edge edge-1\n", repeated("firebreak explain shop --edge edge-1", "^3 of 6"),
-		"healthz\nsleep 10\nvisit\n", "healthz\n" + repeated("visit", " [5-7][0-9] shop in iad"),
-		"done\nsleep 10\nvisit\n", "done\n" + repeated("visit", "100 shop in iad"),
-		"undrain iad\nsleep 3\nvisit\n", "undrain iad\n" + repeated("visit", "100 shop in iad"),
+		"uniq -c; }\nvisit\n", "uniq -c; }\n" + awaited("visit", asShown),
+		"sleep 15\nvisit\n", awaited("visit", asShown),
+		"sleep 60\nfirebreak status\n", awaited("$GUIDE_PROGRAM status", asShown),
+		"firebreak explain shop --edge edge-1\n", awaited("firebreak explain shop --edge edge-1", asShown),
+		"healthz\nsleep 10\nvisit\n", "healthz\n" + awaited("visit", asShown, has(" [5-7][0-9] shop in iad")),
+		"done\nsleep 10\nvisit\n", "done\n" + awaited("visit", asShown),
+		"undrain iad\nsleep 3\nvisit\n", "undrain iad\n" + awaited("visit", has("100 shop in iad")),
 		"firebreak drain iad\nsleep 3\nvisit\n", "firebreak where shop >/dev/null # waits until both regions answer\n" +
-			"firebreak drain iad\n" + repeated("visit", "100 shop in fra"),
+			"firebreak drain iad\n" + awaited("visit", has("100 shop in fra")),
 	}}
 	beforeProduction = page{name: "before-production.md", means: []string{
-		"firebreak status --risks\n", repeated("firebreak status --risks",
-			"^single-operator", "fra .*elsewhere[.]$", "iad .*elsewhere[.]$"),
+		"firebreak status --risks\n", awaited("firebreak status --risks", asShown),
 	}, after: "firebreak context list | grep 192.0.2.2:7601\nfirebreak host list"}
 )
+
+const mergedQuery = "firebreak query --merged 'SELECT region, worker, id, app FROM fleet_current'"
 
 // replacedCaddyfile takes the import away, as an upgrade of Caddy's package can, and runs the alarm's command
 // as printed. The shop's route has no machines by now, so it answers 503.
 var replacedCaddyfile = `shop_status() { curl -s -o /dev/null -w '%{http_code}\n' -H 'Host: shop.example.com' http://edge-1/; }
 printf ':80 {\n\trespond 200\n}\n' | ssh root@edge-1 'cat >/etc/caddy/Caddyfile && systemctl reload caddy'
-test "$(shop_status)" = 200
-` + repeated("$GUIDE_PROGRAM status", "Proxy does not load the routes") +
+` + awaited("shop_status", has("^200$")) + awaited("$GUIDE_PROGRAM status", has("Proxy does not load the routes")) +
 	`remedy=$(grep -o 'firebreak join --proxy.*' <<< "$shown")
 ssh root@edge-1 "$remedy"
-for _ in {1..120}; do [ "$(shop_status)" != 503 ] || break; sleep 1; done
-test "$(shop_status)" = 503
-for _ in {1..120}; do $GUIDE_PROGRAM status >/dev/null && break; sleep 1; done
-firebreak status
-`
+` + awaited("shop_status", has("^503$")) + awaited("$GUIDE_PROGRAM status && echo no alarm", has("^no alarm$"))
 
-// repeated returns a line that runs a command until its output matches all patterns, but at most 120 times.
-// It prints the last output.
-func repeated(command string, patterns ...string) string {
-	var matches string
-	for _, pattern := range patterns {
-		matches += fmt.Sprintf(`grep -q '%s' <<< "$shown" && `, pattern)
+// awaited returns commands that repeat an observation until its output meets all conditions, and fail after 120
+// tries. They print the last output, and leave it in $shown. A condition is a command that reads the output.
+func awaited(observation string, conditions ...string) string {
+	var met string
+	for _, condition := range conditions {
+		met += condition + ` <<< "$shown" && `
 	}
-	return fmt.Sprintf(`for _ in {1..120}; do shown=$(%s 2>&1) || true; %sbreak; sleep 1; done; echo "$shown"`+"\n", command, matches)
+	return fmt.Sprintf(`for try in {1..120} none; do
+[ $try != none ] || { printf 'the awaited output did not come, and the last was:\n%%s\n' "$shown"; exit 1; }
+shown=$({ %s; } 2>&1) || true; %sbreak; sleep 1
+done; echo "$shown"
+`, observation, met)
 }
+
+// asShown is the condition that the output is the page's whole output block.
+const asShown = `shows "$page_shows"`
+
+// has is the condition that a line of the output matches a pattern of grep.
+func has(pattern string) string { return "grep -q '" + pattern + "'" }
 
 // dockerScript is script for docker.md, whose reader moves to a worker after the numbered steps.
 func dockerScript(t *testing.T) string {
@@ -88,7 +94,7 @@ func dockerScript(t *testing.T) string {
 		}
 		out.WriteString(b.Script(strings.NewReplacer(docker.means...)))
 	}
-	return out.String() + afterDockerGuide + "END OF PAGE\n" + repeated("firebreak status", "^Nothing needs")
+	return out.String() + afterDockerGuide + "END OF PAGE\n" + awaited("firebreak status", has("^Nothing needs"))
 }
 
 // The labels are those that Compose sets. The next page finds the worker as if its reader had skipped the rest.

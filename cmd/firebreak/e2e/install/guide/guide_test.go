@@ -91,7 +91,7 @@ var programs = sync.OnceValue(func() (err error) {
 	if err := os.Chmod(built, 0o755); err != nil { // other users run nodes
 		return err
 	}
-	for _, program := range []string{"cmd/firebreak", "deploy/examples/proxy", "deploy/examples/workerd"} {
+	for _, program := range []string{"cmd/firebreak", "deploy/examples/proxy", "deploy/examples/workerd", "internal/testkit/transcript/shows"} {
 		binary, err := gobuild.Program(context.Background(), program)
 		if err != nil {
 			return err
