@@ -1,5 +1,5 @@
-// Shows lets a shell script wait for the output that a page shows. It exits with 0 if its standard input
-// matches its argument, by the rules of package transcript, and with 1 if not.
+// Command shows lets a shell script wait for the output that a page shows. It exits with 0 if its standard
+// input matches its argument, by the rules of package transcript, and with 1 if not.
 package main
 
 import (
