@@ -5,7 +5,7 @@
 // One number, the protocol, covers all messages between processes. A release supports its own
 // protocol and at least the protocol of the previous release.
 //
-// To start a new release, raise [Number], add a row to the table in docs/guides/upgrade.md, and
+// To start a new release, raise [Number], add a row to the table in CHANGELOG.md, and
 // point .ci/previous at the last commit of the previous release.
 package release
 
@@ -15,7 +15,7 @@ import (
 )
 
 // Number is the number of this release. The program and the packages take their version from it.
-const Number = "0.6.0"
+const Number = "0.7.0"
 
 // Protocol is a version of the messages between processes.
 type Protocol uint32

@@ -63,27 +63,27 @@ func find(t *testing.T, file, pattern string) []string {
 	return match[1:]
 }
 
-func TestTheGuidesTableOfReleasesMatchesTheCode(t *testing.T) {
+func TestTheChangelogsTableOfReleasesMatchesTheCode(t *testing.T) {
 	row := func(number string) (commit, format, protocol string) {
 		name := regexp.QuoteMeta(strings.TrimSuffix(number, ".0"))
-		cells := find(t, "docs/guides/upgrade.md", `^\| `+name+` \| ([^|]*) \| (\d+) \| (\d+) \|`)
+		cells := find(t, "CHANGELOG.md", `^\| `+name+` \| ([^|]*) \| (\d+) \| (\d+) \|`)
 		return cells[0], cells[1], cells[2]
 	}
 
 	_, format, protocol := row(Number)
 	if want := find(t, "internal/engine/store/sqlite/layout.go", `^const format = (\d+)`)[0]; format != want {
-		t.Errorf("the guide gives release %s data format %s, want %s", Number, format, want)
+		t.Errorf("the changelog gives release %s data format %s, want %s", Number, format, want)
 	}
 	if protocol != fmt.Sprint(Newest) {
-		t.Errorf("the guide gives release %s protocol %s, want %d", Number, protocol, Newest)
+		t.Errorf("the changelog gives release %s protocol %s, want %d", Number, protocol, Newest)
 	}
 
 	previous := find(t, ".ci/previous", `^version=(\S+)\ncommit=(\S+)`)
 	commit, _, protocol := row(previous[0])
 	if len(commit) < 7 || !strings.HasPrefix(previous[1], commit) {
-		t.Errorf("the guide gives release %s commit %s, but .ci/previous builds %s", previous[0], commit, previous[1])
+		t.Errorf("the changelog gives release %s commit %s, but .ci/previous builds %s", previous[0], commit, previous[1])
 	}
 	if n, _ := strconv.Atoi(protocol); Protocol(n) < Oldest || Protocol(n) > Newest {
-		t.Errorf("the guide gives release %s protocol %d, but this release supports %d to %d", previous[0], n, Oldest, Newest)
+		t.Errorf("the changelog gives release %s protocol %d, but this release supports %d to %d", previous[0], n, Oldest, Newest)
 	}
 }
