@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
+	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -45,12 +46,12 @@ func dial(cfg Config) (_ node, closeNode func(), err error) {
 		return node{cfg.Node}, func() {}, nil
 	}
 	retry := grpcbackoff.Config{BaseDelay: nodeRetry / 10, Multiplier: 1.6, Jitter: 0.2, MaxDelay: nodeRetry}
-	conn, err := grpc.NewClient("passthrough:///localhost",
+	conn, err := grpc.NewClient("passthrough:///localhost", append(rpc.UpgradeHint(cfg.Socket),
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: retry, MinConnectTimeout: callTimeout}),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "unix", cfg.Socket)
-		}))
+		}))...)
 	if err != nil {
 		return node{}, nil, fmt.Errorf("socket %s: %w", cfg.Socket, err)
 	}

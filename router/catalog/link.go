@@ -18,6 +18,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim/watchbundle"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
+	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
@@ -35,7 +36,7 @@ const (
 )
 
 func dial(addr string, cfg *tls.Config) (*grpc.ClientConn, error) {
-	return grpc.NewClient("dns:///"+addr,
+	return grpc.NewClient("dns:///"+addr, append(rpc.UpgradeHint(addr),
 		grpc.WithTransportCredentials(credentials.NewTLS(cfg)),
 		grpc.WithNoProxy(), // HTTPS_PROXY is for hosts outside the fleet
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingAfter, Timeout: pingTimeout, PermitWithoutStream: true}),
@@ -43,7 +44,7 @@ func dial(addr string, cfg *tls.Config) (*grpc.ClientConn, error) {
 		grpc.WithStaticConnWindowSize(2*window),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxReceive)),
 		grpc.WithDisableServiceConfig(),
-	)
+	)...)
 }
 
 type watchStream = grpc.BidiStreamingClient[routerv1.WatchRequest, routerv1.WatchResponse]

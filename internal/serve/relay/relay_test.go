@@ -13,10 +13,14 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	"github.com/firebreak-dev/firebreak/internal/testkit/certtest"
+	issuerpb "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
 
 // firewall drops connections to one address.
@@ -42,6 +46,27 @@ func listen(t *testing.T, cfg rpc.ServerConfig) string {
 	group.Go(func() { _ = rpc.Serve(t.Context(), rpc.NewServer(cfg), listener) })
 	t.Cleanup(group.Wait)
 	return listener.Addr().String()
+}
+
+func TestAMissingCallNamesTheProcessBehindTheRelay(t *testing.T) {
+	ca := certtest.New(t, "acme")
+	operator := ca.Source(identity.ID{Fleet: "acme", Role: identity.Operator, Name: "alice"})
+	self := ca.Source(identity.ID{Fleet: "acme", Role: identity.Router, Name: "r1"})
+	global := listen(t, rpc.ServerConfig{Identity: ca.Source(identity.ID{Fleet: "acme", Role: identity.Global, Name: "g1"})})
+	s := NewServer(Config{Identity: self, Network: network.Host{}, Find: func(_ context.Context, address string) string { return address }})
+	router := listen(t, rpc.ServerConfig{Identity: self, HTTP: s.Handler(http.NotFoundHandler())})
+
+	via := Network{firewall{drops: global}, []string{router}, operator}
+	conn, err := rpc.DialUnresolved(via, global, operator, identity.HasRole("acme", identity.Global), rpc.Patient())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	_, err = issuerpb.NewIssuerServiceClient(conn).ListOperators(t.Context(), &issuerpb.ListOperatorsRequest{})
+	want := "the process at " + global + " lacks the call IssuerService/ListOperators: upgrade Firebreak there"
+	if got := status.Convert(err); got.Code() != codes.Unimplemented || got.Message() != want {
+		t.Errorf("got %v, want %q", err, want)
+	}
 }
 
 func TestTheRelayConnectsPeopleToKnownProcessesOnly(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -36,7 +37,7 @@ func Dial(addr string, id *identity.Source, expect func(identity.ID) error, more
 	if _, _, err := net.SplitHostPort(addr); err != nil {
 		return nil, fmt.Errorf("dial: %w", err)
 	}
-	return dial("dns:///"+addr, guardedTLS{credentials.NewTLS(id.Client(expect)), id}, more...)
+	return dial("dns:///"+addr, addr, guardedTLS{credentials.NewTLS(id.Client(expect)), id}, more...)
 }
 
 // DialVia does the same over the network via.
@@ -44,23 +45,23 @@ func DialVia(via network.Network, addr string, id *identity.Source, expect func(
 	if _, _, err := net.SplitHostPort(addr); err != nil {
 		return nil, fmt.Errorf("dial: %w", err)
 	}
-	return dial("dns:///"+addr, guardedTLS{credentials.NewTLS(id.Client(expect)), id}, grpc.WithContextDialer(via.Dial))
+	return dial("dns:///"+addr, addr, guardedTLS{credentials.NewTLS(id.Client(expect)), id}, grpc.WithContextDialer(via.Dial))
 }
 
 // DialUnresolved is DialVia for a network that resolves names itself, perhaps on another host.
 func DialUnresolved(via network.Network, addr string, id *identity.Source, expect func(identity.ID) error, more ...grpc.DialOption) (*grpc.ClientConn, error) {
-	return dial("passthrough:///"+addr, guardedTLS{credentials.NewTLS(id.Client(expect)), id}, append(more, grpc.WithContextDialer(via.Dial))...)
+	return dial("passthrough:///"+addr, addr, guardedTLS{credentials.NewTLS(id.Client(expect)), id}, append(more, grpc.WithContextDialer(via.Dial))...)
 }
 
 // DialSocket returns a connection to a unix socket of this host.
 func DialSocket(path string, more ...grpc.DialOption) (*grpc.ClientConn, error) {
-	return dial("unix:"+path, insecure.NewCredentials(), more...)
+	return dial("unix:"+path, path, insecure.NewCredentials(), more...)
 }
 
 // Over returns a gRPC connection over one that is open and authenticated. It cannot connect again.
 func Over(conn net.Conn) (*grpc.ClientConn, error) {
 	var used atomic.Bool
-	return dial("passthrough:///firebreak", insecure.NewCredentials(), grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) {
+	return dial("passthrough:///firebreak", conn.RemoteAddr().String(), insecure.NewCredentials(), grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) {
 		if used.Swap(true) {
 			return nil, net.ErrClosed
 		}
@@ -68,8 +69,9 @@ func Over(conn net.Conn) (*grpc.ClientConn, error) {
 	}))
 }
 
-func dial(target string, creds credentials.TransportCredentials, more ...grpc.DialOption) (*grpc.ClientConn, error) {
-	options := append([]grpc.DialOption{
+// dial returns a connection to a target of gRPC. Its errors name the server by address.
+func dial(target, address string, creds credentials.TransportCredentials, more ...grpc.DialOption) (*grpc.ClientConn, error) {
+	options := slices.Concat([]grpc.DialOption{
 		grpc.WithTransportCredentials(creds),
 		grpc.WithConnectParams(reconnect),
 		grpc.WithStaticStreamWindowSize(streamWindow),
@@ -78,7 +80,7 @@ func dial(target string, creds credentials.TransportCredentials, more ...grpc.Di
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingAfter, Timeout: pingTimeout, PermitWithoutStream: true}),
 		grpc.WithDisableServiceConfig(), // a DNS record must not configure our clients
 		grpc.WithNoProxy(),              // HTTPS_PROXY is for destinations outside the fleet
-	}, more...)
+	}, UpgradeHint(address), more)
 	conn, err := grpc.NewClient(target, options...)
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", target, err)
