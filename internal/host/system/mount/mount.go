@@ -46,7 +46,8 @@ func Of(path string) (Mount, error) {
 var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 
 // find looks up the mount of a path in a table in the format of
-// proc_pid_mountinfo(5).
+// proc_pid_mountinfo(5). Package procfs refuses the whole table if the options
+// of one mount have a space, as those of Docker Desktop do under WSL.
 func find(table, path string) (out Mount, err error) {
 	longest := -1
 	for line := range strings.Lines(table) {

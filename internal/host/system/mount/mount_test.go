@@ -12,6 +12,7 @@ const table = `22 1 8:1 / / rw,relatime shared:1 - ext4 /dev/sda1 rw
 32 22 0:41 / /srv rw - autofs systemd-1 rw
 33 22 0:42 / /srv rw - fuse.s3fs s3fs rw
 34 22 0:43 / /office rw - cifs //files/office rw
+35 22 0:44 / /Docker/host rw - 9p drvfs rw,aname=drvfs;path=C:\Program Files\Docker
 `
 
 func TestAPathIsOnTheLastMountAboveIt(t *testing.T) {
@@ -26,6 +27,7 @@ func TestAPathIsOnTheLastMountAboveIt(t *testing.T) {
 		"/mnt/my disk/iad":     {"/dev/sdb1", false},
 		"/srv/x":               {"s3fs", true},
 		"/office/x":            {"//files/office", true},
+		"/Docker/host/x":       {"drvfs", true},
 		"/var/lib/firebreak/a": {"/dev/sda1", false},
 	} {
 		m, err := find(table, path)
