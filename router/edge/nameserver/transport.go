@@ -34,6 +34,7 @@ const (
 
 // serveUDP answers datagrams in one goroutine, as many with one system call as have come. Only
 // questions that have to wait, or to read all machines of a large app, get another goroutine.
+// A dns.Server would start one for each datagram, without a limit, and take more CPU time for an answer.
 func (s *Server) serveUDP(ctx context.Context) error {
 	var waiting, deferred errgroup.Group
 	waiting.SetLimit(maxWaiting)
