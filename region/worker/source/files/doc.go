@@ -39,9 +39,9 @@
 // The removal of a file ends its machine. A file that cannot be read leaves it as it is. A machine
 // without an address, or with one of this host's, also ends with the boot, until its file is read again.
 //
-// A bad route raises an alarm, and the machine is published without it. So does an unknown key, so that
-// a later release can be rolled back. Only a key that resembles address or enable is an error, because the
-// machine would get the host's address instead, or be published by mistake.
+// A bad route raises an alarm, and the machine is published without it. So does an unknown key.
+// Only a key that resembles address or enable is an error, because the machine would get the host's
+// address instead, or be published by mistake.
 //
 // The keys address, check, home_only, last_resort, state, tags and weight are errors in a [metadata]
 // table, because they were probably meant for the top of the file. An inline table may have them:

@@ -25,6 +25,8 @@ const (
 
 // watcher follows the directory with inotify. It also follows the directories above it and the
 // targets of its links, because a change there can replace any file.
+//
+// Package fsnotify does not report IN_CLOSE_WRITE, which tells a saved file from a half-written one.
 type watcher struct {
 	fd     int
 	dir    string

@@ -18,7 +18,7 @@
 // A tag of Consul or Nomad is written like a label, with "=" and the value.
 //
 // An invalid value of a known key other than a route is an error, and so is a misspelt enable=false.
-// Another unknown key only warns, so that a machine with the keys of a later release survives a rollback.
+// Another unknown key only warns, so that a typo takes no machine out of service.
 // No error or warning contains the value of a header or of an unknown key, because it may be a secret.
 package labelparser
 
