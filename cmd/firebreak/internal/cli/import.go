@@ -129,10 +129,10 @@ func importCSV(e *env) *cobra.Command {
 	c := withImporter(e, &im, &cobra.Command{
 		Use: "csv FILE --table TABLE", Short: "Import comma-separated values",
 		Long: `Import comma-separated values (RFC 4180) in the order of the file; - is standard
-input. The file may be compressed with gzip, and may be in UTF-16. Its first
-line names the columns, unless you give --columns. The separator (comma, tab,
-semicolon or bar) is detected from the column names, or from the number of
-columns.
+input. The file is in UTF-8, or in UTF-16 with a byte order mark, and may be
+compressed with gzip. Its first line names the columns, unless you give
+--columns. The separator (comma, tab, semicolon or bar) is detected from the
+column names, or from the number of columns.
 
 Each field is read according to the type of its column. In numeric columns, true
 and false are 1 and 0, and numbers may have thousands separators. If a column
@@ -167,7 +167,7 @@ The error names the flag that resolves it.
 	c.Flags().StringVar(&separator, "separator", "", "character between the fields (default: detected)")
 	c.Flags().StringVar(&decimal, "decimal", "", "decimal mark of numbers, . or , (default: detected)")
 	c.Flags().BoolVar(&literal, "literal-quotes", false,
-		"treat quotes as ordinary characters, as 'sqlite3 -tabs' writes them (default: detected)")
+		"treat quotes as ordinary characters, as 'sqlite3 -tabs' writes them")
 	addDatesFlag(c, &im)
 	return c
 }
@@ -191,9 +191,9 @@ func importNDJSON(e *env) *cobra.Command {
 	c := withImporter(e, &im, &cobra.Command{
 		Use: "ndjson FILE --table TABLE", Short: "Import JSON objects, one per line",
 		Long: `Import one JSON object per line, in the order of the file; - is standard input.
-The file may be compressed with gzip, and may be in UTF-16. The output of
-'firebreak sql -o ndjson' and 'firebreak query -o ndjson' for a SELECT is
-accepted too.
+The file is in UTF-8, or in UTF-16 with a byte order mark, and may be compressed
+with gzip. The output of 'firebreak sql -o ndjson' and
+'firebreak query -o ndjson' for a SELECT is accepted too.
 
 Keys are column names. A missing column keeps its value, or gets its default.
 Values are encoded as in docs/reference/cli.md, such as {"blob":"hex"}. Other

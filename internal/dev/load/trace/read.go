@@ -1,7 +1,6 @@
 package trace
 
 import (
-	"compress/gzip"
 	"errors"
 	"fmt"
 	"io"
@@ -22,12 +21,17 @@ const (
 // Error is a problem in a trace file, with its line.
 type Error struct {
 	File   string
-	Line   int
+	Line   int // zero if the file cannot be read as a table; Reason may then name a line
 	Reason string
 }
 
 // Error gives file:line: reason.
-func (e *Error) Error() string { return fmt.Sprintf("%s:%d: %s", e.File, e.Line, e.Reason) }
+func (e *Error) Error() string {
+	if e.Line == 0 {
+		return e.File + ": " + e.Reason
+	}
+	return fmt.Sprintf("%s:%d: %s", e.File, e.Line, e.Reason)
+}
 
 // Open reads a trace file, plain or gzip, with commas, tabs or semicolons. What
 // is wrong with its content is an *Error.
@@ -42,7 +46,7 @@ func Open(path string, cols Columns) ([]Machine, error) {
 
 // Read reads a whole trace, row by row. Name stands for the file in errors.
 func Read(r io.Reader, name string, cols Columns) ([]Machine, error) {
-	rd := &reader{name: name, line: 1, first: map[fleet.MachineID]int{}}
+	rd := &reader{name: name, first: map[fleet.MachineID]int{}}
 	text, done, err := textfile.Seekable(r)
 	if err != nil {
 		return nil, rd.fail("%v", err)
@@ -54,8 +58,9 @@ func Read(r io.Reader, name string, cols Columns) ([]Machine, error) {
 		return nil, rd.fail("%v: if they have other names, give them with --trace-columns", err)
 	}
 	if err != nil {
-		return nil, rd.fail("%s", ioReason(err))
+		return nil, rd.fail("%v", err)
 	}
+	rd.line = 1
 	if err := rd.header(file.Columns, cols); err != nil {
 		return nil, err
 	}
@@ -74,7 +79,7 @@ func Read(r io.Reader, name string, cols Columns) ([]Machine, error) {
 	case errors.As(err, &bad):
 		return nil, bad
 	case err != nil:
-		return nil, rd.fail("%s", ioReason(err))
+		return nil, &Error{File: name, Reason: err.Error()}
 	case len(out) == 0:
 		rd.line++
 		return nil, rd.fail("the trace has no rows")
@@ -118,10 +123,6 @@ func (r *reader) header(header []string, cols Columns) error {
 }
 
 func (r *reader) machine(row csvfile.Row) (Machine, error) {
-	var width *csvfile.WidthError
-	if errors.As(row.Err, &width) {
-		return Machine{}, r.fail("the row has %d fields, the header has %d", width.Fields, width.Want)
-	}
 	if row.Err != nil {
 		return Machine{}, r.fail("%v", row.Err)
 	}
@@ -155,14 +156,4 @@ func (r *reader) times(m *Machine, create, del string) (err error) {
 		return r.fail("deletion at %s is before creation at %s", del, create)
 	}
 	return nil
-}
-
-func ioReason(err error) string {
-	switch {
-	case errors.Is(err, io.ErrUnexpectedEOF):
-		return "the gzip file is truncated"
-	case errors.Is(err, gzip.ErrChecksum), errors.Is(err, gzip.ErrHeader):
-		return "the gzip data is damaged: " + err.Error()
-	}
-	return err.Error()
 }

@@ -6,6 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"unicode/utf8"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/firebreak-dev/firebreak/internal/host/file/csvfile"
 )
@@ -51,6 +54,33 @@ func TestLineBreaksWithinQuotesAreThoseOfTheFile(t *testing.T) {
 	}
 }
 
+func TestQuotedFieldsAreToldFromOthers(t *testing.T) {
+	f, err := csvfile.Open(strings.NewReader("a,b,c,d\n\n\ufeff\"\",,\"x\r\ny\",\"é\"\r\n\né,\"1\r\n2\n\",\"\","), csvfile.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []csvfile.Row
+	err = f.Rows(func(r csvfile.Row) error { got = append(got, r); return nil })
+	want := []csvfile.Row{
+		{Line: 3, Fields: []csvfile.Field{{Quoted: true}, {}, {Text: "x\ny", Quoted: true}, {Text: "é", Quoted: true}}},
+		{Line: 6, Fields: []csvfile.Field{{Text: "é"}, {Text: "1\r\n2\n", Quoted: true}, {Quoted: true}, {}}},
+	}
+	if diff := cmp.Diff(want, got); diff != "" || err != nil {
+		t.Errorf("%v (-want +got):\n%s", err, diff)
+	}
+}
+
+func TestAnOpenQuoteDoesNotReadTheRestIntoMemory(t *testing.T) {
+	f, err := csvfile.Open(strings.NewReader("a,b\n1,\"x\n"+strings.Repeat("2,y\n", 100)), csvfile.Options{MaxRow: 100})
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = f.Rows(func(csvfile.Row) error { return nil })
+	if err == nil || !strings.Contains(err.Error(), "line 2: the row is over the limit of 100 bytes") {
+		t.Error(err)
+	}
+}
+
 func TestReadingEndsWithTheCallersError(t *testing.T) {
 	f, err := csvfile.Open(strings.NewReader("a\n1\n2\n"), csvfile.Options{})
 	if err != nil {
@@ -74,6 +104,9 @@ func FuzzWrittenRowsAreRead(f *testing.F) {
 	f.Add("x\ty", ";,|", byte(1))
 	f.Add("", "\"", byte(2))
 	f.Fuzz(func(t *testing.T, a, b string, i byte) {
+		if !utf8.ValidString(a) || !utf8.ValidString(b) || strings.Contains(a+b, "\x00") {
+			return // not text
+		}
 		separator := ",\t;|"[i%4]
 		var text strings.Builder
 		w := csv.NewWriter(&text)

@@ -1,298 +1,203 @@
 package csvfile
 
 import (
+	"cmp"
+	"encoding/csv"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 )
 
-// separators are the field separators that Open detects, the most common first.
+// separators are the field separators that Open finds, the most common first.
 const separators = ",\t;|"
 
-// searchedLines is how many lines Open reads to find the column names and the
-// separator.
+// searchedLines is how many lines Open reads to find the header and the separator.
 const searchedLines = 50
 
-// Open detects the format of a table. It refuses a table that can be read in
-// two ways.
+// Open finds the columns and the separator of a table.
 func Open(text io.ReadSeeker, o Options) (*File, error) {
-	f := &File{text: text, Separator: o.Separator, maxRow: o.MaxRow}
-	if f.maxRow == 0 {
-		f.maxRow = 4 << 20
-	}
+	f := &File{text: text, Separator: o.Separator, maxRow: cmp.Or(o.MaxRow, 4<<20), literal: o.Literal != nil && *o.Literal}
 	head, err := f.head()
 	if err != nil {
 		return nil, err
-	}
-	// Excel's line that names the separator.
-	if len(head) > 0 && len(head[0]) == len("sep=,") && strings.EqualFold(head[0][:4], "sep=") {
-		if f.Separator == 0 {
-			f.Separator = head[0][4]
-		}
-		f.skip, head = 1, head[1:]
-	}
-	for len(head) > 0 && strings.Trim(head[0], separators+" ") == "" {
-		f.skip, head = f.skip+1, head[1:]
-	}
-	if len(head) == 0 {
-		if len(o.Columns) == 0 {
-			return nil, errors.New("the file is empty: its first line must name the columns")
-		}
-		head = []string{""}
-	}
-	if i := strings.IndexAny(head[0], "\r\""); i >= 0 && head[0][i] == '\r' {
-		return nil, errors.New(`lines end in \r alone, as on old Macs: convert them to \n (tr '\r' '\n')`)
 	}
 	if len(o.Columns) > 0 {
 		err = f.useColumns(o.Columns, head)
 	} else {
 		err = f.readHeader(o.Names, head)
 	}
-	if err == nil {
-		err = f.detectQuotes(o.Literal)
-	}
 	if err != nil {
 		return nil, err
+	}
+	quotedHeader := len(o.Columns) == 0 && strings.HasPrefix(head[0], `"`)
+	if o.Literal == nil && f.Separator != ',' && f.Separator != ';' && !quotedHeader {
+		return f, f.checkQuotes()
 	}
 	return f, nil
 }
 
-// head returns the first searchedLines lines.
-func (f *File) head() ([]string, error) {
-	p, err := f.parser(0, true)
-	var lines []string
-	for err == nil && len(lines) < searchedLines {
-		var text string
-		p.size = 0
-		if text, _, err = p.line(); err == nil {
-			lines = append(lines, text)
+// head returns the first lines of the table. It skips empty rows above them, and
+// Excel's line "sep=;", which names the separator.
+func (f *File) head() (head []string, err error) {
+	r, err := f.records(0)
+	for err == nil && len(head) < searchedLines {
+		if err = r.begin(); err != nil {
+			break
+		}
+		line := strings.TrimRight(r.lines[0], "\r\n")
+		unquoted, _, _ := strings.Cut(line, `"`)
+		switch {
+		case head != nil:
+			head = append(head, line)
+		case len(line) == len("sep=;") && strings.EqualFold(line[:4], "sep="):
+			f.Separator = cmp.Or(f.Separator, line[4])
+			f.skip++
+		case strings.Trim(line, separators+" ") == "":
+			f.skip++
+		case strings.Contains(unquoted, "\r"):
+			return nil, errors.New(`lines end in \r alone: convert them to \n (tr '\r' '\n')`)
+		default:
+			head = []string{line}
 		}
 	}
 	if errors.Is(err, io.EOF) {
-		err = nil
+		return head, nil
 	}
-	return lines, err
+	return head, err
 }
 
-// splitLine splits one line into fields.
-func splitLine(line string, separator byte) []string {
-	fields, _, err := newParser(strings.NewReader(line), separator, false, len(line)+1).record()
+// candidates returns the separators that the file may have.
+func (f *File) candidates() []byte {
+	if f.Separator != 0 {
+		return []byte{f.Separator}
+	}
+	return []byte(separators)
+}
+
+// split returns the fields of one line, without surrounding spaces.
+func split(line string, separator byte) []string {
+	r := csv.NewReader(strings.NewReader(line))
+	r.Comma = rune(separator)
+	fields, err := r.Read()
 	if err != nil {
-		return strings.Split(line, string(separator))
+		fields = strings.Split(line, string(separator))
 	}
-	out := make([]string, len(fields))
-	for i, f := range fields {
-		out[i] = f.Text
+	for i := range fields {
+		fields[i] = strings.TrimSpace(fields[i])
 	}
-	return out
+	return fields
 }
 
-// readHeader reads the column names from the first line of head. It picks the
-// separator with which that line has the most of names.
-func (f *File) readHeader(names, head []string) error {
-	found := 0
-	if f.Separator == 0 {
-		f.Separator, found = bestSeparator(head[0], names)
-	} else {
-		found = countKnown(splitLine(head[0], f.Separator), names)
-	}
-	if len(names) > 0 && found == 0 {
-		for i, line := range head[1:] {
-			if _, n := bestSeparator(line, names); n >= min(2, len(names)) {
-				return fmt.Errorf("line %d does not name the columns, line %d does: remove the lines above that header line", f.skip+1, f.skip+i+2)
+// bestSeparator returns the separator with which line has the most of names,
+// ignoring case, and how many it has.
+func (f *File) bestSeparator(line string, names []string) (best byte, most int) {
+	best = f.candidates()[0]
+	for _, separator := range f.candidates() {
+		fields := split(line, separator)
+		found := 0
+		for _, name := range names {
+			if slices.ContainsFunc(fields, func(field string) bool { return strings.EqualFold(field, name) }) {
+				found++
 			}
 		}
-		return fmt.Errorf("line %d %w: %.80q has none of %s", f.skip+1, ErrNoNames, head[0], strings.Join(names, ", "))
+		if found > most {
+			best, most = separator, found
+		}
+	}
+	return best, most
+}
+
+// readHeader reads the column names from the first line of head.
+func (f *File) readHeader(names, head []string) error {
+	if len(head) == 0 {
+		return errors.New("the file is empty: its first line must name the columns")
 	}
 	f.skip++
-	f.quotedHeader = strings.HasPrefix(head[0], `"`)
-	for i, name := range splitLine(head[0], f.Separator) {
-		if name = strings.TrimSpace(name); name != "" {
-			f.Columns, f.indexes = append(f.Columns, name), append(f.indexes, i)
+	separator, found := f.bestSeparator(head[0], names)
+	if len(names) > 0 && found == 0 {
+		for i, line := range head {
+			if _, n := f.bestSeparator(line, names); n >= min(2, len(names)) {
+				return fmt.Errorf("line %d does not name the columns, line %d does: remove the lines above that header line", f.skip, f.skip+i)
+			}
 		}
+		return fmt.Errorf("line %d %w: %.80q has none of %s", f.skip, ErrNoNames, head[0], strings.Join(names, ", "))
+	}
+	f.Separator = separator
+	for i, name := range split(head[0], separator) {
+		if name != "" {
+			f.Columns = append(f.Columns, name)
+			f.indexes = append(f.indexes, i)
+		}
+	}
+	if f.Columns == nil {
+		return fmt.Errorf("line %d %w", f.skip, ErrNoNames)
 	}
 	return nil
 }
 
-// bestSeparator returns the separator with which line has the most of names,
-// and how many it has. If it has none, the result is the first separator that
-// occurs in the line.
-func bestSeparator(line string, names []string) (best byte, found int) {
-	for _, s := range []byte(separators) {
-		if n := countKnown(splitLine(line, s), names); n > found || best == 0 && strings.IndexByte(line, s) >= 0 {
-			best, found = s, n
-		}
-	}
-	if best == 0 {
-		best = separators[0]
-	}
-	return best, found
-}
-
-// countKnown counts the names that occur among fields, ignoring case.
-func countKnown(fields, names []string) int {
-	n := 0
-	for _, name := range names {
-		for _, field := range fields {
-			if strings.EqualFold(strings.TrimSpace(field), name) {
-				n++
-				break
-			}
-		}
-	}
-	return n
-}
-
 // useColumns sets the columns that the caller has named. It picks the separator
-// that splits each line into that many fields.
+// that splits most of the first rows into that many fields.
 func (f *File) useColumns(columns, head []string) error {
 	f.Columns = columns
 	for i := range columns {
 		f.indexes = append(f.indexes, i)
 	}
-	if f.Separator == 0 && len(columns) == 1 {
-		f.Separator = separators[0]
-	}
-	if f.Separator == 0 {
-		var fit []byte
-		for _, s := range []byte(separators) {
-			if f.fits(s, len(head)) {
-				fit = append(fit, s)
-			}
-		}
-		if len(fit) > 1 && fit[0] == ',' && decimals(head) {
-			fit = fit[1:]
-		}
-		switch len(fit) {
-		case 0:
-			if head[0] == "" {
-				f.Separator = separators[0]
-				return nil // the file is empty
-			}
+	fit := f.candidates()
+	if len(fit) > 1 && len(columns) > 1 && len(head) > 0 {
+		fit = slices.DeleteFunc(fit, func(separator byte) bool { return !fits(head, separator, len(columns)) })
+		if len(fit) == 0 {
 			return fmt.Errorf("no separator splits the lines into %d fields, one for each column: %.80q; set --separator, or correct --columns", len(columns), head[0])
-		case 1:
-			f.Separator = fit[0]
-		default:
+		}
+		if len(fit) > 1 {
 			return fmt.Errorf("either %q or %q could be the field separator in %.80q: set --separator", fit[0], fit[1], head[0])
 		}
 	}
-	if countKnown(splitLine(head[0], f.Separator), columns) == len(columns) {
+	f.Separator = fit[0]
+	if len(head) == 0 {
+		return nil
+	}
+	if _, found := f.bestSeparator(head[0], columns); found == len(columns) {
 		return fmt.Errorf("line %d already names the columns: remove --columns", f.skip+1)
 	}
 	return nil
 }
 
-// fits reports whether most of the first rows have one field per column.
-func (f *File) fits(separator byte, lines int) bool {
-	p, err := f.parser(separator, false)
-	good, bad := 0, 0
-	for err == nil && p.lines < f.skip+lines {
-		fields, _, err := p.record()
-		var wrong *syntaxError
-		switch {
-		case err == nil && len(fields) == len(f.Columns):
-			good++
-		case err == nil, errors.As(err, &wrong):
-			bad++
-		default:
-			return good > bad
-		}
-	}
-	return good > bad
+// fits reports whether most rows in lines have width fields.
+func fits(lines []string, separator byte, width int) bool {
+	r := csv.NewReader(strings.NewReader(strings.Join(lines, "\n")))
+	r.Comma = rune(separator)
+	r.FieldsPerRecord = -1
+	r.LazyQuotes = true
+	rows, _ := r.ReadAll() // with these settings, only a bad separator is an error
+	all := len(rows)
+	return 2*len(slices.DeleteFunc(rows, func(row []string) bool { return len(row) != width })) > all
 }
 
-// decimals reports whether every comma stands between two digits, as in numbers
-// with a decimal comma.
-func decimals(lines []string) bool {
-	digit := func(s string, i int) bool { return i >= 0 && i < len(s) && s[i] >= '0' && s[i] <= '9' }
-	for _, line := range lines {
-		for i := range len(line) {
-			if line[i] == ',' && !(digit(line, i-1) && digit(line, i+1)) {
-				return false
-			}
-		}
-	}
-	return true
-}
-
-// detectQuotes finds out whether quotes enclose fields or are ordinary
-// characters. With commas or semicolons they enclose fields (RFC 4180). The
-// sqlite3 shell writes tabs and bars without enclosing quotes.
-func (f *File) detectQuotes(literal *bool) error {
-	if literal != nil {
-		f.Literal = *literal
+// checkQuotes refuses a file in which quotes may be ordinary characters, as the
+// sqlite3 shell writes them between tabs or bars. A spreadsheet quotes only
+// fields that need it, and a stray quote joins several rows into one field.
+func (f *File) checkQuotes() error {
+	opens := false // some field begins with a quote
+	f.literal = true
+	err := f.Rows(func(row Row) error {
+		opens = opens || row.Err != nil || slices.ContainsFunc(row.Fields, func(field Field) bool { return strings.HasPrefix(field.Text, `"`) })
 		return nil
-	}
-	if f.Separator == ',' || f.Separator == ';' || f.quotedHeader {
-		return nil
-	}
-	around, err := f.readQuotes(false)
-	if err != nil {
+	})
+	if err != nil || !opens {
 		return err
 	}
-	if around.first == "" { // no field begins with a quote
+	f.literal = false
+	doubtful := func(field Field) bool {
+		joinsRows := strings.Contains(field.Text, "\n") && strings.Contains(field.Text, string(f.Separator))
+		needless := !strings.ContainsAny(field.Text, "\"\n"+separators)
+		return field.Quoted && (joinsRows || needless)
+	}
+	return f.Rows(func(row Row) error {
+		if errors.Is(row.Err, csv.ErrQuote) || errors.Is(row.Err, csv.ErrBareQuote) || slices.ContainsFunc(row.Fields, doubtful) {
+			return fmt.Errorf("line %d: quotes could enclose a field or be part of its value: use --literal-quotes to keep the quotes, or --literal-quotes=false to remove them", row.Line)
+		}
 		return nil
-	}
-	plain, err := f.readQuotes(true)
-	switch {
-	case err != nil:
-		return err
-	case plain.whole && (!around.whole || around.broken):
-		f.Literal = true
-	case around.whole && (!plain.whole || around.needed):
-	default:
-		return fmt.Errorf("line %d: the quotes of %.40q could enclose a field or be part of its value: use --literal-quotes to keep the quotes, or --literal-quotes=false to remove them", around.line, around.first)
-	}
-	return nil
-}
-
-// quoteReading describes the result of reading the file in one of the two ways.
-type quoteReading struct {
-	whole  bool   // every row has one field per column
-	broken bool   // a quoted field spans several lines
-	needed bool   // every quoted field contains a character that requires quotes
-	first  string // the first quoted field; "" if there is none
-	line   int    // line of that field
-}
-
-func (f *File) readQuotes(literal bool) (quoteReading, error) {
-	out := quoteReading{whole: true, needed: true}
-	p, err := f.parser(f.Separator, literal)
-	if err != nil {
-		return out, err
-	}
-	for {
-		before := p.lines
-		fields, line, err := p.record()
-		var bad *syntaxError
-		switch {
-		case errors.Is(err, io.EOF):
-			return out, nil
-		case errors.As(err, &bad):
-			out.whole = false
-			if out.first == "" {
-				out.first, out.line = `"`, line
-			}
-			continue
-		case err != nil:
-			return out, err
-		}
-		if len(fields) == 1 && fields[0] == (Field{}) {
-			continue // an empty line
-		}
-		if _, err := f.columnFields(fields); err != nil {
-			out.whole = false
-		}
-		for _, field := range fields {
-			if !field.Quoted {
-				continue
-			}
-			if out.first == "" {
-				out.first, out.line = `"`+field.Text+`"`, line
-			}
-			out.broken = out.broken || p.lines > before+1
-			out.needed = out.needed && strings.ContainsAny(field.Text, "\"\n\t,;")
-		}
-	}
+	})
 }

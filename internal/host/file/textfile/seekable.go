@@ -1,7 +1,10 @@
 package textfile
 
 import (
+	"bufio"
+	"compress/gzip"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 )
@@ -29,4 +32,35 @@ func Seekable(r io.Reader) (text *io.SectionReader, done func() error, err error
 		return nil, nil, errors.Join(err, f.Close())
 	}
 	return io.NewSectionReader(f, 0, size), f.Close, nil
+}
+
+// Unzip returns the content of data from its beginning, decompressed if it is in
+// the gzip format.
+func Unzip(data io.ReadSeeker) (io.Reader, error) {
+	if _, err := data.Seek(0, io.SeekStart); err != nil {
+		return nil, err
+	}
+	r := bufio.NewReader(data)
+	if head, _ := r.Peek(2); string(head) != "\x1f\x8b" {
+		return r, nil
+	}
+	zip, err := gzip.NewReader(r)
+	return unzipped{zip}, gzipError(err)
+}
+
+type unzipped struct{ zip *gzip.Reader }
+
+func (u unzipped) Read(p []byte) (int, error) {
+	n, err := u.zip.Read(p)
+	if errors.Is(err, io.EOF) {
+		return n, err
+	}
+	return n, gzipError(err)
+}
+
+func gzipError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("the gzip file is truncated or damaged (%v): copy or compress it again", err) // not %w: io.EOF would pass for the end
 }

@@ -1,14 +1,14 @@
 package textfile_test
 
 import (
-	"bytes"
-	"compress/gzip"
-	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/iotest"
+	"unicode/utf8"
 
 	"golang.org/x/text/encoding/unicode"
 
@@ -20,69 +20,71 @@ func TestOneTextHoweverItWasSaved(t *testing.T) {
 	crlf := strings.ReplaceAll(want, "\n", "\r\n")
 	in := map[string]string{
 		"plain": want, "CRLF": crlf, "CR": strings.ReplaceAll(want, "\n", "\r"), "mark": "\ufeff" + crlf,
+		"joined": "\ufeffa = \"é\"\n\ufeffb = 1\n",
 	}
 	for name, order := range map[string]unicode.Endianness{"little endian": unicode.LittleEndian, "big endian": unicode.BigEndian} {
-		for mark, bom := range map[string]unicode.BOMPolicy{"with mark": unicode.UseBOM, "without mark": unicode.IgnoreBOM} {
-			s, err := unicode.UTF16(order, bom).NewEncoder().String(crlf)
-			if err != nil {
-				t.Fatal(err)
-			}
-			in["UTF-16 "+name+" "+mark] = s
+		s, err := unicode.UTF16(order, unicode.UseBOM).NewEncoder().String(crlf)
+		if err != nil {
+			t.Fatal(err)
 		}
+		in["UTF-16 "+name] = s
 	}
 	for name, data := range in {
 		if got, err := textfile.Text([]byte(data)); err != nil || got != want {
 			t.Errorf("%s: %q, %v; want %q", name, got, err, want)
 		}
+		got, err := io.ReadAll(textfile.Lines(iotest.OneByteReader(strings.NewReader(data))))
+		if err != nil || strings.ReplaceAll(string(got), "\n\ufeff", "\n") != want {
+			t.Errorf("%s, byte by byte: %q, %v; want %q", name, got, err, want)
+		}
 	}
 }
 
-func TestOtherEncodingsAreNamedWithTheirLine(t *testing.T) {
-	_, err := textfile.Text([]byte("a = 1\nb = \"caf\xe9\"\n"))
-	if err == nil || !strings.Contains(err.Error(), "line 2") || !strings.Contains(err.Error(), "iconv") {
-		t.Errorf("got %v, want line 2 and the command that converts it", err)
-	}
-}
-
-// The file has the name of a text file but is a spreadsheet, a PDF, an archive
-// or a login page.
-func TestFilesThatAreNoTextAreNamedWithTheWayToText(t *testing.T) {
-	zip := func(member string) string { return "PK\x03\x04\x14\x00\x00\x00\x08\x00" + member }
-	for head, want := range map[string][2]string{
-		zip("xl/workbook.xml"): {"Excel workbook", "CSV"},
-		zip("mimetypeapplication/vnd.oasis.opendocument.spreadsheet"): {"OpenDocument spreadsheet", "CSV"},
-		zip("word/document.xml"):                                  {"Word document", "plain text"},
-		zip("stock.csv"):                                          {"ZIP archive", "unzip"},
-		"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1":                        {"old Excel", "CSV"},
-		"stock.csv" + strings.Repeat("\x00", 248) + "ustar\x0000": {"a tar archive", "unpack it first"},
-		"%PDF-1.7\n":                                              {"PDF", "text"},
-		"SQLite format 3\x00\x10":                                 {"SQLite database", "firebreak import sqlite"},
-		"\xfd7zXZ\x00":                                            {"xz", "xz -d"},
-		"(\xb5/\xfd":                                              {"zstd", "zstd -d"},
-		"\ufeff\r\n<!DOCTYPE html><title>Log in</title>":          {"web page", "download the file"},
-		"\xff\xfe\x00\x00a\x00\x00\x00":                           {"UTF-32", "iconv"},
-		"{\\rtf1\\ansi CREATE TABLE t (id TEXT)}":                 {"rich text", "plain text"},
-		"\xff\xfea\x00\n\x00\x9f\xdca\x00":                        {"damaged UTF-16 in line 2", "save the file again"},
-		"\xff\xfea\x00\n\x00b":                                    {"damaged UTF-16 in line 2", "truncated"},
-		"\xfe\xff\xd8\x3c":                                        {"damaged UTF-16 in line 1", "surrogate"},
+func TestInvalidTextIsRefusedWithItsLine(t *testing.T) {
+	for name, c := range map[string]struct {
+		data string
+		line int
+	}{
+		"Windows-1252":                {"a = 1\r\nb = \"caf\xe9\"\n", 2},
+		"Windows-1252 after a mark":   {"\ufeffa\rb\r\xe9", 3},
+		"half a character":            {"a\n\xe2\x82", 2},
+		"UTF-16 without a mark":       {"a\x00\n\x00", 1},
+		"UTF-16 appended to UTF-8":    {"a\nb\x00\n\x00", 2},
+		"UTF-16 with half a pair":     {"\xff\xfea\x00\n\x00\x9f\xdca\x00", 2},
+		"UTF-16 that ends in a pair":  {"\xfe\xff\xd8\x3c", 1},
+		"UTF-16 with an odd size":     {"\xff\xfea\x00\n\x00b", 2},
+		"UTF-32":                      {"\xff\xfe\x00\x00a\x00\x00\x00", 1},
+		"a workbook":                  {"PK\x03\x04\x14\x00\x00\x00xl/workbook.xml", 1},
+		"gzip":                        {"\x1f\x8b\x08\x00", 1},
+		"far below the first buffers": {strings.Repeat("é\n", 50_000) + "\xe9", 50_001},
 	} {
-		var compressed bytes.Buffer
-		w := gzip.NewWriter(&compressed)
-		_, err := io.WriteString(w, head)
-		if err := errors.Join(err, w.Close()); err != nil {
-			t.Fatal(err)
-		}
-		for _, data := range [][]byte{[]byte(head), compressed.Bytes()} {
-			_, err := textfile.Text(data)
-			if err == nil || !strings.Contains(err.Error(), want[0]) || !strings.Contains(err.Error(), want[1]) {
-				t.Errorf("%.20q: %v, want %q", data, err, want)
-			}
+		_, err := textfile.Text([]byte(c.data))
+		want := fmt.Sprintf("line %d is not UTF-8 text, or has a NUL byte: save the file as plain text in UTF-8, or convert it: iconv", c.line)
+		if err == nil || !strings.HasPrefix(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", name, err, want)
 		}
 	}
+}
+
+// Valid UTF-8 without NUL comes out as it went in, and nothing else comes out.
+func FuzzReader(f *testing.F) {
+	for _, s := range []string{"a\r\n\ufffd", "\ufeffa", "\xff\xfea\x00", "\xfe\xff\xd8\x3c", "a\x00", "\xe9"} {
+		f.Add(s)
+	}
+	isText := func(s string) bool { return utf8.ValidString(s) && !strings.Contains(s, "\x00") }
+	f.Fuzz(func(t *testing.T, data string) {
+		got, err := io.ReadAll(textfile.Reader(strings.NewReader(data)))
+		if !isText(string(got)) {
+			t.Errorf("%q gives %q", data, got)
+		}
+		if isText(data) && (err != nil || string(got) != strings.TrimPrefix(data, "\ufeff")) {
+			t.Errorf("%q gives %q, %v", data, got, err)
+		}
+	})
 }
 
 func TestWideCharactersSurviveUTF16(t *testing.T) {
-	want := strings.Repeat("a\U0001F525\ufffd€", 5000)
+	want := strings.Repeat("a\U0001F525€", 5000)
 	s, err := unicode.UTF16(unicode.BigEndian, unicode.UseBOM).NewEncoder().String(want)
 	if err != nil {
 		t.Fatal(err)

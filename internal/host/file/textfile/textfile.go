@@ -1,77 +1,74 @@
-// Package textfile reads text files as UTF-8, whichever way a program has saved
-// them: with a byte order mark, in UTF-16, or compressed with gzip. It detects
-// these from the first bytes. Other formats, such as spreadsheets, PDF files
-// and archives, are errors that say how to convert them.
+// Package textfile reads text files as UTF-8. A file is in UTF-8, or in UTF-16
+// with a byte order mark. Anything else is an error that names its line: no
+// encoding is guessed, and no character is replaced.
 package textfile
 
 import (
 	"bufio"
-	"compress/gzip"
-	"encoding/binary"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
-
-	"golang.org/x/text/transform"
+	"os"
+	"strings"
 )
 
-// ErrEncoding says that a text is in an unknown encoding.
-var ErrEncoding = errors.New("not UTF-8: save the file as UTF-8, or convert it: iconv -f WINDOWS-1252 -t UTF-8 FILE > NEW (WINDOWS-1252 is usual in Western Europe and America; replace it with your file's encoding)")
+// Limit is the largest file that Read accepts, in bytes. Settings, certificates
+// and SQL are far smaller.
+const Limit = 16 << 20
 
-// Reader returns the text of r as UTF-8 without a byte order mark. It does not
-// read from r before its own first Read.
-func Reader(r io.Reader) io.Reader { return &reader{from: r} }
+// ErrTooLarge refuses a file above Limit.
+var ErrTooLarge = fmt.Errorf("larger than %d MiB", Limit>>20)
 
-type reader struct {
-	from io.Reader
-	text io.Reader // nil before the first Read, and if err is set
-	err  error
+// errEncoding refuses bytes that are not text. A NUL byte is not text: UTF-16
+// without a byte order mark would otherwise pass for UTF-8.
+var errEncoding = errors.New("not UTF-8 text, or has a NUL byte: save the file as plain text in UTF-8, or convert it: " +
+	"iconv -f WINDOWS-1252 -t UTF-8 FILE > NEW (replace WINDOWS-1252 with the file's encoding, such as UTF-16LE)")
+
+// Reader returns the text of r without its byte order mark, and with the line
+// ends of the file. An error may follow the first part of a line.
+func Reader(r io.Reader) io.Reader {
+	return &reader{from: bufio.NewReader(r)}
 }
 
-func (r *reader) Read(p []byte) (int, error) {
-	if r.text == nil && r.err == nil {
-		r.text, r.err = open(r.from)
-	}
-	if r.err != nil {
-		return 0, r.err
-	}
-	return r.text.Read(p)
+// Lines is like Reader, but every line ends in "\n", also if it ends in "\r\n"
+// or "\r" in the file.
+func Lines(r io.Reader) io.Reader {
+	return &reader{from: bufio.NewReader(r), unixLines: true}
 }
 
-func open(r io.Reader) (io.Reader, error) {
-	b := bufio.NewReader(r)
-	if head, _ := b.Peek(2); string(head) == "\x1f\x8b" {
-		zip, err := gzip.NewReader(b)
-		if err == io.EOF {
-			err = io.ErrUnexpectedEOF // the file is cut off, not empty
-		}
-		if err != nil {
-			return nil, fmt.Errorf("compressed with gzip: %w", err)
-		}
-		b = bufio.NewReader(zip)
+// Read returns the text of the file at path, converted by Text.
+func Read(path string) (string, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return "", err
 	}
-	_, _ = b.Peek(3)
-	head, _ := b.Peek(min(b.Buffered(), headSize)) // Buffered: more of a pipe may not have arrived yet
-	if err := kindOf(head); err != nil {
-		return nil, err
+	defer func() { _ = f.Close() }()
+	text, err := ReadAll(f)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", path, err)
 	}
-	switch {
-	case len(head) < 2:
-	case string(head[:2]) == "\xff\xfe", head[0] != 0 && head[1] == 0: // text begins with ASCII
-		return utf8Of(b, binary.LittleEndian), nil
-	case string(head[:2]) == "\xfe\xff", head[0] == 0 && head[1] != 0:
-		return utf8Of(b, binary.BigEndian), nil
-	}
-	return withoutBOM(b), nil
+	return text, nil
 }
 
-func utf8Of(r io.Reader, order binary.ByteOrder) io.Reader {
-	return withoutBOM(bufio.NewReader(transform.NewReader(r, &fromUTF16{order: order})))
+// ReadAll returns the text of r, converted by Text.
+func ReadAll(r io.Reader) (string, error) {
+	data, err := io.ReadAll(io.LimitReader(r, Limit+1))
+	if err != nil {
+		return "", err
+	}
+	return Text(data)
 }
 
-func withoutBOM(b *bufio.Reader) io.Reader {
-	if head, _ := b.Peek(3); string(head) == "\ufeff" {
-		_, _ = b.Discard(3)
+// Text converts data as Lines does. It is for files whose line ends have no
+// meaning: settings, certificates, schemas, scripts, lists.
+func Text(data []byte) (string, error) {
+	if len(data) > Limit {
+		return "", ErrTooLarge
 	}
-	return b
+	text, err := io.ReadAll(Lines(bytes.NewReader(data)))
+	if err != nil {
+		return "", err
+	}
+	return strings.ReplaceAll(string(text), "\n\ufeff", "\n"), nil // byte order marks from files that were joined
 }

@@ -9,11 +9,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/host/file/csvfile"
-	"github.com/firebreak-dev/firebreak/internal/host/file/textfile"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlvalue"
 )
 
@@ -124,9 +122,6 @@ func (c *CSV) detect() error {
 		escapes.note(c, `%d text fields keep their backslashes, the first in %s: `+
 			`if these are PostgreSQL or MySQL escapes for tabs, newlines and backslashes, export the table as CSV instead`)
 	}
-	if c.file.Literal {
-		c.Notes = append(c.Notes, "quotes are kept as part of the text (--literal-quotes=false removes them)")
-	}
 	if c.format.Decimal != 0 {
 		return nil
 	}
@@ -196,9 +191,6 @@ func (c *CSV) Each(ctx context.Context, fn func(Row) error) error {
 // value converts a field to the type of its column.
 func (c *CSV) value(i int, f csvfile.Field) (record.Value, error) {
 	column, k := c.file.Columns[i], c.kinds[i]
-	if !utf8.ValidString(f.Text) {
-		return record.Value{}, textfile.ErrEncoding
-	}
 	if k >= integer {
 		if slices.Contains(c.null, strings.TrimSpace(f.Text)) {
 			return record.Value{}, nil

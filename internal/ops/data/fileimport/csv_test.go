@@ -8,6 +8,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/ops/data/fileimport"
 )
 
+var literalQuotes = fileimport.Format{Options: csvfile.Options{Literal: new(true)}}
+
 // Each file is imported into types (id TEXT, i INTEGER, r REAL, t TEXT, b BLOB).
 func TestFieldsBecomeWhatTheirColumnsSay(t *testing.T) {
 	n := startTarget(t)
@@ -25,13 +27,14 @@ func TestFieldsBecomeWhatTheirColumnsSay(t *testing.T) {
 		"Spanish Excel":           {"\ufeffid;i;r;t\r\na;4;12,5;x\r\nb;1.200;1.204,75;\r\n", detected, `4,12.5,"x" 1200,1204.75,null`, "decimal comma: 12,5 (line 2, column r)"},
 		"groups of thousands":     {"id,i,r\na,\"1,200\",\"1,204.75\"\nb,1'200,1 204.5\n", detected, `1200,1204.75,null 1200,1204.5,null`, ""},
 		"a mark that is given":    {"id;i;r\na;1.200;1.250\n", fileimport.Format{Decimal: ','}, `1200,1250.0,null`, ""},
-		"tabs, decimal commas":    {"a\t12,5\nb\t3,25\n", withColumns("id,r"), `null,12.5,null null,3.25,null`, "decimal comma"},
+		"tabs, decimal commas":    {"a\t12,5\t1\nb\t3,25\t2\n", withColumns("id,r,i"), `1,12.5,null 2,3.25,null`, "decimal comma"},
 		"Excel's own line":        {"sep=;\r\nid;i;t\r\na;4;x,y\r\n", detected, `4,null,"x,y"`, ""},
 		"emptied columns":         {"id,i,t,,\r\na,4,ok,,\r\n,,,,\r\n\r\nb,5,,,\r\n", detected, `4,null,"ok" 5,null,null`, ""},
 		"spaces around names":     {"id , i ,t \na,4,ok\n", detected, `4,null,"ok"`, ""},
 		"nothing and empty text":  {"id,i,t\na,4,\nb,\"\",\"\"\n", detected, `4,null,null null,null,""`, ""},
 		"NULL is a word":          {"id,i,t\na,NULL,NULL\nb,-,\"NULL\"\n", withNull("NULL", "-"), `null,null,null null,null,"NULL"`, ""},
-		"quotes of sqlite3 -tabs": {"id\ti\tt\na\t4\t\"see b\nb\t5\tfits 3.5\"\n", detected, `4,null,"\"see b" 5,null,"fits 3.5\""`, "quotes are kept"},
+		"quotes of sqlite3 -tabs": {"id\ti\tt\na\t4\t\"see b\nb\t5\tfits 3.5\"\n", literalQuotes, `4,null,"\"see b" 5,null,"fits 3.5\""`, ""},
+		"inches between tabs":     {"id\ti\tt\na\t5\tfits 3.5\"\n", detected, `5,null,"fits 3.5\""`, ""},
 		"quotes of Excel, tabs":   {"id\ti\tt\na\t4\t\"red, large\"\nb\t5\t\"two\nlines\"\n", detected, `4,null,"red, large" 5,null,"two\nlines"`, "span several lines"},
 		"a PostgreSQL COPY":       {"id\ti\tt\na\t\\N\tC:\\\\temp\nb\t5\ttwo\\nlines\\\\n\n", detected, `null,null,"C:\\temp" 5,null,"two\nlines\\n"`, "2 text fields have PostgreSQL or MySQL escapes, the first in line 2, column t"},
 		"backslashes":             {"id\ti\tt\na\t5\tC:\\new\n", detected, `5,null,"C:\\new"`, "1 text fields keep their backslashes"},
@@ -56,7 +59,7 @@ func TestFilesThatCanBeReadInTwoWaysAreRefusedBeforeAnythingIsWritten(t *testing
 	remedies := map[string]fileimport.Format{
 		"--decimal .":      {Decimal: '.'},
 		"--decimal ,":      {Decimal: ','},
-		"--literal-quotes": {Options: csvfile.Options{Literal: new(true)}},
+		"--literal-quotes": literalQuotes,
 		"--separator ;":    {Options: csvfile.Options{Separator: ';', Columns: []string{"id", "t"}}},
 		"--columns id,i,t": withColumns("id,i,t"),
 	}
@@ -65,16 +68,18 @@ func TestFilesThatCanBeReadInTwoWaysAreRefusedBeforeAnythingIsWritten(t *testing
 		format       fileimport.Format
 		want, remedy string // in the error; the remedy is a flag with its value
 	}{
-		"1.200":               {"id;i\na;4\nb;1.200\n", detected, "1.200 (line 3, column i)", "--decimal ."},
-		"1.200, with commas":  {"id,r,i\na,1.250,4\nb,1.250,1.200\n", detected, "1.200 (line 3, column i) may be 1200 or 1.200: use --decimal , for the first, --decimal . for the second", "--decimal ,"},
-		"both marks":          {"id;r\na;1,5\nb;2.5\n", detected, "2.5 (line 3, column r) has a decimal point, but 1,5 (line 2, column r) has a decimal comma", "--decimal"},
-		"quotes around a tab": {"id\tt\na\t\"A\"\n", detected, `line 2: the quotes of "\"A\""`, "--literal-quotes"},
-		"two separators":      {"a;b,c\nd;e,f\n", withColumns("id,t"), "could be the field separator", "--separator ;"},
-		"a title":             {"Stock;;\n19.12.2026;;\nid;i;t\na;4;ok\n", detected, "line 1 does not name the columns, line 3 does", ""},
-		"no names":            {"a,4,ok\n", detected, "line 1 does not name the columns", "--columns id,i,t"},
-		"names twice":         {"id,i\na,4\n", withColumns("id,i"), "remove --columns", ""},
-		"a spreadsheet":       {"PK\x03\x04 mimetypeapplication/vnd.oasis.opendocument.spreadsheet", detected, "OpenDocument spreadsheet", ""},
-		"cut off":             {"\xff\xfei\x00d\x00,\x00t\x00\n\x00a\x00,\x00b", detected, "damaged UTF-16 in line 2", ""},
+		"1.200":                         {"id;i\na;4\nb;1.200\n", detected, "1.200 (line 3, column i)", "--decimal ."},
+		"1.200, with commas":            {"id,r,i\na,1.250,4\nb,1.250,1.200\n", detected, "1.200 (line 3, column i) may be 1200 or 1.200: use --decimal , for the first, --decimal . for the second", "--decimal ,"},
+		"both marks":                    {"id;r\na;1,5\nb;2.5\n", detected, "2.5 (line 3, column r) has a decimal point, but 1,5 (line 2, column r) has a decimal comma", "--decimal"},
+		"quotes around a tab":           {"id\tt\na\t\"A\"\n", detected, "line 2: quotes could enclose", "--literal-quotes"},
+		"quotes that join rows":         {"id\tt\na\t\"see b\nb\tfits 3.5\"\n", detected, "line 2: quotes could enclose", "--literal-quotes"},
+		"a decimal comma or two fields": {"a;12,5\nb;3,25\n", withColumns("id,t"), "could be the field separator", "--separator ;"},
+		"two separators":                {"a;b,c\nd;e,f\n", withColumns("id,t"), "could be the field separator", "--separator ;"},
+		"a title":                       {"Stock;;\n19.12.2026;;\nid;i;t\na;4;ok\n", detected, "line 1 does not name the columns, line 3 does", ""},
+		"no names":                      {"a,4,ok\n", detected, "line 1 does not name the columns", "--columns id,i,t"},
+		"names twice":                   {"id,i\na,4\n", withColumns("id,i"), "remove --columns", ""},
+		"a spreadsheet":                 {"PK\x03\x04\x14\x00mimetypeapplication/vnd.oasis.opendocument.spreadsheet", detected, "line 1 is not UTF-8 text", ""},
+		"cut off":                       {"\xff\xfei\x00d\x00,\x00t\x00\n\x00a\x00,\x00b", detected, "line 2 is not UTF-8 text", ""},
 	} {
 		flag, _, _ := strings.Cut(c.remedy, " ")
 		if got := n.text("csv", "types", c.text, c.format); got.code != 2 || !strings.Contains(got.err, c.want) || !strings.Contains(got.err, flag) {
@@ -114,9 +119,13 @@ func TestRowsThatDoNotFitAreToldBeforeTheOthersAreWritten(t *testing.T) {
 	if rows := n.Rows("SELECT id, i, t FROM types"); rows != `["c",6,"later"]` {
 		t.Errorf("holds %s", rows)
 	}
-	bad := n.text("ndjson", "types", `{"id":"a","r":"12.5 €"}`+"\n"+`{"id":"b","r":"12.5","i":true}`+"\n{\"id\":\"caf\xe9\"}\n", detected)
-	if !strings.Contains(bad.err, `line 1: refused: column r: "12.5 €" is not a number`) || !strings.Contains(bad.err, "line 3: refused: the line is not UTF-8") ||
-		!strings.Contains(bad.err, "iconv") || !strings.Contains(n.Rows("SELECT i, r FROM types WHERE id = 'b'"), "[1,12.5]") {
+	objects := `{"id":"a","r":"12.5 €"}` + "\n" + `{"id":"b","r":"12.5","i":true}` + "\n"
+	bad := n.text("ndjson", "types", objects+"{\"id\":\"caf\xe9\"}\n", detected)
+	if bad.code != 2 || !strings.Contains(bad.err, "nothing was written: line 3 is not UTF-8") || bad.tables["types"].Written != 0 {
+		t.Error(bad)
+	}
+	bad = n.text("ndjson", "types", objects, detected)
+	if !strings.Contains(bad.err, `line 1: refused: column r: "12.5 €" is not a number`) || !strings.Contains(n.Rows("SELECT i, r FROM types WHERE id = 'b'"), "[1,12.5]") {
 		t.Error(bad)
 	}
 }
@@ -173,7 +182,7 @@ func TestWhatWasWrittenBeforeARefusalStays(t *testing.T) {
 	}
 }
 
-func TestFilesOfAnotherKindAreNamedWithTheirCommand(t *testing.T) {
+func TestFilesOfAnotherKindAreRefused(t *testing.T) {
 	n := startTarget(t)
 	database := n.SQLiteFile("CREATE TABLE types (id TEXT PRIMARY KEY)")
 	file := fileimport.File{Path: database, Table: "types"}
@@ -181,11 +190,11 @@ func TestFilesOfAnotherKindAreNamedWithTheirCommand(t *testing.T) {
 		got  outcome
 		want string
 	}{
-		{n.sqlite(n.File("dump.sql", "CREATE TABLE t (id);")), "sqlite3 new.db < dump.sql"},
-		{n.file("csv", file, detected), "firebreak import sqlite"},
-		{n.file("ndjson", file, detected), "firebreak import sqlite"},
+		{n.sqlite(n.File("dump.sql", "CREATE TABLE t (id);")), "not a database"},
+		{n.file("csv", file, detected), "line 1 is not UTF-8 text"},
+		{n.file("ndjson", file, detected), "line 1 is not UTF-8 text"},
 	} {
-		if c.got.code != 2 || !strings.Contains(c.got.err, c.want) || len(c.got.tables) > 0 {
+		if c.got.code != 2 || !strings.Contains(c.got.err, c.want) || c.got.tables["types"].Written > 0 {
 			t.Errorf("case %d: %v", i, c.got)
 		}
 	}

@@ -56,9 +56,6 @@ func (im *Importer) file(ctx context.Context, f File, open func(*io.SectionReade
 		return exit.With(exit.Usage, fmt.Errorf("%s: %w", f.Path, err))
 	}
 	defer func() { _ = done() }()
-	if _, err := textfile.Reader(text).Read(make([]byte, 1)); err != nil && !errors.Is(err, io.EOF) {
-		return exit.With(exit.Usage, fmt.Errorf("nothing was written: %s: %w", f.Path, err))
-	}
 	return im.connect(ctx, func(ctx context.Context) error {
 		t, err := im.target(ctx, f.Table)
 		if err != nil {

@@ -137,7 +137,7 @@ func TestFailureOfTheNodeIsNoFaultOfARow(t *testing.T) {
 
 func TestRowsThatCannotBeWritten(t *testing.T) {
 	var n node
-	text := "id,v\n1,a\n2\n4,caf\xe9\n3,\"b\n"
+	text := "id,v\n1,a\n2\n4,a\"b\n3,\"b\n"
 	c, refused, err := n.run(t, csv(t, text), 10)
 	if err != nil || c.Written != 1 || fmt.Sprint(refused) != "[line 3 line 4 line 5]" {
 		t.Errorf("%+v %v %v", c, err, refused)

@@ -21,11 +21,11 @@ func TestImportTellsEveryRefusedRow(t *testing.T) {
 	}{
 		{"csv", "strict", "id,n\n1,10\n2,ten\n\"3,4\n4,5\n", detected, 1, []string{"line 3: refused: ", "line 4: refused: bad CSV"}},
 		{"csv", "machines", "\xef\xbb\xbfid,app,port\r\na,b,1\r\nb,c\r\n\"c\"d,e,2\r\nd,,\r\ne," + big + ",3\r\n", detected, 2,
-			[]string{"line 3: refused: 2 fields, want 3", "line 4: refused: bad CSV", "line 6: refused: "}},
+			[]string{"line 3: refused: the row has 2 fields, want 3", "line 4: refused: bad CSV", "line 6: refused: "}},
 		{"ndjson", "machines", `{"id":"a","port":9007199254740993}` + "\n\n" + `{"id":"b","colour":1}` + "\n" + `{"id":"c"` + "\n" + `[1]` + "\n" +
-			`{"id":"d","id":"e"}` + "\n" + `{"id":"f","port":9223372036854775808}` + "\n" + `{"id":null}` + "\n{\"id\":\"\xff\"}\n" + `{"id":"g"} x` + "\n" + `{"id":"h","doc":{"name":"N"}}`,
+			`{"id":"d","id":"e"}` + "\n" + `{"id":"f","port":9223372036854775808}` + "\n" + `{"id":null}` + "\n" + `{"id":"\ud800"}` + "\n" + `{"id":"g"} x` + "\n" + `{"id":"h","doc":{"name":"N"}}`,
 			detected, 2, []string{"line 3: refused: table machines has no column colour", "line 4: refused: bad JSON", "line 5: refused: is a list, not a JSON object",
-				"line 6: refused: column id appears twice", "line 7: refused: column port", "line 8: refused: ", "line 9: refused: the line is not UTF-8", "line 10: refused: bad JSON"}},
+				"line 6: refused: column id appears twice", "line 7: refused: column port", "line 8: refused: ", "line 9: refused: unpaired UTF-16 surrogate", "line 10: refused: bad JSON"}},
 		{"ndjson", "mine", `{"worker":"w1","id":"1"}` + "\n" + `{"worker":"w2","id":"1"}` + "\n" + `{"worker":"w1","id":"2"}`, detected, 2, []string{"line 2: refused: "}},
 		{"csv", "types", "a1,NULL,7\na2,x,\n", fileimport.Format{Options: csvfile.Options{Columns: []string{"id", "t", "i"}}, Null: []string{"NULL"}}, 2, nil},
 	} {

@@ -10,7 +10,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/corrosion"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	"github.com/firebreak-dev/firebreak/internal/host/file/textfile"
 )
 
 // SQLite imports the tables of an SQLite file that only names, or all if only is empty.
@@ -68,10 +67,6 @@ func (im *Importer) database(ctx context.Context, path string, only []string,
 ) error {
 	f, err := sqlite.OpenForeign(path)
 	if err != nil {
-		if _, notText := textfile.Read(path); notText == nil {
-			err = fmt.Errorf("%s is a text file, not an SQLite database: if it is a dump, load it first (sqlite3 new.db < dump.sql), "+
-				"or run 'firebreak import csv' or 'firebreak import ndjson'", path)
-		}
 		return exit.With(exit.Usage, err)
 	}
 	defer f.Close()

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
+	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/file/textfile"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/jsonvalue"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlvalue"
@@ -33,10 +34,11 @@ func NewNDJSON(text *io.SectionReader, table Table) *NDJSON {
 
 // Each implements [Source].
 func (n *NDJSON) Each(ctx context.Context, fn func(Row) error) error {
-	if _, err := n.Seek(0, io.SeekStart); err != nil {
+	data, err := textfile.Unzip(n.countingReader)
+	if err != nil {
 		return err
 	}
-	in := bufio.NewReaderSize(textfile.Lines(n.countingReader), 64<<10)
+	in := bufio.NewReaderSize(textfile.Lines(data), 64<<10)
 	var parts queryOutput
 	for line := 1; ctx.Err() == nil; line++ {
 		text, err := readLine(in)
@@ -44,7 +46,7 @@ func (n *NDJSON) Each(ctx context.Context, fn func(Row) error) error {
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("line %d: %w", line, err)
+			return exit.With(exit.Usage, err)
 		}
 		text = bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff")))
 		if len(text) == 0 {

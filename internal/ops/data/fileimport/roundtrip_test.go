@@ -44,7 +44,8 @@ func anyNumber(r *rand.Rand) record.Value {
 }
 
 // An import of the shell's output gives equal rows, for every type of value. NULL and the
-// empty text stay apart, and the text `007` stays a text, in CSV and in NDJSON.
+// empty text stay apart, and the text `007` stays a text, in CSV and in NDJSON. A CSV file cannot
+// have a NUL byte: it is refused, and imported once the rows with one are gone.
 func TestWhatIsPrintedCanBeImported(t *testing.T) {
 	n := startTarget(t)
 	seed := seeded.First(t)
@@ -72,11 +73,7 @@ func TestWhatIsPrintedCanBeImported(t *testing.T) {
 	}
 	n.Exec(sql.String())
 	const all = "SELECT * FROM types ORDER BY id"
-	want, err := n.Query(all)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for mode, kind := range map[shell.Mode]string{shell.CSV: "csv", shell.NDJSON: "ndjson", shell.JSON: "ndjson"} {
+	export := func(mode shell.Mode) string {
 		var printed strings.Builder
 		err := n.Client.Session(t.Context(), func(ctx context.Context, conn *client.Conn) error {
 			return shell.Run(ctx, shell.Config{
@@ -87,8 +84,24 @@ func TestWhatIsPrintedCanBeImported(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		return printed.String()
+	}
+	for _, mode := range []shell.Mode{shell.NDJSON, shell.JSON, shell.CSV} {
+		kind := "ndjson"
+		if mode == shell.CSV {
+			kind = "csv"
+			if got := n.text(kind, "types", export(mode), detected); got.code != 2 || !strings.Contains(got.err, "not UTF-8 text") {
+				t.Fatalf("seed %d, NUL in CSV: %v", seed, got)
+			}
+			n.Exec("DELETE FROM types WHERE instr(CAST(id AS BLOB), x'00') OR instr(CAST(t AS BLOB), x'00') OR typeof(b) = 'text' AND instr(CAST(b AS BLOB), x'00')")
+		}
+		want, err := n.Query(all)
+		if err != nil {
+			t.Fatal(err)
+		}
+		printed := export(mode)
 		n.Exec("DELETE FROM types")
-		if got := n.text(kind, "types", printed.String(), detected); got.code != 0 {
+		if got := n.text(kind, "types", printed, detected); got.code != 0 {
 			t.Fatalf("seed %d, %s: %v", seed, mode, got)
 		}
 		got, err := n.Query(all)

@@ -51,7 +51,6 @@ func TestFilesAsProgramsSaveThem(t *testing.T) {
 		{"gzip", func(s string) string { return zip(t, s) }},
 		{"UTF-16", func(s string) string { return utf16(t, unicode.LittleEndian, unicode.UseBOM, s) }},
 		{"UTF-16BE", func(s string) string { return utf16(t, unicode.BigEndian, unicode.UseBOM, s) }},
-		{"UTF-16 without a mark", func(s string) string { return utf16(t, unicode.LittleEndian, unicode.IgnoreBOM, s) }},
 		{"UTF-16 in gzip", func(s string) string { return zip(t, utf16(t, unicode.BigEndian, unicode.UseBOM, s)) }},
 	} {
 		for kind, src := range map[string]fileimport.Source{
@@ -66,13 +65,15 @@ func TestFilesAsProgramsSaveThem(t *testing.T) {
 	}
 }
 
-// Encodings that cannot be detected are not guessed. For a file in
-// Windows-1252, the error contains the command that converts it.
+// Encodings are not guessed, and a damaged file is refused as a whole.
 func TestFilesThatAreNotUnderstood(t *testing.T) {
 	for text, want := range map[string]string{
 		"id,v,ID\n1,2,3\n":         "column ID appears twice",
 		"id,v\r1,a\r2,b\r":         `\r alone`,
 		"":                         "empty",
+		"id,v\n1,caf\xe9\n2,b\n":   "line 2 is not UTF-8",
+		"i\x00d\x00\n\x00":         "line 1 is not UTF-8",
+		"id,v\n1,\"a\x00\"\n":      "line 2 is not UTF-8",
 		"\x1f\x8bno":               "gzip",
 		zip(t, "id,v\n1,a\n")[:15]: "EOF",
 	} {
@@ -81,9 +82,6 @@ func TestFilesThatAreNotUnderstood(t *testing.T) {
 		}
 	}
 	var n node
-	if _, refused, err := n.run(t, csv(t, "id,v\n1,caf\xe9\n2,b\n"), 10); err != nil || len(refused) != 1 || refused[0] != "line 2" {
-		t.Errorf("another encoding: refused %v, %v", refused, err)
-	}
 	src, err := fileimport.NewCSV(section("1|a;b\n"), table, fileimport.Format{Options: csvfile.Options{Columns: []string{"id", "v"}, Separator: '|'}})
 	if err != nil {
 		t.Fatal(err)

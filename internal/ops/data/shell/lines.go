@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/firebreak-dev/firebreak/internal/host/file/textfile"
 )
@@ -33,9 +32,6 @@ func (s *Script) Line(bool) (string, error) {
 		case errors.Is(err, bufio.ErrBufferFull):
 			continue
 		case errors.Is(err, io.EOF) && len(b) > 0, err == nil:
-			if !utf8.Valid(b) {
-				return "", fmt.Errorf("line %d is %w", s.line, textfile.ErrEncoding)
-			}
 			return strings.TrimRight(string(b), "\r\n"), nil
 		}
 		return "", err

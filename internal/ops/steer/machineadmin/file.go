@@ -69,7 +69,7 @@ func parseMachines(in io.Reader) (out List, err error) {
 	lines := bufio.NewScanner(textfile.Lines(in))
 	lines.Buffer(make([]byte, 0, 64<<10), maxLine)
 	n := 0
-	for lines.Scan() {
+	for lines.Scan() && lines.Err() == nil { // after an error, Scan returns a part of a line
 		n++
 		line := bytes.TrimSpace(bytes.TrimPrefix(lines.Bytes(), []byte("\ufeff"))) // from files that were joined
 		if len(line) == 0 {
@@ -100,7 +100,7 @@ func parseMachines(in io.Reader) (out List, err error) {
 	if err := lines.Err(); errors.Is(err, bufio.ErrTooLong) {
 		return out, fmt.Errorf("line %d: longer than %d bytes", n+1, maxLine)
 	} else if err != nil {
-		return out, fmt.Errorf("line %d: %w", n+1, err)
+		return out, err
 	}
 	return out, nil
 }

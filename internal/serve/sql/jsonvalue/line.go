@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-
-	"github.com/firebreak-dev/firebreak/internal/host/file/textfile"
 )
 
 // CheckLine returns an error if a line is not exactly one JSON object, or
@@ -22,9 +20,6 @@ func CheckLine(line []byte) error {
 		return errors.New("is not a JSON object")
 	}
 	if err := CheckUnicode(line); err != nil {
-		if !errors.Is(err, errSurrogate) {
-			err = fmt.Errorf("the line is %w", textfile.ErrEncoding)
-		}
 		return err
 	}
 	d := json.NewDecoder(bytes.NewReader(line))
