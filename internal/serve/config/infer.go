@@ -35,11 +35,17 @@ func InferRole(file string, data []byte) (Role, error) {
 	if len(valid) == 1 {
 		return valid[0], nil
 	}
+	for _, role := range roles {
+		problems, _ := errors.AsType[configfile.Problems](configfile.Decode(file, data, defaults(role)))
+		if problems.Stopped() {
+			return "", problems // the keys below the mistake are not known
+		}
+	}
 	names := make([]string, len(roles))
 	for i, role := range roles {
 		names[i] = string(role)
 	}
-	return "", fmt.Errorf("the configuration keys in %s match several roles (%s)", file, strings.Join(names, ", "))
+	return "", fmt.Errorf("the configuration keys in %s match several roles (%s): give --role", file, strings.Join(names, ", "))
 }
 
 // bestFitting returns the roles for which data has the fewest unknown or unreadable keys.

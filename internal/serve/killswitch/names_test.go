@@ -22,7 +22,7 @@ func TestNamesAreUnderstoodOrRefused(t *testing.T) {
 	for text, want := range map[string]string{
 		"\ndeny_node = [\"iad_2\"]\n":           path + ":2:1: deny_node",
 		"deny_node = [\"iad-2.example.com\"]\n": "deny_node",
-		"deny_node = [iad-2]\n":                 `a string needs quotes: "iad-2"`,
+		"deny_node = [iad-2]\n":                 "want a list of strings in straight quotes",
 		"deny_node = [\"10.0.0.1:7400\"]\n":     "deny_node",
 		"deny_app = [\"web\"]\n":                "has no effect on this process, which supports only freeze_egress, deny_node",
 	} {

@@ -267,8 +267,8 @@ func TestStatusShowsTheSwitchesToAnOperatorOnly(t *testing.T) {
 	}
 }
 
-// config check reports all errors of a file at once, each with its position.
-func TestConfigCheckSaysEverythingAtOnce(t *testing.T) {
+// config check reports each error of a file with its position.
+func TestConfigCheckNamesThePosition(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "region.toml")
 	example := run(t, "", "config", "example", "--role", "region").out
 	if err := os.WriteFile(file, []byte(example), 0o600); err != nil {

@@ -21,15 +21,13 @@ import (
 // MaxSize limits the size of a file, in bytes.
 const MaxSize = 1 << 20
 
-// maxProblems limits how many unreadable values Decode reports.
-const maxProblems = 50
-
 // Problem is one error in a file.
 type Problem struct {
 	File         string
 	Line, Column int    // 1-based; zero if the problem has no position, such as a missing key
 	Key          string // dotted; empty if the problem is not about a key
 	Text         string
+	Unknown      bool   // the struct does not have the key
 	Suggestion   string // for an unknown key: the nearest known key; else empty
 }
 
@@ -58,9 +56,13 @@ func (ps Problems) Error() string {
 	return strings.Join(lines, "\n")
 }
 
-// Merge returns ps and those of more whose keys ps does not mention yet. For
-// example, a key with an unreadable value is not reported as missing as well.
+// Merge adds to the result of Decode those of more whose keys it does not mention
+// yet: a misspelt key is not reported as missing as well. If a syntax error or a
+// wrong type has stopped Decode, more describes half a file, and is dropped.
 func (ps Problems) Merge(more Problems) Problems {
+	if ps.Stopped() {
+		return ps
+	}
 	out := slices.Clone(ps)
 	for _, m := range more {
 		if !slices.ContainsFunc(ps, func(p Problem) bool {
@@ -72,6 +74,9 @@ func (ps Problems) Merge(more Problems) Problems {
 	sortProblems(out)
 	return out
 }
+
+// Stopped reports whether Decode, which returned ps, did not reach the end of the file.
+func (ps Problems) Stopped() bool { return len(ps) > 0 && !ps[0].Unknown }
 
 func sortProblems(ps Problems) {
 	slices.SortStableFunc(ps, func(a, b Problem) int {
@@ -112,39 +117,28 @@ func ReadText(file string) ([]byte, error) {
 }
 
 // Decode decodes data into the struct that into points at; error messages call
-// the data file. The returned error is a Problems with every error in data:
-// Decode blanks out an unreadable value and continues.
+// the data file. The returned error is a Problems: the first syntax error or
+// wrong type, or else every unknown key.
 func Decode(file string, data []byte, into any) error {
-	var out Problems
-	rest := data
-	for {
-		dec := toml.NewDecoder(bytes.NewReader(rest))
-		dec.DisallowUnknownFields()
-		err := dec.Decode(into)
-		var unknown *toml.StrictMissingError
-		var wrong *toml.DecodeError
-		switch {
-		case err == nil:
-		case errors.As(err, &unknown):
-			out = append(out, unknownKeys(file, unknown, into)...)
-		case errors.As(err, &wrong):
-			line, column := wrong.Position()
-			bad := settingAt(rest, line)
-			key := cmp.Or(strings.Join(wrong.Key(), "."), bad.key)
-			out = append(out, Problem{File: file, Line: line, Column: column, Key: key, Text: wrongValue(wrong, rest, bad, into)})
-			if next := bad.without(rest); len(out) < maxProblems && !bytes.Equal(next, rest) {
-				rest = next
-				continue
-			}
-		default:
-			out = append(out, Problem{File: file, Text: strings.TrimPrefix(err.Error(), "toml: ")})
-		}
-		if len(out) == 0 {
-			return nil
-		}
-		sortProblems(out)
-		return out
+	err := toml.NewDecoder(bytes.NewReader(data)).DisallowUnknownFields().Decode(into)
+	if err == nil {
+		return nil
 	}
+	if unknown, ok := errors.AsType[*toml.StrictMissingError](err); ok {
+		return unknownKeys(file, unknown, into)
+	}
+	p := Problem{File: file, Text: strings.TrimPrefix(err.Error(), "toml: ")}
+	if wrong, ok := errors.AsType[*toml.DecodeError](err); ok {
+		p.Line, p.Column = wrong.Position()
+		p.Key = cmp.Or(strings.Join(wrong.Key(), "."), keyAt(data, p.Line))
+		switch want := expectedKind(p.Key, into); {
+		case want != "" && strings.HasPrefix(p.Text, "cannot "): // go-toml names Go's types
+			p.Text = "want " + want
+		case want != "" && len(wrong.Key()) == 0:
+			p.Text += ": want " + want
+		}
+	}
+	return Problems{p}
 }
 
 // unknownKeys lists the keys of the document that the struct does not have,
@@ -162,7 +156,7 @@ func unknownKeys(file string, missing *toml.StrictMissingError, into any) Proble
 		if near == lastPart(key) && near != key {
 			text += " Move it above the first table"
 		}
-		out = append(out, Problem{File: file, Line: line, Column: column, Key: key, Text: text, Suggestion: near})
+		out = append(out, Problem{File: file, Line: line, Column: column, Key: key, Text: text, Unknown: true, Suggestion: near})
 	}
 	return out
 }

@@ -33,9 +33,9 @@ func TestDecodeNamesTheLineAndTheFix(t *testing.T) {
 		{"key of another program", "[tls]\npublic = 1\n", `f.toml:2:1: tls.public: unknown key; did you mean "tls.cert"?`},
 		{"key outside its table", "cert = \"x\"\n", `f.toml:1:1: cert: unknown key; did you mean "tls.cert"?`},
 		{"two unknown keys", "regoin = \"a\"\nsedes = []\n", "f.toml:1:1: regoin: unknown key; did you mean \"region\"?\nf.toml:2:1: sedes: unknown key; did you mean \"seeds\"?"},
-		{"wrong type", "\nport = \"80\"\n", `f.toml:2:8: port: want an integer: remove the quotes`},
-		{"wrong type of a list", "seeds = \"a\"\n", `f.toml:1:9: seeds: want a list of strings`},
-		{"wrong type in a list", "seeds = [1]\n", `f.toml:1:10: seeds: want a list of strings`},
+		{"wrong type", "\nport = \"80\"\n", `f.toml:2:8: port: want an integer without quotes`},
+		{"wrong type of a list", "seeds = \"a\"\n", `f.toml:1:9: seeds: want a list of strings in straight quotes, such as ["a", "b"]`},
+		{"wrong type in a list", "seeds = [1]\n", `f.toml:1:10: seeds: want a list of strings in straight quotes, such as ["a", "b"]`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var s sample

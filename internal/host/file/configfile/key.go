@@ -1,6 +1,7 @@
 package configfile
 
 import (
+	"cmp"
 	"reflect"
 	"slices"
 	"strings"
@@ -55,6 +56,10 @@ func appendFields(out []Field, prefix string, v reflect.Value) []Field {
 		if name == "" || name == "-" {
 			continue
 		}
+		if f.Type.Kind() == reflect.Pointer && f.Type.Elem().Kind() == reflect.Struct { // an optional table
+			out = appendFields(out, prefix+name+".", reflect.Zero(f.Type.Elem()))
+			continue
+		}
 		if f.Type.Kind() == reflect.Struct {
 			out = appendFields(out, prefix+name+".", v.Field(i))
 			continue
@@ -95,21 +100,25 @@ func keysOf(v any) []string {
 	return out
 }
 
-// expectedKind describes the value of a key, such as "an integer". It returns
-// "" for an unknown key.
-func expectedKind(key []string, into any) string {
-	dotted := strings.Join(key, ".")
+// examples show how TOML writes each Field.Kind.
+var examples = map[string]string{
+	"string":          `a string in straight quotes, such as "text" or 'C:\dir'`,
+	"integer":         "an integer without quotes",
+	"number":          "a number without quotes, such as 1.5",
+	"boolean":         "a boolean: true or false, without quotes",
+	"list of strings": `a list of strings in straight quotes, such as ["a", "b"]`,
+}
+
+// expectedKind describes the value of a key. It returns "" for an unknown key.
+func expectedKind(key string, into any) string {
 	for _, f := range withTables(Fields(into)) {
-		if f.Key != dotted {
-			continue
-		}
-		if f.Table() != nil {
+		switch {
+		case f.Key != key, f.Value.Kind() == reflect.Interface:
+		case f.Table() != nil:
 			return "tables that each begin with [[" + f.Key + "]]"
+		default:
+			return cmp.Or(examples[f.Kind], "a "+f.Kind)
 		}
-		if strings.ContainsRune("aeiou", rune(f.Kind[0])) {
-			return "an " + f.Kind
-		}
-		return "a " + f.Kind
 	}
 	return ""
 }

@@ -1,9 +1,8 @@
 package configfile
 
 import (
-	"bytes"
-	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/pelletier/go-toml/v2/unstable"
@@ -26,27 +25,9 @@ func Locate(file string, data []byte, problems []Problem) Problems {
 	return out
 }
 
-// positions returns where each key of data is set. It skips settings that do
-// not parse: Decode reports those.
+// positions returns where each key of data is set, up to the first syntax error.
 func positions(data []byte) map[string]unstable.Position {
 	at := map[string]unstable.Position{}
-	for range maxProblems {
-		err := scan(data, at)
-		if err == nil {
-			break
-		}
-		data = settingAt(data, 1+bytes.Count(data[:offset(data, err.Highlight)], []byte("\n"))).without(data)
-	}
-	return at
-}
-
-// offset returns the index in data at which part begins; part is a slice of
-// data.
-func offset(data, part []byte) int { return max(0, min(len(data), cap(data)-cap(part))) }
-
-// scan records in at where each key is set, up to the first setting that does
-// not parse.
-func scan(data []byte, at map[string]unstable.Position) *unstable.ParserError {
 	var p unstable.Parser
 	p.Reset(data)
 	table, counts := "", map[string]int{}
@@ -73,6 +54,25 @@ func scan(data []byte, at map[string]unstable.Position) *unstable.ParserError {
 			at[table+key] = first
 		}
 	}
-	err, _ := errors.AsType[*unstable.ParserError](p.Error())
-	return err
+	return at
+}
+
+// keyOrTable matches a line that opens a table or begins to set a key.
+var keyOrTable = regexp.MustCompile(`^[ \t]*(?:\[+[ \t]*([\w.-]+)|([\w.-]+)[ \t]*[=:])`)
+
+// keyAt returns the last key that begins at or above a line. go-toml names no key
+// for a syntax error.
+func keyAt(data []byte, line int) (key string) {
+	table := ""
+	for _, text := range strings.Split(string(data), "\n")[:line] {
+		switch m := keyOrTable.FindStringSubmatch(text); {
+		case m == nil:
+		case m[1] != "":
+			key = m[1]
+			table = key + "."
+		default:
+			key = table + m[2]
+		}
+	}
+	return key
 }

@@ -50,7 +50,7 @@ func load(role, file string) (r config.Role, f config.File, err error) {
 	}
 	if role == "" {
 		if r, err = config.InferRole(file, data); err != nil {
-			return "", nil, fmt.Errorf("%w: give --role", err)
+			return "", nil, err
 		}
 	}
 	if f, err = config.Parse(r, file, data); err != nil {

@@ -26,6 +26,7 @@ func TestFileInfersTheRole(t *testing.T) {
 		{"keys of the worker daemon", "w.toml", "socket = '/s'\n[files]\ndir = '/nowhere'\n", "the worker daemon", ""},
 		{"a global node without a key of its own", "g1.toml", withoutBrake, "a global", ""},
 		{"a misspelt key", "w1.toml", "regoin = 'iad'\n" + region, "", "regoin: unknown key"},
+		{"a syntax error", "w1.toml", "fleet = acme\n", "", "w1.toml:1:9: fleet: "},
 		{"the name comes before the keys", "router.toml", region, "", "not a valid configuration for a router"},
 		{"a region node in worker.toml", "worker.toml", region, "a region", ""},
 		{"an empty worker.toml", "worker.toml", "", "", "not a valid configuration for the worker daemon"},

@@ -12,8 +12,10 @@ import (
 	"github.com/firebreak-dev/firebreak/region/worker/check"
 )
 
-// checkTable is the table [check].
+// checkTable is the table [check], or the line check = "…".
 type checkTable struct {
+	line *string // nil for a table
+
 	Kind     string `toml:"kind" aka:"type,tcp,grpc"`
 	Path     string `toml:"path" aka:"http,url"`
 	Host     string `toml:"host"`
@@ -27,35 +29,31 @@ type checkTable struct {
 	Failures int    `toml:"failures" aka:"fall,retries,failures_before_critical"`
 }
 
-func (p *parser) shortCheck(value any) (c check.Check) {
-	err := errors.New(`want one [check] table, or a string such as "http:/healthz"`)
-	if text, ok := value.(string); ok {
-		c, err = check.Parse(text)
-	}
-	p.add("check", err)
-	return c
+// UnmarshalText receives the line check = "…".
+func (t *checkTable) UnmarshalText(text []byte) error {
+	t.line = new(string(text))
+	return nil
 }
 
 // tableLine matches the line that opens the table [check].
 var tableLine = regexp.MustCompile(`(?m)^[ \t]*\[[ \t]*check[ \t]*\]`)
 
-const needsQuotes = "a string needs quotes"
-
-// decodeInto decodes the file, and returns its problems other than the keys that it ignores. It adds
+// decode reads the keys, and returns the problems other than the keys that it ignores. It adds
 // remedies for a file that mixes the line check = "…" with the table or its keys.
-func (p *parser) decodeInto(into any, hasLine bool) error {
-	problems, _ := errors.AsType[configfile.Problems](configfile.Decode(p.path, p.text, into))
+func (p *parser) decode(k *keys) configfile.Problems {
+	problems, _ := errors.AsType[configfile.Problems](configfile.Decode(p.path, p.text, k))
+	hasLine := k.Check != nil && k.Check.line != nil
 	for i, problem := range problems {
 		switch key := problem.Key; {
 		case key == "check.check", hasLine && key == "check" && tableLine.Match(p.text):
 			problems[i].Text = `the file has both a line check = "…" and a table [check]: use one of the two`
+			problems[i].Unknown = false // the check would not be what the file says
 		case hasLine && (strings.HasPrefix(key, "check.") || slices.Contains([]string{"interval", "timeout", "passes", "failures"}, key)):
 			problems[i].Text = `the line check = "…" cannot have settings: write a table [check] instead, ` +
 				`with this setting and a line such as path = "/healthz" or kind = "tcp"`
-		case p.mayQuoteHeader(problem):
-			problems[i].Text = "want each header once, with its value in straight quotes, in the table [check]: " + headerExample
-		case strings.HasPrefix(key, "check") && strings.HasPrefix(problem.Text, needsQuotes):
-			problems[i].Text = needsQuotes // without the value, which may have a password
+			problems[i].Unknown = false
+		case key == "check" && strings.HasPrefix(problem.Text, "cannot "):
+			problems[i].Text = `want one [check] table, or a string such as "http:/healthz"`
 		}
 	}
 	if slices.ContainsFunc(problems, func(problem configfile.Problem) bool { return !isIgnorable(problem) }) {
@@ -65,18 +63,22 @@ func (p *parser) decodeInto(into any, hasLine bool) error {
 	return nil
 }
 
-func isUnknownKey(problem configfile.Problem) bool {
-	return strings.HasPrefix(problem.Text, "unknown key")
-}
-
 // isIgnorable reports whether a machine can be published despite a problem. Ignoring a misspelt address
 // would give it the host's, where another program may have its port. Ignoring a misspelt enable would
 // publish a private machine.
 func isIgnorable(problem configfile.Problem) bool {
-	return isUnknownKey(problem) && problem.Suggestion != "address" && problem.Suggestion != "enable"
+	return problem.Unknown && problem.Suggestion != "address" && problem.Suggestion != "enable"
 }
 
-func (p *parser) check(t checkTable) check.Check {
+func (p *parser) check(t *checkTable) check.Check {
+	if t == nil {
+		return check.Check{}
+	}
+	if t.line != nil {
+		c, err := check.Parse(*t.line)
+		p.add("check", err)
+		return c
+	}
 	command, isText := t.Command.(string)
 	if !isText && t.Command != nil {
 		p.add("check.command", errors.New(`want one shell command as a string, such as command = "pg_isready -q"`))

@@ -5,16 +5,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/pelletier/go-toml/v2"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/trait"
 	"github.com/firebreak-dev/firebreak/internal/host/file/configfile"
 	"github.com/firebreak-dev/firebreak/region/worker"
-	"github.com/firebreak-dev/firebreak/region/worker/check"
 )
 
 // maxProblems is how many problems of one file an error names.
@@ -23,7 +21,7 @@ const maxProblems = 3
 // errDisabled means that a file says enable = false. Its machine is not listed.
 var errDisabled = errors.New("the service file is disabled")
 
-// keys are the keys of a service file, apart from its check. The tag aka has the names in other programs.
+// keys are the keys of a service file. The tag aka has the names in other programs.
 type keys struct {
 	Enable     *bool          `toml:"enable" aka:"enabled,disable,disabled"`
 	ID         string         `toml:"id"`
@@ -38,6 +36,7 @@ type keys struct {
 	HomeOnly   bool           `toml:"home_only"`
 	LastResort *bool          `toml:"last_resort"`
 	State      string         `toml:"state" aka:"status"`
+	Check      *checkTable    `toml:"check"`
 	Services   []service      `toml:"service"`
 	Metadata   map[string]any `toml:"metadata" aka:"meta,labels"`
 }
@@ -68,11 +67,12 @@ func (p *parser) add(key string, err error) {
 // parse returns the machine that text describes. With an error, only its id is of use.
 func parse(path string, text []byte) (worker.Machine, error) {
 	p := &parser{path: path, text: text}
-	k, c, err := p.decode()
-	m := worker.Machine{ID: cmp.Or(k.ID, stem(path)), App: cmp.Or(k.App, stem(path)), Check: c}
-	if problems, ok := errors.AsType[configfile.Problems](err); ok {
-		return m, oneLine(problems)
+	var k keys
+	if problems := p.decode(&k); problems != nil {
+		return worker.Machine{ID: cmp.Or(k.ID, idOf(text), stem(path))}, oneLine(problems)
 	}
+	c := p.check(k.Check)
+	m := worker.Machine{ID: cmp.Or(k.ID, stem(path)), App: cmp.Or(k.App, stem(path)), Check: c}
 	if k.Enable != nil && !*k.Enable {
 		return m, errDisabled
 	}
@@ -103,26 +103,16 @@ func oneLine(problems configfile.Problems) error {
 	return errors.New(strings.ReplaceAll(problems[:min(len(problems), maxProblems)].Error(), "\n", "; "))
 }
 
-// decode reads the keys. The check is either a text or a table.
-func (p *parser) decode() (keys, check.Check, error) {
-	var shape struct{ Check any }
-	_ = toml.Unmarshal(p.text, &shape) // Decode reports the errors
-	if _, isTable := shape.Check.(map[string]any); !isTable && shape.Check != nil {
-		var f struct {
-			keys
-			Check any `toml:"check"`
-		}
-		err := p.decodeInto(&f, true)
-		return f.keys, p.shortCheck(shape.Check), err
+// idLine matches the line that sets the id, or a table header, which ends the search for it.
+var idLine = regexp.MustCompile(`(?m)^[ \t]*(?:id[ \t]*=[ \t]*["'](.*?)["']|\[)`)
+
+// idOf returns the id of a file that has a mistake above it. A daemon that has just
+// started needs it to leave the machine as it is.
+func idOf(text []byte) string {
+	if m := idLine.FindSubmatch(text); m != nil {
+		return string(m[1])
 	}
-	var f struct {
-		keys
-		Check checkTable `toml:"check"`
-	}
-	if err := p.decodeInto(&f, false); err != nil || shape.Check == nil {
-		return f.keys, check.Check{}, err
-	}
-	return f.keys, p.check(f.Check), nil
+	return ""
 }
 
 func (p *parser) addresses(text string) []string {

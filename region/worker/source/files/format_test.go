@@ -71,45 +71,59 @@ func TestShortFilesGetDefaults(t *testing.T) {
 
 func TestErrorsNameTheLineAndTheRemedy(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                                    "a.toml: port: missing: write a line such as port = 8080",
-		"port = '80'":                         "a.toml:1:8: port: want an integer: remove the quotes",
-		"port = 0":                            "a.toml:1:1: port: 0 is not in",
-		"prot = 80":                           `did you mean "port"`,
-		"port = 80\nip = '192.0.2.1'":         `a.toml:2:1: ip: unknown key; did you mean "address"`,
-		"port = 80\nlast_resort = 'no'":       "last_resort: want a boolean",
-		"[metadata]\nlast_resort = false":     "metadata.last_resort: move this line",
-		"port = 80\n[check]\nstatus = '2xx'":  "such as 200 or 200-299,301",
-		"[check.header]\nstate = 'stopping'":  "move it out of this table",
-		"port = 80\napp = web":                `needs quotes: "web"`,
-		"port = 80\ntags = 'blue'":            "tags: want a list of strings",
-		"port = 80\ntags = ['']":              "a.toml:2:1: tags: tag",
-		"home_only = 'true'":                  "home_only",
-		"[metadata]\nhome_only = true":        "metadata.home_only: move this line",
-		"port = 80\nweight = -1":              "a.toml:2:1: weight: -1",
-		"port = 80\nstate = 'down'":           `want "running", "stopping" or "asleep"`,
-		"port = 80\naddress = 'localhost'":    "write an IP address",
-		"port = 80\ncheck = 'http://a:80/up'": "write http:/up",
-		"port = 80\ncheck = true":             "check: want",
-		"port = 80\n[[check]]\npath = '/'":    "check: want",
-		"port = 80\n[check]\ninterval = '5'":  `a.toml:3:1: check.interval: "5": want a duration with its unit`,
-		"port = 80\n[check]\ninterval = 5":    `want a duration with its unit`,
-		"port = 80\n[check]\ntimeout = '1ms'": "a.toml:2:2: check: timeout 1ms: want",
-		"port = 80\n[check]\nservice = 'db'":  `no service "db"`,
-		"port = 80\n[metadata]\nweight = 0":   "a.toml:3:1: metadata.weight: move this line above the file's first [table]",
-		"port = 80\nmetadata = 'a'":           "metadata: want a table",
-		"port = 80\nmetadata.a = nan":         "put the value in quotes",
-		"port = 80\nmetadata.firebreak = 1":   "is reserved",
-		"port = 80\n[[service]]\nport = 81":   `a.toml:2:3: service[1]: duplicate service name "http"`,
-		"port = 80\n[check]\ncommand = ['a']": `a.toml:3:1: check.command: want one shell command as a string, such as`,
-		"check = 'tcp'\ninterval = '1s'":      "write a table [check] instead",
-		"check = 'http'\n[check.header]":      "write a table [check] instead",
-		"check = 'tcp'\n[check]\npasses = 2":  "use one of the two",
-		"port = 80\n[check]\ncheck = 'tcp'":   "use one of the two",
-		"port = 80\ntags = ['a,b']":           "write each tag in its own quotes",
-		"[[service]]\nname = 'db'":            "service[1]: port 0",
+		"":                                     "a.toml: port: missing: write a line such as port = 8080",
+		"port = '80'":                          "a.toml:1:8: port: want an integer without quotes",
+		"port = 0":                             "a.toml:1:1: port: 0 is not in",
+		"prot = 80":                            `did you mean "port"`,
+		"port = 80\nip = '192.0.2.1'":          `a.toml:2:1: ip: unknown key; did you mean "address"`,
+		"port = 80\nlast_resort = 'no'":        "last_resort: want a boolean",
+		"[metadata]\nlast_resort = false":      "metadata.last_resort: move this line",
+		"port = 80\n[check]\nstatus = '2xx'":   "such as 200 or 200-299,301",
+		"[check.header]\nstate = 'stopping'":   "move it out of this table",
+		"port = 80\napp = web":                 "want a string in straight quotes",
+		"port = 80\ntags = 'blue'":             "tags: want a list of strings",
+		"port = 80\ntags = ['']":               "a.toml:2:1: tags: tag",
+		"home_only = 'true'":                   "home_only",
+		"[metadata]\nhome_only = true":         "metadata.home_only: move this line",
+		"port = 80\nweight = -1":               "a.toml:2:1: weight: -1",
+		"port = 80\nstate = 'down'":            `want "running", "stopping" or "asleep"`,
+		"port = 80\naddress = 'localhost'":     "write an IP address",
+		"port = 80\ncheck = 'http://a:80/up'":  "write http:/up",
+		"port = 80\ncheck = true":              `check: "true": want`,
+		"port = 80\ncheck = 'tcp'\npasses = 2": "write a table [check] instead",
+		"port = 80\n[[check]]\npath = '/'":     "check: want",
+		"port = 80\n[check]\ninterval = '5'":   `a.toml:3:1: check.interval: "5": want a duration with its unit`,
+		"port = 80\n[check]\ninterval = 5":     `want a duration with its unit`,
+		"port = 80\n[check]\ntimeout = '1ms'":  "a.toml:2:2: check: timeout 1ms: want",
+		"port = 80\n[check]\nservice = 'db'":   `no service "db"`,
+		"port = 80\n[metadata]\nweight = 0":    "a.toml:3:1: metadata.weight: move this line above the file's first [table]",
+		"port = 80\nmetadata = 'a'":            "metadata: want a table",
+		"port = 80\nmetadata.a = nan":          "put the value in quotes",
+		"port = 80\nmetadata.firebreak = 1":    "is reserved",
+		"port = 80\n[[service]]\nport = 81":    `a.toml:2:3: service[1]: duplicate service name "http"`,
+		"port = 80\n[check]\ncommand = ['a']":  `a.toml:3:1: check.command: want one shell command as a string, such as`,
+		"check = 'tcp'\ninterval = '1s'":       "write a table [check] instead",
+		"check = 'http'\n[check.header]":       "write a table [check] instead",
+		"check = 'tcp'\n[check]\npasses = 2":   "use one of the two",
+		"port = 80\n[check]\ncheck = 'tcp'":    "use one of the two",
+		"port = 80\ntags = ['a,b']":            "write each tag in its own quotes",
+		"[[service]]\nname = 'db'":             "service[1]: port 0",
 	} {
 		if _, err := parse("a.toml", []byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", text, err, want)
+		}
+	}
+}
+
+// A daemon that starts with a broken file must know which machine to leave as it is.
+func TestABrokenFileStillGivesItsID(t *testing.T) {
+	for text, want := range map[string]string{
+		"id = 'web-1'\nport = x":               "web-1",
+		"port = x\nid = \"web-1\" # the first": "web-1",
+		"port = x\n[metadata]\nid = 'other'":   "a",
+	} {
+		if m, err := parse("a.toml", []byte(text)); err == nil || m.ID != want {
+			t.Errorf("%q: id %q, %v, want %q", text, m.ID, err, want)
 		}
 	}
 }
@@ -137,7 +151,7 @@ func TestNoProblemHasTheValueOfAHeader(t *testing.T) {
 		"[check]\nkind = 'tcp'\nheader.Token = 'secret'", "check = 'http'\n[check.header]\nToken = 'secret'",
 	} {
 		m, err := parse("a.toml", []byte("port = 80\n"+text))
-		if got := fmt.Sprint(err, m.Ignored); !strings.Contains(got, "header") || strings.Contains(got, "secret") {
+		if got := fmt.Sprint(err, m.Ignored); !strings.Contains(got, "a.toml:") || strings.Contains(got, "secret") {
 			t.Errorf("%q: %s", text, got)
 		}
 	}

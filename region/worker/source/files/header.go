@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/host/file/configfile"
 	"github.com/firebreak-dev/firebreak/region/worker/check"
@@ -22,7 +21,7 @@ func (p *parser) withHeader(c check.Check, value any) check.Check {
 	for _, name := range slices.Sorted(maps.Keys(table)) {
 		var err error
 		switch text, isText := table[name].(string); {
-		case name == "route" && isText: // release 0.4 accepts this header
+		case name == "route" && isText: // a header of this name is valid, so the machine stays published
 			p.warn("check.header", `"route" is sent as a header: capitalize it, or move it above the file's first [table]`)
 			c, err = c.WithHeader(name, text)
 		case isKey(keys{}, name) || isKey(checkTable{}, name): // a line that is appended to a file lands in its last table
@@ -40,19 +39,4 @@ func (p *parser) withHeader(c check.Check, value any) check.Check {
 // isKey reports whether a struct has a field with this TOML name.
 func isKey(table any, name string) bool {
 	return slices.ContainsFunc(configfile.Fields(table), func(f configfile.Field) bool { return f.Key == name })
-}
-
-// mayQuoteHeader reports whether a problem of decoding may repeat the value of a header.
-func (p *parser) mayQuoteHeader(problem configfile.Problem) bool {
-	if isUnknownKey(problem) || problem.Line == 0 {
-		return false
-	}
-	lines := strings.Split(strings.ToLower(string(p.text)), "\n")
-	isHeader := func(text string) bool { return strings.Contains(text, "header") }
-	name, inCheck := strings.CutPrefix(problem.Key, "check.")
-	if inCheck && !isKey(checkTable{}, name) { // in a table of headers, which may be inline and span lines
-		return slices.ContainsFunc(lines[:problem.Line], isHeader)
-	}
-	key, _, _ := strings.Cut(lines[problem.Line-1], "=")
-	return isHeader(strings.ToLower(problem.Key)) || isHeader(key) || problem.Key == "check" && isHeader(lines[problem.Line-1])
 }

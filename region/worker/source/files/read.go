@@ -53,16 +53,11 @@ func readText(path string) ([]byte, fs.FileInfo, error) {
 		return nil, nil, err
 	}
 	if len(data) > maxSize {
-		return nil, nil, errTooLarge
+		return nil, nil, fmt.Errorf("over the limit of %d KiB: a service file describes one machine", maxSize>>10)
 	}
 	text, err := textfile.Text(data)
-	if len(text) > maxSize { // it was compressed
-		return nil, nil, errTooLarge
-	}
 	return []byte(text), info, err
 }
-
-var errTooLarge = fmt.Errorf("over the limit of %d KiB: a service file describes one machine", maxSize>>10)
 
 // mayRunCommand returns an error if a user other than root, the owner of the directory and the
 // user of this process could have written the file.
