@@ -16,7 +16,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
-	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 )
 
 // The rows of the issuer have a shard of their own. No region can have its name. It has the issuing
@@ -35,9 +34,6 @@ func issuerTables() []schema.Table {
 	}.WithIDs()}
 }
 
-// hasIssuer reports whether a peer runs a release with the issuer's shard.
-func hasIssuer(p mesh.Peer) bool { return release.Of(p.Protocol) >= release.Issuer }
-
 // openIssuer opens the issuer and its shard.
 func (n *Node) openIssuer(ctx context.Context) error {
 	if err := os.MkdirAll(filepath.Dir(n.dbPath(issuerShard)), 0o700); err != nil {
@@ -55,7 +51,7 @@ func (n *Node) openIssuer(ctx context.Context) error {
 			peers: n.mesh.Peers, evicted: n.evictedNodes, followers: &n.followers, operator: n.operator(),
 		},
 	})
-	shard.speaks, shard.onBatch = hasIssuer, func() {}
+	shard.onBatch = func() {}
 	shard.onRow = func(_ string, row store.Row, rank record.Rank) error {
 		if err := rowWidth(row, 4); err != nil {
 			return err

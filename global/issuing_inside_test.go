@@ -12,7 +12,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/replication/runner"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
-	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	"github.com/firebreak-dev/firebreak/internal/serve/watchdog"
 )
 
@@ -27,7 +26,7 @@ func (peersWithoutIssuer) Ask(context.Context, record.Node, []byte) ([]byte, err
 	return nil, errNoSuchShard
 }
 
-func TestTheIssuerDoesNotWaitForPeersOfAnOlderProtocol(t *testing.T) {
+func TestTheIssuerWaitsForALivePeer(t *testing.T) {
 	n := &Node{cfg: Config{Fleet: "test", Node: "g1", Data: t.TempDir()}.withDefaults(), watchdog: watchdog.New(watchdog.Config{})}
 	if err := os.MkdirAll(filepath.Dir(n.dbPath(issuerShard)), 0o700); err != nil {
 		t.Fatal(err)
@@ -43,12 +42,10 @@ func TestTheIssuerDoesNotWaitForPeersOfAnOlderProtocol(t *testing.T) {
 	}
 	shard := newShardStore(issuerShard, db, r, nil, nil, n.cfg.Logger)
 	shard.onBatch = func() {}
-	for protocol, want := range map[release.Protocol]error{release.Issuer - 1: nil, release.Issuer: errNoSuchShard} {
-		peer := mesh.Peer{Node: "g2", State: mesh.Alive, Protocol: uint32(protocol)}
-		gate := servingGate{shards: &shards{issuer: shard}, members: func() []mesh.Peer { return []mesh.Peer{peer} }}
-		if err := gate.issuerCaughtUp(t.Context()); !errors.Is(err, want) {
-			t.Errorf("a peer of protocol %d: got %v, want %v", protocol, err, want)
-		}
+	peers := []mesh.Peer{{Node: "g2", State: mesh.Alive}}
+	gate := servingGate{shards: &shards{issuer: shard}, members: func() []mesh.Peer { return peers }}
+	if err := gate.issuerCaughtUp(t.Context()); !errors.Is(err, errNoSuchShard) {
+		t.Errorf("got %v, want the peer's refusal", err)
 	}
 }
 

@@ -185,7 +185,7 @@ func (g *servingGate) catchUp(ctx context.Context, late bool) error {
 func (g *servingGate) issuerCaughtUp(ctx context.Context) error {
 	var peers []record.Node
 	for _, p := range g.members() {
-		if p.IsAlive() && hasIssuer(p) {
+		if p.IsAlive() {
 			peers = append(peers, p.Node)
 		}
 	}

@@ -30,7 +30,6 @@ type shardStore struct {
 	onRow    func(table string, row store.Row, rank record.Rank) error // called for each row that was loaded or has changed
 	onDelete func(key []record.Value) error                            // called for each row that was deleted; may be nil
 	onBatch  func()                                                    // called after each batch of rows
-	speaks   func(mesh.Peer) bool                                      // does a peer have this shard? nil: all do
 	log      *slog.Logger
 
 	once   sync.Once
@@ -52,7 +51,7 @@ func (s *shardStore) run(ctx context.Context) error {
 		defer s.loop.Rest() // the watchdog must not expect progress after the end
 		return s.runner.Run(ctx)
 	})
-	group.Go(func() error { return s.peers.follow(ctx, s.runner, s.speaks) })
+	group.Go(func() error { return s.peers.follow(ctx, s.runner) })
 	if db, ok := s.store.(interface{ Watch(context.Context) error }); ok {
 		group.Go(func() error { return db.Watch(ctx) })
 	}
@@ -198,16 +197,15 @@ func (p *peers) all() (map[record.Node]peerState, <-chan struct{}) {
 	return out, p.changed
 }
 
-// follow calls r.PeerChanged for every known peer, and again whenever a peer changes. A peer
-// counts as connected only if speaks is nil or reports true.
-func (p *peers) follow(ctx context.Context, r *runner.Runner, speaks func(mesh.Peer) bool) error {
+// follow calls r.PeerChanged for every known peer, and again whenever a peer changes.
+func (p *peers) follow(ctx context.Context, r *runner.Runner) error {
 	told := map[record.Node]peerState{}
 	for {
 		now, changed := p.all()
 		for n, s := range now {
 			if told[n] != s {
 				told[n] = s
-				r.PeerChanged(s.peer, s.connected && (speaks == nil || speaks(s.peer)))
+				r.PeerChanged(s.peer, s.connected)
 			}
 		}
 		select {

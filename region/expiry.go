@@ -48,9 +48,6 @@ func (n *Node) goOnAlone() {
 	n.newcomer.End()
 }
 
-// upgraded reports whether the region and its routers run release 0.5 or later.
-func (n *Node) upgraded() bool { return n.expiry.Upgraded() }
-
 // unsettledReason returns why a node that has caught up with its peers is not ready yet, or "".
 func (n *Node) unsettledReason(ctx context.Context, known int) string {
 	if n.recovery.Recovers() {

@@ -154,15 +154,8 @@ func TestNewShortLivedHostsPublishAtOnceAndAreReadyOnlyWhenARouterSaysSo(t *test
 		}
 	}
 	asRouter := a.dial(identity.ID{Role: identity.Router, Name: "r1"})
-	report := func(r *regionv1.ReportContactRequest) {
-		if _, err := asRouter.ReportContact(minute(t), r); err != nil {
-			t.Fatal(err)
-		}
+	if _, err := asRouter.ReportContact(minute(t), &regionv1.ReportContactRequest{Last: true}); err != nil {
+		t.Fatal(err)
 	}
-	report(&regionv1.ReportContactRequest{})
-	if !slices.Contains(a.status().GetAlarmKinds(), "alone") {
-		t.Error("a router of release 0.5 cannot tell that the node is new")
-	}
-	report(&regionv1.ReportContactRequest{Last: true})
 	c.together()
 }

@@ -42,7 +42,7 @@ func (n *Node) newRoster() *standby.Roster {
 func (n *Node) standBy(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	s := &standby.Standby{
-		Roster: n.roster, Upgraded: n.upgraded, Newcomer: n.newcomer.Is, Outdated: n.reseeder.Missed,
+		Roster: n.roster, Newcomer: n.newcomer.Is, Outdated: n.reseeder.Missed,
 		Changed: n.coverageChanged.Wait, CatchUp: n.readiness.WaitFitOrAlone,
 		TakeOver: func(ctx context.Context) error { return n.takeOver(ctx, group) },
 		StepDown: n.stepDown,

@@ -82,7 +82,7 @@ func (n *Node) serve(ctx context.Context) error {
 	start("state as a replica", n.afterLoad(n.replicaState.Run))
 	start("displaced machines", n.afterLoad(n.hub.SaveDisplaced))
 	start("removal of old evictions", func(ctx context.Context) error {
-		return evict.KeepPruning(ctx, n.db, n.log, func() bool { return n.gateway.Load() && n.readiness.IsFit() && n.upgraded() })
+		return evict.KeepPruning(ctx, n.db, n.log, func() bool { return n.gateway.Load() && n.readiness.IsFit() })
 	})
 	start("state after a restore", n.afterLoad(n.keepRestoreState))
 	start("clock", n.clock.Run)

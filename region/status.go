@@ -85,8 +85,7 @@ func (n *Node) regionAlarms() (out alarm.Findings) {
 	if len(globals) > 0 && !canServe && !missed && !slices.ContainsFunc(n.mesh.Peers(), isGateway) {
 		out.Raise(alarm.NoGateway, alarm.Args{"region": region})
 	}
-	// A router of release 0.5 tells new hosts from earlier ones only by this alarm.
-	if n.runner.Waits() || n.newcomer.Is() && n.expiry.HasOlderRouter() {
+	if n.runner.Waits() {
 		out.Raise(alarm.EmptyDiskAlone, nil)
 	}
 	if missed {

@@ -22,8 +22,7 @@ const KeptRows = 5000
 
 const pruneEvery = time.Hour // at most
 
-// KeepPruning calls Prune regularly while allowed reports true, until ctx ends. It returns nil. Nodes
-// before release 0.5 never forget a peer, and would count one without a row as missing.
+// KeepPruning calls Prune regularly while allowed reports true, until ctx ends. It returns nil.
 func KeepPruning(ctx context.Context, db store.Store, log *slog.Logger, allowed func() bool) error {
 	for backoff.Wait(ctx, rand.N(pruneEvery)) == nil {
 		if !allowed() {

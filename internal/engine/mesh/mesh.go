@@ -64,8 +64,7 @@ type Peer struct {
 	// Protocol is the newest protocol that the peer named at its last connection, or zero if
 	// there was none. Send a frame or question of a later protocol only to peers that name it.
 	Protocol uint32
-	// Version is that of the peer's program, as of its last connection. Only Peers sets it, and
-	// only for peers of protocol 3 or later.
+	// Version is that of the peer's program, as of its last connection. Only Peers sets it.
 	Version string
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/timing/timescale"
 	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
 const (
@@ -33,19 +32,15 @@ func (c *Collector) Reports(starved bool) (out []Report) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.cfg.Now()
-	protocol := uint32(c.routersProtocol())
 	for _, r := range c.regions {
-		if release.Of(r.this.view.GetProtocol()) < release.Expiry {
-			continue
-		}
 		reports := r.reports(now)
 		if len(reports) == 1 && r.this.view.GetFit() && now.Sub(r.reportedAt) < reportEvery {
 			continue
 		}
 		r.reportedAt = now
 		for _, report := range reports {
-			report.Request.RoutersProtocol = protocol
-			report.Request.Replaced = new(report.Request.GetReplaced() && !starved) // nodes know older routers by its absence
+			report.Request.RoutersProtocol = uint32(release.Newest)
+			report.Request.Replaced = new(report.Request.GetReplaced() && !starved)
 			if starved {
 				report.Request.CutOff = true
 				report.Request.Last = false
@@ -54,17 +49,6 @@ func (c *Collector) Reports(starved bool) (out []Report) {
 		}
 	}
 	return out
-}
-
-// routersProtocol returns the newest protocol that all running routers speak.
-func (c *Collector) routersProtocol() release.Protocol {
-	protocol := release.Newest
-	for _, p := range c.processes {
-		if s, ok := p.Status.(*routerv1.StatusResponse); ok && !p.self && (p.Answers || p.Heard()) {
-			protocol = min(protocol, release.Of(s.GetProtocol()))
-		}
-	}
-	return protocol
 }
 
 // reports returns a report for the main part of a region, and for some nodes that are cut off from it.

@@ -18,12 +18,11 @@ var (
 	spotB = fleet.ShortLivedName("b", "key")
 )
 
-// joinedNode is gateway for a node of this release that has joined with a token. If it is ready, it has user tables.
+// joinedNode is gateway for a node that has joined with a token. If it is ready, it has user tables.
 func (r *router) joinedNode(name string, ready bool, members ...string) func() *regionv1.StatusResponse {
 	return func() *regionv1.StatusResponse {
 		s := gateway(ready, members...)()
 		s.Node = name
-		s.Protocol = 5
 		s.HasUserTables = ready
 		s.OldestSharedBoot = new(uint64(100))
 		s.Facts = &clusterv1.Facts{ClockUnixMs: r.now.UnixMilli(), Certificate: &clusterv1.Certificate{IssuingKey: "key"}}
@@ -62,14 +61,12 @@ func TestARegionLearnsOfTheHostsThatOnlyTheRouterReaches(t *testing.T) {
 	}
 }
 
-func TestARouterOfAnOldReleaseIsReported(t *testing.T) {
+func TestEveryReportHasTheProtocolAndTheFieldReplaced(t *testing.T) {
 	r := newRouter(t, "r1")
-	r.peer = newRouter(t, "r2") // its status names no protocol
-	r.start(health.Target{Role: "router", Address: "r2:1"})
 	r.regions["iad"] = r.joinedNode("w1", true)
 	r.round()
-	if got := r.Reports(false)[0].Request.GetRoutersProtocol(); got != 2 {
-		t.Errorf("the routers' protocol is %d", got)
+	if got := r.Reports(false)[0].Request; got.GetRoutersProtocol() != 5 || got.Replaced == nil {
+		t.Errorf("the report is %v", got)
 	}
 }
 
@@ -84,7 +81,7 @@ func replaced(t *testing.T, old string) *router {
 	return r
 }
 
-func TestANodeOfAnOlderReleaseStartsAgainOnceARouterHasMissedItsPeersForTenMinutes(t *testing.T) {
+func TestANodeThatIsNoNewcomerStartsAgainOnceARouterHasMissedItsPeersForTenMinutes(t *testing.T) {
 	r := replaced(t, spotA)
 	r.now = r.now.Add(time.Hour)
 	r.restart()

@@ -115,18 +115,10 @@
 //
 // # Protocols
 //
-// A hello names the oldest and the newest protocol of its sender; package release has both
-// numbers. A frame or request goes only to peers that speak the protocol that added it: see
-// [mesh.Peer]. Each release also speaks the protocol of the release before it.
+// A hello names the oldest and the newest protocol of its sender. Two nodes connect only if their
+// ranges overlap. This package describes protocol 5.
 //
-//	2  release 0.2: every message described here, except the control frame 03
-//	3  release 0.3: adds the control frame 03
-//	4  release 0.4: adds the issuer, and no message of this package
-//	5  release 0.5: adds the expiry of hosts, and no message of this package
-//
-// Over gRPC, a release only adds fields and calls, and an older server ignores a new field. If
-// that would do harm, the client first reads the field protocol in the server's status.
-// Otherwise package release lists the features that wait for the upgrade. The tests in
+// Over gRPC, a server ignores a field that it does not know. The tests in
 // cmd/firebreak/e2e/install/upgrade run each interface against the program that .ci/previous builds.
 // After a release, put its commit into that script.
 //

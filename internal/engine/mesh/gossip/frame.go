@@ -29,10 +29,6 @@ const (
 	controlVersion byte = 3 // the version of the sender's program, as text
 )
 
-// controlSince has the protocol that added a type of control frame. A peer gets only the types
-// of the protocols that its hello names.
-var controlSince = map[byte]uint32{controlHello: 1, controlLeaving: 1, controlVersion: 3}
-
 const (
 	maxControl  = 4 << 10 // bytes of a control frame
 	maxShard    = 63      // bytes of a shard's name

@@ -169,7 +169,7 @@ func decodeHello(c cluster, b []byte) (nodeInfo, bool, *RefusedError) {
 		refused.generation = g
 		return nodeInfo{}, false, refused
 	case !speaks(h.ProtocolMin, h.ProtocolMax):
-		return refuse(closeProtocol, "node %q speaks protocol %d to %d, but its peer speaks versions %d to %d: upgrade a cluster one release at a time", truncate(h.Node), h.ProtocolMin, h.ProtocolMax, protocolMin, protocolMax)
+		return refuse(closeProtocol, "node %q speaks protocol %d to %d, but its peer speaks %d to %d: upgrade the node with the lower protocol, one release at a time", truncate(h.Node), h.ProtocolMin, h.ProtocolMax, protocolMin, protocolMax)
 	}
 	i, err := decodeInfo(&h)
 	if err != nil {

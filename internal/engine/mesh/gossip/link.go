@@ -69,12 +69,8 @@ func (l *link) done() <-chan struct{} { return l.conn.Context().Done() }
 
 func (l *link) alive() bool { return l.conn.Context().Err() == nil }
 
-// sendControl sends a control frame. The frame is dropped if the peer's protocol is too old for
-// it, or if the peer does not read its control stream.
+// sendControl sends a control frame. The frame is dropped if the peer does not read its control stream.
 func (l *link) sendControl(kind byte, body []byte) {
-	if !understands(l.info.Load().protocol, kind) {
-		return
-	}
 	select {
 	case l.controlFrames <- append([]byte{kind}, body...):
 	default:

@@ -197,7 +197,7 @@ func TestHellosThatDoNotAgreeAreRefusedByCode(t *testing.T) {
 		{"cluster", hello(func(h *clusterv1.Hello) { h.Cluster = "region/ams" }), closeCluster, "region/ams"},
 		{"generation", hello(func(h *clusterv1.Hello) { h.Generation.Number = 2 }), closeGeneration, "2-0000000000000007"},
 		{"no generation", hello(func(h *clusterv1.Hello) { h.Generation = nil }), closeGeneration, "0-0000000000000000"},
-		{"protocol", hello(func(h *clusterv1.Hello) { h.ProtocolMin, h.ProtocolMax = 1, 1 }), closeProtocol, "protocol 1 to 1"},
+		{"protocol", hello(func(h *clusterv1.Hello) { h.ProtocolMin, h.ProtocolMax = 2, 4 }), closeProtocol, "protocol 2 to 4, but its peer speaks 5 to 5: upgrade"},
 		{"later protocol", hello(func(h *clusterv1.Hello) { h.ProtocolMin, h.ProtocolMax = protocolMax+1, protocolMax+1 }), closeProtocol, fmt.Sprintf("protocol %d to %[1]d", protocolMax+1)},
 		{"name", hello(func(h *clusterv1.Hello) { h.Node = "w2" }), closeName, "w2"},
 		{"boot", hello(func(h *clusterv1.Hello) { h.Boot = 0 }), closeMalformed, "boot number must not be zero"},

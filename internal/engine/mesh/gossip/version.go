@@ -13,15 +13,12 @@ import (
 
 // The range of protocols in this node's hello. Two nodes connect if their ranges overlap.
 const (
-	protocolMin = uint32(release.Oldest)
+	protocolMin = uint32(5)
 	protocolMax = uint32(release.Newest)
 )
 
 // speaks reports whether this program supports one of the versions low to high.
 func speaks(low, high uint32) bool { return low <= protocolMax && high >= protocolMin }
-
-// understands reports whether a peer with this newest protocol knows a type of control frame.
-func understands(newest uint32, control byte) bool { return newest >= controlSince[control] }
 
 // maxVersion limits the version of a program, in bytes.
 const maxVersion = 64

@@ -4,8 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/prometheus/client_golang/prometheus/testutil"
-
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 )
@@ -19,7 +17,7 @@ func peerOf(n *Node, name record.Node) mesh.Peer {
 	return mesh.Peer{}
 }
 
-func TestANewFrameGoesOnlyToPeersThatNameItsProtocol(t *testing.T) {
+func TestPeersLearnEachOthersVersionAndProtocol(t *testing.T) {
 	l := newLab(t)
 	start := func(name record.Node, protocol uint32) *Node {
 		cfg := l.config(t, name, 10, 1)
@@ -30,23 +28,13 @@ func TestANewFrameGoesOnlyToPeersThatNameItsProtocol(t *testing.T) {
 		m.self.info.Store(&info)
 		return (&Node{Name: name}).Start(t, m)
 	}
-	sender, older, same, newer := start("w0", protocolMax), start("w1", 2), start("w2", protocolMax), start("w3", protocolMax+1)
-	Meet(t, sender, older, same, newer)
+	sender, same, newer := start("w0", protocolMax), start("w1", protocolMax), start("w2", protocolMax+1)
+	Meet(t, sender, same, newer)
 	for _, n := range []*Node{same, newer} {
 		Until(t, string(n.Name)+" has the version", func() bool { return peerOf(n, "w0").Version == "version of w0" })
 	}
-	if got := [2]uint32{peerOf(sender, "w1").Protocol, peerOf(sender, "w3").Protocol}; got != [2]uint32{2, protocolMax + 1} {
+	if got := [2]uint32{peerOf(sender, "w1").Protocol, peerOf(sender, "w2").Protocol}; got != [2]uint32{protocolMax, protocolMax + 1} {
 		t.Errorf("the sender knows the protocols %v", got)
-	}
-
-	// Control frames keep their order: once a later one has arrived, the version would have too.
-	const later = 77
-	sender.Mesh.(*Mesh).peers.linkOf("w1").sendControl(later, nil)
-	Until(t, "the later frame arrives", func() bool {
-		return testutil.ToFloat64(older.Mesh.(*Mesh).metrics.unknown.WithLabelValues("control")) == 1
-	})
-	if got := peerOf(older, "w0").Version; got != "" {
-		t.Errorf("a node of protocol 2 got a frame of protocol 3, with %q", got)
 	}
 }
 

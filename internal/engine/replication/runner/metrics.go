@@ -93,7 +93,6 @@ func newMetrics(r *Runner) *metrics {
 	desc := func(name, help string, labels ...string) *prometheus.Desc {
 		return prometheus.NewDesc("firebreak_replica_"+name, help, labels, shard)
 	}
-	never := func(Stats) float64 { return 0 }
 	return &metrics{
 		r: r,
 		numbers: []number{
@@ -102,8 +101,6 @@ func newMetrics(r *Runner) *metrics {
 			{desc("queue_deliveries", "Transactions (changesets) from peers that are waiting to be applied."), func(s Stats) float64 { return float64(s.Waiting) }},
 			{desc("queue_bytes", "Approximate size in bytes of the transactions (changesets) from peers that are waiting to be applied."), func(s Stats) float64 { return float64(s.WaitingBytes) }},
 			{desc("behind_versions", "Transactions (changesets) by which this node lagged its most advanced peer at the last comparison. If it stays above 0 for minutes, syncs are failing."), behind},
-			{desc("closing_waiting_nodes", "Always 0; kept for compatibility with earlier releases."), never},
-			{desc("owed_peers", "Always 0; kept for compatibility with earlier releases."), never},
 		},
 		events: desc("events_total", eventsHelp, "event"),
 		frames: desc("frames_total", "Replication messages, by class (push or sync) and direction.", "class", "direction"),

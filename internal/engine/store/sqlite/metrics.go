@@ -91,7 +91,6 @@ func newMetrics(reg prometheus.Registerer, db *DB) *metrics {
 			}
 			return 1
 		}),
-		prometheus.NewCounter(prometheus.CounterOpts(name("apply_passed_total", "Always 0; kept for compatibility with earlier releases."))),
 		gauge("apply_queue", "Writes that are waiting for the database's write lock.", func() float64 { return float64(db.writer.waiting.Load()) }),
 	}
 	for _, r := range store.Reasons {

@@ -11,8 +11,6 @@ type metrics struct {
 
 func newMetrics(reg prometheus.Registerer) *metrics {
 	f := promauto.With(reg)
-	f.NewGauge(prometheus.GaugeOpts{Name: "firebreak_region_clock_ahead_seconds", Help: "Always 0; kept for compatibility."})
-	f.NewCounterVec(prometheus.CounterOpts{Name: "firebreak_region_clock_resets_total", Help: "Always 0; kept for compatibility."}, []string{"by"}).WithLabelValues("operator")
 	return &metrics{apart: f.NewGauge(prometheus.GaugeOpts{
 		Name: "firebreak_region_clock_apart_seconds", Help: "Seconds by which the median clock of the peers is ahead of this node's; 0 while the difference is within the measurement error.",
 	})}

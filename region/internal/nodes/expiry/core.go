@@ -70,8 +70,8 @@ func NewCore(limits Limits, saved map[record.Node]Silence) *Core {
 func (c *Core) bounded(d time.Duration) time.Duration { return min(max(d, 0), c.limits.Evict) }
 
 // Step counts the time since the last step, and forgets the counts of all hosts but the absent ones. live
-// has the other short-lived hosts. Unless upgraded is set, no count rises.
-func (c *Core) Step(now time.Duration, absent []Absent, live []record.Node, upgraded bool) {
+// has the other short-lived hosts.
+func (c *Core) Step(now time.Duration, absent []Absent, live []record.Node) {
 	elapsed := min(now-c.now, longestStep)
 	c.now = now
 	joined := c.setLive(live)
@@ -80,14 +80,14 @@ func (c *Core) Step(now time.Duration, absent []Absent, live []record.Node, upgr
 		h, known := c.hosts[a.Name]
 		if !known || h.LastWrite != a.LastWrite {
 			h = count{Silence: Silence{LastWrite: a.LastWrite}, reachedUntil: h.reachedUntil}
-		} else if upgraded {
+		} else {
 			h.For = c.raised(h, elapsed)
 		}
-		if write, ok := c.restored[a.Name]; ok && upgraded && write == a.LastWrite {
+		if write, ok := c.restored[a.Name]; ok && write == a.LastWrite {
 			delete(c.restored, a.Name)
 			a.Stopped = true
 		}
-		if upgraded && a.Stopped && h.reachedUntil == 0 {
+		if a.Stopped && h.reachedUntil == 0 {
 			h.For = max(h.For, c.limits.Retire)
 		}
 		hosts[a.Name] = h

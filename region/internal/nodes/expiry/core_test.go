@@ -19,12 +19,12 @@ type node struct {
 	now    time.Duration
 	absent []expiry.Absent
 
-	noRouter, reached, oldRelease bool
+	noRouter, reached bool
 }
 
 func newNode(t *testing.T, saved map[record.Node]expiry.Silence) *node {
 	n := &node{Core: expiry.NewCore(limits, saved), t: t, absent: []expiry.Absent{{Name: "h", LastWrite: "1"}}}
-	n.Step(0, n.absent, nil, true)
+	n.Step(0, n.absent, nil)
 	return n
 }
 
@@ -37,7 +37,7 @@ func (n *node) pass(d time.Duration) {
 			n.Reached("h")
 		}
 		n.now += time.Second
-		n.Step(n.now, n.absent, nil, !n.oldRelease)
+		n.Step(n.now, n.absent, nil)
 	}
 }
 
@@ -76,7 +76,6 @@ func TestAHostExpiresOnlyIfARouterMissesItToo(t *testing.T) {
 	for name, hold := range map[string]func(*node) *bool{
 		"no router":           func(n *node) *bool { return &n.noRouter },
 		"a router reaches it": func(n *node) *bool { return &n.reached },
-		"an old release runs": func(n *node) *bool { return &n.oldRelease },
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newNode(t, nil)
@@ -91,7 +90,7 @@ func TestAHostExpiresOnlyIfARouterMissesItToo(t *testing.T) {
 
 func TestAHostThatSpeaksIsBack(t *testing.T) {
 	for name, speak := range map[string]func(*node){
-		"to a peer":   func(n *node) { n.Step(n.now, nil, nil, true) },
+		"to a peer":   func(n *node) { n.Step(n.now, nil, nil) },
 		"to a router": func(n *node) { n.Reached("h") },
 		"by a write":  func(n *node) { n.absent[0].LastWrite = "2" },
 	} {
@@ -108,9 +107,6 @@ func TestAHostThatSpeaksIsBack(t *testing.T) {
 func TestAnOrderlyStopRetiresAHostUntilARouterReachesIt(t *testing.T) {
 	n := newNode(t, nil)
 	n.absent[0].Stopped = true
-	n.oldRelease = true
-	n.after(time.Second, "counts")
-	n.oldRelease = false
 	n.after(time.Second, "retired")
 	n.Reached("h")
 	n.after(50*time.Second, "counts")
@@ -133,7 +129,7 @@ func TestAHostFromACheckpointIsRetiredUntilItSpeaks(t *testing.T) {
 	peer := newNode(t, nil)
 	peer.Adopt(n.counts())
 	peer.after(0, "retired")
-	n.Step(n.now, nil, []record.Node{"h"}, true)
+	n.Step(n.now, nil, []record.Node{"h"})
 	n.Restored("h", "1")
 	n.after(time.Second, "counts")
 }

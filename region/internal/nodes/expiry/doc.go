@@ -20,8 +20,6 @@
 // the majority and speak for the region. So a count passes the minute only with such a report, and rises
 // further only while they arrive. No wall clock is read, so a wrong clock expires nothing.
 //
-// Nothing expires while a live node or a running router is older than release 0.5.
-//
 // # New and restarted nodes
 //
 // Hosts may all live for less than a day, so the counts must outlive them. A node asks its peers about the

@@ -19,7 +19,7 @@ func (t *Tracker) evictOverdue(ctx context.Context) {
 	t.mu.Lock()
 	overdue := t.core.Overdue()
 	t.mu.Unlock()
-	if len(overdue) == 0 || !t.cfg.MayEvict() || !t.Upgraded() {
+	if len(overdue) == 0 || !t.cfg.MayEvict() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, evictTimeout)

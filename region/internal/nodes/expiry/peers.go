@@ -23,7 +23,7 @@ func (t *Tracker) askPeer(ctx context.Context) {
 	if len(names) == 0 {
 		return
 	}
-	peers := t.upgradedPeers()
+	peers := t.livePeers()
 	if len(peers) == 0 {
 		return
 	}
@@ -52,6 +52,6 @@ func (t *Tracker) AnswerSilence(_ context.Context, _ record.Node, question []byt
 	return json.Marshal(t.core.Silences(names))
 }
 
-func (t *Tracker) upgradedPeers() []mesh.Peer {
-	return slices.DeleteFunc(t.cfg.Mesh.Peers(), func(p mesh.Peer) bool { return !p.IsAlive() || !knowsExpiry(p) })
+func (t *Tracker) livePeers() []mesh.Peer {
+	return slices.DeleteFunc(t.cfg.Mesh.Peers(), func(p mesh.Peer) bool { return !p.IsAlive() })
 }

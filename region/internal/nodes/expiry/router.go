@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
-	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/region/internal/nodes/peer"
@@ -27,7 +26,7 @@ func (t *Tracker) ReportContact(ctx context.Context, report *regionv1.ReportCont
 	ctx, cancel := context.WithTimeout(ctx, peer.AskTimeout)
 	defer cancel()
 	var all sync.WaitGroup
-	for _, p := range t.upgradedPeers() {
+	for _, p := range t.livePeers() {
 		all.Go(func() { _, _ = t.cfg.Mesh.Ask(ctx, p.Node, question) }) // the next report replaces a lost one
 	}
 	all.Wait()
@@ -48,11 +47,6 @@ func (t *Tracker) apply(report *regionv1.ReportContactRequest) {
 	// A node that is ready ends the machines that it lacks, and their hosts may only be cut off.
 	last := report.GetLast() || report.GetReplaced() && t.cfg.RunsAllApps()
 	t.mu.Lock()
-	if report.Replaced == nil {
-		t.olderAt = time.Now()
-	}
-	t.routers = release.Of(report.GetRoutersProtocol())
-	t.reportedAt = time.Now()
 	if !report.GetCutOff() {
 		t.core.Watched()
 	}
@@ -66,13 +60,6 @@ func (t *Tracker) apply(report *regionv1.ReportContactRequest) {
 		t.cfg.Logger.Warn("all other hosts of the region are gone or replaced: this node continues without them")
 		t.cfg.OnLast()
 	}
-}
-
-// HasOlderRouter reports whether a router of release 0.5 has reported lately.
-func (t *Tracker) HasOlderRouter() bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return time.Since(t.olderAt) < reportLasts
 }
 
 // stopTimeout limits the delay of a shutdown. A router that misses the report takes the host for vanished.

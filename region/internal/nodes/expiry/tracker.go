@@ -14,7 +14,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
-	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/beat"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/timescale"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
@@ -24,7 +23,6 @@ import (
 const (
 	stepInterval     = time.Second
 	idleStepInterval = 5 * time.Second // while no short-lived host is absent
-	protocolLasts    = 5 * time.Minute // after the last report; a router that was rolled back sends none
 )
 
 // Config configures a Tracker. All fields except Limits are required.
@@ -49,12 +47,9 @@ type Tracker struct {
 	started time.Time
 	changed chan struct{} // of size 1: a short-lived peer has changed its state
 
-	mu         sync.Mutex
-	core       *Core
-	routers    release.Protocol // from the last report; zero before the first
-	reportedAt time.Time        // of that report
-	last       bool             // see IsLast
-	olderAt    time.Time        // of the last report from a router that knows no newcomers
+	mu   sync.Mutex
+	core *Core
+	last bool // see IsLast
 }
 
 // Open returns a tracker with the counts of the previous run. Call Run to start it.
@@ -100,9 +95,8 @@ func (t *Tracker) PeerChanged(p mesh.Peer, _ bool) {
 func (t *Tracker) count(ctx context.Context) error {
 	for {
 		absent, live := hostsOf(t.cfg.Self, t.cfg.Mesh.Peers(), t.cfg.Received())
-		upgraded := len(absent) > 0 && t.Upgraded()
 		t.mu.Lock()
-		t.core.Step(time.Since(t.started), absent, live, upgraded)
+		t.core.Step(time.Since(t.started), absent, live)
 		t.mu.Unlock()
 		interval := stepInterval
 		if len(absent) == 0 && time.Since(t.started) > time.Minute { // a new node learns of hosts by their rows
@@ -140,19 +134,6 @@ func hostsOf(self record.Node, peers []mesh.Peer, received record.Received) (abs
 	}
 	return absent, live
 }
-
-// Upgraded reports whether the live nodes of the region and the running routers all have release 0.5 or
-// a later one. It is false unless a router has reported lately.
-func (t *Tracker) Upgraded() bool {
-	t.mu.Lock()
-	routers := t.routers >= release.Expiry && time.Since(t.reportedAt) < protocolLasts
-	t.mu.Unlock()
-	return routers && !slices.ContainsFunc(t.cfg.Mesh.Peers(), func(p mesh.Peer) bool {
-		return p.IsAlive() && p.Protocol != 0 && !knowsExpiry(p)
-	})
-}
-
-func knowsExpiry(p mesh.Peer) bool { return release.Of(p.Protocol) >= release.Expiry }
 
 // Expired reports whether a host has expired.
 func (t *Tracker) Expired(name record.Node) bool {

@@ -28,36 +28,10 @@ func open(file string, peers ...mesh.Peer) *Tracker {
 	})
 }
 
-func TestOnlyRunningProcessesOfAnOldReleaseKeepExpiryOff(t *testing.T) {
-	for _, c := range []struct {
-		routers uint32
-		peer    mesh.Peer
-		want    bool
-	}{
-		{5, mesh.Peer{State: mesh.Alive, Protocol: 5}, true},
-		{4, mesh.Peer{State: mesh.Alive, Protocol: 5}, false},
-		{5, mesh.Peer{State: mesh.Alive, Protocol: 4}, false},
-		{5, mesh.Peer{State: mesh.Dead, Protocol: 4}, true},
-	} {
-		tracker := open("", c.peer)
-		if tracker.Upgraded() {
-			t.Error("upgraded before any router has reported")
-		}
-		tracker.apply(&regionv1.ReportContactRequest{RoutersProtocol: c.routers})
-		if got := tracker.Upgraded(); got != c.want {
-			t.Errorf("routers of protocol %d, peer %+v: upgraded is %v", c.routers, c.peer, got)
-		}
-		tracker.reportedAt = tracker.reportedAt.Add(-protocolLasts)
-		if tracker.Upgraded() {
-			t.Error("upgraded although the routers may have been rolled back")
-		}
-	}
-}
-
 func TestAHostStaysExpiredOverARestartUnlessTheFileIsDamaged(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "expiry.json")
 	tracker := open(file)
-	tracker.core.Step(time.Second, []Absent{{Name: "h", Stopped: true}}, nil, true)
+	tracker.core.Step(time.Second, []Absent{{Name: "h", Stopped: true}}, nil)
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := tracker.save(ended); err != nil || !open(file).Expired("h") {
@@ -71,13 +45,13 @@ func TestAHostStaysExpiredOverARestartUnlessTheFileIsDamaged(t *testing.T) {
 func TestANewcomerThatLacksAnAppHasReplacedNobody(t *testing.T) {
 	tracker := open("")
 	tracker.apply(&regionv1.ReportContactRequest{Replaced: new(true)})
-	if tracker.IsLast() || tracker.HasOlderRouter() {
-		t.Errorf("last is %v, and an older router %v", tracker.IsLast(), tracker.HasOlderRouter())
+	if tracker.IsLast() {
+		t.Error("it lacks an app, and has stopped waiting")
 	}
 	tracker.cfg.RunsAllApps = func() bool { return true }
-	tracker.apply(&regionv1.ReportContactRequest{})
-	if tracker.IsLast() || !tracker.HasOlderRouter() {
-		t.Errorf("after a report of release 0.5, last is %v, and an older router %v", tracker.IsLast(), tracker.HasOlderRouter())
+	tracker.apply(&regionv1.ReportContactRequest{Replaced: new(false)})
+	if tracker.IsLast() {
+		t.Error("the router says that nobody is replaced, and it has stopped waiting")
 	}
 	tracker.apply(&regionv1.ReportContactRequest{Replaced: new(true)})
 	if !tracker.IsLast() {
@@ -91,7 +65,7 @@ func FuzzNoMessageExpiresALiveHost(f *testing.F) {
 	f.Add([]byte("\x08\x05\x12\x04live"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		tracker := open("")
-		tracker.core.Step(time.Second, []Absent{{Name: "absent"}}, nil, true)
+		tracker.core.Step(time.Second, []Absent{{Name: "absent"}}, nil)
 		_, _ = tracker.AnswerContact(t.Context(), "peer", data)
 		_, _ = tracker.AnswerSilence(t.Context(), "peer", data)
 		theirs, _ := decodeSilences(data)

@@ -111,7 +111,7 @@ func (g *group) step(h *host, peers []*host) {
 			absent = append(absent, expiry.Absent{Name: name})
 		}
 	}
-	h.Step(g.now-h.started, absent, live, true)
+	h.Step(g.now-h.started, absent, live)
 	h.Adopt(asked.Silences(slices.DeleteFunc(h.Absent(), h.Retired)))
 	if slices.ContainsFunc(live, h.Expired) {
 		g.t.Fatalf("at %v, a live host has expired at %s", g.now, h.name)

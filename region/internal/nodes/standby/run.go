@@ -13,7 +13,6 @@ const checkInterval = time.Second
 // Standby applies the rule on a running node. Set all fields before the call of Run.
 type Standby struct {
 	Roster   *Roster
-	Upgraded func() bool            // see View
 	Newcomer func() bool            // see View
 	Outdated func() bool            // reports whether the region was reseeded without this node
 	Changed  func() <-chan struct{} // returns a channel that is closed when this node's readiness changes
@@ -58,5 +57,5 @@ func (s *Standby) view() View {
 	nodes := s.Roster.Nodes()
 	i := slices.IndexFunc(nodes, func(n Node) bool { return n.Name == s.Roster.Self })
 	self := nodes[i]
-	return View{Self: self, Others: slices.Delete(nodes, i, i+1), Upgraded: s.Upgraded(), Newcomer: s.Newcomer()}
+	return View{Self: self, Others: slices.Delete(nodes, i, i+1), Newcomer: s.Newcomer()}
 }

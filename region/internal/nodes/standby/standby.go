@@ -20,8 +20,7 @@
 // a gateway since its own start waits only 15 s. So a gateway that returns keeps its place, and with it
 // any firewall rule that was made for it. Gateways take turns as above, in the reverse order.
 //
-// The node's row in fleet_workers records its role, so it has the same role after a restart, also with
-// release 0.4. That release expects gateways to stay, so none steps down while it runs in the region.
+// The node's row in fleet_workers records its role, so it has the same role after a restart.
 package standby
 
 import (
@@ -45,7 +44,6 @@ const (
 type View struct {
 	Self     Node
 	Others   []Node
-	Upgraded bool // the region and its routers let gateways step down
 	Newcomer bool // see readiness.Newcomer
 }
 
@@ -110,7 +108,7 @@ func (c *Core) waitToStepDown(v View) (wait time.Duration, wanted bool) {
 	if c.replacement {
 		wait = replacementWait
 	}
-	return wait + waitForTurn(ahead, surplus), surplus > 0 && v.Self.Ready && v.Upgraded
+	return wait + waitForTurn(ahead, surplus), surplus > 0 && v.Self.Ready
 }
 
 // waitForTurn returns how long a node leaves it to those ahead of it to make the needed changes.

@@ -32,7 +32,6 @@ func view(text string, downFor time.Duration) (v standby.View) {
 		}
 		if i == 0 {
 			v.Self = n
-			v.Upgraded = !has("mixed")
 			v.Newcomer = has("newcomer")
 		} else {
 			v.Others = append(v.Others, n)
@@ -69,7 +68,6 @@ func TestAStandbyChangesItsRoleInItsTurn(t *testing.T) {
 		"the replaced one returns":     {views{0: "a z:gateway,dead" + two, 100: "a z:gateway" + two}, seconds{30, 130}},
 		"which waits longer":           {views{0: "z:gateway a:gateway" + two}, seconds{0, 46}},
 		"and is needed again":          {views{0: "z:gateway a:gateway" + two, 100: "z" + two}, seconds{0, 46, 100}},
-		"beside the previous release":  {views{0: "z:gateway,mixed a:gateway" + two}, seconds{0}},
 		"the fourth is not ready":      {views{0: "z:gateway a:gateway,unready" + two}, seconds{0}},
 		"the fourth is about to leave": {views{0: "z:gateway a:gateway,draining" + two}, seconds{0, 51}},
 	} {
@@ -119,7 +117,7 @@ func TestFiftyHostsEndWithThreeGateways(t *testing.T) {
 		for second := range 300 {
 			before := slices.Clone(nodes)
 			for i := tt.passive; i < len(nodes)-tt.explicit; i++ {
-				v := standby.View{Self: before[i], Others: slices.Concat(before[:i], before[i+1:]), Upgraded: true}
+				v := standby.View{Self: before[i], Others: slices.Concat(before[:i], before[i+1:])}
 				if cores[i].Due(time.Duration(second)*time.Second, v) {
 					setRole(i, cores[i].Switch(v))
 				}
