@@ -10,7 +10,6 @@ import (
 
 	"google.golang.org/grpc"
 
-	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
@@ -81,10 +80,6 @@ func TestNextWriteWinsOverANodeAYearAhead(t *testing.T) {
 	skew.Store(0)
 	bad.set("from now")
 	other.set("by another again")
-	r, err := adminv1.NewAdminServiceClient(bad.conns[0]).ResetClock(minute(t), &adminv1.ResetClockRequest{})
-	if err != nil || r.GetAgain() != 0 {
-		t.Errorf("a reset answers %v, %v; want that nothing got a new timestamp", r, err)
-	}
 	for _, n := range c.nodes {
 		eventually(t, n.name+" withholds nothing and has no alarm of clocks", func() bool {
 			return n.status().GetWithheld() == 0 && !n.alarmed("clock")

@@ -71,7 +71,7 @@ func (n *Node) assembleGRPC(service *grpcapi.Server, evictor *evict.Evictor, act
 		Version: cfg.Version, Role: "region", Fleet: cfg.Fleet, Cluster: cfg.cluster(), Node: string(cfg.Node),
 		Started: time.Now(), Registry: cfg.Registry, Files: cfg.SupportFiles,
 	}, n.control).WithStores(func() []adminport.Shard { return []adminport.Shard{{Records: n.db}} }).
-		WithClock(n.db.Incarnation).WithWorkers(evictor.Evict)
+		WithWorkers(evictor.Evict)
 	newServer := func(c rpc.ServerConfig) *rpc.Server {
 		c.Succeeded, c.Logger, c.Metrics = actions.Record, n.log, cfg.Registry
 		server := rpc.NewServer(c)

@@ -4,9 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -61,17 +58,32 @@ func TestWatchBeginsAfterAPoint(t *testing.T) {
 	}
 }
 
-func TestWatchWithARingIsRefused(t *testing.T) {
+func TestAWatchIgnoresRequestsWithoutAKnownPart(t *testing.T) {
 	t.Parallel()
 	n := newCluster(t, "w1").nodes["w1"]
 	s, err := n.daemon.Watch(minute(t))
-	if err == nil {
-		err = s.Send(&regionv1.WatchRequest{Part: &regionv1.WatchRequest_Hello{Hello: &regionv1.WatchHello{Client: "test", Ring: "canary"}}})
-	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.Recv(); status.Code(err) != codes.InvalidArgument {
-		t.Errorf("a ring that has no effect: %v, want a refusal", err)
+	unknown := &regionv1.WatchRequest{}
+	unknown.ProtoReflect().SetUnknown([]byte{4<<3 | 2, 0}) // an empty message in the reserved field 4
+	for _, req := range []*regionv1.WatchRequest{
+		{Part: &regionv1.WatchRequest_Hello{Hello: &regionv1.WatchHello{Client: "test"}}},
+		{},
+		unknown,
+		{Part: &regionv1.WatchRequest_Add{Add: &regionv1.WatchInterest{Id: 1, What: &regionv1.WatchInterest_App{App: "web"}}}},
+	} {
+		if err := s.Send(req); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for {
+		msg, err := s.Recv()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if msg.GetSynced() != nil {
+			return
+		}
 	}
 }

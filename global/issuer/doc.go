@@ -37,7 +37,6 @@
 //   - In a region whose gateways have not joined, a host gets its seeds from those gateways, and
 //     fails if none answers.
 //   - A region's nodes choose their gateways themselves: see package region/internal/nodes/standby.
-//     Only a host of release 0.4 heeds the answer that it is one of the first three.
 //
 // Global nodes use no consensus. Hosts try them in the token's order, so normally one node sees
 // all requests, and counts uses and names exactly. Two nodes that cannot reach each other may each

@@ -19,8 +19,6 @@ import (
 	issuerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
 
-const gatewaysWanted = 3 // in a region
-
 // tokenCommand returns the command that makes a token for a role or a region.
 func tokenCommand(role, region string, more ...string) string {
 	where := []string{"--role", role}
@@ -96,8 +94,7 @@ func (s *Issuer) admit(ctx context.Context, t *issuerv1.Token, in *issuerv1.Join
 	others := slices.DeleteFunc(s.registry.group(groupOf(id), now), func(o member) bool {
 		return o.Holder == m.Holder || !o.isLive(now)
 	})
-	running := s.countRunning(others)
-	if refusal := cmp.Or(s.checkToken(t, m), checkShortLived(t, m), s.checkName(m, others), checkRoom(running)); refusal != nil {
+	if refusal := cmp.Or(s.checkToken(t, m), checkShortLived(t, m), s.checkName(m, others), checkRoom(s.countRunning(others))); refusal != nil {
 		return refusal
 	}
 	response := &issuerv1.JoinResponse{}
@@ -110,8 +107,6 @@ func (s *Issuer) admit(ctx context.Context, t *issuerv1.Token, in *issuerv1.Join
 		}
 		response.Generation = region.Generation.String()
 		response.Gateways, gone = s.gatewaysToAsk(id, region.Gateways, others)
-		response.Gateway = slices.Contains(addresses(region.Gateways, nameOf), id.Name) ||
-			max(running, len(region.Gateways)) < gatewaysWanted
 	}
 	if err := s.enroll(ctx, t, m, id, in, response); err != nil {
 		return refusalOf(err)

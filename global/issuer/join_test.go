@@ -46,7 +46,7 @@ func wantRefusal(t *testing.T, h *issuertest.Host, with token.Token, why issuerv
 	}
 }
 
-func TestFiftyHostsJoinAtOnceAndThreeAreGateways(t *testing.T) {
+func TestFiftyHostsJoinAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := issuertest.New(t, time.Hour)
 		shared := iad(f, 50)
@@ -57,20 +57,17 @@ func TestFiftyHostsJoinAtOnceAndThreeAreGateways(t *testing.T) {
 			group.Go(func() { answers[i], _ = h.Join(shared) })
 		}
 		group.Wait()
-		var joined, gateways, seedless int
+		var joined, seedless int
 		for _, a := range answers {
 			if a.GetGeneration() == "1-0000000000000007" {
 				joined++
-			}
-			if a.GetGateway() {
-				gateways++
 			}
 			if a != nil && len(a.GetDirections().GetSeeds()) == 0 {
 				seedless++
 			}
 		}
-		if joined != 50 || gateways != 3 || seedless != 1 {
-			t.Errorf("%d of 60 joined with 50 uses; %d gateways; %d without seeds", joined, gateways, seedless)
+		if joined != 50 || seedless != 1 {
+			t.Errorf("%d of 60 joined with 50 uses; %d without seeds", joined, seedless)
 		}
 	})
 }
@@ -159,16 +156,6 @@ func TestANameIsInUseUntilItsHostIsRevokedOrItsCertificateExpires(t *testing.T) 
 		must(a.Join(shared))
 		if must(identity.Load(a.Files)).Holder() == before {
 			t.Error("a revoked host came back with its old host key")
-		}
-	})
-}
-
-func TestARegionThatHasGatewaysGetsNoMore(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := issuertest.New(t, time.Hour)
-		f.Gateways.Store("iad", []string{"a", "b", "c"}) // they have certificates from elsewhere
-		if must(f.NewHost("d").Join(iad(f, 0))).GetGateway() || !must(f.NewHost("b").Join(iad(f, 0))).GetGateway() {
-			t.Error("want b as a gateway, and not d")
 		}
 	})
 }

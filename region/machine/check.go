@@ -30,7 +30,7 @@ func (e *NotOwnerError) Error() string {
 }
 
 // Input is a validated machine as the daemon described it. The fields that the node
-// sets (epoch, grant, moved_to) are empty.
+// sets (epoch, moved_to) are empty.
 type Input struct {
 	Machine  table.Machine
 	Health   claim.Health // 0 leaves the health row unchanged
@@ -62,8 +62,8 @@ func (in *Input) checkFields(p *regionv1.Machine) error {
 	if err := m.App.Check(); err != nil {
 		return err
 	}
-	if p.GetEpoch() != 0 || p.GetGrant() != 0 || p.GetMovedTo() != "" || p.GetWhy() != regionv1.EndWhy_END_WHY_UNSPECIFIED {
-		return fmt.Errorf("the fields 'epoch', 'grant', 'moved_to' and 'why' are set by the node: omit them")
+	if p.GetEpoch() != 0 || p.GetMovedTo() != "" || p.GetWhy() != regionv1.EndWhy_END_WHY_UNSPECIFIED {
+		return fmt.Errorf("the fields 'epoch', 'moved_to' and 'why' are set by the node: omit them")
 	}
 	var err error
 	if m.State, err = CheckState(p.GetState()); err != nil {

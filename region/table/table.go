@@ -94,8 +94,8 @@ func probe() schema.Table {
 	}
 }
 
-// reclaims is always empty; no version has written it. Nodes of a cluster must have the
-// same tables, so it stays.
+// reclaims is always empty. Every stored database and checkpoint has this table, and the store
+// never drops one.
 func reclaims() schema.Table {
 	return schema.Table{
 		Name: Reclaims, Kind: record.Ranked,

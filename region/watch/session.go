@@ -43,11 +43,8 @@ type Server struct {
 	WaitAfter func(context.Context, *regionv1.After) error
 }
 
-// Serve returns these errors if the first message of a stream is invalid.
-var (
-	ErrHello = errors.New("the first message of a watch must be a hello")
-	ErrRing  = errors.New("the field 'ring' is not supported: leave it empty")
-)
+// ErrHello is what Serve returns if the first message of a stream is invalid.
+var ErrHello = errors.New("the first message of a watch must be a hello")
 
 // request is a message of the client. `refused` is the reason why it is refused, or
 // nil.
@@ -72,9 +69,6 @@ func (s *Server) Serve(stream Stream) error {
 	}
 	if first.GetHello() == nil {
 		return ErrHello
-	}
-	if first.GetHello().GetRing() != "" {
-		return ErrRing
 	}
 	s.Hub.awaitPeers(stream.Context())
 	s.Hub.metrics.sessions.Inc()
@@ -292,7 +286,7 @@ func (s *session) request(ctx context.Context, req *request) error {
 			s.removeApps()
 		}
 	}
-	return nil // acknowledgements are ignored; routers of other versions send them
+	return nil // routers send empty requests, so that TCP notices a dead host
 }
 
 func (s *session) remove(in *interest) {

@@ -48,7 +48,6 @@ type Config struct {
 	TLS     *tls.Config // instead of Cert, Key and CA: with the proxy's certificate, and the authorities as RootCAs
 
 	Client   string                // name of this proxy in the router's lists
-	Ring     string                // name of the delivery ring; empty for none
 	Locality string                // endpoints in regions of this locality come first
 	Fleet    string                // empty means the fleet in the certificate
 	AllApps  bool                  // watch every app of the fleet, and each one that comes later: see AllApps

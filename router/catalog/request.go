@@ -52,7 +52,7 @@ func newRequester(c *Client) *requester {
 		}
 	}
 	hello := &routerv1.WatchHello{
-		Client: c.cfg.Client, Ring: c.cfg.Ring, Position: c.core.Position(apps, maxPositions), AllApps: c.cfg.AllApps,
+		Client: c.cfg.Client, Position: c.core.Position(apps, maxPositions), AllApps: c.cfg.AllApps,
 		Answers: !c.cfg.NoCanary, Checks: c.cfg.Alive != nil, AnswerWithinMs: uint32((c.cfg.AliveWithin + time.Millisecond - 1).Milliseconds()),
 	}
 	hello.RegionList = true

@@ -12,7 +12,6 @@ var protoStates = map[regionv1.MachineState]State{
 	regionv1.MachineState_MACHINE_STATE_STARTING: Starting,
 	regionv1.MachineState_MACHINE_STATE_STARTED:  Started,
 	regionv1.MachineState_MACHINE_STATE_STOPPING: Stopping,
-	regionv1.MachineState_MACHINE_STATE_MOVED:    Started,
 	regionv1.MachineState_MACHINE_STATE_ENDED:    Ended,
 }
 

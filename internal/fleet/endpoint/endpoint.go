@@ -109,7 +109,7 @@ func WithoutServices(m *regionv1.Machine) (_ Endpoint, candidate bool) {
 		Warning: m.GetHealth() == regionv1.HealthStatus_HEALTH_STATUS_WARNING || traits.Unconfirmed,
 		Failing: lastResort, Terminating: terminating && !m.GetExpired(), Expired: m.GetExpired(),
 		Suspect: m.GetSuspect(), Restarting: m.GetRestarting(), Contested: m.GetContested(), Weight: uint16(weight), Tags: traits.Tags,
-		Moving: m.GetMovedTo() != "" || m.GetState() == regionv1.MachineState_MACHINE_STATE_MOVED, // older regions send that state
+		Moving: m.GetMovedTo() != "",
 	}
 	if verdict == evidence.Kept { // a catalog that has the machine keeps its own version
 		return e, false

@@ -119,7 +119,6 @@ var want = map[string]string{
 	"/firebreak.admin.v1.AdminService/ReleaseWithheld": "operator local",
 	"/firebreak.admin.v1.AdminService/DiscardWithheld": "operator local",
 	"/firebreak.admin.v1.AdminService/Verify":          "operator local",
-	"/firebreak.admin.v1.AdminService/ResetClock":      "operator local",
 	"/firebreak.admin.v1.AdminService/EvictWorker":     "node gateway global operator local",
 
 	"/firebreak.pool.v1.PoolService/WatchPools": "", // only an edge serves it, to its own host and without certificates

@@ -7,7 +7,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/serve/killswitch"
 	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 )
@@ -25,11 +24,10 @@ type Info struct {
 type Service struct {
 	adminv1.UnimplementedAdminServiceServer
 
-	info        Info
-	control     *killswitch.Control
-	shards      func() []Shard
-	incarnation func() record.Incarnation // returns the node's incarnation; nil without shared tables
-	evict       Evict                     // nil except on region nodes
+	info    Info
+	control *killswitch.Control
+	shards  func() []Shard
+	evict   Evict // nil except on region nodes
 }
 
 // NewService returns the service of a process with the given kill switches.

@@ -289,9 +289,10 @@ func (h *regionWatch) send(ctx context.Context, stream watchStream, cancel conte
 		case <-h.requestsReady:
 		case <-t.C:
 			h.feed.Update(func(core *watch.Region) { core.Tick(h.now()) })
-			// The gateway ignores this, but TCP notices a dead host only while it has data to send. Otherwise
-			// the router would miss the first changes after a power cut of the gateway, until the next ping.
-			_ = stream.Send(&regionv1.WatchRequest{Part: &regionv1.WatchRequest_Ack{Ack: &regionv1.WatchAck{}}}) // the receiver gets any error
+			// The gateway ignores this empty request, but TCP notices a dead host only while it has data
+			// to send. Otherwise the router would miss the first changes after a power cut of the gateway,
+			// until the next ping.
+			_ = stream.Send(&regionv1.WatchRequest{}) // the receiver gets any error
 		}
 		if !h.isIdle() {
 			idle = h.now()

@@ -165,21 +165,21 @@ func TestAStreamWhoseStatusIsLateIsKeptWhileItDelivers(t *testing.T) {
 	}
 }
 
-// ackCounter is a stream that counts the acks sent on it.
-type ackCounter struct {
+// emptyCounter is a stream that counts the empty requests sent on it.
+type emptyCounter struct {
 	watchStream
-	acks int
+	count int
 }
 
-func (c *ackCounter) Send(req *regionv1.WatchRequest) error {
-	if req.GetAck() != nil {
-		c.acks++
+func (c *emptyCounter) Send(req *regionv1.WatchRequest) error {
+	if req.GetPart() == nil {
+		c.count++
 	}
 	return nil
 }
 
 // TCP notices a dead gateway only while it has data to send.
-func TestAQuietStreamSendsAnAckEverySecond(t *testing.T) {
+func TestAQuietStreamSendsAnEmptyRequestEverySecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		now := instant.Instant{UnixNano: 1, Mono: 1}
 		h := watchOf(t, regionclient.Config{
@@ -187,9 +187,9 @@ func TestAQuietStreamSendsAnAckEverySecond(t *testing.T) {
 		})
 		ctx, cancel := context.WithTimeout(t.Context(), 3500*time.Millisecond)
 		defer cancel()
-		var stream ackCounter
-		if err := h.send(ctx, &stream, func(error) {}, now, func() {}); stream.acks != 3 {
-			t.Errorf("%d acks in 3.5 s, until: %v", stream.acks, err)
+		var stream emptyCounter
+		if err := h.send(ctx, &stream, func(error) {}, now, func() {}); stream.count != 3 {
+			t.Errorf("%d empty requests in 3.5 s, until: %v", stream.count, err)
 		}
 	})
 }

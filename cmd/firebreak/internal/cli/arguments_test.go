@@ -32,7 +32,7 @@ func TestEveryGroupRefusesACommandItDoesNotHave(t *testing.T) {
 	}
 	groups(tree())
 	for typed, want := range map[string]string{
-		"worker evcit w3": "firebreak worker evict", "clock rset": "firebreak clock reset", "node verfy": "firebreak node verify",
+		"worker evcit w3": "firebreak worker evict", "node verfy": "firebreak node verify",
 		"withheld relase X --node iad/w1": "firebreak withheld release", "app lsit": "firebreak app list", "completion bahs": "firebreak completion bash",
 	} {
 		if got := run(t, "", words(typed)...); got.code != 2 || !strings.Contains(got.err, "did you mean '"+want+"'?") {

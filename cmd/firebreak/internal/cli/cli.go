@@ -101,7 +101,7 @@ func commands(e *env) []*cobra.Command {
 		machineCommand(e), schemaCommand(e), sqlCommand(e), execCommand(e), importCommand(e), followCommand(e), restoreCommand(e),
 		// These change the fleet itself.
 		drainCommand(e), undrainCommand(e),
-		regionCommand(e), workerCommand(e), nodeCommand(e), clockCommand(e), withheldCommand(e), canaryCommand(e),
+		regionCommand(e), workerCommand(e), nodeCommand(e), withheldCommand(e), canaryCommand(e),
 		rosterCommand(e, "edge", "edge-iad-1"), rosterCommand(e, "router", "router-2"),
 		globalCommand(e), routeCommand(e),
 		// These decide who belongs to the fleet.

@@ -43,7 +43,7 @@ var commandGroups = []commandGroup{
 	{"SQL and schema", []string{"exec", "follow", "import", "query", "schema", "sql", "wait"}},
 	{"Hosts and certificates", []string{"access", "authority", "config", "host", "leave", "revoke", "run", "tls", "token"}},
 	{"Repair and recover", []string{"checkpoint", "debug", "edge", "global", "node", "restore", "router", "withheld"}},
-	{"Other", []string{"bench", "clock", "completion", "context", "help", "version"}},
+	{"Other", []string{"bench", "completion", "context", "help", "version"}},
 }
 
 // groupCommands puts the subcommands of root into their groups.

@@ -301,7 +301,6 @@ services | a list of:
 weight, tags, routes, home_only, last_resort | the same values as in 'metadata'
 region, moved_to, health_since_unix_ms, routable |
 epoch | a counter that rises with each takeover
-grant | always 0
 current | true if it counts as one of its app's machines
 suspect | true if it is listed last, because its node is dead, is restarting or cannot write, or its worker is being drained
 unwritable | true if its node cannot write, so that its health may be outdated

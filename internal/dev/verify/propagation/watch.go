@@ -142,24 +142,18 @@ func (w *Watches) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// ackEvery is after how many events of a stream the last is acknowledged.
-const ackEvery = 64
-
 // follow sends the requests of a watch, and calls each with every event until the watch
-// ends. Each returns the acknowledgement of the event, or nil.
-func follow[Request, Event any](stream grpc.BidiStreamingClient[Request, Event], err error, requests []*Request, each func(*Event) *Request) error {
+// ends.
+func follow[Request, Event any](stream grpc.BidiStreamingClient[Request, Event], err error, requests []*Request, each func(*Event)) error {
 	for _, req := range requests {
 		if err == nil {
 			err = stream.Send(req)
 		}
 	}
-	for n := 1; err == nil; n++ {
+	for err == nil {
 		var event *Event
-		if event, err = stream.Recv(); err != nil {
-			break
-		}
-		if ack := each(event); ack != nil && n%ackEvery == 0 {
-			err = stream.Send(ack)
+		if event, err = stream.Recv(); err == nil {
+			each(event)
 		}
 	}
 	return err
@@ -173,7 +167,7 @@ func (w *Watches) region(ctx context.Context, o Observer, c regionv1.RegionServi
 	return follow(stream, err, []*regionv1.WatchRequest{
 		{Part: &regionv1.WatchRequest_Hello{Hello: &regionv1.WatchHello{Client: client}}},
 		{Part: &regionv1.WatchRequest_Add{Add: &regionv1.WatchInterest{Id: 1, What: &regionv1.WatchInterest_Table{Table: "fleet_machines"}}}},
-	}, func(ev *regionv1.WatchResponse) *regionv1.WatchRequest {
+	}, func(ev *regionv1.WatchResponse) {
 		if ev.GetSynced() != nil {
 			w.synced(o, nil)
 		}
@@ -186,10 +180,6 @@ func (w *Watches) region(ctx context.Context, o Observer, c regionv1.RegionServi
 				w.tracker.Seen(o, devfleet.Place{Region: o.Region, Worker: worker}, id, number, time.Now())
 			}
 		}
-		if len(ev.Position) == 0 {
-			return nil
-		}
-		return &regionv1.WatchRequest{Part: &regionv1.WatchRequest_Ack{Ack: &regionv1.WatchAck{Interest: 1, Position: ev.Position}}}
 	})
 }
 
@@ -211,14 +201,13 @@ func (w *Watches) global(ctx context.Context, o Observer, c globalv1.DirectorySe
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stream, err := c.Watch(ctx)
-	return follow(stream, err, []*globalv1.WatchRequest{{Router: client, Token: 1}}, func(ev *globalv1.WatchResponse) *globalv1.WatchRequest {
+	return follow(stream, err, []*globalv1.WatchRequest{{Router: client, Token: 1}}, func(ev *globalv1.WatchResponse) {
 		if ev.GetSynced() != nil {
 			w.synced(o, nil)
 		}
 		if e := ev.GetEntry(); e.GetPresence() != nil {
 			w.tracker.Listed(o, fleet.Region(e.Region), fleet.App(e.Presence.App), e.Presence.Class > 0, time.Now())
 		}
-		return nil
 	})
 }
 
@@ -236,7 +225,7 @@ func (w *Watches) router(ctx context.Context, o Observer, c routerv1.RouterServi
 		w.synced(o, nil)
 	}
 	stream, err := c.Watch(ctx)
-	return follow(stream, err, requests, func(ev *routerv1.WatchResponse) *routerv1.WatchRequest {
+	return follow(stream, err, requests, func(ev *routerv1.WatchResponse) {
 		if ev.GetAppSynced() != nil && waiting[ev.App] {
 			if delete(waiting, ev.App); len(waiting) == 0 {
 				w.synced(o, nil)
@@ -248,10 +237,6 @@ func (w *Watches) router(ctx context.Context, o Observer, c routerv1.RouterServi
 				w.tracker.Seen(o, place, fleet.MachineID(m.Id), number, time.Now())
 			}
 		}
-		if len(ev.Position) == 0 {
-			return nil
-		}
-		return &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Ack{Ack: &routerv1.WatchAck{Position: ev.Position}}}
 	})
 }
 

@@ -29,7 +29,6 @@ func AppendMachine(b []byte, m *regionv1.Machine) ([]byte, error) {
 	e.text(9, m.GetResources())
 	e.text(10, m.GetMetadata())
 	e.number(11, m.GetEpoch())
-	e.number(12, m.GetGrant())
 	e.text(13, m.GetMovedTo())
 	e.number(14, uint64(m.GetHealth()))
 	e.number(15, uint64(m.GetHealthSinceUnixMs()))

@@ -63,8 +63,6 @@ func readMachineField(f *fields[string], tag uint64, m *regionv1.Machine) {
 		m.Metadata = text(f)
 	case 11<<3 | varintType:
 		m.Epoch = f.number(math.MaxUint64)
-	case 12<<3 | varintType:
-		m.Grant = f.number(math.MaxUint64)
 	case 13<<3 | bytesType:
 		m.MovedTo = text(f)
 	case 14<<3 | varintType:

@@ -105,12 +105,6 @@ func (w *watcher) follow(ctx context.Context, conn *client.Conn) error {
 			return err
 		}
 		w.savePosition(m)
-		if len(m.GetPosition()) > 0 {
-			ack := &routerpb.WatchRequest_Ack{Ack: &routerpb.WatchAck{Position: m.GetPosition()}}
-			if err := s.Send(&routerpb.WatchRequest{Part: ack}); err != nil && !errors.Is(err, io.EOF) {
-				return err
-			}
-		}
 	}
 }
 

@@ -127,7 +127,7 @@ func parseMachine(line []byte) (p *regionpb.Machine, printed bool, err error) {
 	case err != nil:
 		return nil, false, errors.New(strings.TrimPrefix(err.Error(), "json: "))
 	case m.Derived != nil && m.Worker == "": // 'machine list' always prints the worker
-		return nil, false, errors.New("epoch, grant, moved_to and derived fields are set by the node: leave them out")
+		return nil, false, errors.New("epoch, moved_to and derived fields are set by the node: leave them out")
 	case m.Derived != nil && (m.State == "ended" || m.State == "moved"):
 		return nil, true, nil
 	}

@@ -57,7 +57,6 @@ type Service struct {
 type Derived struct {
 	Region      string   `json:"region,omitempty"` // set if several regions were asked
 	Epoch       uint64   `json:"epoch"`
-	Grant       uint64   `json:"grant,omitempty"`
 	MovedTo     string   `json:"moved_to,omitempty"`
 	HealthSince int64    `json:"health_since_unix_ms,omitempty"`
 	Current     bool     `json:"current"`
@@ -93,7 +92,7 @@ func FromProto(m *regionpb.Machine) Machine {
 		Resources: rawJSON(m.GetResources()), Metadata: rawJSON(m.GetMetadata()),
 		Weight: traits.Weight, Tags: traits.Tags, Routes: traits.Routes, LastResort: traits.LastResort,
 		Derived: &Derived{
-			Epoch: m.GetEpoch(), Grant: m.GetGrant(), MovedTo: m.GetMovedTo(), HealthSince: m.GetHealthSinceUnixMs(),
+			Epoch: m.GetEpoch(), MovedTo: m.GetMovedTo(), HealthSince: m.GetHealthSinceUnixMs(),
 			Current: m.GetCurrent(), Routable: m.GetRoutable(), Suspect: m.GetSuspect(), Draining: m.GetDraining(),
 			Contested: m.GetContested(), Unconfirmed: m.GetUnconfirmed(), WhyNot: m.GetWhyNot(),
 			Drained: isDrained(m), DisplacedBy: m.GetDisplacedBy(), Expired: m.GetExpired(), Unwritable: m.GetUnwritable(),

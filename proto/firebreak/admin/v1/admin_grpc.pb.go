@@ -29,7 +29,6 @@ const (
 	AdminService_ReleaseWithheld_FullMethodName = "/firebreak.admin.v1.AdminService/ReleaseWithheld"
 	AdminService_DiscardWithheld_FullMethodName = "/firebreak.admin.v1.AdminService/DiscardWithheld"
 	AdminService_Verify_FullMethodName          = "/firebreak.admin.v1.AdminService/Verify"
-	AdminService_ResetClock_FullMethodName      = "/firebreak.admin.v1.AdminService/ResetClock"
 	AdminService_EvictWorker_FullMethodName     = "/firebreak.admin.v1.AdminService/EvictWorker"
 )
 
@@ -54,9 +53,6 @@ type AdminServiceClient interface {
 	DiscardWithheld(ctx context.Context, in *DiscardWithheldRequest, opts ...grpc.CallOption) (*DiscardWithheldResponse, error)
 	// Verify reads every row back and names those that cannot be what was received.
 	Verify(ctx context.Context, in *VerifyRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[VerifyResponse], error)
-	// ResetClock has nothing to do, and is kept for those who call it: the next
-	// write of a shared row overwrites one from a clock that was ahead.
-	ResetClock(ctx context.Context, in *ResetClockRequest, opts ...grpc.CallOption) (*ResetClockResponse, error)
 	// EvictWorker says that a worker will not come back: every node of its region
 	// drops its owned rows. If it comes back after all, it brings them with it.
 	EvictWorker(ctx context.Context, in *EvictWorkerRequest, opts ...grpc.CallOption) (*EvictWorkerResponse, error)
@@ -177,16 +173,6 @@ func (c *adminServiceClient) Verify(ctx context.Context, in *VerifyRequest, opts
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type AdminService_VerifyClient = grpc.ServerStreamingClient[VerifyResponse]
 
-func (c *adminServiceClient) ResetClock(ctx context.Context, in *ResetClockRequest, opts ...grpc.CallOption) (*ResetClockResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ResetClockResponse)
-	err := c.cc.Invoke(ctx, AdminService_ResetClock_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 func (c *adminServiceClient) EvictWorker(ctx context.Context, in *EvictWorkerRequest, opts ...grpc.CallOption) (*EvictWorkerResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(EvictWorkerResponse)
@@ -218,9 +204,6 @@ type AdminServiceServer interface {
 	DiscardWithheld(context.Context, *DiscardWithheldRequest) (*DiscardWithheldResponse, error)
 	// Verify reads every row back and names those that cannot be what was received.
 	Verify(*VerifyRequest, grpc.ServerStreamingServer[VerifyResponse]) error
-	// ResetClock has nothing to do, and is kept for those who call it: the next
-	// write of a shared row overwrites one from a clock that was ahead.
-	ResetClock(context.Context, *ResetClockRequest) (*ResetClockResponse, error)
 	// EvictWorker says that a worker will not come back: every node of its region
 	// drops its owned rows. If it comes back after all, it brings them with it.
 	EvictWorker(context.Context, *EvictWorkerRequest) (*EvictWorkerResponse, error)
@@ -257,9 +240,6 @@ func (UnimplementedAdminServiceServer) DiscardWithheld(context.Context, *Discard
 }
 func (UnimplementedAdminServiceServer) Verify(*VerifyRequest, grpc.ServerStreamingServer[VerifyResponse]) error {
 	return status.Error(codes.Unimplemented, "method Verify not implemented")
-}
-func (UnimplementedAdminServiceServer) ResetClock(context.Context, *ResetClockRequest) (*ResetClockResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ResetClock not implemented")
 }
 func (UnimplementedAdminServiceServer) EvictWorker(context.Context, *EvictWorkerRequest) (*EvictWorkerResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method EvictWorker not implemented")
@@ -408,24 +388,6 @@ func _AdminService_Verify_Handler(srv interface{}, stream grpc.ServerStream) err
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type AdminService_VerifyServer = grpc.ServerStreamingServer[VerifyResponse]
 
-func _AdminService_ResetClock_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ResetClockRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(AdminServiceServer).ResetClock(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: AdminService_ResetClock_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(AdminServiceServer).ResetClock(ctx, req.(*ResetClockRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 func _AdminService_EvictWorker_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(EvictWorkerRequest)
 	if err := dec(in); err != nil {
@@ -470,10 +432,6 @@ var AdminService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DiscardWithheld",
 			Handler:    _AdminService_DiscardWithheld_Handler,
-		},
-		{
-			MethodName: "ResetClock",
-			Handler:    _AdminService_ResetClock_Handler,
 		},
 		{
 			MethodName: "EvictWorker",

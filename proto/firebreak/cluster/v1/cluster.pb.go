@@ -668,8 +668,8 @@ type Facts struct {
 	Gossip        *Gossip                `protobuf:"bytes,7,opt,name=gossip,proto3" json:"gossip,omitempty"`                                     // absent for routers and edges
 	Alarms        []*Alarm               `protobuf:"bytes,8,rep,name=alarms,proto3" json:"alarms,omitempty"`                                     // what it has found wrong besides the facts above
 	Actions       []*Action              `protobuf:"bytes,9,rep,name=actions,proto3" json:"actions,omitempty"`                                   // the latest, the oldest first
-	Warnings      []*Alarm               `protobuf:"bytes,10,rep,name=warnings,proto3" json:"warnings,omitempty"`                                // unlike alarms, they change no exit code; release 0.5 ignores them
-	RouteSettings *RouteSettings         `protobuf:"bytes,11,opt,name=route_settings,json=routeSettings,proto3" json:"route_settings,omitempty"` // of an edge with a public listener; absent if unknown, as from release 0.5
+	Warnings      []*Alarm               `protobuf:"bytes,10,rep,name=warnings,proto3" json:"warnings,omitempty"`                                // unlike alarms, they change no exit code
+	RouteSettings *RouteSettings         `protobuf:"bytes,11,opt,name=route_settings,json=routeSettings,proto3" json:"route_settings,omitempty"` // of an edge with a public listener; absent if unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

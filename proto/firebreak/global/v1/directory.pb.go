@@ -214,9 +214,9 @@ type ReportHello struct {
 	Region        string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
 	Reporter      string                 `protobuf:"bytes,2,opt,name=reporter,proto3" json:"reporter,omitempty"` // node name of the gateway
 	Generation    *v1.Generation         `protobuf:"bytes,3,opt,name=generation,proto3" json:"generation,omitempty"`
-	Boot          uint64                 `protobuf:"varint,4,opt,name=boot,proto3" json:"boot,omitempty"`                                          // of the gateway; zero from releases that do not send it
-	Address       string                 `protobuf:"bytes,5,opt,name=address,proto3" json:"address,omitempty"`                                     // host:port of the gateway's gRPC; empty from releases before 0.5
-	StartedUnixMs int64                  `protobuf:"varint,6,opt,name=started_unix_ms,json=startedUnixMs,proto3" json:"started_unix_ms,omitempty"` // when the gateway's process started; zero from release 0.5
+	Boot          uint64                 `protobuf:"varint,4,opt,name=boot,proto3" json:"boot,omitempty"`                                          // of the gateway
+	Address       string                 `protobuf:"bytes,5,opt,name=address,proto3" json:"address,omitempty"`                                     // host:port of the gateway's gRPC
+	StartedUnixMs int64                  `protobuf:"varint,6,opt,name=started_unix_ms,json=startedUnixMs,proto3" json:"started_unix_ms,omitempty"` // when the gateway's process started
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1385,7 +1385,7 @@ type WatchResponse_PackedEntries struct {
 }
 
 type WatchResponse_RouteDecisions struct {
-	RouteDecisions *RouteDecisions `protobuf:"bytes,6,opt,name=route_decisions,json=routeDecisions,proto3,oneof"` // before the first entry, and after each change; older routers ignore it
+	RouteDecisions *RouteDecisions `protobuf:"bytes,6,opt,name=route_decisions,json=routeDecisions,proto3,oneof"` // before the first entry, and after each change
 }
 
 func (*WatchResponse_Snapshot) isWatchResponse_Part() {}
@@ -1627,7 +1627,7 @@ type RegionGeneration struct {
 	DrainedUntilUnixMs int64                  `protobuf:"varint,4,opt,name=drained_until_unix_ms,json=drainedUntilUnixMs,proto3" json:"drained_until_unix_ms,omitempty"` // it is being emptied until then
 	HomeOnly           bool                   `protobuf:"varint,5,opt,name=home_only,json=homeOnly,proto3" json:"home_only,omitempty"`                                   // only proxies whose home is this region use its machines
 	// The home_only with the highest number counts, whatever the rank of its entry.
-	// Zero if it was never set, and from older nodes.
+	// Zero if it was never set.
 	HomeOnlyNumber int64 `protobuf:"varint,6,opt,name=home_only_number,json=homeOnlyNumber,proto3" json:"home_only_number,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -2191,13 +2191,13 @@ type StatusResponse struct {
 	Alarms                []string               `protobuf:"bytes,10,rep,name=alarms,proto3" json:"alarms,omitempty"`
 	CertificateEndsUnixMs int64                  `protobuf:"varint,11,opt,name=certificate_ends_unix_ms,json=certificateEndsUnixMs,proto3" json:"certificate_ends_unix_ms,omitempty"`
 	Checkpoints           *v1.Checkpoints        `protobuf:"bytes,12,opt,name=checkpoints,proto3" json:"checkpoints,omitempty"`                 // of the list of regions; absent if there are none
-	AlarmKinds            []string               `protobuf:"bytes,13,rep,name=alarm_kinds,json=alarmKinds,proto3" json:"alarm_kinds,omitempty"` // of each alarm, in their order; empty from older nodes
-	Protocol              uint32                 `protobuf:"varint,14,opt,name=protocol,proto3" json:"protocol,omitempty"`                      // the newest that it speaks; zero means 2
-	Facts                 *v1.Facts              `protobuf:"bytes,15,opt,name=facts,proto3" json:"facts,omitempty"`                             // absent from older nodes
-	Evicted               []string               `protobuf:"bytes,16,rep,name=evicted,proto3" json:"evicted,omitempty"`                         // global nodes that were evicted and have not come back
-	Followers             []*Follower            `protobuf:"bytes,17,rep,name=followers,proto3" json:"followers,omitempty"`                     // the routers that follow this node now; at most 256
-	Hosts                 *HostList              `protobuf:"bytes,19,opt,name=hosts,proto3" json:"hosts,omitempty"`                             // only for routers; absent from older nodes, and from one that does not serve
-	Gateways              []*GatewaySession      `protobuf:"bytes,20,rep,name=gateways,proto3" json:"gateways,omitempty"`                       // only of gateways that run twice; at most 1,024; absent from release 0.5
+	AlarmKinds            []string               `protobuf:"bytes,13,rep,name=alarm_kinds,json=alarmKinds,proto3" json:"alarm_kinds,omitempty"` // of each alarm, in their order
+	Protocol              uint32                 `protobuf:"varint,14,opt,name=protocol,proto3" json:"protocol,omitempty"`                      // the newest that it speaks
+	Facts                 *v1.Facts              `protobuf:"bytes,15,opt,name=facts,proto3" json:"facts,omitempty"`
+	Evicted               []string               `protobuf:"bytes,16,rep,name=evicted,proto3" json:"evicted,omitempty"`     // global nodes that were evicted and have not come back
+	Followers             []*Follower            `protobuf:"bytes,17,rep,name=followers,proto3" json:"followers,omitempty"` // the routers that follow this node now; at most 256
+	Hosts                 *HostList              `protobuf:"bytes,19,opt,name=hosts,proto3" json:"hosts,omitempty"`         // only for routers; absent from a node that does not serve
+	Gateways              []*GatewaySession      `protobuf:"bytes,20,rep,name=gateways,proto3" json:"gateways,omitempty"`   // only of gateways that run twice; at most 1,024
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
 }
@@ -2661,8 +2661,8 @@ func (x *Host) GetCertificateEndsUnixMs() int64 {
 type Follower struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`           // in its certificate
-	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`     // host:port of its gRPC; empty for older routers
-	Instances     []*v1.Instance         `protobuf:"bytes,3,rep,name=instances,proto3" json:"instances,omitempty"` // one for each watch with this name, except of older routers; at most 4
+	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`     // host:port of its gRPC
+	Instances     []*v1.Instance         `protobuf:"bytes,3,rep,name=instances,proto3" json:"instances,omitempty"` // one for each watch with this name; at most 4
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

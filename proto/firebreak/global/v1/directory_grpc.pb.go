@@ -371,12 +371,12 @@ type OperatorServiceClient interface {
 	// DrainRegion says that a region is being emptied, or is not any more: its
 	// withdrawals go through, and lookups name it last.
 	DrainRegion(ctx context.Context, in *DrainRegionRequest, opts ...grpc.CallOption) (*DrainRegionResponse, error)
-	// SetRegion changes the settings of a region. Older nodes answer UNIMPLEMENTED.
+	// SetRegion changes the settings of a region.
 	SetRegion(ctx context.Context, in *SetRegionRequest, opts ...grpc.CallOption) (*SetRegionResponse, error)
 	// RaiseGeneration begins another life of a region: what its nodes say of the
 	// last one is not taken any more. What is known of the region stays.
 	RaiseGeneration(ctx context.Context, in *RaiseGenerationRequest, opts ...grpc.CallOption) (*RaiseGenerationResponse, error)
-	// DecideRoute gives a route to an app, or removes it. Older nodes answer UNIMPLEMENTED.
+	// DecideRoute gives a route to an app, or removes it.
 	DecideRoute(ctx context.Context, in *DecideRouteRequest, opts ...grpc.CallOption) (*DecideRouteResponse, error)
 }
 
@@ -476,12 +476,12 @@ type OperatorServiceServer interface {
 	// DrainRegion says that a region is being emptied, or is not any more: its
 	// withdrawals go through, and lookups name it last.
 	DrainRegion(context.Context, *DrainRegionRequest) (*DrainRegionResponse, error)
-	// SetRegion changes the settings of a region. Older nodes answer UNIMPLEMENTED.
+	// SetRegion changes the settings of a region.
 	SetRegion(context.Context, *SetRegionRequest) (*SetRegionResponse, error)
 	// RaiseGeneration begins another life of a region: what its nodes say of the
 	// last one is not taken any more. What is known of the region stays.
 	RaiseGeneration(context.Context, *RaiseGenerationRequest) (*RaiseGenerationResponse, error)
-	// DecideRoute gives a route to an app, or removes it. Older nodes answer UNIMPLEMENTED.
+	// DecideRoute gives a route to an app, or removes it.
 	DecideRoute(context.Context, *DecideRouteRequest) (*DecideRouteResponse, error)
 	mustEmbedUnimplementedOperatorServiceServer()
 }

@@ -406,9 +406,8 @@ type JoinResponse struct {
 	Certificate   []byte                 `protobuf:"bytes,3,opt,name=certificate,proto3" json:"certificate,omitempty"` // PEM, followed by that of the issuing key
 	Authorities   []byte                 `protobuf:"bytes,4,opt,name=authorities,proto3" json:"authorities,omitempty"` // PEM
 	Generation    string                 `protobuf:"bytes,5,opt,name=generation,proto3" json:"generation,omitempty"`   // of the region, as in a configuration file
-	Gateway       bool                   `protobuf:"varint,6,opt,name=gateway,proto3" json:"gateway,omitempty"`        // the node is one of the first three of its region
 	Directions    *Directions            `protobuf:"bytes,7,opt,name=directions,proto3" json:"directions,omitempty"`
-	Trust         *Signed                `protobuf:"bytes,20,opt,name=trust,proto3" json:"trust,omitempty"`                                // proves authorities and trust_number; absent from release 0.4
+	Trust         *Signed                `protobuf:"bytes,20,opt,name=trust,proto3" json:"trust,omitempty"`                                // proves authorities and trust_number
 	TrustNumber   uint64                 `protobuf:"varint,8,opt,name=trust_number,json=trustNumber,proto3" json:"trust_number,omitempty"` // of the list that authorities comes from
 	Gateways      []string               `protobuf:"bytes,9,rep,name=gateways,proto3" json:"gateways,omitempty"`                           // gRPC addresses of the region's gateways, if none of them has joined
 	unknownFields protoimpl.UnknownFields
@@ -478,13 +477,6 @@ func (x *JoinResponse) GetGeneration() string {
 		return x.Generation
 	}
 	return ""
-}
-
-func (x *JoinResponse) GetGateway() bool {
-	if x != nil {
-		return x.Gateway
-	}
-	return false
 }
 
 func (x *JoinResponse) GetDirections() *Directions {
@@ -1233,7 +1225,7 @@ type RevokeRequest struct {
 	Revocations   []*Signed              `protobuf:"bytes,1,rep,name=revocations,proto3" json:"revocations,omitempty"`
 	Force         bool                   `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`                 // also revoke the last gateway of a region, the last router, the last global node, or the calling operator
 	DryRun        bool                   `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"` // only check
-	Leave         bool                   `protobuf:"varint,4,opt,name=leave,proto3" json:"leave,omitempty"`                 // the processes also leave the fleet, so routers stop expecting them; older nodes ignore it
+	Leave         bool                   `protobuf:"varint,4,opt,name=leave,proto3" json:"leave,omitempty"`                 // the processes also leave the fleet, so routers stop expecting them
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1344,7 +1336,7 @@ type Token struct {
 	MaxUses       uint32                 `protobuf:"varint,7,opt,name=max_uses,json=maxUses,proto3" json:"max_uses,omitempty"` // zero for no limit
 	Uses          uint32                 `protobuf:"varint,8,opt,name=uses,proto3" json:"uses,omitempty"`
 	State         string                 `protobuf:"bytes,9,opt,name=state,proto3" json:"state,omitempty"`                        // active, expired, used or revoked
-	Globals       []string               `protobuf:"bytes,14,rep,name=globals,proto3" json:"globals,omitempty"`                   // the addresses in its text; empty if an older node made it
+	Globals       []string               `protobuf:"bytes,14,rep,name=globals,proto3" json:"globals,omitempty"`                   // the addresses in its text; may be empty in a stored token
 	Stranded      bool                   `protobuf:"varint,15,opt,name=stranded,proto3" json:"stranded,omitempty"`                // it is active, but no global node of the fleet has one of its addresses
 	DnsNames      []string               `protobuf:"bytes,20,rep,name=dns_names,json=dnsNames,proto3" json:"dns_names,omitempty"` // granted to each host that joins with it
 	CreatedBy     string                 `protobuf:"bytes,10,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"`
@@ -1494,10 +1486,10 @@ type CreateTokenRequest struct {
 	Role          string                 `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"`
 	Region        string                 `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"` // it is added to the list of regions if necessary
 	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	DnsNames      []string               `protobuf:"bytes,20,rep,name=dns_names,json=dnsNames,proto3" json:"dns_names,omitempty"` // older nodes ignore it, so check the token in the response
+	DnsNames      []string               `protobuf:"bytes,20,rep,name=dns_names,json=dnsNames,proto3" json:"dns_names,omitempty"`
 	TtlMs         int64                  `protobuf:"varint,4,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
 	MaxUses       uint32                 `protobuf:"varint,5,opt,name=max_uses,json=maxUses,proto3" json:"max_uses,omitempty"`
-	ShortLived    bool                   `protobuf:"varint,6,opt,name=short_lived,json=shortLived,proto3" json:"short_lived,omitempty"` // older nodes ignore it, so check the token in the response
+	ShortLived    bool                   `protobuf:"varint,6,opt,name=short_lived,json=shortLived,proto3" json:"short_lived,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1807,7 +1799,7 @@ type Member struct {
 	Unstarted       bool                   `protobuf:"varint,12,opt,name=unstarted,proto3" json:"unstarted,omitempty"`                               // its process has never called a global node
 	Revoked         bool                   `protobuf:"varint,7,opt,name=revoked,proto3" json:"revoked,omitempty"`
 	Revocation      *Signed                `protobuf:"bytes,8,opt,name=revocation,proto3" json:"revocation,omitempty"`                    // the proof of that
-	AdmittedBy      []string               `protobuf:"bytes,21,rep,name=admitted_by,json=admittedBy,proto3" json:"admitted_by,omitempty"` // the operators who created any token that it has used; empty from older nodes
+	AdmittedBy      []string               `protobuf:"bytes,21,rep,name=admitted_by,json=admittedBy,proto3" json:"admitted_by,omitempty"` // the operators who created any token that it has used
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1929,7 +1921,7 @@ func (x *Member) GetAdmittedBy() []string {
 type ListMembersRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`   // only members of this name; empty for all
-	Token         string                 `protobuf:"bytes,2,opt,name=token,proto3" json:"token,omitempty"` // only members that have ever used the token of this id, which the answer then names; older nodes ignore it
+	Token         string                 `protobuf:"bytes,2,opt,name=token,proto3" json:"token,omitempty"` // only members that have ever used the token of this id, which the answer then names
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2465,7 +2457,7 @@ const file_firebreak_issuer_v1_issuer_proto_rawDesc = "" +
 	"public_key\x18\x04 \x01(\fR\tpublicKey\x12\x19\n" +
 	"\bhost_key\x18\x05 \x01(\fR\ahostKey\x12\x1c\n" +
 	"\tsignature\x18\x06 \x01(\fR\tsignature\x12!\n" +
-	"\fgateway_role\x18\a \x01(\bR\vgatewayRole\"\x8f\x03\n" +
+	"\fgateway_role\x18\a \x01(\bR\vgatewayRole\"\x84\x03\n" +
 	"\fJoinResponse\x126\n" +
 	"\arefusal\x18\x01 \x01(\x0e2\x1c.firebreak.issuer.v1.RefusalR\arefusal\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12 \n" +
@@ -2473,14 +2465,13 @@ const file_firebreak_issuer_v1_issuer_proto_rawDesc = "" +
 	"\vauthorities\x18\x04 \x01(\fR\vauthorities\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x05 \x01(\tR\n" +
-	"generation\x12\x18\n" +
-	"\agateway\x18\x06 \x01(\bR\agateway\x12?\n" +
+	"generation\x12?\n" +
 	"\n" +
 	"directions\x18\a \x01(\v2\x1f.firebreak.issuer.v1.DirectionsR\n" +
 	"directions\x121\n" +
 	"\x05trust\x18\x14 \x01(\v2\x1b.firebreak.issuer.v1.SignedR\x05trust\x12!\n" +
 	"\ftrust_number\x18\b \x01(\x04R\vtrustNumber\x12\x1a\n" +
-	"\bgateways\x18\t \x03(\tR\bgateways\"j\n" +
+	"\bgateways\x18\t \x03(\tR\bgatewaysJ\x04\b\x06\x10\aR\agateway\"j\n" +
 	"\n" +
 	"Directions\x12\x18\n" +
 	"\aglobals\x18\x01 \x03(\tR\aglobals\x12\x18\n" +

@@ -62,7 +62,7 @@ type IssuerServiceClient interface {
 	// ListMembers lists the processes that have joined, the oldest first.
 	ListMembers(ctx context.Context, in *ListMembersRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ListMembersResponse], error)
 	// ListOperators records the caller, and lists the operators that have called it or have created a
-	// token. FAILED_PRECONDITION: the fleet has no issuing key. Older nodes answer UNIMPLEMENTED.
+	// token. FAILED_PRECONDITION: the fleet has no issuing key.
 	ListOperators(ctx context.Context, in *ListOperatorsRequest, opts ...grpc.CallOption) (*ListOperatorsResponse, error)
 	// GrantNames changes the DNS names in a member's certificates. Without a change, it only reads them.
 	GrantNames(ctx context.Context, in *GrantNamesRequest, opts ...grpc.CallOption) (*GrantNamesResponse, error)
@@ -70,7 +70,7 @@ type IssuerServiceClient interface {
 	GetAuthority(ctx context.Context, in *GetAuthorityRequest, opts ...grpc.CallOption) (*GetAuthorityResponse, error)
 	// SetAuthority replaces the list of authorities, the issuing key, or both.
 	SetAuthority(ctx context.Context, in *SetAuthorityRequest, opts ...grpc.CallOption) (*SetAuthorityResponse, error)
-	// FinishRebuild clears the alarm that follows the loss of all global disks. Older nodes answer UNIMPLEMENTED.
+	// FinishRebuild clears the alarm that follows the loss of all global disks.
 	FinishRebuild(ctx context.Context, in *FinishRebuildRequest, opts ...grpc.CallOption) (*FinishRebuildResponse, error)
 }
 
@@ -264,7 +264,7 @@ type IssuerServiceServer interface {
 	// ListMembers lists the processes that have joined, the oldest first.
 	ListMembers(*ListMembersRequest, grpc.ServerStreamingServer[ListMembersResponse]) error
 	// ListOperators records the caller, and lists the operators that have called it or have created a
-	// token. FAILED_PRECONDITION: the fleet has no issuing key. Older nodes answer UNIMPLEMENTED.
+	// token. FAILED_PRECONDITION: the fleet has no issuing key.
 	ListOperators(context.Context, *ListOperatorsRequest) (*ListOperatorsResponse, error)
 	// GrantNames changes the DNS names in a member's certificates. Without a change, it only reads them.
 	GrantNames(context.Context, *GrantNamesRequest) (*GrantNamesResponse, error)
@@ -272,7 +272,7 @@ type IssuerServiceServer interface {
 	GetAuthority(context.Context, *GetAuthorityRequest) (*GetAuthorityResponse, error)
 	// SetAuthority replaces the list of authorities, the issuing key, or both.
 	SetAuthority(context.Context, *SetAuthorityRequest) (*SetAuthorityResponse, error)
-	// FinishRebuild clears the alarm that follows the loss of all global disks. Older nodes answer UNIMPLEMENTED.
+	// FinishRebuild clears the alarm that follows the loss of all global disks.
 	FinishRebuild(context.Context, *FinishRebuildRequest) (*FinishRebuildResponse, error)
 	mustEmbedUnimplementedIssuerServiceServer()
 }

@@ -33,7 +33,6 @@ const (
 	MachineState_MACHINE_STATE_STARTING    MachineState = 1
 	MachineState_MACHINE_STATE_STARTED     MachineState = 2
 	MachineState_MACHINE_STATE_STOPPING    MachineState = 3 // with the metadata {"firebreak": {"asleep": true}}: it sleeps, and a proxy may wake it
-	MachineState_MACHINE_STATE_MOVED       MachineState = 4 // of older versions: read as started
 	MachineState_MACHINE_STATE_ENDED       MachineState = 5 // over; the row stays until it is settled
 )
 
@@ -44,7 +43,6 @@ var (
 		1: "MACHINE_STATE_STARTING",
 		2: "MACHINE_STATE_STARTED",
 		3: "MACHINE_STATE_STOPPING",
-		4: "MACHINE_STATE_MOVED",
 		5: "MACHINE_STATE_ENDED",
 	}
 	MachineState_value = map[string]int32{
@@ -52,7 +50,6 @@ var (
 		"MACHINE_STATE_STARTING":    1,
 		"MACHINE_STATE_STARTED":     2,
 		"MACHINE_STATE_STOPPING":    3,
-		"MACHINE_STATE_MOVED":       4,
 		"MACHINE_STATE_ENDED":       5,
 	}
 )
@@ -146,7 +143,7 @@ const (
 	EndWhy_END_WHY_DESTROYED   EndWhy = 2 // the id does not start again for 24 hours, and longer while a worker claims it
 	EndWhy_END_WHY_FAILED      EndWhy = 3 // never got as far as started
 	EndWhy_END_WHY_MOVED       EndWhy = 4 // another copy runs, and hid this one
-	EndWhy_END_WHY_YIELDED     EndWhy = 5 // of older versions
+	EndWhy_END_WHY_YIELDED     EndWhy = 5 // found only in stored rows; no node writes it
 )
 
 // Enum value maps for EndWhy.
@@ -411,7 +408,7 @@ func (RecoverStep) EnumDescriptor() ([]byte, []int) {
 type GlobalContact int32
 
 const (
-	GlobalContact_GLOBAL_CONTACT_UNSPECIFIED GlobalContact = 0 // not tried, as by release 0.5
+	GlobalContact_GLOBAL_CONTACT_UNSPECIFIED GlobalContact = 0 // not tried
 	GlobalContact_GLOBAL_CONTACT_ANSWERS     GlobalContact = 1 // at least one global node
 	GlobalContact_GLOBAL_CONTACT_NO_ANSWER   GlobalContact = 2
 	GlobalContact_GLOBAL_CONTACT_NO_ADDRESS  GlobalContact = 3 // the node knows no global node
@@ -590,7 +587,6 @@ type Machine struct {
 	Resources         string                 `protobuf:"bytes,9,opt,name=resources,proto3" json:"resources,omitempty"`             // JSON object or empty
 	Metadata          string                 `protobuf:"bytes,10,opt,name=metadata,proto3" json:"metadata,omitempty"`              // JSON object or empty, at most 16 KiB
 	Epoch             uint64                 `protobuf:"varint,11,opt,name=epoch,proto3" json:"epoch,omitempty"`                   // set by the node: 1, until somebody takes over
-	Grant             uint64                 `protobuf:"varint,12,opt,name=grant,proto3" json:"grant,omitempty"`                   // always 0
 	MovedTo           string                 `protobuf:"bytes,13,opt,name=moved_to,json=movedTo,proto3" json:"moved_to,omitempty"` // region/worker that takes over, in another region
 	Health            HealthStatus           `protobuf:"varint,14,opt,name=health,proto3,enum=firebreak.region.v1.HealthStatus" json:"health,omitempty"`
 	HealthSinceUnixMs int64                  `protobuf:"varint,15,opt,name=health_since_unix_ms,json=healthSinceUnixMs,proto3" json:"health_since_unix_ms,omitempty"`
@@ -720,13 +716,6 @@ func (x *Machine) GetMetadata() string {
 func (x *Machine) GetEpoch() uint64 {
 	if x != nil {
 		return x.Epoch
-	}
-	return 0
-}
-
-func (x *Machine) GetGrant() uint64 {
-	if x != nil {
-		return x.Grant
 	}
 	return 0
 }
@@ -2247,7 +2236,7 @@ type MoveRequest struct {
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	To    string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"` // region/worker
 	// The epoch of a copy that is already started on that worker. If it is set, any node of the region
-	// may be asked, and the region's copies with lower epochs get no more traffic. Release 0.5 ignores it.
+	// may be asked, and the region's copies with lower epochs get no more traffic.
 	StartedEpoch  uint64 `protobuf:"varint,3,opt,name=started_epoch,json=startedEpoch,proto3" json:"started_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4913,7 +4902,7 @@ func (x *AskEdgesRequest) GetIgnoredEdges() []string {
 type AskEdgesResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Answers       []*EdgeAnswer          `protobuf:"bytes,1,rep,name=answers,proto3" json:"answers,omitempty"`                            // one for each connection, so a name may repeat
-	SilentNodes   []string               `protobuf:"bytes,2,rep,name=silent_nodes,json=silentNodes,proto3" json:"silent_nodes,omitempty"` // live nodes that have not asked their edges, such as those of release 0.5
+	SilentNodes   []string               `protobuf:"bytes,2,rep,name=silent_nodes,json=silentNodes,proto3" json:"silent_nodes,omitempty"` // live nodes that have not asked their edges
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5251,6 +5240,7 @@ func (x *Lack) GetReason() string {
 	return ""
 }
 
+// WatchRequest is a message of the client. After the hello, the node ignores one without a known part.
 type WatchRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Part:
@@ -5258,7 +5248,6 @@ type WatchRequest struct {
 	//	*WatchRequest_Hello
 	//	*WatchRequest_Add
 	//	*WatchRequest_Remove
-	//	*WatchRequest_Ack
 	Part          isWatchRequest_Part `protobuf_oneof:"part"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5328,15 +5317,6 @@ func (x *WatchRequest) GetRemove() uint64 {
 	return 0
 }
 
-func (x *WatchRequest) GetAck() *WatchAck {
-	if x != nil {
-		if x, ok := x.Part.(*WatchRequest_Ack); ok {
-			return x.Ack
-		}
-	}
-	return nil
-}
-
 type isWatchRequest_Part interface {
 	isWatchRequest_Part()
 }
@@ -5353,25 +5333,18 @@ type WatchRequest_Remove struct {
 	Remove uint64 `protobuf:"varint,3,opt,name=remove,proto3,oneof"` // interest id
 }
 
-type WatchRequest_Ack struct {
-	Ack *WatchAck `protobuf:"bytes,4,opt,name=ack,proto3,oneof"`
-}
-
 func (*WatchRequest_Hello) isWatchRequest_Part() {}
 
 func (*WatchRequest_Add) isWatchRequest_Part() {}
 
 func (*WatchRequest_Remove) isWatchRequest_Part() {}
 
-func (*WatchRequest_Ack) isWatchRequest_Part() {}
-
 // WatchHello says who watches.
 type WatchHello struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Client          string                 `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`                                           // for logs and status
-	Ring            string                 `protobuf:"bytes,2,opt,name=ring,proto3" json:"ring,omitempty"`                                               // there are no delivery rings: refused unless empty
-	WorkerPositions bool                   `protobuf:"varint,3,opt,name=worker_positions,json=workerPositions,proto3" json:"worker_positions,omitempty"` // send worker_position and worker_positions; nodes of release 0.5 ignore this
-	Bundles         bool                   `protobuf:"varint,4,opt,name=bundles,proto3" json:"bundles,omitempty"`                                        // the node may send bundles; nodes of release 0.5 ignore this
+	WorkerPositions bool                   `protobuf:"varint,3,opt,name=worker_positions,json=workerPositions,proto3" json:"worker_positions,omitempty"` // send worker_position and worker_positions
+	Bundles         bool                   `protobuf:"varint,4,opt,name=bundles,proto3" json:"bundles,omitempty"`                                        // the node may send bundles
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -5413,13 +5386,6 @@ func (x *WatchHello) GetClient() string {
 	return ""
 }
 
-func (x *WatchHello) GetRing() string {
-	if x != nil {
-		return x.Ring
-	}
-	return ""
-}
-
 func (x *WatchHello) GetWorkerPositions() bool {
 	if x != nil {
 		return x.WorkerPositions
@@ -5449,7 +5415,7 @@ type WatchInterest struct {
 	What          isWatchInterest_What `protobuf_oneof:"what"`
 	Position      []byte               `protobuf:"bytes,5,opt,name=position,proto3" json:"position,omitempty"`                           // resume after this position; empty means from a snapshot
 	After         *After               `protobuf:"bytes,6,opt,name=after,proto3" json:"after,omitempty"`                                 // begin once this node has these points; else it is refused
-	ChangesOnly   bool                 `protobuf:"varint,7,opt,name=changes_only,json=changesOnly,proto3" json:"changes_only,omitempty"` // if the position is lost, the interest ends with its resync; older nodes send a snapshot
+	ChangesOnly   bool                 `protobuf:"varint,7,opt,name=changes_only,json=changesOnly,proto3" json:"changes_only,omitempty"` // if the position is lost, the interest ends with its resync
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5581,11 +5547,11 @@ type WatchInterest_Key struct {
 }
 
 type WatchInterest_RoutedApps struct {
-	RoutedApps bool `protobuf:"varint,8,opt,name=routed_apps,json=routedApps,proto3,oneof"` // names of the apps that have a route; once per stream, without positions; older nodes refuse it
+	RoutedApps bool `protobuf:"varint,8,opt,name=routed_apps,json=routedApps,proto3,oneof"` // names of the apps that have a route; once per stream, without positions
 }
 
 type WatchInterest_AppNames struct {
-	AppNames bool `protobuf:"varint,9,opt,name=app_names,json=appNames,proto3,oneof"` // likewise for the apps that have a machine which has not ended; release 0.5 refuses it
+	AppNames bool `protobuf:"varint,9,opt,name=app_names,json=appNames,proto3,oneof"` // likewise for the apps that have a machine which has not ended
 }
 
 func (*WatchInterest_App) isWatchInterest_What() {}
@@ -5651,60 +5617,6 @@ func (x *WatchKey) GetKey() []*v1.Value {
 	return nil
 }
 
-// WatchAck is taken and has no effect: a position that a client comes back with
-// says what it has.
-type WatchAck struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Interest      uint64                 `protobuf:"varint,1,opt,name=interest,proto3" json:"interest,omitempty"`
-	Position      []byte                 `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *WatchAck) Reset() {
-	*x = WatchAck{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[81]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *WatchAck) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*WatchAck) ProtoMessage() {}
-
-func (x *WatchAck) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[81]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use WatchAck.ProtoReflect.Descriptor instead.
-func (*WatchAck) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{81}
-}
-
-func (x *WatchAck) GetInterest() uint64 {
-	if x != nil {
-		return x.Interest
-	}
-	return 0
-}
-
-func (x *WatchAck) GetPosition() []byte {
-	if x != nil {
-		return x.Position
-	}
-	return nil
-}
-
 type WatchResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Interest uint64                 `protobuf:"varint,1,opt,name=interest,proto3" json:"interest,omitempty"` // zero for events of the whole stream
@@ -5735,7 +5647,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[82]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5747,7 +5659,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[82]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5760,7 +5672,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{82}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *WatchResponse) GetInterest() uint64 {
@@ -6008,7 +5920,7 @@ type WatchBundle struct {
 
 func (x *WatchBundle) Reset() {
 	*x = WatchBundle{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[83]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6020,7 +5932,7 @@ func (x *WatchBundle) String() string {
 func (*WatchBundle) ProtoMessage() {}
 
 func (x *WatchBundle) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[83]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6033,7 +5945,7 @@ func (x *WatchBundle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchBundle.ProtoReflect.Descriptor instead.
 func (*WatchBundle) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{83}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *WatchBundle) GetMessages() []*WatchResponse {
@@ -6054,7 +5966,7 @@ type AppNames struct {
 
 func (x *AppNames) Reset() {
 	*x = AppNames{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[84]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6066,7 +5978,7 @@ func (x *AppNames) String() string {
 func (*AppNames) ProtoMessage() {}
 
 func (x *AppNames) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[84]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6079,7 +5991,7 @@ func (x *AppNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppNames.ProtoReflect.Descriptor instead.
 func (*AppNames) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{84}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *AppNames) GetAdded() []string {
@@ -6107,7 +6019,7 @@ type ChangeTimes struct {
 
 func (x *ChangeTimes) Reset() {
 	*x = ChangeTimes{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[85]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6119,7 +6031,7 @@ func (x *ChangeTimes) String() string {
 func (*ChangeTimes) ProtoMessage() {}
 
 func (x *ChangeTimes) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[85]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6132,7 +6044,7 @@ func (x *ChangeTimes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTimes.ProtoReflect.Descriptor instead.
 func (*ChangeTimes) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{85}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ChangeTimes) GetCommittedUnixUs() int64 {
@@ -6160,7 +6072,7 @@ type RoutedApps struct {
 
 func (x *RoutedApps) Reset() {
 	*x = RoutedApps{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[86]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6172,7 +6084,7 @@ func (x *RoutedApps) String() string {
 func (*RoutedApps) ProtoMessage() {}
 
 func (x *RoutedApps) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[86]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6185,7 +6097,7 @@ func (x *RoutedApps) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoutedApps.ProtoReflect.Descriptor instead.
 func (*RoutedApps) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{86}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RoutedApps) GetAdded() []string {
@@ -6210,7 +6122,7 @@ type WatchSnapshot struct {
 
 func (x *WatchSnapshot) Reset() {
 	*x = WatchSnapshot{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[87]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6222,7 +6134,7 @@ func (x *WatchSnapshot) String() string {
 func (*WatchSnapshot) ProtoMessage() {}
 
 func (x *WatchSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[87]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6235,7 +6147,7 @@ func (x *WatchSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchSnapshot.ProtoReflect.Descriptor instead.
 func (*WatchSnapshot) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{87}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{86}
 }
 
 type WatchSynced struct {
@@ -6246,7 +6158,7 @@ type WatchSynced struct {
 
 func (x *WatchSynced) Reset() {
 	*x = WatchSynced{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[88]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6258,7 +6170,7 @@ func (x *WatchSynced) String() string {
 func (*WatchSynced) ProtoMessage() {}
 
 func (x *WatchSynced) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[88]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6271,7 +6183,7 @@ func (x *WatchSynced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchSynced.ProtoReflect.Descriptor instead.
 func (*WatchSynced) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{88}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{87}
 }
 
 type WatchBookmark struct {
@@ -6282,7 +6194,7 @@ type WatchBookmark struct {
 
 func (x *WatchBookmark) Reset() {
 	*x = WatchBookmark{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[89]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6294,7 +6206,7 @@ func (x *WatchBookmark) String() string {
 func (*WatchBookmark) ProtoMessage() {}
 
 func (x *WatchBookmark) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[89]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6307,7 +6219,7 @@ func (x *WatchBookmark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchBookmark.ProtoReflect.Descriptor instead.
 func (*WatchBookmark) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{89}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{88}
 }
 
 type MachineGone struct {
@@ -6321,7 +6233,7 @@ type MachineGone struct {
 
 func (x *MachineGone) Reset() {
 	*x = MachineGone{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[90]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6333,7 +6245,7 @@ func (x *MachineGone) String() string {
 func (*MachineGone) ProtoMessage() {}
 
 func (x *MachineGone) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[90]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6346,7 +6258,7 @@ func (x *MachineGone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineGone.ProtoReflect.Descriptor instead.
 func (*MachineGone) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{90}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *MachineGone) GetWorker() string {
@@ -6381,7 +6293,7 @@ type WatchRow struct {
 
 func (x *WatchRow) Reset() {
 	*x = WatchRow{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[91]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6393,7 +6305,7 @@ func (x *WatchRow) String() string {
 func (*WatchRow) ProtoMessage() {}
 
 func (x *WatchRow) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[91]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6406,7 +6318,7 @@ func (x *WatchRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRow.ProtoReflect.Descriptor instead.
 func (*WatchRow) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{91}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *WatchRow) GetTable() string {
@@ -6439,7 +6351,7 @@ type WatchResync struct {
 
 func (x *WatchResync) Reset() {
 	*x = WatchResync{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[92]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6451,7 +6363,7 @@ func (x *WatchResync) String() string {
 func (*WatchResync) ProtoMessage() {}
 
 func (x *WatchResync) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[92]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6464,7 +6376,7 @@ func (x *WatchResync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResync.ProtoReflect.Descriptor instead.
 func (*WatchResync) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{92}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *WatchResync) GetReason() string {
@@ -6481,7 +6393,7 @@ type WatchStatus struct {
 	Coverage       *v1.Coverage           `protobuf:"bytes,1,opt,name=coverage,proto3" json:"coverage,omitempty"`                                        // LIVE if the node is fit, else STALE
 	NewestEndAgeMs int64                  `protobuf:"varint,2,opt,name=newest_end_age_ms,json=newestEndAgeMs,proto3" json:"newest_end_age_ms,omitempty"` // age of the newest end of the watched apps, negative for none
 	Reconcile      bool                   `protobuf:"varint,3,opt,name=reconcile,proto3" json:"reconcile,omitempty"`                                     // rows of this node's worker changed without its daemon: it must call Reconcile
-	MaxInterests   uint32                 `protobuf:"varint,4,opt,name=max_interests,json=maxInterests,proto3" json:"max_interests,omitempty"`           // of this stream; older nodes leave it zero, and take 20,000
+	MaxInterests   uint32                 `protobuf:"varint,4,opt,name=max_interests,json=maxInterests,proto3" json:"max_interests,omitempty"`           // of this stream
 	// If the hello asks for them: the client has been sent each worker's machines as of these positions
 	// or later, and later snapshots are no older. Empty while changes wait to be sent.
 	WorkerPositions []*v1.Point `protobuf:"bytes,5,rep,name=worker_positions,json=workerPositions,proto3" json:"worker_positions,omitempty"`
@@ -6491,7 +6403,7 @@ type WatchStatus struct {
 
 func (x *WatchStatus) Reset() {
 	*x = WatchStatus{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[93]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6503,7 +6415,7 @@ func (x *WatchStatus) String() string {
 func (*WatchStatus) ProtoMessage() {}
 
 func (x *WatchStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[93]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6516,7 +6428,7 @@ func (x *WatchStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchStatus.ProtoReflect.Descriptor instead.
 func (*WatchStatus) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{93}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *WatchStatus) GetCoverage() *v1.Coverage {
@@ -6563,7 +6475,7 @@ type WatchRefused struct {
 
 func (x *WatchRefused) Reset() {
 	*x = WatchRefused{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[94]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6575,7 +6487,7 @@ func (x *WatchRefused) String() string {
 func (*WatchRefused) ProtoMessage() {}
 
 func (x *WatchRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[94]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6588,7 +6500,7 @@ func (x *WatchRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRefused.ProtoReflect.Descriptor instead.
 func (*WatchRefused) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{94}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *WatchRefused) GetReason() string {
@@ -6609,7 +6521,7 @@ type PrepareReseedRequest struct {
 
 func (x *PrepareReseedRequest) Reset() {
 	*x = PrepareReseedRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[95]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6621,7 +6533,7 @@ func (x *PrepareReseedRequest) String() string {
 func (*PrepareReseedRequest) ProtoMessage() {}
 
 func (x *PrepareReseedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[95]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6634,7 +6546,7 @@ func (x *PrepareReseedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareReseedRequest.ProtoReflect.Descriptor instead.
 func (*PrepareReseedRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{95}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *PrepareReseedRequest) GetFrom() string {
@@ -6664,14 +6576,14 @@ type PrepareReseedResponse struct {
 	Rows          uint64                 `protobuf:"varint,2,opt,name=rows,proto3" json:"rows,omitempty"`
 	Bytes         uint64                 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`    // of the database
 	Changes       []*TableChange         `protobuf:"bytes,4,rep,name=changes,proto3" json:"changes,omitempty"` // of users' tables
-	Undone        *Undone                `protobuf:"bytes,5,opt,name=undone,proto3" json:"undone,omitempty"`   // absent from release 0.5
+	Undone        *Undone                `protobuf:"bytes,5,opt,name=undone,proto3" json:"undone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PrepareReseedResponse) Reset() {
 	*x = PrepareReseedResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[96]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6683,7 +6595,7 @@ func (x *PrepareReseedResponse) String() string {
 func (*PrepareReseedResponse) ProtoMessage() {}
 
 func (x *PrepareReseedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[96]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6696,7 +6608,7 @@ func (x *PrepareReseedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareReseedResponse.ProtoReflect.Descriptor instead.
 func (*PrepareReseedResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{96}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *PrepareReseedResponse) GetMomentUnixMs() int64 {
@@ -6748,7 +6660,7 @@ type Undone struct {
 
 func (x *Undone) Reset() {
 	*x = Undone{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[97]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6760,7 +6672,7 @@ func (x *Undone) String() string {
 func (*Undone) ProtoMessage() {}
 
 func (x *Undone) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[97]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6773,7 +6685,7 @@ func (x *Undone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Undone.ProtoReflect.Descriptor instead.
 func (*Undone) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{97}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Undone) GetDrains() []string {
@@ -6824,7 +6736,7 @@ type TableChange struct {
 
 func (x *TableChange) Reset() {
 	*x = TableChange{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[98]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6836,7 +6748,7 @@ func (x *TableChange) String() string {
 func (*TableChange) ProtoMessage() {}
 
 func (x *TableChange) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[98]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6849,7 +6761,7 @@ func (x *TableChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableChange.ProtoReflect.Descriptor instead.
 func (*TableChange) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{98}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *TableChange) GetTable() string {
@@ -6892,7 +6804,7 @@ type ReseedRequest struct {
 
 func (x *ReseedRequest) Reset() {
 	*x = ReseedRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[99]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6904,7 +6816,7 @@ func (x *ReseedRequest) String() string {
 func (*ReseedRequest) ProtoMessage() {}
 
 func (x *ReseedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[99]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6917,7 +6829,7 @@ func (x *ReseedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReseedRequest.ProtoReflect.Descriptor instead.
 func (*ReseedRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{99}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ReseedRequest) GetGeneration() *v1.Generation {
@@ -6942,7 +6854,7 @@ type ReseedResponse struct {
 
 func (x *ReseedResponse) Reset() {
 	*x = ReseedResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[100]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6954,7 +6866,7 @@ func (x *ReseedResponse) String() string {
 func (*ReseedResponse) ProtoMessage() {}
 
 func (x *ReseedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[100]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6967,7 +6879,7 @@ func (x *ReseedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReseedResponse.ProtoReflect.Descriptor instead.
 func (*ReseedResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{100}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{99}
 }
 
 type RecoverRequest struct {
@@ -6984,7 +6896,7 @@ type RecoverRequest struct {
 
 func (x *RecoverRequest) Reset() {
 	*x = RecoverRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[101]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6996,7 +6908,7 @@ func (x *RecoverRequest) String() string {
 func (*RecoverRequest) ProtoMessage() {}
 
 func (x *RecoverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[101]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7009,7 +6921,7 @@ func (x *RecoverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverRequest.ProtoReflect.Descriptor instead.
 func (*RecoverRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{101}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *RecoverRequest) GetStep() RecoverStep {
@@ -7061,7 +6973,7 @@ type RecoverResponse struct {
 
 func (x *RecoverResponse) Reset() {
 	*x = RecoverResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[102]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7073,7 +6985,7 @@ func (x *RecoverResponse) String() string {
 func (*RecoverResponse) ProtoMessage() {}
 
 func (x *RecoverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[102]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7086,7 +6998,7 @@ func (x *RecoverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverResponse.ProtoReflect.Descriptor instead.
 func (*RecoverResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{102}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *RecoverResponse) GetMissing() bool {
@@ -7130,7 +7042,7 @@ type LaterCheckpoint struct {
 
 func (x *LaterCheckpoint) Reset() {
 	*x = LaterCheckpoint{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[103]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7142,7 +7054,7 @@ func (x *LaterCheckpoint) String() string {
 func (*LaterCheckpoint) ProtoMessage() {}
 
 func (x *LaterCheckpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[103]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7155,7 +7067,7 @@ func (x *LaterCheckpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LaterCheckpoint.ProtoReflect.Descriptor instead.
 func (*LaterCheckpoint) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{103}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *LaterCheckpoint) GetNode() string {
@@ -7199,7 +7111,7 @@ type MergedCheckpoint struct {
 
 func (x *MergedCheckpoint) Reset() {
 	*x = MergedCheckpoint{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[104]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7211,7 +7123,7 @@ func (x *MergedCheckpoint) String() string {
 func (*MergedCheckpoint) ProtoMessage() {}
 
 func (x *MergedCheckpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[104]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7224,7 +7136,7 @@ func (x *MergedCheckpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergedCheckpoint.ProtoReflect.Descriptor instead.
 func (*MergedCheckpoint) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{104}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *MergedCheckpoint) GetNode() string {
@@ -7268,7 +7180,7 @@ type RestoreTablesRequest struct {
 
 func (x *RestoreTablesRequest) Reset() {
 	*x = RestoreTablesRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[105]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7280,7 +7192,7 @@ func (x *RestoreTablesRequest) String() string {
 func (*RestoreTablesRequest) ProtoMessage() {}
 
 func (x *RestoreTablesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[105]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7293,7 +7205,7 @@ func (x *RestoreTablesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreTablesRequest.ProtoReflect.Descriptor instead.
 func (*RestoreTablesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{105}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *RestoreTablesRequest) GetTables() []string {
@@ -7344,7 +7256,7 @@ type RestoreTablesResponse struct {
 
 func (x *RestoreTablesResponse) Reset() {
 	*x = RestoreTablesResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[106]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7356,7 +7268,7 @@ func (x *RestoreTablesResponse) String() string {
 func (*RestoreTablesResponse) ProtoMessage() {}
 
 func (x *RestoreTablesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[106]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7369,7 +7281,7 @@ func (x *RestoreTablesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreTablesResponse.ProtoReflect.Descriptor instead.
 func (*RestoreTablesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{106}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *RestoreTablesResponse) GetNode() string {
@@ -7428,7 +7340,7 @@ type RestoredTable struct {
 
 func (x *RestoredTable) Reset() {
 	*x = RestoredTable{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[107]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7440,7 +7352,7 @@ func (x *RestoredTable) String() string {
 func (*RestoredTable) ProtoMessage() {}
 
 func (x *RestoredTable) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[107]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7453,7 +7365,7 @@ func (x *RestoredTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoredTable.ProtoReflect.Descriptor instead.
 func (*RestoredTable) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{107}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *RestoredTable) GetTable() string {
@@ -7550,7 +7462,7 @@ type RestoredRows struct {
 
 func (x *RestoredRows) Reset() {
 	*x = RestoredRows{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[108]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7562,7 +7474,7 @@ func (x *RestoredRows) String() string {
 func (*RestoredRows) ProtoMessage() {}
 
 func (x *RestoredRows) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[108]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7575,7 +7487,7 @@ func (x *RestoredRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoredRows.ProtoReflect.Descriptor instead.
 func (*RestoredRows) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{108}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *RestoredRows) GetCount() uint64 {
@@ -7604,7 +7516,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[109]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7616,7 +7528,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[109]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7629,7 +7541,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{109}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *StatusRequest) GetNode() string {
@@ -7690,19 +7602,19 @@ type StatusResponse struct {
 	DatabaseBytes         uint64                 `protobuf:"varint,26,opt,name=database_bytes,json=databaseBytes,proto3" json:"database_bytes,omitempty"`   // with its log
 	DiskFreeBytes         uint64                 `protobuf:"varint,27,opt,name=disk_free_bytes,json=diskFreeBytes,proto3" json:"disk_free_bytes,omitempty"` // of the disk that the database is on; zero if unknown
 	StartedUnixMs         int64                  `protobuf:"varint,28,opt,name=started_unix_ms,json=startedUnixMs,proto3" json:"started_unix_ms,omitempty"`
-	Grpc                  string                 `protobuf:"bytes,29,opt,name=grpc,proto3" json:"grpc,omitempty"`                                           // host:port that clients dial
-	Nodes                 []*StatusResponse      `protobuf:"bytes,30,rep,name=nodes,proto3" json:"nodes,omitempty"`                                         // the other nodes, without their members; if they were asked for
-	Checkpoints           *v1.Checkpoints        `protobuf:"bytes,31,opt,name=checkpoints,proto3" json:"checkpoints,omitempty"`                             // absent if there are none
-	Listed                bool                   `protobuf:"varint,32,opt,name=listed,proto3" json:"listed,omitempty"`                                      // since the node's start its worker's daemon has said what runs
-	PutAside              *v1.Generation         `protobuf:"bytes,33,opt,name=put_aside,json=putAside,proto3" json:"put_aside,omitempty"`                   // whose database the last reseed has put aside here; absent if none has
-	Draining              []string               `protobuf:"bytes,34,rep,name=draining,proto3" json:"draining,omitempty"`                                   // workers of its region whose machines are listed last
-	AlarmKinds            []string               `protobuf:"bytes,35,rep,name=alarm_kinds,json=alarmKinds,proto3" json:"alarm_kinds,omitempty"`             // of each alarm, in their order; empty from older nodes
-	OwnMachines           *uint64                `protobuf:"varint,36,opt,name=own_machines,json=ownMachines,proto3,oneof" json:"own_machines,omitempty"`   // of its own worker: what would go with this host; absent from older nodes
-	Protocol              uint32                 `protobuf:"varint,37,opt,name=protocol,proto3" json:"protocol,omitempty"`                                  // the newest that it speaks; zero means 2
-	Facts                 *v1.Facts              `protobuf:"bytes,38,opt,name=facts,proto3" json:"facts,omitempty"`                                         // absent from older nodes
+	Grpc                  string                 `protobuf:"bytes,29,opt,name=grpc,proto3" json:"grpc,omitempty"`                                         // host:port that clients dial
+	Nodes                 []*StatusResponse      `protobuf:"bytes,30,rep,name=nodes,proto3" json:"nodes,omitempty"`                                       // the other nodes, without their members; if they were asked for
+	Checkpoints           *v1.Checkpoints        `protobuf:"bytes,31,opt,name=checkpoints,proto3" json:"checkpoints,omitempty"`                           // absent if there are none
+	Listed                bool                   `protobuf:"varint,32,opt,name=listed,proto3" json:"listed,omitempty"`                                    // since the node's start its worker's daemon has said what runs
+	PutAside              *v1.Generation         `protobuf:"bytes,33,opt,name=put_aside,json=putAside,proto3" json:"put_aside,omitempty"`                 // whose database the last reseed has put aside here; absent if none has
+	Draining              []string               `protobuf:"bytes,34,rep,name=draining,proto3" json:"draining,omitempty"`                                 // workers of its region whose machines are listed last
+	AlarmKinds            []string               `protobuf:"bytes,35,rep,name=alarm_kinds,json=alarmKinds,proto3" json:"alarm_kinds,omitempty"`           // of each alarm, in their order
+	OwnMachines           *uint64                `protobuf:"varint,36,opt,name=own_machines,json=ownMachines,proto3,oneof" json:"own_machines,omitempty"` // of its own worker: what would go with this host
+	Protocol              uint32                 `protobuf:"varint,37,opt,name=protocol,proto3" json:"protocol,omitempty"`                                // the newest that it speaks
+	Facts                 *v1.Facts              `protobuf:"bytes,38,opt,name=facts,proto3" json:"facts,omitempty"`
 	HasUserTables         bool                   `protobuf:"varint,39,opt,name=has_user_tables,json=hasUserTables,proto3" json:"has_user_tables,omitempty"` // replicated ones; only with members
 	// The lowest boot of an incarnation whose shared writes the node has, table definitions included;
-	// zero if it has none. It rises only if the region loses its data. Absent from older nodes.
+	// zero if it has none. It rises only if the region loses its data.
 	OldestSharedBoot *uint64       `protobuf:"varint,41,opt,name=oldest_shared_boot,json=oldestSharedBoot,proto3,oneof" json:"oldest_shared_boot,omitempty"`
 	StartedOver      bool          `protobuf:"varint,42,opt,name=started_over,json=startedOver,proto3" json:"started_over,omitempty"`         // an operator has told this process to continue without lost data
 	SourceNotes      []*SourceNote `protobuf:"bytes,43,rep,name=source_notes,json=sourceNotes,proto3" json:"source_notes,omitempty"`          // of its worker's daemon
@@ -7716,7 +7628,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[110]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7728,7 +7640,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[110]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7741,7 +7653,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{110}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *StatusResponse) GetFleet() string {
@@ -8080,7 +7992,7 @@ type ShortApp struct {
 
 func (x *ShortApp) Reset() {
 	*x = ShortApp{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[111]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8092,7 +8004,7 @@ func (x *ShortApp) String() string {
 func (*ShortApp) ProtoMessage() {}
 
 func (x *ShortApp) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[111]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8105,7 +8017,7 @@ func (x *ShortApp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShortApp.ProtoReflect.Descriptor instead.
 func (*ShortApp) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{111}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ShortApp) GetApp() string {
@@ -8145,12 +8057,12 @@ func (x *ShortApp) GetAgeMs() int64 {
 
 type ReportContactRequest struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
-	RoutersProtocol uint32                 `protobuf:"varint,1,opt,name=routers_protocol,json=routersProtocol,proto3" json:"routers_protocol,omitempty"` // the newest that all running routers speak
+	RoutersProtocol uint32                 `protobuf:"varint,1,opt,name=routers_protocol,json=routersProtocol,proto3" json:"routers_protocol,omitempty"` // the newest that all running routers speak; always set
 	Reached         []string               `protobuf:"bytes,2,rep,name=reached,proto3" json:"reached,omitempty"`                                         // short-lived hosts that answer the router, although this node may have lost them
 	CutOff          bool                   `protobuf:"varint,3,opt,name=cut_off,json=cutOff,proto3" json:"cut_off,omitempty"`                            // this node is cut off from the main part of its region, so it must not expire that part
 	Last            bool                   `protobuf:"varint,4,opt,name=last,proto3" json:"last,omitempty"`                                              // all other hosts of the region have expired or left, so this node need not wait for them
 	// The silent hosts are short-lived, and either enough newcomers run or the spill is over. A newcomer that
-	// runs all the region's apps need not wait for them. Absent from older routers.
+	// runs all the region's apps need not wait for them. Always set.
 	Replaced      *bool `protobuf:"varint,5,opt,name=replaced,proto3,oneof" json:"replaced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -8158,7 +8070,7 @@ type ReportContactRequest struct {
 
 func (x *ReportContactRequest) Reset() {
 	*x = ReportContactRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[112]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8170,7 +8082,7 @@ func (x *ReportContactRequest) String() string {
 func (*ReportContactRequest) ProtoMessage() {}
 
 func (x *ReportContactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[112]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8183,7 +8095,7 @@ func (x *ReportContactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportContactRequest.ProtoReflect.Descriptor instead.
 func (*ReportContactRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{112}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ReportContactRequest) GetRoutersProtocol() uint32 {
@@ -8229,7 +8141,7 @@ type ReportContactResponse struct {
 
 func (x *ReportContactResponse) Reset() {
 	*x = ReportContactResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[113]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8241,7 +8153,7 @@ func (x *ReportContactResponse) String() string {
 func (*ReportContactResponse) ProtoMessage() {}
 
 func (x *ReportContactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[113]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8254,7 +8166,7 @@ func (x *ReportContactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportContactResponse.ProtoReflect.Descriptor instead.
 func (*ReportContactResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{113}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{112}
 }
 
 type Member struct {
@@ -8271,7 +8183,7 @@ type Member struct {
 	Version    string                 `protobuf:"bytes,10,opt,name=version,proto3" json:"version,omitempty"`                           // of its program, at its last connection; empty if unknown
 	Protocol   uint32                 `protobuf:"varint,11,opt,name=protocol,proto3" json:"protocol,omitempty"`                        // the newest that it spoke then; zero if unknown
 	// It has been ready, and this node has received all that it had when the request arrived.
-	// Absent without catch_up, and from older nodes.
+	// Absent without catch_up.
 	CaughtUp      *bool `protobuf:"varint,12,opt,name=caught_up,json=caughtUp,proto3,oneof" json:"caught_up,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -8279,7 +8191,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[114]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8291,7 +8203,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[114]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8304,7 +8216,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{114}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *Member) GetNode() string {
@@ -8404,7 +8316,7 @@ type WatchQueryRequest struct {
 
 func (x *WatchQueryRequest) Reset() {
 	*x = WatchQueryRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[115]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8416,7 +8328,7 @@ func (x *WatchQueryRequest) String() string {
 func (*WatchQueryRequest) ProtoMessage() {}
 
 func (x *WatchQueryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[115]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8429,7 +8341,7 @@ func (x *WatchQueryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchQueryRequest.ProtoReflect.Descriptor instead.
 func (*WatchQueryRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{115}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *WatchQueryRequest) GetSql() string {
@@ -8483,7 +8395,7 @@ type WatchQueryResponse struct {
 
 func (x *WatchQueryResponse) Reset() {
 	*x = WatchQueryResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[116]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8495,7 +8407,7 @@ func (x *WatchQueryResponse) String() string {
 func (*WatchQueryResponse) ProtoMessage() {}
 
 func (x *WatchQueryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[116]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8508,7 +8420,7 @@ func (x *WatchQueryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchQueryResponse.ProtoReflect.Descriptor instead.
 func (*WatchQueryResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{116}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *WatchQueryResponse) GetEvent() isWatchQueryResponse_Event {
@@ -8609,7 +8521,7 @@ type QueryWatch struct {
 
 func (x *QueryWatch) Reset() {
 	*x = QueryWatch{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[117]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8621,7 +8533,7 @@ func (x *QueryWatch) String() string {
 func (*QueryWatch) ProtoMessage() {}
 
 func (x *QueryWatch) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[117]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8634,7 +8546,7 @@ func (x *QueryWatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryWatch.ProtoReflect.Descriptor instead.
 func (*QueryWatch) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{117}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *QueryWatch) GetId() string {
@@ -8669,7 +8581,7 @@ type QueryRow struct {
 
 func (x *QueryRow) Reset() {
 	*x = QueryRow{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[118]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8681,7 +8593,7 @@ func (x *QueryRow) String() string {
 func (*QueryRow) ProtoMessage() {}
 
 func (x *QueryRow) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[118]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8694,7 +8606,7 @@ func (x *QueryRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryRow.ProtoReflect.Descriptor instead.
 func (*QueryRow) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{118}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *QueryRow) GetId() uint64 {
@@ -8720,7 +8632,7 @@ type QueryResync struct {
 
 func (x *QueryResync) Reset() {
 	*x = QueryResync{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[119]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8732,7 +8644,7 @@ func (x *QueryResync) String() string {
 func (*QueryResync) ProtoMessage() {}
 
 func (x *QueryResync) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[119]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8745,7 +8657,7 @@ func (x *QueryResync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryResync.ProtoReflect.Descriptor instead.
 func (*QueryResync) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{119}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *QueryResync) GetReason() string {
@@ -8768,7 +8680,7 @@ type QueryChange struct {
 
 func (x *QueryChange) Reset() {
 	*x = QueryChange{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[120]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8780,7 +8692,7 @@ func (x *QueryChange) String() string {
 func (*QueryChange) ProtoMessage() {}
 
 func (x *QueryChange) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[120]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8793,7 +8705,7 @@ func (x *QueryChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryChange.ProtoReflect.Descriptor instead.
 func (*QueryChange) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{120}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *QueryChange) GetNumber() uint64 {
@@ -8827,7 +8739,7 @@ type Statement struct {
 
 func (x *Statement) Reset() {
 	*x = Statement{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[121]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8839,7 +8751,7 @@ func (x *Statement) String() string {
 func (*Statement) ProtoMessage() {}
 
 func (x *Statement) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[121]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8852,7 +8764,7 @@ func (x *Statement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Statement.ProtoReflect.Descriptor instead.
 func (*Statement) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{121}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *Statement) GetSql() string {
@@ -8880,7 +8792,7 @@ type ExecRequest struct {
 
 func (x *ExecRequest) Reset() {
 	*x = ExecRequest{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[122]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8892,7 +8804,7 @@ func (x *ExecRequest) String() string {
 func (*ExecRequest) ProtoMessage() {}
 
 func (x *ExecRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[122]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8905,7 +8817,7 @@ func (x *ExecRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecRequest.ProtoReflect.Descriptor instead.
 func (*ExecRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{122}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ExecRequest) GetStatements() []*Statement {
@@ -8939,7 +8851,7 @@ type ExecResponse struct {
 
 func (x *ExecResponse) Reset() {
 	*x = ExecResponse{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[123]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8951,7 +8863,7 @@ func (x *ExecResponse) String() string {
 func (*ExecResponse) ProtoMessage() {}
 
 func (x *ExecResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[123]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8964,7 +8876,7 @@ func (x *ExecResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecResponse.ProtoReflect.Descriptor instead.
 func (*ExecResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{123}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ExecResponse) GetResults() []*StatementResult {
@@ -8992,7 +8904,7 @@ type StatementResult struct {
 
 func (x *StatementResult) Reset() {
 	*x = StatementResult{}
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[124]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9004,7 +8916,7 @@ func (x *StatementResult) String() string {
 func (*StatementResult) ProtoMessage() {}
 
 func (x *StatementResult) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_region_v1_region_proto_msgTypes[124]
+	mi := &file_firebreak_region_v1_region_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9017,7 +8929,7 @@ func (x *StatementResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatementResult.ProtoReflect.Descriptor instead.
 func (*StatementResult) Descriptor() ([]byte, []int) {
-	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{124}
+	return file_firebreak_region_v1_region_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *StatementResult) GetRowsAffected() int64 {
@@ -9049,7 +8961,7 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\aService\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04port\x18\x02 \x01(\rR\x04port\x12\x1a\n" +
-	"\bprotocol\x18\x03 \x01(\tR\bprotocol\"\xc8\x06\n" +
+	"\bprotocol\x18\x03 \x01(\tR\bprotocol\"\xbf\x06\n" +
 	"\aMachine\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\tR\x06worker\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x10\n" +
@@ -9062,8 +8974,7 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\tresources\x18\t \x01(\tR\tresources\x12\x1a\n" +
 	"\bmetadata\x18\n" +
 	" \x01(\tR\bmetadata\x12\x14\n" +
-	"\x05epoch\x18\v \x01(\x04R\x05epoch\x12\x14\n" +
-	"\x05grant\x18\f \x01(\x04R\x05grant\x12\x19\n" +
+	"\x05epoch\x18\v \x01(\x04R\x05epoch\x12\x19\n" +
 	"\bmoved_to\x18\r \x01(\tR\amovedTo\x129\n" +
 	"\x06health\x18\x0e \x01(\x0e2!.firebreak.region.v1.HealthStatusR\x06health\x12/\n" +
 	"\x14health_since_unix_ms\x18\x0f \x01(\x03R\x11healthSinceUnixMs\x12\x18\n" +
@@ -9081,7 +8992,7 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\aexpired\x18\x1d \x01(\bR\aexpired\x12\x1e\n" +
 	"\n" +
 	"unwritable\x18\x1e \x01(\bR\n" +
-	"unwritable\"J\n" +
+	"unwritableJ\x04\b\f\x10\rR\x05grant\"J\n" +
 	"\x14GetAppHistoryRequest\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12 \n" +
 	"\ffrom_unix_ms\x18\x02 \x01(\x03R\n" +
@@ -9381,19 +9292,17 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x04Lack\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x121\n" +
 	"\x05point\x18\x02 \x01(\v2\x1b.firebreak.cluster.v1.PointR\x05point\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"\xd4\x01\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"\xac\x01\n" +
 	"\fWatchRequest\x127\n" +
 	"\x05hello\x18\x01 \x01(\v2\x1f.firebreak.region.v1.WatchHelloH\x00R\x05hello\x126\n" +
 	"\x03add\x18\x02 \x01(\v2\".firebreak.region.v1.WatchInterestH\x00R\x03add\x12\x18\n" +
-	"\x06remove\x18\x03 \x01(\x04H\x00R\x06remove\x121\n" +
-	"\x03ack\x18\x04 \x01(\v2\x1d.firebreak.region.v1.WatchAckH\x00R\x03ackB\x06\n" +
-	"\x04part\"}\n" +
+	"\x06remove\x18\x03 \x01(\x04H\x00R\x06removeB\x06\n" +
+	"\x04partJ\x04\b\x04\x10\x05R\x03ack\"u\n" +
 	"\n" +
 	"WatchHello\x12\x16\n" +
-	"\x06client\x18\x01 \x01(\tR\x06client\x12\x12\n" +
-	"\x04ring\x18\x02 \x01(\tR\x04ring\x12)\n" +
+	"\x06client\x18\x01 \x01(\tR\x06client\x12)\n" +
 	"\x10worker_positions\x18\x03 \x01(\bR\x0fworkerPositions\x12\x18\n" +
-	"\abundles\x18\x04 \x01(\bR\abundles\"\xb9\x02\n" +
+	"\abundles\x18\x04 \x01(\bR\abundlesJ\x04\b\x02\x10\x03R\x04ring\"\xb9\x02\n" +
 	"\rWatchInterest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x03app\x18\x02 \x01(\tH\x00R\x03app\x12\x16\n" +
@@ -9408,10 +9317,7 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x04what\"O\n" +
 	"\bWatchKey\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\tR\x05table\x12-\n" +
-	"\x03key\x18\x02 \x03(\v2\x1b.firebreak.cluster.v1.ValueR\x03key\"B\n" +
-	"\bWatchAck\x12\x1a\n" +
-	"\binterest\x18\x01 \x01(\x04R\binterest\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\fR\bposition\"\xc1\a\n" +
+	"\x03key\x18\x02 \x03(\v2\x1b.firebreak.cluster.v1.ValueR\x03key\"\xc1\a\n" +
 	"\rWatchResponse\x12\x1a\n" +
 	"\binterest\x18\x01 \x01(\x04R\binterest\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\fR\bposition\x12@\n" +
@@ -9685,14 +9591,13 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\x0fStatementResult\x12#\n" +
 	"\rrows_affected\x18\x01 \x01(\x03R\frowsAffected\x12\x18\n" +
 	"\acolumns\x18\x02 \x03(\tR\acolumns\x12-\n" +
-	"\x04rows\x18\x03 \x03(\v2\x19.firebreak.cluster.v1.RowR\x04rows*\xb2\x01\n" +
+	"\x04rows\x18\x03 \x03(\v2\x19.firebreak.cluster.v1.RowR\x04rows*\xb4\x01\n" +
 	"\fMachineState\x12\x1d\n" +
 	"\x19MACHINE_STATE_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16MACHINE_STATE_STARTING\x10\x01\x12\x19\n" +
 	"\x15MACHINE_STATE_STARTED\x10\x02\x12\x1a\n" +
 	"\x16MACHINE_STATE_STOPPING\x10\x03\x12\x17\n" +
-	"\x13MACHINE_STATE_MOVED\x10\x04\x12\x17\n" +
-	"\x13MACHINE_STATE_ENDED\x10\x05*~\n" +
+	"\x13MACHINE_STATE_ENDED\x10\x05\"\x04\b\x04\x10\x04*\x13MACHINE_STATE_MOVED*~\n" +
 	"\fHealthStatus\x12\x1d\n" +
 	"\x19HEALTH_STATUS_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15HEALTH_STATUS_PASSING\x10\x01\x12\x19\n" +
@@ -9791,7 +9696,7 @@ func file_firebreak_region_v1_region_proto_rawDescGZIP() []byte {
 }
 
 var file_firebreak_region_v1_region_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_firebreak_region_v1_region_proto_msgTypes = make([]protoimpl.MessageInfo, 125)
+var file_firebreak_region_v1_region_proto_msgTypes = make([]protoimpl.MessageInfo, 124)
 var file_firebreak_region_v1_region_proto_goTypes = []any{
 	(MachineState)(0),               // 0: firebreak.region.v1.MachineState
 	(HealthStatus)(0),               // 1: firebreak.region.v1.HealthStatus
@@ -9883,57 +9788,56 @@ var file_firebreak_region_v1_region_proto_goTypes = []any{
 	(*WatchHello)(nil),              // 87: firebreak.region.v1.WatchHello
 	(*WatchInterest)(nil),           // 88: firebreak.region.v1.WatchInterest
 	(*WatchKey)(nil),                // 89: firebreak.region.v1.WatchKey
-	(*WatchAck)(nil),                // 90: firebreak.region.v1.WatchAck
-	(*WatchResponse)(nil),           // 91: firebreak.region.v1.WatchResponse
-	(*WatchBundle)(nil),             // 92: firebreak.region.v1.WatchBundle
-	(*AppNames)(nil),                // 93: firebreak.region.v1.AppNames
-	(*ChangeTimes)(nil),             // 94: firebreak.region.v1.ChangeTimes
-	(*RoutedApps)(nil),              // 95: firebreak.region.v1.RoutedApps
-	(*WatchSnapshot)(nil),           // 96: firebreak.region.v1.WatchSnapshot
-	(*WatchSynced)(nil),             // 97: firebreak.region.v1.WatchSynced
-	(*WatchBookmark)(nil),           // 98: firebreak.region.v1.WatchBookmark
-	(*MachineGone)(nil),             // 99: firebreak.region.v1.MachineGone
-	(*WatchRow)(nil),                // 100: firebreak.region.v1.WatchRow
-	(*WatchResync)(nil),             // 101: firebreak.region.v1.WatchResync
-	(*WatchStatus)(nil),             // 102: firebreak.region.v1.WatchStatus
-	(*WatchRefused)(nil),            // 103: firebreak.region.v1.WatchRefused
-	(*PrepareReseedRequest)(nil),    // 104: firebreak.region.v1.PrepareReseedRequest
-	(*PrepareReseedResponse)(nil),   // 105: firebreak.region.v1.PrepareReseedResponse
-	(*Undone)(nil),                  // 106: firebreak.region.v1.Undone
-	(*TableChange)(nil),             // 107: firebreak.region.v1.TableChange
-	(*ReseedRequest)(nil),           // 108: firebreak.region.v1.ReseedRequest
-	(*ReseedResponse)(nil),          // 109: firebreak.region.v1.ReseedResponse
-	(*RecoverRequest)(nil),          // 110: firebreak.region.v1.RecoverRequest
-	(*RecoverResponse)(nil),         // 111: firebreak.region.v1.RecoverResponse
-	(*LaterCheckpoint)(nil),         // 112: firebreak.region.v1.LaterCheckpoint
-	(*MergedCheckpoint)(nil),        // 113: firebreak.region.v1.MergedCheckpoint
-	(*RestoreTablesRequest)(nil),    // 114: firebreak.region.v1.RestoreTablesRequest
-	(*RestoreTablesResponse)(nil),   // 115: firebreak.region.v1.RestoreTablesResponse
-	(*RestoredTable)(nil),           // 116: firebreak.region.v1.RestoredTable
-	(*RestoredRows)(nil),            // 117: firebreak.region.v1.RestoredRows
-	(*StatusRequest)(nil),           // 118: firebreak.region.v1.StatusRequest
-	(*StatusResponse)(nil),          // 119: firebreak.region.v1.StatusResponse
-	(*ShortApp)(nil),                // 120: firebreak.region.v1.ShortApp
-	(*ReportContactRequest)(nil),    // 121: firebreak.region.v1.ReportContactRequest
-	(*ReportContactResponse)(nil),   // 122: firebreak.region.v1.ReportContactResponse
-	(*Member)(nil),                  // 123: firebreak.region.v1.Member
-	(*WatchQueryRequest)(nil),       // 124: firebreak.region.v1.WatchQueryRequest
-	(*WatchQueryResponse)(nil),      // 125: firebreak.region.v1.WatchQueryResponse
-	(*QueryWatch)(nil),              // 126: firebreak.region.v1.QueryWatch
-	(*QueryRow)(nil),                // 127: firebreak.region.v1.QueryRow
-	(*QueryResync)(nil),             // 128: firebreak.region.v1.QueryResync
-	(*QueryChange)(nil),             // 129: firebreak.region.v1.QueryChange
-	(*Statement)(nil),               // 130: firebreak.region.v1.Statement
-	(*ExecRequest)(nil),             // 131: firebreak.region.v1.ExecRequest
-	(*ExecResponse)(nil),            // 132: firebreak.region.v1.ExecResponse
-	(*StatementResult)(nil),         // 133: firebreak.region.v1.StatementResult
-	(*v1.Coverage)(nil),             // 134: firebreak.cluster.v1.Coverage
-	(*v1.Point)(nil),                // 135: firebreak.cluster.v1.Point
-	(*v1.Value)(nil),                // 136: firebreak.cluster.v1.Value
-	(*v1.Row)(nil),                  // 137: firebreak.cluster.v1.Row
-	(*v1.Generation)(nil),           // 138: firebreak.cluster.v1.Generation
-	(*v1.Checkpoints)(nil),          // 139: firebreak.cluster.v1.Checkpoints
-	(*v1.Facts)(nil),                // 140: firebreak.cluster.v1.Facts
+	(*WatchResponse)(nil),           // 90: firebreak.region.v1.WatchResponse
+	(*WatchBundle)(nil),             // 91: firebreak.region.v1.WatchBundle
+	(*AppNames)(nil),                // 92: firebreak.region.v1.AppNames
+	(*ChangeTimes)(nil),             // 93: firebreak.region.v1.ChangeTimes
+	(*RoutedApps)(nil),              // 94: firebreak.region.v1.RoutedApps
+	(*WatchSnapshot)(nil),           // 95: firebreak.region.v1.WatchSnapshot
+	(*WatchSynced)(nil),             // 96: firebreak.region.v1.WatchSynced
+	(*WatchBookmark)(nil),           // 97: firebreak.region.v1.WatchBookmark
+	(*MachineGone)(nil),             // 98: firebreak.region.v1.MachineGone
+	(*WatchRow)(nil),                // 99: firebreak.region.v1.WatchRow
+	(*WatchResync)(nil),             // 100: firebreak.region.v1.WatchResync
+	(*WatchStatus)(nil),             // 101: firebreak.region.v1.WatchStatus
+	(*WatchRefused)(nil),            // 102: firebreak.region.v1.WatchRefused
+	(*PrepareReseedRequest)(nil),    // 103: firebreak.region.v1.PrepareReseedRequest
+	(*PrepareReseedResponse)(nil),   // 104: firebreak.region.v1.PrepareReseedResponse
+	(*Undone)(nil),                  // 105: firebreak.region.v1.Undone
+	(*TableChange)(nil),             // 106: firebreak.region.v1.TableChange
+	(*ReseedRequest)(nil),           // 107: firebreak.region.v1.ReseedRequest
+	(*ReseedResponse)(nil),          // 108: firebreak.region.v1.ReseedResponse
+	(*RecoverRequest)(nil),          // 109: firebreak.region.v1.RecoverRequest
+	(*RecoverResponse)(nil),         // 110: firebreak.region.v1.RecoverResponse
+	(*LaterCheckpoint)(nil),         // 111: firebreak.region.v1.LaterCheckpoint
+	(*MergedCheckpoint)(nil),        // 112: firebreak.region.v1.MergedCheckpoint
+	(*RestoreTablesRequest)(nil),    // 113: firebreak.region.v1.RestoreTablesRequest
+	(*RestoreTablesResponse)(nil),   // 114: firebreak.region.v1.RestoreTablesResponse
+	(*RestoredTable)(nil),           // 115: firebreak.region.v1.RestoredTable
+	(*RestoredRows)(nil),            // 116: firebreak.region.v1.RestoredRows
+	(*StatusRequest)(nil),           // 117: firebreak.region.v1.StatusRequest
+	(*StatusResponse)(nil),          // 118: firebreak.region.v1.StatusResponse
+	(*ShortApp)(nil),                // 119: firebreak.region.v1.ShortApp
+	(*ReportContactRequest)(nil),    // 120: firebreak.region.v1.ReportContactRequest
+	(*ReportContactResponse)(nil),   // 121: firebreak.region.v1.ReportContactResponse
+	(*Member)(nil),                  // 122: firebreak.region.v1.Member
+	(*WatchQueryRequest)(nil),       // 123: firebreak.region.v1.WatchQueryRequest
+	(*WatchQueryResponse)(nil),      // 124: firebreak.region.v1.WatchQueryResponse
+	(*QueryWatch)(nil),              // 125: firebreak.region.v1.QueryWatch
+	(*QueryRow)(nil),                // 126: firebreak.region.v1.QueryRow
+	(*QueryResync)(nil),             // 127: firebreak.region.v1.QueryResync
+	(*QueryChange)(nil),             // 128: firebreak.region.v1.QueryChange
+	(*Statement)(nil),               // 129: firebreak.region.v1.Statement
+	(*ExecRequest)(nil),             // 130: firebreak.region.v1.ExecRequest
+	(*ExecResponse)(nil),            // 131: firebreak.region.v1.ExecResponse
+	(*StatementResult)(nil),         // 132: firebreak.region.v1.StatementResult
+	(*v1.Coverage)(nil),             // 133: firebreak.cluster.v1.Coverage
+	(*v1.Point)(nil),                // 134: firebreak.cluster.v1.Point
+	(*v1.Value)(nil),                // 135: firebreak.cluster.v1.Value
+	(*v1.Row)(nil),                  // 136: firebreak.cluster.v1.Row
+	(*v1.Generation)(nil),           // 137: firebreak.cluster.v1.Generation
+	(*v1.Checkpoints)(nil),          // 138: firebreak.cluster.v1.Checkpoints
+	(*v1.Facts)(nil),                // 139: firebreak.cluster.v1.Facts
 }
 var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	0,   // 0: firebreak.region.v1.Machine.state:type_name -> firebreak.region.v1.MachineState
@@ -9942,7 +9846,7 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	1,   // 3: firebreak.region.v1.Machine.health:type_name -> firebreak.region.v1.HealthStatus
 	13,  // 4: firebreak.region.v1.GetAppHistoryResponse.samples:type_name -> firebreak.region.v1.AppSample
 	14,  // 5: firebreak.region.v1.GetAppHistoryResponse.spans:type_name -> firebreak.region.v1.RecordedSpan
-	134, // 6: firebreak.region.v1.GetAppHistoryResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
+	133, // 6: firebreak.region.v1.GetAppHistoryResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
 	15,  // 7: firebreak.region.v1.PlanSchemaRequest.files:type_name -> firebreak.region.v1.SchemaFile
 	18,  // 8: firebreak.region.v1.PlanSchemaResponse.plan:type_name -> firebreak.region.v1.SchemaPlan
 	19,  // 9: firebreak.region.v1.SchemaPlan.steps:type_name -> firebreak.region.v1.SchemaStep
@@ -9953,7 +9857,7 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	19,  // 14: firebreak.region.v1.SchemaStatusResponse.pending:type_name -> firebreak.region.v1.SchemaStep
 	26,  // 15: firebreak.region.v1.SchemaStatusResponse.idle:type_name -> firebreak.region.v1.SchemaIdle
 	29,  // 16: firebreak.region.v1.SchemaHistoryResponse.changes:type_name -> firebreak.region.v1.SchemaChange
-	135, // 17: firebreak.region.v1.After.points:type_name -> firebreak.cluster.v1.Point
+	134, // 17: firebreak.region.v1.After.points:type_name -> firebreak.cluster.v1.Point
 	10,  // 18: firebreak.region.v1.PublishRequest.machines:type_name -> firebreak.region.v1.Machine
 	46,  // 19: firebreak.region.v1.PublishResponse.written:type_name -> firebreak.region.v1.Written
 	33,  // 20: firebreak.region.v1.PublishResponse.taken:type_name -> firebreak.region.v1.Taken
@@ -9965,8 +9869,8 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	4,   // 26: firebreak.region.v1.Problem.kind:type_name -> firebreak.region.v1.ProblemKind
 	44,  // 27: firebreak.region.v1.InstructionsResponse.list:type_name -> firebreak.region.v1.ListInstruction
 	45,  // 28: firebreak.region.v1.InstructionsResponse.superseded:type_name -> firebreak.region.v1.SupersededInstruction
-	135, // 29: firebreak.region.v1.Written.points:type_name -> firebreak.cluster.v1.Point
-	135, // 30: firebreak.region.v1.Written.standing:type_name -> firebreak.cluster.v1.Point
+	134, // 29: firebreak.region.v1.Written.points:type_name -> firebreak.cluster.v1.Point
+	134, // 30: firebreak.region.v1.Written.standing:type_name -> firebreak.cluster.v1.Point
 	10,  // 31: firebreak.region.v1.PublishStreamRequest.machine:type_name -> firebreak.region.v1.Machine
 	46,  // 32: firebreak.region.v1.PublishStreamResponse.written:type_name -> firebreak.region.v1.Written
 	2,   // 33: firebreak.region.v1.WithdrawRequest.why:type_name -> firebreak.region.v1.EndWhy
@@ -9981,18 +9885,18 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	46,  // 42: firebreak.region.v1.SetHealthResponse.written:type_name -> firebreak.region.v1.Written
 	46,  // 43: firebreak.region.v1.SetWorkerResponse.written:type_name -> firebreak.region.v1.Written
 	65,  // 44: firebreak.region.v1.CountMachinesResponse.apps:type_name -> firebreak.region.v1.CountedApp
-	134, // 45: firebreak.region.v1.CountMachinesResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
+	133, // 45: firebreak.region.v1.CountMachinesResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
 	66,  // 46: firebreak.region.v1.CountedApp.count:type_name -> firebreak.region.v1.MachineCount
 	30,  // 47: firebreak.region.v1.GetMachineRequest.after:type_name -> firebreak.region.v1.After
 	10,  // 48: firebreak.region.v1.GetMachineResponse.claims:type_name -> firebreak.region.v1.Machine
 	30,  // 49: firebreak.region.v1.ListMachinesRequest.after:type_name -> firebreak.region.v1.After
 	10,  // 50: firebreak.region.v1.ListMachinesResponse.machines:type_name -> firebreak.region.v1.Machine
-	136, // 51: firebreak.region.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	135, // 51: firebreak.region.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
 	30,  // 52: firebreak.region.v1.QueryRequest.after:type_name -> firebreak.region.v1.After
-	137, // 53: firebreak.region.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
+	136, // 53: firebreak.region.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
 	73,  // 54: firebreak.region.v1.QueryResponse.end:type_name -> firebreak.region.v1.QueryEnd
-	134, // 55: firebreak.region.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
-	135, // 56: firebreak.region.v1.WaitRequest.points:type_name -> firebreak.cluster.v1.Point
+	133, // 55: firebreak.region.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
+	134, // 56: firebreak.region.v1.WaitRequest.points:type_name -> firebreak.cluster.v1.Point
 	5,   // 57: firebreak.region.v1.WaitRequest.scope:type_name -> firebreak.region.v1.WaitScope
 	85,  // 58: firebreak.region.v1.WaitResponse.lacks:type_name -> firebreak.region.v1.Lack
 	76,  // 59: firebreak.region.v1.AskEdgesRequest.question:type_name -> firebreak.region.v1.EdgeQuestion
@@ -10000,142 +9904,141 @@ var file_firebreak_region_v1_region_proto_depIdxs = []int32{
 	82,  // 61: firebreak.region.v1.ListEdgesResponse.edges:type_name -> firebreak.region.v1.ListedEdge
 	77,  // 62: firebreak.region.v1.AnswerQuestionsRequest.answer:type_name -> firebreak.region.v1.EdgeAnswer
 	76,  // 63: firebreak.region.v1.AnswerQuestionsResponse.question:type_name -> firebreak.region.v1.EdgeQuestion
-	135, // 64: firebreak.region.v1.Lack.point:type_name -> firebreak.cluster.v1.Point
+	134, // 64: firebreak.region.v1.Lack.point:type_name -> firebreak.cluster.v1.Point
 	87,  // 65: firebreak.region.v1.WatchRequest.hello:type_name -> firebreak.region.v1.WatchHello
 	88,  // 66: firebreak.region.v1.WatchRequest.add:type_name -> firebreak.region.v1.WatchInterest
-	90,  // 67: firebreak.region.v1.WatchRequest.ack:type_name -> firebreak.region.v1.WatchAck
-	89,  // 68: firebreak.region.v1.WatchInterest.key:type_name -> firebreak.region.v1.WatchKey
-	30,  // 69: firebreak.region.v1.WatchInterest.after:type_name -> firebreak.region.v1.After
-	136, // 70: firebreak.region.v1.WatchKey.key:type_name -> firebreak.cluster.v1.Value
-	96,  // 71: firebreak.region.v1.WatchResponse.snapshot:type_name -> firebreak.region.v1.WatchSnapshot
-	97,  // 72: firebreak.region.v1.WatchResponse.synced:type_name -> firebreak.region.v1.WatchSynced
-	10,  // 73: firebreak.region.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
-	99,  // 74: firebreak.region.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
-	100, // 75: firebreak.region.v1.WatchResponse.row:type_name -> firebreak.region.v1.WatchRow
-	100, // 76: firebreak.region.v1.WatchResponse.deleted:type_name -> firebreak.region.v1.WatchRow
-	101, // 77: firebreak.region.v1.WatchResponse.resync:type_name -> firebreak.region.v1.WatchResync
-	102, // 78: firebreak.region.v1.WatchResponse.status:type_name -> firebreak.region.v1.WatchStatus
-	103, // 79: firebreak.region.v1.WatchResponse.refused:type_name -> firebreak.region.v1.WatchRefused
-	98,  // 80: firebreak.region.v1.WatchResponse.bookmark:type_name -> firebreak.region.v1.WatchBookmark
-	95,  // 81: firebreak.region.v1.WatchResponse.routed_apps:type_name -> firebreak.region.v1.RoutedApps
-	93,  // 82: firebreak.region.v1.WatchResponse.app_names:type_name -> firebreak.region.v1.AppNames
-	94,  // 83: firebreak.region.v1.WatchResponse.times:type_name -> firebreak.region.v1.ChangeTimes
-	135, // 84: firebreak.region.v1.WatchResponse.worker_position:type_name -> firebreak.cluster.v1.Point
-	91,  // 85: firebreak.region.v1.WatchBundle.messages:type_name -> firebreak.region.v1.WatchResponse
-	137, // 86: firebreak.region.v1.WatchRow.row:type_name -> firebreak.cluster.v1.Row
-	134, // 87: firebreak.region.v1.WatchStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
-	135, // 88: firebreak.region.v1.WatchStatus.worker_positions:type_name -> firebreak.cluster.v1.Point
-	107, // 89: firebreak.region.v1.PrepareReseedResponse.changes:type_name -> firebreak.region.v1.TableChange
-	106, // 90: firebreak.region.v1.PrepareReseedResponse.undone:type_name -> firebreak.region.v1.Undone
-	138, // 91: firebreak.region.v1.ReseedRequest.generation:type_name -> firebreak.cluster.v1.Generation
-	138, // 92: firebreak.region.v1.ReseedRequest.back:type_name -> firebreak.cluster.v1.Generation
-	6,   // 93: firebreak.region.v1.RecoverRequest.step:type_name -> firebreak.region.v1.RecoverStep
-	113, // 94: firebreak.region.v1.RecoverResponse.checkpoints:type_name -> firebreak.region.v1.MergedCheckpoint
-	112, // 95: firebreak.region.v1.RecoverResponse.later:type_name -> firebreak.region.v1.LaterCheckpoint
-	138, // 96: firebreak.region.v1.LaterCheckpoint.generation:type_name -> firebreak.cluster.v1.Generation
-	116, // 97: firebreak.region.v1.RestoreTablesResponse.tables:type_name -> firebreak.region.v1.RestoredTable
-	117, // 98: firebreak.region.v1.RestoredTable.returned:type_name -> firebreak.region.v1.RestoredRows
-	117, // 99: firebreak.region.v1.RestoredTable.changed:type_name -> firebreak.region.v1.RestoredRows
-	117, // 100: firebreak.region.v1.RestoredTable.newer:type_name -> firebreak.region.v1.RestoredRows
-	117, // 101: firebreak.region.v1.RestoredTable.refused:type_name -> firebreak.region.v1.RestoredRows
-	138, // 102: firebreak.region.v1.StatusResponse.generation:type_name -> firebreak.cluster.v1.Generation
-	123, // 103: firebreak.region.v1.StatusResponse.members:type_name -> firebreak.region.v1.Member
-	119, // 104: firebreak.region.v1.StatusResponse.nodes:type_name -> firebreak.region.v1.StatusResponse
-	139, // 105: firebreak.region.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
-	138, // 106: firebreak.region.v1.StatusResponse.put_aside:type_name -> firebreak.cluster.v1.Generation
-	140, // 107: firebreak.region.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
-	40,  // 108: firebreak.region.v1.StatusResponse.source_notes:type_name -> firebreak.region.v1.SourceNote
-	120, // 109: firebreak.region.v1.StatusResponse.short_apps:type_name -> firebreak.region.v1.ShortApp
-	7,   // 110: firebreak.region.v1.StatusResponse.global_contact:type_name -> firebreak.region.v1.GlobalContact
-	136, // 111: firebreak.region.v1.WatchQueryRequest.args:type_name -> firebreak.cluster.v1.Value
-	30,  // 112: firebreak.region.v1.WatchQueryRequest.after:type_name -> firebreak.region.v1.After
-	126, // 113: firebreak.region.v1.WatchQueryResponse.opened:type_name -> firebreak.region.v1.QueryWatch
-	127, // 114: firebreak.region.v1.WatchQueryResponse.row:type_name -> firebreak.region.v1.QueryRow
-	129, // 115: firebreak.region.v1.WatchQueryResponse.change:type_name -> firebreak.region.v1.QueryChange
-	128, // 116: firebreak.region.v1.WatchQueryResponse.resync:type_name -> firebreak.region.v1.QueryResync
-	137, // 117: firebreak.region.v1.QueryRow.cells:type_name -> firebreak.cluster.v1.Row
-	8,   // 118: firebreak.region.v1.QueryChange.kind:type_name -> firebreak.region.v1.QueryChangeKind
-	127, // 119: firebreak.region.v1.QueryChange.row:type_name -> firebreak.region.v1.QueryRow
-	136, // 120: firebreak.region.v1.Statement.args:type_name -> firebreak.cluster.v1.Value
-	130, // 121: firebreak.region.v1.ExecRequest.statements:type_name -> firebreak.region.v1.Statement
-	133, // 122: firebreak.region.v1.ExecResponse.results:type_name -> firebreak.region.v1.StatementResult
-	46,  // 123: firebreak.region.v1.ExecResponse.written:type_name -> firebreak.region.v1.Written
-	137, // 124: firebreak.region.v1.StatementResult.rows:type_name -> firebreak.cluster.v1.Row
-	31,  // 125: firebreak.region.v1.RegionService.Publish:input_type -> firebreak.region.v1.PublishRequest
-	47,  // 126: firebreak.region.v1.RegionService.PublishStream:input_type -> firebreak.region.v1.PublishStreamRequest
-	49,  // 127: firebreak.region.v1.RegionService.Withdraw:input_type -> firebreak.region.v1.WithdrawRequest
-	53,  // 128: firebreak.region.v1.RegionService.EndBoot:input_type -> firebreak.region.v1.EndBootRequest
-	55,  // 129: firebreak.region.v1.RegionService.Reconcile:input_type -> firebreak.region.v1.ReconcileRequest
-	58,  // 130: firebreak.region.v1.RegionService.SetHealth:input_type -> firebreak.region.v1.SetHealthRequest
-	61,  // 131: firebreak.region.v1.RegionService.SetWorker:input_type -> firebreak.region.v1.SetWorkerRequest
-	51,  // 132: firebreak.region.v1.RegionService.DrainMachines:input_type -> firebreak.region.v1.DrainMachinesRequest
-	34,  // 133: firebreak.region.v1.RegionService.Move:input_type -> firebreak.region.v1.MoveRequest
-	36,  // 134: firebreak.region.v1.RegionService.Destroy:input_type -> firebreak.region.v1.DestroyRequest
-	38,  // 135: firebreak.region.v1.RegionService.Instructions:input_type -> firebreak.region.v1.InstructionsRequest
-	39,  // 136: firebreak.region.v1.RegionService.ReportProblems:input_type -> firebreak.region.v1.ReportProblemsRequest
-	63,  // 137: firebreak.region.v1.RegionService.CountMachines:input_type -> firebreak.region.v1.CountMachinesRequest
-	67,  // 138: firebreak.region.v1.RegionService.GetMachine:input_type -> firebreak.region.v1.GetMachineRequest
-	11,  // 139: firebreak.region.v1.RegionService.GetAppHistory:input_type -> firebreak.region.v1.GetAppHistoryRequest
-	69,  // 140: firebreak.region.v1.RegionService.ListMachines:input_type -> firebreak.region.v1.ListMachinesRequest
-	71,  // 141: firebreak.region.v1.RegionService.Query:input_type -> firebreak.region.v1.QueryRequest
-	74,  // 142: firebreak.region.v1.RegionService.Wait:input_type -> firebreak.region.v1.WaitRequest
-	78,  // 143: firebreak.region.v1.RegionService.AskEdges:input_type -> firebreak.region.v1.AskEdgesRequest
-	80,  // 144: firebreak.region.v1.RegionService.ListEdges:input_type -> firebreak.region.v1.ListEdgesRequest
-	83,  // 145: firebreak.region.v1.RegionService.AnswerQuestions:input_type -> firebreak.region.v1.AnswerQuestionsRequest
-	86,  // 146: firebreak.region.v1.RegionService.Watch:input_type -> firebreak.region.v1.WatchRequest
-	124, // 147: firebreak.region.v1.RegionService.WatchQuery:input_type -> firebreak.region.v1.WatchQueryRequest
-	131, // 148: firebreak.region.v1.RegionService.Exec:input_type -> firebreak.region.v1.ExecRequest
-	118, // 149: firebreak.region.v1.RegionService.Status:input_type -> firebreak.region.v1.StatusRequest
-	121, // 150: firebreak.region.v1.RegionService.ReportContact:input_type -> firebreak.region.v1.ReportContactRequest
-	104, // 151: firebreak.region.v1.RegionService.PrepareReseed:input_type -> firebreak.region.v1.PrepareReseedRequest
-	108, // 152: firebreak.region.v1.RegionService.Reseed:input_type -> firebreak.region.v1.ReseedRequest
-	110, // 153: firebreak.region.v1.RegionService.Recover:input_type -> firebreak.region.v1.RecoverRequest
-	114, // 154: firebreak.region.v1.RegionService.RestoreTables:input_type -> firebreak.region.v1.RestoreTablesRequest
-	16,  // 155: firebreak.region.v1.RegionService.PlanSchema:input_type -> firebreak.region.v1.PlanSchemaRequest
-	20,  // 156: firebreak.region.v1.RegionService.ApplySchema:input_type -> firebreak.region.v1.ApplySchemaRequest
-	22,  // 157: firebreak.region.v1.RegionService.AddSchema:input_type -> firebreak.region.v1.AddSchemaRequest
-	24,  // 158: firebreak.region.v1.RegionService.SchemaStatus:input_type -> firebreak.region.v1.SchemaStatusRequest
-	27,  // 159: firebreak.region.v1.RegionService.SchemaHistory:input_type -> firebreak.region.v1.SchemaHistoryRequest
-	32,  // 160: firebreak.region.v1.RegionService.Publish:output_type -> firebreak.region.v1.PublishResponse
-	48,  // 161: firebreak.region.v1.RegionService.PublishStream:output_type -> firebreak.region.v1.PublishStreamResponse
-	50,  // 162: firebreak.region.v1.RegionService.Withdraw:output_type -> firebreak.region.v1.WithdrawResponse
-	54,  // 163: firebreak.region.v1.RegionService.EndBoot:output_type -> firebreak.region.v1.EndBootResponse
-	57,  // 164: firebreak.region.v1.RegionService.Reconcile:output_type -> firebreak.region.v1.ReconcileResponse
-	60,  // 165: firebreak.region.v1.RegionService.SetHealth:output_type -> firebreak.region.v1.SetHealthResponse
-	62,  // 166: firebreak.region.v1.RegionService.SetWorker:output_type -> firebreak.region.v1.SetWorkerResponse
-	52,  // 167: firebreak.region.v1.RegionService.DrainMachines:output_type -> firebreak.region.v1.DrainMachinesResponse
-	35,  // 168: firebreak.region.v1.RegionService.Move:output_type -> firebreak.region.v1.MoveResponse
-	37,  // 169: firebreak.region.v1.RegionService.Destroy:output_type -> firebreak.region.v1.DestroyResponse
-	43,  // 170: firebreak.region.v1.RegionService.Instructions:output_type -> firebreak.region.v1.InstructionsResponse
-	41,  // 171: firebreak.region.v1.RegionService.ReportProblems:output_type -> firebreak.region.v1.ReportProblemsResponse
-	64,  // 172: firebreak.region.v1.RegionService.CountMachines:output_type -> firebreak.region.v1.CountMachinesResponse
-	68,  // 173: firebreak.region.v1.RegionService.GetMachine:output_type -> firebreak.region.v1.GetMachineResponse
-	12,  // 174: firebreak.region.v1.RegionService.GetAppHistory:output_type -> firebreak.region.v1.GetAppHistoryResponse
-	70,  // 175: firebreak.region.v1.RegionService.ListMachines:output_type -> firebreak.region.v1.ListMachinesResponse
-	72,  // 176: firebreak.region.v1.RegionService.Query:output_type -> firebreak.region.v1.QueryResponse
-	75,  // 177: firebreak.region.v1.RegionService.Wait:output_type -> firebreak.region.v1.WaitResponse
-	79,  // 178: firebreak.region.v1.RegionService.AskEdges:output_type -> firebreak.region.v1.AskEdgesResponse
-	81,  // 179: firebreak.region.v1.RegionService.ListEdges:output_type -> firebreak.region.v1.ListEdgesResponse
-	84,  // 180: firebreak.region.v1.RegionService.AnswerQuestions:output_type -> firebreak.region.v1.AnswerQuestionsResponse
-	91,  // 181: firebreak.region.v1.RegionService.Watch:output_type -> firebreak.region.v1.WatchResponse
-	125, // 182: firebreak.region.v1.RegionService.WatchQuery:output_type -> firebreak.region.v1.WatchQueryResponse
-	132, // 183: firebreak.region.v1.RegionService.Exec:output_type -> firebreak.region.v1.ExecResponse
-	119, // 184: firebreak.region.v1.RegionService.Status:output_type -> firebreak.region.v1.StatusResponse
-	122, // 185: firebreak.region.v1.RegionService.ReportContact:output_type -> firebreak.region.v1.ReportContactResponse
-	105, // 186: firebreak.region.v1.RegionService.PrepareReseed:output_type -> firebreak.region.v1.PrepareReseedResponse
-	109, // 187: firebreak.region.v1.RegionService.Reseed:output_type -> firebreak.region.v1.ReseedResponse
-	111, // 188: firebreak.region.v1.RegionService.Recover:output_type -> firebreak.region.v1.RecoverResponse
-	115, // 189: firebreak.region.v1.RegionService.RestoreTables:output_type -> firebreak.region.v1.RestoreTablesResponse
-	17,  // 190: firebreak.region.v1.RegionService.PlanSchema:output_type -> firebreak.region.v1.PlanSchemaResponse
-	21,  // 191: firebreak.region.v1.RegionService.ApplySchema:output_type -> firebreak.region.v1.ApplySchemaResponse
-	23,  // 192: firebreak.region.v1.RegionService.AddSchema:output_type -> firebreak.region.v1.AddSchemaResponse
-	25,  // 193: firebreak.region.v1.RegionService.SchemaStatus:output_type -> firebreak.region.v1.SchemaStatusResponse
-	28,  // 194: firebreak.region.v1.RegionService.SchemaHistory:output_type -> firebreak.region.v1.SchemaHistoryResponse
-	160, // [160:195] is the sub-list for method output_type
-	125, // [125:160] is the sub-list for method input_type
-	125, // [125:125] is the sub-list for extension type_name
-	125, // [125:125] is the sub-list for extension extendee
-	0,   // [0:125] is the sub-list for field type_name
+	89,  // 67: firebreak.region.v1.WatchInterest.key:type_name -> firebreak.region.v1.WatchKey
+	30,  // 68: firebreak.region.v1.WatchInterest.after:type_name -> firebreak.region.v1.After
+	135, // 69: firebreak.region.v1.WatchKey.key:type_name -> firebreak.cluster.v1.Value
+	95,  // 70: firebreak.region.v1.WatchResponse.snapshot:type_name -> firebreak.region.v1.WatchSnapshot
+	96,  // 71: firebreak.region.v1.WatchResponse.synced:type_name -> firebreak.region.v1.WatchSynced
+	10,  // 72: firebreak.region.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
+	98,  // 73: firebreak.region.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
+	99,  // 74: firebreak.region.v1.WatchResponse.row:type_name -> firebreak.region.v1.WatchRow
+	99,  // 75: firebreak.region.v1.WatchResponse.deleted:type_name -> firebreak.region.v1.WatchRow
+	100, // 76: firebreak.region.v1.WatchResponse.resync:type_name -> firebreak.region.v1.WatchResync
+	101, // 77: firebreak.region.v1.WatchResponse.status:type_name -> firebreak.region.v1.WatchStatus
+	102, // 78: firebreak.region.v1.WatchResponse.refused:type_name -> firebreak.region.v1.WatchRefused
+	97,  // 79: firebreak.region.v1.WatchResponse.bookmark:type_name -> firebreak.region.v1.WatchBookmark
+	94,  // 80: firebreak.region.v1.WatchResponse.routed_apps:type_name -> firebreak.region.v1.RoutedApps
+	92,  // 81: firebreak.region.v1.WatchResponse.app_names:type_name -> firebreak.region.v1.AppNames
+	93,  // 82: firebreak.region.v1.WatchResponse.times:type_name -> firebreak.region.v1.ChangeTimes
+	134, // 83: firebreak.region.v1.WatchResponse.worker_position:type_name -> firebreak.cluster.v1.Point
+	90,  // 84: firebreak.region.v1.WatchBundle.messages:type_name -> firebreak.region.v1.WatchResponse
+	136, // 85: firebreak.region.v1.WatchRow.row:type_name -> firebreak.cluster.v1.Row
+	133, // 86: firebreak.region.v1.WatchStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
+	134, // 87: firebreak.region.v1.WatchStatus.worker_positions:type_name -> firebreak.cluster.v1.Point
+	106, // 88: firebreak.region.v1.PrepareReseedResponse.changes:type_name -> firebreak.region.v1.TableChange
+	105, // 89: firebreak.region.v1.PrepareReseedResponse.undone:type_name -> firebreak.region.v1.Undone
+	137, // 90: firebreak.region.v1.ReseedRequest.generation:type_name -> firebreak.cluster.v1.Generation
+	137, // 91: firebreak.region.v1.ReseedRequest.back:type_name -> firebreak.cluster.v1.Generation
+	6,   // 92: firebreak.region.v1.RecoverRequest.step:type_name -> firebreak.region.v1.RecoverStep
+	112, // 93: firebreak.region.v1.RecoverResponse.checkpoints:type_name -> firebreak.region.v1.MergedCheckpoint
+	111, // 94: firebreak.region.v1.RecoverResponse.later:type_name -> firebreak.region.v1.LaterCheckpoint
+	137, // 95: firebreak.region.v1.LaterCheckpoint.generation:type_name -> firebreak.cluster.v1.Generation
+	115, // 96: firebreak.region.v1.RestoreTablesResponse.tables:type_name -> firebreak.region.v1.RestoredTable
+	116, // 97: firebreak.region.v1.RestoredTable.returned:type_name -> firebreak.region.v1.RestoredRows
+	116, // 98: firebreak.region.v1.RestoredTable.changed:type_name -> firebreak.region.v1.RestoredRows
+	116, // 99: firebreak.region.v1.RestoredTable.newer:type_name -> firebreak.region.v1.RestoredRows
+	116, // 100: firebreak.region.v1.RestoredTable.refused:type_name -> firebreak.region.v1.RestoredRows
+	137, // 101: firebreak.region.v1.StatusResponse.generation:type_name -> firebreak.cluster.v1.Generation
+	122, // 102: firebreak.region.v1.StatusResponse.members:type_name -> firebreak.region.v1.Member
+	118, // 103: firebreak.region.v1.StatusResponse.nodes:type_name -> firebreak.region.v1.StatusResponse
+	138, // 104: firebreak.region.v1.StatusResponse.checkpoints:type_name -> firebreak.cluster.v1.Checkpoints
+	137, // 105: firebreak.region.v1.StatusResponse.put_aside:type_name -> firebreak.cluster.v1.Generation
+	139, // 106: firebreak.region.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
+	40,  // 107: firebreak.region.v1.StatusResponse.source_notes:type_name -> firebreak.region.v1.SourceNote
+	119, // 108: firebreak.region.v1.StatusResponse.short_apps:type_name -> firebreak.region.v1.ShortApp
+	7,   // 109: firebreak.region.v1.StatusResponse.global_contact:type_name -> firebreak.region.v1.GlobalContact
+	135, // 110: firebreak.region.v1.WatchQueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	30,  // 111: firebreak.region.v1.WatchQueryRequest.after:type_name -> firebreak.region.v1.After
+	125, // 112: firebreak.region.v1.WatchQueryResponse.opened:type_name -> firebreak.region.v1.QueryWatch
+	126, // 113: firebreak.region.v1.WatchQueryResponse.row:type_name -> firebreak.region.v1.QueryRow
+	128, // 114: firebreak.region.v1.WatchQueryResponse.change:type_name -> firebreak.region.v1.QueryChange
+	127, // 115: firebreak.region.v1.WatchQueryResponse.resync:type_name -> firebreak.region.v1.QueryResync
+	136, // 116: firebreak.region.v1.QueryRow.cells:type_name -> firebreak.cluster.v1.Row
+	8,   // 117: firebreak.region.v1.QueryChange.kind:type_name -> firebreak.region.v1.QueryChangeKind
+	126, // 118: firebreak.region.v1.QueryChange.row:type_name -> firebreak.region.v1.QueryRow
+	135, // 119: firebreak.region.v1.Statement.args:type_name -> firebreak.cluster.v1.Value
+	129, // 120: firebreak.region.v1.ExecRequest.statements:type_name -> firebreak.region.v1.Statement
+	132, // 121: firebreak.region.v1.ExecResponse.results:type_name -> firebreak.region.v1.StatementResult
+	46,  // 122: firebreak.region.v1.ExecResponse.written:type_name -> firebreak.region.v1.Written
+	136, // 123: firebreak.region.v1.StatementResult.rows:type_name -> firebreak.cluster.v1.Row
+	31,  // 124: firebreak.region.v1.RegionService.Publish:input_type -> firebreak.region.v1.PublishRequest
+	47,  // 125: firebreak.region.v1.RegionService.PublishStream:input_type -> firebreak.region.v1.PublishStreamRequest
+	49,  // 126: firebreak.region.v1.RegionService.Withdraw:input_type -> firebreak.region.v1.WithdrawRequest
+	53,  // 127: firebreak.region.v1.RegionService.EndBoot:input_type -> firebreak.region.v1.EndBootRequest
+	55,  // 128: firebreak.region.v1.RegionService.Reconcile:input_type -> firebreak.region.v1.ReconcileRequest
+	58,  // 129: firebreak.region.v1.RegionService.SetHealth:input_type -> firebreak.region.v1.SetHealthRequest
+	61,  // 130: firebreak.region.v1.RegionService.SetWorker:input_type -> firebreak.region.v1.SetWorkerRequest
+	51,  // 131: firebreak.region.v1.RegionService.DrainMachines:input_type -> firebreak.region.v1.DrainMachinesRequest
+	34,  // 132: firebreak.region.v1.RegionService.Move:input_type -> firebreak.region.v1.MoveRequest
+	36,  // 133: firebreak.region.v1.RegionService.Destroy:input_type -> firebreak.region.v1.DestroyRequest
+	38,  // 134: firebreak.region.v1.RegionService.Instructions:input_type -> firebreak.region.v1.InstructionsRequest
+	39,  // 135: firebreak.region.v1.RegionService.ReportProblems:input_type -> firebreak.region.v1.ReportProblemsRequest
+	63,  // 136: firebreak.region.v1.RegionService.CountMachines:input_type -> firebreak.region.v1.CountMachinesRequest
+	67,  // 137: firebreak.region.v1.RegionService.GetMachine:input_type -> firebreak.region.v1.GetMachineRequest
+	11,  // 138: firebreak.region.v1.RegionService.GetAppHistory:input_type -> firebreak.region.v1.GetAppHistoryRequest
+	69,  // 139: firebreak.region.v1.RegionService.ListMachines:input_type -> firebreak.region.v1.ListMachinesRequest
+	71,  // 140: firebreak.region.v1.RegionService.Query:input_type -> firebreak.region.v1.QueryRequest
+	74,  // 141: firebreak.region.v1.RegionService.Wait:input_type -> firebreak.region.v1.WaitRequest
+	78,  // 142: firebreak.region.v1.RegionService.AskEdges:input_type -> firebreak.region.v1.AskEdgesRequest
+	80,  // 143: firebreak.region.v1.RegionService.ListEdges:input_type -> firebreak.region.v1.ListEdgesRequest
+	83,  // 144: firebreak.region.v1.RegionService.AnswerQuestions:input_type -> firebreak.region.v1.AnswerQuestionsRequest
+	86,  // 145: firebreak.region.v1.RegionService.Watch:input_type -> firebreak.region.v1.WatchRequest
+	123, // 146: firebreak.region.v1.RegionService.WatchQuery:input_type -> firebreak.region.v1.WatchQueryRequest
+	130, // 147: firebreak.region.v1.RegionService.Exec:input_type -> firebreak.region.v1.ExecRequest
+	117, // 148: firebreak.region.v1.RegionService.Status:input_type -> firebreak.region.v1.StatusRequest
+	120, // 149: firebreak.region.v1.RegionService.ReportContact:input_type -> firebreak.region.v1.ReportContactRequest
+	103, // 150: firebreak.region.v1.RegionService.PrepareReseed:input_type -> firebreak.region.v1.PrepareReseedRequest
+	107, // 151: firebreak.region.v1.RegionService.Reseed:input_type -> firebreak.region.v1.ReseedRequest
+	109, // 152: firebreak.region.v1.RegionService.Recover:input_type -> firebreak.region.v1.RecoverRequest
+	113, // 153: firebreak.region.v1.RegionService.RestoreTables:input_type -> firebreak.region.v1.RestoreTablesRequest
+	16,  // 154: firebreak.region.v1.RegionService.PlanSchema:input_type -> firebreak.region.v1.PlanSchemaRequest
+	20,  // 155: firebreak.region.v1.RegionService.ApplySchema:input_type -> firebreak.region.v1.ApplySchemaRequest
+	22,  // 156: firebreak.region.v1.RegionService.AddSchema:input_type -> firebreak.region.v1.AddSchemaRequest
+	24,  // 157: firebreak.region.v1.RegionService.SchemaStatus:input_type -> firebreak.region.v1.SchemaStatusRequest
+	27,  // 158: firebreak.region.v1.RegionService.SchemaHistory:input_type -> firebreak.region.v1.SchemaHistoryRequest
+	32,  // 159: firebreak.region.v1.RegionService.Publish:output_type -> firebreak.region.v1.PublishResponse
+	48,  // 160: firebreak.region.v1.RegionService.PublishStream:output_type -> firebreak.region.v1.PublishStreamResponse
+	50,  // 161: firebreak.region.v1.RegionService.Withdraw:output_type -> firebreak.region.v1.WithdrawResponse
+	54,  // 162: firebreak.region.v1.RegionService.EndBoot:output_type -> firebreak.region.v1.EndBootResponse
+	57,  // 163: firebreak.region.v1.RegionService.Reconcile:output_type -> firebreak.region.v1.ReconcileResponse
+	60,  // 164: firebreak.region.v1.RegionService.SetHealth:output_type -> firebreak.region.v1.SetHealthResponse
+	62,  // 165: firebreak.region.v1.RegionService.SetWorker:output_type -> firebreak.region.v1.SetWorkerResponse
+	52,  // 166: firebreak.region.v1.RegionService.DrainMachines:output_type -> firebreak.region.v1.DrainMachinesResponse
+	35,  // 167: firebreak.region.v1.RegionService.Move:output_type -> firebreak.region.v1.MoveResponse
+	37,  // 168: firebreak.region.v1.RegionService.Destroy:output_type -> firebreak.region.v1.DestroyResponse
+	43,  // 169: firebreak.region.v1.RegionService.Instructions:output_type -> firebreak.region.v1.InstructionsResponse
+	41,  // 170: firebreak.region.v1.RegionService.ReportProblems:output_type -> firebreak.region.v1.ReportProblemsResponse
+	64,  // 171: firebreak.region.v1.RegionService.CountMachines:output_type -> firebreak.region.v1.CountMachinesResponse
+	68,  // 172: firebreak.region.v1.RegionService.GetMachine:output_type -> firebreak.region.v1.GetMachineResponse
+	12,  // 173: firebreak.region.v1.RegionService.GetAppHistory:output_type -> firebreak.region.v1.GetAppHistoryResponse
+	70,  // 174: firebreak.region.v1.RegionService.ListMachines:output_type -> firebreak.region.v1.ListMachinesResponse
+	72,  // 175: firebreak.region.v1.RegionService.Query:output_type -> firebreak.region.v1.QueryResponse
+	75,  // 176: firebreak.region.v1.RegionService.Wait:output_type -> firebreak.region.v1.WaitResponse
+	79,  // 177: firebreak.region.v1.RegionService.AskEdges:output_type -> firebreak.region.v1.AskEdgesResponse
+	81,  // 178: firebreak.region.v1.RegionService.ListEdges:output_type -> firebreak.region.v1.ListEdgesResponse
+	84,  // 179: firebreak.region.v1.RegionService.AnswerQuestions:output_type -> firebreak.region.v1.AnswerQuestionsResponse
+	90,  // 180: firebreak.region.v1.RegionService.Watch:output_type -> firebreak.region.v1.WatchResponse
+	124, // 181: firebreak.region.v1.RegionService.WatchQuery:output_type -> firebreak.region.v1.WatchQueryResponse
+	131, // 182: firebreak.region.v1.RegionService.Exec:output_type -> firebreak.region.v1.ExecResponse
+	118, // 183: firebreak.region.v1.RegionService.Status:output_type -> firebreak.region.v1.StatusResponse
+	121, // 184: firebreak.region.v1.RegionService.ReportContact:output_type -> firebreak.region.v1.ReportContactResponse
+	104, // 185: firebreak.region.v1.RegionService.PrepareReseed:output_type -> firebreak.region.v1.PrepareReseedResponse
+	108, // 186: firebreak.region.v1.RegionService.Reseed:output_type -> firebreak.region.v1.ReseedResponse
+	110, // 187: firebreak.region.v1.RegionService.Recover:output_type -> firebreak.region.v1.RecoverResponse
+	114, // 188: firebreak.region.v1.RegionService.RestoreTables:output_type -> firebreak.region.v1.RestoreTablesResponse
+	17,  // 189: firebreak.region.v1.RegionService.PlanSchema:output_type -> firebreak.region.v1.PlanSchemaResponse
+	21,  // 190: firebreak.region.v1.RegionService.ApplySchema:output_type -> firebreak.region.v1.ApplySchemaResponse
+	23,  // 191: firebreak.region.v1.RegionService.AddSchema:output_type -> firebreak.region.v1.AddSchemaResponse
+	25,  // 192: firebreak.region.v1.RegionService.SchemaStatus:output_type -> firebreak.region.v1.SchemaStatusResponse
+	28,  // 193: firebreak.region.v1.RegionService.SchemaHistory:output_type -> firebreak.region.v1.SchemaHistoryResponse
+	159, // [159:194] is the sub-list for method output_type
+	124, // [124:159] is the sub-list for method input_type
+	124, // [124:124] is the sub-list for extension type_name
+	124, // [124:124] is the sub-list for extension extendee
+	0,   // [0:124] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_region_v1_region_proto_init() }
@@ -10155,7 +10058,6 @@ func file_firebreak_region_v1_region_proto_init() {
 		(*WatchRequest_Hello)(nil),
 		(*WatchRequest_Add)(nil),
 		(*WatchRequest_Remove)(nil),
-		(*WatchRequest_Ack)(nil),
 	}
 	file_firebreak_region_v1_region_proto_msgTypes[79].OneofWrappers = []any{
 		(*WatchInterest_App)(nil),
@@ -10164,7 +10066,7 @@ func file_firebreak_region_v1_region_proto_init() {
 		(*WatchInterest_RoutedApps)(nil),
 		(*WatchInterest_AppNames)(nil),
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[82].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[81].OneofWrappers = []any{
 		(*WatchResponse_Snapshot)(nil),
 		(*WatchResponse_Synced)(nil),
 		(*WatchResponse_Machine)(nil),
@@ -10179,11 +10081,11 @@ func file_firebreak_region_v1_region_proto_init() {
 		(*WatchResponse_AppNames)(nil),
 		(*WatchResponse_Bundle)(nil),
 	}
-	file_firebreak_region_v1_region_proto_msgTypes[110].OneofWrappers = []any{}
-	file_firebreak_region_v1_region_proto_msgTypes[112].OneofWrappers = []any{}
+	file_firebreak_region_v1_region_proto_msgTypes[109].OneofWrappers = []any{}
+	file_firebreak_region_v1_region_proto_msgTypes[111].OneofWrappers = []any{}
+	file_firebreak_region_v1_region_proto_msgTypes[113].OneofWrappers = []any{}
 	file_firebreak_region_v1_region_proto_msgTypes[114].OneofWrappers = []any{}
-	file_firebreak_region_v1_region_proto_msgTypes[115].OneofWrappers = []any{}
-	file_firebreak_region_v1_region_proto_msgTypes[116].OneofWrappers = []any{
+	file_firebreak_region_v1_region_proto_msgTypes[115].OneofWrappers = []any{
 		(*WatchQueryResponse_Opened)(nil),
 		(*WatchQueryResponse_Row)(nil),
 		(*WatchQueryResponse_Synced)(nil),
@@ -10196,7 +10098,7 @@ func file_firebreak_region_v1_region_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_region_v1_region_proto_rawDesc), len(file_firebreak_region_v1_region_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   125,
+			NumMessages:   124,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -99,7 +99,7 @@ type RegionServiceClient interface {
 	// ReportProblems replaces the problems of this worker's exclusive daemon. The node
 	// shows them as alarms while that daemon is connected. It writes no row.
 	ReportProblems(ctx context.Context, in *ReportProblemsRequest, opts ...grpc.CallOption) (*ReportProblemsResponse, error)
-	// CountMachines says how many machines of each app are healthy. Older nodes lack it.
+	// CountMachines says how many machines of each app are healthy.
 	CountMachines(ctx context.Context, in *CountMachinesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[CountMachinesResponse], error)
 	// GetMachine returns every claim of one id.
 	GetMachine(ctx context.Context, in *GetMachineRequest, opts ...grpc.CallOption) (*GetMachineResponse, error)
@@ -112,7 +112,6 @@ type RegionServiceClient interface {
 	// Wait returns when the scope has received the points, or says who lacks what.
 	Wait(ctx context.Context, in *WaitRequest, opts ...grpc.CallOption) (*WaitResponse, error)
 	// AskEdges passes a question to the edges at all live nodes of the region, and returns within 5 s.
-	// Nodes of release 0.5 lack this call and the next two.
 	AskEdges(ctx context.Context, in *AskEdgesRequest, opts ...grpc.CallOption) (*AskEdgesResponse, error)
 	// ListEdges asks a router which edges have this region as their home. UNAVAILABLE if none answers.
 	ListEdges(ctx context.Context, in *ListEdgesRequest, opts ...grpc.CallOption) (*ListEdgesResponse, error)
@@ -141,7 +140,7 @@ type RegionServiceClient interface {
 	// Recover carries out one step of an operator's decision about lost data.
 	Recover(ctx context.Context, in *RecoverRequest, opts ...grpc.CallOption) (*RecoverResponse, error)
 	// RestoreTables compares users' tables with a checkpoint, and on request writes the rows that differ,
-	// in many transactions. NOT_FOUND: there is no such table or checkpoint. Nodes of release 0.5 lack it.
+	// in many transactions. NOT_FOUND: there is no such table or checkpoint.
 	RestoreTables(ctx context.Context, in *RestoreTablesRequest, opts ...grpc.CallOption) (*RestoreTablesResponse, error)
 	// PlanSchema says what a load of schema files would change, and changes
 	// nothing. INVALID_ARGUMENT: refused, with every reason.
@@ -615,7 +614,7 @@ type RegionServiceServer interface {
 	// ReportProblems replaces the problems of this worker's exclusive daemon. The node
 	// shows them as alarms while that daemon is connected. It writes no row.
 	ReportProblems(context.Context, *ReportProblemsRequest) (*ReportProblemsResponse, error)
-	// CountMachines says how many machines of each app are healthy. Older nodes lack it.
+	// CountMachines says how many machines of each app are healthy.
 	CountMachines(*CountMachinesRequest, grpc.ServerStreamingServer[CountMachinesResponse]) error
 	// GetMachine returns every claim of one id.
 	GetMachine(context.Context, *GetMachineRequest) (*GetMachineResponse, error)
@@ -628,7 +627,6 @@ type RegionServiceServer interface {
 	// Wait returns when the scope has received the points, or says who lacks what.
 	Wait(context.Context, *WaitRequest) (*WaitResponse, error)
 	// AskEdges passes a question to the edges at all live nodes of the region, and returns within 5 s.
-	// Nodes of release 0.5 lack this call and the next two.
 	AskEdges(context.Context, *AskEdgesRequest) (*AskEdgesResponse, error)
 	// ListEdges asks a router which edges have this region as their home. UNAVAILABLE if none answers.
 	ListEdges(context.Context, *ListEdgesRequest) (*ListEdgesResponse, error)
@@ -657,7 +655,7 @@ type RegionServiceServer interface {
 	// Recover carries out one step of an operator's decision about lost data.
 	Recover(context.Context, *RecoverRequest) (*RecoverResponse, error)
 	// RestoreTables compares users' tables with a checkpoint, and on request writes the rows that differ,
-	// in many transactions. NOT_FOUND: there is no such table or checkpoint. Nodes of release 0.5 lack it.
+	// in many transactions. NOT_FOUND: there is no such table or checkpoint.
 	RestoreTables(context.Context, *RestoreTablesRequest) (*RestoreTablesResponse, error)
 	// PlanSchema says what a load of schema files would change, and changes
 	// nothing. INVALID_ARGUMENT: refused, with every reason.

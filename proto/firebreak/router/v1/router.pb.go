@@ -174,8 +174,8 @@ type LookupResponse struct {
 	Complete       bool                   `protobuf:"varint,2,opt,name=complete,proto3" json:"complete,omitempty"` // every region that may not be pruned was asked and answered
 	Coverage       []*v1.Coverage         `protobuf:"bytes,3,rep,name=coverage,proto3" json:"coverage,omitempty"`
 	DirectoryAgeMs int64                  `protobuf:"varint,4,opt,name=directory_age_ms,json=directoryAgeMs,proto3" json:"directory_age_ms,omitempty"` // since the last word from global, negative if never in this process
-	// The whole pool, even an empty one, if the request has a home. A router of release 0.5 ignores the
-	// home, and sends no pool. An answer over 4 MiB is refused with RESOURCE_EXHAUSTED.
+	// The whole pool, even an empty one, if the request has a home.
+	// An answer over 4 MiB is refused with RESOURCE_EXHAUSTED.
 	Pool          *v11.Pool `protobuf:"bytes,5,opt,name=pool,proto3" json:"pool,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -553,8 +553,7 @@ type QueryResponse struct {
 	Region  string                 `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`   // where the rows come from; empty if they are merged or reduced
 	Rows    []*v1.Row              `protobuf:"bytes,3,rep,name=rows,proto3" json:"rows,omitempty"`
 	End     *QueryEnd              `protobuf:"bytes,4,opt,name=end,proto3" json:"end,omitempty"` // in the last message
-	// Set in the first message of a merged answer. A router of release 0.4 ignores the
-	// request's field, and answers for each region.
+	// Set in the first message of a merged answer.
 	Merged        bool `protobuf:"varint,5,opt,name=merged,proto3" json:"merged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -701,6 +700,7 @@ func (x *QueryEnd) GetNotices() []string {
 	return nil
 }
 
+// WatchRequest is a message of the client. After the hello, the router ignores one without a known part.
 type WatchRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Part:
@@ -708,7 +708,6 @@ type WatchRequest struct {
 	//	*WatchRequest_Hello
 	//	*WatchRequest_AddApp
 	//	*WatchRequest_RemoveApp
-	//	*WatchRequest_Ack
 	//	*WatchRequest_Report
 	//	*WatchRequest_Answer
 	//	*WatchRequest_Goodbye
@@ -783,15 +782,6 @@ func (x *WatchRequest) GetRemoveApp() string {
 		}
 	}
 	return ""
-}
-
-func (x *WatchRequest) GetAck() *WatchAck {
-	if x != nil {
-		if x, ok := x.Part.(*WatchRequest_Ack); ok {
-			return x.Ack
-		}
-	}
-	return nil
 }
 
 func (x *WatchRequest) GetReport() *EdgeReport {
@@ -873,10 +863,6 @@ type WatchRequest_RemoveApp struct {
 	RemoveApp string `protobuf:"bytes,3,opt,name=remove_app,json=removeApp,proto3,oneof"` // with all_apps, the app stays until it has left the fleet
 }
 
-type WatchRequest_Ack struct {
-	Ack *WatchAck `protobuf:"bytes,4,opt,name=ack,proto3,oneof"`
-}
-
 type WatchRequest_Report struct {
 	Report *EdgeReport `protobuf:"bytes,5,opt,name=report,proto3,oneof"` // replaces the one before
 }
@@ -911,8 +897,6 @@ func (*WatchRequest_AddApp) isWatchRequest_Part() {}
 
 func (*WatchRequest_RemoveApp) isWatchRequest_Part() {}
 
-func (*WatchRequest_Ack) isWatchRequest_Part() {}
-
 func (*WatchRequest_Report) isWatchRequest_Part() {}
 
 func (*WatchRequest_Answer) isWatchRequest_Part() {}
@@ -930,7 +914,6 @@ func (*WatchRequest_RouteTable) isWatchRequest_Part() {}
 type WatchHello struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Client string                 `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
-	Ring   string                 `protobuf:"bytes,2,opt,name=ring,proto3" json:"ring,omitempty"`
 	// Where to go on: the latest position of each app in each region, opaque,
 	// one after the other in any order, at most 3 MiB. An app in a region without
 	// one that holds begins with a reset.
@@ -938,7 +921,7 @@ type WatchHello struct {
 	// Also watch every app of the fleet, and each one that comes later. Once the
 	// present ones have their app_synced, the app "*" gets one, and another whenever
 	// its "complete" changes: it says whether an app may be missing. The first
-	// message is a bookmark of "*", but from older routers, which ignore this field.
+	// message is a bookmark of "*".
 	AllApps bool `protobuf:"varint,4,opt,name=all_apps,json=allApps,proto3" json:"all_apps,omitempty"`
 	// The client answers each batch_end: docs/reference/canary.md.
 	Answers        bool     `protobuf:"varint,5,opt,name=answers,proto3" json:"answers,omitempty"`
@@ -949,14 +932,12 @@ type WatchHello struct {
 	Home           string   `protobuf:"bytes,9,opt,name=home,proto3" json:"home,omitempty"`                                              // the region of the proxy; empty for none
 	Failover       *Regions `protobuf:"bytes,12,opt,name=failover,proto3" json:"failover,omitempty"`                                     // as in Place
 	// Narrows all_apps to the apps of the home, and those with a route in a region that the client may
-	// use. Any other app leaves, even with machines, unless the client has added it by name. Older
-	// routers send all apps, and so does any router for a region with an older gateway.
+	// use. Any other app leaves, even with machines, unless the client has added it by name.
 	ServedOnly bool `protobuf:"varint,21,opt,name=served_only,json=servedOnly,proto3" json:"served_only,omitempty"`
-	RegionList bool `protobuf:"varint,10,opt,name=region_list,json=regionList,proto3" json:"region_list,omitempty"` // send RegionList events; older routers ignore this field
-	// The client also calls WatchHome, so Watch reports its home as pruned for every app. Routers of
-	// release 0.5 ignore this field.
+	RegionList bool `protobuf:"varint,10,opt,name=region_list,json=regionList,proto3" json:"region_list,omitempty"` // send RegionList events
+	// The client also calls WatchHome, so Watch reports its home as pruned for every app.
 	WithoutHome   bool `protobuf:"varint,22,opt,name=without_home,json=withoutHome,proto3" json:"without_home,omitempty"`
-	Bundles       bool `protobuf:"varint,23,opt,name=bundles,proto3" json:"bundles,omitempty"` // the router may send bundles; routers of release 0.5 ignore this field
+	Bundles       bool `protobuf:"varint,23,opt,name=bundles,proto3" json:"bundles,omitempty"` // the router may send bundles
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -994,13 +975,6 @@ func (*WatchHello) Descriptor() ([]byte, []int) {
 func (x *WatchHello) GetClient() string {
 	if x != nil {
 		return x.Client
-	}
-	return ""
-}
-
-func (x *WatchHello) GetRing() string {
-	if x != nil {
-		return x.Ring
 	}
 	return ""
 }
@@ -1311,16 +1285,16 @@ type EdgeReport struct {
 	AlarmKinds            []string               `protobuf:"bytes,4,rep,name=alarm_kinds,json=alarmKinds,proto3" json:"alarm_kinds,omitempty"` // of each alarm, in their order
 	CertificateEndsUnixMs int64                  `protobuf:"varint,5,opt,name=certificate_ends_unix_ms,json=certificateEndsUnixMs,proto3" json:"certificate_ends_unix_ms,omitempty"`
 	NotReady              bool                   `protobuf:"varint,6,opt,name=not_ready,json=notReady,proto3" json:"not_ready,omitempty"`                // it cannot serve its proxy yet
-	Facts                 *v1.Facts              `protobuf:"bytes,7,opt,name=facts,proto3" json:"facts,omitempty"`                                       // absent from catalogs inside proxies, and from older edges
+	Facts                 *v1.Facts              `protobuf:"bytes,7,opt,name=facts,proto3" json:"facts,omitempty"`                                       // absent from catalogs inside proxies
 	Permanent             bool                   `protobuf:"varint,8,opt,name=permanent,proto3" json:"permanent,omitempty"`                              // it is expected until an operator takes it out; otherwise until its goodbye, or for ten minutes
 	Metrics               string                 `protobuf:"bytes,9,opt,name=metrics,proto3" json:"metrics,omitempty"`                                   // host:port where it serves /metrics to certificates of the fleet; empty for none
 	MapAgeMs              int64                  `protobuf:"varint,10,opt,name=map_age_ms,json=mapAgeMs,proto3" json:"map_age_ms,omitempty"`             // how long its proxy has routed by an old map; zero while the map is current
 	ClockAheadMs          int64                  `protobuf:"varint,11,opt,name=clock_ahead_ms,json=clockAheadMs,proto3" json:"clock_ahead_ms,omitempty"` // the router puts here how far the clock in the facts was ahead of its own
-	Place                 *Place                 `protobuf:"bytes,12,opt,name=place,proto3" json:"place,omitempty"`                                      // absent from older edges
-	Spills                []*Spill               `protobuf:"bytes,13,rep,name=spills,proto3" json:"spills,omitempty"`                                    // at most 100, sorted by app
-	Instance              *v1.Instance           `protobuf:"bytes,14,opt,name=instance,proto3" json:"instance,omitempty"`                                // the router sets it for an edge that has joined with a token
+	Place                 *Place                 `protobuf:"bytes,12,opt,name=place,proto3" json:"place,omitempty"`
+	Spills                []*Spill               `protobuf:"bytes,13,rep,name=spills,proto3" json:"spills,omitempty"`     // at most 100, sorted by app
+	Instance              *v1.Instance           `protobuf:"bytes,14,opt,name=instance,proto3" json:"instance,omitempty"` // the router sets it for an edge that has joined with a token
 	// Why it takes its home's machines from the router: no-node (none answers) or no-ready-node. Empty if
-	// it takes them from a node, if it has no home, and from release 0.5.
+	// it takes them from a node, or has no home.
 	HomeFallback string `protobuf:"bytes,15,opt,name=home_fallback,json=homeFallback,proto3" json:"home_fallback,omitempty"`
 	// The router puts here for how long the proxy's check has hung, or has failed each time. Zero
 	// until that has lasted 15 s.
@@ -1332,7 +1306,7 @@ type EdgeReport struct {
 	ProbeFindings     []*ProbeFinding `protobuf:"bytes,23,rep,name=probe_findings,json=probeFindings,proto3" json:"probe_findings,omitempty"`                // at most 200, the home's first
 	ProbeFindingCount uint32          `protobuf:"varint,24,opt,name=probe_finding_count,json=probeFindingCount,proto3" json:"probe_finding_count,omitempty"` // of all findings
 	ClosedPaths       []*ClosedPath   `protobuf:"bytes,25,rep,name=closed_paths,json=closedPaths,proto3" json:"closed_paths,omitempty"`                      // sorted by region
-	Requests          *Requests       `protobuf:"bytes,26,opt,name=requests,proto3" json:"requests,omitempty"`                                               // absent if the proxy does not count them, and from release 0.5
+	Requests          *Requests       `protobuf:"bytes,26,opt,name=requests,proto3" json:"requests,omitempty"`                                               // absent if the proxy does not count them
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1841,9 +1815,9 @@ type Spill struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	App       string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
 	Percent   uint32                 `protobuf:"varint,2,opt,name=percent,proto3" json:"percent,omitempty"`     // of the traffic; from 1 to 100
-	Withdrawn bool                   `protobuf:"varint,3,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"` // the app has a route, and the home has withdrawn all its machines; false from release 0.5
-	Failing   bool                   `protobuf:"varint,4,opt,name=failing,proto3" json:"failing,omitempty"`     // a machine in the home fails its checks or the proxy's probes; false from release 0.5
-	// The regions that get this traffic, sorted by name. Empty if they are more than four, and from release 0.5.
+	Withdrawn bool                   `protobuf:"varint,3,opt,name=withdrawn,proto3" json:"withdrawn,omitempty"` // the app has a route, and the home has withdrawn all its machines
+	Failing   bool                   `protobuf:"varint,4,opt,name=failing,proto3" json:"failing,omitempty"`     // a machine in the home fails its checks or the proxy's probes
+	// The regions that get this traffic, sorted by name. Empty if they are more than four.
 	To            []*SpillShare `protobuf:"bytes,5,rep,name=to,proto3" json:"to,omitempty"`
 	Moved         bool          `protobuf:"varint,6,opt,name=moved,proto3" json:"moved,omitempty"` // the home has no machine of the app, and no route remembers one: the app has moved, or a job has ended
 	unknownFields protoimpl.UnknownFields
@@ -1975,50 +1949,6 @@ func (x *SpillShare) GetPercent() uint32 {
 	return 0
 }
 
-type WatchAck struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Position      []byte                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *WatchAck) Reset() {
-	*x = WatchAck{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *WatchAck) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*WatchAck) ProtoMessage() {}
-
-func (x *WatchAck) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use WatchAck.ProtoReflect.Descriptor instead.
-func (*WatchAck) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{20}
-}
-
-func (x *WatchAck) GetPosition() []byte {
-	if x != nil {
-		return x.Position
-	}
-	return nil
-}
-
 type WatchResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	App    string                 `protobuf:"bytes,1,opt,name=app,proto3" json:"app,omitempty"`
@@ -2049,14 +1979,14 @@ type WatchResponse struct {
 	// machine or a gone without one ends that.
 	Position       []byte    `protobuf:"bytes,9,opt,name=position,proto3" json:"position,omitempty"`
 	WithoutHome    bool      `protobuf:"varint,19,opt,name=without_home,json=withoutHome,proto3" json:"without_home,omitempty"`         // in the first message, if the router honors that field of the hello
-	WorkerPosition *v1.Point `protobuf:"bytes,22,opt,name=worker_position,json=workerPosition,proto3" json:"worker_position,omitempty"` // as the region sent it with this machine or gone; release 0.5 sends none
+	WorkerPosition *v1.Point `protobuf:"bytes,22,opt,name=worker_position,json=workerPosition,proto3" json:"worker_position,omitempty"` // as the region sent it with this machine or gone
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2068,7 +1998,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2081,7 +2011,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{21}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *WatchResponse) GetApp() string {
@@ -2395,7 +2325,7 @@ type WatchBundle struct {
 
 func (x *WatchBundle) Reset() {
 	*x = WatchBundle{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2407,7 +2337,7 @@ func (x *WatchBundle) String() string {
 func (*WatchBundle) ProtoMessage() {}
 
 func (x *WatchBundle) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2420,7 +2350,7 @@ func (x *WatchBundle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchBundle.ProtoReflect.Descriptor instead.
 func (*WatchBundle) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{22}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *WatchBundle) GetMessages() []*WatchResponse {
@@ -2447,7 +2377,7 @@ type Verdicts struct {
 
 func (x *Verdicts) Reset() {
 	*x = Verdicts{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2459,7 +2389,7 @@ func (x *Verdicts) String() string {
 func (*Verdicts) ProtoMessage() {}
 
 func (x *Verdicts) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2472,7 +2402,7 @@ func (x *Verdicts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verdicts.ProtoReflect.Descriptor instead.
 func (*Verdicts) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{23}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Verdicts) GetWaitingApps() []string {
@@ -2529,7 +2459,7 @@ type DeniedMachine struct {
 
 func (x *DeniedMachine) Reset() {
 	*x = DeniedMachine{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2541,7 +2471,7 @@ func (x *DeniedMachine) String() string {
 func (*DeniedMachine) ProtoMessage() {}
 
 func (x *DeniedMachine) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2554,7 +2484,7 @@ func (x *DeniedMachine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeniedMachine.ProtoReflect.Descriptor instead.
 func (*DeniedMachine) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{24}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DeniedMachine) GetApp() string {
@@ -2584,7 +2514,7 @@ type RegionList struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Regions []*RegionInfo          `protobuf:"bytes,1,rep,name=regions,proto3" json:"regions,omitempty"` // sorted; with region, locality, draining and home_only only
 	// For each region, also a removed one: a number that rises when an operator removes the region or adds
-	// it again. The client then forgets the machines that it had there. Absent from release 0.5.
+	// it again. The client then forgets the machines that it had there.
 	Removals      map[string]int64 `protobuf:"bytes,2,rep,name=removals,proto3" json:"removals,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2592,7 +2522,7 @@ type RegionList struct {
 
 func (x *RegionList) Reset() {
 	*x = RegionList{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2604,7 +2534,7 @@ func (x *RegionList) String() string {
 func (*RegionList) ProtoMessage() {}
 
 func (x *RegionList) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2617,7 +2547,7 @@ func (x *RegionList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionList.ProtoReflect.Descriptor instead.
 func (*RegionList) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{25}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RegionList) GetRegions() []*RegionInfo {
@@ -2644,7 +2574,7 @@ type BatchEnd struct {
 
 func (x *BatchEnd) Reset() {
 	*x = BatchEnd{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2656,7 +2586,7 @@ func (x *BatchEnd) String() string {
 func (*BatchEnd) ProtoMessage() {}
 
 func (x *BatchEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2669,7 +2599,7 @@ func (x *BatchEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchEnd.ProtoReflect.Descriptor instead.
 func (*BatchEnd) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{26}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *BatchEnd) GetBatch() uint64 {
@@ -2691,7 +2621,7 @@ type MachineHeld struct {
 
 func (x *MachineHeld) Reset() {
 	*x = MachineHeld{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2703,7 +2633,7 @@ func (x *MachineHeld) String() string {
 func (*MachineHeld) ProtoMessage() {}
 
 func (x *MachineHeld) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2716,7 +2646,7 @@ func (x *MachineHeld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineHeld.ProtoReflect.Descriptor instead.
 func (*MachineHeld) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{27}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *MachineHeld) GetWorker() string {
@@ -2741,7 +2671,7 @@ type RegionReset struct {
 
 func (x *RegionReset) Reset() {
 	*x = RegionReset{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2753,7 +2683,7 @@ func (x *RegionReset) String() string {
 func (*RegionReset) ProtoMessage() {}
 
 func (x *RegionReset) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2766,7 +2696,7 @@ func (x *RegionReset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionReset.ProtoReflect.Descriptor instead.
 func (*RegionReset) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{28}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{27}
 }
 
 type Bookmark struct {
@@ -2777,7 +2707,7 @@ type Bookmark struct {
 
 func (x *Bookmark) Reset() {
 	*x = Bookmark{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2789,7 +2719,7 @@ func (x *Bookmark) String() string {
 func (*Bookmark) ProtoMessage() {}
 
 func (x *Bookmark) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2802,7 +2732,7 @@ func (x *Bookmark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bookmark.ProtoReflect.Descriptor instead.
 func (*Bookmark) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{29}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{28}
 }
 
 // AppLeft ends the watch of an app that the client has not added by name: it has
@@ -2816,7 +2746,7 @@ type AppLeft struct {
 
 func (x *AppLeft) Reset() {
 	*x = AppLeft{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2828,7 +2758,7 @@ func (x *AppLeft) String() string {
 func (*AppLeft) ProtoMessage() {}
 
 func (x *AppLeft) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2841,7 +2771,7 @@ func (x *AppLeft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppLeft.ProtoReflect.Descriptor instead.
 func (*AppLeft) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{30}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{29}
 }
 
 // ListStatus says whether the list of regions is current. Sent when that
@@ -2856,7 +2786,7 @@ type ListStatus struct {
 
 func (x *ListStatus) Reset() {
 	*x = ListStatus{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2868,7 +2798,7 @@ func (x *ListStatus) String() string {
 func (*ListStatus) ProtoMessage() {}
 
 func (x *ListStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2881,7 +2811,7 @@ func (x *ListStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStatus.ProtoReflect.Descriptor instead.
 func (*ListStatus) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{31}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ListStatus) GetCurrent() bool {
@@ -2906,7 +2836,7 @@ type RegionSynced struct {
 
 func (x *RegionSynced) Reset() {
 	*x = RegionSynced{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2918,7 +2848,7 @@ func (x *RegionSynced) String() string {
 func (*RegionSynced) ProtoMessage() {}
 
 func (x *RegionSynced) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2931,7 +2861,7 @@ func (x *RegionSynced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionSynced.ProtoReflect.Descriptor instead.
 func (*RegionSynced) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{32}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{31}
 }
 
 type AppSynced struct {
@@ -2944,7 +2874,7 @@ type AppSynced struct {
 
 func (x *AppSynced) Reset() {
 	*x = AppSynced{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2956,7 +2886,7 @@ func (x *AppSynced) String() string {
 func (*AppSynced) ProtoMessage() {}
 
 func (x *AppSynced) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2969,7 +2899,7 @@ func (x *AppSynced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppSynced.ProtoReflect.Descriptor instead.
 func (*AppSynced) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{33}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *AppSynced) GetComplete() bool {
@@ -2998,7 +2928,7 @@ type RegionStatus struct {
 
 func (x *RegionStatus) Reset() {
 	*x = RegionStatus{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3010,7 +2940,7 @@ func (x *RegionStatus) String() string {
 func (*RegionStatus) ProtoMessage() {}
 
 func (x *RegionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3023,7 +2953,7 @@ func (x *RegionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionStatus.ProtoReflect.Descriptor instead.
 func (*RegionStatus) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{34}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RegionStatus) GetCoverage() *v1.Coverage {
@@ -3055,7 +2985,7 @@ type ListAppHealthRequest struct {
 
 func (x *ListAppHealthRequest) Reset() {
 	*x = ListAppHealthRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3067,7 +2997,7 @@ func (x *ListAppHealthRequest) String() string {
 func (*ListAppHealthRequest) ProtoMessage() {}
 
 func (x *ListAppHealthRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3080,7 +3010,7 @@ func (x *ListAppHealthRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAppHealthRequest.ProtoReflect.Descriptor instead.
 func (*ListAppHealthRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{35}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{34}
 }
 
 type ListAppHealthResponse struct {
@@ -3094,7 +3024,7 @@ type ListAppHealthResponse struct {
 
 func (x *ListAppHealthResponse) Reset() {
 	*x = ListAppHealthResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3106,7 +3036,7 @@ func (x *ListAppHealthResponse) String() string {
 func (*ListAppHealthResponse) ProtoMessage() {}
 
 func (x *ListAppHealthResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3119,7 +3049,7 @@ func (x *ListAppHealthResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAppHealthResponse.ProtoReflect.Descriptor instead.
 func (*ListAppHealthResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{36}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ListAppHealthResponse) GetApp() string {
@@ -3151,7 +3081,7 @@ type ListRegionsRequest struct {
 
 func (x *ListRegionsRequest) Reset() {
 	*x = ListRegionsRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3163,7 +3093,7 @@ func (x *ListRegionsRequest) String() string {
 func (*ListRegionsRequest) ProtoMessage() {}
 
 func (x *ListRegionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3176,7 +3106,7 @@ func (x *ListRegionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionsRequest.ProtoReflect.Descriptor instead.
 func (*ListRegionsRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{37}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{36}
 }
 
 type ListRegionsResponse struct {
@@ -3188,7 +3118,7 @@ type ListRegionsResponse struct {
 
 func (x *ListRegionsResponse) Reset() {
 	*x = ListRegionsResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3200,7 +3130,7 @@ func (x *ListRegionsResponse) String() string {
 func (*ListRegionsResponse) ProtoMessage() {}
 
 func (x *ListRegionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3213,7 +3143,7 @@ func (x *ListRegionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRegionsResponse.ProtoReflect.Descriptor instead.
 func (*ListRegionsResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{38}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ListRegionsResponse) GetRegions() []*RegionInfo {
@@ -3240,7 +3170,7 @@ type RegionInfo struct {
 
 func (x *RegionInfo) Reset() {
 	*x = RegionInfo{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3252,7 +3182,7 @@ func (x *RegionInfo) String() string {
 func (*RegionInfo) ProtoMessage() {}
 
 func (x *RegionInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3265,7 +3195,7 @@ func (x *RegionInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionInfo.ProtoReflect.Descriptor instead.
 func (*RegionInfo) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{39}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RegionInfo) GetRegion() string {
@@ -3345,7 +3275,7 @@ type Transit struct {
 
 func (x *Transit) Reset() {
 	*x = Transit{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3357,7 +3287,7 @@ func (x *Transit) String() string {
 func (*Transit) ProtoMessage() {}
 
 func (x *Transit) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3370,7 +3300,7 @@ func (x *Transit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transit.ProtoReflect.Descriptor instead.
 func (*Transit) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{40}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Transit) GetTier() string {
@@ -3409,7 +3339,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3421,7 +3351,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3434,7 +3364,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{41}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{40}
 }
 
 type StatusResponse struct {
@@ -3451,18 +3381,18 @@ type StatusResponse struct {
 	Alarms                []string               `protobuf:"bytes,10,rep,name=alarms,proto3" json:"alarms,omitempty"`
 	Watches               uint64                 `protobuf:"varint,11,opt,name=watches,proto3" json:"watches,omitempty"`
 	CertificateEndsUnixMs int64                  `protobuf:"varint,12,opt,name=certificate_ends_unix_ms,json=certificateEndsUnixMs,proto3" json:"certificate_ends_unix_ms,omitempty"`
-	AlarmKinds            []string               `protobuf:"bytes,13,rep,name=alarm_kinds,json=alarmKinds,proto3" json:"alarm_kinds,omitempty"`    // of each alarm, in their order; empty from older routers
+	AlarmKinds            []string               `protobuf:"bytes,13,rep,name=alarm_kinds,json=alarmKinds,proto3" json:"alarm_kinds,omitempty"`    // of each alarm, in their order
 	EdgeReports           []*EdgeReport          `protobuf:"bytes,14,rep,name=edge_reports,json=edgeReports,proto3" json:"edge_reports,omitempty"` // of the clients that watch here and send one; those with alarms first
-	Protocol              uint32                 `protobuf:"varint,15,opt,name=protocol,proto3" json:"protocol,omitempty"`                         // the newest that it speaks; zero means 2
-	Facts                 *v1.Facts              `protobuf:"bytes,16,opt,name=facts,proto3" json:"facts,omitempty"`                                // absent from older routers
-	Roster                []*RosterEntry         `protobuf:"bytes,17,rep,name=roster,proto3" json:"roster,omitempty"`                              // what it expects, and what has left; without region nodes, and only for routers
+	Protocol              uint32                 `protobuf:"varint,15,opt,name=protocol,proto3" json:"protocol,omitempty"`                         // the newest that it speaks
+	Facts                 *v1.Facts              `protobuf:"bytes,16,opt,name=facts,proto3" json:"facts,omitempty"`
+	Roster                []*RosterEntry         `protobuf:"bytes,17,rep,name=roster,proto3" json:"roster,omitempty"` // what it expects, and what has left; without region nodes, and only for routers
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3474,7 +3404,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3487,7 +3417,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{42}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *StatusResponse) GetFleet() string {
@@ -3627,7 +3557,7 @@ type RosterEntry struct {
 
 func (x *RosterEntry) Reset() {
 	*x = RosterEntry{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3639,7 +3569,7 @@ func (x *RosterEntry) String() string {
 func (*RosterEntry) ProtoMessage() {}
 
 func (x *RosterEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3652,7 +3582,7 @@ func (x *RosterEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RosterEntry.ProtoReflect.Descriptor instead.
 func (*RosterEntry) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{43}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RosterEntry) GetRole() string {
@@ -3728,7 +3658,7 @@ type ForgetRequest struct {
 
 func (x *ForgetRequest) Reset() {
 	*x = ForgetRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3740,7 +3670,7 @@ func (x *ForgetRequest) String() string {
 func (*ForgetRequest) ProtoMessage() {}
 
 func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3753,7 +3683,7 @@ func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
 func (*ForgetRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{44}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ForgetRequest) GetRole() string {
@@ -3778,7 +3708,7 @@ type ForgetResponse struct {
 
 func (x *ForgetResponse) Reset() {
 	*x = ForgetResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3790,7 +3720,7 @@ func (x *ForgetResponse) String() string {
 func (*ForgetResponse) ProtoMessage() {}
 
 func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3803,7 +3733,7 @@ func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
 func (*ForgetResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{45}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{44}
 }
 
 type ReportStopRequest struct {
@@ -3814,7 +3744,7 @@ type ReportStopRequest struct {
 
 func (x *ReportStopRequest) Reset() {
 	*x = ReportStopRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3826,7 +3756,7 @@ func (x *ReportStopRequest) String() string {
 func (*ReportStopRequest) ProtoMessage() {}
 
 func (x *ReportStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3839,7 +3769,7 @@ func (x *ReportStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStopRequest.ProtoReflect.Descriptor instead.
 func (*ReportStopRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{46}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{45}
 }
 
 type ReportStopResponse struct {
@@ -3850,7 +3780,7 @@ type ReportStopResponse struct {
 
 func (x *ReportStopResponse) Reset() {
 	*x = ReportStopResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3862,7 +3792,7 @@ func (x *ReportStopResponse) String() string {
 func (*ReportStopResponse) ProtoMessage() {}
 
 func (x *ReportStopResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3875,14 +3805,14 @@ func (x *ReportStopResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStopResponse.ProtoReflect.Descriptor instead.
 func (*ReportStopResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{47}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{46}
 }
 
 type FleetRequest struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	Edges        bool                   `protobuf:"varint,1,opt,name=edges,proto3" json:"edges,omitempty"`               // list edges among the processes
 	Certificates bool                   `protobuf:"varint,2,opt,name=certificates,proto3" json:"certificates,omitempty"` // give all processes with their certificates, and neither statuses nor alarms
-	// Give only the edges with this home, as last known, and ask nobody. Routers of release 0.5 ignore this.
+	// Give only the edges with this home, as last known, and ask nobody.
 	EdgesOf       string `protobuf:"bytes,3,opt,name=edges_of,json=edgesOf,proto3" json:"edges_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3890,7 +3820,7 @@ type FleetRequest struct {
 
 func (x *FleetRequest) Reset() {
 	*x = FleetRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3902,7 +3832,7 @@ func (x *FleetRequest) String() string {
 func (*FleetRequest) ProtoMessage() {}
 
 func (x *FleetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3915,7 +3845,7 @@ func (x *FleetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FleetRequest.ProtoReflect.Descriptor instead.
 func (*FleetRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{48}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *FleetRequest) GetEdges() bool {
@@ -3944,16 +3874,16 @@ type FleetResponse struct {
 	Complete      bool                   `protobuf:"varint,1,opt,name=complete,proto3" json:"complete,omitempty"` // every region is covered, and the list of regions is current
 	Processes     []*Process             `protobuf:"bytes,2,rep,name=processes,proto3" json:"processes,omitempty"`
 	Troubles      []*Trouble             `protobuf:"bytes,3,rep,name=troubles,proto3" json:"troubles,omitempty"`          // the heaviest first
-	Certificates  bool                   `protobuf:"varint,4,opt,name=certificates,proto3" json:"certificates,omitempty"` // as requested; older routers ignore that request
+	Certificates  bool                   `protobuf:"varint,4,opt,name=certificates,proto3" json:"certificates,omitempty"` // as requested
 	Runway        *Runway                `protobuf:"bytes,5,opt,name=runway,proto3" json:"runway,omitempty"`              // absent if no process renews its certificate
-	Warnings      []*Trouble             `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`          // unlike troubles, they change no exit code; release 0.5 sends none
+	Warnings      []*Trouble             `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`          // unlike troubles, they change no exit code
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FleetResponse) Reset() {
 	*x = FleetResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[49]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3965,7 +3895,7 @@ func (x *FleetResponse) String() string {
 func (*FleetResponse) ProtoMessage() {}
 
 func (x *FleetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[49]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3978,7 +3908,7 @@ func (x *FleetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FleetResponse.ProtoReflect.Descriptor instead.
 func (*FleetResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{49}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *FleetResponse) GetComplete() bool {
@@ -4035,7 +3965,7 @@ type Runway struct {
 
 func (x *Runway) Reset() {
 	*x = Runway{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[50]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4047,7 +3977,7 @@ func (x *Runway) String() string {
 func (*Runway) ProtoMessage() {}
 
 func (x *Runway) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[50]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4060,7 +3990,7 @@ func (x *Runway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Runway.ProtoReflect.Descriptor instead.
 func (*Runway) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{50}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Runway) GetEndsUnixMs() int64 {
@@ -4103,14 +4033,14 @@ type Process struct {
 	Revoked       bool                   `protobuf:"varint,13,opt,name=revoked,proto3" json:"revoked,omitempty"`        // the router has found a revoked certificate at its address
 	Certificate   *v1.Certificate        `protobuf:"bytes,14,opt,name=certificate,proto3" json:"certificate,omitempty"` // on request: its expiry and fingerprints; absent if it tells none
 	Reach         string                 `protobuf:"bytes,15,opt,name=reach,proto3" json:"reach,omitempty"`             // of the last call to its own address: answered, closed, no-answer, denied or revoked; empty if there was none
-	Ready         bool                   `protobuf:"varint,16,opt,name=ready,proto3" json:"ready,omitempty"`            // false for edges, and from older routers
+	Ready         bool                   `protobuf:"varint,16,opt,name=ready,proto3" json:"ready,omitempty"`            // false for edges
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Process) Reset() {
 	*x = Process{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[51]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4122,7 +4052,7 @@ func (x *Process) String() string {
 func (*Process) ProtoMessage() {}
 
 func (x *Process) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[51]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4135,7 +4065,7 @@ func (x *Process) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Process.ProtoReflect.Descriptor instead.
 func (*Process) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{51}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Process) GetRole() string {
@@ -4259,7 +4189,7 @@ type Trouble struct {
 	What          string                 `protobuf:"bytes,4,opt,name=what,proto3" json:"what,omitempty"`                                     // the whole text: what is hurt, what ends it, and danger at its end
 	Commands      []string               `protobuf:"bytes,5,rep,name=commands,proto3" json:"commands,omitempty"`                             // in what: they destroy nothing, and run as they stand
 	Danger        string                 `protobuf:"bytes,6,opt,name=danger,proto3" json:"danger,omitempty"`                                 // the end of what that names what destroys something
-	Id            string                 `protobuf:"bytes,7,opt,name=id,proto3" json:"id,omitempty"`                                         // stays the same while the alarm lasts; this and the rest are empty from older routers
+	Id            string                 `protobuf:"bytes,7,opt,name=id,proto3" json:"id,omitempty"`                                         // stays the same while the alarm lasts
 	Cause         string                 `protobuf:"bytes,8,opt,name=cause,proto3" json:"cause,omitempty"`                                   // its row in docs/reference/alarms.md
 	Severity      string                 `protobuf:"bytes,9,opt,name=severity,proto3" json:"severity,omitempty"`                             // critical, warning or notice
 	Title         string                 `protobuf:"bytes,10,opt,name=title,proto3" json:"title,omitempty"`                                  // a few words, and the places
@@ -4277,7 +4207,7 @@ type Trouble struct {
 
 func (x *Trouble) Reset() {
 	*x = Trouble{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[52]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4289,7 +4219,7 @@ func (x *Trouble) String() string {
 func (*Trouble) ProtoMessage() {}
 
 func (x *Trouble) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[52]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4302,7 +4232,7 @@ func (x *Trouble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trouble.ProtoReflect.Descriptor instead.
 func (*Trouble) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{52}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Trouble) GetKind() string {
@@ -4444,7 +4374,7 @@ type Step struct {
 
 func (x *Step) Reset() {
 	*x = Step{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[53]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4456,7 +4386,7 @@ func (x *Step) String() string {
 func (*Step) ProtoMessage() {}
 
 func (x *Step) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[53]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4469,7 +4399,7 @@ func (x *Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Step.ProtoReflect.Descriptor instead.
 func (*Step) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{53}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Step) GetText() string {
@@ -4508,7 +4438,7 @@ type ListCanariesRequest struct {
 
 func (x *ListCanariesRequest) Reset() {
 	*x = ListCanariesRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[54]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4520,7 +4450,7 @@ func (x *ListCanariesRequest) String() string {
 func (*ListCanariesRequest) ProtoMessage() {}
 
 func (x *ListCanariesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[54]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4533,7 +4463,7 @@ func (x *ListCanariesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCanariesRequest.ProtoReflect.Descriptor instead.
 func (*ListCanariesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{54}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{53}
 }
 
 type ListCanariesResponse struct {
@@ -4548,7 +4478,7 @@ type ListCanariesResponse struct {
 
 func (x *ListCanariesResponse) Reset() {
 	*x = ListCanariesResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[55]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4560,7 +4490,7 @@ func (x *ListCanariesResponse) String() string {
 func (*ListCanariesResponse) ProtoMessage() {}
 
 func (x *ListCanariesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[55]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4573,7 +4503,7 @@ func (x *ListCanariesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCanariesResponse.ProtoReflect.Descriptor instead.
 func (*ListCanariesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{55}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ListCanariesResponse) GetRouter() string {
@@ -4621,7 +4551,7 @@ type Canary struct {
 
 func (x *Canary) Reset() {
 	*x = Canary{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[56]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4633,7 +4563,7 @@ func (x *Canary) String() string {
 func (*Canary) ProtoMessage() {}
 
 func (x *Canary) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[56]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4646,7 +4576,7 @@ func (x *Canary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Canary.ProtoReflect.Descriptor instead.
 func (*Canary) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{56}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Canary) GetName() string {
@@ -4713,7 +4643,7 @@ type Hold struct {
 	Worker        string                 `protobuf:"bytes,2,opt,name=worker,proto3" json:"worker,omitempty"`
 	Machine       string                 `protobuf:"bytes,3,opt,name=machine,proto3" json:"machine,omitempty"`
 	App           string                 `protobuf:"bytes,4,opt,name=app,proto3" json:"app,omitempty"`
-	Scope         string                 `protobuf:"bytes,5,opt,name=scope,proto3" json:"scope,omitempty"`     // app (in this region), or machine if it is denied; older routers also say worker, app-everywhere and region
+	Scope         string                 `protobuf:"bytes,5,opt,name=scope,proto3" json:"scope,omitempty"`     // app (in this region), or machine if it is denied
 	Proxies       []string               `protobuf:"bytes,6,rep,name=proxies,proto3" json:"proxies,omitempty"` // that got it
 	Rows          uint64                 `protobuf:"varint,7,opt,name=rows,proto3" json:"rows,omitempty"`      // that wait
 	SinceUnixMs   int64                  `protobuf:"varint,8,opt,name=since_unix_ms,json=sinceUnixMs,proto3" json:"since_unix_ms,omitempty"`
@@ -4724,7 +4654,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[57]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4736,7 +4666,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[57]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4749,7 +4679,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{57}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Hold) GetRegion() string {
@@ -4827,7 +4757,7 @@ type ReleaseHoldRequest struct {
 
 func (x *ReleaseHoldRequest) Reset() {
 	*x = ReleaseHoldRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[58]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4839,7 +4769,7 @@ func (x *ReleaseHoldRequest) String() string {
 func (*ReleaseHoldRequest) ProtoMessage() {}
 
 func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[58]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4852,7 +4782,7 @@ func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHoldRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseHoldRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{58}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ReleaseHoldRequest) GetRegion() string {
@@ -4885,7 +4815,7 @@ type ReleaseHoldResponse struct {
 
 func (x *ReleaseHoldResponse) Reset() {
 	*x = ReleaseHoldResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[59]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4897,7 +4827,7 @@ func (x *ReleaseHoldResponse) String() string {
 func (*ReleaseHoldResponse) ProtoMessage() {}
 
 func (x *ReleaseHoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[59]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4910,7 +4840,7 @@ func (x *ReleaseHoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHoldResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseHoldResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{59}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ReleaseHoldResponse) GetHolds() []*Hold {
@@ -4932,7 +4862,7 @@ type DenyHoldRequest struct {
 
 func (x *DenyHoldRequest) Reset() {
 	*x = DenyHoldRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[60]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4944,7 +4874,7 @@ func (x *DenyHoldRequest) String() string {
 func (*DenyHoldRequest) ProtoMessage() {}
 
 func (x *DenyHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[60]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4957,7 +4887,7 @@ func (x *DenyHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyHoldRequest.ProtoReflect.Descriptor instead.
 func (*DenyHoldRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{60}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *DenyHoldRequest) GetRegion() string {
@@ -4990,7 +4920,7 @@ type DenyHoldResponse struct {
 
 func (x *DenyHoldResponse) Reset() {
 	*x = DenyHoldResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[61]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5002,7 +4932,7 @@ func (x *DenyHoldResponse) String() string {
 func (*DenyHoldResponse) ProtoMessage() {}
 
 func (x *DenyHoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[61]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5015,7 +4945,7 @@ func (x *DenyHoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyHoldResponse.ProtoReflect.Descriptor instead.
 func (*DenyHoldResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{61}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *DenyHoldResponse) GetHolds() []*Hold {
@@ -5034,7 +4964,7 @@ type ExchangeAcmeEdgesRequest struct {
 
 func (x *ExchangeAcmeEdgesRequest) Reset() {
 	*x = ExchangeAcmeEdgesRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[62]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5046,7 +4976,7 @@ func (x *ExchangeAcmeEdgesRequest) String() string {
 func (*ExchangeAcmeEdgesRequest) ProtoMessage() {}
 
 func (x *ExchangeAcmeEdgesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[62]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5059,7 +4989,7 @@ func (x *ExchangeAcmeEdgesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeAcmeEdgesRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeAcmeEdgesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{62}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ExchangeAcmeEdgesRequest) GetListen() string {
@@ -5078,7 +5008,7 @@ type ExchangeAcmeEdgesResponse struct {
 
 func (x *ExchangeAcmeEdgesResponse) Reset() {
 	*x = ExchangeAcmeEdgesResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[63]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5090,7 +5020,7 @@ func (x *ExchangeAcmeEdgesResponse) String() string {
 func (*ExchangeAcmeEdgesResponse) ProtoMessage() {}
 
 func (x *ExchangeAcmeEdgesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[63]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5103,7 +5033,7 @@ func (x *ExchangeAcmeEdgesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeAcmeEdgesResponse.ProtoReflect.Descriptor instead.
 func (*ExchangeAcmeEdgesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{63}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ExchangeAcmeEdgesResponse) GetEdges() []*AcmeEdge {
@@ -5125,7 +5055,7 @@ type AcmeEdge struct {
 
 func (x *AcmeEdge) Reset() {
 	*x = AcmeEdge{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[64]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5137,7 +5067,7 @@ func (x *AcmeEdge) String() string {
 func (*AcmeEdge) ProtoMessage() {}
 
 func (x *AcmeEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[64]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5150,7 +5080,7 @@ func (x *AcmeEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcmeEdge.ProtoReflect.Descriptor instead.
 func (*AcmeEdge) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{64}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *AcmeEdge) GetName() string {
@@ -5184,7 +5114,7 @@ type GetRoutesRequest struct {
 
 func (x *GetRoutesRequest) Reset() {
 	*x = GetRoutesRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[65]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5196,7 +5126,7 @@ func (x *GetRoutesRequest) String() string {
 func (*GetRoutesRequest) ProtoMessage() {}
 
 func (x *GetRoutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[65]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5209,7 +5139,7 @@ func (x *GetRoutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoutesRequest.ProtoReflect.Descriptor instead.
 func (*GetRoutesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{65}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *GetRoutesRequest) GetEdge() string {
@@ -5235,7 +5165,7 @@ type GetRoutesResponse struct {
 
 func (x *GetRoutesResponse) Reset() {
 	*x = GetRoutesResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[66]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5247,7 +5177,7 @@ func (x *GetRoutesResponse) String() string {
 func (*GetRoutesResponse) ProtoMessage() {}
 
 func (x *GetRoutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[66]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5260,7 +5190,7 @@ func (x *GetRoutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoutesResponse.ProtoReflect.Descriptor instead.
 func (*GetRoutesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{66}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *GetRoutesResponse) GetTable() *RouteTable {
@@ -5281,7 +5211,7 @@ type RouteQuery struct {
 
 func (x *RouteQuery) Reset() {
 	*x = RouteQuery{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[67]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5293,7 +5223,7 @@ func (x *RouteQuery) String() string {
 func (*RouteQuery) ProtoMessage() {}
 
 func (x *RouteQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[67]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5306,7 +5236,7 @@ func (x *RouteQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteQuery.ProtoReflect.Descriptor instead.
 func (*RouteQuery) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{67}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *RouteQuery) GetHost() string {
@@ -5338,7 +5268,7 @@ type RouteTable struct {
 
 func (x *RouteTable) Reset() {
 	*x = RouteTable{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[68]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5350,7 +5280,7 @@ func (x *RouteTable) String() string {
 func (*RouteTable) ProtoMessage() {}
 
 func (x *RouteTable) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[68]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5363,7 +5293,7 @@ func (x *RouteTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteTable.ProtoReflect.Descriptor instead.
 func (*RouteTable) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{68}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *RouteTable) GetHome() string {
@@ -5419,14 +5349,14 @@ type Route struct {
 	VacantSinceUnixMs int64                  `protobuf:"varint,6,opt,name=vacant_since_unix_ms,json=vacantSinceUnixMs,proto3" json:"vacant_since_unix_ms,omitempty"` // zero while a machine claims it
 	Accepted          bool                   `protobuf:"varint,7,opt,name=accepted,proto3" json:"accepted,omitempty"`                                                // an operator has chosen its app
 	SkipsHome         bool                   `protobuf:"varint,8,opt,name=skips_home,json=skipsHome,proto3" json:"skips_home,omitempty"`                             // the machines in the edge's home do not claim it, so they do not serve it
-	SinceUnixMs       int64                  `protobuf:"varint,9,opt,name=since_unix_ms,json=sinceUnixMs,proto3" json:"since_unix_ms,omitempty"`                     // when it got its app; zero from release 0.5
+	SinceUnixMs       int64                  `protobuf:"varint,9,opt,name=since_unix_ms,json=sinceUnixMs,proto3" json:"since_unix_ms,omitempty"`                     // when it got its app
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Route) Reset() {
 	*x = Route{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[69]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5438,7 +5368,7 @@ func (x *Route) String() string {
 func (*Route) ProtoMessage() {}
 
 func (x *Route) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[69]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5451,7 +5381,7 @@ func (x *Route) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Route.ProtoReflect.Descriptor instead.
 func (*Route) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{69}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Route) GetRoute() string {
@@ -5530,7 +5460,7 @@ type RefusedClaim struct {
 
 func (x *RefusedClaim) Reset() {
 	*x = RefusedClaim{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[70]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5542,7 +5472,7 @@ func (x *RefusedClaim) String() string {
 func (*RefusedClaim) ProtoMessage() {}
 
 func (x *RefusedClaim) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[70]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5555,7 +5485,7 @@ func (x *RefusedClaim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefusedClaim.ProtoReflect.Descriptor instead.
 func (*RefusedClaim) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{70}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RefusedClaim) GetClaim() *Route {
@@ -5640,13 +5570,12 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\tsatisfied\x18\x02 \x01(\bR\tsatisfied\x12:\n" +
 	"\bcoverage\x18\x03 \x03(\v2\x1e.firebreak.cluster.v1.CoverageR\bcoverage\x12\x12\n" +
 	"\x04rows\x18\x04 \x01(\x04R\x04rows\x12\x18\n" +
-	"\anotices\x18\x05 \x03(\tR\anotices\"\xdb\x04\n" +
+	"\anotices\x18\x05 \x03(\tR\anotices\"\xb3\x04\n" +
 	"\fWatchRequest\x127\n" +
 	"\x05hello\x18\x01 \x01(\v2\x1f.firebreak.router.v1.WatchHelloH\x00R\x05hello\x12\x19\n" +
 	"\aadd_app\x18\x02 \x01(\tH\x00R\x06addApp\x12\x1f\n" +
 	"\n" +
-	"remove_app\x18\x03 \x01(\tH\x00R\tremoveApp\x121\n" +
-	"\x03ack\x18\x04 \x01(\v2\x1d.firebreak.router.v1.WatchAckH\x00R\x03ack\x129\n" +
+	"remove_app\x18\x03 \x01(\tH\x00R\tremoveApp\x129\n" +
 	"\x06report\x18\x05 \x01(\v2\x1f.firebreak.router.v1.EdgeReportH\x00R\x06report\x12:\n" +
 	"\x06answer\x18\x06 \x01(\v2 .firebreak.router.v1.BatchAnswerH\x00R\x06answer\x128\n" +
 	"\agoodbye\x18\a \x01(\v2\x1c.firebreak.router.v1.GoodbyeH\x00R\agoodbye\x12G\n" +
@@ -5656,11 +5585,10 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	" \x01(\tH\x00R\ahomeApp\x12B\n" +
 	"\vroute_table\x18\x14 \x01(\v2\x1f.firebreak.router.v1.RouteTableH\x00R\n" +
 	"routeTableB\x06\n" +
-	"\x04part\"\xd3\x03\n" +
+	"\x04partJ\x04\b\x04\x10\x05R\x03ack\"\xcb\x03\n" +
 	"\n" +
 	"WatchHello\x12\x16\n" +
-	"\x06client\x18\x01 \x01(\tR\x06client\x12\x12\n" +
-	"\x04ring\x18\x02 \x01(\tR\x04ring\x12\x1a\n" +
+	"\x06client\x18\x01 \x01(\tR\x06client\x12\x1a\n" +
 	"\bposition\x18\x03 \x01(\fR\bposition\x12\x19\n" +
 	"\ball_apps\x18\x04 \x01(\bR\aallApps\x12\x18\n" +
 	"\aanswers\x18\x05 \x01(\bR\aanswers\x12(\n" +
@@ -5676,7 +5604,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	" \x01(\bR\n" +
 	"regionList\x12!\n" +
 	"\fwithout_home\x18\x16 \x01(\bR\vwithoutHome\x12\x18\n" +
-	"\abundles\x18\x17 \x01(\bR\abundles\"V\n" +
+	"\abundles\x18\x17 \x01(\bR\abundlesJ\x04\b\x02\x10\x03R\x04ring\"V\n" +
 	"\rCheckProgress\x12\x1d\n" +
 	"\n" +
 	"elapsed_ms\x18\x01 \x01(\rR\telapsedMs\x12\x12\n" +
@@ -5752,9 +5680,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\n" +
 	"SpillShare\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x18\n" +
-	"\apercent\x18\x02 \x01(\rR\apercent\"&\n" +
-	"\bWatchAck\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\fR\bposition\"\xb0\t\n" +
+	"\apercent\x18\x02 \x01(\rR\apercent\"\xb0\t\n" +
 	"\rWatchResponse\x12\x10\n" +
 	"\x03app\x18\x01 \x01(\tR\x03app\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x128\n" +
@@ -6078,7 +6004,7 @@ func file_firebreak_router_v1_router_proto_rawDescGZIP() []byte {
 }
 
 var file_firebreak_router_v1_router_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_firebreak_router_v1_router_proto_msgTypes = make([]protoimpl.MessageInfo, 74)
+var file_firebreak_router_v1_router_proto_msgTypes = make([]protoimpl.MessageInfo, 73)
 var file_firebreak_router_v1_router_proto_goTypes = []any{
 	(Policy)(0),                       // 0: firebreak.router.v1.Policy
 	(*LookupRequest)(nil),             // 1: firebreak.router.v1.LookupRequest
@@ -6101,193 +6027,191 @@ var file_firebreak_router_v1_router_proto_goTypes = []any{
 	(*Place)(nil),                     // 18: firebreak.router.v1.Place
 	(*Spill)(nil),                     // 19: firebreak.router.v1.Spill
 	(*SpillShare)(nil),                // 20: firebreak.router.v1.SpillShare
-	(*WatchAck)(nil),                  // 21: firebreak.router.v1.WatchAck
-	(*WatchResponse)(nil),             // 22: firebreak.router.v1.WatchResponse
-	(*WatchBundle)(nil),               // 23: firebreak.router.v1.WatchBundle
-	(*Verdicts)(nil),                  // 24: firebreak.router.v1.Verdicts
-	(*DeniedMachine)(nil),             // 25: firebreak.router.v1.DeniedMachine
-	(*RegionList)(nil),                // 26: firebreak.router.v1.RegionList
-	(*BatchEnd)(nil),                  // 27: firebreak.router.v1.BatchEnd
-	(*MachineHeld)(nil),               // 28: firebreak.router.v1.MachineHeld
-	(*RegionReset)(nil),               // 29: firebreak.router.v1.RegionReset
-	(*Bookmark)(nil),                  // 30: firebreak.router.v1.Bookmark
-	(*AppLeft)(nil),                   // 31: firebreak.router.v1.AppLeft
-	(*ListStatus)(nil),                // 32: firebreak.router.v1.ListStatus
-	(*RegionSynced)(nil),              // 33: firebreak.router.v1.RegionSynced
-	(*AppSynced)(nil),                 // 34: firebreak.router.v1.AppSynced
-	(*RegionStatus)(nil),              // 35: firebreak.router.v1.RegionStatus
-	(*ListAppHealthRequest)(nil),      // 36: firebreak.router.v1.ListAppHealthRequest
-	(*ListAppHealthResponse)(nil),     // 37: firebreak.router.v1.ListAppHealthResponse
-	(*ListRegionsRequest)(nil),        // 38: firebreak.router.v1.ListRegionsRequest
-	(*ListRegionsResponse)(nil),       // 39: firebreak.router.v1.ListRegionsResponse
-	(*RegionInfo)(nil),                // 40: firebreak.router.v1.RegionInfo
-	(*Transit)(nil),                   // 41: firebreak.router.v1.Transit
-	(*StatusRequest)(nil),             // 42: firebreak.router.v1.StatusRequest
-	(*StatusResponse)(nil),            // 43: firebreak.router.v1.StatusResponse
-	(*RosterEntry)(nil),               // 44: firebreak.router.v1.RosterEntry
-	(*ForgetRequest)(nil),             // 45: firebreak.router.v1.ForgetRequest
-	(*ForgetResponse)(nil),            // 46: firebreak.router.v1.ForgetResponse
-	(*ReportStopRequest)(nil),         // 47: firebreak.router.v1.ReportStopRequest
-	(*ReportStopResponse)(nil),        // 48: firebreak.router.v1.ReportStopResponse
-	(*FleetRequest)(nil),              // 49: firebreak.router.v1.FleetRequest
-	(*FleetResponse)(nil),             // 50: firebreak.router.v1.FleetResponse
-	(*Runway)(nil),                    // 51: firebreak.router.v1.Runway
-	(*Process)(nil),                   // 52: firebreak.router.v1.Process
-	(*Trouble)(nil),                   // 53: firebreak.router.v1.Trouble
-	(*Step)(nil),                      // 54: firebreak.router.v1.Step
-	(*ListCanariesRequest)(nil),       // 55: firebreak.router.v1.ListCanariesRequest
-	(*ListCanariesResponse)(nil),      // 56: firebreak.router.v1.ListCanariesResponse
-	(*Canary)(nil),                    // 57: firebreak.router.v1.Canary
-	(*Hold)(nil),                      // 58: firebreak.router.v1.Hold
-	(*ReleaseHoldRequest)(nil),        // 59: firebreak.router.v1.ReleaseHoldRequest
-	(*ReleaseHoldResponse)(nil),       // 60: firebreak.router.v1.ReleaseHoldResponse
-	(*DenyHoldRequest)(nil),           // 61: firebreak.router.v1.DenyHoldRequest
-	(*DenyHoldResponse)(nil),          // 62: firebreak.router.v1.DenyHoldResponse
-	(*ExchangeAcmeEdgesRequest)(nil),  // 63: firebreak.router.v1.ExchangeAcmeEdgesRequest
-	(*ExchangeAcmeEdgesResponse)(nil), // 64: firebreak.router.v1.ExchangeAcmeEdgesResponse
-	(*AcmeEdge)(nil),                  // 65: firebreak.router.v1.AcmeEdge
-	(*GetRoutesRequest)(nil),          // 66: firebreak.router.v1.GetRoutesRequest
-	(*GetRoutesResponse)(nil),         // 67: firebreak.router.v1.GetRoutesResponse
-	(*RouteQuery)(nil),                // 68: firebreak.router.v1.RouteQuery
-	(*RouteTable)(nil),                // 69: firebreak.router.v1.RouteTable
-	(*Route)(nil),                     // 70: firebreak.router.v1.Route
-	(*RefusedClaim)(nil),              // 71: firebreak.router.v1.RefusedClaim
-	nil,                               // 72: firebreak.router.v1.RegionList.RemovalsEntry
-	nil,                               // 73: firebreak.router.v1.ListAppHealthResponse.RegionsEntry
-	nil,                               // 74: firebreak.router.v1.Trouble.ArgsEntry
-	(*v1.Coverage)(nil),               // 75: firebreak.cluster.v1.Coverage
-	(*v11.Pool)(nil),                  // 76: firebreak.pool.v1.Pool
-	(*v1.Value)(nil),                  // 77: firebreak.cluster.v1.Value
-	(*v1.Row)(nil),                    // 78: firebreak.cluster.v1.Row
-	(*v1.Facts)(nil),                  // 79: firebreak.cluster.v1.Facts
-	(*v1.Instance)(nil),               // 80: firebreak.cluster.v1.Instance
-	(*v12.Machine)(nil),               // 81: firebreak.region.v1.Machine
-	(*v12.MachineGone)(nil),           // 82: firebreak.region.v1.MachineGone
-	(*v13.RouteDecisions)(nil),        // 83: firebreak.global.v1.RouteDecisions
-	(*v1.Point)(nil),                  // 84: firebreak.cluster.v1.Point
-	(*v12.StatusResponse)(nil),        // 85: firebreak.region.v1.StatusResponse
-	(*v13.StatusResponse)(nil),        // 86: firebreak.global.v1.StatusResponse
-	(*v1.Certificate)(nil),            // 87: firebreak.cluster.v1.Certificate
-	(*v12.MachineCount)(nil),          // 88: firebreak.region.v1.MachineCount
+	(*WatchResponse)(nil),             // 21: firebreak.router.v1.WatchResponse
+	(*WatchBundle)(nil),               // 22: firebreak.router.v1.WatchBundle
+	(*Verdicts)(nil),                  // 23: firebreak.router.v1.Verdicts
+	(*DeniedMachine)(nil),             // 24: firebreak.router.v1.DeniedMachine
+	(*RegionList)(nil),                // 25: firebreak.router.v1.RegionList
+	(*BatchEnd)(nil),                  // 26: firebreak.router.v1.BatchEnd
+	(*MachineHeld)(nil),               // 27: firebreak.router.v1.MachineHeld
+	(*RegionReset)(nil),               // 28: firebreak.router.v1.RegionReset
+	(*Bookmark)(nil),                  // 29: firebreak.router.v1.Bookmark
+	(*AppLeft)(nil),                   // 30: firebreak.router.v1.AppLeft
+	(*ListStatus)(nil),                // 31: firebreak.router.v1.ListStatus
+	(*RegionSynced)(nil),              // 32: firebreak.router.v1.RegionSynced
+	(*AppSynced)(nil),                 // 33: firebreak.router.v1.AppSynced
+	(*RegionStatus)(nil),              // 34: firebreak.router.v1.RegionStatus
+	(*ListAppHealthRequest)(nil),      // 35: firebreak.router.v1.ListAppHealthRequest
+	(*ListAppHealthResponse)(nil),     // 36: firebreak.router.v1.ListAppHealthResponse
+	(*ListRegionsRequest)(nil),        // 37: firebreak.router.v1.ListRegionsRequest
+	(*ListRegionsResponse)(nil),       // 38: firebreak.router.v1.ListRegionsResponse
+	(*RegionInfo)(nil),                // 39: firebreak.router.v1.RegionInfo
+	(*Transit)(nil),                   // 40: firebreak.router.v1.Transit
+	(*StatusRequest)(nil),             // 41: firebreak.router.v1.StatusRequest
+	(*StatusResponse)(nil),            // 42: firebreak.router.v1.StatusResponse
+	(*RosterEntry)(nil),               // 43: firebreak.router.v1.RosterEntry
+	(*ForgetRequest)(nil),             // 44: firebreak.router.v1.ForgetRequest
+	(*ForgetResponse)(nil),            // 45: firebreak.router.v1.ForgetResponse
+	(*ReportStopRequest)(nil),         // 46: firebreak.router.v1.ReportStopRequest
+	(*ReportStopResponse)(nil),        // 47: firebreak.router.v1.ReportStopResponse
+	(*FleetRequest)(nil),              // 48: firebreak.router.v1.FleetRequest
+	(*FleetResponse)(nil),             // 49: firebreak.router.v1.FleetResponse
+	(*Runway)(nil),                    // 50: firebreak.router.v1.Runway
+	(*Process)(nil),                   // 51: firebreak.router.v1.Process
+	(*Trouble)(nil),                   // 52: firebreak.router.v1.Trouble
+	(*Step)(nil),                      // 53: firebreak.router.v1.Step
+	(*ListCanariesRequest)(nil),       // 54: firebreak.router.v1.ListCanariesRequest
+	(*ListCanariesResponse)(nil),      // 55: firebreak.router.v1.ListCanariesResponse
+	(*Canary)(nil),                    // 56: firebreak.router.v1.Canary
+	(*Hold)(nil),                      // 57: firebreak.router.v1.Hold
+	(*ReleaseHoldRequest)(nil),        // 58: firebreak.router.v1.ReleaseHoldRequest
+	(*ReleaseHoldResponse)(nil),       // 59: firebreak.router.v1.ReleaseHoldResponse
+	(*DenyHoldRequest)(nil),           // 60: firebreak.router.v1.DenyHoldRequest
+	(*DenyHoldResponse)(nil),          // 61: firebreak.router.v1.DenyHoldResponse
+	(*ExchangeAcmeEdgesRequest)(nil),  // 62: firebreak.router.v1.ExchangeAcmeEdgesRequest
+	(*ExchangeAcmeEdgesResponse)(nil), // 63: firebreak.router.v1.ExchangeAcmeEdgesResponse
+	(*AcmeEdge)(nil),                  // 64: firebreak.router.v1.AcmeEdge
+	(*GetRoutesRequest)(nil),          // 65: firebreak.router.v1.GetRoutesRequest
+	(*GetRoutesResponse)(nil),         // 66: firebreak.router.v1.GetRoutesResponse
+	(*RouteQuery)(nil),                // 67: firebreak.router.v1.RouteQuery
+	(*RouteTable)(nil),                // 68: firebreak.router.v1.RouteTable
+	(*Route)(nil),                     // 69: firebreak.router.v1.Route
+	(*RefusedClaim)(nil),              // 70: firebreak.router.v1.RefusedClaim
+	nil,                               // 71: firebreak.router.v1.RegionList.RemovalsEntry
+	nil,                               // 72: firebreak.router.v1.ListAppHealthResponse.RegionsEntry
+	nil,                               // 73: firebreak.router.v1.Trouble.ArgsEntry
+	(*v1.Coverage)(nil),               // 74: firebreak.cluster.v1.Coverage
+	(*v11.Pool)(nil),                  // 75: firebreak.pool.v1.Pool
+	(*v1.Value)(nil),                  // 76: firebreak.cluster.v1.Value
+	(*v1.Row)(nil),                    // 77: firebreak.cluster.v1.Row
+	(*v1.Facts)(nil),                  // 78: firebreak.cluster.v1.Facts
+	(*v1.Instance)(nil),               // 79: firebreak.cluster.v1.Instance
+	(*v12.Machine)(nil),               // 80: firebreak.region.v1.Machine
+	(*v12.MachineGone)(nil),           // 81: firebreak.region.v1.MachineGone
+	(*v13.RouteDecisions)(nil),        // 82: firebreak.global.v1.RouteDecisions
+	(*v1.Point)(nil),                  // 83: firebreak.cluster.v1.Point
+	(*v12.StatusResponse)(nil),        // 84: firebreak.region.v1.StatusResponse
+	(*v13.StatusResponse)(nil),        // 85: firebreak.global.v1.StatusResponse
+	(*v1.Certificate)(nil),            // 86: firebreak.cluster.v1.Certificate
+	(*v12.MachineCount)(nil),          // 87: firebreak.region.v1.MachineCount
 }
 var file_firebreak_router_v1_router_proto_depIdxs = []int32{
 	5,  // 0: firebreak.router.v1.LookupRequest.failover:type_name -> firebreak.router.v1.Regions
 	3,  // 1: firebreak.router.v1.LookupResponse.regions:type_name -> firebreak.router.v1.Found
-	75, // 2: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
-	76, // 3: firebreak.router.v1.LookupResponse.pool:type_name -> firebreak.pool.v1.Pool
-	77, // 4: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	74, // 2: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
+	75, // 3: firebreak.router.v1.LookupResponse.pool:type_name -> firebreak.pool.v1.Pool
+	76, // 4: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
 	5,  // 5: firebreak.router.v1.QueryRequest.regions:type_name -> firebreak.router.v1.Regions
 	0,  // 6: firebreak.router.v1.QueryRequest.policy:type_name -> firebreak.router.v1.Policy
-	78, // 7: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
+	77, // 7: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
 	7,  // 8: firebreak.router.v1.QueryResponse.end:type_name -> firebreak.router.v1.QueryEnd
-	75, // 9: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
+	74, // 9: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
 	9,  // 10: firebreak.router.v1.WatchRequest.hello:type_name -> firebreak.router.v1.WatchHello
-	21, // 11: firebreak.router.v1.WatchRequest.ack:type_name -> firebreak.router.v1.WatchAck
-	14, // 12: firebreak.router.v1.WatchRequest.report:type_name -> firebreak.router.v1.EdgeReport
-	11, // 13: firebreak.router.v1.WatchRequest.answer:type_name -> firebreak.router.v1.BatchAnswer
-	12, // 14: firebreak.router.v1.WatchRequest.goodbye:type_name -> firebreak.router.v1.Goodbye
-	13, // 15: firebreak.router.v1.WatchRequest.confirmation:type_name -> firebreak.router.v1.Confirmation
-	10, // 16: firebreak.router.v1.WatchRequest.progress:type_name -> firebreak.router.v1.CheckProgress
-	69, // 17: firebreak.router.v1.WatchRequest.route_table:type_name -> firebreak.router.v1.RouteTable
-	5,  // 18: firebreak.router.v1.WatchHello.failover:type_name -> firebreak.router.v1.Regions
-	79, // 19: firebreak.router.v1.EdgeReport.facts:type_name -> firebreak.cluster.v1.Facts
-	18, // 20: firebreak.router.v1.EdgeReport.place:type_name -> firebreak.router.v1.Place
-	19, // 21: firebreak.router.v1.EdgeReport.spills:type_name -> firebreak.router.v1.Spill
-	80, // 22: firebreak.router.v1.EdgeReport.instance:type_name -> firebreak.cluster.v1.Instance
-	16, // 23: firebreak.router.v1.EdgeReport.probe_findings:type_name -> firebreak.router.v1.ProbeFinding
-	17, // 24: firebreak.router.v1.EdgeReport.closed_paths:type_name -> firebreak.router.v1.ClosedPath
-	15, // 25: firebreak.router.v1.EdgeReport.requests:type_name -> firebreak.router.v1.Requests
-	5,  // 26: firebreak.router.v1.Place.failover:type_name -> firebreak.router.v1.Regions
-	20, // 27: firebreak.router.v1.Spill.to:type_name -> firebreak.router.v1.SpillShare
-	81, // 28: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
-	82, // 29: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
-	29, // 30: firebreak.router.v1.WatchResponse.reset:type_name -> firebreak.router.v1.RegionReset
-	33, // 31: firebreak.router.v1.WatchResponse.synced:type_name -> firebreak.router.v1.RegionSynced
-	35, // 32: firebreak.router.v1.WatchResponse.status:type_name -> firebreak.router.v1.RegionStatus
-	34, // 33: firebreak.router.v1.WatchResponse.app_synced:type_name -> firebreak.router.v1.AppSynced
-	30, // 34: firebreak.router.v1.WatchResponse.bookmark:type_name -> firebreak.router.v1.Bookmark
-	32, // 35: firebreak.router.v1.WatchResponse.list:type_name -> firebreak.router.v1.ListStatus
-	31, // 36: firebreak.router.v1.WatchResponse.left:type_name -> firebreak.router.v1.AppLeft
-	27, // 37: firebreak.router.v1.WatchResponse.batch_end:type_name -> firebreak.router.v1.BatchEnd
-	28, // 38: firebreak.router.v1.WatchResponse.held:type_name -> firebreak.router.v1.MachineHeld
-	26, // 39: firebreak.router.v1.WatchResponse.region_list:type_name -> firebreak.router.v1.RegionList
-	24, // 40: firebreak.router.v1.WatchResponse.verdicts:type_name -> firebreak.router.v1.Verdicts
-	83, // 41: firebreak.router.v1.WatchResponse.route_decisions:type_name -> firebreak.global.v1.RouteDecisions
-	68, // 42: firebreak.router.v1.WatchResponse.route_query:type_name -> firebreak.router.v1.RouteQuery
-	84, // 43: firebreak.router.v1.WatchResponse.worker_position:type_name -> firebreak.cluster.v1.Point
-	22, // 44: firebreak.router.v1.WatchBundle.messages:type_name -> firebreak.router.v1.WatchResponse
-	25, // 45: firebreak.router.v1.Verdicts.denied_machines:type_name -> firebreak.router.v1.DeniedMachine
-	40, // 46: firebreak.router.v1.RegionList.regions:type_name -> firebreak.router.v1.RegionInfo
-	72, // 47: firebreak.router.v1.RegionList.removals:type_name -> firebreak.router.v1.RegionList.RemovalsEntry
-	75, // 48: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
-	75, // 49: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
-	73, // 50: firebreak.router.v1.ListAppHealthResponse.regions:type_name -> firebreak.router.v1.ListAppHealthResponse.RegionsEntry
-	40, // 51: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	75, // 52: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
-	41, // 53: firebreak.router.v1.RegionInfo.transit:type_name -> firebreak.router.v1.Transit
-	40, // 54: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	14, // 55: firebreak.router.v1.StatusResponse.edge_reports:type_name -> firebreak.router.v1.EdgeReport
-	79, // 56: firebreak.router.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
-	44, // 57: firebreak.router.v1.StatusResponse.roster:type_name -> firebreak.router.v1.RosterEntry
-	52, // 58: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
-	53, // 59: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
-	51, // 60: firebreak.router.v1.FleetResponse.runway:type_name -> firebreak.router.v1.Runway
-	53, // 61: firebreak.router.v1.FleetResponse.warnings:type_name -> firebreak.router.v1.Trouble
-	85, // 62: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
-	86, // 63: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
-	43, // 64: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
-	14, // 65: firebreak.router.v1.Process.edge_report:type_name -> firebreak.router.v1.EdgeReport
-	87, // 66: firebreak.router.v1.Process.certificate:type_name -> firebreak.cluster.v1.Certificate
-	74, // 67: firebreak.router.v1.Trouble.args:type_name -> firebreak.router.v1.Trouble.ArgsEntry
-	54, // 68: firebreak.router.v1.Trouble.steps:type_name -> firebreak.router.v1.Step
-	53, // 69: firebreak.router.v1.Trouble.effects:type_name -> firebreak.router.v1.Trouble
-	57, // 70: firebreak.router.v1.ListCanariesResponse.canaries:type_name -> firebreak.router.v1.Canary
-	58, // 71: firebreak.router.v1.ListCanariesResponse.holds:type_name -> firebreak.router.v1.Hold
-	58, // 72: firebreak.router.v1.ReleaseHoldResponse.holds:type_name -> firebreak.router.v1.Hold
-	58, // 73: firebreak.router.v1.DenyHoldResponse.holds:type_name -> firebreak.router.v1.Hold
-	65, // 74: firebreak.router.v1.ExchangeAcmeEdgesResponse.edges:type_name -> firebreak.router.v1.AcmeEdge
-	68, // 75: firebreak.router.v1.GetRoutesRequest.query:type_name -> firebreak.router.v1.RouteQuery
-	69, // 76: firebreak.router.v1.GetRoutesResponse.table:type_name -> firebreak.router.v1.RouteTable
-	70, // 77: firebreak.router.v1.RouteTable.routes:type_name -> firebreak.router.v1.Route
-	71, // 78: firebreak.router.v1.RouteTable.refused:type_name -> firebreak.router.v1.RefusedClaim
-	70, // 79: firebreak.router.v1.RefusedClaim.claim:type_name -> firebreak.router.v1.Route
-	70, // 80: firebreak.router.v1.RefusedClaim.holder:type_name -> firebreak.router.v1.Route
-	88, // 81: firebreak.router.v1.ListAppHealthResponse.RegionsEntry.value:type_name -> firebreak.region.v1.MachineCount
-	1,  // 82: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
-	4,  // 83: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
-	8,  // 84: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
-	8,  // 85: firebreak.router.v1.RouterService.WatchHome:input_type -> firebreak.router.v1.WatchRequest
-	36, // 86: firebreak.router.v1.RouterService.ListAppHealth:input_type -> firebreak.router.v1.ListAppHealthRequest
-	38, // 87: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
-	42, // 88: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
-	49, // 89: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
-	45, // 90: firebreak.router.v1.RouterService.Forget:input_type -> firebreak.router.v1.ForgetRequest
-	47, // 91: firebreak.router.v1.RouterService.ReportStop:input_type -> firebreak.router.v1.ReportStopRequest
-	55, // 92: firebreak.router.v1.RouterService.ListCanaries:input_type -> firebreak.router.v1.ListCanariesRequest
-	59, // 93: firebreak.router.v1.RouterService.ReleaseHold:input_type -> firebreak.router.v1.ReleaseHoldRequest
-	61, // 94: firebreak.router.v1.RouterService.DenyHold:input_type -> firebreak.router.v1.DenyHoldRequest
-	66, // 95: firebreak.router.v1.RouterService.GetRoutes:input_type -> firebreak.router.v1.GetRoutesRequest
-	63, // 96: firebreak.router.v1.RouterService.ExchangeAcmeEdges:input_type -> firebreak.router.v1.ExchangeAcmeEdgesRequest
-	2,  // 97: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
-	6,  // 98: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
-	22, // 99: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
-	22, // 100: firebreak.router.v1.RouterService.WatchHome:output_type -> firebreak.router.v1.WatchResponse
-	37, // 101: firebreak.router.v1.RouterService.ListAppHealth:output_type -> firebreak.router.v1.ListAppHealthResponse
-	39, // 102: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
-	43, // 103: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
-	50, // 104: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
-	46, // 105: firebreak.router.v1.RouterService.Forget:output_type -> firebreak.router.v1.ForgetResponse
-	48, // 106: firebreak.router.v1.RouterService.ReportStop:output_type -> firebreak.router.v1.ReportStopResponse
-	56, // 107: firebreak.router.v1.RouterService.ListCanaries:output_type -> firebreak.router.v1.ListCanariesResponse
-	60, // 108: firebreak.router.v1.RouterService.ReleaseHold:output_type -> firebreak.router.v1.ReleaseHoldResponse
-	62, // 109: firebreak.router.v1.RouterService.DenyHold:output_type -> firebreak.router.v1.DenyHoldResponse
-	67, // 110: firebreak.router.v1.RouterService.GetRoutes:output_type -> firebreak.router.v1.GetRoutesResponse
-	64, // 111: firebreak.router.v1.RouterService.ExchangeAcmeEdges:output_type -> firebreak.router.v1.ExchangeAcmeEdgesResponse
-	97, // [97:112] is the sub-list for method output_type
-	82, // [82:97] is the sub-list for method input_type
-	82, // [82:82] is the sub-list for extension type_name
-	82, // [82:82] is the sub-list for extension extendee
-	0,  // [0:82] is the sub-list for field type_name
+	14, // 11: firebreak.router.v1.WatchRequest.report:type_name -> firebreak.router.v1.EdgeReport
+	11, // 12: firebreak.router.v1.WatchRequest.answer:type_name -> firebreak.router.v1.BatchAnswer
+	12, // 13: firebreak.router.v1.WatchRequest.goodbye:type_name -> firebreak.router.v1.Goodbye
+	13, // 14: firebreak.router.v1.WatchRequest.confirmation:type_name -> firebreak.router.v1.Confirmation
+	10, // 15: firebreak.router.v1.WatchRequest.progress:type_name -> firebreak.router.v1.CheckProgress
+	68, // 16: firebreak.router.v1.WatchRequest.route_table:type_name -> firebreak.router.v1.RouteTable
+	5,  // 17: firebreak.router.v1.WatchHello.failover:type_name -> firebreak.router.v1.Regions
+	78, // 18: firebreak.router.v1.EdgeReport.facts:type_name -> firebreak.cluster.v1.Facts
+	18, // 19: firebreak.router.v1.EdgeReport.place:type_name -> firebreak.router.v1.Place
+	19, // 20: firebreak.router.v1.EdgeReport.spills:type_name -> firebreak.router.v1.Spill
+	79, // 21: firebreak.router.v1.EdgeReport.instance:type_name -> firebreak.cluster.v1.Instance
+	16, // 22: firebreak.router.v1.EdgeReport.probe_findings:type_name -> firebreak.router.v1.ProbeFinding
+	17, // 23: firebreak.router.v1.EdgeReport.closed_paths:type_name -> firebreak.router.v1.ClosedPath
+	15, // 24: firebreak.router.v1.EdgeReport.requests:type_name -> firebreak.router.v1.Requests
+	5,  // 25: firebreak.router.v1.Place.failover:type_name -> firebreak.router.v1.Regions
+	20, // 26: firebreak.router.v1.Spill.to:type_name -> firebreak.router.v1.SpillShare
+	80, // 27: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
+	81, // 28: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
+	28, // 29: firebreak.router.v1.WatchResponse.reset:type_name -> firebreak.router.v1.RegionReset
+	32, // 30: firebreak.router.v1.WatchResponse.synced:type_name -> firebreak.router.v1.RegionSynced
+	34, // 31: firebreak.router.v1.WatchResponse.status:type_name -> firebreak.router.v1.RegionStatus
+	33, // 32: firebreak.router.v1.WatchResponse.app_synced:type_name -> firebreak.router.v1.AppSynced
+	29, // 33: firebreak.router.v1.WatchResponse.bookmark:type_name -> firebreak.router.v1.Bookmark
+	31, // 34: firebreak.router.v1.WatchResponse.list:type_name -> firebreak.router.v1.ListStatus
+	30, // 35: firebreak.router.v1.WatchResponse.left:type_name -> firebreak.router.v1.AppLeft
+	26, // 36: firebreak.router.v1.WatchResponse.batch_end:type_name -> firebreak.router.v1.BatchEnd
+	27, // 37: firebreak.router.v1.WatchResponse.held:type_name -> firebreak.router.v1.MachineHeld
+	25, // 38: firebreak.router.v1.WatchResponse.region_list:type_name -> firebreak.router.v1.RegionList
+	23, // 39: firebreak.router.v1.WatchResponse.verdicts:type_name -> firebreak.router.v1.Verdicts
+	82, // 40: firebreak.router.v1.WatchResponse.route_decisions:type_name -> firebreak.global.v1.RouteDecisions
+	67, // 41: firebreak.router.v1.WatchResponse.route_query:type_name -> firebreak.router.v1.RouteQuery
+	83, // 42: firebreak.router.v1.WatchResponse.worker_position:type_name -> firebreak.cluster.v1.Point
+	21, // 43: firebreak.router.v1.WatchBundle.messages:type_name -> firebreak.router.v1.WatchResponse
+	24, // 44: firebreak.router.v1.Verdicts.denied_machines:type_name -> firebreak.router.v1.DeniedMachine
+	39, // 45: firebreak.router.v1.RegionList.regions:type_name -> firebreak.router.v1.RegionInfo
+	71, // 46: firebreak.router.v1.RegionList.removals:type_name -> firebreak.router.v1.RegionList.RemovalsEntry
+	74, // 47: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
+	74, // 48: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
+	72, // 49: firebreak.router.v1.ListAppHealthResponse.regions:type_name -> firebreak.router.v1.ListAppHealthResponse.RegionsEntry
+	39, // 50: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
+	74, // 51: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
+	40, // 52: firebreak.router.v1.RegionInfo.transit:type_name -> firebreak.router.v1.Transit
+	39, // 53: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
+	14, // 54: firebreak.router.v1.StatusResponse.edge_reports:type_name -> firebreak.router.v1.EdgeReport
+	78, // 55: firebreak.router.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
+	43, // 56: firebreak.router.v1.StatusResponse.roster:type_name -> firebreak.router.v1.RosterEntry
+	51, // 57: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
+	52, // 58: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
+	50, // 59: firebreak.router.v1.FleetResponse.runway:type_name -> firebreak.router.v1.Runway
+	52, // 60: firebreak.router.v1.FleetResponse.warnings:type_name -> firebreak.router.v1.Trouble
+	84, // 61: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
+	85, // 62: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
+	42, // 63: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
+	14, // 64: firebreak.router.v1.Process.edge_report:type_name -> firebreak.router.v1.EdgeReport
+	86, // 65: firebreak.router.v1.Process.certificate:type_name -> firebreak.cluster.v1.Certificate
+	73, // 66: firebreak.router.v1.Trouble.args:type_name -> firebreak.router.v1.Trouble.ArgsEntry
+	53, // 67: firebreak.router.v1.Trouble.steps:type_name -> firebreak.router.v1.Step
+	52, // 68: firebreak.router.v1.Trouble.effects:type_name -> firebreak.router.v1.Trouble
+	56, // 69: firebreak.router.v1.ListCanariesResponse.canaries:type_name -> firebreak.router.v1.Canary
+	57, // 70: firebreak.router.v1.ListCanariesResponse.holds:type_name -> firebreak.router.v1.Hold
+	57, // 71: firebreak.router.v1.ReleaseHoldResponse.holds:type_name -> firebreak.router.v1.Hold
+	57, // 72: firebreak.router.v1.DenyHoldResponse.holds:type_name -> firebreak.router.v1.Hold
+	64, // 73: firebreak.router.v1.ExchangeAcmeEdgesResponse.edges:type_name -> firebreak.router.v1.AcmeEdge
+	67, // 74: firebreak.router.v1.GetRoutesRequest.query:type_name -> firebreak.router.v1.RouteQuery
+	68, // 75: firebreak.router.v1.GetRoutesResponse.table:type_name -> firebreak.router.v1.RouteTable
+	69, // 76: firebreak.router.v1.RouteTable.routes:type_name -> firebreak.router.v1.Route
+	70, // 77: firebreak.router.v1.RouteTable.refused:type_name -> firebreak.router.v1.RefusedClaim
+	69, // 78: firebreak.router.v1.RefusedClaim.claim:type_name -> firebreak.router.v1.Route
+	69, // 79: firebreak.router.v1.RefusedClaim.holder:type_name -> firebreak.router.v1.Route
+	87, // 80: firebreak.router.v1.ListAppHealthResponse.RegionsEntry.value:type_name -> firebreak.region.v1.MachineCount
+	1,  // 81: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
+	4,  // 82: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
+	8,  // 83: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
+	8,  // 84: firebreak.router.v1.RouterService.WatchHome:input_type -> firebreak.router.v1.WatchRequest
+	35, // 85: firebreak.router.v1.RouterService.ListAppHealth:input_type -> firebreak.router.v1.ListAppHealthRequest
+	37, // 86: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
+	41, // 87: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
+	48, // 88: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
+	44, // 89: firebreak.router.v1.RouterService.Forget:input_type -> firebreak.router.v1.ForgetRequest
+	46, // 90: firebreak.router.v1.RouterService.ReportStop:input_type -> firebreak.router.v1.ReportStopRequest
+	54, // 91: firebreak.router.v1.RouterService.ListCanaries:input_type -> firebreak.router.v1.ListCanariesRequest
+	58, // 92: firebreak.router.v1.RouterService.ReleaseHold:input_type -> firebreak.router.v1.ReleaseHoldRequest
+	60, // 93: firebreak.router.v1.RouterService.DenyHold:input_type -> firebreak.router.v1.DenyHoldRequest
+	65, // 94: firebreak.router.v1.RouterService.GetRoutes:input_type -> firebreak.router.v1.GetRoutesRequest
+	62, // 95: firebreak.router.v1.RouterService.ExchangeAcmeEdges:input_type -> firebreak.router.v1.ExchangeAcmeEdgesRequest
+	2,  // 96: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
+	6,  // 97: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
+	21, // 98: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
+	21, // 99: firebreak.router.v1.RouterService.WatchHome:output_type -> firebreak.router.v1.WatchResponse
+	36, // 100: firebreak.router.v1.RouterService.ListAppHealth:output_type -> firebreak.router.v1.ListAppHealthResponse
+	38, // 101: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
+	42, // 102: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
+	49, // 103: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
+	45, // 104: firebreak.router.v1.RouterService.Forget:output_type -> firebreak.router.v1.ForgetResponse
+	47, // 105: firebreak.router.v1.RouterService.ReportStop:output_type -> firebreak.router.v1.ReportStopResponse
+	55, // 106: firebreak.router.v1.RouterService.ListCanaries:output_type -> firebreak.router.v1.ListCanariesResponse
+	59, // 107: firebreak.router.v1.RouterService.ReleaseHold:output_type -> firebreak.router.v1.ReleaseHoldResponse
+	61, // 108: firebreak.router.v1.RouterService.DenyHold:output_type -> firebreak.router.v1.DenyHoldResponse
+	66, // 109: firebreak.router.v1.RouterService.GetRoutes:output_type -> firebreak.router.v1.GetRoutesResponse
+	63, // 110: firebreak.router.v1.RouterService.ExchangeAcmeEdges:output_type -> firebreak.router.v1.ExchangeAcmeEdgesResponse
+	96, // [96:111] is the sub-list for method output_type
+	81, // [81:96] is the sub-list for method input_type
+	81, // [81:81] is the sub-list for extension type_name
+	81, // [81:81] is the sub-list for extension extendee
+	0,  // [0:81] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_router_v1_router_proto_init() }
@@ -6304,7 +6228,6 @@ func file_firebreak_router_v1_router_proto_init() {
 		(*WatchRequest_Hello)(nil),
 		(*WatchRequest_AddApp)(nil),
 		(*WatchRequest_RemoveApp)(nil),
-		(*WatchRequest_Ack)(nil),
 		(*WatchRequest_Report)(nil),
 		(*WatchRequest_Answer)(nil),
 		(*WatchRequest_Goodbye)(nil),
@@ -6313,7 +6236,7 @@ func file_firebreak_router_v1_router_proto_init() {
 		(*WatchRequest_HomeApp)(nil),
 		(*WatchRequest_RouteTable)(nil),
 	}
-	file_firebreak_router_v1_router_proto_msgTypes[21].OneofWrappers = []any{
+	file_firebreak_router_v1_router_proto_msgTypes[20].OneofWrappers = []any{
 		(*WatchResponse_Machine)(nil),
 		(*WatchResponse_Gone)(nil),
 		(*WatchResponse_Reset_)(nil),
@@ -6337,7 +6260,7 @@ func file_firebreak_router_v1_router_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_router_v1_router_proto_rawDesc), len(file_firebreak_router_v1_router_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   74,
+			NumMessages:   73,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

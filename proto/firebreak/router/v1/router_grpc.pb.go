@@ -59,13 +59,13 @@ type RouterServiceClient interface {
 	Watch(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WatchRequest, WatchResponse], error)
 	// WatchHome is Watch for the home region alone, with verdicts: docs/reference/canary.md. It is for a
 	// proxy that takes the home's machines from a node there. Call it on a connection of its own, so that
-	// it never waits for other regions' machines. Routers of release 0.5 lack it.
+	// it never waits for other regions' machines.
 	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	// buf:lint:ignore RPC_REQUEST_STANDARD_NAME
 	// buf:lint:ignore RPC_RESPONSE_STANDARD_NAME
 	WatchHome(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WatchRequest, WatchResponse], error)
 	// ListAppHealth asks every region how many machines of each app are healthy. It sends one
-	// message for each app, the worst first. Older routers lack it.
+	// message for each app, the worst first.
 	ListAppHealth(ctx context.Context, in *ListAppHealthRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ListAppHealthResponse], error)
 	// ListRegions describes every region that the router knows.
 	ListRegions(ctx context.Context, in *ListRegionsRequest, opts ...grpc.CallOption) (*ListRegionsResponse, error)
@@ -89,7 +89,7 @@ type RouterServiceClient interface {
 	// GetRoutes asks an edge that follows this router for its routes.
 	GetRoutes(ctx context.Context, in *GetRoutesRequest, opts ...grpc.CallOption) (*GetRoutesResponse, error)
 	// ExchangeAcmeEdges notes that the calling edge gets certificates by ACME, and lists the other edges
-	// that have said so in the last two minutes. Routers of release 0.5 lack it.
+	// that have said so in the last two minutes.
 	ExchangeAcmeEdges(ctx context.Context, in *ExchangeAcmeEdgesRequest, opts ...grpc.CallOption) (*ExchangeAcmeEdgesResponse, error)
 }
 
@@ -294,13 +294,13 @@ type RouterServiceServer interface {
 	Watch(grpc.BidiStreamingServer[WatchRequest, WatchResponse]) error
 	// WatchHome is Watch for the home region alone, with verdicts: docs/reference/canary.md. It is for a
 	// proxy that takes the home's machines from a node there. Call it on a connection of its own, so that
-	// it never waits for other regions' machines. Routers of release 0.5 lack it.
+	// it never waits for other regions' machines.
 	// buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
 	// buf:lint:ignore RPC_REQUEST_STANDARD_NAME
 	// buf:lint:ignore RPC_RESPONSE_STANDARD_NAME
 	WatchHome(grpc.BidiStreamingServer[WatchRequest, WatchResponse]) error
 	// ListAppHealth asks every region how many machines of each app are healthy. It sends one
-	// message for each app, the worst first. Older routers lack it.
+	// message for each app, the worst first.
 	ListAppHealth(*ListAppHealthRequest, grpc.ServerStreamingServer[ListAppHealthResponse]) error
 	// ListRegions describes every region that the router knows.
 	ListRegions(context.Context, *ListRegionsRequest) (*ListRegionsResponse, error)
@@ -324,7 +324,7 @@ type RouterServiceServer interface {
 	// GetRoutes asks an edge that follows this router for its routes.
 	GetRoutes(context.Context, *GetRoutesRequest) (*GetRoutesResponse, error)
 	// ExchangeAcmeEdges notes that the calling edge gets certificates by ACME, and lists the other edges
-	// that have said so in the last two minutes. Routers of release 0.5 lack it.
+	// that have said so in the last two minutes.
 	ExchangeAcmeEdges(context.Context, *ExchangeAcmeEdgesRequest) (*ExchangeAcmeEdgesResponse, error)
 	mustEmbedUnimplementedRouterServiceServer()
 }

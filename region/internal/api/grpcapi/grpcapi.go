@@ -208,7 +208,7 @@ func (s *Server) Watch(stream regionv1.RegionService_WatchServer) error {
 		return grpcError(err)
 	}
 	err := s.Watches.Serve(stream)
-	if errors.Is(err, watch.ErrHello) || errors.Is(err, watch.ErrRing) {
+	if errors.Is(err, watch.ErrHello) {
 		err = invalid("%v", err)
 	}
 	return grpcError(err)

@@ -84,7 +84,7 @@ func (n *fakeNode) serve(t *testing.T) func(context.Context, string) (net.Conn, 
 			<-stream.Context().Done()
 			return stream.Context().Err()
 		}
-		return stream.SendMsg(&regionv1.WatchAck{}) // an empty answer to the health check
+		return stream.SendMsg(&regionv1.WatchSynced{}) // an empty answer to the health check
 	}))
 	regionv1.RegisterRegionServiceServer(server, n)
 	go func() { _ = server.Serve(listener) }()
