@@ -90,7 +90,6 @@ test-spot: deps ## Replace each of seven short-lived hosts five times, and judge
 .PHONY: test-hosts
 test-hosts: deps ## Follow the README on hosts with real systemd and Docker (ONLY=pattern, REBOOTS=10)
 	@.ci/hosts-deps
-	.ci/previous-deb $(TOOLS)/previous $(TOOLS)/nfpm
 	$(IDLE) -timeout 2h -run '$(ONLY)' -skip BadWeek ./cmd/firebreak/e2e/install/hosts
 
 .PHONY: test-week
@@ -168,6 +167,7 @@ downloads:
 	@.ci/deps
 programs:
 	$(MAKE) -j1 $(TOOLS)/gotestsum $(TOOLS)/versitygw $(TOOLS)/pebble $(TOOLS)/nfpm build previous package
+	.ci/previous-deb $(TOOLS)/previous $(TOOLS)/nfpm
 
 .PHONY: previous
 previous: compiler ## Build the previous release from the git history into .tools/previous

@@ -15,10 +15,10 @@
 // An edge can be a canary if it has an xDS client, a client of WatchPools that answers checks, or a template
 // with a check or a reload. An edge that also fails without the change is not a canary until it works again.
 //
-// With "*", an edge follows at most 250,000 apps. While a region has more than 50,000 (10,000 if
-// its gateway runs an older release), no further app of that region is added, and the router raises
-// an alarm. Beyond either limit the list is incomplete, so a new edge needs the key partial. The
-// limits for apps that clients name are at catalog.Client.Get and catalog.Client.Hold.
+// With "*", an edge follows at most 250,000 apps. While a region has more than 50,000, no further app of
+// that region is added, and the router raises an alarm. Beyond either limit the list is incomplete, so a
+// new edge needs the key partial. The limits for
+// apps that clients name are at catalog.Client.Get and catalog.Client.Hold.
 //
 // The subpackages pass the catalog to a proxy:
 //

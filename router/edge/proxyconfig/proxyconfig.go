@@ -11,6 +11,8 @@
 // calls only machines that are connected, and does not repeat a call that may have arrived. If a
 // host dies, calls on its connections fail once the client's keepalive times out.
 //
+// The templates are part of the program: see [ReadTemplate]. So they may use whatever this program has.
+//
 // [Includes] tells whether a user's own configuration loads the file that an edge writes.
 //
 // This package is not a supported API: any release may change it.

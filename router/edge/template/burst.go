@@ -11,7 +11,7 @@ import (
 )
 
 // foreignRoutesEvery is the least time between two updates that add foreign routes. Each reload can leave an
-// old worker of nginx or HAProxy behind, and cuts the WebSockets of Caddy 2.6.
+// old worker of nginx or HAProxy behind.
 const foreignRoutesEvery = 10 * time.Second
 
 // burst batches the new routes of other regions. It never holds back a route of the home, a change of a

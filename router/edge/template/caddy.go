@@ -1,11 +1,8 @@
 package template
 
 import (
-	"context"
 	"errors"
-	"fmt"
 	"maps"
-	"os/exec"
 	"slices"
 	"strings"
 
@@ -23,9 +20,11 @@ const (
 // the file, so all sites share one block for each listener, and similar routes share a rule.
 type Caddy struct {
 	HTTP, HTTPS, Private CaddyBlock
-	DelaysClose          bool   // the installed Caddy knows stream_close_delay
 	ChallengeRelay       string // as in Config
 }
+
+// DelaysClose reports that Caddy knows stream_close_delay. Users' stored copies of the example ask.
+func (*Caddy) DelaysClose() bool { return true }
 
 // CaddyBlock is a site block of a Caddyfile.
 type CaddyBlock struct {
@@ -72,7 +71,7 @@ func isSecure(s Site, proxy backend.Proxy) bool {
 	return proxy.HTTPS != "" && (s.Certificate != nil || byACME)
 }
 
-func (p *pass) caddy(ctx context.Context) (*Caddy, error) {
+func (p *pass) caddy() (*Caddy, error) {
 	if p.routing.caddy != nil {
 		return p.routing.caddy, nil
 	}
@@ -85,10 +84,9 @@ func (p *pass) caddy(ctx context.Context) (*Caddy, error) {
 		return nil, err
 	}
 	p.routing.caddy = &Caddy{
-		HTTP:        p.caddyBlock(sites),
-		HTTPS:       p.caddyBlock(slices.DeleteFunc(slices.Clone(sites), func(s Site) bool { return !isSecure(s, cfg.Proxy) })),
-		Private:     CaddyBlock{Protocols: []string{endpoint.HTTP1, endpoint.H2C, endpoint.HTTPS}},
-		DelaysClose: delaysClose(p.inputs.caddy.version(ctx)),
+		HTTP:    p.caddyBlock(sites),
+		HTTPS:   p.caddyBlock(slices.DeleteFunc(slices.Clone(sites), func(s Site) bool { return !isSecure(s, cfg.Proxy) })),
+		Private: CaddyBlock{Protocols: []string{endpoint.HTTP1, endpoint.H2C, endpoint.HTTPS}},
 
 		ChallengeRelay: cfg.ChallengeRelay,
 	}
@@ -144,31 +142,4 @@ func (p *pass) caddyPool(r Route) string {
 		return backend.RouteLabel(matched.Pattern)
 	}
 	return backend.RouteName("${1}", matched.Path)
-}
-
-// installedCaddy remembers the version of the program caddy until its file changes.
-type installedCaddy struct {
-	file   string // its fingerprint
-	output string
-}
-
-// version returns the output of 'caddy version', or "" if that has never worked.
-func (c *installedCaddy) version(ctx context.Context) string {
-	path, err := exec.LookPath("caddy")
-	file := fingerprintOf(path)
-	if err != nil || file == c.file {
-		return c.output
-	}
-	ctx, cancel := context.WithTimeout(ctx, DefaultTimeout)
-	defer cancel()
-	if output, err := exec.CommandContext(ctx, path, "version").Output(); err == nil {
-		*c = installedCaddy{file: file, output: string(output)}
-	}
-	return c.output
-}
-
-func delaysClose(version string) bool {
-	var major, minor int
-	_, err := fmt.Sscanf(strings.TrimPrefix(version, "v"), "%d.%d", &major, &minor)
-	return err == nil && (major > 2 || major == 2 && minor >= 7)
 }

@@ -118,7 +118,7 @@ func (p *pass) functions(ctx context.Context) template.FuncMap {
 		"hostname":  os.Hostname,
 		"every":     p.every,
 
-		"caddy":        func() (*Caddy, error) { return p.caddy(ctx) },
+		"caddy":        p.caddy,
 		"traefik":      p.traefik,
 		"sites":        p.sites,
 		"routes":       p.routes,

@@ -11,10 +11,10 @@ import (
 	"text/template"
 	"time"
 
-	"github.com/firebreak-dev/firebreak/internal/host/file/textfile"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 	"github.com/firebreak-dev/firebreak/router/edge/internal/acmeorder"
 	"github.com/firebreak-dev/firebreak/router/edge/internal/mention"
+	"github.com/firebreak-dev/firebreak/router/edge/proxyconfig"
 )
 
 // maxText bounds a rendered file, in bytes.
@@ -33,8 +33,7 @@ type inputs struct {
 	complete bool                  // a rendering has had complete answers
 	newFile  bool                  // Run has found no older file
 	imported map[string]bool       // the Kubernetes Services whose apps have had a usable answer
-	caddy    installedCaddy
-	orders   *acmeorder.Schedule // nil unless Run serves a Traefik with ACME
+	orders   *acmeorder.Schedule   // nil unless Run serves a Traefik with ACME
 	scanner  mention.Scanner
 }
 
@@ -82,7 +81,7 @@ func (in *inputs) render(ctx context.Context, from string, seen *snapshot) ([]by
 
 // load reads and parses a template.
 func load(from string, functions template.FuncMap) (*template.Template, error) {
-	text, err := textfile.Read(from)
+	text, err := proxyconfig.ReadTemplate(from)
 	if err != nil {
 		return nil, err
 	}
@@ -102,6 +101,7 @@ type Needs struct {
 	Routes  bool // it calls sites, routes, pools, privateApps or privateSites
 	Apps    bool // it calls apps
 	Node    bool // it calls sql
+	DNS     bool // it calls caddy
 
 	Warnings []string // probable mistakes, each with its line
 }
@@ -124,7 +124,7 @@ func Inspect(from string) (Needs, error) {
 	routes := calls("caddy", "traefik", "sites", "routes", "pools", "privateApps", "privateSites")
 	return Needs{
 		Catalog: routes || calls("apps", "endpoints", "services", "kubernetesServices"), Routes: routes, Apps: calls("apps"), Node: calls("sql"),
-		Warnings: survey(t).warnings,
+		DNS: calls("caddy"), Warnings: survey(t).warnings,
 	}, nil
 }
 

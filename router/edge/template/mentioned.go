@@ -6,9 +6,7 @@ import (
 	"slices"
 )
 
-// root is the value of $ in a template. It has what the older examples need beyond the functions of release
-// 0.4. An edge of 0.4 reads the new examples as soon as the package is upgraded. It would refuse an unknown
-// function, but skips what is inside {{if $}}.
+// root is the value of $ in a template. Its methods help to define the upstreams that a user's own files name.
 type root struct{ pass *pass }
 
 // String keeps fmt from printing the fields.

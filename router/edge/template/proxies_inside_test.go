@@ -6,14 +6,6 @@ import (
 	"testing"
 )
 
-func TestOnlyACaddyThatKnowsItGetsStreamCloseDelay(t *testing.T) {
-	for version, want := range map[string]bool{"2.6.2\n": false, "v2.7.0": true, "v2.11.2 h1:x=\n": true, "unknown": false, "": false} {
-		if delaysClose(version) != want {
-			t.Errorf("%q: want %t", version, want)
-		}
-	}
-}
-
 func TestTraefikSettingsKeepTheirOrderOrAreRefusedWhole(t *testing.T) {
 	for settings, want := range map[string]string{
 		"":                  "",

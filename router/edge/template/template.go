@@ -32,7 +32,7 @@ const DefaultTimeout = 30 * time.Second
 
 // Spec describes one file. Commands are run by /bin/sh.
 type Spec struct {
-	From    string        // path of the template; it is read again when it changes
+	From    string        // path of the template, as for proxyconfig.ReadTemplate; it is read again when it changes
 	To      string        // path of the file, or Stdout
 	Check   string        // fails if the new file is bad; without NewFile it runs with the file in its place; empty for none
 	Reload  string        // tells the proxy; empty for none
