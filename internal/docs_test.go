@@ -167,11 +167,11 @@ func TestEveryPageIsInTheIndex(t *testing.T) {
 }
 
 // Releases have numbers. The outputs of the claims name the build that printed them.
-func TestOnlyTheTableOfReleasesNamesCommits(t *testing.T) {
+func TestTheManualNamesNoCommits(t *testing.T) {
 	commit := regexp.MustCompile(`\b[0-9a-f]{7,8}\b`)
 	for path, text := range manual(t) {
 		for _, word := range commit.FindAllString(code.ReplaceAllString(text, ""), -1) {
-			if filepath.Base(path) != "upgrade.md" && strings.ContainsAny(word, "0123456789") {
+			if strings.ContainsAny(word, "0123456789") {
 				t.Errorf("%s names the commit %s: write the number of the release", path, word)
 			}
 		}

@@ -64,10 +64,7 @@ var tokenPages = []page{
 	{name: "../runbooks/global-gone.md", before: `for host in global-1 global-2 global-3; do
 		ssh root@$host 'systemctl stop firebreak-global && rm -r /var/lib/firebreak/global'
 	done`},
-	{name: "upgrade.md", means: []string{
-		"apt install -y --allow-downgrades ./firebreak_OLD.deb", "ln -sf " + previous + " /usr/bin/firebreak",
-		"sleep 8", "sleep 2",
-	}},
+	{name: "upgrade.md", means: []string{"sleep 8", "sleep 2"}},
 	{
 		name:   "certificates.md",
 		before: "ssh root@fra-1 'systemctl stop firebreak-region && rm /etc/firebreak/tls/region/region.pem'", // as if expired

@@ -27,15 +27,15 @@ const (
 type upgrade struct {
 	*world
 	traffic []judge.Route
-	guide   upgradeGuide
-	ssh     string // defines a shell function
+	shell   string // defines the shell functions ssh and restart
 	old     string // the version of the previous release
 }
 
 func newUpgrade(t *testing.T) *upgrade {
 	w := bootWithSecond(t, "iad", "fra")
 	w.installDeb(oldDeb, w.hosts()...)
-	u := &upgrade{world: w, guide: readUpgradeGuide(t), ssh: w.serveSSH(), old: run(t, w.first, "firebreak version")}
+	restart := find(t, section(t, "docs/guides/upgrade.md", "## Restart one host after another"), `(restart\(\) \{.*?\n\}\n)`)
+	u := &upgrade{world: w, shell: w.serveSSH() + restart, old: run(t, w.first, "firebreak version")}
 	if strings.HasPrefix(u.old, fleetrelease.Number) {
 		t.Fatalf("%s has release %s, which is this one", oldDeb, u.old)
 	}
@@ -75,15 +75,15 @@ func (w *world) serveSSH() string {
 	return fmt.Sprintf(`ssh() { curl -s --fail-with-body --data-raw "${*:2}" "http://%s/$1"; }`+"\n", listener.Addr())
 }
 
-// operate pastes commands on the first host. Each pair of fill is a placeholder and its value.
-func (u *upgrade) operate(commands string, fill ...string) {
+// operate pastes commands on the first host.
+func (u *upgrade) operate(commands string) {
 	u.t.Helper()
-	commands = strings.NewReplacer(fill...).Replace(commands)
-	u.t.Logf("# %s\n%s", commands, run(u.t, u.first, u.ssh+u.guide.function+commands))
+	u.t.Logf("# %s\n%s", commands, run(u.t, u.first, u.shell+commands))
 }
 
 // restart restarts each role of a host, and checks which release its process then runs.
-func (u *upgrade) restart(h *hosttest.Host, want string) {
+func (u *upgrade) restart(h *hosttest.Host) {
+	const want = fleetrelease.Number
 	for role := range strings.FieldsSeq(run(u.t, h, "basename -s .toml /etc/firebreak/*.toml")) {
 		u.operate("restart " + role + " " + h.Name)
 		if got := run(u.t, h, "/proc/$(systemctl show --value -p MainPID firebreak-"+role+")/exe version"); !strings.HasPrefix(got, want) {
@@ -95,23 +95,12 @@ func (u *upgrade) restart(h *hosttest.Host, want string) {
 func (u *upgrade) up(hosts []*hosttest.Host) event {
 	return event{"upgrade " + names(hosts), func(*world) {
 		for _, h := range hosts {
-			u.install(h)
-			u.restart(h, fleetrelease.Number)
+			u.restart(h)
 		}
 	}}
 }
 
-func (u *upgrade) down(hosts []*hosttest.Host) event {
-	return event{"roll back " + names(hosts), func(*world) {
-		for _, h := range hosts {
-			u.upload(h, oldDeb, "firebreak_OLD.deb")
-			u.operate(u.guide.downgrade, "iad-2", h.Name)
-			u.restart(h, u.old)
-		}
-	}}
-}
-
-// joinAgain repeats join --proxy, as the guide asks after the upgrade.
+// joinAgain repeats join --proxy, which must accept the files of the previous release.
 func (u *upgrade) joinAgain() event {
 	return event{"join each proxy again", func(*world) {
 		u.paste(u.second, "firebreak join --proxy haproxy")
@@ -150,26 +139,18 @@ func (u *upgrade) stage(name string, events ...event) {
 	u.awaitHealthy()
 }
 
-// A proxy with frozen routes would fail no request either. So the way up and the way back each have a
-// deploy and a new route, while the routers, the edges and the nodes of iad run both releases.
-func TestAFleetOfThePreviousReleaseGoesUpAndKeepsHomesAndRoutesOnTheWayBack(t *testing.T) {
+// A proxy with frozen routes would fail no request either. So there is a deploy and a new route while the
+// previous release runs beside the new package, and again while the fleet runs both releases.
+func TestAFleetOfThePreviousReleaseGoesUpHostByHost(t *testing.T) {
 	u := newUpgrade(t)
 	iad := u.regions[0]
 	fra := u.regions[1]
 	early := []*hosttest.Host{u.first, iad.workers[0].Host, iad.workers[1].Host, fra.edge}
 	late := slices.DeleteFunc(u.hosts(), func(h *hosttest.Host) bool { return slices.Contains(early, h) })
-	u.stage("up", command(iad.edge, u.guide.forCaddy), u.up(early), deploy(iad, v2), u.addRoute(iad.workers[0], "blog"), u.up(late))
+	install := event{"install everywhere", func(*world) { u.install(u.hosts()...) }}
+	u.stage("with the new package", install, deploy(iad, v2), u.addRoute(iad.workers[2], "wiki"))
+	u.stage("up", u.up(early), deploy(iad, v1), u.addRoute(iad.workers[0], "blog"), u.up(late))
 	u.stage("at this release", u.joinAgain(), swapping(fra.workers[:1], reboot(fra.workers[0].Host)))
-	u.stage("back", u.down(early), deploy(iad, v1), u.addRoute(iad.workers[2], "wiki"), u.down(late))
-	u.awaitRoute("blog")
-	u.stage("up again, with all packages first",
-		event{"install everywhere", func(*world) { u.install(u.hosts()...) }},
-		deploy(iad, v2), // the previous release renders the new templates
-		event{"restart everything", func(*world) {
-			for _, h := range slices.Backward(u.hosts()) {
-				u.restart(h, fleetrelease.Number)
-			}
-		}})
 	u.awaitRoute("blog")
 	u.awaitRoute("wiki")
 }

@@ -180,13 +180,11 @@ func (c contract) testOthersThanTheBalancer(t *testing.T) {
 }
 
 func TestTheManualListsTheRemovedHeaders(t *testing.T) {
-	for _, page := range []string{"reference/requests.md", "guides/upgrade.md"} {
-		text, err := os.ReadFile("../../../../../docs/" + page)
-		harness.Check(t, err)
-		for _, header := range removedHeaders {
-			if name, _, _ := strings.Cut(header, ":"); !strings.Contains(string(text), "`"+name+"`") {
-				t.Errorf("%s does not list %s", page, name)
-			}
+	text, err := os.ReadFile("../../../../../docs/reference/requests.md")
+	harness.Check(t, err)
+	for _, header := range removedHeaders {
+		if name, _, _ := strings.Cut(header, ":"); !strings.Contains(string(text), "`"+name+"`") {
+			t.Errorf("requests.md does not list %s", name)
 		}
 	}
 }
