@@ -4,7 +4,6 @@
 package realproxy
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -13,7 +12,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -47,7 +45,6 @@ type Config struct {
 	Locality string
 	DNS      string             // host:port of the edge's name server; empty picks a free one
 	Change   func(*config.Edge) // changes the edge's configuration; nil for no change
-	Programs string             // the directory that has the proxies' programs; empty means that Kind.Program finds them
 
 	// Routes is the edge's table [proxy]. With a Kind, that proxy serves routes, and Proxies is ignored.
 	// Start picks the public addresses and the directories that are empty.
@@ -138,9 +135,6 @@ func (h *Host) Addr(kind Kind) string { return h.cfg.Proxies[kind] }
 
 func (h *Host) startProxy(ctx context.Context, kind Kind) ([]config.Template, error) {
 	program, err := kind.Program()
-	if h.cfg.Programs != "" {
-		program, err = exec.LookPath(filepath.Join(h.cfg.Programs, kinds[kind].program))
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -202,9 +196,6 @@ func (h *Host) writeEdgeConfig() error {
 	if err != nil {
 		return err
 	}
-	if f.Proxy.Private == "" { // then the key has no effect, and release 0.4 refuses it
-		text = bytes.Replace(text, []byte("private_port = 0\n"), nil, 1)
-	}
 	return os.WriteFile(h.configFile(), text, 0o600)
 }
 
@@ -225,11 +216,7 @@ var client = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, T
 
 // StartEdge starts the edge, and returns once it is ready.
 func (h *Host) StartEdge(ctx context.Context) (err error) {
-	var env []string
-	if h.cfg.Programs != "" { // the edge asks Caddy for its release
-		env = []string{"PATH=" + h.cfg.Programs + ":" + os.Getenv("PATH")}
-	}
-	if h.edge, err = start(h.Dir, env, h.cfg.Binary, "run", "--role", "edge", "-c", h.configFile()); err != nil {
+	if h.edge, err = start(h.Dir, nil, h.cfg.Binary, "run", "--role", "edge", "-c", h.configFile()); err != nil {
 		return fmt.Errorf("start the edge: %w", err)
 	}
 	h.edge.name = "the edge"

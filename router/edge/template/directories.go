@@ -1,7 +1,9 @@
 package template
 
 import (
+	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -39,6 +41,18 @@ func CertificateCopies(files []Spec) (dirs []string) {
 		dirs = append(dirs, attachmentsOf(spec.To))
 	}
 	return dirs
+}
+
+// CheckRestart returns what an edge that starts now could not serve with these directories of certificates
+// and settings. A running edge hides such problems, because it keeps what it has last read.
+func CheckRestart(proxy backend.Proxy, files []Spec) error {
+	errs := settings.New(proxy.Settings).Read().Unusable()
+	_, err := os.Stat(proxy.Certificates)
+	hasCopies := func(dir string) bool { return len(certdir.New(dir).Read(time.Now()).All()) > 0 }
+	if proxy.Certificates != "" && err != nil && slices.ContainsFunc(CertificateCopies(files), hasCopies) {
+		errs = append(errs, fmt.Errorf("the proxy would lose its certificates: restore the directory proxy.certificates: %w", err))
+	}
+	return errors.Join(errs...)
 }
 
 // read reports whether something has changed since the last call.

@@ -1,5 +1,10 @@
 // Package configcheck checks a configuration file as far as this host can: its text, the files that
-// it names, the templates of an edge, and the service files of the worker daemon. It starts nothing.
+// it names, the templates of an edge, and the service files of the worker daemon. It starts no role.
+//
+// The check is also the gate of an upgrade. It fails, and names the step to take, if this program would
+// withdraw a machine, close a route or end a path when it restarts with these files. A change of a rule
+// that can do so adds its case to checkSources or checkRestart. The check does not compare a file with
+// what the running process has read, so it refuses no deliberate edit.
 package configcheck
 
 import (
@@ -30,6 +35,10 @@ func File(ctx context.Context, roleName, path string) (role config.Role, notes [
 		more, err := checkTemplates(edge)
 		if err != nil {
 			return "", nil, fmt.Errorf("this file is well-formed, but its templates would not work:\n%w", err)
+		}
+		notes = append(notes, more...)
+		if more, err = checkRestart(ctx, edge); err != nil {
+			return "", nil, fmt.Errorf("this file is well-formed, but do not restart the edge yet:\n%w", err)
 		}
 		notes = append(notes, more...)
 	}

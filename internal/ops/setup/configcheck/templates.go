@@ -29,7 +29,7 @@ func Templates(f *config.Edge) (specs []template.Spec, err error) {
 	return specs, template.Config{Templates: specs}.Validate()
 }
 
-// checkTemplates parses the templates of an edge. One that is not on this host is a note.
+// checkTemplates parses the templates of an edge. On another host than the edge's, a missing one is a note.
 func checkTemplates(f *config.Edge) (notes []string, err error) {
 	specs, err := Templates(f)
 	errs := []error{err}
@@ -40,6 +40,8 @@ func checkTemplates(f *config.Edge) (notes []string, err error) {
 		needs, err := template.Inspect(t.From)
 		notes = append(notes, needs.Warnings...)
 		switch {
+		case errors.Is(err, fs.ErrNotExist) && isOwnHost(f):
+			errs = append(errs, fmt.Errorf("template %s is missing, so %s would get no more changes: restore it, or correct 'from'", t.From, t.To))
 		case errors.Is(err, fs.ErrNotExist):
 			notes = append(notes, "template "+t.From+" is not on this host")
 		case err != nil:
@@ -47,6 +49,8 @@ func checkTemplates(f *config.Edge) (notes []string, err error) {
 		case needs.Apps && len(f.Apps) == 0:
 			errs = append(errs,
 				fmt.Errorf(`%s calls the function 'apps', but the configuration key 'apps' is empty: list some apps, or "*" for all`, t.From))
+		case needs.DNS && f.DNS.Listen == "":
+			errs = append(errs, fmt.Errorf(`%s has Caddy find machines by DNS: set dns.listen = "127.0.0.1:7753"`, t.From))
 		case needs.Node && f.Socket == "":
 			errs = append(errs, fmt.Errorf(
 				"%s calls the function 'sql', but the configuration key 'socket' is empty: set it to the socket of this host's region node", t.From))

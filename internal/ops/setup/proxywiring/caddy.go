@@ -17,17 +17,35 @@ const (
 	caddyfile   = "/etc/caddy/Caddyfile"
 	caddyOutput = "/etc/caddy/firebreak.caddy"
 
+	installCaddy = "install a current Caddy from https://caddyserver.com/docs/install"
+
 	// caddyImport has a pattern, so that Caddy also starts without the file.
 	caddyImport  = "import /etc/caddy/firebreak*.caddy"
 	caddyComment = "\n# Firebreak's routes. 'firebreak leave' removes these lines.\n"
 )
 
-var (
-	caddyImports    = regexp.MustCompile(`(?m)^[ \t]*import\s+(/etc/caddy/|\./)?(firebreak)?\*?\.caddy\b`)
-	caddyCutsSocket = regexp.MustCompile(`^v?2\.[0-6]\.\d+`)
-)
+var caddyImports = regexp.MustCompile(`(?m)^[ \t]*import\s+(/etc/caddy/|\./)?(firebreak)?\*?\.caddy\b`)
+
+// CheckCaddy returns an error unless a program is a Caddy that the shipped template supports.
+func CheckCaddy(ctx context.Context, program string) error {
+	const oldestMinor = 10
+	output, err := run(ctx, program, "version")
+	if err != nil {
+		return fmt.Errorf("cannot tell the release of Caddy: %w", err)
+	}
+	version, _, _ := strings.Cut(strings.TrimSpace(output), " ")
+	var minor int
+	if _, err := fmt.Sscanf(strings.TrimPrefix(version, "v"), "2.%d", &minor); err != nil || minor < oldestMinor {
+		return fmt.Errorf("%s has the version %q, but routes need Caddy 2.%d or later: %s, keep your Caddyfile, "+
+			"restart Caddy, and run this command again", program, version, oldestMinor, installCaddy)
+	}
+	return nil
+}
 
 func (p *Plan) prepareCaddy(ctx context.Context) error {
+	if err := CheckCaddy(ctx, p.program); err != nil {
+		return err
+	}
 	if err := p.checkUnit(ctx, caddyfile); err != nil {
 		return err
 	}
@@ -42,11 +60,6 @@ func (p *Plan) prepareCaddy(ctx context.Context) error {
 	}
 	if site := siteWithoutBraces(read(main)); site != "" {
 		return fmt.Errorf("%s can have only one site: put { and } around the lines below %q", main, site)
-	}
-	version, _ := run(ctx, p.program, "version") // checkProxy reports a program that does not run
-	if old := caddyCutsSocket.FindString(version); old != "" {
-		p.Warnings = append(p.Warnings, "Caddy "+old+" cuts all WebSockets whenever a route is added or removed: "+
-			"if your apps use them, install Caddy 2.7 or later from https://caddyserver.com/docs/install")
 	}
 	p.account = p.unitUser(ctx)
 	// As root, the check would create log files that Caddy cannot write.

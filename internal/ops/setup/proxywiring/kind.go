@@ -34,7 +34,7 @@ const (
 
 var kinds = map[string]kind{
 	"caddy": {
-		unit: "caddy", install: "install a current Caddy from https://caddyserver.com/docs/install",
+		unit: "caddy", install: installCaddy,
 		template: "caddy-routes.Caddyfile.tmpl", output: caddyOutput, empty: noRoutes,
 		prepare: (*Plan).prepareCaddy,
 	},

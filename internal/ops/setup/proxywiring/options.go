@@ -95,7 +95,7 @@ func (p *Plan) editEdge(old *config.Edge) error {
 	} else if exists(p.template.To) {
 		return fmt.Errorf("the edge would overwrite %s: move that file away, and run this command again", p.template.To)
 	} else {
-		p.text = append(p.text, "\n# The routes. Releases before 0.5 refuse this template, and the table [proxy].\n[[template]]\n"...)
+		p.text = append(p.text, "\n# The routes.\n[[template]]\n"...)
 		for _, f := range configfile.Fields(p.template) {
 			if !f.Value.IsZero() {
 				p.text = fmt.Appendf(p.text, "%s = %s\n", f.Key, config.Render(f.Value))

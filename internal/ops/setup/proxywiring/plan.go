@@ -17,10 +17,11 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/system/unitenv"
 	"github.com/firebreak-dev/firebreak/internal/ops/setup/installation"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/router/edge/proxyconfig"
 )
 
 const (
-	shareDir   = "/usr/share/firebreak"
+	shareDir   = proxyconfig.Dir
 	unitDir    = "/etc/systemd/system"
 	edgeDropIn = unitDir + "/firebreak-edge.service.d/firebreak-proxy.conf"
 )
@@ -82,8 +83,8 @@ func (p *Plan) findPrograms() (err error) {
 	if p.program, err = exec.LookPath(name); err != nil {
 		return fmt.Errorf("%s is not installed: %s, and run this command again", name, p.kind.install)
 	}
-	if !exists(p.template.From) {
-		return fmt.Errorf("%s is missing: install Firebreak's package", p.template.From)
+	if dir := p.layout.SystemPath(shareDir); !exists(dir) {
+		return fmt.Errorf("%s is missing: install Firebreak's package", dir)
 	}
 	for _, program := range []string{"ip", "iptables"} {
 		if _, err := exec.LookPath(program); err != nil && usesPrivateIP(p.Edge.Proxy) {

@@ -89,6 +89,9 @@ func TestAnObstacleIsNamedBeforeAnyChangeAndItsRemedyWorks(t *testing.T) {
 	}
 	for _, c := range []struct{ proxy, path, bad, want, good string }{
 		{"caddy", "/bin/caddy", absent, "install a current Caddy", fakeProgram},
+		{"caddy", "/bin/caddy version", "2.6.2\n", `"2.6.2", but routes need Caddy 2.10`, "v2.10.0 h1:a\n"},
+		{"caddy", "/bin/caddy version", "v2.9.1 h1:a", `"v2.9.1", but`, "2.11.2"},
+		{"caddy", "/bin/caddy version", "unknown", `"unknown", but`, "v2.12.0-beta.1.0.20270101-18c309b5fa18 h1:a"},
 		{"caddy", "/bin/iptables", absent, "apt install iproute2 iptables", fakeProgram},
 		{"caddy", "/bin/systemctl cat", "caddy run --resume", "the proxy's package", caddyfile},
 		{"caddy", caddyfile, "{\nemail a@a.test\n}\na.test\nfile_server", `below "a.test"`, "a.test,\nb.test {\nfile_server\n}"},
@@ -122,16 +125,6 @@ func TestAnObstacleIsNamedBeforeAnyChangeAndItsRemedyWorks(t *testing.T) {
 			set(c.good)
 			h.wire(o)
 		})
-	}
-}
-
-func TestOnlyOldReleasesOfCaddyGetAWarning(t *testing.T) {
-	h := newHost(t, "caddy")
-	for version, want := range map[string]int{"2.6.2": 1, "v2.5.0 h1:a": 1, "v2.7.0 h1:a": 0, "v2.11.2 h1:a": 0} {
-		h.write("/bin/caddy version", version)
-		if p := h.wire(Options{Kind: "caddy", ACME: "off"}); len(p.Warnings) != want {
-			t.Errorf("%s: %q", version, p.Warnings)
-		}
 	}
 }
 

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"github.com/firebreak-dev/firebreak/internal/dev/realproxy"
 )
 
 //go:embed image.sh
@@ -31,7 +33,8 @@ func (c cache) buildImage(ctx context.Context) error {
 	}
 	fmt.Printf("building %s, which takes a few minutes\n", c.image())
 	unfinished := filepath.Join(c.scratch(), "image")
-	if _, err := output(isolated(ctx, "sh", "-c", recipe, "image.sh", unfinished)); err != nil {
+	caddy := filepath.Join(realproxy.Tools(), "current-caddy", "bin", "caddy")
+	if _, err := output(isolated(ctx, "sh", "-c", recipe, "image.sh", unfinished, caddy)); err != nil {
 		return fmt.Errorf("build the image: %w", err)
 	}
 	syscall.Sync()

@@ -1,9 +1,10 @@
-# Builds the disk of a Debian host in the directory $1. Any change of this file builds a new image.
+# Builds the disk of a Debian host in the directory $1, with the current Caddy $2. Any change of this file builds a new image.
 set -eu
 root=$1
 system=systemd,systemd-sysv,dbus,iptables,nftables,iproute2,procps,sudo,curl,ca-certificates,busybox-static
 network=nftables,tcpdump,wireguard-go,wireguard-tools
 debootstrap --variant=minbase --include=$system,$network,docker.io,docker-cli,docker-compose,nginx,caddy,haproxy trixie "$root"
+install "$2" "$root/usr/bin/caddy"
 # The hosts reach no mirror, and apt is quicker without its lists.
 rm "$root"/var/cache/apt/archives/*.deb "$root"/var/lib/apt/lists/*_*
 chroot "$root" systemctl -q disable nginx caddy haproxy

@@ -36,6 +36,20 @@ func (s *Set) Problems(table *route.Table) []error {
 	return problems
 }
 
+// Unusable returns an error for each file of settings that closes its URLs, or for a directory that closes all.
+func (s *Set) Unusable() (errs []error) {
+	if s.fallback != nil {
+		return s.problems
+	}
+	for _, f := range s.files {
+		if f.Err != nil && !f.lacksExtension() { // such a file may be a note
+			errs = append(errs, f.problem())
+		}
+	}
+	slices.SortFunc(errs, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
+	return errs
+}
+
 // For returns the settings for a route of a site, or nil. The site must come from Split.
 func (s *Set) For(host, path string) *File {
 	return cmp.Or(s.nearest(host, path), s.nearest(wildcardOf(host), path), s.fallback)

@@ -124,7 +124,7 @@ func installDocker(t *testing.T) (commands string) {
 	return commands
 }
 
-// installCaddy returns commands that start Caddy on edge-1, as its package does. The edge's unit finds
+// installCaddy returns commands that start a current Caddy on edge-1, as its package does. The edge's unit finds
 // systemctl in /usr/bin.
 func installCaddy(t *testing.T) string {
 	t.Helper()
@@ -132,6 +132,7 @@ func installCaddy(t *testing.T) string {
 	harness.Check(t, err)
 	return `ssh root@edge-1 'cd /opt/guide && mv systemctl systemctl.others && install /dev/stdin systemctl' <<'END OF SET-UP'
 ` + string(systemctl) + `END OF SET-UP
+ssh root@edge-1 cp /run/guide/tools/current-caddy/bin/caddy /usr/bin
 ssh root@edge-1 'ln -sf /opt/guide/systemctl /usr/bin/systemctl && systemctl start caddy'
 `
 }

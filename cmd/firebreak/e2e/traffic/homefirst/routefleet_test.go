@@ -29,7 +29,6 @@ func newRoutedWorld(t *testing.T, long bool, kinds ...realproxy.Kind) *world {
 	keys := ""
 	if long {
 		w = newSites(t, roundTrip, "a", "b")
-		useCurrentCaddy(t)
 	} else { // one bridge, so that a stall of this process delays no packet
 		w = newSites(t, 0, "b")
 		w.sites["a"] = w.sites["b"]
@@ -51,16 +50,6 @@ func newRoutedWorld(t *testing.T, long bool, kinds ...realproxy.Kind) *world {
 	w.awaitHome(w.fronts, "web")
 	w.awaitHome(w.fronts, "api")
 	return w
-}
-
-// useCurrentCaddy puts the Caddy that the guides install before Debian's, which cuts WebSockets at each
-// new route.
-func useCurrentCaddy(t *testing.T) {
-	dir := filepath.Join(realproxy.Tools(), "current-caddy", "bin")
-	if _, err := os.Stat(dir); err != nil {
-		t.Fatalf("run 'make deps': %v", err)
-	}
-	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 }
 
 // addRoutingEdge writes what join --proxy would, which needs systemd. keys are further lines of [proxy].

@@ -73,19 +73,20 @@ func TestCaddysBehindOneNameEachGetACertificate(t *testing.T) {
 	w := newWorld(t, real.Config{NoCanary: true})
 	w.publish(t, home, startMachine(t, "web", "", "shop."+plain))
 	var ca string
-	start := func(b, peer build) *front {
-		f := w.startBuild(t, b, func(cfg *realproxy.Config) {
+	start := func(name, peer string) *front {
+		f := w.startFront(t, realproxy.Caddy, func(cfg *realproxy.Config) {
+			cfg.Name = name
 			cfg.Routes.HTTPS = freePort(t)
 			if ca == "" {
 				ca, _ = startPebble(t, cfg.Routes.HTTP, cfg.Routes.HTTPS)
 			}
 			cfg.Routes.ACME = ca
-			cfg.Routes.ACMEPeers = &[]string{"edge-" + peer.name}
+			cfg.Routes.ACMEPeers = &[]string{peer}
 		})
 		harness.Await(t, "a certificate from Pebble", func() error { return f.https.checkIssuer("shop."+plain, "Pebble") })
 		return f
 	}
-	for _, f := range []*front{start(debiansCaddy, currentCaddy), start(currentCaddy, debiansCaddy)} {
+	for _, f := range []*front{start("edge-1", "edge-2"), start("edge-2", "edge-1")} {
 		for _, token := range []string{strings.Repeat("x", 43), "short"} { // no edge knows them
 			f.http.await(t, request{host: "shop." + plain, target: "/.well-known/acme-challenge/" + token}, "308")
 		}
@@ -118,7 +119,6 @@ func startPebble(t *testing.T, httpPort, httpsPort string) (directoryURL, logPat
 	writeCertificate(t, dir, "api", "api", "localhost")
 	t.Setenv("SSL_CERT_FILE", filepath.Join(dir, "api.crt"))
 	t.Setenv("SSL_CERT_DIR", t.TempDir())
-	// With retryAfter, Pebble would send that header as a date at random, which Caddy 2.6 refuses.
 	writeFile(t, dir, "config.json", fmt.Sprintf(`{"pebble": {"listenAddress": "127.0.0.1%s", "httpPort": %s, "tlsPort": %s,
 		"certificate": "api.crt", "privateKey": "api.key", "keyAlgorithm": "ecdsa"}}`,
 		port, httpPort[1:], httpsPort[1:]))

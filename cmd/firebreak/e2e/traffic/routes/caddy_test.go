@@ -23,15 +23,6 @@ import (
 )
 
 func TestCaddy(t *testing.T) {
-	for _, b := range []build{debiansCaddy, currentCaddy} {
-		t.Run(b.name, func(t *testing.T) {
-			t.Parallel()
-			testCaddy(t, b)
-		})
-	}
-}
-
-func testCaddy(t *testing.T, b build) {
 	w := newWorld(t, real.Config{NoCanary: true})
 	dead, err := loopback.Free()
 	harness.Check(t, err)
@@ -52,7 +43,7 @@ func testCaddy(t *testing.T, b build) {
 		machineAt(t, posts.Listener.Addr().String(), "posts", "", "posts."+plain),
 		startMachine(t, "half", "", "half."+plain), machineAt(t, dead, "half", "", "half."+plain),
 	)
-	f := w.startBuild(t, b, func(cfg *realproxy.Config) {
+	f := w.startFront(t, realproxy.Caddy, func(cfg *realproxy.Config) {
 		cfg.Routes.HTTPS = freePort(t)
 		cfg.Routes.Settings = t.TempDir()
 		writeFile(t, cfg.Routes.Settings, "login."+plain+".caddy", "basicauth {\n}\n")
@@ -118,9 +109,7 @@ func testCaddy(t *testing.T, b build) {
 		w.publish(t, home, startMachine(t, "many", "", hosts...))
 		f.http.await(t, request{host: "Many1." + plain + "."}, "many")
 		f.http.await(t, request{host: "MANY1." + plain}, "many")
-		if b == currentCaddy { // a reload of release 2.6 cuts it
-			harness.Check(t, echo(socket))
-		}
+		harness.Check(t, echo(socket))
 	})
 }
 

@@ -23,9 +23,9 @@ func TestTheAppGetsTheRequestAsItWasSent(t *testing.T) {
 	w := newWorld(t, real.Config{NoCanary: true})
 	apps := w.startApps(t)
 	cases := map[string]func(*testing.T){}
-	for _, b := range builds {
-		cases[b.name+"/defaults"] = func(t *testing.T) {
-			c := apps.behind(t, w, b, func(*realproxy.Config) {})
+	for _, kind := range proxies {
+		cases[string(kind)+"/defaults"] = func(t *testing.T) {
+			c := apps.behind(t, w, kind, func(*realproxy.Config) {})
 			together(t, map[string]func(*testing.T){
 				"TheProxyWaits":                c.testWaiting,
 				"AHangUpIsRepeatedRarely":      c.testHangUp,
@@ -37,8 +37,8 @@ func TestTheAppGetsTheRequestAsItWasSent(t *testing.T) {
 				"AClientCannotForgeItsAddress": c.testForgedHeaders,
 			})
 		}
-		cases[b.name+"/configured"] = func(t *testing.T) {
-			c := apps.behind(t, w, b, func(cfg *realproxy.Config) {
+		cases[string(kind)+"/configured"] = func(t *testing.T) {
+			c := apps.behind(t, w, kind, func(cfg *realproxy.Config) {
 				cfg.Name += "-configured"
 				cfg.Routes.IdleTimeout = shortIdle.String()
 				cfg.Routes.TrustedBalancers = []string{balancerIP}
@@ -86,9 +86,9 @@ type contract struct {
 
 // behind starts a proxy, and waits until it serves all apps. Each has a login, which its path /public
 // lacks and /public/admin has again. A response header stands for that login.
-func (a *apps) behind(t *testing.T, w *world, b build, change func(*realproxy.Config)) contract {
-	f := w.startBuild(t, b, change, func(cfg *realproxy.Config) {
-		samples := b.kind.Settings()
+func (a *apps) behind(t *testing.T, w *world, kind realproxy.Kind, change func(*realproxy.Config)) contract {
+	f := w.startFront(t, kind, change, func(cfg *realproxy.Config) {
+		samples := kind.Settings()
 		cfg.Routes.Settings = t.TempDir()
 		for _, server := range servers {
 			for path, text := range map[string]string{"": samples.Header, "+public": "", "+public+admin": samples.Header} {
@@ -96,7 +96,7 @@ func (a *apps) behind(t *testing.T, w *world, b build, change func(*realproxy.Co
 			}
 		}
 	})
-	if b.kind == realproxy.Nginx { // its workers run as another user, and keep uploads in files
+	if kind == realproxy.Nginx { // its workers run as another user, and keep uploads in files
 		for _, dir := range []string{filepath.Dir(f.Dir), f.Dir, filepath.Join(f.Dir, "nginx")} {
 			harness.Check(t, os.Chmod(dir, 0o711))
 		}

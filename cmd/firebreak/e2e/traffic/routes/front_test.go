@@ -47,38 +47,15 @@ type front struct {
 	http, https, private listener
 }
 
-// build is a release of a proxy.
-type build struct {
-	name     string
-	kind     realproxy.Kind
-	programs string // see realproxy.Config
-}
+var proxies = []realproxy.Kind{realproxy.Caddy, realproxy.Envoy, realproxy.HAProxy, realproxy.Nginx, realproxy.Traefik}
 
-var (
-	debiansCaddy = build{name: "caddy", kind: realproxy.Caddy}
-	currentCaddy = build{"current-caddy", realproxy.Caddy, filepath.Join(realproxy.Tools(), "current-caddy", "bin")}
-
-	builds = []build{
-		debiansCaddy, currentCaddy, {name: "envoy", kind: realproxy.Envoy}, {name: "haproxy", kind: realproxy.HAProxy},
-		{name: "nginx", kind: realproxy.Nginx}, {name: "traefik", kind: realproxy.Traefik},
-	}
-)
-
-func (w *world) startFront(t *testing.T, kind realproxy.Kind, changes ...func(*realproxy.Config)) *front {
-	return w.startBuild(t, build{name: string(kind), kind: kind}, changes...)
-}
-
-// startBuild starts a proxy whose private listener has the port of the public one. If the test
+// startFront starts a proxy whose private listener has the port of the public one. If the test
 // fails, it prints the logs.
-func (w *world) startBuild(t *testing.T, b build, changes ...func(*realproxy.Config)) *front {
-	kind := b.kind
-	if b.programs != "" {
-		need.Program(t, filepath.Join(b.programs, string(kind)))
-	}
+func (w *world) startFront(t *testing.T, kind realproxy.Kind, changes ...func(*realproxy.Config)) *front {
 	if _, err := kind.Program(); err != nil {
 		need.Missing(t, "%v", err)
 	}
-	f := &front{world: w, kind: kind, domain: b.name + ".test"}
+	f := &front{world: w, kind: kind, domain: string(kind) + ".test"}
 	dir := t.TempDir()
 	port := freePort(t)
 	routes := config.Proxy{
@@ -94,7 +71,7 @@ func (w *world) startBuild(t *testing.T, b build, changes ...func(*realproxy.Con
 		}
 	})
 	cfg := realproxy.Config{
-		Fleet: w.Fleet, Binary: w.binary, Dir: dir, Name: "edge-" + b.name, Home: home, Routes: routes, Programs: b.programs,
+		Fleet: w.Fleet, Binary: w.binary, Dir: dir, Name: "edge-" + string(kind), Home: home, Routes: routes,
 	}
 	for _, change := range changes {
 		change(&cfg)

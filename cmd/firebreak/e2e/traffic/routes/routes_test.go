@@ -46,10 +46,10 @@ func TestProxiesServeRoutesAlike(t *testing.T) {
 	w.publishTable(t)
 	w.awaitCatalog(t)
 	t.Run("TheTemplateCommandRendersRoutes", w.testTemplateCommand)
-	for _, b := range builds {
-		t.Run(b.name, func(t *testing.T) {
+	for _, kind := range proxies {
+		t.Run(string(kind), func(t *testing.T) {
 			t.Parallel()
-			f := w.startBuild(t, b)
+			f := w.startFront(t, kind)
 			f.https.await(t, request{host: "far." + secure}, "far")
 			t.Run("URLsLeadWhereTheTableSays", f.testTable)
 			t.Run("PrivateListenerServesAllApps", f.testPrivate)
@@ -64,7 +64,7 @@ func TestProxiesServeRoutesAlike(t *testing.T) {
 			t.Run("SettingsConcernOnlyTheirRoute", f.testSettings)
 			t.Run("StagingDoesNotAnswerProduction", f.testStaging)
 			t.Run("VacantRouteAnswers503", f.testVacant)
-			switch b.kind {
+			switch kind {
 			case realproxy.Envoy:
 				f.testEnvoy(t)
 				t.Run("SettingsWithoutAnExtensionCloseTheirRoute", f.testMissingExtension) // by xDS

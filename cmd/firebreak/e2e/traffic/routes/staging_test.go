@@ -63,9 +63,7 @@ func (f *front) testStaging(t *testing.T) {
 	// A deploy adds a label, and the next one removes the old label.
 	second := start(home, "second", www, store)
 	f.awaitAnswers(t, allowed, answers{www: "first second", store: "second", staging: "staging"})
-	if f.domain != debiansCaddy.name+".test" { // that cuts it at each change of routes
-		harness.Check(t, errors.Join(socket.SetDeadline(time.Now().Add(harness.Patience)), echo(socket)))
-	}
+	harness.Check(t, errors.Join(socket.SetDeadline(time.Now().Add(harness.Patience)), echo(socket)))
 	_, err := f.world.node(home).Withdraw(t.Context(), &regionv1.WithdrawRequest{Ids: []string{first.Id}})
 	harness.Check(t, err)
 	start(home, "third", store)

@@ -1,0 +1,33 @@
+package configcheck
+
+import (
+	"context"
+	"errors"
+	"os/exec"
+
+	"github.com/firebreak-dev/firebreak/internal/ops/setup/proxywiring"
+	"github.com/firebreak-dev/firebreak/internal/serve/config"
+	"github.com/firebreak-dev/firebreak/router/edge/backend"
+	"github.com/firebreak-dev/firebreak/router/edge/template"
+)
+
+// checkRestart returns every reason why an edge would not serve its routes after a restart.
+func checkRestart(ctx context.Context, f *config.Edge) (notes []string, err error) {
+	specs, err := Templates(f)
+	errs := []error{err}
+	if f.Proxy.Kind == "caddy" {
+		if program, err := exec.LookPath("caddy"); err == nil {
+			errs = append(errs, proxywiring.CheckCaddy(ctx, program))
+		} else { // it may run in a container
+			notes = append(notes, "caddy is not on this host, so check yourself that it is 2.10 or later")
+		}
+	}
+	if isOwnHost(f) && template.NeedRoutes(specs) {
+		directories := backend.Proxy{Certificates: f.Proxy.Certificates, Settings: f.Proxy.Settings}
+		errs = append(errs, template.CheckRestart(directories, specs))
+	}
+	return notes, errors.Join(errs...)
+}
+
+// isOwnHost reports whether the edge runs on this host. Users also check files on a laptop, or in CI.
+func isOwnHost(f *config.Edge) bool { return !isMissing(f.TLS.Key) }
