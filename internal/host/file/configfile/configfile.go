@@ -12,6 +12,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/pelletier/go-toml/v2"
 
@@ -131,6 +132,10 @@ func Decode(file string, data []byte, into any) error {
 	if wrong, ok := errors.AsType[*toml.DecodeError](err); ok {
 		p.Line, p.Column = wrong.Position()
 		p.Key = cmp.Or(strings.Join(wrong.Key(), "."), keyAt(data, p.Line))
+		line := strings.Split(string(data), "\n")[p.Line-1]
+		if r, size := utf8.DecodeRuneInString(line[min(p.Column-1, len(line)):]); size > 1 && len(wrong.Key()) == 0 {
+			p.Text = fmt.Sprintf("unexpected character %#U", r) // go-toml names only its first byte
+		}
 		switch want := expectedKind(p.Key, into); {
 		case want != "" && strings.HasPrefix(p.Text, "cannot "): // go-toml names Go's types
 			p.Text = "want " + want

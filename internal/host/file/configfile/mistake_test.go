@@ -20,7 +20,7 @@ func TestDecodeNamesTheKeyOfTheFirstMistake(t *testing.T) {
 		{"an address without quotes", "region = 10.0.0.1:80\n", "f.toml:1:14: region: ", quotes},
 		{"a list over lines", "seeds = [\n  \"a\",\n  b-1,\n]\nport = \"x\"\n", "f.toml:3:3: seeds: ", "want a list of strings"},
 		{"typographic quotes", "region = “iad”\n", "f.toml:1:10: region: ", quotes},
-		{"a space from a web page", "region =\u00a0\"iad\"\n", "f.toml:1:9: region: ", "U+00"},
+		{"a space from a web page", "region =\u00a0\"iad\"\n", "f.toml:1:9: region: ", "unexpected character U+00A0"},
 		{"a path of Windows", `region = "C:\dir"`, "f.toml:1:13: region: ", `'C:\dir'`},
 		{"a colon", "region: iad\n", "f.toml:1:7: region: ", "expected '=' after key"},
 		{"a table that is not closed", "[tls\ncert = 1\n", "f.toml:1:5: tls: ", "expected ']' to close table name"},

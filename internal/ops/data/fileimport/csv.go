@@ -71,11 +71,15 @@ func NewCSV(text *io.SectionReader, table Table, format Format) (*CSV, error) {
 // key "a-1 " is not "a-1", and the number 17 is not the text '17'.
 func (c *CSV) detect() error {
 	found := decimalMarks{sure: map[byte]string{}}
-	var long, spaced, numbers, escapes, nulls, words occurrences
+	var long, spaced, numbers, escapes, nulls, words, empty occurrences
+	var last csvfile.Row
+	allQuoted := true
 	word, others := "", false // the first word that may mean NULL; whether some backslashes begin no escape
 	err := c.file.Rows(func(r csvfile.Row) error {
+		last = r
 		for i, f := range r.Fields {
 			at := place{r.Line, c.file.Columns[i]}
+			allQuoted = allQuoted && f.Quoted
 			if !f.Quoted && c.file.Separator == '\t' && strings.Contains(f.Text, `\`) {
 				if f.Text == `\N` {
 					nulls.add(at)
@@ -91,6 +95,8 @@ func (c *CSV) detect() error {
 					_, ok := parseBool(word)
 					c.booleans[i] = c.booleans[i] && ok
 				}
+			case f.Quoted && f.Text == "":
+				empty.add(at)
 			case f.Quoted && strings.Contains(f.Text, "\n"):
 				long.add(at)
 			case !f.Quoted && strings.TrimSpace(f.Text) != f.Text:
@@ -114,6 +120,12 @@ func (c *CSV) detect() error {
 	numbers.note(c, "%d fields are stored as numbers, because their column accepts any type, the first in %s: "+
 		"quote the fields that should be text")
 	words.note(c, "%d text fields are "+word+" or similar, the first in %s: add --null "+word+" to store that value as NULL")
+	if allQuoted {
+		empty.note(c, `%d text fields are the empty text and not NULL, the first in %s: for NULL, export the file without quotes around every field`)
+	}
+	if len(last.Fields) > 0 && totalLabel.MatchString(last.Fields[0].Text) {
+		c.Notes = append(c.Notes, fmt.Sprintf("line %d (%.40q) is read as a row: remove it if it holds totals", last.Line, last.Fields[0].Text))
+	}
 	c.escape = nulls.n > 0 && !others
 	if c.escape {
 		escapes.note(c, `%d text fields have PostgreSQL or MySQL escapes, the first in %s: `+
@@ -135,6 +147,9 @@ func (c *CSV) detect() error {
 // nullWords are texts that programs write for NULL. They may also be ordinary
 // texts.
 var nullWords = []string{"NULL", "null", "(null)", "<null>", "None", "NaN", "nan", "#N/A", "N/A"}
+
+// totalLabel matches what spreadsheets write at the beginning of a row of totals.
+var totalLabel = regexp.MustCompile(`(?i)^\s*(grand )?(totals?|sum)[\s:]*$`)
 
 // escaped matches a text in which every backslash begins an escape.
 var (

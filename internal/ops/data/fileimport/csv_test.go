@@ -40,6 +40,8 @@ func TestFieldsBecomeWhatTheirColumnsSay(t *testing.T) {
 		"backslashes":             {"id\ti\tt\na\t5\tC:\\new\n", detected, `5,null,"C:\\new"`, "1 text fields keep their backslashes"},
 		"paths of Windows":        {"id\ti\tt\na\t\\N\tC:\\new\nb\t5\tC:\\Users\n", detected, `null,null,"C:\\new" 5,null,"C:\\Users"`, ""},
 		"NULL without --null":     {"id,i,t\na,4,None\nb,5,NULL\n", detected, `4,null,"None" 5,null,"NULL"`, "2 text fields are None or similar, the first in line 2, column t: add --null None to store that value as NULL"},
+		"a row of totals":         {"id,i\nA,4\nTotal,4\n", detected, `4,null,null 4,null,null`, `line 3 ("Total") is read as a row`},
+		"quotes around all":       {"\"id\",\"i\",\"t\"\n\"a\",\"4\",\"\"\n", detected, `4,null,""`, "1 text fields are the empty text and not NULL, the first in line 2, column t"},
 		"large numbers":           {"id,i,r,t\na,1e+05,1.23457E+11,\"1.23457E+11\"\n", detected, `100000,1.23457e+11,"1.23457E+11"`, ""},
 		"spaces around a key":     {"id,i\na ,4\n", detected, `4,null,null`, "keep their leading or trailing spaces, the first in line 2, column id"},
 	} {

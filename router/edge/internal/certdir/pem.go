@@ -18,6 +18,7 @@ import (
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
+	"github.com/firebreak-dev/firebreak/internal/host/file/textfile"
 	"github.com/firebreak-dev/firebreak/router/edge/internal/listing"
 )
 
@@ -45,8 +46,12 @@ func readFile(f listing.File) content {
 }
 
 func parse(data []byte) content {
+	text, err := textfile.Text(data)
+	if err != nil {
+		return content{err: err}
+	}
 	c := content{keys: map[string][]byte{}}
-	data = bytes.TrimPrefix(data, []byte("\ufeff"))
+	data = []byte(text)
 	for range max(1, bytes.Count(data, []byte("-----BEGIN"))) {
 		var block *pem.Block
 		block, data = pem.Decode(data)
