@@ -107,7 +107,7 @@ func (c *Conn) responseError(res *http.Response) error {
 	}
 	raw, _ := io.ReadAll(io.LimitReader(res.Body, 64<<10))
 	if json.Unmarshal(raw, &told) != nil {
-		return exit.With(exit.Failed, fmt.Errorf("%v returned %s: its release does not support this request; upgrade it", c.At, res.Status))
+		return exit.With(exit.Failed, fmt.Errorf("%v returned %s", c.At, res.Status))
 	}
 	for c := codes.OK; c <= codes.Unauthenticated; c++ {
 		if c.String() == told.Error.Code {

@@ -105,7 +105,7 @@ func noFleetError(stat func(path string) (fs.FileInfo, error)) error {
 	if _, err := stat("/etc/firebreak/operator/operator.key"); errors.Is(err, fs.ErrPermission) {
 		return fmt.Errorf("this user cannot read /etc/firebreak: if you ran 'firebreak init' on this host, use sudo\n%w", errNobody)
 	}
-	for _, dir := range []string{"/etc/firebreak/tls/global", "/etc/firebreak/tls"} { // the second is of release 0.4
+	for _, dir := range []string{"/etc/firebreak/tls/global", "/etc/firebreak/tls"} { // the roles may share one directory
 		if _, err := stat(dir + "/global.host.key"); err == nil {
 			return errNoOperator
 		}

@@ -6,9 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 )
@@ -17,9 +14,7 @@ import (
 var ErrNoGlobal = exit.With(exit.Unanswered,
 	errors.New("the router knows no global node: try again, or give a global node's address with --node"))
 
-var errNoIssuer = errors.New("it runs an earlier release, which cannot issue certificates")
-
-// AskIssuer calls the first global node that answers and has an issuer, within the timeout.
+// AskIssuer calls the first global node that answers, within the timeout.
 func (c *Client) AskIssuer(ctx context.Context, call Call) error {
 	return c.AskIssuerBesides(ctx, "", call)
 }
@@ -41,24 +36,12 @@ func (c *Client) AskIssuerBesides(ctx context.Context, name string, call Call) e
 	return c.needGlobal(call, func(call Call) error { return c.AskIssuerAmong(ctx, globals, call) })
 }
 
-// AskIssuerAmong is AskFirst for global nodes, and also skips those that have no issuer.
+// AskIssuerAmong is AskFirst for global nodes. It returns ErrNoGlobal if there are none.
 func (c *Client) AskIssuerAmong(ctx context.Context, globals []Endpoint, call Call) error {
 	if len(globals) == 0 {
 		return ErrNoGlobal
 	}
-	old := 0
-	err := c.AskFirst(ctx, Global, globals, func(ctx context.Context, conn *Conn) error {
-		err := call(ctx, conn)
-		if status.Code(err) != codes.Unimplemented {
-			return err
-		}
-		old++
-		return exit.With(exit.Unanswered, &endpointError{conn.At, errNoIssuer})
-	})
-	if old == len(globals) {
-		return exit.With(exit.Failed, fmt.Errorf("%w\nupgrade a global node to this release, and try again", err))
-	}
-	return err
+	return c.AskFirst(ctx, Global, globals, call)
 }
 
 // Operator returns the certificate of a command that cannot do without one.

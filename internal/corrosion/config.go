@@ -56,8 +56,8 @@
 //   - If a follower crashes right after it has written a moved row to Corrosion, and the new region changes
 //     the row before the restart, the node keeps its copy. A comparison lists it.
 //   - After a column is dropped, a row that changes before the next sweep is kept.
-//   - A --from that succeeds a follower of a release without agreements treats the node's rows as
-//     agreed, once. Its predecessor would have replaced them too.
+//   - If a node has followed tables without any stored agreements, the next --from treats its rows as
+//     agreed, once. The follower that wrote them would have replaced them too.
 //   - With an agent that has no crsql_db_versions, the follower cannot detect that it is behind.
 //     Without /v1/updates, some tables are copied only by sweeps.
 package corrosion

@@ -103,9 +103,7 @@ func (n *Node) addSchema(ctx context.Context, sql string) (plan *regionpb.Schema
 		plan = answer.GetPlan()
 		return err
 	})
-	if s := status.Convert(err); s.Code() == codes.Unimplemented {
-		return nil, &refusal{reason: "the node runs an older release: upgrade it"}
-	} else if s.Code() == codes.FailedPrecondition {
+	if s := status.Convert(err); s.Code() == codes.FailedPrecondition {
 		return nil, &refusal{reason: s.Message()}
 	}
 	return plan, nodeError(err)

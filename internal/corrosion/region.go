@@ -46,10 +46,8 @@ func judgeNodes(s *regionpb.StatusResponse, heard map[string]bool) (problems, om
 	}
 	var expired []string
 	for _, m := range s.GetMembers() {
-		// A node of an older release does not ask its peers, and only tells what it last learned from them.
-		seemsCurrent := m.CaughtUp == nil && m.GetState() == alarm.Alive && m.GetConnected() && m.GetBehind() == 0
 		switch {
-		case heard[m.GetNode()], m.GetCaughtUp(), seemsCurrent:
+		case heard[m.GetNode()], m.GetCaughtUp():
 			heard[m.GetNode()] = true
 		case m.GetState() == alarm.Expired:
 			expired = append(expired, m.GetNode())

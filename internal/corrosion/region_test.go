@@ -113,13 +113,8 @@ func TestCompareCountsOnlyNodesAndRecordsThatCanHideAWrite(t *testing.T) {
 	node.peer = &regionpb.Member{Node: "w2", State: "expired", CaughtUp: proto.Bool(false)}
 	m.compare().ends(0, "only expired hosts have: w2")
 
-	node.peer = &regionpb.Member{Node: "w2", State: "alive", Connected: true} // as an older release reports it
-	m.compare().ends(0)
-	node.peer.Behind = 1
-	m.compare().ends(1, "its writes have not reached w1")
-
 	node.peer = &regionpb.Member{Node: "w2", State: "alive", Connected: true, CaughtUp: proto.Bool(false)}
-	m.compare().ends(1, "raise --grace")
+	m.compare().ends(1, "its writes have not reached w1 yet: raise --grace")
 	m.compare(grace(time.Minute, func() { node.peer.CaughtUp = proto.Bool(true) })).ends(0)
 
 	node.withheld.Table = "hosts"

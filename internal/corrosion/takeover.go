@@ -7,14 +7,14 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 )
 
-// A follower of an older release keeps no agreements, and makes each row of the node equal to
-// Corrosion's. Without agreements, its successor would keep every row that Corrosion has changed during the
-// upgrade. So the first --from with the same filter takes the node's rows for the agreed ones.
+// A node may have followed tables without agreements and without _followed_versions. The follower that
+// wrote them made each row equal to Corrosion's. Without agreements, its successor would keep every row that
+// Corrosion has changed since. So the first --from with the same filter takes the node's rows for the agreed ones.
 
 const (
 	inheritedSuffix = " inherited"
 
-	// markInherited marks the tables of an older release's --from, which has no _followed_versions.
+	// markInherited marks the tables of a --from that has left no _followed_versions.
 	markInherited = "REPLACE INTO _followed SELECT name || '" + inheritedSuffix + "', filter FROM _followed " +
 		"WHERE NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE name = '_followed_versions')"
 )
@@ -27,7 +27,7 @@ func (p pair) takeOver(ctx context.Context) error {
 		return err
 	}
 	if !p.back && rows[0][0].Data == p.from.filter {
-		// An older release has this table of leases only while a follower runs, or after one was killed.
+		// Such a node has this table of leases only while a follower runs, or after one was killed.
 		leases, err := node.query(ctx, sqlOf("SELECT 1 FROM _followers WHERE name = ? AND back", record.Of(p.name.Node)))
 		if _, absent := errors.AsType[*refusal](err); absent || err == nil && len(leases) == 0 {
 			err = p.agreeOnNodeRows(ctx, mark)

@@ -21,7 +21,7 @@ func TestOnlyTheSuccessorOfAnEarlierFromReplacesRowsWithoutAgreements(t *testing
 			m := startMove(t, corrosionSchema)
 			m.addHosts(3)
 			m.once(own).ends(0)
-			m.node.Exec("DROP TABLE _agreed_hosts; DROP TABLE _agreed_ports; DROP TABLE _followed_versions") // as an older release leaves it
+			m.node.Exec("DROP TABLE _agreed_hosts; DROP TABLE _agreed_ports; DROP TABLE _followed_versions") // a node without agreements
 			m.agent.Exec("UPDATE hosts SET region = 'iad!' WHERE id = 'h1'")
 			m.agent.Exec("DELETE FROM hosts WHERE id = 'h2'")
 			c.before(m)

@@ -4,7 +4,7 @@ package alarm
 type Alarm struct {
 	ID       string   `json:"id"` // stays the same while the alarm lasts, also if it gets worse
 	Kind     Kind     `json:"kind"`
-	Cause    Cause    `json:"cause"` // empty for a finding of another release
+	Cause    Cause    `json:"cause"` // empty for a finding whose cause the table lacks
 	Severity Severity `json:"severity"`
 	Args     Args     `json:"args,omitempty"`
 

@@ -22,8 +22,7 @@ func (a Alarm) Apps() []string {
 	if a.Kind == Route {
 		apps = append(apps, a.Args["holder"])
 	}
-	// Release 0.4 sends no app_list.
-	for _, name := range quoted.FindAllString(a.Args["app_list"]+a.Args["apps"], maxListedApps) {
+	for _, name := range quoted.FindAllString(a.Args["app_list"], maxListedApps) {
 		apps = append(apps, strings.Trim(name, `"`))
 	}
 	slices.Sort(apps)

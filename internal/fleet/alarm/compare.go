@@ -79,7 +79,7 @@ func (f *finder) addCallers() {
 			}
 		}
 	}
-	joined := map[string]bool{} // an older router lists an edge by the certificate that opened its connection
+	joined := map[string]bool{} // a node lists an edge by the certificate that opened its connection
 	for _, edge := range f.clusters[RoleEdge] {
 		joined[edge.Name] = edge.Joined
 	}

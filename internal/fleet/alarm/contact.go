@@ -105,8 +105,6 @@ func (f *finder) contactCause(p Process) Cause {
 		return NodeDown
 	case unreachable || !p.Heard():
 		return NodeQuiet
-	case p.Role == RoleRouter && p.Address == "":
-		return "" // one of an older release follows a global node, and tells it no address
 	case p.Quiet > noticeWithin || f.had(p.contactID()):
 		return NodeMute
 	}

@@ -8,7 +8,7 @@ import (
 
 // Finding is a problem that a process reports about itself.
 type Finding struct {
-	Cause Cause // empty if it comes from a release with another table
+	Cause Cause // empty if the table lacks it
 	Args  Args
 	Kind  Kind
 	Text  string // what is wrong, and the remedy

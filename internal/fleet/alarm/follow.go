@@ -59,7 +59,7 @@ func (a Alarm) explainsSilence() bool {
 
 func (a Alarm) place() string { return a.Role + ":" + a.Where[0] + ":" }
 
-// row returns the row of an alarm. A finding of another release gets the first row of its kind.
+// row returns the row of an alarm. A finding without a cause gets the first row of its kind.
 func (a Alarm) row() Row {
 	if r, ok := rowOf(a.Cause); ok {
 		return r

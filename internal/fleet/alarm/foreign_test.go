@@ -1,7 +1,6 @@
 package alarm_test
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -9,22 +8,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 )
 
-func TestCommandsAreThoseThatDestroyNothing(t *testing.T) {
-	for text, want := range map[string]string{
-		"3 records are withheld: firebreak withheld list says why":                                    "firebreak withheld list",
-		"it is back: firebreak region add fra --generation 1-00ab; to close it: stop it":              "firebreak region add fra --generation 1-00ab",
-		"run 'firebreak explain web', or 'firebreak status'.":                                         "firebreak explain web|firebreak status",
-		"see firebreak machine get 'a b; c' (on w1)":                                                  "firebreak machine get 'a b; c'",
-		"if it is closed: firebreak region remove fra; if its host is gone: firebreak worker evict x": "",
-		"Firebreak is a program": "",
-	} {
-		if got := strings.Join(alarm.Commands(text), "|"); got != want {
-			t.Errorf("%s\ngot  %q\nwant %q", text, got, want)
-		}
-	}
-}
-
-func TestAlarmsOfOlderNodesHaveNoKind(t *testing.T) {
+func TestFindingsWithoutAKnownKindAreOther(t *testing.T) {
 	var a alarm.Findings
 	a.Add(alarm.Disk, "full", "")
 	a.Add(alarm.Clock, "late")

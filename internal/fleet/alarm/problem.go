@@ -85,7 +85,7 @@ func distinctTitles(all []Entry) []string {
 	regions := map[string][]string{} // by stem
 	for _, e := range all {
 		region := cmp.Or(e.Args["region"], e.Region)
-		stem, hasRegion := strings.CutSuffix(cmp.Or(e.Title, "Needs attention: "+Abbreviate(e.Where)), " in "+region)
+		stem, hasRegion := strings.CutSuffix(e.Title, " in "+region)
 		if _, listed := regions[stem]; !listed {
 			stems = append(stems, stem)
 			regions[stem] = nil

@@ -20,7 +20,6 @@ func TestTheHeadlineNamesTheMostUrgentProblems(t *testing.T) {
 		{nil, list{warning}, "Short of healthy machines: pay in fra."},
 		{list{minor}, list{warning}, "Short of healthy machines: pay in fra; Machine denied: r1."},
 		{list{minor, major, critical}, list{warning}, "Region not answering: iad; Disk almost full: ams/w1; Short of healthy machines: pay in fra; and 1 more."},
-		{list{{Where: []string{"old"}}}, nil, "Needs attention: old."},
 	} {
 		if got := alarm.Headline(c.alarms, c.warnings); got != c.want {
 			t.Errorf("got %q, want %q", got, c.want)

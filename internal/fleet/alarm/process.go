@@ -63,7 +63,7 @@ type Report struct {
 	Newcomer   bool   // a short-lived region node that publishes, but has met no node with its region's data
 	Version    string
 	Alarms     Findings         // with those that its facts show
-	Facts      *clusterv1.Facts // nil from older releases
+	Facts      *clusterv1.Facts // nil before its first answer, and for an edge whose router has left them out
 	ClockAhead time.Duration    // how far its clock is ahead of the observer's, at least; negative if it is behind
 	NoGlobal   bool             // a router: no global node confirms its list of regions
 

@@ -6,7 +6,7 @@ import "slices"
 // and this package match kinds, never texts.
 type Kind string
 
-// Other is any finding without a kind of its own, and every finding of an older node.
+// Other is any finding without a kind of its own.
 const Other Kind = "alarm"
 
 // isKnown reports whether the table has a kind. Kinds are metric labels, so others are not accepted

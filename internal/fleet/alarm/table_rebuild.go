@@ -39,7 +39,6 @@ var rebuildRows = []Row{
 			"The two share no data, and routers see only the listed one.",
 		},
 		Steps: []Step{
-			{Text: "First upgrade {outdated}: the commands below cannot find a node of an older release."},
 			{Text: "To preview how all nodes would continue with the data of {nodes}", Command: firebreak("region", "reseed", "{region}", "--undo={generation}")},
 			{Text: "Or, with the data of {accepted}", Command: firebreak("region", "reseed", "{region}", "--undo={listed}")},
 		},

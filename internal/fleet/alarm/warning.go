@@ -12,7 +12,7 @@ import (
 const maxReportedWarnings = 50
 
 // Warner finds the warnings of a fleet. A warning has the form of an alarm, but is never in a list of
-// alarms: release 0.5 fails for every entry there. The zero value is ready. Not safe for concurrent use.
+// alarms: status fails for every entry there. The zero value is ready. Not safe for concurrent use.
 type Warner struct {
 	spills  map[spillKey]time.Time // since when each unplanned spill is known
 	planned map[spillKey]bool      // the spills that are put down to a drain

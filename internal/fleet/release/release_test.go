@@ -11,41 +11,17 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-var halfway = []Process{
-	{"region", "iad/w1", "z-old", 2},
-	{"region", "iad/w2", "a-new", 3},
-	{"region", "iad/w3", "", 0}, // down since before its peers started
-	{"region", "iad/w4", "", 2}, // down, and it was too old to report its version
-	{"global", "g1", "a-new", 3},
-	{"router", "r1", "z-old", 2},
-	{"edge", "e1", "a-new", 0},
-}
-
-func TestVersionsListTheNewestProtocolFirstAndUnknownOnesLast(t *testing.T) {
-	want := []Version{{"a-new", []string{"iad/w2", "g1", "e1"}}, {"z-old", []string{"iad/w1", "r1"}}, {"", []string{"iad/w3", "iad/w4"}}}
+func TestVersionsListTheNewestFirstAndUnknownOnesLast(t *testing.T) {
+	halfway := []Process{
+		{"region", "iad/w1", "1.0.0"},
+		{"region", "iad/w2", ""}, // down since before its peers started
+		{"region", "iad/w3", "1.1.0"},
+		{"global", "g1", "1.1.0"},
+		{"router", "r1", "1.0.0"},
+	}
+	want := []Version{{"1.1.0", []string{"iad/w3", "g1"}}, {"1.0.0", []string{"iad/w1", "r1"}}, {"", []string{"iad/w2"}}}
 	if diff := cmp.Diff(want, Versions(halfway)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
-	}
-}
-
-func TestAFeatureWaitsForTheOlderProcessesOfItsRole(t *testing.T) {
-	nodes := []string{"iad/w1", "iad/w4"}
-	want := []Wait{{features[0].what, nodes}, {features[1].what, nodes}, {features[3].what, []string{"r1"}}, {features[4].what, append(nodes, "r1")},
-		{features[5].what, []string{"iad/w1", "iad/w2", "iad/w4", "g1", "r1"}},
-		{features[6].what, []string{"iad/w1", "iad/w2", "iad/w4"}}, {features[7].what, []string{"r1"}}, {features[8].what, []string{"g1"}}}
-	if diff := cmp.Diff(want, Waits(halfway)); diff != "" {
-		t.Errorf("(-want +got):\n%s", diff)
-	}
-	if got := Waits([]Process{{"router", "r1", "new", Newest}, {"router", "r2", "newer", Newest + 1}}); len(got) != 0 {
-		t.Errorf("after the upgrade these wait: %v", got)
-	}
-}
-
-func TestNoFeatureIsInEverySupportedRelease(t *testing.T) {
-	for _, f := range features {
-		if f.since <= Oldest {
-			t.Errorf("every supported release has %s: remove it from the list", f.what)
-		}
 	}
 }
 
@@ -83,7 +59,9 @@ func TestTheChangelogsTableOfReleasesMatchesTheCode(t *testing.T) {
 	if len(commit) < 7 || !strings.HasPrefix(previous[1], commit) {
 		t.Errorf("the changelog gives release %s commit %s, but .ci/previous builds %s", previous[0], commit, previous[1])
 	}
-	if n, _ := strconv.Atoi(protocol); Protocol(n) < Oldest || Protocol(n) > Newest {
-		t.Errorf("the changelog gives release %s protocol %d, but this release supports %d to %d", previous[0], n, Oldest, Newest)
+	oldest := find(t, "internal/engine/mesh/gossip/version.go", `^\tprotocolMin = uint32\((\d+)\)`)[0]
+	low, _ := strconv.Atoi(oldest)
+	if n, _ := strconv.Atoi(protocol); n < low || Protocol(n) > Newest {
+		t.Errorf("the changelog gives release %s protocol %d, but this release supports %d to %d", previous[0], n, low, Newest)
 	}
 }

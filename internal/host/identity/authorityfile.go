@@ -17,7 +17,7 @@ import (
 )
 
 // File names of an Authority in its directory. The key file also has the certificate, so it is all
-// that an operator must save. Releases up to 0.4 wrote only the key there, and ignore the certificate.
+// that an operator must save. A key file that has only the key is read too.
 const (
 	AuthorityCert = "ca.pem"
 	AuthorityKey  = "ca-key.pem"

@@ -11,7 +11,7 @@ import (
 )
 
 // ReaderSuffix ends the name of a reader: a person with read-only access. A reader has the role Client,
-// so every release knows what it may call. The suffix tells it from an edge without any stored row.
+// which decides what it may call. The suffix tells it from an edge without any stored row.
 const ReaderSuffix = "--reader"
 
 // IsReader reports whether id is a person with read-only access.

@@ -115,7 +115,7 @@ func TestActionsSurviveARestartAndAreOfferedForADay(t *testing.T) {
 	})
 }
 
-// Other releases read the file.
+// Users have such files on their disks.
 func TestTheFileKeepsItsBytes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := Config{Dir: t.TempDir(), Region: "iad"}

@@ -79,8 +79,8 @@ func Example(role Role) string {
 			writeTable(&lists, f, values[f.Key].Index(0))
 			continue
 		}
-		if t := tableOf(f.Key); t == "proxy" || t == "kubernetes" {
-			writeCommentedKey(&lists, f, values[f.Key])
+		if tableOf(f.Key) == "proxy" {
+			writeProxyKey(&lists, f, values[f.Key])
 			continue
 		}
 		if t := tableOf(f.Key); t != table {
@@ -94,8 +94,7 @@ func Example(role Role) string {
 			mark = "EDIT: "
 		}
 		key := strings.TrimPrefix(f.Key, table+".")
-		// For the first two keys, no value has the effect of leaving the key out. Release 0.4 refuses the others.
-		if f.Key == "failover" || key == "probe_machines" || key == "server_name" || key == "rewrite_mbit" || key == "probes" || key == "max_mb" {
+		if key == "failover" || key == "probe_machines" { // no value has the effect of leaving it out
 			key = "# " + key
 		}
 		fmt.Fprintf(&b, "# %s%s\n%s = %s\n", mark, f.Comment, key, Render(values[f.Key]))
@@ -135,14 +134,10 @@ func writeTable(b *strings.Builder, list configfile.Field, table reflect.Value) 
 	}
 }
 
-// writeCommentedKey writes a key of [proxy] or [kubernetes] as a comment, because release 0.4
-// refuses those tables.
-func writeCommentedKey(b *strings.Builder, f configfile.Field, value reflect.Value) {
+// writeProxyKey writes a key of [proxy] as a comment, because an edge needs no such table.
+func writeProxyKey(b *strings.Builder, f configfile.Field, value reflect.Value) {
 	_, key, _ := strings.Cut(f.Key, ".")
-	switch f.Key {
-	case "kubernetes.namespaces":
-		b.WriteString("\n# [kubernetes]\n")
-	case "proxy.kind":
+	if key == "kind" {
 		b.WriteString("\n## 'firebreak join --proxy' writes this table, and the proxy's templates\n# [proxy]\n")
 	}
 	if key == "acme_peers" { // no value has the effect of leaving it out

@@ -40,7 +40,7 @@ func TestMistakesInProxyAreNamed(t *testing.T) {
 func TestTheExampleHasAValidProxyTableOnlyAsAComment(t *testing.T) {
 	before, table, ok := strings.Cut(config.Example(config.RoleEdge), "# [proxy]")
 	if !ok || strings.Contains(before, "[proxy]") {
-		t.Fatal("the table [proxy] is not a comment, so release 0.4 refuses the example")
+		t.Fatal("the table [proxy] is not a comment")
 	}
 	text := before + "[proxy]" + strings.ReplaceAll(table, "\n# ", "\n")
 	if _, err := config.Parse(config.RoleEdge, "edge.toml", []byte(text)); err != nil {

@@ -149,5 +149,5 @@ func readResponse(conn io.Reader) error {
 		why, _ := io.ReadAll(response.Body) // a part of the reason is better than none
 		return errors.New(printable.Line(string(why)))
 	}
-	return errors.New("its release has no relay: upgrade it, or open the process's port to this host")
+	return fmt.Errorf("it answered %q: check that this is the address of a router", response.Status)
 }

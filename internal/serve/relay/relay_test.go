@@ -79,11 +79,11 @@ func TestTheRelayConnectsPeopleToKnownProcessesOnly(t *testing.T) {
 	self := as(identity.Router, "r1")
 	global := listen(t, rpc.ServerConfig{Identity: as(identity.Global, "g1")})
 	unknown := listen(t, rpc.ServerConfig{Identity: as(identity.Global, "g2")})
-	old := listen(t, rpc.ServerConfig{Identity: as(identity.Router, "r2"), HTTP: http.NewServeMux()})
+	noRelay := listen(t, rpc.ServerConfig{Identity: as(identity.Router, "r2"), HTTP: http.NewServeMux()})
 	site := httptest.NewServer(http.NotFoundHandler()) // a member has named its address
 	defer site.Close()
 	foreign := site.Listener.Addr().String()
-	known := map[string]string{global: global, old: old, foreign: foreign}
+	known := map[string]string{global: global, noRelay: noRelay, foreign: foreign}
 	s := NewServer(Config{
 		Identity: self, Network: network.Host{}, Globals: func() []string { return []string{global} },
 		Find: func(_ context.Context, address string) string { return known[address] },
@@ -100,13 +100,13 @@ func TestTheRelayConnectsPeopleToKnownProcessesOnly(t *testing.T) {
 	dial(operator, router, unknown, "knows no process")
 	dial(operator, router, foreign, "no process with a valid certificate")
 	dial(as(identity.Client, "edge-1"), router, global, "only for operators and readers")
-	dial(nil, router, old, "knows no global node")
-	dial(operator, old, global, "has no relay")
+	dial(nil, router, noRelay, "knows no global node")
+	dial(operator, noRelay, global, "check that this is the address of a router")
 
 	for _, via := range []Network{
-		{firewall{drops: global}, []string{old, router}, operator},
-		{firewall{drops: global}, []string{old, router}, reader},
-		{firewall{drops: global}, []string{old, router}, nil},
+		{firewall{drops: global}, []string{noRelay, router}, operator},
+		{firewall{drops: global}, []string{noRelay, router}, reader},
+		{firewall{drops: global}, []string{noRelay, router}, nil},
 		{firewall{drops: router}, []string{router}, operator},
 	} {
 		if !rpc.Answers(t.Context(), via, global, operator, identity.HasRole("acme", identity.Global)) {

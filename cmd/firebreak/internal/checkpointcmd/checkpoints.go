@@ -212,5 +212,4 @@ moment | time of the restored checkpoint
 last | time of the latest checkpoint
 rows, withheld | number of rows, and of records that were received but not applied
 unread | tables that were not read, because this Firebreak version does not know them
-unchecked | always 0
 `

@@ -197,7 +197,7 @@ not listed, because the fleet does not learn what the CA signs.
 
 After all global nodes have lost their disks, a reader is missing here until its
 next renewal. 'firebreak revoke client/NAME--reader' still revokes it, and its
-name can then never be reused. Processes of release 0.4 ignore that.`,
+name can then never be reused.`,
 		Annotations: jsonhelp.Section(accessListJSON),
 		RunE: func(c *cobra.Command, _ []string) error {
 			all, err := useraccess.List(c.Context(), e.client)

@@ -1,9 +1,7 @@
 package cli
 
 import (
-	"cmp"
 	"fmt"
-	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
@@ -57,7 +55,7 @@ func printProblems(p *printer, all []alarm.Entry) error {
 	return nil
 }
 
-// alarmText returns the title, text and steps of an alarm. That of an older router has only a text.
+// alarmText returns the title, text and steps of an alarm.
 func alarmText(t alarm.Entry, indent string) []string {
 	notes := string(t.Level)
 	if t.AgeMS >= 1000 {
@@ -66,11 +64,7 @@ func alarmText(t alarm.Entry, indent string) []string {
 	if t.Stale {
 		notes += ", as last reported"
 	}
-	head := cmp.Or(t.Title, alarm.Abbreviate(t.Where))
-	if notes != "" {
-		head += " (" + strings.TrimPrefix(notes, ", ") + ")"
-	}
-	out := []string{indent + head, indent + "  " + cmp.Or(t.Text, t.What)}
+	out := []string{indent + t.Title + " (" + notes + ")", indent + "  " + t.Text}
 	for _, s := range t.Steps {
 		if s.Host != "" && len(s.Command) > 0 {
 			s.Text += " (on the host of " + s.Host + ")"
@@ -83,7 +77,7 @@ func alarmText(t alarm.Entry, indent string) []string {
 const alarmJSON = `
 An alarm:
 id | stays the same while the alarm lasts, even if it gets worse
-kind, cause | see docs/reference/alarms.md. The values of 'kind' are stable; 'cause' is empty for an alarm from another release
+kind, cause | see docs/reference/alarms.md. The values of 'kind' are stable; 'cause' is empty if the router does not know it
 severity | critical: traffic or data is affected. warning, printed as major: the next failure will do more damage. notice, printed as minor: it can wait
 where | the places that have the alarm: "region NAME", REGION/NODE, or the name of another process
 role, region | role and region of the first entry in 'where'

@@ -76,12 +76,11 @@ func appCommand(e *env) *cobra.Command {
 HEALTHY counts the started machines on live hosts whose checks do not fail. Its
 total leaves out machines that are asleep, or out of service: those that are
 stopping or drained, have weight 0 or no address, or are on a retired host.
-Health is unknown in a region that does not answer, is stale, or runs an older
-release.
+Health is unknown in a region that does not answer, or is stale.
 
 Exits with 4 if the answer is partial: current data from some region is missing.
-The apps that it last reported are still listed, unless the router runs an older
-release. Their MACHINES is a lower bound.`,
+The apps that it last reported are still listed. Their MACHINES is a lower
+bound.`,
 		Annotations: jsonhelp.Section(appListJSON, coverageJSON),
 		Example:     `  firebreak app list`,
 		RunE:        func(c *cobra.Command, _ []string) error { return listApps(c.Context(), e) },

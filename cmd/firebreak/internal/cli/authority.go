@@ -204,8 +204,8 @@ new list of trusted CAs. The command waits until no process that joined with a
 token trusts OLD, and removes OLD from your own CA file.
 
 The command refuses while you or a process may still have a certificate from
-OLD. It cannot see the certificates of Go proxies, or of processes that run an
-older release. Renew those certificates, and name the processes with --renewed.
+OLD. It cannot see the certificates of Go proxies. Renew those certificates, and
+name the processes with --renewed.
 
 Exits with 1 if it refuses, and with 4 if the list is stored, but some process
 has not applied it yet.`,

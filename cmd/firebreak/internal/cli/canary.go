@@ -176,8 +176,6 @@ func printDecisions(p *printer, a canaryadmin.Answer) error {
 		switch {
 		case r.Error != "":
 			rows = append(rows, []string{r.String(), "unknown: the request failed"})
-		case r.Older:
-			rows = append(rows, []string{r.String(), "nothing: it " + r.Warning()})
 		case r.Done == "":
 			rows = append(rows, []string{r.String(), "nothing: it holds back no such change"})
 		default:
@@ -208,7 +206,6 @@ complete | true if the list of routers is known, and all of them answered
 routers | one object for each router:
   name, address |
   error | why the request failed
-  older | true if the router runs an older release that has no canaries
   off | true if the router's configuration key 'no_canary' disables canaries
   holds | a list of holds, described below
 `
@@ -218,7 +215,7 @@ Each router also has:
 canaries | one object for each proxy:
   name | the name in its certificate
   home | its home region, if it has one
-  state | ready, late or failed; older routers also report barred
+  state | ready, late or failed
   connections | number of processes that use its certificate; the two connections of a proxy with a home count as one
   answer_time_us | its usual response time
   answer_within_ms | its time limit for a response
@@ -234,7 +231,7 @@ done | "denied" or "released". The key 'holds' then lists only the holds that th
 const holdJSON = `
 A hold:
 region, worker, machine, app | identify the machine whose row is held back
-scope | what is held back: "app" (the app's changes in this region), or "machine" if the row is denied. Older routers also report "worker", "app-everywhere" and "region"
+scope | what is held back: "app" (the app's changes in this region), or "machine" if the row is denied
 proxies | the proxies that tried the row, and did not pass their check
 rows | number of rows that are held back
 since_unix_ms | when the hold began

@@ -44,7 +44,7 @@ func holding(holds ...*routerpb.Hold) *holdingRouter {
 }
 
 func holdOf(worker, machine string) *routerpb.Hold {
-	return &routerpb.Hold{Region: "iad", Worker: worker, Machine: machine, App: "web", Scope: "worker", Proxies: []string{"p1", "p2"}, Rows: 3, SinceUnixMs: 1}
+	return &routerpb.Hold{Region: "iad", Worker: worker, Machine: machine, App: "web", Scope: "app", Proxies: []string{"p1", "p2"}, Rows: 3, SinceUnixMs: 1}
 }
 
 // peer starts a router, and returns it as other routers list it.
@@ -63,12 +63,11 @@ func (f *fleet) entry(r *holdingRouter, peers ...*routerpb.Process) []string {
 
 func TestADecisionPrintsWhatEachRouterDid(t *testing.T) {
 	f := newFleet(t)
-	flags := f.entry(holding(), f.peer("r2", holding(holdOf("w1", "m1"))), f.peer("r3", &fakeRouter{}))
+	flags := f.entry(holding(), f.peer("r2", holding(holdOf("w1", "m1"))))
 	for verb, done := range map[string]string{"deny": "denied", "release": "released"} {
 		got := run(t, "", words("canary "+verb+" iad/w1", flags...)...)
 		if got.code != 0 || !row(got.out, "r1", "nothing: it holds back no such change") ||
-			!row(got.out, "r2", done+` machine "m1" of app web on iad/w1`) ||
-			!row(got.out, "r3", "nothing: it runs an older release") {
+			!row(got.out, "r2", done+` machine "m1" of app web on iad/w1`) {
 			t.Errorf("%s: %v", verb, got)
 		}
 	}
@@ -110,18 +109,18 @@ func TestCanaryListShowsHoldsAndWhoIsNotProtected(t *testing.T) {
 		{Name: "p1", State: "failed", Connections: 1, AnswerTimeUs: 777, Failure: "no\n\x1b[2Jway"},
 	}
 	off.list.Off = true
-	flags := f.entry(r1, f.peer("r2", off), f.peer("r3", &fakeRouter{}))
+	flags := f.entry(r1, f.peer("r2", off))
 	got := run(t, "", words("canary list", flags...)...)
-	if got.code != 0 || !row(got.out, "r1", "iad/w1", `\\u202em1`, "web", "held", "worker", "3", "p1, p2") ||
+	if got.code != 0 || !row(got.out, "r1", "iad/w1", `\\u202em1`, "web", "held", "app", "3", "p1, p2") ||
 		!row(got.out, "r1", "edge", "ready", "3", "420µs", "250ms", "yes") || !row(got.out, "r1", "p1", "failed", `no; \\x1b\[2Jway`) || strings.Contains(got.out, "777µs") {
 		t.Error(got)
 	}
-	for _, want := range []string{"r1 has connections that share a certificate: edge (3 connections). ", "r2 has canaries switched off", "r3 runs an older release"} {
+	for _, want := range []string{"r1 has connections that share a certificate: edge (3 connections). ", "r2 has canaries switched off"} {
 		if !strings.Contains(got.err, want) {
 			t.Errorf("it does not say %q: %v", want, got)
 		}
 	}
-	if got := run(t, "", words("canary list -o ndjson", flags...)...); strings.Count(got.out, "\n") != 3 || !strings.Contains(got.out, `"older":true,"holds":[]`) {
+	if got := run(t, "", words("canary list -o ndjson", flags...)...); strings.Count(got.out, "\n") != 2 || !strings.Contains(got.out, `"off":true,"holds":[]`) {
 		t.Errorf("want a router a line: %v", got)
 	}
 }

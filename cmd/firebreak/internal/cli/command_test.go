@@ -18,7 +18,6 @@ import (
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	globalpb "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
 func TestTyposAreUnderstood(t *testing.T) {
@@ -203,7 +202,6 @@ func TestStatusOfTheDevFleetCoversEveryNode(t *testing.T) {
 	op := f.Files(identity.ID{Fleet: "acme", Role: identity.Operator, Name: "dev"})
 	dev := devfile.Dev{Fleet: "acme", Operator: &devfile.Identity{Cert: op.Cert, Key: op.Key, CA: op.CA}, Nodes: []devfile.Node{
 		{Role: "region", Region: "iad", Name: "w1", GRPC: f.ServeRegion(&fakeRegion{ready: true})},
-		{Role: "router", Name: "r1", GRPC: f.ServeRouter(&fakeRouter{status: &routerpb.StatusResponse{Node: "r1", Ready: true}})},
 	}}
 	dir := t.TempDir()
 	check := func(want, answers int) {
@@ -231,9 +229,9 @@ func TestStatusOfTheDevFleetCoversEveryNode(t *testing.T) {
 			t.Errorf("%d answered, want %d: %v", n, answers, got)
 		}
 	}
-	check(0, 2)
+	check(0, 1)
 	dev.Nodes = append(dev.Nodes, devfile.Node{Role: "global", Name: "g1", GRPC: fleettest.Nowhere(t)})
-	check(4, 2)
+	check(4, 1)
 	if got := run(t, "", "machine", "list", "--node", "iad/w1", "--dev", dir); got.code != 0 {
 		t.Errorf("a node by name: %v", got)
 	}

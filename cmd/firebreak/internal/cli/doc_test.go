@@ -95,7 +95,7 @@ var results = map[string][]any{
 	"schema plan":        {rollout.Plan{}},
 	"schema status":      {rollout.Comparison{}},
 	"sql":                {shell.Result{}},
-	"status":             {statussurvey.Process{}, statussurvey.Notice{}, alarm.Alarm{}, overview.Runway{}, release.Version{}, release.Wait{}, risk.Report{}},
+	"status":             {statussurvey.Process{}, statussurvey.Notice{}, alarm.Alarm{}, overview.Runway{}, release.Version{}, risk.Report{}},
 	"host list":          {overview.HostList{}},
 	"token create":       {tokenadmin.Created{}},
 	"token list":         {tokenadmin.Token{}},

@@ -86,7 +86,9 @@ func TestExamplesWork(t *testing.T) {
 	op := f.Files(identity.ID{Fleet: "acme", Role: identity.Operator, Name: "dev"})
 	node := f.ServeRegion(&fakeRegion{ready: true, listed: []*regionpb.Machine{{Id: "m-7", Worker: "w1", App: "web"}}, wait: &regionpb.WaitResponse{Reached: true}})
 	router := f.ServeRouter(&fakeRouter{
-		status: &routerpb.StatusResponse{Node: "r1", Ready: true},
+		fleet: &routerpb.FleetResponse{Complete: true, Processes: []*routerpb.Process{
+			{Role: "router", Name: "r1", State: "alive", RouterStatus: &routerpb.StatusResponse{Node: "r1", Ready: true}},
+		}},
 		lookup: &routerpb.LookupResponse{Regions: []*routerpb.Found{{Region: "iad", Class: 1}}, Complete: true, Coverage: []*clusterpb.Coverage{live}},
 		query:  []*routerpb.QueryResponse{{Columns: []string{"n"}, Merged: true}, {End: &routerpb.QueryEnd{Complete: true, Coverage: []*clusterpb.Coverage{live}}}},
 		known:  []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{node}, Coverage: live}},

@@ -119,7 +119,7 @@ func TestExplainSaysWhyEachMachineGetsTrafficOrNot(t *testing.T) {
 	}, ask...)
 }
 
-func TestARouterOfAnOlderVersionIsNamed(t *testing.T) {
+func TestARouterThatFailsToExplainIsNamed(t *testing.T) {
 	f := newFleet(t)
 	addr := f.ServeRouter(&fakeRouter{}) // this router has no HTTP API
 	if got := run(t, "", words("explain web --timeout 5s --router "+addr, f.as(identity.Operator)...)...); got.code == 0 || !strings.Contains(got.err, addr) {

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc/codes"
@@ -49,8 +48,6 @@ func forget(ctx context.Context, e *env, role, name string) error {
 			return exit.With(exit.NotFound, errors.New(s.Message()))
 		case codes.FailedPrecondition:
 			return exit.With(exit.Failed, errors.New(s.Message()))
-		case codes.Unimplemented:
-			return exit.With(exit.Failed, fmt.Errorf("%v is too old to keep a list of expected processes: upgrade it", conn.At))
 		}
 		return err
 	})

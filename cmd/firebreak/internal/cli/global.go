@@ -5,14 +5,11 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
-	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	issuerpb "github.com/firebreak-dev/firebreak/proto/firebreak/issuer/v1"
 )
 
@@ -45,8 +42,6 @@ Exits with 1 if the global nodes have no issuing key yet.`,
 			return e.client.AskIssuer(c.Context(), func(ctx context.Context, conn *client.Conn) error {
 				r, err := conn.Issuer().FinishRebuild(ctx, &issuerpb.FinishRebuildRequest{})
 				switch {
-				case status.Code(err) == codes.Unimplemented:
-					return exit.With(exit.Unanswered, fmt.Errorf("%v is too old for this command: upgrade it", conn.At))
 				case err != nil:
 					return err
 				case !r.GetChanged():

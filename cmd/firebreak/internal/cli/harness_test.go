@@ -86,7 +86,7 @@ type fakeRouter struct {
 	watch  func(grpc.BidiStreamingServer[routerpb.WatchRequest, routerpb.WatchResponse]) error
 	status *routerpb.StatusResponse
 	known  []*routerpb.RegionInfo
-	fleet  *routerpb.FleetResponse // nil: an older router without this method
+	fleet  *routerpb.FleetResponse // nil makes the call fail
 }
 
 func (r *fakeRouter) Fleet(ctx context.Context, req *routerpb.FleetRequest) (*routerpb.FleetResponse, error) {

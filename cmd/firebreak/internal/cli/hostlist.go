@@ -3,17 +3,13 @@ package cli
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/url"
 	"strconv"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/router/monitor/overview"
 )
 
@@ -36,7 +32,7 @@ A host is "joining" until its process shows up, and "unstarted" if that has not
 started after two minutes. Short-lived hosts that have expired are only counted,
 unless you add --expired.
 
-The router needs release 0.5 or later. Exits with 3 if the region is unknown.`,
+Exits with 3 if the region is unknown.`,
 		Annotations: jsonhelp.Section(hostListJSON),
 		Example: `  firebreak host list
   firebreak host list --region iad --expired`,
@@ -44,17 +40,13 @@ The router needs release 0.5 or later. Exits with 3 if the region is unknown.`,
 			var list overview.HostList
 			query := url.Values{"region": {region}, "expired": {strconv.FormatBool(expired)}}
 			err := e.client.AskRouter(c.Context(), func(ctx context.Context, conn *client.Conn) error {
-				err := conn.Get(ctx, "hosts?"+query.Encode(), &list)
-				if status.Code(err) == codes.NotFound && status.Code(conn.Get(ctx, "hosts", &list)) == codes.NotFound {
-					return exit.With(exit.Unanswered, fmt.Errorf("%v is too old to list hosts: upgrade it", conn.At))
-				}
-				return client.NotFound(err)
+				return client.NotFound(conn.Get(ctx, "hosts?"+query.Encode(), &list))
 			})
 			if err != nil {
 				return err
 			}
 			if !list.Current {
-				e.note("warning: no global node of release 0.5 or later answers the router, so new hosts and tokens may be missing")
+				e.note("warning: no global node answers the router, so new hosts and tokens may be missing")
 			}
 			return e.printList(list, linesOf(list.Hosts), func() error { return printHosts(&e.printer, list, expired) })
 		},

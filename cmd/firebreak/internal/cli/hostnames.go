@@ -16,14 +16,12 @@ func hostNamesCommand(e *env) *cobra.Command {
 		Use: "names HOST", Short: "Show or change the DNS names in a host's certificate",
 		Long: `Show or change the DNS names in the certificate of a host that has joined.
 Clients such as psql with sslmode=verify-full check these names. Write HOST as
-for 'firebreak revoke'. A running process renews its certificate within seconds;
-one of release 0.4 gets the names at its next regular renewal.
+for 'firebreak revoke'. A running process renews its certificate within seconds.
 
 Several hosts can share a name, and each can then pose as the others. A host can
 have 16 names. Its earlier certificates keep a removed name until they expire.
 
-The global nodes need release 0.5 or later. Exits with 2 if HOST is ambiguous,
-and with 3 if it has not joined.`,
+Exits with 2 if HOST is ambiguous, and with 3 if it has not joined.`,
 		Annotations: jsonhelp.Section(hostNamesJSON),
 		Example:     "  firebreak host names router/global-1 --add sql.example.net",
 		Args:        cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,

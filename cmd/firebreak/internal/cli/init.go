@@ -42,8 +42,8 @@ give a DNS name as --address. To move the host to another address later, run
 init or 'firebreak join' with that --address.
 
 Save /etc/firebreak/authority/ca-key.pem. This one file has the CA's key, its
-certificate and the fleet's name. Releases up to 0.4 wrote only the key there:
-run init again to complete the file.
+certificate and the fleet's name. If yours has only the key, run init again to
+complete the file.
 
 If all global hosts are lost, run init on a new host without --region, and pass
 that file as --authority. If a global node remains, run the same command on its

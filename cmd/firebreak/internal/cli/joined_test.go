@@ -24,11 +24,11 @@ func TestAnOperatorRenewsAsStatusSays(t *testing.T) {
 	f.sees(ok, "status")
 }
 
-func TestGlobalNodesOfAnEarlierReleaseSayWhatToDo(t *testing.T) {
+func TestAGlobalNodeThatLacksACallIsToBeUpgraded(t *testing.T) {
 	f := newFleet(t)
 	flags := append(f.as(identity.Operator), "--node", f.global(&fakeGlobal{}))
 	for _, line := range []string{"token list", "revoke w1", "leave w1", "authority status"} {
-		if got := run(t, "", words(line, flags...)...); got.code != exit.Failed || !says("upgrade a global node")(got) {
+		if got := run(t, "", words(line, flags...)...); got.code != exit.Failed || !says("upgrade Firebreak there")(got) {
 			t.Errorf("%s: %v", line, got)
 		}
 	}

@@ -30,7 +30,7 @@ worker, NAME is short for the id NAME.WORKER.REGION.
 
 Exit codes:
 
-    1  several workers have the machine, or its node runs release 0.4
+    1  several workers have the machine
     3  a machine is unknown
     4  some node did not answer: repeat the command later`,
 		Annotations: jsonhelp.Section(machineDrainJSON, pointsJSON),

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/region"
 	daemon "github.com/firebreak-dev/firebreak/region/worker"
 )
@@ -138,14 +137,6 @@ func TestDrainFindsTheWorkerAndIsShownWithItsUndo(t *testing.T) {
 	s.runDaemon(ams, "first")
 	ams.says("withdraw web.ams-1.ams", 0)
 	wantText(t, me.runs("machine", "drain", "web.ams-1.ams"), 0, "web.ams-1.ams is drained") // its id names its worker
-}
-
-func TestDrainSaysThatAnOlderNodeCannotDoIt(t *testing.T) {
-	t.Parallel()
-	f := newFleet(t)
-	node := f.ServeRegion(&fakeRegion{})
-	got := run(t, "", words("machine drain m1 --node "+node, f.as(identity.Operator)...)...)
-	wantText(t, got, exit.Failed, node, "release 0.4", "upgrade it")
 }
 
 func TestPublishedMachineCanRefuseToBeALastResort(t *testing.T) {

@@ -16,8 +16,8 @@ func regionDrainCommand(e *env, undo bool) *cobra.Command {
 		Use: "drain REGION", Short: "Mark a region as draining, so that lookups list it last",
 		Long: `Mark a region as draining until 'firebreak region undrain'. Lookups list it
 last, and the guard against mass removals of apps (the brake) is off for it.
-Proxies prefer the machines of other regions at once, or within 30 s if they or
-their router run release 0.4. The region's machines continue to run.
+Proxies prefer the machines of other regions at once. The region's machines
+continue to run.
 
 The command names the other drained regions, and those that are left to take the
 traffic. It warns of apps that have no healthy machine there, or says that no

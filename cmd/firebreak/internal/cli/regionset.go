@@ -2,12 +2,9 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
@@ -23,9 +20,7 @@ func regionSetCommand(e *env) *cobra.Command {
 for a staging region. --home-only=false undoes it.
 
 The region must be in 'firebreak region list', but needs no node yet: run this
-command after 'region add' or 'token create', and before the first host joins.
-
-Global nodes, routers and edges of release 0.4 ignore the setting.`,
+command after 'region add' or 'token create', and before the first host joins.`,
 		Annotations: jsonhelp.Section(regionSetJSON),
 		Example:     "  firebreak region set staging --home-only\n  firebreak region set staging --home-only=false",
 		PreRunE: func(c *cobra.Command, _ []string) error {
@@ -36,9 +31,6 @@ Global nodes, routers and edges of release 0.4 ignore the setting.`,
 		},
 	}, func(ctx context.Context, conn *client.Conn, region string) (string, map[string]any, error) {
 		_, err := conn.Operator().SetRegion(ctx, &globalpb.SetRegionRequest{Region: region, HomeOnly: &homeOnly})
-		if status.Code(err) == codes.Unimplemented {
-			err = exit.With(exit.Failed, errors.New("a global node runs a release without this setting: upgrade all global nodes, and try again"))
-		}
 		said := "region %s is open to the edges of all regions"
 		if homeOnly {
 			said = "region %s is home-only: only its own edges use its machines"

@@ -43,10 +43,10 @@ fleet has never seen, and says so.
 
 Within seconds, every process that can reach a global node closes its
 connections to the certificate's owner, and rejects the certificate from then
-on, even after a restart. A process with a manually issued certificate needs
-release 0.5 for that, as do its global nodes, and may take five minutes to
-notice the fleet's first issuing key. A Go proxy also needs catalog.Config.Cert
-instead of Config.TLS. Commands, psql and Prometheus do not check revocations.
+on, even after a restart. A process with a manually issued certificate may take
+five minutes to notice the fleet's first issuing key. A Go proxy needs
+catalog.Config.Cert instead of Config.TLS. Commands, psql and Prometheus do not
+check revocations.
 
 Exits with 1 if --force is needed, with 2 if NAME is ambiguous, and with 3 if
 NAME is unknown.`

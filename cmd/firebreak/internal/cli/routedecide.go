@@ -3,12 +3,9 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/cmd/firebreak/internal/jsonhelp"
 	"github.com/firebreak-dev/firebreak/internal/client"
@@ -88,9 +85,6 @@ func withRouteDecision(e *env, c *cobra.Command) *cobra.Command {
 		out := describeDecision(d, before)
 		err = e.client.AskGlobal(c.Context(), func(ctx context.Context, conn *client.Conn) error {
 			resp, err := conn.Operator().DecideRoute(ctx, &globalv1.DecideRouteRequest{Route: out.Route, App: d.App, Home: d.Home})
-			if status.Code(err) == codes.Unimplemented {
-				return exit.With(exit.Failed, errors.New("a global node runs a release without routes: upgrade all global nodes, and try again"))
-			}
 			out.AtMS = resp.GetDecision().GetAtUnixMs()
 			return client.NotFound(err)
 		})

@@ -61,7 +61,7 @@ func answering(first *routerpb.QueryResponse, end *routerpb.QueryEnd) *fakeRoute
 func TestMergedAnswersAreMergedOrAnError(t *testing.T) {
 	f := newFleet(t)
 	me := f.as(identity.Client)
-	old := f.ServeRouter(answering(&routerpb.QueryResponse{Region: "iad"}, &routerpb.QueryEnd{Complete: true, Coverage: []*clusterpb.Coverage{live}}))
+	unmerged := f.ServeRouter(answering(&routerpb.QueryResponse{Region: "iad"}, &routerpb.QueryEnd{Complete: true, Coverage: []*clusterpb.Coverage{live}}))
 	whole := f.ServeRouter(answering(&routerpb.QueryResponse{Merged: true}, &routerpb.QueryEnd{Complete: true, Notices: []string{"ams lacks a table"}}))
 	partial := f.ServeRouter(answering(&routerpb.QueryResponse{Merged: true}, &routerpb.QueryEnd{Coverage: []*clusterpb.Coverage{live, timedOut}}))
 	for _, c := range []struct {
@@ -69,10 +69,8 @@ func TestMergedAnswersAreMergedOrAnError(t *testing.T) {
 		code     int
 		out, err string
 	}{
-		{"query SELECT --merged --router " + old, exit.Unanswered, "", "too old for --merged"},
-		{"sql SELECT --merged --router " + old, exit.Failed, "", "too old for --merged"},
-		{"query SELECT --json --router " + old, 0, `"rows":[[7]],"regions":["iad"]`, ""},
-		{"query SELECT --json --merged --router " + old + "," + whole, 0, `"rows":[[7]],"coverage"`, "ams lacks a table"},
+		{"query SELECT --json --router " + unmerged, 0, `"rows":[[7]],"regions":["iad"]`, ""},
+		{"query SELECT --json --merged --router " + whole, 0, `"rows":[[7]],"coverage"`, "ams lacks a table"},
 		{"sql SELECT --merged --router " + whole, 0, "7", "ams lacks a table"},
 		{"query SELECT --merged --router " + partial, exit.Partial, "7", timedOut.Region},
 		{"sql SELECT --merged --router " + partial, exit.Partial, "", timedOut.Region},

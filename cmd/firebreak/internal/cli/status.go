@@ -39,8 +39,7 @@ region. In a container that runs 'firebreak run --join', it needs no flags.
 
 Every process that was ever part of the fleet is expected to run until you
 remove it with 'firebreak leave'. The REGION of an edge is its home. During an
-upgrade, the output shows which processes run which version, and which features
-wait for the older ones.
+upgrade, the output shows which processes run which version.
 
 --risks shows instead what one loss would cost today, such as that of the only
 global node, and each remedy. Risks do not change the exit code.
@@ -84,21 +83,19 @@ process answered. With --strict, a warning also exits with 4.`,
 }
 
 func printStatus(p *printer, s statussurvey.Survey, verbose bool) error {
-	programs := s.Programs()
-	versions, waits := release.Versions(programs), release.Waits(programs)
+	versions := release.Versions(s.Programs())
 	asked := slices.DeleteFunc(slices.Clone(s.Processes), func(one statussurvey.Process) bool { return one.Unasked })
 	document := struct {
 		Headline  string                 `json:"headline"`
 		Nodes     []statussurvey.Process `json:"nodes"`
 		Attention []alarm.Alarm          `json:"attention"`
 		Versions  []release.Version      `json:"versions"`
-		Waiting   []release.Wait         `json:"waiting"`
 		Runway    *overview.Runway       `json:"runway,omitempty"`
 		Warnings  []statussurvey.Warning `json:"warnings"`
 		Notices   []statussurvey.Notice  `json:"notices"`
-	}{s.Headline(), asked, append([]alarm.Alarm{}, s.Alarms...), versions, waits, s.Runway, s.WarningsAndAdvice(), s.Notices()}
+	}{s.Headline(), asked, append([]alarm.Alarm{}, s.Alarms...), versions, s.Runway, s.WarningsAndAdvice(), s.Notices()}
 	return p.printList(document, linesOf(asked), func() error {
-		err := errors.Join(printAnswer(p, s, verbose), printFleet(p, s.Processes, verbose), printVersions(p, versions, waits))
+		err := errors.Join(printAnswer(p, s, verbose), printFleet(p, s.Processes, verbose), printVersions(p, versions))
 		printNotices(p, s)
 		return err
 	})

@@ -56,7 +56,8 @@ func TestStatusOfARouterNamesDrainedWorkersAndRegions(t *testing.T) {
 	if !strings.Contains(got.out, "notice: region iad is drained") {
 		t.Errorf("the region's drain is missing: %v", got)
 	}
-	if !regexp.MustCompile(`(?m)w1 .* ready, draining(.*\n)+region +iad +w5 +draining`).MatchString(got.out) || got.code != 0 {
+	if !regexp.MustCompile(`(?m)w1 .* ready, draining(.*\n)+region +iad +w5 +draining`).MatchString(got.out) ||
+		!strings.HasSuffix(got.err, "needs attention: r1\n") { // the router has given no status of the fleet; a drain is no alarm
 		t.Error(got)
 	}
 	if got := run(t, "", words("status -o json --router "+addr, me...)...); !strings.Contains(got.out, `"draining":["w1","w5"]`) {
@@ -206,10 +207,12 @@ func TestStatusIsWhatTheRouterSaysOfTheWholeFleet(t *testing.T) {
 	}
 	fleet.Processes[1].State = "unreachable"
 	fleet.Troubles = []*routerpb.Trouble{{
-		Kind: "node-silent", Where: []string{"g1"}, SinceUnixMs: time.Now().Add(-time.Hour).UnixMilli(), What: "Start g1. If not: x", Commands: []string{"firebreak status"}, Danger: "If not: x",
+		Kind: "node-silent", Where: []string{"g1"}, SinceUnixMs: time.Now().Add(-time.Hour).UnixMilli(),
+		Severity: "warning", Title: "Node down: g1", Text: "Start g1.",
+		What: "Start g1. If not: x", Commands: []string{"firebreak status"}, Danger: "If not: x",
 	}}
 	got = run(t, "", words("status --router "+addr, me...)...)
-	if got.code != 4 || !strings.HasPrefix(got.out, "Needs attention: g1.\n") || !strings.Contains(got.out, "Start g1.") || !strings.Contains(got.err, "needs attention: g1") {
+	if got.code != 4 || !strings.HasPrefix(got.out, "Node down: g1.\n") || !strings.Contains(got.out, "Start g1.") || !strings.Contains(got.err, "needs attention: g1") {
 		t.Errorf("a global node is gone: %v", got)
 	}
 	got = run(t, "", words("status -o json --router "+addr, me...)...)

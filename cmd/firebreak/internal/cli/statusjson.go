@@ -13,9 +13,6 @@ notices | apps that edges expose without a route:
   apps, count | the first 20 by name, and the number of all
 versions | one object for each version that runs:
   version, processes |
-waiting | features that wait for an upgrade:
-  what | the feature
-  for | the processes to upgrade
 runway | the first certificate expiry among the processes that answer and renew automatically; absent if there are none:
   ends_unix_ms, process |
   global_down | true if no global node answers

@@ -122,7 +122,7 @@ func processRow(s statussurvey.Process) []string {
 	if !s.Answers || s.Role == "edge" {
 		return []string{s.Role, cmp.Or(s.Region, s.Home), s.Name, s.Address, state, "", "", "", "", ""}
 	}
-	machines := "" // machines that would be lost with this host; older nodes do not report them
+	machines := "" // machines that would be lost with this host; only region nodes have any
 	if s.Own != nil {
 		machines = n(*s.Own)
 	}
@@ -132,9 +132,8 @@ func processRow(s statussurvey.Process) []string {
 	}
 }
 
-// printVersions prints which processes run which version, and what waits for the older ones.
-// It prints nothing if all known versions are equal and nothing waits.
-func printVersions(p *printer, versions []release.Version, waits []release.Wait) error {
+// printVersions prints which processes run which version, unless all known versions are equal.
+func printVersions(p *printer, versions []release.Version) error {
 	known := 0
 	var rows [][]string
 	for _, v := range versions {
@@ -143,17 +142,9 @@ func printVersions(p *printer, versions []release.Version, waits []release.Wait)
 		}
 		rows = append(rows, []string{cmp.Or(v.Version, "?"), strconv.Itoa(len(v.Processes)), alarm.Abbreviate(v.Processes)})
 	}
-	if known < 2 && len(waits) == 0 {
+	if known < 2 {
 		return nil
 	}
 	fmt.Fprintln(p.out)
-	if err := p.table([]string{"VERSION", "PROCESSES", "RUNS ON"}, rows); err != nil || len(waits) == 0 {
-		return err
-	}
-	rows = nil
-	for _, w := range waits {
-		rows = append(rows, []string{alarm.Abbreviate(w.For), w.What})
-	}
-	fmt.Fprintln(p.out)
-	return p.table([]string{"UPGRADE", "TO GET"}, rows)
+	return p.table([]string{"VERSION", "PROCESSES", "RUNS ON"}, rows)
 }

@@ -36,7 +36,7 @@ region of new nodes yet, it is added.
 With --role edge, --region is the home of the edges: they use other regions only
 for traffic that their home cannot serve. Without a home, a bad deploy in any
 region fails requests at the edge. Only the token itself contains the home, so
-'token list' does not show it. Hosts need release 0.5 or later for such a token.
+'token list' does not show it.
 
 By default, a token for a region or for edges admits any number of hosts for 24
 hours. A token for a router admits one host. A token for a global node admits
@@ -44,9 +44,9 @@ one host for an hour, because that host gets the key that issues certificates.
 
 Use --short-lived for region nodes or edges that come and go, as in an
 autoscaling group. Each gets a suffix to its name, so hostnames may repeat. It
-expires without an alarm when it stops, or after ten minutes of silence. Hosts
-and global nodes need release 0.5 or later. Such a token is valid for a year by
-default: give the group a new one before it expires.
+expires without an alarm when it stops, or after ten minutes of silence. Such a
+token is valid for a year by default: give the group a new one before it
+expires.
 
 Use --replace NAME if a new host replaces an old one. The command revokes the
 hosts that have joined as NAME, and creates a token for that name only. The

@@ -54,9 +54,8 @@ With --served, --gone or --ready, the arguments are machines. On their worker,
 NAME is short for the id NAME.WORKER.REGION, and no certificate is needed.
 --served waits until each edge whose home is this region sends them traffic, and
 --gone until none does, as after 'firebreak drain'. At least one edge
-must confirm that. The command exits with 1 if an edge is down, hangs, or runs
-release 0.5, unless --ignore-edge names it. --gone exits with 3 if the region
-has no such machine.`,
+must confirm that. The command exits with 1 if an edge is down or hangs, unless
+--ignore-edge names it. --gone exits with 3 if the region has no such machine.`,
 		Annotations: jsonhelp.Section(waitJSON, waitMachinesJSON),
 		Example: `  firebreak wait w1/1/00c0ffee00c0ffee@42 --scope region --node iad/iad-1
   firebreak wait --gone m-7 --timeout 1m --node iad/iad-1`,

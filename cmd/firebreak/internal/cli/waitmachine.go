@@ -57,7 +57,7 @@ func (e *env) waitForMachines(ctx context.Context, req edgewait.Request) error {
 			return err
 		}
 		if r.NoRouter {
-			e.note("no router has listed the region's edges, so an edge that is down or runs release 0.5 goes unnoticed")
+			e.note("no router has listed the region's edges, so an edge that is down goes unnoticed")
 		}
 		return cmp.Or(printMachineWait(&e.printer, req.Goal, r), machineWaitError(r))
 	})

@@ -38,7 +38,7 @@ start with the same directory:
 keys replace those of the file that --join wrote; a key that you remove returns
 to its old value. ${NAME} stands for an environment variable, and $${NAME} for
 that text. Behind a load balancer or NodePort, set grpc.advertise = "HOST:PORT"
-there; gossip stays on --address. Releases before 0.5 have no --settings.
+there; gossip stays on --address.
 
 The key 'probes' opens a port without TLS or authentication. It serves /metrics,
 /readyz, and two checks that pass even if all other processes are down:

@@ -16,7 +16,7 @@ import (
 )
 
 // Process is a process that a change of the authority concerns. The fingerprints are those that it
-// told last. They are empty for an earlier release, and for a process that has told none.
+// told last. They are empty for a process that has told none.
 type Process struct {
 	Name       string   `json:"name"` // as leave and revoke take it
 	Answers    bool     `json:"answers"`

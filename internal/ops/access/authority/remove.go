@@ -93,7 +93,7 @@ func checkNobodyUses(all []Process, fingerprint string, renewed []string) error 
 	o.add(all, "a manually issued certificate from this CA is in use at %s: run 'firebreak join' there, or "+
 		"'firebreak tls renew' with the new CA",
 		func(p Process) bool { return p.Answers && !p.Joined && p.Authority == fingerprint })
-	o.add(all, "the CA of %s is unknown (earlier releases and Go proxies do not report their CA): "+
+	o.add(all, "the CA of %s is unknown (Go proxies do not report their CA): "+
 		"renew its certificate, and name it with --renewed",
 		func(p Process) bool { return p.Answers && !p.isKnown() })
 	if len(o) > 0 {

@@ -74,7 +74,7 @@ func (s Status) Remarks() []string {
 		func(p Process) bool { return p.IssuingKey != "" && p.IssuingKey != s.IssuingKey })
 	o.add(s.Processes, "did not join with a token, so update its certificate and ca.pem by hand: %s",
 		func(p Process) bool { return p.Answers && !p.Joined })
-	o.add(s.Processes, "does not report which CAs it trusts (an earlier release, or a Go proxy): %s",
+	o.add(s.Processes, "does not report which CAs it trusts (a Go proxy does not): %s",
 		func(p Process) bool { return p.Answers && !p.isKnown() })
 	return o
 }

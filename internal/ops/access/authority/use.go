@@ -26,7 +26,7 @@ func Use(ctx context.Context, cl *client.Client, ttl time.Duration, cfg Config) 
 	}
 	root := c.signer.Certificate()
 	if root.MaxPathLenZero {
-		return Result{}, fmt.Errorf("the CA in %s was created by an earlier release, so it cannot sign an issuing key (intermediate CA). "+
+		return Result{}, fmt.Errorf("the CA in %s has a path length of 0, so it cannot sign an issuing key (intermediate CA). "+
 			"Create a new one with 'firebreak tls init --fleet %s --dir NEW', append NEW/ca.pem to the ca.pem of every host, "+
 			"and run 'firebreak authority use NEW'", c.Dir, c.signer.Fleet())
 	}

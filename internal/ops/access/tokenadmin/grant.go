@@ -3,7 +3,6 @@ package tokenadmin
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 
 	"google.golang.org/grpc/codes"
@@ -41,17 +40,10 @@ func GrantNames(ctx context.Context, c *client.Client, name string, add, remove 
 	out := Granted{Name: s.path}
 	err = c.AskIssuer(ctx, func(ctx context.Context, conn *client.Conn) error {
 		reply, err := conn.Issuer().GrantNames(ctx, &issuerpb.GrantNamesRequest{Identity: h.ID.String(), Host: h.Host, Add: add, Remove: remove})
-		if status.Code(err) == codes.Unimplemented {
-			return errNoGrants(conn)
-		}
 		out.DNSNames = append([]string{}, reply.GetGrant().GetDnsNames()...)
 		return err
 	})
 	return out, err
-}
-
-func errNoGrants(conn *client.Conn) error {
-	return fmt.Errorf("%v cannot grant DNS names: upgrade the global nodes to release 0.5 or later", conn.At)
 }
 
 // inheritedNames returns the DNS names of the last host that has joined with an identity.
@@ -62,7 +54,7 @@ func inheritedNames(ctx context.Context, conn *client.Conn, id identity.ID) ([]s
 		return nil, err
 	}
 	reply, err := conn.Issuer().GrantNames(ctx, &issuerpb.GrantNamesRequest{Identity: id.String(), Host: members[len(members)-1].Host})
-	if code := status.Code(err); code == codes.Unimplemented || code == codes.NotFound {
+	if status.Code(err) == codes.NotFound {
 		return nil, nil
 	}
 	return reply.GetGrant().GetDnsNames(), err

@@ -23,7 +23,7 @@ type Member struct {
 
 	Joined     time.Time
 	Unstarted  bool     // its process has never called a global node
-	AdmittedBy []string // the operators who created any token that it has used; empty from release 0.5
+	AdmittedBy []string // the operators who created any token that it has used
 
 	proof *issuerpb.Signed // of Revoked, unchecked
 }

@@ -59,10 +59,10 @@ func TraceOperator(ctx context.Context, c *client.Client, name string) (out Trac
 	return out, err
 }
 
-// operatorNames returns the operators that a global node has seen. Release 0.5 names them only in tokens.
+// operatorNames returns the operators that a global node has seen. Some are stored only as the creator of a token.
 func operatorNames(ctx context.Context, conn *client.Conn, tokens []Token) (names []string, _ error) {
 	reply, err := conn.Issuer().ListOperators(ctx, &issuerpb.ListOperatorsRequest{})
-	if code := status.Code(err); err != nil && code != codes.Unimplemented && code != codes.FailedPrecondition {
+	if err != nil && status.Code(err) != codes.FailedPrecondition {
 		return nil, err
 	}
 	for _, o := range reply.GetOperators() {
@@ -81,7 +81,7 @@ func trace(name string, operators []string, tokens []Token, members []Member, no
 	if !out.Seen {
 		out.Similar = spelling.Near(name, operators, maxSimilar)
 	}
-	creators := map[string][]string{} // release 0.5 does not send AdmittedBy
+	creators := map[string][]string{} // for a member whose use of its token has no stored row
 	for _, t := range tokens {
 		creators[t.ID] = []string{t.CreatedBy}
 	}

@@ -32,7 +32,7 @@ func TestATraceNamesEverybodyWhomAnOperatorMayHaveAdmitted(t *testing.T) {
 		memberAt(t, "region/iad/node/own", "mine", "me"),
 		memberAt(t, "region/iad/node/rejoined", "mine", "carol", "me"),
 		memberAt(t, "client/eve--reader", "unlisted", "carol"),
-		memberAt(t, "router/told-by-old", "spent"),
+		memberAt(t, "router/without-use", "spent"),
 		memberAt(t, "client/unknown", "unlisted"),
 	}
 	tokens := []Token{{ID: "spent", CreatedBy: "carol", State: "used"}, {ID: "mine", CreatedBy: "me"}}
@@ -44,7 +44,7 @@ func TestATraceNamesEverybodyWhomAnOperatorMayHaveAdmitted(t *testing.T) {
 		commands = append(commands, a.Command)
 	}
 	want := [][]string{
-		{"firebreak revoke router/told-by-old", "firebreak access revoke eve", "firebreak revoke iad/rejoined"},
+		{"firebreak revoke router/without-use", "firebreak access revoke eve", "firebreak revoke iad/rejoined"},
 		{"global/hidden"}, {"edge/unknown"}, {},
 	}
 	if diff := cmp.Diff(want, [][]string{commands, got.KeyHolders, got.Untraced, got.Similar}); diff != "" || !got.Seen {

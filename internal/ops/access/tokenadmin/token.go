@@ -160,12 +160,12 @@ func CreateToken(ctx context.Context, c *client.Client, o Order) (out Created, e
 		if err != nil || !isPlainToken(reply.GetText()) {
 			return fmt.Errorf("%v returned an invalid token", conn.At)
 		}
-		if err := o.checkMade(conn, operator, made, reply.GetToken()); err != nil {
+		if err := checkPins(conn, operator, made); err != nil {
 			// Nobody gets the secret, so the token does no harm if this fails.
 			_, _ = conn.Issuer().RevokeToken(ctx, &issuerpb.RevokeTokenRequest{Id: made.Secret.ID()})
 			return err
 		}
-		made.Home = o.Home // added here, so that a global node of any release will do
+		made.Home = o.Home // the issuer never learns it
 		out.Token = tokenOf(reply.GetToken())
 		out.Home = made.Home
 		out.Text = made.Text()
@@ -175,20 +175,14 @@ func CreateToken(ctx context.Context, c *client.Client, o Order) (out Created, e
 	return out, err
 }
 
-// checkMade returns an error if a global node has made another token than the ordered one. Hosts trust the
-// CAs that a token names, so the node's word is not enough for those.
-func (o Order) checkMade(conn *client.Conn, operator *identity.Source, made token.Token, info *issuerpb.Token) error {
+// checkPins returns an error if a token names a CA that the operator does not trust. Hosts trust the
+// CAs that a token names, so the global node's word is not enough for those.
+func checkPins(conn *client.Conn, operator *identity.Source, made token.Token) error {
 	for _, pin := range made.Pins {
 		if !slices.ContainsFunc(operator.Authorities(), func(a *x509.Certificate) bool { return identity.Fingerprint(a) == pin }) {
 			return fmt.Errorf("%v made a token for the CA %s, which is not in %s: if that is the fleet's new CA, append its ca.pem to that file",
 				conn.At, pin, operator.Files().CA)
 		}
-	}
-	switch {
-	case o.ShortLived && !made.ShortLived:
-		return fmt.Errorf("%v cannot create tokens for short-lived hosts: upgrade the global nodes to release 0.5 or later", conn.At)
-	case len(o.DNSNames) > 0 && len(info.GetDnsNames()) == 0:
-		return errNoGrants(conn)
 	}
 	return nil
 }

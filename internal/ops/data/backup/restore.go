@@ -34,15 +34,14 @@ type Config struct {
 
 // Restored describes a database that was restored and found sound.
 type Restored struct {
-	Fleet     string    `json:"fleet"`
-	Cluster   string    `json:"cluster"`
-	Node      string    `json:"node"`
-	Rows      int64     `json:"rows"`
-	Withheld  int64     `json:"withheld"`
-	Unread    []string  `json:"unread,omitempty"`
-	Unchecked int       `json:"unchecked"` // always 0
-	Moment    time.Time `json:"moment"`    // time of the restored checkpoint
-	Last      time.Time `json:"last"`      // time of the latest checkpoint
+	Fleet    string    `json:"fleet"`
+	Cluster  string    `json:"cluster"`
+	Node     string    `json:"node"`
+	Rows     int64     `json:"rows"`
+	Withheld int64     `json:"withheld"`
+	Unread   []string  `json:"unread,omitempty"`
+	Moment   time.Time `json:"moment"` // time of the restored checkpoint
+	Last     time.Time `json:"last"`   // time of the latest checkpoint
 }
 
 // Restore restores the database into a temporary file, checks it and prepares

@@ -6,7 +6,6 @@ import (
 	"io"
 	"sync"
 
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
@@ -16,7 +15,7 @@ import (
 
 // AppList is what a router knows of all apps.
 type AppList struct {
-	Answer // rows of an app's name and its number of machines, which regions of any release can give
+	Answer // rows of an app's name and its number of machines
 
 	Health    map[string]map[string]*apphealth.Count // by app and region; nil or absent if unknown
 	HealthErr error                                  // why the router gave no health, or only a part
@@ -47,8 +46,6 @@ func (l *AppList) readHealth(ctx context.Context, conn *client.Conn) error {
 		switch {
 		case errors.Is(err, io.EOF):
 			return nil
-		case status.Code(err) == codes.Unimplemented:
-			return errors.New("the router runs a release that does not count healthy machines: upgrade it")
 		case err != nil:
 			return errors.New(status.Convert(err).Message())
 		}

@@ -8,13 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
-	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
 // Merged reads the whole fleet like one database, through the client's routers.
@@ -67,17 +63,4 @@ func (e End) gaps() string {
 		return "the answer may be partial: no global node has confirmed the list of regions"
 	}
 	return "the answer is partial: it does not cover " + strings.Join(missing, ", ")
-}
-
-// checkMerged returns an error if a router has ignored the request to merge, as those of release
-// 0.4 do. The error's exit code makes the client try its next router.
-func checkMerged(ctx context.Context, conn *client.Conn, a Answer) error {
-	if status.Code(a.cut) == codes.InvalidArgument { // such a router also refuses the column region
-		a, _ = FromRouter(ctx, conn, &routerpb.QueryRequest{Sql: "SELECT 1", Merged: true, Policy: routerpb.Policy_POLICY_ANY})
-	}
-	if a.merged || !a.ended && len(a.Columns) == 0 {
-		return nil
-	}
-	return exit.With(exit.Unanswered, fmt.Errorf(
-		"%v is too old for --merged: upgrade it, or run 'firebreak query' without --merged for each region's own answer", conn.At))
 }

@@ -3,7 +3,6 @@
 package query
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -63,9 +62,6 @@ func runOnRouter(ctx context.Context, c *client.Client, cfg Config, args sqlvalu
 		a, _ = FromRouter(ctx, conn, req)
 		if len(a.Columns) > 0 && a.ended {
 			a.Warnings = routerWarnings(ctx, conn, sqladvice.Statement{SQL: cfg.SQL, Args: args, Merged: cfg.Merged}, a.routerEnd)
-		}
-		if cfg.Merged {
-			return cmp.Or(checkMerged(ctx, conn, a), a.unusable())
 		}
 		return a.unusable()
 	})

@@ -6,9 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
@@ -61,13 +58,10 @@ func tell(ctx context.Context, c *client.Client, nodes []client.Endpoint, step r
 	return slices.ContainsFunc(answers, (*regionpb.RecoverResponse).GetMissing), errors.Join(errs...)
 }
 
-// ask calls one node, without a time limit. A node of release 0.4 gets the result from its peers.
+// ask calls one node, without a time limit.
 func ask(ctx context.Context, c *client.Client, n client.Endpoint, request *regionpb.RecoverRequest) (answer *regionpb.RecoverResponse, err error) {
 	err = c.Ask(ctx, client.Region, n, func(ctx context.Context, conn *client.Conn) (err error) {
 		answer, err = conn.Region().Recover(ctx, request)
-		if status.Code(err) == codes.Unimplemented {
-			return nil
-		}
 		return err
 	})
 	return answer, err

@@ -75,8 +75,6 @@ func Run(ctx context.Context, c *client.Client, cfg Config) (result Result, err 
 // explain adds the remedy to an error of the node.
 func explain(cfg Config, err error) error {
 	switch code := status.Code(err); {
-	case code == codes.Unimplemented:
-		return errors.New("the node runs a release that cannot restore tables: upgrade it, or use another node")
 	case code == codes.NotFound:
 		return client.NotFound(err)
 	case cfg.Write && (code == codes.Unavailable || code == codes.Canceled):

@@ -41,7 +41,7 @@ func TestEachFailureHasItsRemedyAndExitCode(t *testing.T) {
 		code int
 		says string
 	}{
-		{&node{err: status.Error(codes.Unimplemented, "unknown method")}, exit.Failed, "upgrade it"},
+		{&node{err: status.Error(codes.Unimplemented, "unknown method")}, exit.Failed, "upgrade Firebreak there"},
 		{&node{err: status.Error(codes.Unavailable, "EOF")}, exit.Failed, "run the command again"},
 		{&node{err: status.Error(codes.NotFound, "no checkpoint")}, exit.NotFound, "no checkpoint"},
 		{&node{err: status.Error(codes.FailedPrecondition, "free some space")}, exit.Failed, "free some space"},

@@ -16,8 +16,7 @@ import (
 	adminpb "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 )
 
-// ownFiles are the files that a process of this version sends if 'firebreak
-// run' has started it.
+// ownFiles are the files that a process sends if 'firebreak run' has started it.
 var ownFiles = []string{"config.toml", "goroutines.txt", "log.txt", "metrics.txt"}
 
 // maxBundled limits the files of one process, in bytes.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -97,16 +96,13 @@ func (w *waiter) addSilent(r *Result, answered map[string]bool, silentNodes []st
 		}
 	}
 	for _, node := range silentNodes {
-		r.add(Reason{Node: node, Reason: "it does not ask its edges: it hangs, or runs release 0.5"})
+		r.add(Reason{Node: node, Reason: "it does not ask its edges: it hangs"})
 	}
 }
 
 func whySilent(e *regionpb.ListedEdge) string {
-	switch {
-	case e.GetState() != alarm.Alive:
+	if e.GetState() != alarm.Alive {
 		return "it is down or cut off"
-	case strings.HasPrefix(strings.TrimPrefix(e.GetVersion(), "v"), "0.5."):
-		return "it runs release 0.5, which cannot answer: upgrade it"
 	}
-	return "it is connected to no node that can ask it: it needs release 0.6, and a node of 0.6 whose gRPC port it reaches"
+	return "it is connected to no node that can ask it: it must reach the gRPC port of a node of its home"
 }

@@ -7,13 +7,9 @@ package edgewait
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
-
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -51,7 +47,7 @@ type Result struct {
 	Reached bool     `json:"reached"`
 	Edges   []string `json:"edges"`   // that have confirmed the goal
 	Pending []Reason `json:"pending"` // empty if the goal is reached
-	// NoRouter says that edges which are down or of release 0.5 may have been missed.
+	// NoRouter says that edges which are down may have been missed.
 	NoRouter bool `json:"no_router,omitempty"`
 }
 
@@ -82,9 +78,6 @@ func Wait(ctx context.Context, node regionpb.RegionServiceClient, req Request) (
 	w := &waiter{Request: req, node: node, machines: map[string]*regionpb.Machine{}, seen: map[string]bool{}}
 	for {
 		r, err := w.look(ctx)
-		if status.Code(err) == codes.Unimplemented {
-			err = errors.New("this node runs release 0.5 or older, which cannot ask edges: upgrade it, or use --ready")
-		}
 		if err != nil || r.Reached || !time.Now().Before(deadline) {
 			return r, err
 		}

@@ -68,7 +68,7 @@ func (a *Answer) add(cause alarm.Cause, where []string, args alarm.Args) {
 func (a *Answer) explainRegion(r Region, around overview.Fleet, holds []canaryadmin.Hold) (byFleet bool) {
 	c, where := a.Coverage[r.Region], []string{"region " + r.Region}
 	isHeld := slices.ContainsFunc(holds, func(h canaryadmin.Hold) bool {
-		return h.Region == r.Region && a.affectedBy(h)
+		return h.Region == r.Region && h.App == a.App
 	})
 	switch {
 	case c.State == "held":
@@ -178,7 +178,7 @@ func (a *Answer) explainContested() {
 func (a *Answer) explainHolds(holds []canaryadmin.Hold) {
 	for i, h := range holds {
 		sameWait := func(o canaryadmin.Hold) bool { return !o.Denied && o.Subject() == h.Subject() }
-		if !a.affectedBy(h) || !h.Denied && slices.ContainsFunc(holds[:i], sameWait) {
+		if h.App != a.App || !h.Denied && slices.ContainsFunc(holds[:i], sameWait) {
 			continue
 		}
 		cause, args := alarm.AppChangesWait, alarm.Args{
@@ -213,14 +213,6 @@ func (a *Answer) explainBrokenProxies(lines []alarm.Alarm) {
 			}
 		}
 	}
-}
-
-// affectedBy reports whether a hold keeps changes of the app back. Only older routers hold a whole
-// worker or region, and with it machines of other apps than the row's.
-func (a *Answer) affectedBy(h canaryadmin.Hold) bool {
-	return h.App == a.App || slices.ContainsFunc(a.Machines, func(m Machine) bool {
-		return m.Region == h.Region && (h.Scope == "region" || h.Scope == "worker" && m.Worker == h.Worker)
-	})
 }
 
 // isAt reports whether an alarm, or one that follows from it, is at a place that matches.

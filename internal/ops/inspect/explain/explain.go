@@ -12,8 +12,6 @@ import (
 	"slices"
 
 	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
@@ -110,7 +108,7 @@ func App(ctx context.Context, c *client.Client, q Query) (a Answer, err error) {
 // view is what one router knows.
 type view struct {
 	app struct {
-		Locality       string // of the router; older ones do not say
+		Locality       string // of the router
 		DirectoryAgeMS int64  `json:"directory_age_ms"`
 		Machines       []json.RawMessage
 		Regions        []appRegion
@@ -141,17 +139,10 @@ func fetch(ctx context.Context, conn *client.Conn, q Query) (*view, error) {
 	group.Go(func() error { return conn.Get(ctx, "fleet", &v.fleet) })
 	group.Go(func() error {
 		reply, err := conn.Router().ListCanaries(ctx, &routerpb.ListCanariesRequest{})
-		if status.Code(err) == codes.Unimplemented { // an older router has no holds
-			return nil
-		}
 		v.holds = canaryadmin.HoldsOf(reply.GetHolds())
 		return err
 	})
-	err := group.Wait()
-	if q.Edge != "" && status.Code(err) == codes.InvalidArgument { // it does not know the parameter
-		return nil, fmt.Errorf("%v cannot explain the pool of an edge: upgrade it to release 0.5", conn.At)
-	}
-	if err != nil {
+	if err := group.Wait(); err != nil {
 		return nil, err
 	}
 	if len(v.app.Coverage) == 0 {

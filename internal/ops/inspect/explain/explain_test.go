@@ -20,11 +20,7 @@ func TestExplainNamesOnlyTheHoldsThatConcernTheApp(t *testing.T) {
 		want                       int
 	}{
 		{"ams", "w9", "web", "machine", 1},
-		{"iad", "w1", "api", "worker", 1},
-		{"iad", "w2", "api", "region", 1},
-		{"iad", "w2", "api", "worker", 0},
-		{"ams", "w1", "api", "worker", 0},
-		{"ams", "w1", "api", "region", 0},
+		{"iad", "w2", "web", "app", 1},
 		{"iad", "w1", "api", "app", 0},
 		{"iad", "w1", "api", "machine", 0},
 	} {

@@ -2,13 +2,9 @@ package explain
 
 import (
 	"context"
-	"fmt"
 	"net/url"
 	"strconv"
 	"strings"
-
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
@@ -76,10 +72,6 @@ func Routes(ctx context.Context, c *client.Client, q RouteQuery) (list routeview
 
 func getRoutes(ctx context.Context, c *client.Client, path string, into any) error {
 	return c.AskRouter(ctx, func(ctx context.Context, conn *client.Conn) error {
-		err := conn.Get(ctx, path, into)
-		if status.Code(err) == codes.NotFound { // it does not know the path
-			return fmt.Errorf("%v runs a release without routes: upgrade it to release 0.5", conn.At)
-		}
-		return err
+		return conn.Get(ctx, path, into)
 	})
 }

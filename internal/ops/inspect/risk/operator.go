@@ -46,7 +46,7 @@ func validOperators(all []*issuerv1.Operator, now time.Time) (names []string) {
 func (r *Report) assessOperators(f Facts) {
 	switch len(f.Operators) {
 	case 0:
-		r.skip("the number of operators, because only global nodes from release 0.6 with an issuing key tell it, and only to an operator")
+		r.skip("the number of operators, because only global nodes with an issuing key tell it, and only to an operator")
 	case 1:
 		r.add(SingleOperator, f.Operators,
 			"The fleet has seen only one operator's certificate. While its machine is down, nobody can drain, revoke or repair.",

@@ -175,7 +175,7 @@ func (r *Report) assessEdges(all []statussurvey.Process) {
 		}
 	}
 	if len(unknown) > 0 {
-		r.skip("the home of the edges that are down or too old to report it: %s", alarm.Abbreviate(unknown))
+		r.skip("the home of the edges that are down or have not reported it: %s", alarm.Abbreviate(unknown))
 	}
 	if len(homeless) > 0 {
 		r.add(NoHome, homeless, "Losing the routers stops all updates to the proxy, and a bad deploy in any region can fail its requests.",

@@ -62,7 +62,7 @@ type Process struct {
 	// Edges.
 	MapAgeMS int64          `json:"map_age_ms,omitempty"` // how long its proxy has routed by an old map
 	Home     string         `json:"home,omitempty"`
-	Settings *home.Settings `json:"-"` // nil if the edge or the router is too old to report them
+	Settings *home.Settings `json:"-"` // nil if the edge has not reported them
 
 	ClosedPaths []poolview.ClosedPath `json:"closed_paths,omitempty"`
 

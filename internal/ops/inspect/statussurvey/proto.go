@@ -16,18 +16,9 @@ import (
 	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-// processesOf returns the processes in a router's answer. An older router lists its edges in its own
-// status.
+// processesOf returns the processes in a router's answer.
 func processesOf(reply *routerpb.FleetResponse) (all []Process) {
-	processes := slices.Clone(reply.GetProcesses())
-	for _, from := range reply.GetProcesses() {
-		for _, e := range from.GetRouterStatus().GetEdgeReports() {
-			processes = append(processes, &routerpb.Process{
-				Role: alarm.RoleEdge, Name: e.GetName(), State: alarm.Alive, EdgeReport: e,
-			})
-		}
-	}
-	for _, p := range processes {
+	for _, p := range reply.GetProcesses() {
 		all = append(all, processOf(p))
 	}
 	return all
@@ -71,7 +62,7 @@ func (p *Process) fillRegion(r *regionpb.StatusResponse) {
 	p.Locality = r.GetLocality()
 	p.Guesses = guessesOf(r)
 	p.Ready, p.Because, p.Version = r.GetFit(), r.GetUnfitBecause(), r.GetVersion()
-	p.Protocol = release.Of(r.GetProtocol())
+	p.Protocol = release.Protocol(r.GetProtocol())
 	p.Boot, p.Bits = r.GetBoot(), fmt.Sprintf("%016x", r.GetBits())
 	p.Generation = wire.GenerationText(r.GetGeneration())
 	p.Root, p.Rows, p.Gaps, p.Withheld = r.GetRoot(), r.GetRows(), r.GetGaps(), r.GetWithheld()
@@ -96,7 +87,7 @@ func (p *Process) fillRegion(r *regionpb.StatusResponse) {
 func (p *Process) fillGlobal(r *globalpb.StatusResponse) {
 	p.Name, p.Checkpoints = r.GetNode(), checkpointsOf(r.GetCheckpoints())
 	p.Ready, p.Because, p.Version = r.GetServing(), r.GetNotServingBecause(), r.GetVersion()
-	p.Protocol = release.Of(r.GetProtocol())
+	p.Protocol = release.Protocol(r.GetProtocol())
 	p.Boot, p.Bits = r.GetBoot(), fmt.Sprintf("%016x", r.GetBits())
 	p.Alarms, p.CertificateEnds = append(p.Alarms, r.GetAlarms()...), r.GetCertificateEndsUnixMs()
 	for _, m := range r.GetMembers() {
@@ -114,7 +105,7 @@ func (p *Process) fillGlobal(r *globalpb.StatusResponse) {
 }
 
 func (p *Process) fillRouter(r *routerpb.StatusResponse) {
-	p.Name, p.Ready, p.Version, p.Protocol = r.GetNode(), r.GetReady(), r.GetVersion(), release.Of(r.GetProtocol())
+	p.Name, p.Ready, p.Version, p.Protocol = r.GetNode(), r.GetReady(), r.GetVersion(), release.Protocol(r.GetProtocol())
 	p.GlobalNode, p.DirectoryAgeMS, p.FromLastGood = r.GetGlobalNode(), r.GetDirectoryAgeMs(), r.GetFromLastGood()
 	p.Edges, p.Watches = r.GetEdges(), r.GetWatches()
 	p.Alarms, p.CertificateEnds = append(p.Alarms, r.GetAlarms()...), r.GetCertificateEndsUnixMs()

@@ -6,8 +6,6 @@ import (
 	"slices"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
@@ -23,33 +21,29 @@ type Entry struct {
 	ID      identity.ID // never has the role Gateway; the name is its address if nobody knows it
 	Address string
 	Answers bool
-	Ready   bool // false for an edge, and if the router is of an earlier release
+	Ready   bool // false for an edge
 	Joined  bool
 	Revoked bool // a router has found a revoked certificate at its address
 
-	// Certificate has the expiry and the fingerprints that it told last. It is nil for an earlier release.
+	// Certificate has the expiry and the fingerprints that it told last. It is nil if it has told none.
 	Certificate *clusterpb.Certificate
 }
 
 // maxRosterBytes has room for more processes than a roster may have.
 const maxRosterBytes = 256 << 20
 
-// Roster returns every process of the fleet that has not expired. It asks the first router that tells certificates. If
-// there is none, it asks the processes themselves.
+// Roster returns every process of the fleet that has not expired. It asks the first router that answers. If
+// none does, it asks the processes themselves.
 func Roster(ctx context.Context, c *client.Client) ([]Entry, error) {
 	source, err := c.Operator()
 	if err != nil {
 		return nil, err
 	}
 	var reply *routerpb.FleetResponse
-	if routerErr := c.AskRouter(ctx, askCertificates(&reply)); routerErr != nil {
+	if err := c.AskRouter(ctx, askCertificates(&reply)); err != nil {
 		endpoints, err := c.Processes()
 		if err != nil {
 			return nil, err
-		}
-		if c.HasRouter() && errors.Is(routerErr, errNoFleet) { // such a router may not name them in its status
-			globals, _ := c.Globals(ctx)
-			endpoints = append(endpoints, globals...)
 		}
 		ctx, cancel := context.WithTimeout(ctx, c.Timeout())
 		defer cancel()
@@ -67,9 +61,6 @@ func askCertificates(reply **routerpb.FleetResponse) client.Call {
 	return func(ctx context.Context, conn *client.Conn) (err error) {
 		*reply, err = conn.Router().Fleet(ctx, &routerpb.FleetRequest{Certificates: true},
 			grpc.MaxCallRecvMsgSize(maxRosterBytes))
-		if status.Code(err) == codes.Unimplemented || err == nil && !(*reply).GetCertificates() {
-			return exit.With(exit.Unanswered, errNoFleet)
-		}
 		return err
 	}
 }

@@ -56,7 +56,7 @@ func (s *Survey) addScope(ctx context.Context, c *client.Client, at client.Endpo
 	if node.Role != alarm.RoleRegion {
 		return
 	}
-	// Without an answer, the contact stays unknown, as with a node of an older release.
+	// Without an answer, the contact stays unknown.
 	_ = c.Ask(ctx, client.Region, at, func(ctx context.Context, conn *client.Conn) error {
 		reply, err := conn.Region().Status(ctx, &regionpb.StatusRequest{TryGlobals: true})
 		s.globals = reply.GetGlobalContact()

@@ -10,9 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
@@ -61,14 +58,12 @@ func Take(ctx context.Context, c *client.Client) (Survey, error) {
 		s.expired = source.CheckAuthority()
 	}
 	i := slices.IndexFunc(s.Processes, func(p Process) bool { return p.Role == alarm.RoleRouter && p.Answers })
-	if !narrow && i >= 0 && !errors.Is(routerErr, errNoFleet) {
+	if !narrow && i >= 0 {
 		args := alarm.Args{"error": routerErr.Error()}
 		s.Alarms = append(s.Alarms, alarm.New(alarm.NoRoster, []string{s.Processes[i].Name}, args))
 	}
 	return s, nil
 }
-
-var errNoFleet = errors.New("the router's release is too old to report the state of the fleet: upgrade the router")
 
 // askRouter returns what the first router that answers knows of the fleet.
 func askRouter(ctx context.Context, c *client.Client) (Survey, error) {
@@ -79,9 +74,6 @@ func askRouter(ctx context.Context, c *client.Client) (Survey, error) {
 	err := c.AskRouter(ctx, func(ctx context.Context, conn *client.Conn) (err error) {
 		asked = conn.At
 		reply, err = conn.Router().Fleet(ctx, &routerpb.FleetRequest{Edges: true})
-		if status.Code(err) == codes.Unimplemented {
-			return errNoFleet
-		}
 		return err
 	})
 	if err != nil {
@@ -150,11 +142,6 @@ func (s Survey) Err() error {
 			}
 		}
 	}
-	for _, p := range s.Processes {
-		if len(s.Alarms) == 0 && p.isOverlookedByOlderRouter() {
-			places = append(places, alarm.NodePath(p.Region, p.Name))
-		}
-	}
 	answers := slices.ContainsFunc(s.Processes, func(p Process) bool { return p.Answers })
 	switch {
 	case !answers && s.denied:
@@ -162,16 +149,7 @@ func (s Survey) Err() error {
 	case !answers:
 		return exit.With(exit.Unanswered, cmp.Or(s.expired, errors.New("no process answered")))
 	case len(places) > 0:
-		return exit.With(exit.Partial, fmt.Errorf("needs attention: %s", alarm.JoinNames(slices.Compact(places))))
+		return exit.With(exit.Partial, fmt.Errorf("needs attention: %s", alarm.JoinNames(places)))
 	}
 	return nil
-}
-
-// isOverlookedByOlderRouter reports whether a process needs attention, although a router of an
-// older release has no alarm for it: a node that was stopped, or an edge that is not ready.
-func (p Process) isOverlookedByOlderRouter() bool {
-	if p.Role == alarm.RoleEdge {
-		return p.Answers && !p.Ready
-	}
-	return !p.Unasked && slices.Contains([]string{"restarting", "draining", "stopped"}, p.State)
 }

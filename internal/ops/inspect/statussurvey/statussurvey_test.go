@@ -13,7 +13,6 @@ import (
 func TestErrHasTheExitCodeOfStatus(t *testing.T) {
 	well := Process{Role: alarm.RoleRegion, Region: "iad", Name: "w1", Answers: true, Ready: true}
 	stopped := Process{Role: alarm.RoleRegion, Region: "iad", Name: "w2", State: "stopped"}
-	unready := Process{Role: alarm.RoleEdge, Name: "e1", Answers: true}
 	alarms := []alarm.Alarm{{Where: []string{"region iad"}}}
 	for _, c := range []struct {
 		survey Survey
@@ -24,9 +23,6 @@ func TestErrHasTheExitCodeOfStatus(t *testing.T) {
 		{Survey{denied: true}, exit.With(exit.Denied, errors.New("permission denied: check your certificate, or your access to the socket"))},
 		{Survey{Processes: []Process{well, stopped}, Alarms: alarms}, attention("region iad")},
 		{Survey{Processes: []Process{well}, Alarms: []alarm.Alarm{{Where: []string{"b", "a"}}, {Where: []string{"b"}}}}, attention("b and a")},
-		// A router of an older release has no alarm for these.
-		{Survey{Processes: []Process{well, stopped}}, attention("iad/w2")},
-		{Survey{Processes: []Process{well, unready}}, attention("e1")},
 	} {
 		if got := c.survey.Err(); !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%+v: got %#v, want %#v", c.survey, got, c.want)

@@ -17,17 +17,17 @@ func (s Survey) Programs() []release.Process {
 		if !known {
 			index[[2]string{p.Role, p.Name}], out = len(out), append(out, p)
 		} else if out[i].Version == "" {
-			out[i].Version, out[i].Protocol = p.Version, cmp.Or(p.Protocol, out[i].Protocol)
+			out[i].Version = p.Version
 		}
 	}
 	for _, p := range s.Processes {
 		name := alarm.NodePath(p.Region, cmp.Or(p.Name, p.Address))
-		add(release.Process{Role: p.Role, Name: name, Version: p.Version, Protocol: p.Protocol})
+		add(release.Process{Role: p.Role, Name: name, Version: p.Version})
 	}
 	for _, p := range s.Processes {
 		for _, m := range p.Members {
 			name := alarm.NodePath(p.Region, m.Node)
-			add(release.Process{Role: p.Role, Name: name, Version: m.Version, Protocol: m.Protocol})
+			add(release.Process{Role: p.Role, Name: name, Version: m.Version})
 		}
 	}
 	return out

@@ -21,7 +21,7 @@ type Warning struct {
 	SinceMS int64       `json:"since_unix_ms,omitempty"`
 }
 
-// WarningsAndAdvice returns the warnings, and then the advice, which release 0.5 lists under the same key.
+// WarningsAndAdvice returns the warnings, and then the advice.
 func (s Survey) WarningsAndAdvice() []Warning {
 	all := []Warning{}
 	for _, t := range s.Warnings {

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
@@ -46,11 +45,7 @@ func (r *reader) askRegions(ctx context.Context, router routerAPI) (answer histo
 // newRegionChanges returns the changes in a result of askRegions that it has not returned before, and
 // notes what the result lacks.
 func (r *reader) newRegionChanges(answer history.AppHistory, err error) (out []history.Change) {
-	why := status.Convert(err).Message()
-	if status.Code(err) == codes.NotFound {
-		why = "the router's release does not have them: upgrade it"
-	}
-	r.noteFailure("", err != nil, "health, deploys and other events of the app are missing: "+why)
+	r.noteFailure("", err != nil, "health, deploys and other events of the app are missing: "+status.Convert(err).Message())
 	if err != nil {
 		return nil
 	}

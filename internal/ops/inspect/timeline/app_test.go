@@ -38,14 +38,14 @@ func (r historyRouter) AppHistory(_ context.Context, app fleet.App, asked apphis
 	return out, nil
 }
 
-// olderAPI is a router of release 0.4.
-type olderAPI struct{ routerAPI }
+// noAppHistory is a router that fails to get the history of an app.
+type noAppHistory struct{ routerAPI }
 
-func (o olderAPI) Get(ctx context.Context, path string, v any) error {
+func (n noAppHistory) Get(ctx context.Context, path string, v any) error {
 	if strings.HasPrefix(path, "apps/") {
-		return status.Error(codes.NotFound, "no such route")
+		return status.Error(codes.Unavailable, "it is busy")
 	}
-	return o.routerAPI.Get(ctx, path, v)
+	return n.routerAPI.Get(ctx, path, v)
 }
 
 func TestAnAppsEventsComeOnceAndNotesSayWhatIsMissing(t *testing.T) {
@@ -70,7 +70,7 @@ func TestAnAppsEventsComeOnceAndNotesSayWhatIsMissing(t *testing.T) {
 		}
 	}
 	log.Add(history.Change{What: "app", Region: "fra", Name: "web", Text: "came to"})
-	lists(olderAPI{handlerAPI{api}}, "history begins", "upgrade it", "app web came to fra")
+	lists(noAppHistory{handlerAPI{api}}, "history begins", "are missing: it is busy", "app web came to fra")
 	log.Add(history.Change{What: "app", Region: "fra", Name: "web", Text: "left"})
 	lists(handlerAPI{api}, "region iad may be missing (unreachable)", "region fra has a gap",
 		"app web has 0 of 3 machines healthy in fra: HTTP 503", "app web left fra", "app web has no machine in service in fra")

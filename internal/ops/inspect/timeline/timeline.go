@@ -93,10 +93,6 @@ func (r *reader) list(ctx context.Context, router routerAPI) (last uint64, err e
 	}
 	r.listed = true
 	r.seen.newConnection()
-	last = answer.Last
-	for _, c := range answer.Changes {
-		last = max(last, c.Number) // an older release sends no Last
-	}
 	list := slices.DeleteFunc(answer.Changes, func(c history.Change) bool { return c.AtMS < r.from })
 	// A router learns of actions late.
 	slices.SortStableFunc(list, func(a, b history.Change) int { return cmp.Compare(a.AtMS, b.AtMS) })
@@ -124,7 +120,7 @@ func (r *reader) list(ctx context.Context, router routerAPI) (last uint64, err e
 	if first && r.App != "" && !r.found {
 		r.noteNothing()
 	}
-	return last, r.emitAll(ofRegions)
+	return answer.Last, r.emitAll(ofRegions)
 }
 
 // fetch returns the router's changes since r.from, or its latest ones if that is zero.

@@ -40,15 +40,12 @@ func linesOfAlarm(t alarm.Alarm, columns int) (out []line) {
 			out = append(out, line{style, first + part})
 		}
 	}
-	title, text := t.Title, t.Text
-	if title == "" { // from an older router
-		title, text = alarm.Abbreviate(t.Where), t.What
-	}
+	title := t.Title
 	if t.AgeMS > 0 {
 		title += ", for " + coverage.AgeText(t.AgeMS)
 	}
 	add(severityStyle(t.Severity), "", "  ", title)
-	add("", "  ", "  ", text)
+	add("", "  ", "  ", t.Text)
 	for _, s := range t.Steps {
 		if s.Line() == "" {
 			add("", "  - ", "    ", s.Text)

@@ -23,7 +23,7 @@ func crowded(regions int) *Top {
 	t.fleet.Nodes = []overview.Node{{Region: "region-02", Name: "w5", State: "dead", StateAgeMS: 61_000}}
 	t.fleet.Alarms = []alarm.Alarm{
 		alarm.New(alarm.WithdrawalsHeld, []string{"region region-01"}, alarm.Args{"region": "region-01", "count": "30"}),
-		{Where: []string{"region-02/w5"}, What: "machine \x1b]0;evil\x07\u202e runs twice: firebreak machine takeover"},
+		{Where: []string{"region-02/w5"}, Title: "Twin: region-02/w5", Text: "machine \x1b]0;evil\x07\u202e runs twice: firebreak machine takeover"},
 	}
 	t.fleet.Alarms[0].AgeMS = 125_000
 	t.fleet.Alarms[0].Effects = []alarm.Alarm{alarm.New(alarm.LogTooLong, []string{"region-01/w1"}, nil)}
@@ -58,9 +58,9 @@ func TestTopFitsItsTerminal(t *testing.T) {
 func TestTopShowsAlarmFirstAndWholeCommands(t *testing.T) {
 	got := shownText(crowded(60).picture(80, 28))
 	for _, want := range []string{
-		"acme: Withdrawals held: region region-01; Needs attention: region-0", "60000 machines, 299 of 300 nodes up",
+		"acme: Withdrawals held: region region-01; Twin: region-02/w5", "60000 machines, 299 of 300 nodes up",
 		"\nWithdrawals held: region region-01, for 2m5s\n  Region region-01 withdrew", "\n  - If the apps are really gone:\n      firebreak region release region-01\n",
-		"\n    also: Replication paused: region-01/w1\n", "\nregion-02/w5\n  machine", `\x1b]0;evil\a\u202e runs twice`, "region-01  does not answer", "w5 dead 1m1s", "… ", "more regions", "app app-39 came to region-00",
+		"\n    also: Replication paused: region-01/w1\n", "\nTwin: region-02/w5\n  machine", `\x1b]0;evil\a\u202e runs twice`, "region-01  does not answer", "w5 dead 1m1s", "… ", "more regions", "app app-39 came to region-00",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in\n%s", want, got)

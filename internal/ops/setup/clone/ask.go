@@ -122,7 +122,7 @@ func (r Role) startOf(ctx context.Context, address string) (unixMS int64, _ erro
 	}
 	defer conn.Close()
 	answer, err := r.askStatus(ctx, conn)
-	if status.Code(err) == codes.Unimplemented {
+	if status.Code(err) == codes.Unimplemented { // a Claim has no service
 		return 0, nil
 	}
 	return answer.GetFacts().GetStartedUnixMs(), err

@@ -15,8 +15,8 @@
 //
 // # Files
 //
-// The record is X.machine.json, beside the host key X.host.key. It names that key, because release 0.4
-// replaces the key and leaves the record. A missing or damaged record shows nothing, and the next start
+// The record is X.machine.json, beside the host key X.host.key. It names that key, because the key may
+// have been replaced without the record. A missing or damaged record shows nothing, and the next start
 // writes a new one.
 //
 // The worker daemon and its hooks may not read that directory, so 'firebreak join' also writes

@@ -38,8 +38,7 @@ var firstPort = map[config.Role]int{
 // heading begins every file that Draft has made.
 const heading = "# Written when this host joined its fleet."
 
-// Draft returns the text of a new configuration file and its values. Without a home and CertificateOnly,
-// the text has only keys that the previous release knows too.
+// Draft returns the text of a new configuration file and its values.
 func (l Layout) Draft(p Plan) ([]byte, config.File, error) {
 	var t fileText
 	port, local := firstPort[p.Role], p.Address.loopback()
@@ -47,7 +46,7 @@ func (l Layout) Draft(p Plan) ([]byte, config.File, error) {
 	t.key("fleet", p.Fleet)
 	t.key("region", p.Region)
 	t.key("node", p.Name)
-	t.home(p.Home)
+	t.key("home", p.Home)
 	t.key("locality", p.Locality)
 	t.key("data", l.dataDir(p.Role))
 	if !p.CertificateOnly {
@@ -78,7 +77,7 @@ func (l Layout) Draft(p Plan) ([]byte, config.File, error) {
 	case config.RoleEdge:
 		t.list("routers", p.Routers)
 		if p.CertificateOnly {
-			t.line("certificate_only = true # releases before 0.6 refuse to start with this key")
+			t.line("certificate_only = true")
 			break
 		}
 		if !p.RoutesOnly {
@@ -89,7 +88,7 @@ func (l Layout) Draft(p Plan) ([]byte, config.File, error) {
 		}
 		t.table("dns", "listen", hostPort(local, port+53))
 		t.table("xds", "listen", hostPort(local, port+1))
-		t.line("\n# Uncomment to let a Prometheus on another host scrape this edge. Older releases refuse to start if [metrics] is set.")
+		t.line("\n# Uncomment to let a Prometheus on another host scrape this edge.")
 		t.line("# [metrics]\n# listen = %q", hostPort(p.Address.bind(), port+3))
 		t.line("# advertise = %q", hostPort(p.Address.Host, port+3))
 	}
@@ -143,7 +142,7 @@ func (l Layout) AddHome(home string) ([]byte, config.File, error) {
 	first, rest, _ := strings.Cut(string(old), "\n")
 	var t fileText
 	t.line("%s", first)
-	t.home(home)
+	t.key("home", home)
 	t.text = append(t.text, emptyHome.ReplaceAllString(rest, "")...)
 	f, err := config.Parse(config.RoleEdge, path, t.text)
 	return t.text, f, err
@@ -162,12 +161,6 @@ func (t *fileText) line(format string, args ...any) {
 func (t *fileText) key(name, value string) {
 	if value != "" {
 		t.line("%s = %q", name, value)
-	}
-}
-
-func (t *fileText) home(region string) {
-	if region != "" {
-		t.line("home = %q # releases before 0.5 refuse to start with this key", region)
 	}
 }
 

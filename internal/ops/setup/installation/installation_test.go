@@ -4,7 +4,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -83,20 +82,6 @@ func TestAddressMustBeOneThatOthersCanDial(t *testing.T) {
 	} {
 		if got, err := l.FindAddress(t.Context(), given, near); got != want || err != nil {
 			t.Errorf("%q: %+v, %v; want %+v", given, got, err, want)
-		}
-	}
-}
-
-// The previous release refuses a file with a key that it does not know.
-func TestDraftsHaveOnlyKeysOfThePreviousRelease(t *testing.T) {
-	old := strings.Fields(`fleet region node locality data admin control generation socket globals gateway routers apps
-		[gossip] [grpc] [http] [checkpoint] [dns] [xds] [tls] listen advertise seeds dir cert key ca #`)
-	for _, role := range config.Roles() {
-		text, _ := draft(t, open(t), planOf(role, Address{Host: "2001:db8::1", Detected: true}))
-		for line := range strings.Lines(text) {
-			if words := strings.Fields(line); len(words) > 0 && !slices.Contains(old, words[0]) {
-				t.Errorf("%s: %s", role, line)
-			}
 		}
 	}
 }

@@ -44,7 +44,7 @@ func (l Layout) makeKeyDirs() error {
 	return nil
 }
 
-// KeyWarnings returns a warning for each role whose keys lie where release 0.4 put them, if the host has
+// KeyWarnings returns a warning for each role whose keys lie in the shared directory, if the host has
 // other roles. Only an operator moves them, because other programs may use their paths.
 func (l Layout) KeyWarnings() (warnings []string) {
 	roles := l.Roles()

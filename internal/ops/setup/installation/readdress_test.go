@@ -9,13 +9,13 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 )
 
-// markOf04 is the comment that release 0.4 writes.
-const markOf04 = " # join detected 192.0.2.7, and replaces it if the host loses it"
+// storedMark is the comment as users have it in their files.
+const storedMark = " # join detected 192.0.2.7, and replaces it if the host loses it"
 
 func TestADetectedAddressReplacesNothingThatTheUserChose(t *testing.T) {
 	l := open(t)
 	text, _ := draft(t, l, planOf(config.RoleRegion, Address{Host: "192.0.2.7"}))
-	text = strings.NewReplacer(`.7:7400"`, `.7:7400"`+markOf04, `.7:7401"`, `.7:7401"`+markOf04).Replace(text)
+	text = strings.NewReplacer(`.7:7400"`, `.7:7400"`+storedMark, `.7:7401"`, `.7:7401"`+storedMark).Replace(text)
 	for _, c := range []struct{ what, old, edit, want string }{
 		{"a comment above the heading", "# Written", "\uFEFF# mine\n# Written", `"192.0.2.8:7401" # join detected 192.0.2.8,`},
 		{"CRLF", "\n", "\r\n", `"192.0.2.8:7401"`},
@@ -51,7 +51,7 @@ func TestAProcessMovesOnlyToAnAddressOfTheSameKind(t *testing.T) {
 }
 
 func FuzzReaddress(f *testing.F) {
-	f.Add("[gossip]\nlisten = ':1'\nadvertise = \"192.0.2.7:1\"" + markOf04 + "\n")
+	f.Add("[gossip]\nlisten = ':1'\nadvertise = \"192.0.2.7:1\"" + storedMark + "\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		got := readdress([]byte(text), &config.Region{}, Address{Host: "192.0.2.8", Detected: true})
 		if detectedIn([]byte(text)) == "" && string(got) != text {

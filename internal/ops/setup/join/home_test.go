@@ -33,7 +33,7 @@ func TestAnEdgeIsWarnedUntilItHasAHome(t *testing.T) {
 		t.Errorf("join warns of %q", r.Warnings)
 	}
 	if strings.Contains(h.read("edge.toml"), "home =") {
-		t.Error("edge.toml has a key that the previous release refuses")
+		t.Error("edge.toml has a home, but the token has none")
 	}
 	awaitStatus(t, "edge e1: no home")
 

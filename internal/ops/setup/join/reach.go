@@ -132,8 +132,8 @@ func (w WaitConfig) judgeReach(ctx context.Context, routers []string, fleets []*
 	return nil, nil
 }
 
-// tellsReach reports whether a router's answer shows if it reaches a new process. A router of the previous
-// release does not report that, and one without a global node does not learn of new processes.
+// tellsReach reports whether a router's answer shows if it reaches a new process. A router without a
+// global node does not learn of new processes.
 func tellsReach(f *routerv1.FleetResponse) bool {
 	return slices.ContainsFunc(f.GetProcesses(), func(p *routerv1.Process) bool {
 		return p.GetRole() == alarm.RoleGlobal && alarm.Reach(p.GetReach()) == alarm.Answered

@@ -148,7 +148,7 @@ func (c *changes) agent(ctx context.Context, v agentVariables, flag string, old 
 	if err := c.copySecrets(v, withoutTLS); err != nil || withoutTLS {
 		return err
 	}
-	// A name alone must not turn TLS on, and release 0.4 cannot read a file with this key.
+	// A name alone must not turn TLS on.
 	hasFiles := cmp.Or(old.CA, old.Cert, c.Getenv(v.ca), c.Getenv(v.caDir), c.Getenv(v.cert)) != ""
 	if name := strings.TrimSpace(c.Getenv(v.serverName)); name != "" && (hasFiles || strings.HasPrefix(address, "https://")) {
 		c.set(v.table, "server_name", name)

@@ -21,7 +21,7 @@ func TestJoinCopiesTheServerNameAndADirectoryOfCAs(t *testing.T) {
 	_, err := h.joinSources(token.Token{}, sources, env)
 	must(t, err)
 	if text := h.read("worker.toml"); strings.Contains(text, "server_name") {
-		t.Errorf("without TLS, worker.toml has a key that release 0.4 refuses:\n%s", text)
+		t.Errorf("without TLS, worker.toml has a name that turns TLS on:\n%s", text)
 	}
 
 	env["CONSUL_CAPATH"] = dir

@@ -9,9 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/ops/setup/clone"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
@@ -36,9 +33,6 @@ type socket struct{ client *client.Client }
 func (s socket) EndBoot(ctx context.Context, req *regionpb.EndBootRequest) (answer *regionpb.EndBootResponse, err error) {
 	err = s.ask(ctx, func(ctx context.Context, conn *client.Conn) error {
 		answer, err = conn.Region().EndBoot(ctx, req)
-		if status.Code(err) == codes.Unimplemented {
-			return ErrOldNode
-		}
 		return err
 	})
 	return answer, err

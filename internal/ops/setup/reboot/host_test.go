@@ -1,7 +1,6 @@
 package reboot_test
 
 import (
-	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -22,12 +21,12 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func TestANodeWithoutTheMethodIsOld(t *testing.T) {
+func TestTheHookAsksTheSocketOfTheWorkersFile(t *testing.T) {
 	t.Chdir(t.TempDir()) // the path of a socket must be short
 	must(t, os.WriteFile("worker.toml", []byte("socket = 'node.sock'\n[files]\ndir = 'services'\n"), 0o600))
 	node, err := reboot.NodeOf("worker.toml")
 	must(t, err)
-	if _, err := node.EndBoot(t.Context(), &regionpb.EndBootRequest{}); err == nil || errors.Is(err, reboot.ErrOldNode) {
+	if _, err := node.EndBoot(t.Context(), &regionpb.EndBootRequest{}); err == nil {
 		t.Errorf("without a node: %v", err)
 	}
 
@@ -36,7 +35,7 @@ func TestANodeWithoutTheMethodIsOld(t *testing.T) {
 	server := grpc.NewServer()
 	defer server.Stop()
 	go server.Serve(listener)
-	if _, err := node.EndBoot(t.Context(), &regionpb.EndBootRequest{}); !errors.Is(err, reboot.ErrOldNode) {
+	if _, err := node.EndBoot(t.Context(), &regionpb.EndBootRequest{}); !strings.Contains(fmt.Sprint(err), "node.sock lacks the call RegionService/EndBoot") {
 		t.Errorf("with a node that lacks the method: %v", err)
 	}
 }

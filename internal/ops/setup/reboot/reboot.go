@@ -35,14 +35,10 @@ const (
 
 // Node is the region node of this host.
 type Node interface {
-	// EndBoot returns ErrOldNode if the node does not have that method.
 	EndBoot(context.Context, *regionpb.EndBootRequest) (*regionpb.EndBootResponse, error)
 	Wait(context.Context, *regionpb.WaitRequest) (*regionpb.WaitResponse, error)
 	Status(context.Context, *regionpb.StatusRequest) (*regionpb.StatusResponse, error)
 }
-
-// ErrOldNode means that the node runs a release that does not end machines with a boot.
-var ErrOldNode = errors.New("the node runs a release that cannot do this")
 
 // AfterBoot waits for the node to start, and to stop the machines of earlier boots. It returns one
 // sentence for the log.
@@ -74,8 +70,8 @@ func AfterBoot(ctx context.Context, node Node) (string, error) {
 func endEarlierBoots(ctx context.Context, node Node) (*regionpb.EndBootResponse, error) {
 	for {
 		ended, err := node.EndBoot(ctx, &regionpb.EndBootRequest{})
-		if err == nil || errors.Is(err, ErrOldNode) {
-			return ended, err
+		if err == nil {
+			return ended, nil
 		}
 		if backoff.Wait(ctx, askEvery) != nil {
 			return nil, fmt.Errorf("waited %v for the node: %w", BootWithin, err)

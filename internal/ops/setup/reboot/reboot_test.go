@@ -25,9 +25,8 @@ type fakeNode struct {
 	readyAfter   time.Duration
 	writesIn     time.Duration
 	spreadsIn    time.Duration // until its peer has the write
-	old          bool
-	machines     uint32 // that lose their traffic
-	rewrites     bool   // rows change, although no machine loses traffic
+	machines     uint32        // that lose their traffic
+	rewrites     bool          // rows change, although no machine loses traffic
 
 	begun time.Time
 	asked []*regionpb.EndBootRequest
@@ -37,9 +36,6 @@ func (n *fakeNode) EndBoot(ctx context.Context, req *regionpb.EndBootRequest) (*
 	n.asked = append(n.asked, req)
 	if time.Since(n.begun) < n.listensAfter {
 		return nil, errors.New("no socket")
-	}
-	if n.old {
-		return nil, reboot.ErrOldNode
 	}
 	if backoff.Wait(ctx, n.writesIn) != nil {
 		return nil, errors.New("no answer")
@@ -117,7 +113,6 @@ func TestABootWaitsNoLongerThanItMust(t *testing.T) {
 		},
 		"no node":        {fakeNode{listensAfter: never}, outcome{reboot.BootWithin, failed + "waited 4s for the node: no socket"}},
 		"a hanging node": {fakeNode{writesIn: never}, outcome{reboot.BootWithin, failed + "waited 4s for the node: no answer"}},
-		"an old node":    {fakeNode{old: true}, outcome{0, failed + reboot.ErrOldNode.Error()}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			play(t, &c.node, c.want, reboot.AfterBoot)
@@ -153,7 +148,6 @@ func TestAShutdownWaitsNoLongerThanItMust(t *testing.T) {
 		},
 		"no node":        {fakeNode{listensAfter: never}, outcome{0, failed + "no socket"}},
 		"a hanging node": {fakeNode{writesIn: never}, outcome{reboot.ShutdownWithin, failed + "no answer"}},
-		"an old node":    {fakeNode{old: true}, outcome{0, failed + reboot.ErrOldNode.Error()}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			play(t, &c.node, c.want, shutdownIn("stopping", nil))

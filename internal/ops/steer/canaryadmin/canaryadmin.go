@@ -6,7 +6,6 @@ package canaryadmin
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
@@ -20,7 +19,7 @@ type Hold struct {
 	Worker  string   `json:"worker"`
 	Machine string   `json:"machine"`
 	App     string   `json:"app"`
-	Scope   string   `json:"scope"`   // what waits: app, or machine if it is denied; older routers have more scopes
+	Scope   string   `json:"scope"`   // what waits: app, or machine if it is denied
 	Proxies []string `json:"proxies"` // that got it
 	Rows    uint64   `json:"rows"`    // that wait
 	Since   int64    `json:"since_unix_ms"`
@@ -45,13 +44,10 @@ func (h Hold) Path() string { return alarm.NodePath(h.Region, h.Worker) }
 
 // Subject names what is held, for example "app web in region iad".
 func (h Hold) Subject() string {
-	if h.Scope == "app-everywhere" {
-		return "app " + h.App + " in all regions"
+	if h.Scope == "machine" {
+		return "machine " + h.Machine
 	}
-	names := map[string]string{
-		"machine": h.Machine, "worker": h.Path(), "app": h.App + " in region " + h.Region, "region": h.Region,
-	}
-	return strings.TrimSpace(h.Scope + " " + names[h.Scope])
+	return "app " + h.App + " in region " + h.Region
 }
 
 // Why says why proxies do not get the row of the hold.
@@ -104,8 +100,6 @@ func (r *Router) Warning() string {
 		}
 	}
 	switch {
-	case r.Older:
-		return "runs an older release without canaries: it sends each change to all its proxies"
 	case r.Off:
 		return "has canaries switched off by no_canary: it sends each change to all its proxies"
 	case len(shared) > 0:

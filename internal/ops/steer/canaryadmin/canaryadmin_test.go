@@ -136,11 +136,10 @@ func TestADecisionReachesEveryRouterOnce(t *testing.T) {
 	} {
 		f := fleettest.New(t)
 		r1, r2, r3 := holding(), holding(holdOf("w1", "m1")), holding(holdOf("w1", "m1"), holdOf("w2", "m2"))
-		older := peer(f, "r4", routerpb.UnimplementedRouterServiceServer{})
-		c := clientOf(f, entry(t, f, r1, peer(f, "r2", r2), peer(f, "r3", r3), older))
+		c := clientOf(f, entry(t, f, r1, peer(f, "r2", r2), peer(f, "r3", r3)))
 		done, err := decide(t, c, tt.decision, "iad/w1", tt.machine)
 		did := " " + string(tt.decision) + " m1"
-		if err != nil || !slices.Equal(done, []string{"r1", "r2" + did, "r3" + did, "r4"}) {
+		if err != nil || !slices.Equal(done, []string{"r1", "r2" + did, "r3" + did}) {
 			t.Errorf("%s: %q, %v", tt.request, done, err)
 		}
 		for _, r := range []*router{r1, r2, r3} {

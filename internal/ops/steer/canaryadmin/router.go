@@ -7,9 +7,6 @@ import (
 	"fmt"
 	"slices"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
@@ -37,7 +34,6 @@ type Router struct {
 	Name     string   `json:"name"` // empty if it is unknown
 	Address  string   `json:"address"`
 	Error    string   `json:"error,omitempty"`
-	Older    bool     `json:"older,omitempty"` // its release has no canaries
 	Off      bool     `json:"off,omitempty"`
 	Done     Decision `json:"done,omitempty"`
 	Holds    []Hold   `json:"holds"` // with Done: those that it concerns, as they were; else all
@@ -115,9 +111,6 @@ func askEach(ctx context.Context, c *client.Client, routers []*Router, call requ
 		r.err = c.Ask(ctx, client.Router, at, func(ctx context.Context, conn *client.Conn) error {
 			r.Name = conn.At.Name
 			err := call(ctx, conn.Router(), r)
-			if status.Code(err) == codes.Unimplemented {
-				r.Older, err = true, nil
-			}
 			if withPeers {
 				r.peers, r.peersErr = routersKnownTo(ctx, conn.Router())
 				r.peersErr = conn.Explain(r.peersErr)

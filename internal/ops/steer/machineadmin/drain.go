@@ -9,9 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
@@ -94,10 +91,6 @@ func SetDrained(ctx context.Context, c *client.Client, ids []string, drained boo
 func (d *Drained) request(ids []string) client.Call {
 	return func(ctx context.Context, conn *client.Conn) error {
 		reply, err := conn.Region().DrainMachines(ctx, &regionpb.DrainMachinesRequest{Ids: ids, Undo: !d.Drained})
-		if status.Code(err) == codes.Unimplemented {
-			return fmt.Errorf("node %v runs release 0.4 or older, which cannot drain a machine: "+
-				"upgrade it to release 0.5, or stop the machine", conn.At)
-		}
 		if err != nil {
 			return client.NotFound(err)
 		}

@@ -128,7 +128,7 @@ func parseMachine(line []byte) (p *regionpb.Machine, printed bool, err error) {
 		return nil, false, errors.New(strings.TrimPrefix(err.Error(), "json: "))
 	case m.Derived != nil && m.Worker == "": // 'machine list' always prints the worker
 		return nil, false, errors.New("epoch, moved_to and derived fields are set by the node: leave them out")
-	case m.Derived != nil && (m.State == "ended" || m.State == "moved"):
+	case m.Derived != nil && m.State == "ended":
 		return nil, true, nil
 	}
 	p, err = m.Proto()

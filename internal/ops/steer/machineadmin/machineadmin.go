@@ -228,7 +228,7 @@ func parseEnum(what, word, prefix string, values map[string]int32) (int32, error
 	var words []string
 	for name, v := range values {
 		w := enumWord(name, prefix)
-		if v != 0 && w != "moved" && w != "ended" { // only nodes write these
+		if v != 0 && w != "ended" { // only nodes write that
 			words = append(words, w)
 		}
 	}

@@ -28,7 +28,7 @@ const (
 // as a last resort. It is empty if there is none.
 func (m Machine) Idle() string {
 	switch {
-	case m.Drained: // a node of release 0.4 passes the trait on, but calls the machine routable
+	case m.Drained:
 		return machine.WhyDrained
 	case m.IsRestored():
 		return WhyRestored

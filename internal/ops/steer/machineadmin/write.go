@@ -12,7 +12,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
-	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -188,10 +187,6 @@ func sendAll[Part, Reply any](stream grpc.ClientStreamingClient[Part, Reply], pa
 	return stream.CloseAndRecv()
 }
 
-// confirmSince is the protocol that added the option confirm. An older node ignores the option,
-// and reads the request as a list without machines.
-const confirmSince release.Protocol = 3
-
 // Confirmed is the answer of machine confirm.
 type Confirmed struct {
 	Machines []Machine `json:"machines"`
@@ -206,10 +201,6 @@ func Confirm(ctx context.Context, c *client.Client) (worker string, out Confirme
 			return err
 		}
 		worker = s.GetNode()
-		if release.Of(s.GetProtocol()) < confirmSince {
-			return fmt.Errorf("node %s runs version %s, which cannot confirm machines: "+
-				"upgrade it, or send its full list of machines with 'firebreak machine reconcile'", worker, s.GetVersion())
-		}
 		out.Machines, err = Fetch(ctx, conn.Region(), &regionpb.ListMachinesRequest{Worker: worker})
 		if err != nil {
 			return err

@@ -17,7 +17,6 @@ func TestAFullNameMeansOnlyItsTarget(t *testing.T) {
 	}
 }
 
-// Release 0.5 took these names for workers.
 func TestLeaveKeepsTheNamesOfWorkersInRegionsThatAreCalledLikeAKind(t *testing.T) {
 	l := Leaving{list: list{targets: []Target{
 		{Kind: Region, Name: "region"}, {Kind: Region, Name: "iad"}, {Kind: Region, Name: "w1"}, {Kind: Worker, Region: "region", Name: "w1"},

@@ -49,7 +49,7 @@ func Call(
 		},
 	})
 	if err := conn.Handshake(); rpc.IsAlert(err) {
-		return nil, fmt.Errorf("it is busy, or runs a release that does not support tokens (%w)", err)
+		return nil, fmt.Errorf("it is busy, or is not a global node (%w)", err)
 	} else if err != nil {
 		return nil, err
 	}

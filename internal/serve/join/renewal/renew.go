@@ -47,9 +47,6 @@ type renewer struct {
 
 	issuingKey atomic.Value                   // string: fingerprint of the one that the issuer uses; empty if unknown
 	grant      atomic.Pointer[issuerv1.Grant] // nil if there is none
-
-	// Owned by run.
-	renewed bool // at least once, so an address that is still missing was refused
 }
 
 func newRenewer(cfg Config, issuer *issuerClient, m *metrics) *renewer {
@@ -118,11 +115,10 @@ func (r *renewer) differsFromGrant() bool {
 	return grant != nil && !slices.Equal(grant.GetDnsNames(), r.leaf().DNSNames)
 }
 
-// lacksAddress reports whether a renewal may add the process's address. A DNS name is tried once,
-// because only a global node of release 0.4 adds it without a grant.
+// lacksAddress reports whether a renewal may add the process's address. A DNS name needs a grant.
 func (r *renewer) lacksAddress() bool {
 	host := r.cfg.Identity.LacksHost(r.cfg.Addresses.GetGrpc())
-	return host != "" && !(r.renewed && identity.IsDNSName(host))
+	return host != "" && !identity.IsDNSName(host)
 }
 
 // renewUntilDone tries until no renewal is wanted. It waits longer each time, up to a thirtieth of the
@@ -139,7 +135,6 @@ func (r *renewer) renewUntilDone(ctx context.Context) {
 		case err == nil:
 			r.metrics.renewals.WithLabelValues("ok").Inc()
 			r.cfg.Logger.Info("certificate renewed", "not_after", r.cfg.Identity.NotAfter())
-			r.renewed = true
 			if name := r.cfg.Identity.UngrantedName(r.cfg.Addresses.GetGrpc()); name != "" {
 				r.cfg.Logger.Warn("the certificate lacks the advertised name", "remedy", identity.GrantAdvice(r.cfg.Identity.ID(), name))
 			}

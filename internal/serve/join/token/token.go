@@ -47,7 +47,7 @@ type Token struct {
 }
 
 // anyShortLived stands for the name in the text of a token for short-lived hosts. It is not a valid
-// name, so a release that knows no such hosts refuses the token.
+// name, so no other token has it.
 const anyShortLived = "*"
 
 // Secret is the random part of a token.
@@ -127,8 +127,7 @@ var encoding = base32.NewEncoding(alphabet).WithPadding(base32.NoPadding)
 // Text returns the token with its secret. t must pass Check.
 //
 // After the prefix stand, in base 32: the secret; the number of pins in one byte; the pins; fleet,
-// role, region or home, name and each address, separated by spaces; a CRC-32 of all that. A release
-// that knows no homes refuses a token that has one.
+// role, region or home, name and each address, separated by spaces; a CRC-32 of all that.
 func (t Token) Text() string {
 	b := append(t.Secret[:], byte(len(t.Pins)))
 	for _, pin := range t.Pins {

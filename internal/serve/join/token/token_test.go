@@ -41,16 +41,11 @@ func TestACutOrMistypedTokenIsRefusedWithoutBeingRepeated(t *testing.T) {
 	}
 }
 
-func TestOnlyAReleaseThatKnowsShortLivedHostsReadsTheirToken(t *testing.T) {
+func TestATokenForShortLivedHostsKeepsThatInItsText(t *testing.T) {
 	want := sample
 	want.ShortLived = true
 	if got, err := Parse(want.Text()); err != nil || !cmp.Equal(got, want) {
 		t.Errorf("got %+v, %v", got, err)
-	}
-	older := sample // what an older release decodes
-	older.Name = anyShortLived
-	if older.Text() != want.Text() || older.Check() == nil {
-		t.Error("an older release would join with the token")
 	}
 }
 

@@ -2,8 +2,8 @@
 // machines. The node then finds them through its index in memory. An index in SQLite would double
 // the cost of each new machine on every node.
 //
-// The hint is an SQL comment before the table's name, so a node of release 0.4 ignores it. The
-// statement must give the table an alias, and still compare the app.
+// The hint is an SQL comment before the table's name. The statement must give the table an alias, and
+// still compare the app.
 package apphint
 
 import (

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// header is the mark on the wire. Release 0.4 neither sends nor reads it.
+// header is the mark on the wire.
 const header = "firebreak-own-query"
 
 type key struct{}

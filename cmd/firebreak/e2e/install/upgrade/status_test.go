@@ -16,15 +16,13 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
 )
 
-// shows waits until status groups the processes by their versions like this. No feature waits,
-// because both releases have the same protocol.
+// shows waits until status groups the processes by their versions like this.
 func (m *mixed) shows(r release, flags []string, versions ...string) {
 	m.t.Helper()
 	harness.AwaitCommands(m.t, fmt.Sprintf("status shows %q", versions), func() error {
 		out := m.try(r, append([]string{"status", "-o", "json"}, flags...)...).Out // a node may be down
 		var got struct {
 			Versions []fleetrelease.Version
-			Waiting  []fleetrelease.Wait
 		}
 		if err := json.Unmarshal([]byte(out), &got); err != nil {
 			return fmt.Errorf("%w: %s", err, out)
@@ -32,9 +30,6 @@ func (m *mixed) shows(r release, flags []string, versions ...string) {
 		var groups []string
 		for _, v := range got.Versions {
 			groups = append(groups, strings.Join(slices.Sorted(slices.Values(v.Processes)), " "))
-		}
-		if len(got.Waiting) > 0 {
-			return fmt.Errorf("status %v says that these wait: %v", flags, got.Waiting)
 		}
 		if diff := cmp.Diff(slices.Sorted(slices.Values(versions)), slices.Sorted(slices.Values(groups))); diff != "" {
 			return fmt.Errorf("status %v (-want +got):\n%s", flags, diff)

@@ -9,7 +9,7 @@ import (
 )
 
 // The templates in this file convert the value @ while a statement runs. They call only SQLite's
-// built-in functions, because a router also sends them to nodes of the previous release.
+// built-in functions, so that they mean the same on a router and on every node.
 
 // The causes for which a template ends its statement.
 const (
