@@ -18,9 +18,8 @@ import (
 )
 
 const (
-	deployRequests = 900             // through each proxy
-	requestFor     = 5 * time.Second // at each proxy; a slow machine sends fewer requests
-	deployWithin   = time.Minute     // until a proxy has the machines of a deploy
+	deployRequests = 900         // through each proxy
+	deployWithin   = time.Minute // until a proxy has the machines of a deploy
 )
 
 // injectAndCount carries out a person's command. After a bad deploy or its rollback, it shows what
@@ -78,17 +77,15 @@ func (s *session) countRequests(ctx context.Context, say func(string)) error {
 	proxies = append(proxies, deployProxy{"none", "Go catalog", s.catalog, judge.HTTP(app, judge.Request{Client: homeless})})
 
 	rows := [][]string{{"proxy", "home", "failed requests", "answered in"}}
-	slow := false
 	for _, p := range proxies {
 		if err := s.awaitDeploy(ctx, p); err != nil {
 			return err
 		}
-		sent, failed, regions := p.request(ctx)
+		failed, regions := p.request(ctx)
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		slow = slow || sent < deployRequests
-		rows = append(rows, []string{p.address, p.home, devfleet.OutOf(failed, sent), strings.Join(regions, ", ")})
+		rows = append(rows, []string{p.address, p.home, devfleet.OutOf(failed, deployRequests), strings.Join(regions, ", ")})
 	}
 	var table strings.Builder
 	if err := devfleet.WriteTable(&table, rows); err != nil {
@@ -96,9 +93,6 @@ func (s *session) countRequests(ctx context.Context, say func(string)) error {
 	}
 	for line := range strings.Lines(table.String()) {
 		say(strings.TrimSpace(line))
-	}
-	if slow {
-		say(fmt.Sprintf("this machine is too busy to send %d requests to each proxy in %v", deployRequests, requestFor))
 	}
 	return nil
 }
@@ -125,10 +119,10 @@ func (s *session) awaitDeploy(ctx context.Context, p deployProxy) error {
 }
 
 // request sends requests one after the other. It also returns the regions whose machines answered.
-func (p deployProxy) request(ctx context.Context) (sent, failed int, regions []string) {
+func (p deployProxy) request(ctx context.Context) (failed int, regions []string) {
 	route := judge.Route{Proxy: p.address, App: fault.DeployApp, Send: p.send}
 	answered := map[string]bool{}
-	for begun := time.Now(); sent < deployRequests && time.Since(begun) < requestFor; sent++ {
+	for range deployRequests {
 		result := route.Try(ctx)
 		if result.Check() != nil {
 			failed++
@@ -137,5 +131,5 @@ func (p deployProxy) request(ctx context.Context) (sent, failed int, regions []s
 			answered[string(result.Machine.Region)] = true
 		}
 	}
-	return sent, failed, slices.Sorted(maps.Keys(answered))
+	return failed, slices.Sorted(maps.Keys(answered))
 }

@@ -17,6 +17,7 @@ import (
 const (
 	minDeployRate   = 10                     // requests a second at each home
 	deployLookEvery = 250 * time.Millisecond // between two looks for a bad deploy
+	visitWithin     = 5 * time.Second        // for the answer to one request
 )
 
 // visitBadDeploy requests fault.DeployApp at each home's edge while a bad deploy lasts, so that the page
@@ -42,7 +43,7 @@ func (s *session) hasBadDeploy() bool {
 }
 
 func (s *session) visitUntilHeal(ctx context.Context, e *visitor.Program, rate float64) {
-	client := &http.Client{Transport: &http.Transport{}, Timeout: requestFor}
+	client := &http.Client{Transport: &http.Transport{}, Timeout: visitWithin}
 	defer client.CloseIdleConnections()
 	request := judge.Request{Host: string(fault.DeployApp), Client: client}
 	for limit := devfleet.Rate(time.Now(), rate); limit.Wait(ctx) == nil && s.hasBadDeploy(); {

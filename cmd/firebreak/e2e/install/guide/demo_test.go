@@ -16,7 +16,7 @@ firebreak() {
   case "$*" in
     "dev ctl"*)
       if [ -z "$dev" ]; then firebreak dev > /dev/null; fi
-      command firebreak "$@" | as_if_idle
+      command firebreak "$@"
       if [ "$3" = bad-deploy ]; then headline='Requests fail: checkout'; fi
       ;;
     status) await_headline ;;
@@ -35,8 +35,6 @@ firebreak() {
     *) command firebreak "$@" ;;
   esac
 }
-# A busy machine sends fewer than 900 requests to a proxy. All or none of them must still fail.
-as_if_idle() { sed -E 's/\| 0 of [0-9]+ /| 0 of 900 /; s/\| ([0-9]+) of \1 /| 900 of 900 /'; }
 # A warning takes a moment to appear, and a busy machine may cause one that passes.
 headline='Nothing needs attention'
 await_headline() {
