@@ -61,7 +61,6 @@ groups:
         expr: |-
           firebreak_disk_free_bytes < firebreak_disk_needed_bytes
           or firebreak_disk_writable == 0
-          or firebreak_region_disk_free_bytes < 2 * firebreak_region_database_bytes unless firebreak_disk_writable
           or firebreak:full_disks and on (instance) up{job="firebreak"} == 0
       - record: firebreak:slow_disks
         expr: firebreak_disk_fsync_seconds >= 2 or firebreak:slow_disks and on (instance) up{job="firebreak"} == 0

@@ -65,9 +65,6 @@ var trips = map[string][]trip{
 	"FirebreakDiskFull": {
 		{`firebreak_disk_free_bytes{role="router"}`, 3000, 999, 3000, false}, {`firebreak_disk_needed_bytes{role="router"}`, 1000, 1000, 1000, false},
 	},
-	"FirebreakDiskFull at an older release": {
-		{`firebreak_region_disk_free_bytes{role="region",region="fra"}`, 3000, 0, 0, false}, {`firebreak_region_database_bytes{role="region",region="fra"}`, 1000, 1000, 1000, false},
-	},
 	"FirebreakDiskFull without writes":     {{`firebreak_disk_writable{role="global"}`, 1, 0, 1, false}},
 	"FirebreakDiskSlow":                    {{`firebreak_disk_fsync_seconds{role="edge"}`, 0, 8, 0, false}},
 	"FirebreakCertificateEnds of a caller": {listed("certificate", "caller-expires")},
