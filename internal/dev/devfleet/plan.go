@@ -109,7 +109,7 @@ type Node struct {
 	Admin   string       `json:"admin"`
 	HTTP    string       `json:"http,omitempty"` // global nodes have none
 
-	Postgres string `json:"postgres,omitempty"` // global nodes have none, nor does a fleet that runs older releases
+	Postgres string `json:"postgres,omitempty"` // global nodes have none
 }
 
 // String gives region/name, global/name or router/name: also the node's

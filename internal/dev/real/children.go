@@ -75,7 +75,7 @@ func (f *Fleet) launchChild(ctx context.Context, r *run) error {
 	}
 	defer theirs.Close()
 	cmd := exec.CommandContext(ctx, f.program(r.node), "run", "--role", string(r.node.Role), "-c", file)
-	if !f.cfg.Portable {
+	if !f.cfg.Bare {
 		if r.node.Role == devfleet.Region {
 			cmd.Args = append(cmd.Args, "--bug-file", f.paths.bug())
 		}
@@ -146,9 +146,6 @@ func (f *Fleet) writeConfig(n devfleet.Node) (string, error) {
 		f.cfg.Edit(n, values)
 	}
 	text, err := toml.Marshal(values)
-	if err == nil && f.cfg.Portable {
-		text, err = withoutNewKeys(text)
-	}
 	file := filepath.Join(f.paths.node(n), "config.toml")
 	if err == nil {
 		_, err = config.Parse(config.Role(n.Role), file, text)

@@ -29,7 +29,7 @@ func plan(t *testing.T) devfleet.Plan {
 func TestPortsAreHeldUntilTheirNodeTakesThemAndKeptWhenFree(t *testing.T) {
 	p := plan(t)
 	held := newPorts()
-	if err := held.assign(p.Nodes, true); err != nil {
+	if err := held.assign(p.Nodes); err != nil {
 		t.Fatal(err)
 	}
 	defer held.releaseAll()
@@ -47,7 +47,7 @@ func TestPortsAreHeldUntilTheirNodeTakesThemAndKeptWhenFree(t *testing.T) {
 
 	again := slices.Clone(p.Nodes)
 	second := newPorts()
-	if err := second.assign(again, true); err != nil {
+	if err := second.assign(again); err != nil {
 		t.Fatal(err)
 	}
 	second.releaseAll()
@@ -64,7 +64,7 @@ func TestNoOtherFleetTakesThePortOfANodeThatStarts(t *testing.T) {
 	ours, theirs := newPorts(), newPorts()
 	defer ours.releaseAll()
 	defer theirs.releaseAll()
-	if err := ours.assign(p.Nodes, true); err != nil {
+	if err := ours.assign(p.Nodes); err != nil {
 		t.Fatal(err)
 	}
 	n := p.Of(devfleet.Region)[0]
@@ -77,7 +77,7 @@ func TestNoOtherFleetTakesThePortOfANodeThatStarts(t *testing.T) {
 func TestSeedsAreOtherNodesOfTheSameCluster(t *testing.T) {
 	p := plan(t)
 	held := newPorts()
-	if err := held.assign(p.Nodes, true); err != nil {
+	if err := held.assign(p.Nodes); err != nil {
 		t.Fatal(err)
 	}
 	held.releaseAll()

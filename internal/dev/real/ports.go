@@ -48,8 +48,8 @@ func firstEphemeral() int {
 }
 
 // assign gives every address of the nodes a port and holds it. An address keeps its former
-// port if that is free. Without postgres, the nodes get no PostgreSQL port.
-func (p *ports) assign(nodes []devfleet.Node, postgres bool) error {
+// port if that is free.
+func (p *ports) assign(nodes []devfleet.Node) error {
 	for i := range nodes {
 		n := &nodes[i]
 		networks := map[*string]string{&n.GRPC: "tcp", &n.Admin: "tcp"}
@@ -58,11 +58,7 @@ func (p *ports) assign(nodes []devfleet.Node, postgres bool) error {
 		}
 		if n.Role != devfleet.Global {
 			networks[&n.HTTP] = "tcp"
-		}
-		if n.Role != devfleet.Global && postgres {
 			networks[&n.Postgres] = "tcp"
-		} else {
-			n.Postgres = ""
 		}
 		for addr, network := range networks {
 			var err error

@@ -53,7 +53,7 @@ type Config struct {
 	Guest     bool           // adds a worker without a daemon
 	Enforce   bool           // brakes hold mass withdrawals; otherwise they only observe
 	BrakeAge  time.Duration  // apps that leave a region sooner never trip a brake; child processes have their own
-	Portable  bool           // child processes get only what older releases know too: no links, no bug, no PostgreSQL port
+	Bare      bool           // child processes run as in production, without simulated links or an injected bug
 	NoCanary  bool           // routers send each change to all proxies at once
 	Schema    string         // directory of schema files of every region node; empty for none
 	Copies    string         // directory for checkpoints of each region's gateways; empty makes none
@@ -141,7 +141,7 @@ func (f *Fleet) open() (err error) {
 	if f.cfg.Guest {
 		f.plan.AddGuest()
 	}
-	if err := errors.Join(f.ports.assign(f.plan.Nodes, !f.cfg.Portable), f.ports.assign(f.plan.Guests, !f.cfg.Portable)); err != nil {
+	if err := errors.Join(f.ports.assign(f.plan.Nodes), f.ports.assign(f.plan.Guests)); err != nil {
 		return err
 	}
 	if err := f.cfg.Dir.Mark(f.plan); err != nil {

@@ -17,21 +17,28 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/propagation"
 )
 
-// Rehearsal is the result of an upgrade and the way back. Its keys are a contract:
+// Rehearsal is the result of an upgrade and, if it was asked for, the way back. Its keys are a contract:
 // see `firebreak dev upgrade --help`.
 type Rehearsal struct {
-	Back   rehearsal.Result `json:"back"`
-	Checks []devfleet.Check `json:"checks"` // of both rolls, and of the fleet after them
-	OK     bool             `json:"ok"`
-	Up     rehearsal.Result `json:"up"`
+	Back   *rehearsal.Result `json:"back,omitempty"`
+	Checks []devfleet.Check  `json:"checks"` // of the rolls, and of the fleet after them
+	OK     bool              `json:"ok"`
+	Up     rehearsal.Result  `json:"up"`
 
 	Catalogs devfleet.Check `json:"-"` // also among Checks
 }
 
-// Rehearse starts a fleet of processes with one program, and rolls it to another and back,
-// with a pause between two restarts. The result is nil if the run did not reach its check. The
-// fleet's temporary directory stays after a failure, and the error names it.
-func Rehearse(ctx context.Context, cfg Config, from, to string, pause time.Duration) (*Rehearsal, error) {
+// Upgrade says what to rehearse.
+type Upgrade struct {
+	From, To string        // paths of the programs
+	Pause    time.Duration // between two restarts
+	OneWay   bool          // do not roll back
+}
+
+// Rehearse starts a fleet of processes with one program, and rolls it to another. The result is nil
+// if the run did not reach its check. The fleet's temporary directory stays after a failure, and the
+// error names it.
+func Rehearse(ctx context.Context, cfg Config, u Upgrade) (*Rehearsal, error) {
 	dir, err := os.MkdirTemp("", "firebreak-upgrade-")
 	if err != nil {
 		return nil, fmt.Errorf("create a temporary directory: %w", err)
@@ -41,8 +48,8 @@ func Rehearse(ctx context.Context, cfg Config, from, to string, pause time.Durat
 		return nil, err
 	}
 	r := &Rehearsal{}
-	s := &session{Config: cfg, say: newProgress(cfg.Progress), throwAway: true, binary: from}
-	s.drive = func(ctx context.Context, s *session) error { return r.roll(ctx, s, from, to, pause) }
+	s := &session{Config: cfg, say: newProgress(cfg.Progress), throwAway: true, binary: u.From}
+	s.drive = func(ctx context.Context, s *session) error { return r.roll(ctx, s, u) }
 	err = s.run(ctx)
 	if ctx.Err() != nil {
 		return nil, errors.Join(errInterrupted, os.RemoveAll(dir))
@@ -58,15 +65,16 @@ func Rehearse(ctx context.Context, cfg Config, from, to string, pause time.Durat
 	return r, os.RemoveAll(dir)
 }
 
-// roll rolls the fleet to the newer program and back.
-func (r *Rehearsal) roll(ctx context.Context, s *session, from, to string, pause time.Duration) (err error) {
+// roll rolls the fleet to the newer program, and perhaps back.
+func (r *Rehearsal) roll(ctx context.Context, s *session, u Upgrade) (err error) {
 	if !s.awaitRequests(ctx) {
 		return nil
 	}
-	u := rehearsal.New(rehearsal.Config{Fleet: s.world, Copies: s.Checkpoints, Requests: s.tally, Pause: pause, Say: s.say.say})
-	r.Up, err = u.Roll(ctx, to)
-	if err == nil {
-		r.Back, err = u.Roll(ctx, from)
+	roller := rehearsal.New(rehearsal.Config{Fleet: s.world, Copies: s.Checkpoints, Requests: s.tally, Pause: u.Pause, Say: s.say.say})
+	r.Up, err = roller.Roll(ctx, u.To)
+	if err == nil && !u.OneWay {
+		r.Back = &rehearsal.Result{}
+		*r.Back, err = roller.Roll(ctx, u.From)
 	}
 	if ctx.Err() != nil {
 		return nil // Ctrl-C
@@ -75,10 +83,14 @@ func (r *Rehearsal) roll(ctx context.Context, s *session, from, to string, pause
 }
 
 // judge collects the checks, and returns those that failed as an error. Final describes the
-// fleet after both rolls.
+// fleet after the rolls.
 func (r *Rehearsal) judge(final Report) error {
 	r.Catalogs = rehearsal.CheckCatalogs(final.Propagation[propagation.Catalog])
-	r.Checks = slices.Concat(r.Up.Checks("up"), r.Back.Checks("back"), []devfleet.Check{r.Catalogs}, final.Checks)
+	r.Checks = r.Up.Checks("up")
+	if r.Back != nil {
+		r.Checks = append(r.Checks, r.Back.Checks("back")...)
+	}
+	r.Checks = slices.Concat(r.Checks, []devfleet.Check{r.Catalogs}, final.Checks)
 	err := devfleet.Result{Checks: r.Checks}.Err()
 	r.OK = err == nil
 	return err

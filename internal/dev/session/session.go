@@ -138,7 +138,7 @@ func (s *session) open(dir *devfile.Dir) error {
 	}
 	s.fleet, err = real.Open(real.Config{
 		Dir: dir, Spec: s.Spec, Former: former, Guest: s.Guest, Links: links,
-		Processes: s.Processes, Binary: s.binary, Portable: s.drive != nil, Version: s.Version,
+		Processes: s.Processes, Binary: s.binary, Bare: s.drive != nil, Version: s.Version,
 		Enforce: s.Enforce, BrakeAge: s.ageOfBrake(), NoCanary: s.NoCanary, Schema: s.Schema,
 		Copies: s.Checkpoints, CopyChild: s.CheckpointChild, Restore: s.Restore, Progress: progress,
 	})

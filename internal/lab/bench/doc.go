@@ -2,7 +2,7 @@
 // directories below.
 //
 //	make bench                                           # all but the large ones, within 10 minutes
-//	make bench PROGRAM=/usr/bin/firebreak ONLY=path      # a packaged program, or the previous release
+//	make bench PROGRAM=/usr/bin/firebreak ONLY=path      # another program, such as a packaged one
 //	go run ./cmd/lab bench -list                         # what each bench does
 //	go run ./cmd/lab bench -only region,apply            # some of them
 //	go run ./cmd/lab bench -only formation -scale 0.1    # a large one, at a tenth of its size

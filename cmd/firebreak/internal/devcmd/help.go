@@ -169,13 +169,17 @@ binary one at a time, then roll them back the same way. Meanwhile machines
 change, edges serve requests, and every region node and router receives writes
 or queries, except while it restarts.
 
+No release promises that you can go back. The second half shows whether it works
+between these two binaries, and --one-way leaves it out.
+
 The exit code is 0 if no request failed or went to a wrong machine, no answer
 was more than 15 seconds out of date, no row was lost, and no deleted row came
 back. Otherwise it is 1.
 
 JSON output:
   The object has ok and checks: [{name, ok, detail}]. It also has the objects up
-  (the upgrade) and back (the rollback). Both have these keys:
+  (the upgrade) and back (the rollback; absent with --one-way). Both have these
+  keys:
 
   from, to           the two versions
   restarts           number of processes restarted

@@ -20,8 +20,8 @@ import (
 // upgradeFlags is the flags of `firebreak dev upgrade`.
 type upgradeFlags struct {
 	flags
-	from, to, output string
-	pause            time.Duration
+	upgrade session.Upgrade
+	output  string
 }
 
 // upgradeCommand returns `firebreak dev upgrade`.
@@ -29,18 +29,19 @@ func upgradeCommand(version string) *cobra.Command {
 	r := upgradeFlags{flags: flags{globals: 3, routers: 2, brakes: "observe", processes: true}}
 	cmd := &cobra.Command{
 		Use:     "upgrade --from BINARY",
-		Short:   "Rehearse an upgrade and a rollback under traffic",
+		Short:   "Rehearse an upgrade under traffic",
 		Long:    upgradeHelp,
 		Example: "  firebreak dev upgrade --from /usr/bin/firebreak",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return r.run(cmd, version) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&r.from, "from", "", "the older firebreak `binary`, such as /usr/bin/firebreak")
-	f.StringVar(&r.to, "to", "", "the newer firebreak `binary` (default: this one)")
+	f.StringVar(&r.upgrade.From, "from", "", "the older firebreak `binary`, such as /usr/bin/firebreak")
+	f.StringVar(&r.upgrade.To, "to", "", "the newer firebreak `binary` (default: this one)")
+	f.BoolVar(&r.upgrade.OneWay, "one-way", false, "only upgrade, and do not try to go back")
 	f.StringSliceVar(&r.regions, "regions", []string{"iad", "ams"}, "names of the regions")
 	f.IntVar(&r.workers, "workers", 3, "number of workers in each region")
-	f.DurationVar(&r.pause, "pause", 2*time.Second, "time to wait between restarts")
+	f.DurationVar(&r.upgrade.Pause, "pause", 2*time.Second, "time to wait between restarts")
 	f.StringVar(&r.traffic, "traffic", "20/s", "rate of simulated machine changes, as N/s")
 	f.StringVar(&r.requestRate, "requests", defaultRequests, "rate of HTTP requests through the edges, as N/s")
 	f.StringVar(&r.moveRate, "migrations", "1/s", "rate of machine moves between workers, as N/s, or off")
@@ -61,21 +62,21 @@ func (r *upgradeFlags) config() (session.Config, error) {
 		problem("--workers %d: want at least 2, because a region of one node does not answer while it restarts",
 			r.workers)
 	}
-	if r.pause < 0 {
-		problem("--pause %v: want a duration of zero or more, as in 2s", r.pause)
+	if r.upgrade.Pause < 0 {
+		problem("--pause %v: want a duration of zero or more, as in 2s", r.upgrade.Pause)
 	}
 	if r.output != "table" && r.output != "json" {
 		problem("--output %q: want table or json", r.output)
 	}
-	if r.from == "" {
+	if r.upgrade.From == "" {
 		problem("--from is required: give the older binary, as in --from /usr/bin/firebreak")
-	} else if r.from, err = findProgram(r.from); err != nil {
+	} else if r.upgrade.From, err = findProgram(r.upgrade.From); err != nil {
 		problem("--from: %w", err)
 	}
-	if r.to == "" {
-		r.to, err = os.Executable()
+	if r.upgrade.To == "" {
+		r.upgrade.To, err = os.Executable()
 	} else {
-		r.to, err = findProgram(r.to)
+		r.upgrade.To, err = findProgram(r.upgrade.To)
 	}
 	if err != nil {
 		problem("--to: %w", err)
@@ -98,7 +99,7 @@ func (r *upgradeFlags) run(cmd *cobra.Command, version string) error {
 	if err != nil {
 		return exit.With(exit.Usage, err)
 	}
-	result, err := session.Rehearse(cmd.Context(), attach(cfg, cmd, version), r.from, r.to, r.pause)
+	result, err := session.Rehearse(cmd.Context(), attach(cfg, cmd, version), r.upgrade)
 	switch {
 	case result == nil:
 		return err
@@ -108,12 +109,14 @@ func (r *upgradeFlags) run(cmd *cobra.Command, version string) error {
 	return errors.Join(writeRehearsal(cmd.OutOrStdout(), result), err)
 }
 
-// writeRehearsal prints both rolls side by side.
+// writeRehearsal prints the rolls side by side.
 func writeRehearsal(out io.Writer, r *session.Rehearsal) error {
-	rows := [][]string{{fmt.Sprintf("%s to %s", r.Up.From, r.Up.To), "upgrade", "rollback"}}
-	back := column(r.Back)
-	for i, row := range column(r.Up) {
-		rows = append(rows, append(row, back[i][1]))
+	rows := append([][]string{{fmt.Sprintf("%s to %s", r.Up.From, r.Up.To), "upgrade"}}, column(r.Up)...)
+	if r.Back != nil {
+		rows[0] = append(rows[0], "rollback")
+		for i, row := range column(*r.Back) {
+			rows[i+1] = append(rows[i+1], row[1])
+		}
 	}
 	err := devfleet.WriteTable(out, rows)
 	fmt.Fprintf(out, "\n%s.\n", r.Catalogs.Detail)

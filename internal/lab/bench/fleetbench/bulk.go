@@ -45,7 +45,7 @@ type bulkFleet struct {
 func bulk(ctx context.Context, r *bench.Run, size bulkSize, startDaemon startDaemon) (err error) {
 	f := &bulkFleet{bulkSize: size}
 	f.run = r
-	if f.processes, err = start(ctx, r, real.Config{Spec: oneRegion(3), Portable: true}); err != nil {
+	if f.processes, err = start(ctx, r, real.Config{Spec: oneRegion(3), Bare: true}); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)

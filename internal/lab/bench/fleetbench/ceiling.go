@@ -31,7 +31,7 @@ type ceilingSize struct {
 func manyMachines(ctx context.Context, r *bench.Run) error {
 	return ceiling(ctx, r, ceilingSize{
 		regions: 1, nodes: 4, machines: r.Scaled(250_000), apps: r.Scaled(9_000), rest: 30 * time.Second, seconds: 2, newEdge: 10,
-		cpu: halfOfRelease05,
+		cpu: loadTargets,
 	})
 }
 
@@ -73,7 +73,7 @@ func startCeiling(ctx context.Context, r *bench.Run, size ceilingSize) (f *ceili
 		spec.Regions = append(spec.Regions, fleet.Region(fmt.Sprintf("r%02d", i)))
 	}
 	f = &ceilingFleet{run: r, size: size}
-	if f.processes, err = start(ctx, r, real.Config{Spec: spec, Portable: true}); err != nil {
+	if f.processes, err = start(ctx, r, real.Config{Spec: spec, Bare: true}); err != nil {
 		return nil, err
 	}
 	return f, f.fill(ctx)

@@ -19,16 +19,15 @@ type tierGoals struct{ router, node, edge float64 }
 
 type loadGoals struct{ withHome, withoutHome tierGoals }
 
-// halfOfRelease05 is half of what release 0.5 spends on 240,000 machines, on an AMD EPYC. On another
-// processor, compare with a run of that release.
-var halfOfRelease05 = &loadGoals{
+// loadTargets is the most CPU time that loading 240,000 machines may take. The figures hold for an AMD EPYC.
+var loadTargets = &loadGoals{
 	withHome:    tierGoals{router: 1.85, node: 3.65, edge: 3.1},
 	withoutHome: tierGoals{router: 1.65, node: 1.5, edge: 0.8},
 }
 
 // coldEdge is the first part of the bench machines.
 func coldEdge(ctx context.Context, r *bench.Run) error {
-	size := ceilingSize{regions: 1, nodes: 4, machines: r.Scaled(240_000), apps: r.Scaled(9_000), rest: 15 * time.Second, newEdge: 10, cpu: halfOfRelease05}
+	size := ceilingSize{regions: 1, nodes: 4, machines: r.Scaled(240_000), apps: r.Scaled(9_000), rest: 15 * time.Second, newEdge: 10, cpu: loadTargets}
 	f, err := startCeiling(ctx, r, size)
 	if err != nil {
 		return err

@@ -54,7 +54,7 @@ type crowd struct {
 // manyProxies measures how changes reach many proxies, and how these return to a router.
 func manyProxies(ctx context.Context, r *bench.Run, size crowdSize) (err error) {
 	c := &crowd{run: r, due: map[int]time.Time{}, next: crowdApps}
-	if c.processes, err = start(ctx, r, real.Config{Spec: oneRegion(1), Portable: true}); err != nil {
+	if c.processes, err = start(ctx, r, real.Config{Spec: oneRegion(1), Bare: true}); err != nil {
 		return err
 	}
 	c.router = c.Plan().Of(devfleet.Router)[0]

@@ -49,7 +49,7 @@ func startDirectoryFleet(ctx context.Context, r *bench.Run, size directorySize) 
 		spec.Regions = append(spec.Regions, fleet.Region(fmt.Sprintf("r%02d", i)))
 	}
 	f = &directoryFleet{run: r}
-	if f.processes, err = open(ctx, r, real.Config{Spec: spec, Portable: true}); err != nil {
+	if f.processes, err = open(ctx, r, real.Config{Spec: spec, Bare: true}); err != nil {
 		return nil, err
 	}
 	f.global, f.router = f.Plan().Of(devfleet.Global)[0], f.Plan().Of(devfleet.Router)[0]

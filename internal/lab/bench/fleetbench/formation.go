@@ -38,7 +38,7 @@ func formationGoal(nodes int) float64 {
 // formation starts all nodes of a region at once, kills half of them, and pauses all. After each
 // step it measures the time until the region has formed.
 func formation(ctx context.Context, r *bench.Run, size formationSize) error {
-	f, err := open(ctx, r, real.Config{Spec: oneRegion(size.nodes), Portable: true})
+	f, err := open(ctx, r, real.Config{Spec: oneRegion(size.nodes), Bare: true})
 	if err != nil {
 		return err
 	}

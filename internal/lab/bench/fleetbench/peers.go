@@ -77,7 +77,7 @@ func fakePeers(ctx context.Context, r *bench.Run, size peersSize) error {
 	setSeeds := func(_ devfleet.Node, file config.File) {
 		file.(*config.Region).Gossip.Seeds = peers.Addresses()[max(0, size.peers-5):]
 	}
-	f, err := open(ctx, r, real.Config{Spec: regionOnly(1), Portable: true, Edit: setSeeds})
+	f, err := open(ctx, r, real.Config{Spec: regionOnly(1), Bare: true, Edit: setSeeds})
 	if err != nil {
 		return err
 	}
@@ -133,7 +133,7 @@ func startFakePeers(ctx context.Context, r *bench.Run, f processes, count int) (
 
 // realPeers measures a node whose peers are processes. It shows how far the fake peers are from the truth.
 func realPeers(ctx context.Context, r *bench.Run, size peersSize) error {
-	f, err := open(ctx, r, real.Config{Spec: regionOnly(size.peers + 1), Portable: true})
+	f, err := open(ctx, r, real.Config{Spec: regionOnly(size.peers + 1), Bare: true})
 	if err != nil {
 		return err
 	}

@@ -11,12 +11,12 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/dev/real"
 	"github.com/firebreak-dev/firebreak/internal/lab/bench"
-	"github.com/firebreak-dev/firebreak/internal/testkit/need"
+	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
 )
 
-func TestNodesAndEdgesRunThePreviousReleaseIfItIsTheProgram(t *testing.T) {
+func TestNodesAndEdgesRunTheGivenProgram(t *testing.T) {
 	t.Parallel()
-	program, err := filepath.EvalSymlinks(need.Previous(t, "firebreak"))
+	program, err := filepath.EvalSymlinks(harness.Build(t, "cmd/firebreak", "-X=main.commit=other"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -141,9 +141,9 @@ func (n *Node) Move(_ context.Context, r *regionv1.MoveRequest, _ ...grpc.CallOp
 	return &regionv1.MoveResponse{}, nil
 }
 
-// ReportProblems answers as a node of an earlier release does.
+// ReportProblems accepts a report and forgets it.
 func (n *Node) ReportProblems(context.Context, *regionv1.ReportProblemsRequest, ...grpc.CallOption) (*regionv1.ReportProblemsResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "unknown method")
+	return &regionv1.ReportProblemsResponse{}, nil
 }
 
 // stream is a stream of answers, which a function gives.

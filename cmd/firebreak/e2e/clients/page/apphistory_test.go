@@ -16,8 +16,8 @@ import (
 	"github.com/firebreak-dev/firebreak/router/monitor/history"
 )
 
-// serveAppHistory gives every app a day with a failure in fra, a gap and many deploys in iad, and an
-// older release in nrt.
+// serveAppHistory gives every app a day with a failure in fra, a gap and many deploys in iad, and no
+// answer from nrt.
 func serveAppHistory(mux *http.ServeMux, now time.Time) {
 	ago := func(minutes int) int64 { return now.Add(-time.Duration(minutes) * time.Minute).UnixMilli() }
 	well := apphistory.State{Healthy: 6, All: 6}

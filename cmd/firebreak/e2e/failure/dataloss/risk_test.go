@@ -27,7 +27,7 @@ func TestEachRiskEndsWithItsRemedy(t *testing.T) {
 	harness.Check(t, err)
 	harness.Check(t, aged.Save(f.first.Path("authority")))
 	f.first.Init(t)
-	f.first.rewrite("authority/ca-key.pem", `(?s)-----BEGIN CERTIFICATE.*`, "") // as release 0.4 wrote it
+	f.first.rewrite("authority/ca-key.pem", `(?s)-----BEGIN CERTIFICATE.*`, "") // a key file without the certificate
 	node := f.addRegion("iad", 1)[0]
 	edge := f.add("edge", "--role", "edge")
 	all := f.awaitRisks(risk.AuthorityExpires, risk.KeyOnHost, risk.SingleOperator, risk.SingleGlobal, risk.SingleRouter, risk.LocalCheckpoints, risk.NoHome)

@@ -17,7 +17,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/checkpoint/chain"
 	"github.com/firebreak-dev/firebreak/internal/host/system/mount"
 	"github.com/firebreak-dev/firebreak/internal/testkit/diskfault"
-	"github.com/firebreak-dev/firebreak/internal/testkit/exectest"
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
 	"github.com/firebreak-dev/firebreak/internal/testkit/need"
 )
@@ -139,15 +138,6 @@ func (s *storm) expectHistory() {
 	}
 }
 
-func (h *host) expectPreviousReleaseReads(at string) {
-	t := h.f.t
-	t.Helper()
-	cmd := exec.Command(need.Previous(t, "firebreak"), "checkpoint", "verify", "--dir", h.Path("checkpoints"), "--node", h.Name, "--at", at)
-	if r := exectest.Run(t, cmd); r.Code != 0 {
-		t.Errorf("the previous release: %v", r)
-	}
-}
-
 // Afterwards another program fills a disk. The checkpoints pause, and resume when there is space.
 func TestAStormOfWritesFillsNoDisk(t *testing.T) {
 	s := newStorm(t, 260e6)
@@ -158,7 +148,6 @@ func TestAStormOfWritesFillsNoDisk(t *testing.T) {
 		}
 	}
 	s.expectHistory()
-	s.nodes[0].expectPreviousReleaseReads(s.good)
 
 	h := s.nodes[1]
 	ballast, err := os.Create(h.Path("ballast"))

@@ -21,7 +21,7 @@ func TestRoleCannotOpenTheKeysOfAnother(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	runOnHosts(t, "global-1", "PREVIOUS="+previous+"\n"+string(units), nil, "\nthe units hide the keys\n")
+	runOnHosts(t, "global-1", string(units), nil, "\nthe units hide the keys\n")
 }
 
 // The users and the volume are those of the two containers in install.md.

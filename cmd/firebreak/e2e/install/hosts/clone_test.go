@@ -68,7 +68,7 @@ func TestAClonedRouterStopsAndAMovedOneNeedsOneCommand(t *testing.T) {
 	w.stopsForGood(twin, "firebreak-router", "the original runs at "+original.IP)
 	w.awaitHealthy()
 
-	// Without its record, as on an image of release 0.4, only the fleet can notice the copy.
+	// Without its record, only the fleet can notice the copy.
 	run(t, twin, "rm /etc/firebreak/tls/router/router.machine.json; systemctl start firebreak-router")
 	w.await(w.first, "! firebreak status 2>&1", "firebreak leave --copy-of router-2", original.IP, twin.IP)
 	run(t, twin, "firebreak leave --copy-of router-2")

@@ -10,7 +10,6 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/judge"
 	"github.com/firebreak-dev/firebreak/internal/testkit/external/hosttest"
-	"github.com/firebreak-dev/firebreak/internal/testkit/need"
 )
 
 // deployer has a worker without an operator's certificate, and two edges at home: Caddy and nginx.
@@ -83,11 +82,6 @@ func TestTwentyDeploysFailNoRequest(t *testing.T) {
 		d.fails(works, "no confirmation in time from edge-iad", "--timeout 5")
 		d.succeeds(works, 1, "--ignore-edge edge-iad")
 		d.succeeds(works, 1, "--ready")
-	})
-	d.step("an edge of the previous release is named", func() {
-		d.upload(d.nginx, need.Previous(d.t, "firebreak"), "previous")
-		run(d.t, d.nginx, "install previous /usr/bin/firebreak; systemctl start firebreak-edge")
-		d.await(d.iad.Host, "firebreak wait --served $(docker ps --format '{{.Names}}') --timeout 1s || true", "runs release 0.5")
 	})
 	d.step("no router runs", func() {
 		run(d.t, d.first, "systemctl stop firebreak-router")

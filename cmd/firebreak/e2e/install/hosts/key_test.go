@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/testkit/external/hosttest"
-	"github.com/firebreak-dev/firebreak/internal/testkit/need"
 )
 
 func TestSystemdHidesEachRolesKeysAndChecksGetNoCapability(t *testing.T) {
@@ -14,20 +13,9 @@ func TestSystemdHidesEachRolesKeysAndChecksGetNoCapability(t *testing.T) {
 	h := w.first
 	w.boot(h)
 	w.install(h)
-	w.upload(h, need.Previous(t, "firebreak"), "previous")
 	w.upload(h, "../guide/testdata/role-units", "role-units")
-	run(t, h, "chmod 755 previous; PREVIOUS=previous bash -x role-units || { journalctl -n 60 -u 'firebreak-*'; false; }")
+	run(t, h, "bash -x role-units || { journalctl -n 60 -u 'firebreak-*'; false; }")
 	w.checksGetNoCapability(h)
-	w.rollBackAndUpgrade(h)
-}
-
-// rollBackAndUpgrade runs all roles with the package of the previous release, and then with this one.
-func (w *world) rollBackAndUpgrade(h *hosttest.Host) {
-	w.upload(h, oldDeb, "firebreak_OLD.deb")
-	for _, deb := range []string{"firebreak_OLD.deb", "dist/*.deb"} {
-		run(w.t, h, "dpkg -i "+deb+"; systemctl daemon-reload; systemctl restart firebreak-{global,router,region,edge}")
-		w.await(h, "firebreak where web", "live")
-	}
 }
 
 // checksGetNoCapability gives Docker's socket to root alone, like Podman's, so that the daemon gets a capability.

@@ -32,23 +32,22 @@ const heldFor = 2 * time.Second
 
 func TestNodesRoutersAndEdgesOfBothReleasesKeepTheirCanaries(t *testing.T) {
 	previous, this := releases(t)
-	t.Parallel()
-	f := startWithEdges(t, previous, this)
-	f.play("old nodes and an old router", fails)
-
-	f.replaceRouter(this, func() {})
-	f.play("old nodes and a new router", fails)
-
-	f.restart(this, f.w1, f.w2, f.global)
-	f.play("new nodes and a new router", hangs)
-
-	bad := f.hold(fails)
-	harness.AwaitText(t, bad, func() string {
-		holds, _ := os.ReadFile(filepath.Join(f.DB(f.router), "holds.json")) // the next try may work
-		return string(holds)
+	t.Run("the router first", func(t *testing.T) {
+		f := startWithEdges(t, previous, this)
+		f.awaitCanaries()
+		bad := f.hold(fails)
+		harness.AwaitText(t, bad, func() string {
+			holds, _ := os.ReadFile(filepath.Join(f.DB(f.router), "holds.json")) // the next try may work
+			return string(holds)
+		})
+		f.replaceRouter(this, func() { f.withdraw(bad) })
+		f.play(fails, hangs)
 	})
-	f.replaceRouter(previous, func() { f.withdraw(bad) })
-	f.play("new nodes and an old router", fails, hangs)
+	t.Run("the nodes first", func(t *testing.T) {
+		f := startWithEdges(t, previous, this)
+		f.restart(this, f.w1, f.w2, f.global)
+		f.play(fails, hangs)
+	})
 }
 
 // harm is what a bad machine does to the check of an edge.
@@ -94,9 +93,7 @@ func (f *fronted) atHome() []edge { return slices.Concat(f.canaries, f.others) }
 func (f *fronted) all() []edge { return slices.Concat(f.atHome(), f.foreign) }
 
 // play deploys, and then publishes and withdraws a bad machine for each harm.
-func (f *fronted) play(combination string, harms ...harm) {
-	begun := time.Now()
-	f.t.Log(combination)
+func (f *fronted) play(harms ...harm) {
 	f.awaitCanaries()
 	f.deploy(f.all())
 	for _, h := range harms {
@@ -105,7 +102,6 @@ func (f *fronted) play(combination string, harms ...harm) {
 		f.check(os.RemoveAll(filepath.Join(f.hanging, bad)))
 		f.awaitCanaries()
 	}
-	f.t.Logf("it took %.1f s", time.Since(begun).Seconds())
 }
 
 // replaceRouter restarts the router with a release. Meanwhile, a deploy must reach the edges at home.

@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
@@ -19,7 +20,7 @@ import (
 
 // proxy runs the example proxy of a release, which embeds that release's catalog. It returns
 // the proxy's address.
-func (m *mixed) proxy(r release, dir string, flags ...string) (address string, stop func()) {
+func (m *mixed) proxy(r release, dir string) (address string, stop func()) {
 	m.t.Helper()
 	h := m.clients.AddHost(fmt.Sprint("proxy-", m.proxies))
 	m.proxies++
@@ -27,22 +28,17 @@ func (m *mixed) proxy(r release, dir string, flags ...string) (address string, s
 	ca := filepath.Join(m.Dir(), "ca")
 	words := []string{r.proxy, "-listen", address, "-routers", m.router.GRPC, "-apps", "web", "-dir", dir,
 		"-cert", ca + "/client/cert.pem", "-key", ca + "/client/key.pem", "-ca", ca + "/ca.pem"}
-	return address, h.Launch(m.t, "proxy", h.Exec(append(words, flags...)...)).Kill
+	return address, h.Launch(m.t, "proxy", h.Exec(words...)).Kill
 }
 
 // deploy replaces the only machine of the app with one that answers with its own name.
 func (m *mixed) deploy(cli release, name string) {
 	m.t.Helper()
-	m.deployOn(m.w1, cli, name)
-}
-
-func (m *mixed) deployOn(worker devfleet.Node, cli release, name string) {
-	m.t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, name) }))
 	m.t.Cleanup(server.Close)
 	list := fmt.Sprintf(`{"id":%q,"app":"web","state":"started","addresses":["127.0.0.1"],"services":[{"name":"http","protocol":"tcp","port":%d}]}`,
 		name, server.Listener.Addr().(*net.TCPAddr).Port)
-	m.run("", cli, "machine", "reconcile", "-f", write(m.t, "list.ndjson", list+"\n"), "--allow-shrink", "--socket", m.Socket(worker))
+	m.run("", cli, "machine", "reconcile", "-f", write(m.t, "list.ndjson", list+"\n"), "--allow-shrink", "--socket", m.Socket(m.w1))
 }
 
 // reaches waits until a proxy passes requests to a machine.
@@ -80,52 +76,50 @@ func saved(t *testing.T, dir, text string) {
 	})
 }
 
-func TestCatalogsOfBothReleasesFollowARouterThatIsUpgradedAndGoesBack(t *testing.T) {
+func TestCatalogsOfBothReleasesFollowAFleetThatIsUpgraded(t *testing.T) {
 	previous, this := releases(t)
-	t.Parallel()
-	m := start(t, previous)
-	older, _ := m.proxy(previous, t.TempDir())
-	newer, _ := m.proxy(this, t.TempDir())
-	for i, change := range []func(){
-		func() {},
-		func() { m.restart(this, m.router) },
-		func() { m.restart(this, m.w1, m.w2) },
-		func() { m.restart(previous, m.router) },
-	} {
-		change()
-		machine := fmt.Sprint("machine-", i)
-		m.deploy(this, machine)
-		reaches(t, older, machine)
-		reaches(t, newer, machine)
+	for _, first := range []string{"the router", "the nodes"} {
+		t.Run(first+" first", func(t *testing.T) {
+			t.Parallel()
+			m := start(t, previous)
+			older, _ := m.proxy(previous, t.TempDir())
+			newer, _ := m.proxy(this, t.TempDir())
+			steps := [][]devfleet.Node{nil, {m.router}, {m.w1, m.w2}}
+			if first == "the nodes" {
+				slices.Reverse(steps[1:])
+			}
+			for i, upgraded := range steps {
+				m.restart(this, upgraded...)
+				machine := fmt.Sprint("machine-", i)
+				m.deploy(this, machine)
+				reaches(t, older, machine)
+				reaches(t, newer, machine)
+			}
+		})
 	}
 }
 
-func TestAProxyAndARouterStartColdFromTheFilesOfTheOtherRelease(t *testing.T) {
+func TestAProxyAndARouterStartColdFromTheFilesOfThePreviousRelease(t *testing.T) {
 	previous, this := releases(t)
-	for _, pair := range [][2]release{{previous, this}, {this, previous}} {
-		writer, reader := pair[0], pair[1]
-		t.Run(writer.name+" wrote them", func(t *testing.T) {
-			t.Parallel()
-			m, dir := start(t, writer), t.TempDir()
-			_, stop := m.proxy(writer, dir)
-			m.deploy(writer, "machine-1")
-			saved(t, dir, "machine-1")
-			saved(t, m.DB(m.router), "web")
-			m.check(m.Kill(t.Context(), m.global))
-			m.check(m.Stop(t.Context(), m.router))
-			stop()
+	t.Parallel()
+	m, dir := start(t, previous), t.TempDir()
+	_, stop := m.proxy(previous, dir)
+	m.deploy(previous, "machine-1")
+	saved(t, dir, "machine-1")
+	saved(t, m.DB(m.router), "web")
+	m.check(m.Kill(t.Context(), m.global))
+	m.check(m.Stop(t.Context(), m.router))
+	stop()
 
-			address, _ := m.proxy(reader, dir)
-			reaches(t, address, "machine-1")
-			m.Install(reader.firebreak, m.router)
-			m.check(m.Start(t.Context(), m.router))
-			harness.Await(t, "the router finds the app", func() error {
-				found, err := m.Lookup(t.Context(), m.router, "web")
-				if err == nil && len(found.Regions) != 1 {
-					err = fmt.Errorf("the router finds the app in %v", found.Regions)
-				}
-				return err
-			})
-		})
-	}
+	address, _ := m.proxy(this, dir)
+	reaches(t, address, "machine-1")
+	m.Install(this.firebreak, m.router)
+	m.check(m.Start(t.Context(), m.router))
+	harness.Await(t, "the router finds the app", func() error {
+		found, err := m.Lookup(t.Context(), m.router, "web")
+		if err == nil && len(found.Regions) != 1 {
+			err = fmt.Errorf("the router finds the app in %v", found.Regions)
+		}
+		return err
+	})
 }

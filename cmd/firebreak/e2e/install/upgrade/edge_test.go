@@ -61,11 +61,11 @@ func lists(t *testing.T, text string, edges ...edge) {
 	}
 }
 
-// This release saves the epoch and the target of a machine of the home, in a record of its own.
-func TestThePreviousReleaseOpensTheFileOfAnEdgeWithMovingMachines(t *testing.T) {
+// An edge saves the epoch and the target of a machine of the home, in a record of its own.
+func TestAnUpgradedEdgeOpensItsFileWithMovingMachines(t *testing.T) {
 	previous, this := releases(t)
 	t.Parallel()
-	m := start(t, this)
+	m := start(t, previous)
 	for i, id := range []string{"a-taken-over", "b-moving", "c-staying"} {
 		m.run("", this, "machine", "publish", id, "--app", "web", "--address", fmt.Sprint("10.0.0.", i+1), "--port", "http=80", "--socket", m.Socket(m.w1))
 	}
@@ -76,14 +76,14 @@ func TestThePreviousReleaseOpensTheFileOfAnEdgeWithMovingMachines(t *testing.T) 
 	m.run("", this, "machine", "takeover", "a-taken-over", "--state", "started", "--app", "web", "--address", "10.0.1.1", "--port", "http=80", "--socket", m.Socket(m.w2))
 	m.run("", this, "machine", "move", "b-moving", "--to", "ams/ams-1", "--socket", m.Socket(m.w1))
 	cfg := realproxy.Config{Name: "edge", Home: "iad", Dir: t.TempDir()}
-	e := m.startEdge(this, cfg, "")
+	e := m.startEdge(previous, cfg, "")
 	saved(t, filepath.Join(e.Dir, "data"), "10.0.1.1")
 	saved(t, filepath.Join(e.Dir, "data"), "ams/ams-1")
 	e.KillEdge()
 	m.check(m.Kill(t.Context(), m.Plan().All()...))
 	m.check(os.Remove(filepath.Join(e.Dir, "list")))
 
-	e = m.startEdge(previous, cfg, "")
+	e = m.startEdge(this, cfg, "")
 	lists(t, "c-staying", e)
 	if got, want := e.read("list"), "b-moving iad\nc-staying iad\na-taken-over iad\n"; got != want { // by worker
 		t.Errorf("the edge lists %q, want %q", got, want)

@@ -48,7 +48,7 @@ type mixed struct {
 func start(t *testing.T, r release, others ...fleet.Region) *mixed {
 	t.Helper()
 	spec := devfleet.Spec{Regions: append([]fleet.Region{"iad"}, others...), Workers: 2, Globals: 1, Routers: 1}
-	f, err := real.Open(real.Config{Spec: spec, Processes: true, Portable: true, Binary: r.firebreak})
+	f, err := real.Open(real.Config{Spec: spec, Processes: true, Bare: true, Binary: r.firebreak})
 	harness.Check(t, err)
 	t.Cleanup(func() {
 		if err := f.Close(); err != nil {

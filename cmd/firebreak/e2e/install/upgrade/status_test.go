@@ -21,9 +21,7 @@ func (m *mixed) shows(r release, flags []string, versions ...string) {
 	m.t.Helper()
 	harness.AwaitCommands(m.t, fmt.Sprintf("status shows %q", versions), func() error {
 		out := m.try(r, append([]string{"status", "-o", "json"}, flags...)...).Out // a node may be down
-		var got struct {
-			Versions []fleetrelease.Version
-		}
+		var got struct{ Versions []fleetrelease.Version }
 		if err := json.Unmarshal([]byte(out), &got); err != nil {
 			return fmt.Errorf("%w: %s", err, out)
 		}

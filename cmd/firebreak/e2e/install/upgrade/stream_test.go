@@ -57,8 +57,8 @@ func (s *stream) upTo(text string) (lines []string) {
 	return nil
 }
 
-// A row of the other release arrives while the node restarts with that release.
-func TestASubscriptionGoesOnAfterItsNodeChangedItsRelease(t *testing.T) {
+// A row arrives while the node restarts.
+func TestASubscriptionGoesOnAfterItsNodeIsUpgraded(t *testing.T) {
 	previous, this := releases(t)
 	t.Parallel()
 	m := start(t, previous)
@@ -70,20 +70,17 @@ func TestASubscriptionGoesOnAfterItsNodeChangedItsRelease(t *testing.T) {
 	m.run("", this, "exec", "INSERT INTO notes VALUES ('first')", "--socket", m.Socket(m.w2))
 	s.upTo(`["first"],1]`)
 	id := s.resp.Header.Get("corro-query-id")
-	for seen, r := range []release{this, previous} {
-		m.check(m.Stop(t.Context(), m.w1))
-		m.run("", this, "exec", "INSERT INTO notes VALUES (?)", r.name, "--socket", m.Socket(m.w2))
-		m.restart(r, m.w1)
-		got := open(t, "GET", fmt.Sprintf("%s/%s?from=%d", url, id, seen+1), "").upTo(r.name)
-		if want := fmt.Sprintf(`{"change":["insert",%d,[%q],%d]}`, seen+2, r.name, seen+2); len(got) != 1 || got[0] != want {
-			t.Errorf("at %s release: got %q, want %s", r.name, got, want)
-		}
+	m.check(m.Stop(t.Context(), m.w1))
+	m.run("", this, "exec", "INSERT INTO notes VALUES ('second')", "--socket", m.Socket(m.w2))
+	m.restart(this, m.w1)
+	got := open(t, "GET", fmt.Sprintf("%s/%s?from=1", url, id), "").upTo("second")
+	if want := `{"change":["insert",2,["second"],2]}`; len(got) != 1 || got[0] != want {
+		t.Errorf("got %q, want %s", got, want)
 	}
 }
 
-// Release 0.5 runs these queries whole, and this one checks single rows. Each continues the other's saved
-// rows, so a subscriber gets what has changed and nothing else.
-func TestSubscriptionsOnTheViewGoOnAfterTheirNodeChangedItsRelease(t *testing.T) {
+// The node continues from the saved rows, so a subscriber gets what has changed and nothing else.
+func TestSubscriptionsOnTheViewGoOnAfterTheirNodeIsUpgraded(t *testing.T) {
 	previous, this := releases(t)
 	t.Parallel()
 	m := start(t, previous)
@@ -110,31 +107,27 @@ func TestSubscriptionsOnTheViewGoOnAfterTheirNodeChangedItsRelease(t *testing.T)
 	for _, s := range first {
 		s.upTo(`["web"],1]`)
 	}
-	seen := 1
-	for _, r := range []release{this, previous, this} {
-		m.check(m.Stop(t.Context(), m.w1))
-		publish(fmt.Sprint("m-", seen+3))
-		m.restart(r, m.w1)
-		streams := map[string]*stream{}
-		for sql, id := range ids {
-			streams[sql] = open(t, "GET", fmt.Sprintf("%s/%s?from=%d", url, id, seen), "")
-		}
-		for i := range 2 { // the change during the restart, and one after it
-			if i == 1 {
-				publish(fmt.Sprint("m-", seen+3))
-			}
-			seen++
-			for sql, s := range streams {
-				want := fmt.Sprintf(`{"change":["insert",%d,["web"],%d]}`, seen+2, seen)
-				if got := s.upTo(`{"change"`); len(got) != 1 || got[0] != want {
-					t.Fatalf("%s at %s release: got %q, want %s", sql, r.name, got, want)
-				}
+	m.check(m.Stop(t.Context(), m.w1))
+	publish("m-4")
+	m.restart(this, m.w1)
+	streams := map[string]*stream{}
+	for sql, id := range ids {
+		streams[sql] = open(t, "GET", fmt.Sprintf("%s/%s?from=1", url, id), "")
+	}
+	expect := func(change string) {
+		t.Helper()
+		for sql, s := range streams {
+			if got := s.upTo(`{"change"`); len(got) != 1 || got[0] != change {
+				t.Fatalf("%s: got %q, want %s", sql, got, change)
 			}
 		}
 	}
+	expect(`{"change":["insert",4,["web"],2]}`)
+	publish("m-5")
+	expect(`{"change":["insert",5,["web"],3]}`)
 }
 
-func TestAWatchGoesOnAtTheOtherRelease(t *testing.T) {
+func TestAWatchGoesOnAfterItsNodeIsUpgraded(t *testing.T) {
 	previous, this := releases(t)
 	t.Parallel()
 	m := start(t, previous)
@@ -160,10 +153,8 @@ func TestAWatchGoesOnAtTheOtherRelease(t *testing.T) {
 		return id
 	}
 	from := watch("", "m-0")
-	for i, r := range []release{this, previous} {
-		m.restart(r, m.w1)
-		from = watch(from, fmt.Sprint("m-", i+1))
-	}
+	m.restart(this, m.w1)
+	watch(from, "m-1")
 }
 
 func TestASchemaChangeOfEitherReleaseReachesTheOther(t *testing.T) {

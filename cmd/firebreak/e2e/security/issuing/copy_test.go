@@ -150,7 +150,7 @@ func TestADiskThatHasMovedNeedsOneCommand(t *testing.T) {
 	old.exits(0, "join", "--files")
 	f.publish(old.process, "m-1", "web", "192.0.2.1")
 	old.Stop(old.role)
-	old.Write(t, "tls/region.machine.json", `{"host_key": "one that release 0.4 has replaced", "machine_id": "another"}`)
+	old.Write(t, "tls/region.machine.json", `{"host_key": "one that a renewal has replaced", "machine_id": "another"}`)
 	old.Start(t, "region")
 	f.Operator.Observe(t, "", "machine", "get", "m-1", "--socket", old.Socket())
 
@@ -226,7 +226,7 @@ func TestARouterOrEdgeThatRunsTwiceRaisesAnAlarmWhoseRemedyWorks(t *testing.T) {
 	for _, role := range []string{"edge", "router"} {
 		original := f.original(f.tokenFor(role), role, role+"-1")
 		twin := original.copyTo(role+"-twin", original.machineID)
-		harness.Check(t, os.Remove(twin.Path("tls/"+role+".machine.json"))) // as on an image of release 0.4
+		harness.Check(t, os.Remove(twin.Path("tls/"+role+".machine.json"))) // so only the fleet can notice the copy
 		twin.Start(t, role)
 		twins[original] = twin
 	}

@@ -50,16 +50,9 @@ func (p process) signal(t *testing.T, s syscall.Signal) {
 
 func newFleet(t *testing.T, initFlags ...string) *fleet {
 	t.Helper()
-	return newFleetOf(t, harness.Build(t, "cmd/firebreak"), initFlags...)
-}
-
-// newFleetOf is newFleet with any release of the program. The test runs in parallel.
-func newFleetOf(t *testing.T, program string, initFlags ...string) *fleet {
-	t.Helper()
 	t.Parallel()
 	f := &fleet{Fleet: harness.New(t), t: t}
-	f.Program = program
-	f.Operator = f.AddHost("operator") // its release may differ from that of the first host
+	f.Operator = f.AddHost("operator")
 	f.first = f.AddHost("first")
 	f.first.Init(t, initFlags...)
 	dir := f.first.Path("operator")

@@ -49,7 +49,7 @@ func newWorld(t *testing.T, workers int) *world {
 	t.Parallel()
 	binary := harness.Build(t, "cmd/firebreak")
 	spec := devfleet.Spec{Regions: []fleet.Region{home}, Workers: workers, Globals: 1, Routers: 1}
-	f, err := real.Open(real.Config{Spec: spec, Processes: true, Portable: true, Binary: binary})
+	f, err := real.Open(real.Config{Spec: spec, Processes: true, Bare: true, Binary: binary})
 	harness.Check(t, err)
 	t.Cleanup(func() { harness.Check(t, f.Close()) })
 	w := &world{Fleet: f, t: t, binary: binary, router: f.Plan().Of(devfleet.Router)[0]}
