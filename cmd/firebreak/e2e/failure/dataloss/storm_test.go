@@ -18,7 +18,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/system/mount"
 	"github.com/firebreak-dev/firebreak/internal/testkit/diskfault"
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
-	"github.com/firebreak-dev/firebreak/internal/testkit/need"
 )
 
 // storm is a region of two nodes with defaults on small disks, and a table of 2 MB that one of them rewrites.
