@@ -138,21 +138,15 @@ func nowhere(t *testing.T) string {
 	return address
 }
 
-// run offers a short load as an operator. It does so again if this machine was too busy to begin
-// every operation in time.
-func (f *fleet) run(cfg benchload.Config) (r benchload.Report) {
+// run offers a short load as an operator. It has a worker for each operation, so all of them begin.
+func (f *fleet) run(cfg benchload.Config) benchload.Report {
 	f.t.Helper()
 	cfg.Target.Identity = f.files(identity.ID{Fleet: "acme", Role: identity.Operator, Name: "op"})
 	cfg.Rate, cfg.Workers, cfg.App = 40, 64, "bench"
-	cfg.Duration, cfg.Timeout = 300*time.Millisecond, cmp.Or(cfg.Timeout, 5*time.Second)
-	for range 5 {
-		var err error
-		if r, err = benchload.Run(f.t.Context(), cfg); err != nil {
-			f.t.Fatal(err)
-		}
-		if r.Unsent == 0 {
-			break
-		}
+	cfg.Duration, cfg.Timeout = 300*time.Millisecond, cmp.Or(cfg.Timeout, time.Minute)
+	r, err := benchload.Run(f.t.Context(), cfg)
+	if err != nil {
+		f.t.Fatal(err)
 	}
 	return r
 }
@@ -219,6 +213,6 @@ func TestWatchMeasuresFromTheWriteToTheEvent(t *testing.T) {
 	if r := f.run(cfg); !r.Good() || r.Sent != 12 {
 		t.Fatalf("%+v", r)
 	}
-	cfg.Target.Nodes, cfg.Timeout = []string{f.node(&node{})}, time.Second // written, and never seen
+	cfg.Target.Nodes, cfg.Timeout = []string{f.node(&node{})}, 5*time.Second // written, and never seen
 	wantFailures(t, f.run(cfg), "the watch did not report it")
 }

@@ -9,24 +9,18 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 )
 
-// runs runs the command again if this machine was too busy to begin every operation in
-// time.
+// runs runs the command once.
 func runs(t *testing.T, args []string) (out, errs string, err error) {
 	t.Helper()
-	for range 5 {
-		c := benchcmd.Command()
-		var o, e bytes.Buffer
-		c.SetOut(&o)
-		c.SetErr(&e)
-		c.SilenceErrors, c.SilenceUsage = true, true
-		c.SetArgs(args)
-		err = c.ExecuteContext(t.Context())
-		out, errs = o.String(), e.String()
-		if err == nil || !strings.Contains(err.Error(), "did not start in time") || strings.Contains(err.Error(), ", 0 did not start") {
-			break
-		}
-	}
-	return out, errs, err
+	c := benchcmd.Command()
+	var o, e bytes.Buffer
+	c.SetOut(&o)
+	c.SetErr(&e)
+	c.SilenceErrors = true
+	c.SilenceUsage = true
+	c.SetArgs(args)
+	err = c.ExecuteContext(t.Context())
+	return o.String(), e.String(), err
 }
 
 func TestBadFlagsAreRefusedBeforeAnybodyIsCalled(t *testing.T) {

@@ -52,8 +52,9 @@ func Run(ctx context.Context, cfg Config, do Operation) (*Report, error) {
 		return nil, errors.New("load: the number of workers and the duration must be above zero")
 	}
 	start := time.Now()
-	operations := make(chan arrival) // unbuffered: an operation without a free worker waits, and is late
-	var mu sync.Mutex                // guards out
+	busy := make(chan struct{}, cfg.Workers) // an operation without a free worker waits, and is late
+	operations := make(chan arrival)
+	var mu sync.Mutex // guards out
 	out := &Report{}
 	var workers sync.WaitGroup
 	for range cfg.Workers {
@@ -61,13 +62,14 @@ func Run(ctx context.Context, cfg Config, do Operation) (*Report, error) {
 			for t := range operations {
 				err := do(ctx, t.i, t.due)
 				took := time.Since(t.due)
+				<-busy
 				mu.Lock()
 				out.add(took, err, cfg.Each)
 				mu.Unlock()
 			}
 		})
 	}
-	sent, unsent := offer(ctx, cfg, start, operations)
+	sent, unsent := offer(ctx, cfg, start, busy, operations)
 	close(operations)
 	workers.Wait()
 	out.Sent, out.Unsent, out.Took = sent, unsent, time.Since(start)
@@ -94,12 +96,11 @@ func (r *Report) add(took time.Duration, err error, each func(time.Duration, err
 	}
 }
 
-// grace is how late the last operations may begin, because this process may not have
-// been running when they were due.
+// grace is how long after the end an operation still waits for a free worker.
 const grace = 250 * time.Millisecond
 
-// offer hands operations to the workers when they are due.
-func offer(ctx context.Context, cfg Config, start time.Time, operations chan<- arrival) (sent, unsent uint64) {
+// offer hands operations to the workers when they are due. It adds an element to busy for each.
+func offer(ctx context.Context, cfg Config, start time.Time, busy chan<- struct{}, operations chan<- arrival) (sent, unsent uint64) {
 	end := ctx.Done()
 	var over <-chan time.Time
 	if !cfg.All {
@@ -114,8 +115,14 @@ func offer(ctx context.Context, cfg Config, start time.Time, operations chan<- a
 		if !waitUntil(due, end) {
 			return i, 0
 		}
+		if ctx.Err() == nil && len(busy) < cap(busy) { // even after the end: this process may have stalled
+			busy <- struct{}{}
+			operations <- arrival{i, due}
+			continue
+		}
 		select {
-		case operations <- arrival{i, due}:
+		case busy <- struct{}{}:
+			operations <- arrival{i, due}
 		case <-end:
 			return i, missed(cfg, start, i)
 		case <-over:
