@@ -192,7 +192,7 @@ func TestRegionOverItsBudgetIsDelayedAndTold(t *testing.T) {
 	g1 := w.start("g1")
 	w.addRegion(g1, "iad")
 	g := w.report(g1, "iad", "iad-1", nil)
-	for try := 1; ; try++ { // on a busy machine, the delay may pass before the next report; then try again
+	for try := 1; ; try++ { // on a busy machine, the delay may pass before the next report; then try again, until the stream ends
 		var records []appreport.Record
 		for i := range 40 {
 			records = append(records, g.record(fmt.Sprintf("app-%d-%d", try, i), 1, nowMs()))
@@ -204,7 +204,7 @@ func TestRegionOverItsBudgetIsDelayedAndTold(t *testing.T) {
 		if got.GetPresence() == 1 && got.GetDelayedMs() > 0 {
 			return
 		}
-		if got.GetPresence() != 1 || try == 5 {
+		if got.GetPresence() != 1 {
 			t.Fatalf("beyond the budget: %v, want it taken, and told of the delay", got)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -96,6 +97,31 @@ func TestSlowRegionsAreMarkedAndTheOthersTold(t *testing.T) {
 					t.Errorf("%s: %d, without %s: %s", path, rec.Code, want, got)
 				}
 			}
+		}
+	})
+}
+
+func TestQuestionsToRegionsHaveARateLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		synced := &routerv1.WatchResponse{Event: &routerv1.WatchResponse_AppSynced{AppSynced: &routerv1.AppSynced{Complete: true}}}
+		api, _ := web.New(web.Config{Router: &router{watch: []*routerv1.WatchResponse{synced}}})
+		ask := func(app int) int {
+			rec := httptest.NewRecorder()
+			api.ServeHTTP(rec, httptest.NewRequestWithContext(t.Context(), "GET", fmt.Sprint("http://localhost/api/v1/where/app-", app), nil))
+			return rec.Code
+		}
+		const burst = 100
+		for app := range burst {
+			if code := ask(app); code != http.StatusOK {
+				t.Fatalf("question %d: status %d", app, code)
+			}
+		}
+		if code := ask(burst); code != http.StatusTooManyRequests {
+			t.Errorf("one more at once: status %d", code)
+		}
+		time.Sleep(time.Second)
+		if code := ask(burst + 1); code != http.StatusOK {
+			t.Errorf("a second later: status %d", code)
 		}
 	})
 }

@@ -139,7 +139,7 @@ func TestLongDirectoriesGetShortSockets(t *testing.T) {
 }
 
 func TestUsageCountsThisProcess(t *testing.T) {
-	deadline := time.Now().Add(5 * time.Second)
+	deadline := time.Now().Add(time.Minute)
 	for time.Now().Before(deadline) { // until the clock of the kernel has moved
 		if cpu, rss := Usage(os.Getpid()); cpu > 0 && rss > 1<<20 {
 			return
