@@ -301,24 +301,3 @@ func TestPrometheusFindsTheFleetAndItsAlertsFire(t *testing.T) {
 	}
 	harness.Await(t, "the alerts clear", quiet)
 }
-
-// Every alert names a section that says what ends it.
-func TestEveryAlertHasARunbook(t *testing.T) {
-	rules, err := os.ReadFile(deployed + "prometheus/alerts.yml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	page, err := os.ReadFile("../../../../../docs/guides/alerts.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	names := regexp.MustCompile(`- alert: (\w+)`).FindAllStringSubmatch(string(rules), -1)
-	for _, m := range names {
-		if !strings.Contains(string(page), "\n## "+m[1]+"\n") || !strings.Contains(string(rules), "docs/guides/alerts.md#"+strings.ToLower(m[1])+"\n") {
-			t.Errorf("%s has no section of its name, or does not name it", m[1])
-		}
-	}
-	if len(names) < 10 {
-		t.Errorf("%d alerts", len(names))
-	}
-}

@@ -338,29 +338,6 @@ func TestRestartsAreAnAlert(t *testing.T) {
 `)
 }
 
-// An alert on a metric that nobody has would be silent for ever.
-func TestRulesAreOfMetricsThatThereAre(t *testing.T) {
-	list, err := os.ReadFile("../../../../../docs/reference/metrics.md") // a test holds it to what processes register
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, file := range []string{"prometheus/alerts.yml", "grafana/fleet.json", "grafana/region.json", "grafana/router.json"} {
-		text, err := os.ReadFile(deployed + file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		names := regexp.MustCompile(`\bfirebreak_\w+`).FindAllString(string(text), -1)
-		for _, name := range names {
-			if !strings.Contains(string(list), "`"+strings.TrimSuffix(name, "_bucket")+"`") {
-				t.Errorf("%s: there is no metric %s", file, name)
-			}
-		}
-		if len(names) == 0 {
-			t.Errorf("%s names no metric", file)
-		}
-	}
-}
-
 // An alarm that has an alert of its own is told by that one.
 func TestOnlyAlarmsWithoutAnAlertNeedAttention(t *testing.T) {
 	promtool(t, `

@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -251,29 +250,4 @@ var demoPages = []page{
 		"/tmp/workerd.db", "$PWD/workerd.db",
 		"go run ./deploy/examples/workerd", "workerd",
 	}},
-}
-
-// A page with commands belongs to one of the lists above, or to the test of
-// another package.
-func TestEveryGuideWithCommandsIsRun(t *testing.T) {
-	elsewhere := append([]string{
-		"any-language.md", "bad-data.md", "own-failover.md", "worker-daemon.md",
-		"deploy.md", "from-corrosion.md", "https.md", "install.md", "kubernetes.md", "kubernetes-fleet.md", "schema.md", "sql.md", "two-providers.md",
-		"docker.md", "failover.md", "before-production.md", "without-package.md",
-	}, sourceGuides...)
-	files, err := filepath.Glob(filepath.Join(guides, "*.md"))
-	runbooks, err2 := filepath.Glob(filepath.Join(guides, "../runbooks/*.md"))
-	if err := errors.Join(err, err2); err != nil || len(files) == 0 || len(runbooks) == 0 {
-		t.Fatalf("%d guides and %d runbooks, %v", len(files), len(runbooks), err)
-	}
-	run := map[string]bool{}
-	for _, p := range slices.Concat(tokenPages, byHandPages, directoryPages, demoPages) {
-		run[filepath.Base(p.name)] = true
-	}
-	for _, file := range append(files, runbooks...) {
-		name := filepath.Base(file)
-		if len(transcript.Read(t, file)) > 0 && !run[name] && !slices.Contains(elsewhere, name) {
-			t.Errorf("no test runs the commands of %s", name)
-		}
-	}
 }

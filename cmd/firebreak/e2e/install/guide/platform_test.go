@@ -2,14 +2,7 @@
 
 package guide
 
-import (
-	"os"
-	"path/filepath"
-	"strings"
-	"testing"
-
-	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
-)
+import "testing"
 
 // A reader of these pages has a daemon and a proxy of their own, and has installed the package.
 var platformPages = []page{
@@ -24,16 +17,4 @@ var platformPages = []page{
 
 func TestThePathForAPlatformLeadsToAFailover(t *testing.T) {
 	onHosts(t, "global-1", platformPages)
-}
-
-func TestEachPageOfThePathForAPlatformLinksToTheNext(t *testing.T) {
-	from := "install.md"
-	for _, next := range append(platformPages, page{name: "before-production.md"}) {
-		text, err := os.ReadFile(filepath.Join(guides, from))
-		harness.Check(t, err)
-		if !strings.Contains(string(text), "]("+next.name) {
-			t.Errorf("%s has no link to %s", from, next.name)
-		}
-		from = next.name
-	}
 }

@@ -4,9 +4,6 @@ package guide
 
 import "testing"
 
-// sourceGuides are pasted with onWorker, each by a test of its own.
-var sourceGuides = []string{"service-files.md", "consul.md", "nomad.md"}
-
 // onWorker pastes the guide of a source on iad-1, whose address is 192.0.2.11. That host is also the fleet's
 // global node and router, and its root is the operator. p.before runs first, and starts the source's
 // program. The page then runs 'firebreak join TOKEN', which gets a token of the region iad.

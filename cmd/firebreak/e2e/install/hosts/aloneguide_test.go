@@ -1,5 +1,3 @@
-//go:build integration
-
 package hosts
 
 import "testing"
@@ -22,7 +20,6 @@ func readAloneGuide(t *testing.T) aloneGuide {
 	}
 }
 
-// This test needs no host.
 func TestTheGuideToTheProgramAloneHasItsPlaceholders(t *testing.T) {
 	g := readAloneGuide(t)
 	find(t, g.worker, "(fb1_…)")

@@ -1,5 +1,3 @@
-//go:build integration
-
 package hosts
 
 import (
@@ -61,7 +59,7 @@ func readHTTPSGuide(t *testing.T) httpsGuide {
 	}
 }
 
-// So the guide's test runs the README's whole fleet. This test needs no host.
+// So the guide's test runs the README's whole fleet.
 func TestTheREADMEHasTheThreeLinesOfTheHTTPSGuide(t *testing.T) {
 	g := readHTTPSGuide(t)
 	m := readManual(t)

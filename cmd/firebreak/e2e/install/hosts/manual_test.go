@@ -1,5 +1,3 @@
-//go:build integration
-
 package hosts
 
 import (
@@ -66,6 +64,13 @@ func readPage(t *testing.T, page string) string {
 	return string(text)
 }
 
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 // block returns the first code block in a language.
 func block(t *testing.T, text, language string) string {
 	return find(t, text, "```"+language+"\n(.*?)\n```")
@@ -86,7 +91,7 @@ func find(t *testing.T, text, pattern string) string {
 	return match[1]
 }
 
-// This test needs no host, so the ordinary suite notices an edit that the others could not follow.
+// So make test notices an edit that the tests with hosts could not follow.
 func TestTheManualHasItsCommandsAndPlaceholders(t *testing.T) {
 	m := readManual(t)
 	find(t, m.token, "(iad)")

@@ -1,5 +1,3 @@
-//go:build integration
-
 package hosts
 
 import (
@@ -59,7 +57,6 @@ func placedCommands(t *testing.T, text string) (all []placedCommand) {
 	return all
 }
 
-// This test needs no host.
 func TestTheGuideToTwoProvidersHasItsCommandsAndPlaceholders(t *testing.T) {
 	g := readProvidersGuide(t)
 	find(t, g.tunnel, "(PRIVATE_ADDRESS.*A1_KEY.*192.0.2.11.*A2_KEY.*192.0.2.12.*B1_KEY.*198.51.100.21)")

@@ -197,13 +197,6 @@ func (w *world) await(h *hosttest.Host, command string, words ...string) {
 	})
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // run runs a script that must succeed on a host, and returns its output.
 func run(t *testing.T, h *hosttest.Host, script string) string {
 	t.Helper()

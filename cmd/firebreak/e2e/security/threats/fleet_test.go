@@ -3,7 +3,6 @@
 package threats
 
 import (
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -58,12 +57,6 @@ func must[T any](value T, err error) T {
 		panic(err)
 	}
 	return value
-}
-
-// read returns "" for a missing file.
-func read(path string) string {
-	data, _ := os.ReadFile(path)
-	return string(data)
 }
 
 func newFleet(t *testing.T) *fleet {

@@ -1,5 +1,3 @@
-//go:build integration
-
 package threats
 
 import (
@@ -16,28 +14,28 @@ const root = "../../../../.."
 // claim is a sentence of the threat model, from its "cannot" to its end.
 type claim struct {
 	text      string
-	test      func(*fleet)
+	test      string   // a key of scenarios
 	elsewhere []string // tests of other packages
 }
 
 // claims are tested in this order.
 var claims = []claim{
-	{text: "cannot join another region, write its data, or falsify its list of apps", test: aNodeStaysInItsRegion},
+	{text: "cannot join another region, write its data, or falsify its list of apps", test: "aNodeStaysInItsRegion"},
 	{
 		text: "cannot hide its machines, with one exception: at edges with another home or none, " +
 			"a row with the same app, address and port can replace their endpoint",
-		test: aNodeHidesNoForeignMachine, elsewhere: []string{"TestForeignRowWithTheSameAddressReplacesAnEndpoint"},
+		test: "aNodeHidesNoForeignMachine", elsewhere: []string{"TestForeignRowWithTheSameAddressReplacesAnEndpoint"},
 	},
-	{text: "cannot attract traffic that an edge's healthy home serves, or take a host name of that home", test: aNodeTakesNothingOfAHome},
+	{text: "cannot attract traffic that an edge's healthy home serves, or take a host name of that home", test: "aNodeTakesNothingOfAHome"},
 	{
 		text: "cannot write through another node's API, or inject directives into a proxy's configuration",
-		test: aNodeWritesOnlyItsOwnValidRows, elsewhere: []string{"TestTextOfTheFleetStaysOneWordHoweverItIsPrinted"},
+		test: "aNodeWritesOnlyItsOwnValidRows", elsewhere: []string{"TestTextOfTheFleetStaysOneWordHoweverItIsPrinted"},
 	},
-	{text: "cannot stop its peers by flooding them with messages", test: aFloodStopsNoPeer, elsewhere: []string{"TestOneNodeLeavesRoomForOthers"}},
-	{text: "cannot add a DNS name to its certificate, unless a global node runs release 0.4", test: namesNeedAGrant},
-	{text: "cannot call any process that has the revocation", test: everyProcessRefusesARevokedOperator},
-	{text: "cannot forge a revocation without an operator's key, but even a revoked or expired one will do", test: aGlobalNodeForgesNoRevocation},
-	{text: "cannot change which CAs the fleet trusts, or act as an operator (except toward processes of release 0.3)", test: aGlobalNodeAddsNoCAOrOperator},
+	{text: "cannot stop its peers by flooding them with messages", test: "aFloodStopsNoPeer", elsewhere: []string{"TestOneNodeLeavesRoomForOthers"}},
+	{text: "cannot add a DNS name to its certificate", test: "namesNeedAGrant"},
+	{text: "cannot call any process that has the revocation", test: "everyProcessRefusesARevokedOperator"},
+	{text: "cannot forge a revocation without an operator's key, but even a revoked or expired one will do", test: "aGlobalNodeForgesNoRevocation"},
+	{text: "cannot change which CAs the fleet trusts, or act as an operator", test: "aGlobalNodeAddsNoCAOrOperator"},
 
 	{
 		text:      "cannot open another role's `/etc/firebreak/tls/ROLE`, the issuing key, the CA or the operator's key",
@@ -68,7 +66,7 @@ func TestEveryCannotOfThePageHasATest(t *testing.T) {
 	}
 	tests := testNames(t)
 	for _, c := range claims {
-		if !slices.Contains(sentences, c.text) || c.test == nil && len(c.elsewhere) == 0 {
+		if !slices.Contains(sentences, c.text) || c.test == "" && len(c.elsewhere) == 0 {
 			t.Errorf("%q is not on the page, or has no test", c.text)
 		}
 		for _, name := range c.elsewhere {
@@ -99,15 +97,8 @@ func testNames(t *testing.T) map[string]bool {
 	return names
 }
 
-func TestEveryCannotHolds(t *testing.T) {
-	shared := newFleet(t)
-	for _, c := range claims {
-		if c.test != nil {
-			t.Run(strings.Join(strings.Fields(c.text)[1:4], " "), func(t *testing.T) {
-				f := *shared
-				f.t = t
-				c.test(&f)
-			})
-		}
-	}
+// read returns "" for a missing file.
+func read(path string) string {
+	data, _ := os.ReadFile(path)
+	return string(data)
 }

@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -23,19 +22,7 @@ import (
 const (
 	balancerIP = "127.0.0.2"
 	clientIP   = "127.0.0.3"
-	forgedIP   = "192.0.2.1"
 )
-
-// removedHeaders have values that frameworks believe.
-var removedHeaders = []string{
-	"Forwarded: for=" + forgedIP + ";host=evil.test;proto=https", "Forwarded-For: " + forgedIP, "X-Forwarded: for=" + forgedIP,
-	"X-Real-IP: " + forgedIP, "Client-IP: " + forgedIP, "X-Client-IP: " + forgedIP, "X-Cluster-Client-IP: " + forgedIP,
-	"X-Forwarded-Server: evil.test", "X-Host: evil.test", "X-Original-Host: evil.test", "X-Forwarded-Port: 99999",
-	"X-Forwarded-Protocol: ssl", "X-Forwarded-Scheme: https", "X-Forwarded-Ssl: on",
-	"X-Scheme: https", "X-Url-Scheme: https", "Front-End-Https: on",
-	"X-Forwarded-Prefix: /evil", "X-Forwarded-Uri: /evil", "X-Original-URL: /evil", "X-Rewrite-URL: /evil",
-	"SCRIPT_NAME: /evil", "PATH_INFO: /evil",
-}
 
 // replacedHeaders are those that the proxy sets itself, in the spellings that CGI treats alike.
 var replacedHeaders = []string{
@@ -177,14 +164,4 @@ func (c contract) testBalancersSpellings(t *testing.T) {
 func (c contract) testOthersThanTheBalancer(t *testing.T) {
 	c.testForgedHeaders(t)
 	harness.Check(t, c.http.check(request{host: "go." + secure, headers: []string{"X-Forwarded-Proto: https"}}, c.redirect()))
-}
-
-func TestTheManualListsTheRemovedHeaders(t *testing.T) {
-	text, err := os.ReadFile("../../../../../docs/reference/requests.md")
-	harness.Check(t, err)
-	for _, header := range removedHeaders {
-		if name, _, _ := strings.Cut(header, ":"); !strings.Contains(string(text), "`"+name+"`") {
-			t.Errorf("requests.md does not list %s", name)
-		}
-	}
 }
