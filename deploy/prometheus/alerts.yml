@@ -56,7 +56,6 @@ groups:
             or firebreak:troubles{cause="certificate-host", follows=~"|bad-certificate"} and on (region, node) up{job="firebreak"} == 0
               unless on (node) firebreak:edge_up
           )
-      # Older nodes export only the metrics in the third line.
       - record: firebreak:full_disks
         expr: |-
           firebreak_disk_free_bytes < firebreak_disk_needed_bytes

@@ -9,7 +9,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
 )
 
-func TestThePreviousReleaseGetsALargeTransaction(t *testing.T) {
+func TestThePreviousReleaseGetsALargeTransactionAndItsFileOpensWhole(t *testing.T) {
 	previous, this := releases(t)
 	t.Parallel()
 	m := start(t, previous)
@@ -27,6 +27,12 @@ func TestThePreviousReleaseGetsALargeTransaction(t *testing.T) {
 	m.run("5000 rows affected", this, "exec", "--socket", newer, "--timeout", harness.Patience.String(),
 		"WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s LIMIT 5000) REPLACE INTO t SELECT i, zeroblob(2000) FROM s")
 	shows("5000 rows", m.w1, m.w2)
-	m.run("rows affected", this, "exec", "DELETE FROM t", "--socket", newer, "--timeout", harness.Patience.String())
-	shows("0 rows", m.w1, m.w2)
+	m.run("rows affected", this, "exec", "DELETE FROM t WHERE id > 2500", "--socket", newer, "--timeout", harness.Patience.String())
+	shows("2500 rows", m.w1, m.w2)
+
+	m.check(m.Stop(t.Context(), m.w1)) // so w2 has nothing but its file
+	m.check(m.Kill(t.Context(), m.w2))
+	m.Install(this.firebreak, m.w2)
+	m.check(m.Start(t.Context(), m.w2))
+	shows("2500 rows", m.w2)
 }
