@@ -12,10 +12,6 @@ import (
 
 // beginRouted answers an interest in the routed apps. It returns the function that sends their changes.
 func (r *region) beginRouted(stream regionv1.RegionService_WatchServer, id uint64) (update func()) {
-	if mode, _ := r.look(); mode == "older" {
-		_ = stream.Send(&regionv1.WatchResponse{Interest: id, Event: &regionv1.WatchResponse_Refused{Refused: &regionv1.WatchRefused{}}})
-		return func() {}
-	}
 	update = func() {
 		list := &regionv1.RoutedApps{}
 		r.mu.Lock()
@@ -58,9 +54,8 @@ func awaitList(t *testing.T, c *catalog.Client) {
 }
 
 // scopedWorld has web in iad, and db and the routed shop in ams. The config is that of an edge in iad.
-func scopedWorld(t *testing.T, mode string) (*world, catalog.Config) {
+func scopedWorld(t *testing.T) (*world, catalog.Config) {
 	w := newWorld(t, "iad", "ams")
-	w.regions["ams"].change(func() { w.regions["ams"].mode = mode })
 	w.runs("iad", "web", 1)
 	w.runs("ams", "db", 1)
 	w.runsRouted("ams", "shop")
@@ -70,32 +65,27 @@ func scopedWorld(t *testing.T, mode string) (*world, catalog.Config) {
 }
 
 func TestACatalogWithRoutesHasOnlyWhatItServes(t *testing.T) {
-	for name, mode := range map[string]string{"this release": "", "older gateway": "older"} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			w, cfg := scopedWorld(t, mode)
-			c, _ := w.catalog(cfg)
-			awaitList(t, c)
-			awaitApps(t, c, "shop=1 web=1")
-			if _, watched := w.regions["ams"].looks("db"); mode == "" && watched > 0 {
-				t.Error("the router watches db")
-			}
-			c.Watch("db")
-			awaitApps(t, c, "db=1 shop=1 web=1")
-			c.Unwatch("db")
-			awaitApps(t, c, "shop=1 web=1")
-
-			w.runsRouted("ams", "db")
-			w.runsRouted("ams", "web") // its home is healthy
-			w.runs("ams", "shop", 1)
-			eventually(t, "the new routes", func() bool { return servesRoute(c, "db") && servesRoute(c, "web") })
-			eventually(t, "the end of shop", func() bool { return slices.Equal(c.Apps(), []string{"db", "web"}) })
-		})
+	w, cfg := scopedWorld(t)
+	c, _ := w.catalog(cfg)
+	awaitList(t, c)
+	awaitApps(t, c, "shop=1 web=1")
+	if _, watched := w.regions["ams"].looks("db"); watched > 0 {
+		t.Error("the router watches db")
 	}
+	c.Watch("db")
+	awaitApps(t, c, "db=1 shop=1 web=1")
+	c.Unwatch("db")
+	awaitApps(t, c, "shop=1 web=1")
+
+	w.runsRouted("ams", "db")
+	w.runsRouted("ams", "web") // its home is healthy
+	w.runs("ams", "shop", 1)
+	eventually(t, "the new routes", func() bool { return servesRoute(c, "db") && servesRoute(c, "web") })
+	eventually(t, "the end of shop", func() bool { return slices.Equal(c.Apps(), []string{"db", "web"}) })
 }
 
 func TestAnAppThatLeavesTheHomeStaysAtTheEdge(t *testing.T) {
-	w, cfg := scopedWorld(t, "")
+	w, cfg := scopedWorld(t)
 	c, _ := w.catalog(cfg)
 	awaitApps(t, c, "shop=1 web=1")
 	w.runs("iad", "web", 0)
@@ -105,7 +95,7 @@ func TestAnAppThatLeavesTheHomeStaysAtTheEdge(t *testing.T) {
 }
 
 func TestServedAppsOutlastARestartAtANewRouterThatKnowsNoRoute(t *testing.T) {
-	w, cfg := scopedWorld(t, "")
+	w, cfg := scopedWorld(t)
 	c, stop := w.catalog(cfg)
 	if _, err := c.Get(t.Context(), "db"); err != nil {
 		t.Fatal(err)

@@ -20,7 +20,7 @@ const (
 )
 
 // SetChecking says whether Config.Alive has a proxy to test now. Without one, the catalog is no
-// canary. The default is true. Routers of release 0.4 and older ignore it.
+// canary. The default is true.
 func (c *Client) SetChecking(checking bool) {
 	if n := c.pauses.Load(); checking != (n%2 == 0) && c.pauses.CompareAndSwap(n, n+1) {
 		wakeup.Send(c.reported)

@@ -260,7 +260,7 @@ func TestAChangeOnTrialIsCheckedAndSavedIfTheNextRouterAsksNothing(t *testing.T)
 	routertest.Eventually(t, true, func() bool { return c.saved("10.0.0.1") })
 	c.stop()
 	if got := c.Next(); got != nil {
-		t.Errorf("the older router got %v", got)
+		t.Errorf("the router got %v", got)
 	}
 }
 

@@ -111,10 +111,6 @@ func (r *router) say(msgs ...*routerv1.WatchResponse) {
 	r.moved = make(chan struct{})
 }
 
-func (r *router) ListRegions(context.Context, *routerv1.ListRegionsRequest) (*routerv1.ListRegionsResponse, error) {
-	return &routerv1.ListRegionsResponse{}, nil
-}
-
 func (r *router) Watch(stream routerv1.RouterService_WatchServer) error {
 	for {
 		req, err := stream.Recv()
@@ -155,6 +151,11 @@ func (r *router) Watch(stream routerv1.RouterService_WatchServer) error {
 			return nil
 		}
 	}
+}
+
+// WatchHome repeats Watch. A catalog takes its home's machines only from this stream.
+func (r *router) WatchHome(stream routerv1.RouterService_WatchHomeServer) error {
+	return r.Watch(stream)
 }
 
 func machine(id string) *routerv1.WatchResponse {
@@ -489,28 +490,6 @@ func TestComesBackWithWhatItHas(t *testing.T) {
 	until(t, c, "complete", func(v catalog.View) bool { return v.Complete && v.Age == 0 })
 	if diff := cmp.Diff([]string{"p1"}, second.begun()); diff != "" {
 		t.Errorf("where it went on: %s", diff)
-	}
-}
-
-// The fake router knows no "all apps", like one of an older release.
-func TestWithAnOlderRouterAllAppsAreThoseFromBefore(t *testing.T) {
-	t.Parallel()
-	e := newEdge(t)
-	r := e.router("r1", machine("1"), live, synced(true))
-	cfg := catalog.Config{Routers: []string{r.addr}, TLS: e.tls(), Dir: t.TempDir()}
-	c, stop := start(t, cfg)
-	until(t, c, "complete", func(v catalog.View) bool { return v.Complete })
-	stop()
-	r.say(machine("2"))
-	cfg.AllApps = true
-	c, err := catalog.New(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	routertest.Run(t, c.Run)
-	until(t, c, "news of an app that nobody named", func(v catalog.View) bool { return len(v.Endpoints) == 2 })
-	if all, _ := c.Lookup(catalog.AllApps); all.Whole {
-		t.Errorf("the list of all apps: %+v", all)
 	}
 }
 

@@ -120,7 +120,7 @@ func (c *Client) routerOrder(n int) []int {
 func (c *Client) session(ctx context.Context, addr string, takeCore func()) error {
 	stopping := func() bool { return ctx.Err() != nil }
 	g, running := errgroup.WithContext(ctx)
-	s := streams{watch: newPipe(), regions: make(chan []*routerv1.RegionInfo), probe: newProber()}
+	s := streams{watch: newPipe()}
 	if c.cfg.Home != "" {
 		s.home = newPipe()
 		g.Go(func() error { return c.watchHome(running, addr, s.home) })
@@ -133,8 +133,9 @@ func (c *Client) session(ctx context.Context, addr string, takeCore func()) erro
 			return err
 		}
 		defer l.close()
-		g.Go(func() error { return c.listRegions(running, routerv1.NewRouterServiceClient(l.conn), s.regions) })
-		g.Go(func() error { return s.probe.run(running, l.conn) })
+		if c.cfg.Home != "" {
+			g.Go(func() error { return c.followGateways(running, routerv1.NewRouterServiceClient(l.conn)) })
+		}
 		takeCore()
 		g.Go(func() error { return c.drive(running, s) })
 		return l.run(running, s.watch, stopping)
@@ -144,37 +145,8 @@ func (c *Client) session(ctx context.Context, addr string, takeCore func()) erro
 
 // streams connects drive to one router.
 type streams struct {
-	watch   pipe
-	home    pipe // zero without a home
-	regions chan []*routerv1.RegionInfo
-	probe   prober
-}
-
-// listRegions regularly asks for the locality of each region, and whether it is being drained.
-// Routers of release 0.4 and older do not send that on the stream. The answer also names the home's gateways.
-func (c *Client) listRegions(ctx context.Context, router routerv1.RouterServiceClient, out chan<- []*routerv1.RegionInfo) error {
-	for soon := 250 * time.Millisecond; ; soon = min(2*soon, listEvery) {
-		call, cancel := context.WithTimeout(ctx, listTime)
-		resp, err := router.ListRegions(call, &routerv1.ListRegionsRequest{})
-		cancel()
-		if err == nil {
-			select {
-			case out <- resp.GetRegions():
-			case <-ctx.Done():
-				return ctx.Err()
-			}
-		}
-		pause := listEvery
-		if c.cfg.Home != "" && !c.learnHome(resp.GetRegions()) {
-			pause = soon
-		}
-		select {
-		case <-time.After(pause - rand.N(pause/2)): // proxies that connected together do not ask together
-		case <-c.home.relist:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
+	watch pipe
+	home  pipe // zero without a home
 }
 
 // drive passes messages to the core and makes the results visible to Lookup, until ctx ends.
@@ -213,23 +185,15 @@ func (c *Client) drive(ctx context.Context, s streams) error {
 			c.core.ExpireHomeApps(time.Now())
 			c.core.ReviewOutdated(time.Now())
 			r.tick()
-		case list := <-s.regions:
-			if !r.sendsList { // the answer may be older than the stream
-				c.core.Regions(list)
-			}
 		case e := <-c.home.events:
 			if c.stepNode(e) {
 				pace.hurry(time.Now())
 			}
 		case <-c.ticks():
-			if c.core.Tick(time.Now()) {
-				wakeup.Send(s.probe.ask)
-			}
+			c.core.Tick(time.Now())
 		case result := <-c.probes.results:
 			c.probed(result)
 		case <-c.probes.due():
-		case <-s.probe.answered:
-			c.core.RouterAnswered(time.Now())
 		case msg := <-s.home.messages:
 			if err := s.home.drain(msg, func(msg *routerv1.WatchResponse, now time.Time) { c.stepHome(r, msg, now) }); err != nil {
 				return err
@@ -246,9 +210,6 @@ func (c *Client) drive(ctx context.Context, s streams) error {
 			}
 			if c.core.TakeRestart() {
 				return errRegionRemoved
-			}
-			if r.sendsList && c.cfg.Home == "" {
-				s.regions = nil // this stops the polling
 			}
 		case <-save.C:
 			checks.save()

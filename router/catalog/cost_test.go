@@ -77,7 +77,7 @@ func nthOfMany(i int, healthy bool) *routerv1.WatchResponse {
 }
 
 // BenchmarkRunningCatalog measures a machine that fails or recovers, from a router's stream to Lookup and the
-// last-good file. The target for cpu-ms/op is a quarter of that of release 0.5.
+// last-good file.
 func BenchmarkRunningCatalog(b *testing.B) {
 	const size = 20_000
 	for _, home := range []string{"", "iad"} {

@@ -3,16 +3,12 @@ package catalog
 import (
 	"context"
 	"crypto/tls"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
-	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog/core"
@@ -78,26 +74,15 @@ func (c *Client) limitOpening(ctx context.Context) (context.Context, context.Can
 	return context.WithTimeout(ctx, pingTimeout)
 }
 
-// watchHome serves WatchHome until it or ctx ends. A router of release 0.5 lacks that call, and sends the
-// home's machines on Watch.
+// watchHome serves WatchHome until it or ctx ends.
 func (c *Client) watchHome(ctx context.Context, addr string, p pipe) error {
 	l, err := c.openLink(ctx, addr, routerv1.RouterServiceClient.WatchHome)
 	if err != nil {
 		return err
 	}
+	defer l.close()
 	// Without a goodbye, the router would take the closed connection for a crash of the canary.
-	err = l.run(ctx, p, func() bool { return true })
-	l.close()
-	if status.Code(err) != codes.Unimplemented {
-		return err
-	}
-	for {
-		select {
-		case <-p.requests:
-		case <-ctx.Done():
-			return nil
-		}
-	}
+	return l.run(ctx, p, func() bool { return true })
 }
 
 // stepHome processes a message of WatchHome.
@@ -105,6 +90,25 @@ func (c *Client) stepHome(r *requester, msg *routerv1.WatchResponse, now time.Ti
 	c.metrics.messages.Inc()
 	if r.acceptsAtHome(msg) {
 		c.core.StepHome(msg, now)
+	}
+}
+
+// followGateways regularly asks a router for the gateways of the home, until ctx ends.
+func (c *Client) followGateways(ctx context.Context, router routerv1.RouterServiceClient) error {
+	for soon := 250 * time.Millisecond; ; soon = min(2*soon, listEvery) {
+		call, cancel := context.WithTimeout(ctx, listTime)
+		resp, _ := router.ListRegions(call, &routerv1.ListRegionsRequest{}) // a failure is like an empty list
+		cancel()
+		pause := listEvery
+		if !c.learnHome(resp.GetRegions()) {
+			pause = soon
+		}
+		select {
+		case <-time.After(pause - rand.N(pause/2)): // proxies that connected together do not ask together
+		case <-c.home.relist:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
 }
 
@@ -201,27 +205,6 @@ func (c *Client) driveHome(ctx context.Context) {
 		checks.installed(false)
 		if batch, asked := c.core.BeginCheck(); asked {
 			checks.start(ctx, batch)
-		}
-	}
-}
-
-// prober asks a router of release 0.5 for a sign of life, one call at a time.
-type prober struct {
-	ask      chan struct{} // unbuffered: a request during a call is dropped
-	answered chan struct{} // of size 1
-}
-
-func newProber() prober { return prober{make(chan struct{}), make(chan struct{}, 1)} }
-
-func (p prober) run(ctx context.Context, conn *grpc.ClientConn) error {
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-p.ask:
-			if homewatch.Answers(ctx, conn) {
-				wakeup.Send(p.answered)
-			}
 		}
 	}
 }

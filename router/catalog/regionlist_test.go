@@ -7,7 +7,6 @@ import (
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
-// The router's ListRegions has no region, so only the stream can report the drain.
 func TestADrainOnTheStreamTakesEffect(t *testing.T) {
 	e := newEdge(t)
 	r := e.router("r1", machine("1"), live, synced(true))

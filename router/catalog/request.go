@@ -11,9 +11,8 @@ import (
 // requester makes the requests of one session. With a home, Watch and WatchHome get the same apps. Only drive uses it.
 //
 // With Config.AllApps, the catalog also requests by name the apps of which it has machines, so
-// that the router says what became of each. An older router, which ignores "all apps", keeps
-// them up to date that way. Such a name is removed once the app has no machine. With
-// Config.Routes alone, the same holds for the apps that the catalog serves: see Client.keeps.
+// that the router says what became of each. Such a name is removed once the app has no machine.
+// With Config.Routes alone, the same holds for the apps that the catalog serves: see Client.keeps.
 type requester struct {
 	catalog   *Client
 	queue     []*routerv1.WatchRequest // not sent yet; drive adds changes of the wanted apps only while it is empty
@@ -23,9 +22,6 @@ type requester struct {
 	confirmHome bool                   // the same for WatchHome
 	onTrial     bool                   // a change on trial has come, and is not installed yet
 	unchecked   bool                   // as the router was last told
-	answered    bool                   // the router has sent a message
-	sendsAll    bool                   // the router watches all apps for this stream
-	sendsList   bool                   // the router sends the settings of the regions on this stream
 	toRemove    map[string]struct{}    // requested by name, and not wanted by name
 	forgotten   [2]map[string]struct{} // removed in this period of expireEvery, and in the one before
 
@@ -170,13 +166,6 @@ func (r *requester) update(came, went []string) {
 // accepts must be called with each message of Watch. It returns false for one that was on its way when
 // its app was removed.
 func (r *requester) accepts(msg *routerv1.WatchResponse) bool {
-	if !r.answered {
-		r.answered, r.sendsAll = true, msg.GetApp() == AllApps
-		if cfg := r.catalog.cfg; cfg.AllApps && !r.sendsAll {
-			cfg.Logger.Warn("the router runs an older release that cannot list all apps: upgrade it, or list the apps by name")
-		}
-	}
-	r.sendsList = r.sendsList || msg.GetRegionList() != nil
 	r.confirm = r.confirm || msg.GetConfirm()
 	return r.isWanted(msg)
 }
@@ -205,11 +194,11 @@ func (r *requester) tick() {
 func (r *requester) tryRemove(app string) {
 	c := r.catalog
 	c.core.Reconsider(app)
-	if c.cfg.AllApps && (!r.answered || c.keeps(app)) {
+	if c.cfg.AllApps && c.keeps(app) {
 		return
 	}
 	delete(r.toRemove, app)
-	if !r.sendsAll { // otherwise the router says whether the app has left the fleet
+	if !c.cfg.AllApps { // otherwise the router says whether the app has left the fleet
 		c.core.Forget(app)
 		r.forgotten[0][app] = struct{}{}
 	}

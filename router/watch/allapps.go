@@ -16,8 +16,7 @@ type allApps struct {
 	due      bool            // the client has not been told that value
 }
 
-// BeginAllApps sends the first message of a watch of all apps. It tells the client that this
-// router is no older one, which would ignore the request.
+// BeginAllApps sends the first message of a watch of all apps.
 func (s *Session) BeginAllApps() {
 	s.send(fleet.AllApps, "", &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Bookmark{Bookmark: &routerv1.Bookmark{}}})
 }

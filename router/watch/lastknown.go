@@ -92,7 +92,7 @@ func (r *Region) wasLastKnown(it *interest, m packed.Machine) bool {
 // LoadLastKnown adds the last known machines of a previous run, the oldest first.
 func (r *Region) LoadLastKnown(lasts []LastKnown) {
 	for _, l := range lasts {
-		// In the file of release 0.3, machines on trial come last.
+		// A stored file may have the machines on trial last.
 		slices.SortFunc(l.Machines, func(a, b packed.Machine) int { return compareKeys(keyOf(a), keyOf(b)) })
 		r.lastKnown.put(l)
 	}

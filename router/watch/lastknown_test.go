@@ -151,7 +151,7 @@ func TestAnUnreadyGatewayIsHeardOut(t *testing.T) {
 	}
 }
 
-// Release 0.3 did not always sort the machines that it saved.
+// The machines of a stored file may be unsorted.
 func TestLastKnownMachinesNeedNoTrialInAnyOrder(t *testing.T) {
 	notes := func(known []watch.LastKnown) ([]canary.Note, *watch.Region) {
 		r := watch.NewRegion("iad")

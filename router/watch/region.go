@@ -33,7 +33,6 @@ type Region struct {
 	statusAt      instant.Instant
 	readyAt       instant.Instant // of the last status that said that the gateway is ready
 	hasStatus     bool
-	maxInterests  int
 
 	condition condition              // as it was last seen
 	allDue    bool                   // it has changed since the last Tick
@@ -138,13 +137,6 @@ func (r *Region) Machines() iter.Seq[packed.Machine] {
 		}
 	}
 }
-
-// MaxInterests returns how many interests the last gateway takes on a stream, or zero until one has
-// sent its status.
-func (r *Region) MaxInterests() int { return r.maxInterests }
-
-// olderMaxInterests is the limit of gateways that do not name theirs.
-const olderMaxInterests = 20_000
 
 // selectApps returns the watched apps for which keep returns true, sorted.
 func (r *Region) selectApps(keep func(*interest) bool) (out []*interest) {

@@ -22,7 +22,7 @@ const (
 	RoutedAwaited  RoutedState = iota + 1 // the gateway's answer is on its way
 	RoutedStale                           // no ready gateway answers, so it may lack apps
 	RoutedCurrent                         // it equals the list of a ready gateway
-	RoutedUnlisted                        // any app may have a route: the last gateway runs release 0.4, or exceeds MaxRouted
+	RoutedUnlisted                        // any app may have a route: the last gateway has refused the interest, or exceeds MaxRouted
 )
 
 // routedList has the apps of a region that have a route. Only a ready gateway removes one.

@@ -1,7 +1,6 @@
 package watch
 
 import (
-	"cmp"
 	"fmt"
 	"time"
 
@@ -74,7 +73,6 @@ func (r *Region) HandlePacked(msg *regionv1.WatchResponse, machine packed.Machin
 		if r.Live() {
 			r.readyAt = now
 		}
-		r.maxInterests = int(cmp.Or(st.GetMaxInterests(), olderMaxInterests))
 		r.pruneRouted()
 		r.reviewOutdated(st, wasLive, now)
 		r.Tick(now)

@@ -18,9 +18,8 @@ import (
 // are substrings of it.
 //
 // A machine with a weight or tags has two records with the same key. The first has the weight in its
-// flags, and the tags in place of addresses. An older release reads it as a claim that the second
-// record replaces. In the same way, the labels of a machine's routes are in a record before those, and
-// what a hand-over needs is in the very first.
+// flags, and the tags in place of addresses. In the same way, the labels of a machine's routes are in
+// a record before those, and what a hand-over needs is in the very first.
 type claim struct {
 	data       string // worker, id, flags, addresses, metadata if a flag says so, and services
 	listNumber uint32 // number of the last list that contained it
@@ -40,7 +39,7 @@ const (
 	flagMoving
 	flagFailing  // only its failing health checks keep it from getting traffic
 	flagIdle     // it cannot take traffic: it is starting or stopping, or has no address or weight
-	flagMetadata // older releases refuse a file with such a claim, so only catalogs that keep metadata set it
+	flagMetadata // only catalogs that keep metadata set it
 	flagTraits   // the record has the weight and the tags of the claim that follows
 	flagRestarting
 	flagTerminating  // with flagFailing
@@ -51,7 +50,7 @@ const (
 	flagNoLastResort // it gets no traffic while it fails
 	flagDraining     // with flagSuspect: its worker is being drained, and its node may be up
 	flagAsleep       // with flagIdle: see endpoint.IsAsleep
-	flagUnready      // with flagIdle, which is all that older releases see: it is Gone, see endpoint.Of
+	flagUnready      // with flagIdle: it is Gone, see endpoint.Of
 
 	flagsOfCandidates   = flagRoutable | flagFailing | flagUnready
 	flagsOfExtraRecords = flagMove | flagRoutes | flagTraits

@@ -342,9 +342,8 @@ func (p *part) setPosition(resp *routerv1.WatchResponse) {
 }
 
 // Position returns the positions of the given apps, from which the next Watch can resume, in at most
-// limit bytes. Apps that do not fit are sent anew. A router of release 0.5 needs those of the home too.
-func (c *Core) Position(apps []string, limit int) []byte {
-	out := c.HomePosition(apps, limit)
+// limit bytes. Apps that do not fit are sent anew.
+func (c *Core) Position(apps []string, limit int) (out []byte) {
 	for _, name := range apps {
 		a := c.apps[name]
 		if a == nil {

@@ -72,7 +72,7 @@ type catalog struct {
 
 func (c *catalog) feed(msgs ...*routerv1.WatchResponse) {
 	for _, m := range msgs {
-		c.Step(m, now)
+		deliver(c.Core, m, now)
 	}
 	if a, ok := c.Ready()["web"]; ok {
 		c.app = a

@@ -109,7 +109,7 @@ func newLarge(s shape, size int) *large {
 
 func (l *large) step(messages ...*routerv1.WatchResponse) {
 	for _, m := range messages {
-		l.Step(m, now)
+		deliver(l.Core, m, now)
 	}
 }
 

@@ -37,7 +37,7 @@ func (h *homed) say(at uint64, events ...any) {
 // nextRouter begins another stream with a list of iad.
 func (h *homed) nextRouter(state clusterv1.CoverageState, at uint64, machines ...any) {
 	h.Lost(h.now)
-	if h.old {
+	if h.Place.Home == "" {
 		h.Connected()
 	} else {
 		h.connect()
@@ -60,7 +60,6 @@ func (h *homed) wait(d time.Duration) {
 func (h *homed) restart() *homed {
 	next := coldHomed(h.t)
 	next.Place = h.Place
-	next.old = h.old
 	if err := next.LoadDepartures(h.EncodeDepartures()); err != nil {
 		h.t.Fatal(err)
 	}
@@ -76,7 +75,6 @@ func inEachPlace(t *testing.T, test func(h *homed)) {
 		t.Run("home="+home, func(t *testing.T) {
 			h := coldHomed(t)
 			h.Place.Home = home
-			h.old = home == "" // so that all messages come on Watch
 			h.nextRouter(live, 5, withDigit("1"))
 			h.wantAt(oldAddress)
 			test(h)
@@ -135,7 +133,6 @@ func TestAnEndThatALiveRegionNeverGetsCountsAsLost(t *testing.T) {
 func TestAnOldEndTakesNoTrafficAbroad(t *testing.T) {
 	h := coldHomed(t)
 	h.Place.Home = ""
-	h.old = true
 	h.nextRouter(live, 5, afterBoot())
 	h.say(7, withDigit("1"))
 	h.nextRouter(stale, 5, afterBoot())

@@ -6,7 +6,6 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/firebreak-dev/firebreak/internal/host/varint"
-	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
 // Seal returns a file with the given body and a valid checksum.
@@ -25,10 +24,4 @@ func (c *Core) DropLedgers() {
 	for _, a := range c.apps { // in any order
 		a.chosen.ledger = nil
 	}
-}
-
-// IsOnlyIdle reports whether a machine's claim is idle, and has neither flag with which it gets traffic.
-func IsOnlyIdle(m *regionv1.Machine) bool {
-	flags, _ := claim{data: New("").claimOf("iad", m)}.machine()
-	return flags&(flagRoutable|flagFailing|flagIdle) == flagIdle
 }

@@ -70,7 +70,7 @@ func (a *app) worthSaving() bool {
 }
 
 // drainMark is a record that says that its region is drained. It has the form of a claim without a
-// name, flags, addresses or services, which older releases ignore.
+// name, flags, addresses or services.
 const drainMark = "\x00\x00\x00\x00\x00"
 
 func (c *Core) appendPart(b []byte, region string, p *part, removals map[string]int64) []byte {

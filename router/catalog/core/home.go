@@ -94,9 +94,8 @@ func (c *Core) NeedsTick() bool {
 	return c.Place.Home != "" && (len(h.timed) > 0 || awaitsNode || h.router.isTimed() || !h.start.overdue || c.trial.isTimed())
 }
 
-// Tick lets time pass. If it returns true, the caller asks the router for a sign of life, and calls
-// RouterAnswered when that comes.
-func (c *Core) Tick(now time.Time) (probe bool) {
+// Tick lets time pass.
+func (c *Core) Tick(now time.Time) {
 	c.advanceHome(now)
 	h := &c.home
 	h.start.overdue = h.clock >= settleAfter
@@ -108,7 +107,6 @@ func (c *Core) Tick(now time.Time) (probe bool) {
 	c.tickRouter()
 	c.tickCheck()
 	c.updateFallback()
-	return h.router.isOld && len(h.waiting) > 0
 }
 
 // Direct reports whether the catalog takes changes from a node of its home without a canary: no router

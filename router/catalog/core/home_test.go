@@ -20,11 +20,17 @@ type homed struct {
 	now  time.Time
 	apps map[string]*core.App
 
-	at       uint64 // the position of the worker in the next messages; 0 for none
-	old      bool   // the router is of release 0.5
-	answers  bool   // it answers probes
-	probes   int
+	at       uint64             // the position of the worker in the next messages; 0 for none
 	verdicts *routerv1.Verdicts // that the router renews; nil for none
+}
+
+// deliver passes a message to a Core on each stream on which a router would send it.
+func deliver(c *core.Core, m *routerv1.WatchResponse, now time.Time) {
+	atHome := m.GetApp() != "" && m.GetRegion() == c.Place.Home
+	if c.Place.Home != "" && m.GetBatchEnd() == nil && (atHome || m.GetRegion() == "") {
+		c.StepHome(m, now)
+	}
+	c.Step(m, now) // it drops what concerns only the home
 }
 
 func withDigit(id string) *regionv1.Machine { return machine(id, "10.0.0."+id) }
@@ -62,7 +68,7 @@ func (h *homed) position() claim.Position {
 // router sends messages, each on the stream that has its region.
 func (h *homed) router(messages ...*routerv1.WatchResponse) {
 	for _, m := range messages {
-		if m.GetApp() != "" && m.GetRegion() == "iad" && !h.old {
+		if m.GetApp() != "" && m.GetRegion() == "iad" && h.Place.Home != "" {
 			m.WorkerPosition = h.position().Proto()
 			h.StepHome(m, h.now)
 		} else {
@@ -73,7 +79,7 @@ func (h *homed) router(messages ...*routerv1.WatchResponse) {
 }
 
 func (h *homed) announce() {
-	if !h.old {
+	if h.Place.Home != "" {
 		h.StepHome(in("", announced(true, map[string]clusterv1.CoverageState{"iad": live})), h.now)
 	}
 	h.router(in("", announced(true, map[string]clusterv1.CoverageState{"ams": live, "iad": live})))
@@ -87,20 +93,15 @@ func (h *homed) judge(v *routerv1.Verdicts) {
 
 func (h *homed) connect() {
 	h.Connected()
-	h.answers = true
 	status := in("iad", pruned)
 	status.App = ""
-	status.WithoutHome = !h.old
 	h.router(status)
-	if !h.old {
-		h.judge(&routerv1.Verdicts{})
-		h.verdicts = nil
-	}
+	h.judge(&routerv1.Verdicts{})
+	h.verdicts = nil
 }
 
 func (h *homed) loseRouter() {
 	h.Lost(h.now)
-	h.answers = false
 	h.verdicts = nil
 	h.pass(time.Second)
 }
@@ -159,9 +160,8 @@ func (h *homed) deploy(from, to string) {
 func (h *homed) pass(d time.Duration) {
 	for range d / core.TickEvery {
 		h.now = h.now.Add(core.TickEvery)
-		if h.NeedsTick() && h.Tick(h.now) && h.answers {
-			h.probes++
-			h.RouterAnswered(h.now)
+		if h.NeedsTick() {
+			h.Tick(h.now)
 		}
 		maps.Copy(h.apps, h.Ready())
 		if h.verdicts != nil {
@@ -397,46 +397,4 @@ func TestWithoutARouterTheHomeSettlesLaterThanItAnswers(t *testing.T) {
 	if len(h.Apps()) > 0 {
 		t.Errorf("apps without machines stay: %v", h.Apps())
 	}
-}
-
-func oldHomed(t *testing.T) *homed {
-	h := coldHomed(t)
-	h.old = true
-	return h.warm()
-}
-
-func TestAnOldRouterKeepsItsCanaryWhileItAnswers(t *testing.T) {
-	h := oldHomed(t)
-	if h.probes > 0 {
-		t.Errorf("%d probes without a change", h.probes)
-	}
-	h.deploy("1", "2")
-	h.pass(5 * time.Second)
-	h.want("1 complete")
-	h.router(in("iad", withDigit("2")))
-	h.want("2 complete")
-	h.answers = false
-	h.deploy("2", "3")
-	h.pass(time.Second)
-	h.want("3 direct")
-}
-
-func TestAnOldRoutersHoldOutlastsIt(t *testing.T) {
-	h := oldHomed(t)
-	h.publish("2")
-	waits := in("iad", stale)
-	waits.GetStatus().Waits = true
-	h.router(waits)
-	h.pass(2 * time.Second)
-	h.loseRouter()
-	h.publish("3")
-	h.want("1 3 direct")
-}
-
-func TestAnOldRouterThatCannotSeeTheHomeIsPassed(t *testing.T) {
-	h := oldHomed(t)
-	h.router(in("iad", stale))
-	h.deploy("1", "2")
-	h.pass(time.Second)
-	h.want("2 direct")
 }

@@ -139,7 +139,7 @@ func (h *home) nodeIsBehind(key string, m *machine) bool {
 	if !h.trustsNode() && h.positions.nodeLacks(worker, m.nodeAt, h.positions.required[worker]) {
 		return true
 	}
-	if h.clock >= m.aheadUntil || sameVersion(m.routed, m.node.data) {
+	if h.clock >= m.aheadUntil || m.routed == m.node.data {
 		return false
 	}
 	return !m.aheadAt.IsKnown() || m.nodeAt.Later(h.positions.sent[worker]).Before(m.aheadAt)
@@ -185,7 +185,7 @@ func (c *Core) apply(name string, ha *homeApp, key, served string, n int) {
 	m.queue = m.queue[n:]
 	m.first = false
 	switch {
-	case sameVersion(next, m.routed):
+	case next == m.routed:
 		m.lapsed = false
 	case !withdraws(served, next):
 		m.lapsed = true
@@ -214,7 +214,7 @@ func (ha *homeApp) dropAgreed(h *home, unchecked map[string]uint64) {
 		if isServed {
 			served = ha.served.claims[i].data
 		}
-		routerAgrees := sameVersion(m.routed, served)
+		routerAgrees := m.routed == served
 		m.lapsed = m.lapsed && !routerAgrees
 		awaitsRouter := !routerAgrees && (ha.routerListed || m.lapsed && !h.router.gone)
 		if len(m.queue) > 0 || m.triedIn != 0 || isServed && unchecked[key] != 0 || awaitsRouter || ha.nodeListed && m.node.data != served {
@@ -292,7 +292,7 @@ func (c *Core) nameToRouter(name string, ha *homeApp) {
 	r := &c.home.router
 	if _, waits := c.home.waiting[name]; !waits {
 		ha.named = false
-	} else if r.judges && !r.isOld && !ha.subscribed && !ha.named {
+	} else if r.judges && !ha.subscribed && !ha.named {
 		ha.named = true
 		r.requests = append(r.requests, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_HomeApp{HomeApp: name}})
 	}

@@ -10,7 +10,7 @@ import (
 type position = fleetclaim.Position
 
 // positions says how far the catalog has seen the writes of each worker of its home. With them, a change
-// of source never moves a machine back. Nodes and routers of release 0.5 send none, and pods have none.
+// of source never moves a machine back. Pods have none.
 type positions struct {
 	seen     map[string]position // the latest from any node
 	required map[string]position // what the present node must have: seen before it became the source, or from a router since

@@ -13,8 +13,7 @@ import (
 // routerLink is the state of the two streams of a router: Watch and WatchHome.
 type routerLink struct {
 	connected bool // Watch has sent a message
-	judges    bool // the stream with the home's machines has
-	isOld     bool // the router is of release 0.5, so that stream is Watch
+	judges    bool // WatchHome has
 	listsAll  bool // an app that it has not mentioned has no machine at home
 
 	lostAt       time.Duration // when Watch last ended; zero before the first one
@@ -78,38 +77,33 @@ func (c *Core) stepWatch(resp *routerv1.WatchResponse, now time.Time) (onlyHome 
 	h := &c.home
 	if !h.router.connected {
 		h.router.connected = true
-		h.router.isOld = !resp.GetWithoutHome()
 		h.allDue = true
 		if h.router.silent {
 			h.router.silent = false
 			c.changeAll()
 		}
 	}
-	onlyHome = resp.GetApp() != "" && resp.GetRegion() == c.Place.Home
-	if h.router.isOld && (onlyHome || resp.GetRegion() == "") {
-		c.stepHome(resp)
-	}
 	if resp.GetAppSynced() != nil || resp.GetLeft() != nil {
 		h.due[resp.GetApp()] = struct{}{}
 	}
 	h.allDue = h.allDue || resp.GetList() != nil || resp.GetApp() == "" && resp.GetRegion() == c.Place.Home
-	return onlyHome
+	return resp.GetApp() != "" && resp.GetRegion() == c.Place.Home
 }
 
 // StepHome processes one message of WatchHome.
 func (c *Core) StepHome(resp *routerv1.WatchResponse, now time.Time) {
 	c.advanceHome(now)
+	c.noteRouterJudges()
 	if end := resp.GetBatchEnd(); end != nil {
 		c.trial.askedAtHome = end.GetBatch()
 	}
 	if v := resp.GetVerdicts(); v != nil {
-		c.noteRouterJudges()
 		c.stepVerdicts(v)
 	}
 	c.stepHome(resp)
 }
 
-// noteRouterJudges must be called with each message of the stream that has the home's machines.
+// noteRouterJudges must be called with each message of WatchHome.
 func (c *Core) noteRouterJudges() {
 	if r := &c.home.router; !r.judges {
 		r.judges = true
@@ -121,7 +115,6 @@ func (c *Core) noteRouterJudges() {
 
 // stepHome processes what a router says about an app in the home.
 func (c *Core) stepHome(resp *routerv1.WatchResponse) {
-	c.noteRouterJudges()
 	h := &c.home
 	switch name := resp.GetApp(); {
 	case name == "":
@@ -207,7 +200,7 @@ func (c *Core) hearRouter(name string, ha *homeApp, key string, word routerWord)
 	if !h.nodeIsSourceOf(ha) && !word.onTrial {
 		c.noteDeparture(name, key, ha.served.version(key), word.version, departure.Word{Stream: c.past.routerStream(), At: word.at})
 	}
-	switch isServed := sameVersion(ha.served.version(key), word.data); {
+	switch isServed := ha.served.version(key) == word.data; {
 	case word.onTrial && isServed:
 		c.trial.noteChange(name, true, h.now)
 	case word.onTrial:
@@ -257,13 +250,13 @@ func (h *home) isRouterNews(ha *homeApp, m *machine, key string, word routerWord
 func (c *Core) try(name string, ha *homeApp, key string, word routerWord) {
 	h := &c.home
 	m := ha.machines[key]
-	nodeBringsIt := sameVersion(word.data, m.node.data) && !h.nodeIsBehind(key, m)
+	nodeBringsIt := word.data == m.node.data && !h.nodeIsBehind(key, m)
 	if !h.nodeIsSourceOf(ha) || nodeBringsIt || m.hasQueued(word.data) {
 		return // release serves it
 	}
 	served := ha.served.version(key)
 	if h.movesBack(ha, key, word) || !serves(word.data) && serves(served) && ha.awaitsReplacement() {
-		if !sameVersion(word.data, served) {
+		if word.data != served {
 			c.trial.skip(name)
 		}
 		return
@@ -286,7 +279,7 @@ func (h *home) movesBack(ha *homeApp, key string, word routerWord) bool {
 		return ha.hasLapsed
 	case m.lapsed, !serves(m.node.data), !h.trustsNode() && h.positions.nodeIsBehind(worker, m.nodeAt):
 		return word.at.Before(seen)
-	case sameVersion(ha.served.version(key), m.node.data):
+	case ha.served.version(key) == m.node.data:
 		sent := m.nodeAt.Later(h.positions.sent[worker]) // the node has sent each change of the machine up to here
 		return word.at.Before(sent)
 	}

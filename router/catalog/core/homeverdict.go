@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
@@ -143,37 +142,11 @@ func (c *Core) takeBack(name, key string) {
 	if ha.unpassed[key] && c.home.nodeIsSourceOf(ha) && len(ha.machine(key).queue) == 0 {
 		ha.machines[key].routed = ""
 	}
-	if m := ha.machines[key]; m != nil && len(m.queue) == 0 && !sameVersion(m.routed, served) {
+	if m := ha.machines[key]; m != nil && len(m.queue) == 0 && m.routed != served {
 		c.rollBack(name, ha, key)
 	}
 }
 
-// RouterAnswered records a sign of life of a router of release 0.5, which sends no verdicts. While it sees
-// the home, an answer means "wait". It means "hold" if the router says that the app waits, or has kept a
-// change back for so long that it must do so on purpose.
-func (c *Core) RouterAnswered(now time.Time) {
-	c.advanceHome(now)
-	h := &c.home
-	if !h.router.isOld {
-		return
-	}
-	for name := range h.waiting { // in any order
-		if ha := h.apps[name]; ha.blind || !ha.subscribed && !c.directorySeesHome() {
-			continue
-		}
-		c.judge(name, func(ha *homeApp, key string, ch *change) {
-			ch.due = h.clock + applyAfter
-			onPurpose := ha.told.waits || h.clock >= ch.arrived+trustAfter
-			ch.hold(h.clock, onPurpose && !withdraws(ha.served.version(key), ch.data))
-		})
-	}
-}
-
-// directorySeesHome reports whether the router has a current list of the home's apps.
-func (c *Core) directorySeesHome() bool {
-	return c.home.router.connected && c.listOutdatedSince.IsZero() && c.otherStates[c.Place.Home] == clusterv1.CoverageState_COVERAGE_STATE_PRUNED
-}
-
 func (m *machine) hasQueued(data string) bool {
-	return slices.ContainsFunc(m.queue, func(ch change) bool { return sameVersion(ch.data, data) })
+	return slices.ContainsFunc(m.queue, func(ch change) bool { return ch.data == data })
 }

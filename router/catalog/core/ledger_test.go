@@ -61,8 +61,8 @@ func newTwins(seed uint64) *twins {
 
 func (w *twins) step(messages ...*routerv1.WatchResponse) {
 	for _, m := range messages {
-		w.cores[0].Step(m, w.now)
-		w.cores[1].Step(m, w.now)
+		deliver(w.cores[0], m, w.now)
+		deliver(w.cores[1], m, w.now)
 	}
 }
 

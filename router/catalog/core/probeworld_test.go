@@ -109,7 +109,7 @@ func (p *probed) send(m *routerv1.WatchResponse) {
 	if m.GetRegion() == "iad" {
 		p.StepHome(m, p.now)
 	} else {
-		p.Step(m, p.now)
+		deliver(p.Core, m, p.now)
 	}
 }
 

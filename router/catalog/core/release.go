@@ -51,7 +51,7 @@ func (v veto) allows(m queued, ch change) bool {
 	switch {
 	case v.denied:
 		return false
-	case sameVersion(ch.data, m.approved):
+	case ch.data == m.approved:
 		return true
 	case ch.held:
 		return false

@@ -20,9 +20,8 @@ func testVersion(word string) version {
 		State: regionv1.MachineState_MACHINE_STATE_STARTED, Current: true,
 	}
 	switch state {
-	case "up", "warning", "contested":
+	case "up", "warning":
 		m.Routable = true
-		m.Contested = state == "contested"
 		if state == "warning" {
 			m.Health = regionv1.HealthStatus_HEALTH_STATUS_WARNING
 		}
@@ -65,7 +64,6 @@ func TestReleaseLetsChangesThroughByTheRules(t *testing.T) {
 		{"for a second", machines{m("gone", "gone", "up:80@0")}, at(1), "[1]"},
 		{"or for go", machines{m("gone", "up:80", "up:80@0")}, at(0), "[1]"},
 		{"go for another version does not count", machines{m("gone", "up:81", "up:80@0")}, at(0), "[0]"},
-		{"the mark contested does not matter", machines{m("gone", "contested:80", "up:80@0")}, at(0), "[1]"},
 		{"go covers no later change", machines{m("gone", "up:81", "up:80@0", "up:81@0", "up:82@0")}, at(0), "[2]"},
 		{"nor does the second of an earlier one", machines{m("gone", "gone", "up:80@0", "up:81@0.9")}, at(1), "[1]"},
 		{"nothing waits without a router", machines{m("gone", "gone", "up:80@0")}, veto{noRouter: true}, "[1]"},

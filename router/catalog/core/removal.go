@@ -76,7 +76,7 @@ func (c *Core) TakeRestart() bool {
 }
 
 // removalMark begins the id of a record that has its region's number in the last-good file. The record
-// has the form of a claim without a worker, flags, addresses or services, which older releases ignore.
+// has the form of a claim without a worker, flags, addresses or services.
 const removalMark = "removal "
 
 // markRemoval moves a region's number from unsaved to the marks of a part, unless an earlier part has it.

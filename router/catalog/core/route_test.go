@@ -131,7 +131,7 @@ func TestTheOrderOfTheFirstListDecidesNoRoute(t *testing.T) {
 	}
 }
 
-func TestTheHomeWinsARouteFromTheFileOfRelease05(t *testing.T) {
+func TestTheHomeWinsARouteThatTheFileGivesToAnotherRegion(t *testing.T) {
 	const file = `{"fleet":"test","home":"iad","routes":[{"host":"shop.x","app":"typo","service":"http","protocol":"http",` +
 		`"region":"ams","since":"2026-01-01T00:00:00Z","skips_home":true,"provisional":true}],"decisions":null,"home_apps":null}`
 	c := startedWithRoutes()
@@ -172,11 +172,11 @@ func TestAFileWithoutLabelsGivesNoAnswerAboutRoutes(t *testing.T) {
 		machines, history *catalog
 		answers           bool
 	}{
-		"a restart":                   {routed, routed, true},
-		"a restart without routes":    {unrouted, unrouted, true},
-		"a lost history":              {routed, nil, true},
-		"the first start with routes": {unrouted, nil, false},
-		"an upgrade after a rollback": {unrouted, routed, false},
+		"a restart":                     {routed, routed, true},
+		"a restart without routes":      {unrouted, unrouted, true},
+		"a lost history":                {routed, nil, true},
+		"the first start with routes":   {unrouted, nil, false},
+		"machines saved without labels": {unrouted, routed, false},
 	} {
 		c := keepingRoutes()
 		if tc.history != nil {

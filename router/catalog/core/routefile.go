@@ -59,8 +59,8 @@ func (c *Core) LoadRoutes(data []byte, fleetName string) error {
 	return nil
 }
 
-// dropListWithoutLabels forgets the loaded list of apps if the last-good file was saved without labels, as
-// release 0.4 does. Proxies then wait for a router or node, instead of finding every route missing or vacant.
+// dropListWithoutLabels forgets the loaded list of apps if the last-good file has no labels.
+// Proxies then wait for a router or node, instead of finding every route missing or vacant.
 func (c *Core) dropListWithoutLabels() {
 	isClaimed := func(r route.Route) bool { return !r.Vacant() }
 	if !c.KeepRoutes || c.routes.loaded && !slices.ContainsFunc(c.routes.table.All(), isClaimed) {

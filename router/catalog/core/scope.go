@@ -14,7 +14,7 @@ const (
 	maxDeparted = 10_000         // apps that are served for that reason; the latest stay
 )
 
-// scope decides which apps a narrowed Core shows. A router may send others: it does so beside release 0.4.
+// scope decides which apps a narrowed Core shows. A router may send others: see watch.RoutedUnlisted.
 type scope struct {
 	asked   func(app string) bool // nil unless Narrow was called
 	filters bool                  // false until the first stream, so that the whole last-good file can be looked up

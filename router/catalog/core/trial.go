@@ -152,7 +152,7 @@ func (c *Core) BeginCheck() (batch Batch, asked bool) {
 		t.own = false
 		t.abroad.begin(t.batch.Watch != 0)
 	}
-	t.home.begin(c.checkIsForHomeStream())
+	t.home.begin(t.batch.WatchHome != 0)
 	t.checking = true
 	t.checks++
 	t.beganAt = c.home.now
@@ -160,11 +160,6 @@ func (c *Core) BeginCheck() (batch Batch, asked bool) {
 	t.progress.reportedAt = c.home.clock
 	c.routes.checking = c.routes.table
 	return t.batch, true
-}
-
-// checkIsForHomeStream reports whether the stream with the home's machines gets the result of the check.
-func (c *Core) checkIsForHomeStream() bool {
-	return c.trial.batch.WatchHome != 0 || c.trial.batch.Watch != 0 && c.home.router.isOld
 }
 
 // ChecksForeignChange reports whether the running check decides about a change outside the home.
@@ -183,7 +178,7 @@ func (c *Core) EndCheck(passed bool) {
 	if passed && (t.home.unproven || t.abroad.unproven) && (checksAbroad || !t.abroad.isOpen()) {
 		c.routes.passed = c.routes.checking
 	}
-	t.home.end(passed, c.checkIsForHomeStream() && len(c.home.lapsed) == 0)
+	t.home.end(passed, !checksAbroad && len(c.home.lapsed) == 0)
 	if checksAbroad {
 		t.abroad.end(passed, t.batch.Watch != 0)
 	}
@@ -263,7 +258,7 @@ func (c *Core) reportHung() {
 }
 
 func (c *Core) report(p *routerv1.CheckProgress) {
-	if r := &c.home.router; r.judges && !r.isOld {
+	if r := &c.home.router; r.judges {
 		r.requests = append(r.requests, &routerv1.WatchRequest{Part: &routerv1.WatchRequest_Progress{Progress: p}})
 	}
 }

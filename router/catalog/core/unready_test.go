@@ -7,7 +7,6 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
-	"github.com/firebreak-dev/firebreak/router/catalog/core"
 )
 
 func unreadyPod(m *regionv1.Machine) {
@@ -66,16 +65,12 @@ func TestUnreadyPodsCauseASpillAndTakeNoAddress(t *testing.T) {
 	}
 }
 
-// Release 0.5 knows no flag for these pods, and must not take them for a last resort.
-func TestTheFileHasAnUnreadyPodAsIdleForOlderReleases(t *testing.T) {
+func TestAnUnreadyPodFromTheFileGetsNoTraffic(t *testing.T) {
 	loaded := withHome("iad")
 	if _, err := loaded.Load(withUnreadyPods("iad").Append(nil, "test", now), "test", now); err != nil {
 		t.Fatal(err)
 	}
 	if loaded.feed(); len(loaded.app.Candidates) != 9 || len(loaded.app.Endpoints) > 0 {
 		t.Errorf("from the file: %+v", loaded.app)
-	}
-	if !core.IsOnlyIdle(numbered(1, unreadyPod)) {
-		t.Error("an older release would send it traffic")
 	}
 }

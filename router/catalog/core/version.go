@@ -38,20 +38,6 @@ func sameSockets(a, b string) bool {
 	return addressesA == addressesB && servicesA == servicesB
 }
 
-// sameVersion reports whether two versions differ at most in the mark contested. A router of release 0.5
-// adds that mark if another region has the machine too, and a node never does.
-func sameVersion(a, b string) bool {
-	if a == b || len(a) != len(b) {
-		return a == b
-	}
-	i := 0
-	for a[i] == b[i] {
-		i++
-	}
-	mayBeTheMark := a[i]^b[i] == flagContested // if not, the two calls of contested need not copy them
-	return mayBeTheMark && claim{data: a}.contested() == claim{data: b}.contested()
-}
-
 // sockets returns the encoded addresses and services of a claim.
 func (c claim) sockets() (addresses, services fields) {
 	flags, f := c.machine()

@@ -1,7 +1,6 @@
 package hub
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -17,10 +16,6 @@ const (
 	MaxAllApps      = 250_000
 )
 
-// appsOfAnyGateway replaces MaxAppsOfRegion for a gateway of an older release, which takes twice as
-// many interests. Until a gateway has said which kind it is, only so many apps are added.
-const appsOfAnyGateway = 10_000
-
 // addNewApps starts to watch the apps that a change has brought into the directory, if the
 // client watches all apps.
 func (c *Client) addNewApps(p directoryChange) {
@@ -28,7 +23,7 @@ func (c *Client) addNewApps(p directoryChange) {
 	if !c.inbox.allApps || !c.takesAll(p.region) {
 		return
 	}
-	if c.hub.exceededLimit(p.region) > 0 {
+	if c.hub.hasTooManyApps(p.region) {
 		c.leftOut[p.region] = true
 		return
 	}
@@ -42,7 +37,7 @@ func (c *Client) addNewApps(p directoryChange) {
 		if c.session.Watches(app) {
 			continue
 		}
-		if !c.hasRoom(p.region) {
+		if !c.hasRoom() {
 			c.leftOut[p.region] = true
 			return
 		}
@@ -66,9 +61,9 @@ func (c *Client) updateAllApps() {
 	complete, waits := c.updateScope(regions)
 	complete = complete && coverage.Complete(nil, c.hub.cfg.Directory.ListAge())
 	for _, region := range regions {
-		if c.takesAll(region) && c.hub.exceededLimit(region) > 0 {
+		if c.takesAll(region) && c.hub.hasTooManyApps(region) {
 			c.leftOut[region] = true
-		} else if c.leftOut[region] && c.hasRoom(region) {
+		} else if c.leftOut[region] && c.hasRoom() {
 			delete(c.leftOut, region)
 			c.addNewApps(directoryChange{region: region})
 		}
@@ -107,30 +102,11 @@ func (c *Client) dropIfLeft(app fleet.App) {
 	c.session.SendLeft(app)
 }
 
-// hasRoom reports whether a client that watches all apps may get a further one of a region.
-func (c *Client) hasRoom(region fleet.Region) bool {
-	if c.session.AppCount() >= MaxAllApps {
-		return false
-	}
-	if c.hub.cfg.Directory.AppCount(region) <= appsOfAnyGateway {
-		return true
-	}
-	watched, limit := c.hub.cfg.Feed(region).interests()
-	return watched < appsOfAnyGateway || limit > 0
-}
+// hasRoom reports whether a client that watches all apps may get a further one.
+func (c *Client) hasRoom() bool { return c.session.AppCount() < MaxAllApps }
 
-// exceededLimit returns the limit of apps that a region exceeds, or zero.
-func (h *Hub) exceededLimit(region fleet.Region) int {
-	apps := h.cfg.Directory.AppCount(region)
-	if apps > MaxAppsOfRegion {
-		return MaxAppsOfRegion
-	}
-	if apps > appsOfAnyGateway {
-		if _, limit := h.cfg.Feed(region).interests(); limit > 0 && limit < 2*MaxAppsOfRegion {
-			return appsOfAnyGateway
-		}
-	}
-	return 0
+func (h *Hub) hasTooManyApps(region fleet.Region) bool {
+	return h.cfg.Directory.AppCount(region) > MaxAppsOfRegion
 }
 
 // TooManyApps says why a client that watches all apps does not get all: some regions have more
@@ -142,8 +118,9 @@ func (h *Hub) TooManyApps() (limit int, regions []fleet.Region) {
 	}
 	for _, region := range h.cfg.Directory.Regions() {
 		needsAll := func(c *Client) bool { return c.needsAll(region) }
-		if exceeded := h.exceededLimit(region); exceeded > 0 && slices.ContainsFunc(clients, needsAll) {
-			limit, regions = min(cmp.Or(limit, exceeded), exceeded), append(regions, region)
+		if h.hasTooManyApps(region) && slices.ContainsFunc(clients, needsAll) {
+			limit = MaxAppsOfRegion
+			regions = append(regions, region)
 		}
 	}
 	if limit == 0 && slices.ContainsFunc(clients, func(c *Client) bool { return c.inbox.appCount() >= MaxAllApps }) {

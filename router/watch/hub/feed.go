@@ -147,18 +147,12 @@ func (f *Feed) leave(sub watch.Subscriber) {
 	})
 }
 
-// interests returns the number of watched apps, and watch.Region.MaxInterests.
-func (f *Feed) interests() (watched, limit int) {
-	f.Read(func(core *watch.Region) { watched, limit = core.AppCount(), core.MaxInterests() })
-	return watched, limit
-}
-
 // mayWatchUnproven reports whether the region may be asked to watch an app that the directory
 // does not have there but cannot rule out. If the app is watched there already, that costs nothing.
 func (f *Feed) mayWatchUnproven(app fleet.App) (may bool) {
 	now := f.hub.cfg.Now()
 	f.Read(func(core *watch.Region) {
-		may = core.Watches(app) || core.AppCount() < unprovenRoom(core) && f.unproven.AllowN(now.MonoTime(), 1)
+		may = core.Watches(app) || core.AppCount() < unprovenRoom && f.unproven.AllowN(now.MonoTime(), 1)
 	})
 	return may
 }
@@ -169,7 +163,7 @@ func (f *Feed) mayWatchUnlisted(app fleet.App, client string) (may bool) {
 	now := f.hub.cfg.Now().MonoTime()
 	f.Read(func(core *watch.Region) {
 		may = core.Watches(app)
-		if may || core.AppCount() >= unprovenRoom(core)-unprovenBurst {
+		if may || core.AppCount() >= unprovenRoom-unprovenBurst {
 			return
 		}
 		own := f.askers[client]
@@ -183,6 +177,6 @@ func (f *Feed) mayWatchUnlisted(app fleet.App, client string) (may bool) {
 	return may
 }
 
-// unprovenRoom returns up to how many watched apps a region takes unproven ones. The rest is for apps
-// that the directory has there.
-func unprovenRoom(core *watch.Region) int { return max(core.MaxInterests()/2, appsOfAnyGateway) }
+// unprovenRoom is up to how many watched apps a region takes unproven ones. The rest of what its gateway
+// takes is for apps that the directory has there.
+const unprovenRoom = MaxAppsOfRegion

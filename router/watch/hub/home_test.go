@@ -185,7 +185,7 @@ func TestEachWatchOfAProxyGetsOnlyItsRegions(t *testing.T) {
 	clients := map[string]*hub.Client{
 		"iad/m1@7":          r.watchHome("", &routerv1.WatchHello{AllApps: true}),
 		"fra/m2@7":          r.watch(&routerv1.WatchHello{AllApps: true, Home: "iad", WithoutHome: true}),
-		"fra/m2@7 iad/m1@7": r.watch(&routerv1.WatchHello{AllApps: true, Home: "iad"}), // as in release 0.5
+		"fra/m2@7 iad/m1@7": r.watch(&routerv1.WatchHello{AllApps: true, Home: "iad"}),
 	}
 	for _, c := range clients {
 		r.read(c)

@@ -163,7 +163,7 @@ func TestOnlyAReadyGatewayTakesARoutedAppAway(t *testing.T) {
 	r.expect(c, "-shop *")
 }
 
-func TestAnOlderGatewaySendsAllAppsUntilItIsUpgraded(t *testing.T) {
+func TestARegionThatRefusesItsRoutedAppsSendsAllApps(t *testing.T) {
 	r := newAbroad(t)
 	c := r.servingEdge()
 	r.open(ready)

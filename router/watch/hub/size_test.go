@@ -96,8 +96,8 @@ func (l *large) receive(region fleet.Region, messages ...*regionv1.WatchResponse
 }
 
 // connect begins the stream of a ready gateway in each region.
-func (l *large) connect(maxInterests uint32) {
-	live := &regionv1.WatchStatus{Coverage: &clusterv1.Coverage{State: clusterv1.CoverageState_COVERAGE_STATE_LIVE}, MaxInterests: maxInterests}
+func (l *large) connect() {
+	live := &regionv1.WatchStatus{Coverage: &clusterv1.Coverage{State: clusterv1.CoverageState_COVERAGE_STATE_LIVE}}
 	for _, region := range l.regions {
 		l.feeds[region].Update(func(core *watch.Region) { core.Connected(1, l.now) })
 		l.receive(region, &regionv1.WatchResponse{Event: &regionv1.WatchResponse_Status{Status: live}})
@@ -139,7 +139,7 @@ func TestMemoryOfWatchedApps(t *testing.T) {
 	} {
 		before := liveHeap()
 		l := newLarge(t, tt.regions, tt.apps)
-		l.connect(100_000)
+		l.connect()
 		l.answer(tt.machines)
 		all := tt.regions * tt.apps * tt.machines
 		each := (liveHeap() - before) / all
@@ -155,33 +155,11 @@ func TestQuietAppsCostNoAllocation(t *testing.T) {
 	if got := testing.AllocsPerRun(5, l.read); got > 10 {
 		t.Errorf("%.0f allocations for a step while 2,000 apps wait for their machines", got)
 	}
-	l.connect(100_000)
+	l.connect()
 	l.answer(1)
 	tick := func() { l.feeds["r00"].Update(func(core *watch.Region) { core.Tick(l.now) }) }
 	if got := testing.AllocsPerRun(5, tick); got > 10 {
 		t.Errorf("%.0f allocations for a tick of 2,000 live apps", got)
-	}
-}
-
-func TestAllAppsAreWatchedAsFarAsTheGatewayTakesThem(t *testing.T) {
-	const apps = 20_001 // more than a gateway of an older release takes
-	for _, tt := range []struct {
-		name                string
-		maxInterests        uint32
-		watched, alarmAbove int
-	}{
-		{"this release", 100_000, apps, 0},
-		{"an older release", 0, 10_000, 10_000},
-	} {
-		l := newLarge(t, 1, apps)
-		l.connect(tt.maxInterests)
-		if err := l.client.Tick(); err != nil {
-			t.Fatal(err)
-		}
-		l.answer(1)
-		if limit, _ := l.TooManyApps(); l.announced != tt.watched || l.complete != (tt.watched == apps) || limit != tt.alarmAbove {
-			t.Errorf("%s: %d apps, complete %v, an alarm with the limit %d", tt.name, l.announced, l.complete, limit)
-		}
 	}
 }
 
@@ -195,7 +173,7 @@ func TestAGatewayIsAskedForAllAppsOfAClientAtOnce(t *testing.T) {
 func TestNoAppIsAnnouncedWithoutItsMachinesWhileTheRegionWorksThroughThem(t *testing.T) {
 	l := newLarge(t, 1, 100)
 	l.pause = 100 * time.Millisecond
-	l.connect(100_000)
+	l.connect()
 	l.answer(1)
 	if l.announced != 100 || l.partial > 0 {
 		t.Errorf("%d apps are announced, %d of them without their region", l.announced, l.partial)
@@ -209,7 +187,7 @@ func BenchmarkAllApps(b *testing.B) {
 			for b.Loop() {
 				before := liveHeap()
 				l := newLarge(b, 64, apps)
-				l.connect(100_000)
+				l.connect()
 				_ = l.client.Tick() // it fails only for denied apps
 				l.answer(1)
 				b.ReportMetric(float64(liveHeap()-before)/float64(l.machines), "live-B/pair")

@@ -230,7 +230,7 @@ func liveWithDeploys(seed uint64) error {
 			name: fmt.Sprintf("%c%d", letter, i), home: homes[letter], firstRouter: rnd.IntN(2),
 			kind: pick(rnd, fails, fails, unchecked), apps: slices.Clone(homeApps), allApps: rnd.IntN(2) == 0,
 			delay: pick(rnd, ms, 5*ms, 40*ms), checkTime: pick(rnd, 0, 20*ms, time.Second),
-			reloadTime: pick(rnd, 0, 400*ms, 1500*ms, 3*time.Second), patience: canary.MaxPatience, old: w.isOld(),
+			reloadTime: pick(rnd, 0, 400*ms, 1500*ms, 3*time.Second), patience: canary.MaxPatience,
 		})
 	}
 	_ = w.wait(23 * time.Second)

@@ -13,8 +13,8 @@
 //   - B's proxies get B's changes within a second, whatever happens at other regions' proxies.
 //
 // TestSeedsWithHomes checks the last two. TestSeedsWithDeploys checks that a deploy with overlapping
-// machines never leaves a proxy without one. A proxy with a home follows one of its nodes, unless it is
-// of release 0.5. The tests in outside_test.go put a bad network between that proxy and its router, let
+// machines never leaves a proxy without one. A proxy with a home follows one of its nodes.
+// The tests in outside_test.go put a bad network between that proxy and its router, let
 // it change between sources that lag, and let rows hurt it only after its check.
 //
 // TestSeeds runs 100 random seeds, TestHistories one scenario for each rule of package canary, and

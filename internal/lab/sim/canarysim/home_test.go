@@ -39,35 +39,12 @@ func beginHomes(t *testing.T, k kind, names string, options ...func(*proxy)) *hi
 	h := &history{newHomeWorld(1, 1, ""), t}
 	for i, name := range strings.Fields(names) {
 		p := &proxy{name: name, kind: k, home: homes[name[0]], apps: slices.Clone(homeApps), delay: time.Duration(2*i+2) * ms}
-		p.old = strings.HasPrefix(t.Name(), "TestOldProxiesKeepTheirCanaries/")
 		for _, option := range options {
 			option(p)
 		}
 		h.add(p)
 	}
 	return h.after(23 * time.Second) // between two pings
-}
-
-// Proxies of release 0.5, and other clients of Watch, take their home from the router.
-func TestOldProxiesKeepTheirCanaries(t *testing.T) {
-	for name, test := range map[string]func(*testing.T){
-		"a bad row":           TestWhatABadRowCostsWithHomes,
-		"one of two is away":  TestOneOfTwoProxiesIsAwayAndTheOtherFollowsDeploys,
-		"the last proxy":      TestTheLastProxyGetsAChangeOnceTheOtherHasReturned,
-		"a proxy moves":       TestAProxyThatMovesOrIsReplacedLeavesNoHold,
-		"failures in a hold":  TestAHomeLearnsOfFailedMachinesWhileTheirAppWaits,
-		"a failure alone":     TestAFailureWithoutAReplacementWaitsForNoCheck,
-		"an earlier version":  TestAnAnswerAfterAWithdrawalApprovesNoEarlierVersion,
-		"a busy proxy":        TestABusyProxyGetsChangesOfItsHome,
-		"no canary":           TestAHomeWithoutACanaryWaitsForNobody,
-		"a proxy returns":     TestAProxyThatReturnsTakesOverTheTrialsOfItsHome,
-		"many apps elsewhere": TestManyNewAppsElsewhereDelayNoChangeAtHome,
-		"deploys":             TestADeployNeverEmptiesAPool,
-		"the second answer":   TestAChangeGoesAbroadASecondAfterItsHome,
-		"an ended boot":       TestAnEndedBootLeavesEveryProxyDuringAHold,
-	} {
-		t.Run(name, test)
-	}
 }
 
 func only(name string, option func(*proxy)) func(*proxy) {

@@ -19,8 +19,8 @@ func TestSeedsWithHomes(t *testing.T) {
 	}
 }
 
-// The seeds of TestSeeds hold their properties too in a region whose proxies are being given homes.
-func TestSeedsDuringAnUpgrade(t *testing.T) {
+// The seeds of TestSeeds hold their properties too in a region where only some proxies have a home.
+func TestSeedsWithSomeHomes(t *testing.T) {
 	t.Parallel()
 	for seed := *firstSeed; seed < *firstSeed+(*seeds+1)/2; seed++ {
 		if _, err := live(seed, "", "r0", "r0", ""); err != nil {
@@ -29,7 +29,7 @@ func TestSeedsDuringAnUpgrade(t *testing.T) {
 	}
 }
 
-func TestUpgradeSeedsThatFoundAFault(t *testing.T) {
+func TestSeedsWithSomeHomesThatFoundAFault(t *testing.T) {
 	t.Parallel()
 	for fault, seed := range map[string]uint64{
 		"a replacement was spared as the last proxy":            1169,
@@ -58,7 +58,7 @@ func TestAProxyThatRestartsDuringAHoldGetsTheRowsOfTheOthers(t *testing.T) {
 	}
 }
 
-func TestUpgradeSeedsThatReachALimit(t *testing.T) {
+func TestSeedsWithSomeHomesThatReachALimit(t *testing.T) {
 	for limit, seed := range map[string]uint64{
 		"a skipped row counts as passed":                     1799087871,
 		"a canary learns of a hold with the next verdict":    1799087751,
@@ -119,7 +119,7 @@ func (l *homeLife) addProxies() {
 		return &proxy{
 			name: fmt.Sprintf("%c%d", letter, len(l.proxies)), home: homes[letter], firstRouter: router,
 			kind: pick(l.rnd, hangs, crashes, fails), apps: slices.Clone(homeApps), allApps: l.rnd.IntN(2) == 0,
-			delay: pick(l.rnd, ms, 5*ms, 40*ms), checkTime: pick(l.rnd, 0, ms, 20*ms), old: l.mutant == ignoresHomes || l.isOld(),
+			delay: pick(l.rnd, ms, 5*ms, 40*ms), checkTime: pick(l.rnd, 0, ms, 20*ms),
 		}
 	}
 	for range 1 + l.rnd.IntN(4) {

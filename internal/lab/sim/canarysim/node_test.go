@@ -18,7 +18,7 @@ type nodeWatch struct {
 }
 
 // followsNode reports whether the proxy takes its home from a node, and has two watches at its router.
-func (p *proxy) followsNode() bool { return p.home != "" && !p.old }
+func (p *proxy) followsNode() bool { return p.home != "" && p.world.mutant != ignoresHomes }
 
 func (w *world) region(name string) *region {
 	return w.regions[slices.IndexFunc(w.regions, func(r *region) bool { return string(r.name) == name })]

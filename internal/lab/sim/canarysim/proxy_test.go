@@ -44,7 +44,6 @@ type proxy struct {
 	reloadTime  time.Duration // more, for a batch with changes
 	patience    time.Duration
 	home        string
-	old         bool          // it takes its home from the router, as release 0.5 does
 	catalogRuns bool          // when it hangs, its catalog does not
 	hangsAfter  time.Duration // it is hurt only so long after it has installed a bad row
 	failover    []string
@@ -110,7 +109,10 @@ func (p *proxy) start() {
 	}
 	p.life, p.core, p.hung, p.has = &kernel.Life{}, core.New(""), false, map[canary.Row]*value{}
 	p.unchecked = map[canary.Row]time.Duration{}
-	p.core.Place = endpoint.Place{Home: p.home, Failover: p.failover, OneHost: true}
+	p.core.Place = endpoint.Place{Failover: p.failover, OneHost: true}
+	if p.followsNode() {
+		p.core.Place.Home = p.home
+	}
 	p.core.AliveWithin = p.patience
 	p.byApp, p.bad = map[string][]*value{}, 0
 	p.ticks = false
@@ -168,9 +170,6 @@ func (p *proxy) review() {
 	}
 	p.world.After(reviewEvery, p.life, p.review)
 	p.core.ReviewOutdated(p.clock())
-	if !p.followsNode() && p.core.NeedsTick() {
-		p.core.Tick(p.clock())
-	}
 	p.install(true)
 }
 

@@ -215,9 +215,7 @@ func (l *routerLife) accept(c *conn, positions []byte) {
 		Answers: p.certificate() != "", Newest: p.kind == inspects, Checks: p.kind != unchecked || w.mutant == uncheckedCounts,
 		AnswerWithinMs: uint32(p.patience / ms), AllApps: p.allApps, Failover: p.core.Place.Proto().GetFailover(),
 	}
-	if w.mutant != ignoresHomes {
-		hello.Home = p.home
-	}
+	hello.Home = p.core.Place.Home
 	hello.WithoutHome = c.part == canary.Abroad
 	c.client = l.hub.Join(hub.Connection{OnlyHome: c.part == canary.AtHome, Name: p.certificate(), Positions: from, Wake: c.wake, Hello: hello})
 	c.tick()

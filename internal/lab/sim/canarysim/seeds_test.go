@@ -145,7 +145,6 @@ func (l *life) addProxies(homes []string) {
 		}
 		if homes != nil {
 			p.home = pick(l.rnd, homes...)
-			p.old = l.isOld()
 		}
 		l.add(p)
 	}

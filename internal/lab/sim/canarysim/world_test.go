@@ -47,8 +47,7 @@ type world struct {
 	outrun   bool                                 // see noteOutrun
 	starved  bool                                 // everything stops for 200 ms and runs for 4 ms, in turns
 
-	outside  outside
-	oldShare *float64 // see isOld
+	outside outside
 
 	values   []*value // by the port of their machine, which counts from 1
 	newest   map[canary.Row]*value
@@ -152,14 +151,6 @@ func (w *world) tracef(format string, args ...any) {
 }
 
 func (w *world) failf(format string, args ...any) { w.Fail(fmt.Errorf(format, args...)) }
-
-// isOld decides whether a proxy with a home is of release 0.5. It is so for all, none or some of a world.
-func (w *world) isOld() bool {
-	if w.oldShare == nil {
-		w.oldShare = new(pick(w.Stream("release"), 0, 0, 0.5, 1))
-	}
-	return w.Stream("release").Float64() < *w.oldShare
-}
 
 func rowOf(region int, worker, app, id string) canary.Row {
 	return canary.Row{Topic: canary.Topic{Region: fleet.Region(fmt.Sprint("r", region)), App: fleet.App(app)}, Worker: fleet.Worker(worker), ID: fleet.MachineID(id)}

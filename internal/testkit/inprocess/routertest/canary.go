@@ -53,16 +53,26 @@ type Stream struct {
 	closed   chan struct{}
 }
 
-// Accept waits for the next stream.
+// Accept waits for the next Watch.
 func (r *Router) Accept() *Stream {
 	r.t.Helper()
 	return Receive(r.t, r.scripted)
 }
 
+// AcceptHome waits for the next WatchHome.
+func (r *Router) AcceptHome() *Stream {
+	r.t.Helper()
+	return Receive(r.t, r.scriptedHome)
+}
+
 // handOver gives a stream to the test, and returns at its end.
-func (r *Router) handOver(s *Stream) {
+func (r *Router) handOver(s *Stream, atHome bool) {
+	to := r.scripted
+	if atHome {
+		to = r.scriptedHome
+	}
 	select {
-	case r.scripted <- s:
+	case to <- s:
 	case <-s.stream.Context().Done():
 	}
 	select {

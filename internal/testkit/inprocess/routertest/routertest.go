@@ -79,11 +79,12 @@ type Router struct {
 	routerv1.UnimplementedRouterServiceServer
 
 	// Set by Start, then constant.
-	Addr     string
-	Client   *identity.Source // a certificate with the role client
-	Stop     func()
-	t        testing.TB
-	scripted chan *Stream // nil unless the test plays the router
+	Addr         string
+	Client       *identity.Source // a certificate with the role client
+	Stop         func()
+	t            testing.TB
+	scripted     chan *Stream // nil unless the test plays the router
+	scriptedHome chan *Stream // likewise for WatchHome
 
 	goodbyes atomic.Int32
 
@@ -120,6 +121,7 @@ func start(t testing.TB, scripted chan *Stream) *Router {
 		t.Fatal(err)
 	}
 	r := &Router{Addr: lis.Addr().String(), Client: issue(t, ca, identity.Client), t: t, scripted: scripted, fleet: state{apps: map[string]*[]Machine{}}, changed: make(chan struct{})}
+	r.scriptedHome = make(chan *Stream)
 	srv := rpc.NewServer(rpc.ServerConfig{Identity: issue(t, ca, identity.Router)})
 	routerv1.RegisterRouterServiceServer(srv.Server, r)
 	r.Stop = Run(t, func(ctx context.Context) error {
@@ -186,11 +188,6 @@ func (r *Router) change(do func(*state)) {
 	do(&r.fleet)
 	close(r.changed)
 	r.changed = make(chan struct{})
-}
-
-// ListRegions implements the service.
-func (*Router) ListRegions(context.Context, *routerv1.ListRegionsRequest) (*routerv1.ListRegionsResponse, error) {
-	return &routerv1.ListRegionsResponse{Regions: []*routerv1.RegionInfo{{Region: "iad", Locality: "near"}, {Region: "ams", Locality: "far"}}}, nil
 }
 
 // Run calls a function in the background until the test ends or stop is called.

@@ -13,6 +13,8 @@ import (
 // watch is the stream of one client.
 type watch struct {
 	stream routerv1.RouterService_WatchServer
+	home   string // of the client; empty for none
+	atHome bool   // it is a WatchHome
 	all    bool
 	named  map[string]bool
 	told   map[string]told // by app
@@ -27,12 +29,23 @@ type told struct {
 
 // Watch implements the service.
 func (r *Router) Watch(stream routerv1.RouterService_WatchServer) error {
+	return r.serve(stream, false)
+}
+
+// WatchHome implements the service. The router passes every change of the home at once.
+func (r *Router) WatchHome(stream routerv1.RouterService_WatchHomeServer) error {
+	return r.serve(stream, true)
+}
+
+func (r *Router) serve(stream routerv1.RouterService_WatchServer, atHome bool) error {
 	requests := make(chan *routerv1.WatchRequest)
 	go func() {
 		defer close(requests)
 		for req, err := stream.Recv(); err == nil; req, err = stream.Recv() {
 			if req.GetGoodbye() != nil {
-				r.goodbyes.Add(1)
+				if !atHome {
+					r.goodbyes.Add(1)
+				}
 				return
 			}
 			select {
@@ -42,16 +55,21 @@ func (r *Router) Watch(stream routerv1.RouterService_WatchServer) error {
 		}
 	}()
 	hello := (<-requests).GetHello()
-	r.change(func(*state) { r.hello = hello })
+	if !atHome {
+		r.change(func(*state) { r.hello = hello })
+	}
 	if r.scripted != nil {
-		r.handOver(&Stream{Hello: hello, t: r.t, stream: stream, requests: requests, closed: make(chan struct{})})
+		r.handOver(&Stream{Hello: hello, t: r.t, stream: stream, requests: requests, closed: make(chan struct{})}, atHome)
 		return nil
 	}
-	w := &watch{stream: stream, all: hello.GetAllApps(), named: map[string]bool{}, told: map[string]told{}}
+	w := &watch{
+		stream: stream, home: hello.GetHome(), atHome: atHome, all: hello.GetAllApps(),
+		named: map[string]bool{}, told: map[string]told{},
+	}
 	if w.all {
 		w.send(fleet.AllApps, "", &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Bookmark{Bookmark: &routerv1.Bookmark{}}})
 	}
-	w.send("", "", &routerv1.WatchResponse{Event: &routerv1.WatchResponse_List{List: &routerv1.ListStatus{Current: true}}})
+	w.greet()
 	for {
 		r.mu.Lock()
 		now, changed := r.fleet, r.changed
@@ -72,6 +90,17 @@ func (r *Router) Watch(stream routerv1.RouterService_WatchServer) error {
 			w.take(req)
 		}
 	}
+}
+
+// greet sends the messages that concern no app.
+func (w *watch) greet() {
+	if w.atHome {
+		w.send("", "", &routerv1.WatchResponse{Event: &routerv1.WatchResponse_Verdicts{Verdicts: &routerv1.Verdicts{}}})
+		return
+	}
+	list := &routerv1.RegionList{Regions: []*routerv1.RegionInfo{{Region: "iad", Locality: "near"}, {Region: "ams", Locality: "far"}}}
+	w.send("", "", &routerv1.WatchResponse{Event: &routerv1.WatchResponse_RegionList{RegionList: list}})
+	w.send("", "", &routerv1.WatchResponse{Event: &routerv1.WatchResponse_List{List: &routerv1.ListStatus{Current: true}}})
 }
 
 func (w *watch) take(req *routerv1.WatchRequest) {
@@ -95,17 +124,25 @@ func (w *watch) tell(s state) {
 			w.tellApp(app, now)
 		}
 	}
-	if w.batch != s.batch {
+	asks := w.atHome || w.home == "" // a client with a home is asked on WatchHome
+	if asks && w.batch != s.batch {
 		w.batch = s.batch
 		w.send("", "", BatchEnd(s.batch))
 	}
 }
 
 func (w *watch) tellApp(app string, now told) {
-	synced := &routerv1.AppSynced{Complete: now.silent == ""}
+	synced := &routerv1.AppSynced{Complete: now.silent == "" || w.atHome && now.silent != w.home}
 	for _, region := range regions {
 		if app == fleet.AllApps {
 			break
+		}
+		if w.atHome && region != w.home {
+			continue
+		}
+		if !w.atHome && region == w.home {
+			synced.Coverage = append(synced.Coverage, &clusterv1.Coverage{Region: region, State: clusterv1.CoverageState_COVERAGE_STATE_PRUNED})
+			continue
 		}
 		coverage := &clusterv1.Coverage{Region: region, State: clusterv1.CoverageState_COVERAGE_STATE_LIVE}
 		if region == now.silent {

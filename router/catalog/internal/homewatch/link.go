@@ -8,11 +8,9 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/peer"
-	"google.golang.org/grpc/status"
 
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -42,7 +40,7 @@ type link struct {
 // Answers reports whether the process at the other end of conn answers a call before ctx ends.
 func Answers(ctx context.Context, conn *grpc.ClientConn) bool {
 	_, err := grpc_health_v1.NewHealthClient(conn).Check(ctx, &grpc_health_v1.HealthCheckRequest{})
-	return err == nil || status.Code(err) == codes.Unimplemented
+	return err == nil
 }
 
 // pick returns a link to the first node that is ready, or else to one that answers. After the first

@@ -4,9 +4,6 @@ import (
 	"context"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
@@ -16,8 +13,8 @@ const reopenAfter = 5 * time.Second // a stream of questions that has failed
 // answerQuestions answers the node of l until ctx ends. Its failures do not end the watch.
 func (w *Watcher) answerQuestions(ctx context.Context, l *link) {
 	for w.Answer != nil {
-		err := w.answerStream(ctx, l)
-		if status.Code(err) == codes.Unimplemented || backoff.Wait(ctx, reopenAfter) != nil { // release 0.5 asks nothing
+		_ = w.answerStream(ctx, l) // the watch reports the loss of the node
+		if backoff.Wait(ctx, reopenAfter) != nil {
 			return
 		}
 	}

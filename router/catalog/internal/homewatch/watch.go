@@ -15,7 +15,7 @@ import (
 // Ids of the first interests. Those of apps follow.
 const (
 	workersID  = 1 // for the addresses of the gateways
-	machinesID = 2 // for the names of all apps
+	appNamesID = 2 // for the names of all apps
 )
 
 // watch turns the messages of one stream after the other into events and requests. It does no I/O.
@@ -35,13 +35,10 @@ type streamState struct {
 	byID     map[uint64]*interest
 	unlisted map[uint64]bool // interests whose snapshot is not complete
 
-	machines map[string]int       // above zero for each app that has machines
-	appOf    map[[2]string]string // only with a node of release 0.5: by worker and id, the machines that are counted
-	gateways map[string]string    // worker → address
+	running  map[string]bool   // the apps that have machines
+	gateways map[string]string // worker → address
 
 	ready, synced, gatewaysChanged bool
-
-	readsTable bool // the node is of release 0.5, and cannot list the names of apps
 }
 
 // interest is the watch of one app.
@@ -74,13 +71,13 @@ func positionsOf(s *regionv1.WatchStatus) map[string]claim.Position {
 func (w *watch) begin(first *regionv1.WatchStatus, wanted []string) {
 	ready := isReady(first)
 	w.streamState = streamState{
-		ready: ready, lastID: machinesID, byID: map[uint64]*interest{}, unlisted: map[uint64]bool{},
-		appOf: map[[2]string]string{}, machines: map[string]int{}, gateways: map[string]string{},
+		ready: ready, lastID: appNamesID, byID: map[uint64]*interest{}, unlisted: map[uint64]bool{},
+		running: map[string]bool{}, gateways: map[string]string{},
 	}
 	w.events = append(w.events, core.NodeEvent{Kind: core.NodeConnected, Ready: ready, Positions: positionsOf(first)})
 	w.request(&regionv1.WatchInterest{Id: workersID, What: &regionv1.WatchInterest_Table{Table: "fleet_workers"}})
 	if w.all {
-		w.request(&regionv1.WatchInterest{Id: machinesID, What: &regionv1.WatchInterest_AppNames{AppNames: true}})
+		w.request(&regionv1.WatchInterest{Id: appNamesID, What: &regionv1.WatchInterest_AppNames{AppNames: true}})
 	}
 	for _, app := range slices.Sorted(maps.Keys(w.apps)) {
 		w.add(app)
@@ -118,14 +115,14 @@ func (w *watch) updateInterests() {
 // updateInterest adds or removes the interest in an app.
 func (w *watch) updateInterest(app string) {
 	it := w.apps[app]
-	needed := w.wanted[app] || w.machines[app] > 0
+	needed := w.wanted[app] || w.running[app]
 	switch {
 	case it == nil && needed:
 		w.add(app)
-		if w.synced && w.machines[app] > 0 {
+		if w.synced && w.running[app] {
 			w.events = append(w.events, core.NodeEvent{Kind: core.NodeFound, App: app})
 		}
-	case it != nil && !needed && (!w.all || w.ready && !w.unlisted[machinesID]):
+	case it != nil && !needed && (!w.all || w.ready && !w.unlisted[appNamesID]):
 		delete(w.apps, app)
 		delete(w.byID, it.id)
 		delete(w.unlisted, it.id)
@@ -153,7 +150,7 @@ func (w *watch) step(msg *regionv1.WatchResponse) error {
 		return errors.New(msg.GetResync().GetReason())
 	case id == workersID:
 		w.stepWorkers(msg)
-	case id == machinesID:
+	case id == appNamesID:
 		w.stepAppNames(msg)
 	case w.byID[id] != nil:
 		w.stepApp(w.byID[id], msg)
@@ -207,48 +204,23 @@ func (w *watch) reportEnds(it *interest) {
 func (w *watch) stepAppNames(msg *regionv1.WatchResponse) {
 	switch {
 	case msg.GetSynced() != nil:
-		delete(w.unlisted, machinesID)
+		delete(w.unlisted, appNamesID)
 		w.updateInterests()
 	case msg.GetAppNames() != nil:
 		w.changeApps(msg.GetAppNames())
-	case msg.GetRefused() != nil && !w.readsTable:
-		w.readsTable = true
-		w.request(&regionv1.WatchInterest{Id: machinesID, What: &regionv1.WatchInterest_Table{Table: "fleet_machines"}})
-	default:
-		w.countMachine(msg)
 	}
 }
 
 func (w *watch) changeApps(names *regionv1.AppNames) {
 	for _, app := range names.GetAdded() {
 		if fleet.App(app).Check() == nil {
-			w.machines[app] = 1
+			w.running[app] = true
 			w.updateInterest(app)
 		}
 	}
 	for _, app := range names.GetRemoved() {
-		delete(w.machines, app)
+		delete(w.running, app)
 		w.updateInterest(app)
-	}
-}
-
-// countMachine finds the names of apps in a row of fleet_machines.
-func (w *watch) countMachine(msg *regionv1.WatchResponse) {
-	key := [2]string{column(msg, "worker"), column(msg, "id")}
-	before, had := w.appOf[key]
-	delete(w.appOf, key)
-	if app := column(msg, "app"); fleet.App(app).Check() == nil && column(msg, "state") != "ended" {
-		w.appOf[key] = app
-		w.machines[app]++
-		w.updateInterest(app)
-	}
-	if !had {
-		return
-	}
-	w.machines[before]--
-	if w.machines[before] == 0 {
-		delete(w.machines, before)
-		w.updateInterest(before)
 	}
 }
 
