@@ -39,7 +39,7 @@ func TestAnEmptyNodeFollowsAReseedButChoosesNoGeneration(t *testing.T) {
 	if err := report("other", 2, 6).ended(); !strings.Contains(err.Error(), "keep the node's data") {
 		t.Errorf("a conflicting generation: %v", err)
 	}
-	if !alarmSays("firebreak region reseed iad --undo=2-0000000000000006") || !alarmSays("First upgrade other") {
+	if !alarmSays("firebreak region reseed iad --undo=2-0000000000000006") {
 		t.Error("no alarm offers the conflicting generation")
 	}
 	report("other", 2, 5).own()

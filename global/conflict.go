@@ -21,7 +21,7 @@ const maxConflicts = 2 * appreport.MaxGateways
 // conflict is a gateway that has reported in a generation which is neither the listed one nor fenced.
 // Either generation may have the data that matters, so an operator must choose.
 type conflict struct {
-	node, address string // the address is empty for an older release
+	node, address string // the address is empty if it cannot be dialed
 	generation    appreport.Generation
 	at            time.Time
 }
@@ -79,20 +79,16 @@ func (c *conflicts) alarms(region fleet.Region, listed appreport.Generation, rep
 	}
 	var generations []appreport.Generation
 	nodes := map[appreport.Generation][]string{}
-	outdated := ""
 	for _, one := range c.current(listed, now) {
 		if nodes[one.generation] == nil {
 			generations = append(generations, one.generation)
 		}
 		nodes[one.generation] = append(nodes[one.generation], one.node)
-		if one.address == "" {
-			outdated = one.node
-		}
 	}
 	for _, g := range generations {
 		out.Raise(alarm.GenerationsConflict, alarm.Args{
 			"region": string(region), "generation": g.String(), "nodes": alarm.JoinNames(nodes[g]),
-			"listed": listed.String(), "accepted": alarm.JoinNames(accepted), "outdated": outdated,
+			"listed": listed.String(), "accepted": alarm.JoinNames(accepted),
 		})
 	}
 	return out

@@ -72,5 +72,4 @@ func isNamesake(a, b *globalv1.GatewaySession) bool {
 	return a.GetNode() == b.GetNode() && startOf(a) != startOf(b)
 }
 
-// startOf is zero for a gateway of release 0.5, so two of those look like one.
 func startOf(s *globalv1.GatewaySession) int64 { return s.GetInstance().GetStartedUnixMs() }

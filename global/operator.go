@@ -67,7 +67,7 @@ func (s *operatorService) list(
 		return nil, status.Errorf(codes.Unavailable, "the region was added to the list, but this global node has not opened its database yet: %v", err)
 	}
 	if s.shards.listed(region) == nil { // it was removed before; undo that
-		// Release 0.5 empties no region when it removes it.
+		// The stored shard of a removed region may still have rows.
 		if err := emptyRegion(ctx, s.shards.get(region)); err != nil {
 			return nil, err
 		}

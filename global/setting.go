@@ -15,8 +15,7 @@ import (
 )
 
 // kindHomeOnly is a kind of row in the issuer's table. Its key is a region, and its data "true" or
-// "false". That table is the only one that takes new kinds of rows: a node of release 0.4 stores
-// and replicates them, and otherwise ignores them.
+// "false".
 const kindHomeOnly = "region-home-only"
 
 // SetRegion implements globalv1.OperatorServiceServer. It returns once this node applies the setting.

@@ -72,7 +72,7 @@ func (s *unlistedRegions) alarms(now time.Time) (out alarm.Findings) {
 }
 
 // notListedError refuses a gateway whose region is not in the list. The gateway reads the cause
-// in the detail; those of an older release show the message.
+// in the detail.
 func notListedError(region fleet.Region, g appreport.Generation) error {
 	s := status.Newf(codes.FailedPrecondition, "region %s is not in the list of regions; to add it: %s", region, fleet.Command("region", "add", string(region), "--generation", g.String()))
 	if detailed, err := s.WithDetails(&clusterv1.Alarm{Cause: string(alarm.RegionNotListed)}); err == nil {

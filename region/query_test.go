@@ -69,7 +69,7 @@ func TestSQLShowsAMissingObjectAsJSONAndTheAPIAsEmpty(t *testing.T) {
 	}
 }
 
-// A daemon of release 0.5 that lists {} reads empty text back, and so publishes it at each comparison.
+// A daemon that lists {} reads empty text back, and so may publish it at each comparison.
 func TestPublishingAnEmptyObjectAgainWritesNothing(t *testing.T) {
 	t.Parallel()
 	n := newCluster(t, "w1").nodes["w1"]

@@ -23,7 +23,7 @@ func (r *region) CountMachines(req *regionv1.CountMachinesRequest, stream region
 		apps = append(apps, &regionv1.CountedApp{App: app, Count: &regionv1.MachineCount{Healthy: uint32(len(machines))}})
 	}
 	r.mu.Unlock()
-	if mode == "older" {
+	if mode == "outdated" {
 		return r.UnimplementedRegionServiceServer.CountMachines(req, stream)
 	}
 	if err := stream.Send(&regionv1.CountMachinesResponse{Apps: apps}); err != nil || mode == "cut" {
@@ -33,7 +33,7 @@ func (r *region) CountMachines(req *regionv1.CountMachinesRequest, stream region
 }
 
 func TestOnlyALiveAnswerCountsTheMachinesOfARegion(t *testing.T) {
-	w := newWorld(t, "cut", "dead", "live", "older", "unready")
+	w := newWorld(t, "cut", "dead", "live", "outdated", "unready")
 	for name, r := range w.regions {
 		r.set("web", 2)
 		w.global.report(name, "web")
@@ -55,11 +55,11 @@ func TestOnlyALiveAnswerCountsTheMachinesOfARegion(t *testing.T) {
 	}
 	const two = `{"failing":0,"healthy":2,"host_down":0,"out_of_service":0,"starting":0}`
 	const want = `[{"app":"web","counted":` + two + `,"regions":[{"at_least":2,"region":"dead","silent":true},{"at_least":2,"region":"cut"},` +
-		`{"at_least":2,"region":"older"},{"at_least":2,"region":"unready"},{"count":` + two + `,"region":"live"}],"status":"unknown"}]`
+		`{"at_least":2,"region":"outdated"},{"at_least":2,"region":"unready"},{"count":` + two + `,"region":"live"}],"status":"unknown"}]`
 	eventually(t, want, func() bool {
 		_, got := b.get("/api/v1/app-health")
 		apps, _ := json.Marshal(got["apps"])
-		return string(apps) == want && got["complete"] == false && strings.Contains(fmt.Sprint(got["coverage"]), "upgrade them")
+		return string(apps) == want && got["complete"] == false && strings.Contains(fmt.Sprint(got["coverage"]), "upgrade Firebreak there")
 	})
 }
 

@@ -164,7 +164,7 @@ func (r *Router) newStatus() *ownstatus.Describer {
 func (r *Router) newService() *grpcservice.Service {
 	cfg := r.cfg
 	routes := routetable.NewReader(routetable.Config{
-		Fleet: cfg.Fleet, Node: cfg.Node, Version: cfg.Version, Network: cfg.Network, Identity: cfg.Identity,
+		Fleet: cfg.Fleet, Node: cfg.Node, Network: cfg.Network, Identity: cfg.Identity,
 		Directory: r.directory, Decisions: &r.decisions, Snapshots: r.monitor,
 		EdgeReports: r.clients.Reports, GetRoutes: r.clients.GetRoutes, Query: r.queries.Query,
 	})

@@ -150,7 +150,7 @@ type region struct {
 	mu        sync.Mutex
 	apps      map[string][]*regionv1.Machine
 	gateways  []*globalv1.Gateway
-	mode      string // "", "hang", "refuse", "unready", "cut", "bad row", "older", "no routes"
+	mode      string // "", "hang", "refuse", "unready", "cut", "bad row", "outdated", "no routes"
 	asked     int
 	described int
 	alarms    []string

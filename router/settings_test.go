@@ -8,7 +8,7 @@ import (
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-func TestSettingsOfARegionSurviveAnOlderGlobalNodeAndAColdStart(t *testing.T) {
+func TestSettingsOfARegionSurviveAnEntryWithoutThemAndAColdStart(t *testing.T) {
 	w := newWorld(t, "iad")
 	w.regions["iad"].set("web", 1)
 	w.global.report("iad", "web")
@@ -21,7 +21,7 @@ func TestSettingsOfARegionSurviveAnOlderGlobalNodeAndAColdStart(t *testing.T) {
 		set(&globalv1.RegionGeneration{HomeOnly: on, HomeOnlyNumber: int64(i + 1)})
 		eventually(t, "the setting arrives", func() bool { return found().GetHomeOnly() == on })
 	}
-	set(&globalv1.RegionGeneration{DrainedUntilUnixMs: math.MaxInt64}) // as release 0.4 sends it
+	set(&globalv1.RegionGeneration{DrainedUntilUnixMs: math.MaxInt64}) // from a global node that has not received the setting
 	eventually(t, "the drain arrives", func() bool { return found().GetDraining() })
 
 	stop()

@@ -197,7 +197,7 @@ func TestAMassWithdrawalIsHeldAmongJobsAndPreviews(t *testing.T) {
 	}
 }
 
-// Rows of earlier versions have no time of arrival. They have the time when the app's
+// Stored rows may have no time of arrival. They have the time when the app's
 // class last changed.
 func TestTheBrakeCountsAppsThatCameBeforeThatWasNoted(t *testing.T) {
 	c := directory.New(directory.Config{Fleet: "test", Region: "iad", Age: brake.MinAge})

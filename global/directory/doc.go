@@ -45,8 +45,7 @@
 // evicted. The global node closes those sessions, and accepts only later boots of those nodes. A
 // node gets a later boot when it restarts, or reaches its peers again.
 //
-// A global node keeps this in memory only, and learns it again within seconds of a restart. It
-// cannot refuse a gateway of an older release that sends no boot.
+// A global node keeps this in memory only, and learns it again within seconds of a restart.
 //
 // # Removed regions
 //

@@ -1,7 +1,7 @@
 package directory
 
 // Setting is a switch that an operator sets for a region. The one with the highest number counts.
-// The number is no part of an entry's rank, because nodes of release 0.4 must compute the same ranks.
+// The number is no part of an entry's rank.
 type Setting struct {
 	Number int64 // zero if it was never set
 	On     bool

@@ -46,8 +46,7 @@
 //
 // A certificate has the IP addresses that its process advertises. They prove nothing, because
 // addresses repeat and change. It has only those DNS names that a token or an operator has granted. A
-// member without a grant keeps the names of its last certificate. Grants are rows of their own, so a
-// global node of release 0.4 leaves them intact.
+// member without a grant keeps the names of its last certificate. Grants are rows of their own.
 //
 // # Renewal
 //
@@ -106,8 +105,7 @@
 // The shard also has one row for each operator who has called [Issuer.ListOperators]. It grants nothing. It
 // only lets commands notice a misspelt name, and a fleet with a single operator.
 //
-// Global nodes of protocol 3 do not have the shard, and peers do not request
-// it from them. A member that is missing from the shard is added again at its next call.
+// A member that is missing from the shard is added again at its next call.
 // docs/runbooks/global-gone.md says how to restore the rest.
 //
 // This package is not a supported API: any release may change it.

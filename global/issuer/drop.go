@@ -82,7 +82,7 @@ func (m member) expiredBefore(t time.Time, ttl time.Duration) bool {
 }
 
 // limitedTokens returns the ids of the tokens whose uses still decide who may join. Their rows stay: the
-// count of deleted uses may be off if two nodes drop members at once, and release 0.4 ignores it.
+// count of deleted uses may be off if two nodes drop members at once.
 func (s *Issuer) limitedTokens() map[string]bool {
 	ids := map[string]bool{}
 	for _, t := range slices.Concat(s.tokens()) {

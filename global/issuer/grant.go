@@ -14,7 +14,7 @@ import (
 )
 
 // namesOf returns the DNS names for a member's next certificate. Without a grant, it keeps those that it
-// has: init or release 0.4 may have issued them, or the global nodes may have lost their disks.
+// has: init may have issued them, or the global nodes may have lost their disks.
 func (s *Issuer) namesOf(m member) []string {
 	if grant := s.registry.grantOf(m.Holder); grant != nil {
 		return grant.GetDnsNames()

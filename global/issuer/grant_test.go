@@ -51,7 +51,7 @@ func TestAnAdvertisedNameNeedsAGrantAndCausesNoLoop(t *testing.T) {
 	})
 }
 
-// A host of release 0.4 has names without a grant, and so has any host once the global nodes were rebuilt.
+// A host that init has set up has names without a grant, and so has any host once the global nodes were rebuilt.
 func TestNamesWithoutAGrantOutlastAMoveAndAnExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := issuertest.New(t, 10*time.Minute)

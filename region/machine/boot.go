@@ -11,8 +11,8 @@ import (
 
 // The results of a machine whose boot is over.
 const (
-	rebootedResult = trait.OldBootOver + "has rebooted, and its source has not listed it since"
-	shutdownResult = trait.OldBootOver + "is shutting down"
+	rebootedResult = "its host has rebooted, and its source has not listed it since"
+	shutdownResult = "its host is shutting down"
 )
 
 // Boot is the current boot of a host. Its methods are only for the machines of that host.

@@ -39,7 +39,7 @@ func ToProto(m table.Machine, v claim.Verdict, f Facts) *regionv1.Machine {
 func ReuseProto(out *regionv1.Machine, m table.Machine, v claim.Verdict, f Facts) *regionv1.Machine {
 	why := claim.UnroutableReasons(v, claim.Endpoint{Health: f.Health.Status, Addresses: m.Addresses})
 	if m.State != claim.Ended && IsDrained(m.Metadata) {
-		why = append([]string{WhyDrained}, why...) // readers of release 0.4 do not know the trait
+		why = append([]string{WhyDrained}, why...)
 	}
 	if f.DisplacedBy != "" {
 		why = append([]string{fmt.Sprintf("it is displaced: nothing confirms that it runs, and machine %s has its address and port now", f.DisplacedBy)}, why...)

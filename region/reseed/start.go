@@ -62,7 +62,7 @@ type Database interface {
 
 // Adopt makes the node use the generation of its database, even if the configuration
 // differs, so that rows of an abandoned generation never reach the region. A database
-// without a generation is new, a checkpoint, or written by an older program; it gets the
+// without a generation is new, a checkpoint, or was stored without one; it gets the
 // generation of the node.
 func (s *Start) Adopt(db Database) error {
 	text, err := db.Generation()

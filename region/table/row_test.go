@@ -48,7 +48,7 @@ func TestMissingObjectIsStoredAsJSONAndReadAsEmpty(t *testing.T) {
 	if got := machine[8].Data + machine[9].Data + worker[3].Data; got != "{}{}{}" {
 		t.Errorf("the three objects are stored as %q", got)
 	}
-	for _, stored := range []string{"{}", ""} { // release 0.5 stores empty text
+	for _, stored := range []string{"{}", ""} { // a stored row may have empty text
 		machine[8] = record.Of(stored)
 		machine[9] = record.Of(stored)
 		worker[3] = record.Of(stored)

@@ -26,7 +26,7 @@ FROM "fleet_machines" AS m WHERE m."state" <> 'ended' AND NOT EXISTS (
 }
 
 // readableColumns lists the columns of a table with the alias m, so that SQLite can read all its JSON,
-// also in rows that release 0.5 wrote.
+// also in stored rows with empty text or too deep an object.
 func readableColumns(t schema.Table) string {
 	var list []string
 	for _, c := range slices.Concat(t.Key, t.Columns) {

@@ -106,7 +106,7 @@ func randomClaims(rng *rand.Rand, id fleet.MachineID) []table.Machine {
 	return rows
 }
 
-// The view reads the states of older versions correctly, and uses an index for the few
+// The view reads the states that only stored rows have correctly, and uses an index for the few
 // rows that can hide another one.
 func TestViewReadsOldRowsAndFewOfAll(t *testing.T) {
 	db := openTables(t)
@@ -141,7 +141,7 @@ func planOf(t *testing.T, db *sql.DB, explain string) (plan string) {
 	return plan
 }
 
-// The limit of Check is that of SQLite, and no text that release 0.5 has stored breaks a query of the view.
+// The limit of Check is that of SQLite, and no stored text breaks a query of the view.
 func TestSQLiteReadsEveryObjectInTheView(t *testing.T) {
 	nested := func(depth int, open, end string) string {
 		return `{"a":` + strings.Repeat(open, depth-1) + "1" + strings.Repeat(end, depth-1) + "}"

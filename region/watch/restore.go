@@ -16,7 +16,7 @@ import (
 // and that node may be late, or never return. Until it has, every node adds the trait when it reads the rows.
 //
 // A worker has returned if its row acknowledges the restore, or if its probe is later than the restore. Its
-// node writes both after the traits. A node of release 0.5 writes only the probe.
+// node writes both after the traits.
 type restore struct {
 	here     int64                 // the latest restore in which this node took part, in Unix milliseconds; 0 if none
 	at       int64                 // the latest of here and those that workers acknowledge

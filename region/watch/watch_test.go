@@ -264,7 +264,7 @@ func TestResumeSendsAllMachinesOnlyAfterAReboot(t *testing.T) {
 	m := mach("m1", "web")
 	m.Metadata = `{"firebreak":{"boot":"1"}}`
 	for boot, words := range map[string][]string{"1": {"synced"}, "2": {"+m1", "synced"}} {
-		n := startIn("", &memstore.Disk{}) // its positions are those of release 0.5
+		n := startIn("", &memstore.Disk{}) // its positions name no boot
 		n.put(m)
 		c := n.watch(app(1, "web"))
 		_, position := c.until(synced)

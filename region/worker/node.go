@@ -154,13 +154,12 @@ func (n node) confirm(ctx context.Context) error {
 	return nil
 }
 
-// report tells the node the daemon's status. A node of an earlier release cannot show it.
+// report tells the node the daemon's status.
 func (n node) report(ctx context.Context, problems []Problem, notes []note, current bool) error {
 	request := problemsProto(problems)
 	request.Notes = notesProto(notes)
 	request.SharedSourceCurrent = current
-	_, err := n.ReportProblems(ctx, request)
-	if err != nil && status.Code(err) != codes.Unimplemented {
+	if _, err := n.ReportProblems(ctx, request); err != nil {
 		return fmt.Errorf("report problems: %w", err)
 	}
 	return nil

@@ -59,7 +59,7 @@ var (
 	ownPlace = regexp.MustCompile(`^at ([\d.]+|\[\S+?\]):\d+(/[^ ?]*)?`)
 )
 
-// rowOutcome returns the outcome in a row. Release 0.4 wrote all that a check printed there.
+// rowOutcome returns the outcome in a row. A stored row may have all that a check printed there.
 func rowOutcome(status check.Status, t trait.Traits) outcome {
 	place := ownPlace.FindString(t.Output)
 	o := newOutcome(status, t.Result, t.Output[len(place):])

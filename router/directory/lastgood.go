@@ -21,8 +21,7 @@ import (
 // length and followed by its checksum; and one section per region. The header has the
 // fleet, the time of writing, the time when a global node last answered, and the name,
 // length and checksum of each section. A damaged section affects its own region only.
-// The header ends with the name and settings of each region that has any. Release 0.4 ignores
-// that part.
+// The header ends with the name and settings of each region that has any. That part may be absent.
 const fileMagic = "firebreak directory 1\n"
 
 const maxFileRegions = 4096

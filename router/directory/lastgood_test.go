@@ -68,7 +68,7 @@ func TestFileKeepsItsBytes(t *testing.T) {
 	data, _ := hex.DecodeString(earlier)
 	f, refused, err := directory.ReadFile(data, "test", at(0))
 	if err != nil || len(refused) > 0 || hex.EncodeToString(file(f.Regions...)) != want {
-		t.Errorf("the file of an earlier release: %v, %v", err, refused)
+		t.Errorf("a file without settings: %v, %v", err, refused)
 	}
 	if got := hex.EncodeToString(file(full("iad"))); got != want {
 		t.Errorf("got %s", got)

@@ -13,7 +13,7 @@ type Settings struct {
 func (r *Region) Settings() Settings { return r.settings }
 
 // mergeHomeOnly merges that setting of a generation entry, and reports whether it was newer. It
-// ignores the entry's rank: a global node of release 0.4 sends the same ranks without the setting.
+// ignores the entry's rank, which does not cover the setting.
 func (s *Settings) mergeHomeOnly(e Entry) bool {
 	if e.HomeOnlyNumber <= s.homeOnlyNumber {
 		return false

@@ -89,7 +89,7 @@ func (h *handler) edgeOf(ctx context.Context, edge string) (*overview.Edge, erro
 		return nil, status.Errorf(codes.FailedPrecondition, "the fleet has no edge %q, only %s", edge, alarm.Abbreviate(names))
 	}
 	if edges[i].Report.GetPlace() == nil {
-		return nil, status.Errorf(codes.FailedPrecondition, "edge %s has not reported its home: start it, or upgrade it and its router", edge)
+		return nil, status.Errorf(codes.FailedPrecondition, "edge %s has not reported its home: start it, or ask the router that it is connected to", edge)
 	}
 	return &edges[i], nil
 }

@@ -176,7 +176,6 @@
 //     at different times, and may pass them on that way.
 //   - Subscriptions and watches report rows one by one, and do not mark where a transaction
 //     ends.
-//   - A node of an earlier release may show part of a transaction after lost packets.
 //
 // Garbage collection has limits too. A write that has not reached some node for 7 days may
 // bring a deleted row back, on all nodes alike. If 500 other nodes are evicted before an

@@ -64,7 +64,7 @@ func check(_ string, row store.Row) error {
 	return nil
 }
 
-// all are the tables of the suite: one of each kind, and one that older programs
+// all are the tables of the suite: one of each kind, and one that some nodes
 // lack.
 func all() []schema.Table {
 	text := func(name string) schema.Column { return schema.Column{Name: name, Type: "TEXT", NotNull: true} }

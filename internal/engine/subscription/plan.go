@@ -159,7 +159,7 @@ func (p *plan) identify(ctx context.Context, known *descriptions, sh shape, tabl
 		for _, src := range sh.from {
 			t, ok := tables[src.name]
 			if !ok || src.function {
-				return // saved watches of release 0.5 have whole rows as identities here, also for views with keys
+				return // saved watches have whole rows as identities here, also for views with keys
 			}
 			for _, k := range t.Key {
 				ids = append(ids, width+len(extra))

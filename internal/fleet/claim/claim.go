@@ -16,8 +16,7 @@
 //     with lower epochs in its region, and stays until they have ended.
 //   - Two started rows that are both shown are contested.
 //
-// Rows of epoch 1 hide nothing, so rows of older programs, which write no epoch, keep their
-// meaning.
+// Rows of epoch 1 hide nothing, and a row without an epoch has epoch 1.
 //
 // A region judges its rows with Resolve. Routers and commands combine the results of the
 // regions with Across.
@@ -60,8 +59,7 @@
 //     lost its disk and no peer had its row.
 //   - A destroy is lost if its writer is evicted, or loses its disk and no peer returns the
 //     row within 2 seconds.
-//   - A forward is lost in the same ways, or if its writer publishes the machine itself. Nodes
-//     of release 0.5 take it for an ordinary end, which hides nothing.
+//   - A forward is lost in the same ways, or if its writer publishes the machine itself.
 //   - An evicted host that returns after a day runs its destroyed machines again.
 package claim
 

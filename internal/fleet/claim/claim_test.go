@@ -50,7 +50,7 @@ func shownAt(vs []claim.Verdict) []string {
 
 func TestJudge(t *testing.T) {
 	abroad := to("ams/b", at("a", 1, claim.Started))
-	old := at("b", 1, claim.Ended) // as older programs wrote a destroy
+	old := at("b", 1, claim.Ended) // a stored destroy without its epoch
 	old.EndReason = claim.Destroyed
 	hidden := at("a", 1, claim.Started)
 	hidden.Hidden = true
@@ -74,7 +74,7 @@ func TestJudge(t *testing.T) {
 		{"a destroy hides all", []claim.Row{at("a", 1, claim.Started), at("b", 7, claim.Started), destroyed("c")}, nil},
 		{"a copy that its region hides stays hidden", []claim.Row{hidden, in("ams", at("b", 1, claim.Started))}, []string{"ams/b"}},
 
-		{"rows of older programs hide nothing", []claim.Row{at("a", 1, claim.Started), at("b", 1, claim.Started), at("c", 0, claim.Started)}, []string{"iad/b!", "iad/a!", "iad/c!"}},
+		{"rows that nobody took over hide nothing", []claim.Row{at("a", 1, claim.Started), at("b", 1, claim.Started), at("c", 0, claim.Started)}, []string{"iad/b!", "iad/a!", "iad/c!"}},
 		{"nor do their destroys", []claim.Row{at("a", 1, claim.Started), old}, []string{"iad/a"}},
 
 		{"abroad, a copy that runs hides who names it", []claim.Row{abroad, in("ams", at("b", 2, claim.Started))}, []string{"ams/b"}},
@@ -208,7 +208,7 @@ func TestWordsReadBack(t *testing.T) {
 		}
 	}
 	if got := claim.ParseState("moved"); got != claim.Started {
-		t.Errorf("moved reads as %v: older programs mean that it serves", got)
+		t.Errorf("moved reads as %v: such a machine serves", got)
 	}
 	for w := range claim.Yielded + 1 {
 		if got := claim.ParseEndReason(w.String()); got != w {

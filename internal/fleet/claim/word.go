@@ -20,7 +20,7 @@ var states = []string{"unknown", "starting", "started", "stopping", "ended"}
 func (s State) String() string { return word(states, int(s)) }
 
 // ParseState parses the state of a row; unknown words give the zero State. "moved", which
-// older programs write for a machine that serves until its new copy does, counts as
+// a stored row may have for a machine that serves until its new copy does, counts as
 // started.
 func ParseState(s string) State {
 	if s == "moved" {
@@ -38,7 +38,7 @@ const (
 	Destroyed           // destroyed by the platform: the id cannot start again for a day, or for longer while a worker claims it
 	Failed              // the machine never reached the state started
 	Moved               // another copy runs and hid this one
-	Yielded             // written by older programs only
+	Yielded             // found only in stored rows
 )
 
 var endReasons = []string{"", "withdrawn", "destroyed", "failed", "moved", "yielded"}

@@ -26,7 +26,7 @@ func TestOnlyADisplacementOrTheEndOfItsBootTakesAMachinesAddress(t *testing.T) {
 		{"stopping with broken metadata", &regionv1.Machine{State: stopping, Metadata: `{"firebreak":`}, false},
 		{"started again in a later boot", &regionv1.Machine{State: started, Metadata: bootOver}, false},
 		{"its boot is over", &regionv1.Machine{State: stopping, Metadata: bootOver}, true},
-		{"release 0.5 says so", &regionv1.Machine{State: stopping, Metadata: `{"firebreak":{"result":"its host is shutting down"}}`}, true},
+		{"only the result says so", &regionv1.Machine{State: stopping, Metadata: `{"firebreak":{"result":"its host is shutting down"}}`}, true},
 		{"displaced", &regionv1.Machine{State: started, DisplacedBy: "m2"}, true},
 		{"displaced while it stops", &regionv1.Machine{State: stopping, DisplacedBy: "m2"}, true},
 	} {

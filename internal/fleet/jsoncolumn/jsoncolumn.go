@@ -2,7 +2,7 @@
 // functions fail a whole query on one value that they cannot read.
 //
 // A row stores {} for a missing object, which is empty text everywhere else: see [Encode] and [Decode].
-// [Check] refuses objects that are nested too deeply. Releases up to 0.5 stored both empty text and such
+// [Check] refuses objects that are nested too deeply. Stored rows may have both empty text and such
 // objects, so the view and merged queries read each value through [Select].
 package jsoncolumn
 

@@ -42,9 +42,9 @@ const SharedWorker = "cluster"
 // ErrShared refuses a change by hand to a machine with the trait Shared.
 var ErrShared = errors.New("it belongs to a Kubernetes cluster: delete its pod, or remove the label by which its Service selects it")
 
-// OldBootOver begins the Result of a machine with the trait BootOver. Release 0.5 lacks that trait, and
-// writes and reads only this text.
-const OldBootOver = "its host "
+// bootOverResult begins the Result of a machine whose boot is over. A stored row may have only this
+// text, without the trait BootOver.
+const bootOverResult = "its host "
 
 // The limits of traits.
 const (
@@ -85,7 +85,9 @@ type Traits struct {
 func (t Traits) IsLastResort() bool { return t.LastResort == nil || *t.LastResort }
 
 // HasLostItsBoot reports whether a stopping machine was stopped because its boot is over.
-func (t Traits) HasLostItsBoot() bool { return t.BootOver || strings.HasPrefix(t.Result, OldBootOver) }
+func (t Traits) HasLostItsBoot() bool {
+	return t.BootOver || strings.HasPrefix(t.Result, bootOverResult)
+}
 
 // keys are the JSON keys of Traits.
 var keys = []string{
@@ -212,7 +214,7 @@ func RefusesLastResort(metadata string) bool {
 
 // HasLostItsBoot is that method of the traits in metadata. Like Traffic, it is cheap if the answer is no.
 func HasLostItsBoot(metadata string) bool {
-	return (strings.Contains(metadata, `"boot_over"`) || strings.Contains(metadata, OldBootOver)) && Of(metadata).HasLostItsBoot()
+	return (strings.Contains(metadata, `"boot_over"`) || strings.Contains(metadata, bootOverResult)) && Of(metadata).HasLostItsBoot()
 }
 
 // IsRestored returns the trait Restored of metadata. Like Traffic, it is cheap if the trait is absent.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
@@ -145,6 +146,11 @@ func (c *Core) takeBack(name, key string) {
 	if m := ha.machines[key]; m != nil && len(m.queue) == 0 && m.routed != served {
 		c.rollBack(name, ha, key)
 	}
+}
+
+// directorySeesHome reports whether the router has a current list of the home's apps.
+func (c *Core) directorySeesHome() bool {
+	return c.home.router.connected && c.listOutdatedSince.IsZero() && c.otherStates[c.Place.Home] == clusterv1.CoverageState_COVERAGE_STATE_PRUNED
 }
 
 func (m *machine) hasQueued(data string) bool {

@@ -71,7 +71,7 @@ func (e *WaitError) Error() string {
 	case e.Router != nil:
 		return fmt.Sprintf("nothing is known about %s: %v", what, e.Router)
 	case e.App == catalog.AllApps:
-		return "the router has not sent the list of all apps: it knows no region yet, or it runs an older release and must be upgraded"
+		return "the router has not sent the list of all apps: it knows no region yet"
 	}
 	return "the router has not answered about " + what + ": it knows no region yet, or its control file denies the app"
 }

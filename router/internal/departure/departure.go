@@ -8,7 +8,7 @@
 // A stream never goes back in time. So the stream that reported a departure may also undo it, as a
 // canary's rollback does.
 //
-// Pods and release 0.5 have no positions, and neither has a machine that a router's list merely lacks. Such
+// Pods have no positions, and neither has a machine that a router's list merely lacks. Such
 // a machine returns with any change, but with a source's first list only if that source is ready.
 //
 // Nothing here concerns a machine that has never departed. The package does no I/O.

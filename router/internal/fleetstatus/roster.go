@@ -24,7 +24,7 @@ import (
 const (
 	// Files in the data directory.
 	rosterName  = "roster.json"
-	membersName = "members.json" // of an older release; it stays, for a rollback
+	membersName = "members.json" // read only if there is no roster
 
 	rosterTimesEvery = time.Minute // between two writes of a roster in which only times have changed
 )

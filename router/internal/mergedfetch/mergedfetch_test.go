@@ -144,7 +144,7 @@ func TestOnlyTheRegionsOfAnAppAreAsked(t *testing.T) {
 	f.expect("SELECT count(*) FROM fleet_current WHERE app = 'web'", "[[2]]")
 }
 
-// These regions show what they store, as those of release 0.5 do.
+// These regions show what they store.
 func TestNoStoredObjectBreaksAQueryOfJSON(t *testing.T) {
 	f := newFleet(t)
 	f.exec("ams iad nrt", `CREATE TABLE fleet_machines (id TEXT, metadata TEXT, resources TEXT);

@@ -92,7 +92,7 @@ func selectColumns(t mergedsql.Table, own []mergedsql.Column) (columns []string)
 }
 
 // valueOf returns the SQL for a column's value. It names the table, or else SQLite would read the name
-// of a dropped column as a string. Rows that release 0.5 wrote may hold text that is no readable JSON.
+// of a dropped column as a string. Stored rows may hold text that is no readable JSON.
 func valueOf(t mergedsql.Table, c mergedsql.Column) string {
 	value := "t." + schema.Quote(c.Name)
 	if jsoncolumn.Is(t.Name, c.Name) {

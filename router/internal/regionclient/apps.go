@@ -45,8 +45,6 @@ func (c *Client) readCounts(ctx context.Context, g Gateway) (_ Answer, err error
 		switch {
 		case errors.Is(err, io.EOF):
 			return Answer{}, status.Error(codes.DataLoss, "the region's answer is truncated")
-		case status.Code(err) == codes.Unimplemented:
-			return Answer{}, status.Error(codes.Unimplemented, "its gateways run a release that does not count healthy machines: upgrade them")
 		case err != nil:
 			return Answer{}, err
 		case len(counts)+len(resp.GetApps()) > maxCountedApps:
@@ -91,9 +89,6 @@ func (c *Client) AppRecords(ctx context.Context, req *regionv1.GetAppHistoryRequ
 func (c *Client) appRecord(ctx context.Context, g Gateway, req *regionv1.GetAppHistoryRequest) Answer {
 	asked := c.now().Time()
 	resp, err := regionv1.NewRegionServiceClient(g.Conn).GetAppHistory(ctx, req, grpc.MaxCallRecvMsgSize(apphistory.MaxMessage))
-	if status.Code(err) == codes.Unimplemented {
-		return failed(coverage.Refused, "its gateways run a release that records no history of apps: upgrade them")
-	}
 	if err != nil {
 		return c.classify(err)
 	}

@@ -25,8 +25,7 @@ import (
 // Format of the file: a line that names the format; the fleet; for each region its apps,
 // each with its time and its machines; removalsMagic and each region's number for
 // Set.NoteRemoval; positions (see positionsMagic); bytes that readers skip; and a checksum of
-// everything before. Every list is preceded by its length. Release 0.5 neither writes nor reads
-// the numbers and positions.
+// everything before. Every list is preceded by its length. The numbers and positions may be absent.
 const (
 	machinesMagic = "firebreak machines 1\n"
 	removalsMagic = "removals\n"

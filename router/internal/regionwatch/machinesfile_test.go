@@ -53,8 +53,8 @@ func TestTheFileOfMachinesKeepsItsBytes(t *testing.T) {
 	}
 }
 
-// An older release writes a number for each app after the machines.
-func TestTheFileOfMachinesOfThePreviousReleaseOpensWhole(t *testing.T) {
+// A stored file may have a number for each app after the machines.
+func TestAFileOfMachinesWithTrailingNumbersOpensWhole(t *testing.T) {
 	all, err := decodeMachines(sealed(append(machinesBody(), 2, 1, 0)), "test", instant.Instant{})
 	if err != nil {
 		t.Fatal(err)

@@ -51,11 +51,10 @@ type Snapshots interface {
 	Snapshot(ctx context.Context, after uint64) (*overview.Snapshot, error)
 }
 
-// Config configures a Reader. All fields but Version are required.
+// Config configures a Reader. All fields are required.
 type Config struct {
 	Fleet     string
 	Node      fleet.Worker    // name of this router
-	Version   string          // release of this router
 	Network   network.Network // for asking other routers
 	Identity  *identity.Source
 	Directory *directorycopy.Copy
@@ -107,7 +106,7 @@ func (r *Reader) Routes(ctx context.Context, name string, q *routerv1.RouteQuery
 		named = new(edges[i])
 		edges = edges[i : i+1]
 	}
-	edges = slices.DeleteFunc(edges, func(e overview.Edge) bool { return !r.mayKeepRoutes(e) })
+	edges = slices.DeleteFunc(edges, func(e overview.Edge) bool { return !mayKeepRoutes(e) })
 	out.Predicted = len(edges) == 0
 	out.Unasked = max(0, len(edges)-maxAskedEdges)
 	if out.Predicted {
@@ -152,12 +151,11 @@ func (r *Reader) edgesAndRouters(ctx context.Context) (edges []overview.Edge, ro
 }
 
 // mayKeepRoutes reports whether an edge keeps routes, or whether that is unknown.
-func (r *Reader) mayKeepRoutes(e overview.Edge) bool {
+func mayKeepRoutes(e overview.Edge) bool {
 	if e.Report == nil {
 		return e.State != overview.Joining && e.State != overview.Unstarted
 	}
-	behindOlderRouter := e.Report.GetPlace() == nil && e.Version != "" && e.Version == r.cfg.Version
-	return e.Report.GetKeepsRoutes() || behindOlderRouter
+	return e.Report.GetKeepsRoutes()
 }
 
 // spreadOverHomes sorts edges so that each home has its first edge before any has its second.
@@ -216,8 +214,6 @@ func (r *Reader) askEdge(ctx context.Context, e overview.Edge, peer routerv1.Rou
 	switch status.Code(err) {
 	case codes.OK:
 		return resp, nil
-	case codes.Unimplemented, codes.PermissionDenied:
-		return nil, fmt.Errorf("its router %s runs a release without routes: upgrade it", e.Router)
 	case codes.DeadlineExceeded:
 		return nil, fmt.Errorf("it did not answer in time through router %s", e.Router)
 	}

@@ -74,16 +74,15 @@ func TestADepartedGlobalNodeStaysUntilItIsEvicted(t *testing.T) {
 	r.finds("")
 }
 
-// A router of release 0.4 ignores the departures in a global node's status.
 func TestARouterPassesADepartureOnInItsRoster(t *testing.T) {
 	r := afterDeparture(t, alarm.RoleEdge, "e1")
-	old := newRouter(t, "r2")
-	old.peer = r
-	old.start(health.Target{Role: alarm.RoleRouter, Address: "r1:1"})
+	other := newRouter(t, "r2")
+	other.peer = r
+	other.start(health.Target{Role: alarm.RoleRouter, Address: "r1:1"})
 	r.Departed("r1", edgeWith("key", departedEnds), false)
-	old.finds("edge-gone e1")
+	other.finds("edge-gone e1")
 	r.round()
-	if old.lists("e1") {
+	if other.lists("e1") {
 		t.Error("the other router still expects the edge")
 	}
 }

@@ -134,7 +134,7 @@ func (c *Collector) orNow(ms int64) time.Time {
 	return time.UnixMilli(ms)
 }
 
-// DecodeMembers adds the processes of the file members.json, which an older release writes.
+// DecodeMembers adds the processes of the file members.json, which a data directory may have in place of a roster.
 func (c *Collector) DecodeMembers(data []byte) error {
 	type member struct {
 		Name, GRPC      string

@@ -297,7 +297,7 @@ func TestACallerHasTimeToCallARestartedRouter(t *testing.T) {
 	r.finds("")
 }
 
-func TestTheMembersOfThePreviousReleaseAreExpected(t *testing.T) {
+func TestTheProcessesOfAMembersFileAreExpected(t *testing.T) {
 	r := newRouter(t, "r1")
 	r.start(health.Target{Role: alarm.RoleGlobal, Address: "10.0.0.9:7501"})
 	err := r.DecodeMembers([]byte(`{"regions":{"iad":{"w1":{"grpc":"w1:1","gateway":true},"w2":{}}},"others":{"10.0.0.9:7501":{"name":"g1"}}}`))

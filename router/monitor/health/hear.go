@@ -240,7 +240,7 @@ func (c *Collector) hearEdge(router string, report *routerv1.EdgeReport) *Proces
 	wasPermanent := c.processes[k] != nil && c.processes[k].expected() && !c.processes[k].ShortLived && !c.processes[k].Unseen
 	p, now := c.enter(k), c.cfg.Now()
 	p.Status, p.Router, p.ShortLived, p.Address = report, router, !report.GetPermanent(), report.GetMetrics()
-	if wasPermanent && report.GetFacts() == nil { // a proxy that shares the edge's certificate, or an older release
+	if wasPermanent && report.GetFacts() == nil { // a proxy that shares the edge's certificate
 		p.ShortLived = false
 	}
 	c.answered(p, report, span{now, now}, !report.GetNotReady(), "")

@@ -31,7 +31,7 @@ func TestAHomeWarnsOnlyIfManyOfItsRequestsFail(t *testing.T) {
 		"an unknown home": {edges{counting("e1", "mars", 900, 900, "shop")}, ""},
 		"an invalid name": {edges{counting("e1", "iad", 10, 10, "--all; x")}, "Requests fail: iad"},
 		"a huge count":    {edges{counting("e1", "iad", 10, 1<<32-1, "shop"), counting("e2", "iad", 1, 2, "shop")}, ""},
-		"an edge of 0.5":  {edges{{Name: "e1", Place: &routerv1.Place{Home: "iad"}}}, ""},
+		"no counts":       {edges{{Name: "e1", Place: &routerv1.Place{Home: "iad"}}}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRouter(t, "r1")

@@ -48,7 +48,7 @@ func TestAShortAppAndItsSpillAreOneWarningAndNoAlarm(t *testing.T) {
 	r := newRouter(t, "r1")
 	r.inIAD(shortOfShop)
 	r.warns(0, "Short of healthy machines: shop in iad")
-	r.spills(&routerv1.Spill{App: "shop", Percent: 50}) // as release 0.5 reports it
+	r.spills(&routerv1.Spill{App: "shop", Percent: 50})
 	r.warns(0, "Short of healthy machines, so traffic spills: shop in iad")
 
 	reply := overview.Summarize(r.round(), "").Proto(&routerv1.FleetRequest{Edges: true})
@@ -57,7 +57,7 @@ func TestAShortAppAndItsSpillAreOneWarningAndNoAlarm(t *testing.T) {
 		t.Errorf("the alarms are %v, and the warnings %v", reply.GetTroubles(), reply.GetWarnings())
 	}
 	if saved, _ := r.Encode(); strings.Contains(string(saved), "shop") {
-		t.Errorf("release 0.5 would read the warning as an alarm: %s", saved)
+		t.Errorf("the warning is saved among the alarms: %s", saved)
 	}
 	r.regions["iad"] = gateway(true)
 	r.spills()

@@ -1,7 +1,6 @@
 package history
 
 import (
-	"bytes"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -57,7 +56,7 @@ func TestEachAppJoinsAndLeavesASharedAlarmAtItsOwnTime(t *testing.T) {
 	})
 }
 
-func TestTheWaitsOfOneAppEvictNoOthersAndOlderReleasesSkipThem(t *testing.T) {
+func TestTheWaitsOfOneAppEvictNoOthers(t *testing.T) {
 	l := New(Config{})
 	web := Wait{Region: "fra", App: "web", Machine: "m1", Proxies: []string{"e1"}}
 	l.ObserveWaits([]Wait{web, web})
@@ -70,8 +69,5 @@ func TestTheWaitsOfOneAppEvictNoOthersAndOlderReleasesSkipThem(t *testing.T) {
 	expect(t, list, "! app web waits for a canary in fra: e1 did not confirm machine m1", "app web no longer waits for a canary in fra")
 	if len(ofApp(l, "noisy")) == 14_000 {
 		t.Error("the noisy app has lost nothing")
-	}
-	if line := (record{Change: &list[0]}).encode(); bytes.Contains(line, []byte(`"change"`)) {
-		t.Errorf("release 0.4 would call this line damaged: %s", line)
 	}
 }

@@ -23,12 +23,6 @@ const (
 
 // encode returns the record's line.
 func (r record) encode() []byte {
-	if r.Change != nil && r.Change.What == "spill" {
-		r = record{Spill: r.Change, Number: r.Change.Number}
-	}
-	if r.Change != nil && r.Change.App != "" {
-		r = record{PerApp: r.Change, Number: r.Change.Number}
-	}
 	line, _ := json.Marshal(r) // cannot fail: it has only strings and finite numbers
 	return append(line, '\n')
 }

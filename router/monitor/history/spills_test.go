@@ -1,8 +1,8 @@
 package history
 
 import (
-	"bytes"
 	"fmt"
+	"strings"
 	"testing"
 
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -28,14 +28,13 @@ func TestTheEdgesOfOneHomeCauseOneSpill(t *testing.T) {
 	observe("[]", calm)
 }
 
-func TestASpillIsStoredUnderAKeyThatOlderReleasesSkip(t *testing.T) {
-	line := record{Change: &Change{Number: 7, What: "spill", Name: "web"}}.encode()
-	if bytes.Contains(line, []byte(`"change"`)) {
-		t.Errorf("release 0.4 would call this line damaged: %s", line)
-	}
-	s := newState()
-	err := decode(bytes.NewReader(line), s)
-	if found, _ := s.find(Query{App: "web"}); err != nil || len(found) != 1 || found[0].What != "spill" {
-		t.Errorf("read %v, %v", found, err)
+func TestAStoredChangeIsReadUnderEachOfItsKeys(t *testing.T) {
+	for _, key := range []string{"change", "spill", "per_app"} {
+		line := string(record{Change: &Change{Number: 7, What: "spill", Name: "web"}, Number: 7}.encode())
+		s := newState()
+		err := decode(strings.NewReader(strings.Replace(line, `"change":`, `"`+key+`":`, 1)), s)
+		if found, _ := s.find(Query{App: "web"}); err != nil || len(found) != 1 || found[0].What != "spill" {
+			t.Errorf("%s: read %v, %v", key, found, err)
+		}
 	}
 }

@@ -17,8 +17,8 @@ const Retention = 7 * 24 * time.Hour
 type record struct {
 	Header  *header    `json:"header,omitempty"`
 	Change  *Change    `json:"change,omitempty"`
-	Spill   *Change    `json:"spill,omitempty"`   // in the file, in place of Change: release 0.4 refuses a change of this type
-	PerApp  *Change    `json:"per_app,omitempty"` // the same for a change that has Change.App
+	Spill   *Change    `json:"spill,omitempty"`   // never written; a stored line may have its Change under this key
+	PerApp  *Change    `json:"per_app,omitempty"` // likewise
 	Point   *Point     `json:"point,omitempty"`
 	Opened  *openAlarm `json:"opened,omitempty"`
 	Closed  string     `json:"closed,omitempty"` // ID of an alarm

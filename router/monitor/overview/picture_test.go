@@ -110,7 +110,7 @@ func TestThePictureShowsEachProblemInItsRegion(t *testing.T) {
 			f.Edges[0].Report = spilling(spillTo("web", "ams", 20))
 			f.Edges[iad].Report = spilling(spillTo("web", "nrt", 30))
 		}, []string{"iad ok/; web: 30 % leaves", "iad -> nrt 30 web+0/ at edge-iad"}},
-		"a spill of release 0.5, and one to an unknown region": {func(f *overview.Fleet) {
+		"a spill that names no region, and one to an unknown region": {func(f *overview.Fleet) {
 			f.Edges[iad].Report = spilling(&routerv1.Spill{App: "web", Percent: 40}, spillTo("api", "new", 10))
 		}, []string{"iad ok/; web: 40 % leaves; api: 10 % leaves", "iad ->  40 web+1/ at edge-iad"}},
 		"an ended job, an invalid name, and an edge that is gone": {func(f *overview.Fleet) {

@@ -55,7 +55,7 @@ func putAt(t *testing.T, dir string, level, from, to int, at time.Time) string {
 	return path
 }
 
-// older renames a file to the name that older releases would have used.
+// older renames a file to the form without a time and a size.
 func older(t *testing.T, path string) string {
 	t.Helper()
 	short := path[:strings.LastIndex(path, "/")+len("/0000000000000001-0000000000000001")] + ".ltx"

@@ -32,7 +32,7 @@ func (n Name) String() string {
 	return fmt.Sprintf("ltx/%d/%s-%s-%s-%d.ltx", n.Level, n.From, n.To, n.At.UTC().Format(timeInName), n.Size)
 }
 
-// ParseName parses the path of a file. The names of older releases have no time
+// ParseName parses the path of a file. A stored name may have no time
 // and size.
 func ParseName(file string) (Name, bool) {
 	level, err := strconv.Atoi(path.Base(path.Dir(file)))

@@ -86,7 +86,7 @@ func (a *archive) list(ctx context.Context, folder string, boot uint64) (out []r
 	listed, err := a.in.List(ctx, folder+"/ltx")
 	for _, f := range listed {
 		n, ok := chain.ParseName(f.Name)
-		if ok && n.Size < 0 { // an older release has named it
+		if ok && n.Size < 0 { // its name has no size
 			n.Size = f.Size
 			n.At = time.Unix(int64(boot), 0)
 		}

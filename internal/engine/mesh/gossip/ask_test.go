@@ -7,8 +7,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 )
 
-// Questions reuse a stream. If the peer has closed it meanwhile, as earlier versions do
-// after every answer, the question is sent again on a new stream.
+// Questions reuse a stream. If the peer has closed it meanwhile,
+// the question is sent again on a new stream.
 func TestAskKeepsItsStream(t *testing.T) {
 	l := newLab(t)
 	b := &Node{Name: "b", OnAnswer: func(_ context.Context, _ mesh.Peer, q []byte) ([]byte, error) { return q, nil }}

@@ -14,7 +14,7 @@ import (
 )
 
 // addedFunctions are SQL functions that Corrosion has and the driver lacks. The schema must not
-// depend on them: earlier releases and other programs that open the file could not compute them.
+// depend on them: other programs that open the file could not compute them.
 var addedFunctions = map[string]any{"corro_json_contains": jsonContains, "soundex": soundex}
 
 // addFunctions gives a new connection the functions that the driver lacks.

@@ -104,7 +104,7 @@ func (g *Guard) judge(op int, a, b string) string {
 			return "function " + b
 		}
 		if g.stores && addedFunctions[b] != nil {
-			return "function " + b + " in a CHECK, index or generated column (earlier releases and other SQLite programs lack this function: call it in your queries instead)"
+			return "function " + b + " in a CHECK, index or generated column (other SQLite programs lack this function: call it in your queries instead)"
 		}
 		return ""
 	case OpPragma:

@@ -102,8 +102,8 @@ func writeTables(c *dbfile.Conn, name string, tables []schema.Table) error {
 	return c.Exec(sqlKeep, name, b.Bytes())
 }
 
-// addFormer adds the replicated tables of earlier configurations, for example of a newer
-// program that was rolled back. The node keeps and serves their records. Other are the tables that
+// addFormer adds the replicated tables of earlier configurations.
+// The node keeps and serves their records. Other are the tables that
 // the file has with other constraints than the configuration.
 func (k *catalogue) addFormer() (other []*layout.Table, err error) {
 	former, err := readTables(k.db.writer.c, keptConfig)

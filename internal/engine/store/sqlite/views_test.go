@@ -29,7 +29,7 @@ func TestARestartKeepsEveryViewTriggerAndIndex(t *testing.T) {
 	}
 }
 
-// Release 0.5 leaves such a view when it starts.
+// A stored database may have such a view.
 func TestAStartRepairsAChangesViewWithoutUsersTables(t *testing.T) {
 	r := newRegion(t, "a")
 	r.load("a", flagsAndDisks)

@@ -1,6 +1,6 @@
 // Package decision keeps what operators have decided about routes. Global nodes, routers and edges
-// merge the lists that they receive, and never replace their own. So a process that has just started,
-// has lost its disk or runs an older release erases nothing.
+// merge the lists that they receive, and never replace their own. So a process that has just started
+// or has lost its disk erases nothing.
 //
 // A removal takes an acceptance back, also at an edge that was off for a week. It therefore stays
 // until its room is needed. All functions are pure.

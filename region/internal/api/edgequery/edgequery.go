@@ -2,7 +2,7 @@
 //
 // Each edge keeps a stream open to one node of its home. The node that is asked passes the question to its own
 // edges, and over the mesh to its live peers, which ask theirs. Nothing is stored, and no router takes part.
-// So the answers lack edges that are down or older. Only a router knows of those: see Roster.
+// So the answers lack edges that are down. Only a router knows of those: see Roster.
 package edgequery
 
 import (

@@ -18,7 +18,7 @@ import (
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
-// peers is a mesh. A nil relay stands for a node of release 0.5.
+// peers is a mesh. A nil relay stands for a node that refuses the question.
 type peers map[record.Node]*Relay
 
 func (p peers) Peers() (out []mesh.Peer) {

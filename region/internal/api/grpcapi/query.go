@@ -91,7 +91,7 @@ func (s *Server) Query(req *regionv1.QueryRequest, stream regionv1.RegionService
 	}
 	err := queryError(stream.Context(), <-ended, limit)
 	if id.Role == identity.Router && status.Code(err) == codes.InvalidArgument && end.Coverage.GetState() != clusterv1.CoverageState_COVERAGE_STATE_LIVE {
-		// This node may lack a table. After InvalidArgument a router of protocol 2 asks no other gateway.
+		// This node may only lack a table, so the router must not prefer this answer to that of another gateway.
 		return status.Error(codes.FailedPrecondition, status.Convert(err).Message())
 	}
 	return err

@@ -64,7 +64,7 @@ func (r *Recorder) usualResult(ctx context.Context, keys []machineindex.Key) str
 }
 
 // resultOf returns the result of a machine's check. Of its output it takes only a cause that Firebreak
-// recognizes: a daemon of release 0.4 writes all that the check printed there, including secrets.
+// recognizes: a stored row may have all that the check printed there, including secrets.
 func resultOf(t trait.Traits) string {
 	result := printable.Clip(redact.Text(t.Result), maxResult)
 	if cause := redact.Cause(t.Output); !strings.Contains(result, cause) {

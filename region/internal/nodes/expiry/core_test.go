@@ -134,10 +134,10 @@ func TestAHostFromACheckpointIsRetiredUntilItSpeaks(t *testing.T) {
 	n.after(time.Second, "counts")
 }
 
-func TestAHostFromACheckpointStaysRetiredWhileNoCountRises(t *testing.T) {
+func TestAHostFromACheckpointIsRetiredAtOnce(t *testing.T) {
 	n := newNode(t, nil)
 	n.Restored("h", "1")
-	n.Step(n.now, []expiry.Absent{{Name: "h", LastWrite: "1"}}, nil, false)
+	n.Step(n.now, []expiry.Absent{{Name: "h", LastWrite: "1"}}, nil)
 	if !n.Retired("h") {
 		t.Error("the host is not retired")
 	}

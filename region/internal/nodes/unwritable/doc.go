@@ -8,7 +8,7 @@
 //
 // Such a node repeats a note to each connected peer. A peer forgets the note when the node ends it, or
 // is connected and does not repeat it. So the note of a node that is down stays. A healthy region sends
-// nothing. Nodes of release 0.5 answer a note with an error, and are not affected.
+// nothing.
 //
 // Disks often fill together. A node that gets a new note therefore tests its own disk, and all notes
 // count once one of them is a second old. So the nodes lose their rank at the same moment, which moves

@@ -24,7 +24,7 @@ import (
 
 var errFull = errors.New("the disk is full")
 
-// region is the mesh of the nodes a, b and c. It also has a peer of release 0.5.
+// region is the mesh of the nodes a, b and c. It also has a peer that answers each note with an error.
 type region struct {
 	t       *testing.T
 	a, b, c *node
@@ -94,7 +94,7 @@ func (n *node) start() {
 	m = Open(Config{
 		Self: n.name, Data: n.dir, Mesh: n, Ledger: n, Index: n, Disk: n.disk, Refused: n.refused,
 		TestDisk:  func() { _ = n.write(machineindex.Drains{}) },
-		Connected: func(peer record.Node) bool { return peer == "old" || n.running(peer) != nil },
+		Connected: func(peer record.Node) bool { return peer == "deaf" || n.running(peer) != nil },
 		Behind: func() (behind bool) {
 			n.with(func() { behind = n.behind })
 			return behind
@@ -126,7 +126,7 @@ func (n *node) start() {
 }
 
 func (n *node) Peers() []mesh.Peer {
-	all := []mesh.Peer{{Node: "a"}, {Node: "b"}, {Node: "c"}, {Node: "old"}}
+	all := []mesh.Peer{{Node: "a"}, {Node: "b"}, {Node: "c"}, {Node: "deaf"}}
 	return slices.DeleteFunc(all, func(p mesh.Peer) bool { return string(p.Node) == string(n.name) })
 }
 

@@ -10,7 +10,7 @@ import (
 const foreignSuffix = ",foreign"
 
 // ClusterOf returns the name of a pool's cluster: APP/SERVICE/PROTOCOL, perhaps with ",foreign". A Host
-// follows the app as a tag would. After a rollback, release 0.5 then still fills the cluster.
+// follows the app as a tag would.
 func ClusterOf(p backend.Pool) string {
 	name := p.App
 	if p.Host != "" {

@@ -33,17 +33,16 @@ export async function node(place) {
   }
 }
 
-// ownFacts lists what a process of any role reports of itself. An older release has no facts.
+// ownFacts lists what a process of any role reports of itself. A shortened report has no facts.
 // Whether a figure is bad is for the alarms to say.
 function ownFacts(s) {
-  const {disk, certificate, gossip, crashes, started_unix_ms: started = s.started_unix_ms} = s.facts ?? {};
-  const free = disk ? disk.free_bytes : Number(s.disk_free_bytes) || null;
+  const {disk, certificate, gossip, crashes, started_unix_ms: started} = s.facts ?? {};
   const deaths = Object.entries(gossip?.deaths ?? {}).sort(([a], [b]) => inOrder(a, b));
   return [
     ['Version', s.version], ['Running since', Number(started) > 0 && moment(started)],
     ['Crashes in ten minutes', s.facts && (crashes ? count(crashes) : 'none')],
     ['Certificate expires', expiry(certificate?.not_after_unix_ms ?? s.certificate_ends_unix_ms)],
-    ['Disk', disk?.write_error ? state('down', name(disk.write_error)) : free != null && [`${bytes(free)} free`, disk && `, needs ${bytes(disk.needed_bytes)}`]],
+    ['Disk', disk?.write_error ? state('down', name(disk.write_error)) : disk && `${bytes(disk.free_bytes)} free, needs ${bytes(disk.needed_bytes)}`],
     ['Last fsync', disk && !disk.write_error && (Number(disk.fsync_ms) ? duration(Number(disk.fsync_ms)) : 'under 1 ms')],
     ['Data directory', disk && name(disk.path)],
     ['Reachable peers', gossip && count(gossip.heard)],
