@@ -58,7 +58,7 @@ docs/guides/checkpoints.md has the details.`,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
 	c.AddCommand(listCommand(), createCommand(), verifyCommand(), restoreCommand(), drillCommand(),
-		discardCommand(), copyCommand())
+		copyCommand())
 	return c
 }
 

@@ -3,13 +3,12 @@ package checkpointcmd
 import (
 	"bytes"
 	"errors"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/ops/data/backup"
 )
@@ -69,33 +68,14 @@ intact: fleet acme, region/iad, node w1, as of 2026-11-25T12:00:00.000Z, 3 rows,
 	}
 }
 
-func TestDiscardRemovesTheCopyOfAnUpgradeAlone(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "node.db")
-	for _, name := range []string{path, path + ".format5"} {
-		if err := os.WriteFile(name, []byte("12345"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if out, code := run(t, "discard", "--database", path); code != exit.Complete || !strings.Contains(out, "pre-upgrade checkpoint, 5 bytes") {
-		t.Errorf("code %d: %s", code, out)
-	}
-	if _, err := os.Stat(path + ".format5"); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("the copy: %v", err)
-	}
-	if _, err := os.Stat(path); err != nil {
-		t.Errorf("the database: %v", err)
-	}
-	if out, code := run(t, "discard", "--database", path, "-o", "json"); code != exit.NotFound {
-		t.Errorf("without a copy: code %d: %s", code, out)
-	}
-}
-
 func TestJSONIsShortForOutputJSON(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "node.db")
-	if err := os.WriteFile(path+".format5", nil, 0o600); err != nil {
+	db, err := sqlite.Open(t.Context(), sqlite.Config{Path: path, Fleet: "acme", Cluster: "region/iad", Node: "w1"})
+	if err != nil {
 		t.Fatal(err)
 	}
-	if out, code := run(t, "discard", "--database", path, "--json"); code != exit.Complete || !strings.HasPrefix(out, "{") {
+	defer db.Close()
+	if out, code := run(t, "create", "--database", path, "--to", path+".copy", "--json"); code != exit.Complete || !strings.HasPrefix(out, "{") {
 		t.Errorf("code %d: %s", code, out)
 	}
 }

@@ -18,16 +18,8 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
 )
 
-// A database of format 5 is copied, and then upgraded in one transaction. If that fails, the file is
-// unchanged. The copy is kept for a day, or until DiscardFormer, so that the previous version of
-// the program can go back to it.
-
-const (
-	format5    = ".format5" // suffix of the copy
-	keepFormer = 24 * time.Hour
-)
-
-// migrate upgrades the file to the current format, if it has an older one.
+// migrate upgrades the file to the current format, if it has format 5. That takes one
+// transaction, so the file is unchanged if it fails.
 func (db *DB) migrate(ctx context.Context) error {
 	path := db.cfg.Path
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
@@ -54,8 +46,7 @@ func isFormat5(c *dbfile.Conn) (bool, error) {
 	return err == nil && r != nil && r[0].Int == 5, err
 }
 
-// errUpgrade marks the error of an upgrade. The file is unchanged then, and the previous version
-// of the program can open it.
+// errUpgrade marks the error of an upgrade. The file is unchanged then.
 var errUpgrade = errors.New("upgrade")
 
 func (db *DB) upgradeFile(ctx context.Context, c *dbfile.Conn) error {
@@ -68,50 +59,24 @@ func (db *DB) upgradeFile(ctx context.Context, c *dbfile.Conn) error {
 	if was != want {
 		return fmt.Errorf("%w: it belongs to %+v, not %+v", ErrForeign, was, want)
 	}
-	err = copyFormer(ctx, path)
+	err = roomFor(path)
 	if err == nil {
 		err = upgradeFile(ctx, c, db.cfg.Tables)
 	}
 	if err != nil {
 		return fmt.Errorf("%w from format 5 to %d: %w", errUpgrade, format, err)
 	}
-	db.cfg.Logger.Info("database upgraded; a backup in the old format is kept for a day", "path", path, "copy", path+format5, "took", time.Since(start))
+	db.cfg.Logger.Info("database upgraded", "path", path, "took", time.Since(start))
 	return nil
 }
 
-// copyFormer copies the file before the upgrade.
-func copyFormer(ctx context.Context, path string) error {
-	part, to := path+format5+".part", path+format5
-	if err := os.Remove(part); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	err := roomFor(path)
-	if errors.Is(err, unix.ENOSPC) && os.Remove(to) == nil { // an upgrade that broke off may have left a copy
-		err = roomFor(path)
-	}
-	if err == nil {
-		err = Copy(ctx, path, part)
-	}
-	if err == nil {
-		err = os.Rename(part, to)
-	}
-	if err != nil {
-		return err
-	}
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
-}
-
-// roomFor returns an error if the disk has no room for an upgrade. That needs space for a copy,
-// and for a log of about half the size.
+// roomFor returns an error if the disk has no room for an upgrade. That needs space for a log of
+// about half the size of the file.
 func roomFor(path string) error {
 	need := int64(16 << 20) // minimum, for a nearly empty file
 	for _, part := range []string{path, path + "-wal"} {
 		if fi, err := os.Stat(part); err == nil {
-			need += fi.Size() + fi.Size()/2
+			need += fi.Size() / 2
 		}
 	}
 	var disk unix.Statfs_t
@@ -119,36 +84,9 @@ func roomFor(path string) error {
 		return err
 	}
 	if free := int64(disk.Bavail) * int64(disk.Bsize); free < need && disk.Blocks > 0 { // file systems that report zero blocks do not tell their free space
-		return fmt.Errorf("the upgrade and its backup need %d MB of disk space, but only %d MB are free: free some space and start again: %w", need>>20, free>>20, unix.ENOSPC)
+		return fmt.Errorf("the upgrade needs %d MB of disk space, but only %d MB are free: free some space and start again: %w", need>>20, free>>20, unix.ENOSPC)
 	}
 	return nil
-}
-
-// dropFormer deletes the copy of an upgraded file after a day.
-func (t *tender) dropFormer() {
-	fi, err := os.Stat(t.db.cfg.Path + format5)
-	if err != nil || t.db.cfg.Now().Sub(fi.ModTime()) < keepFormer {
-		return
-	}
-	if _, err := DiscardFormer(t.db.cfg.Path); err != nil {
-		t.db.cfg.Logger.Warn("cannot remove the backup in the old database format", "err", err)
-		return
-	}
-	t.db.cfg.Logger.Info("removed the backup in the old database format, a day after the upgrade", "path", t.db.cfg.Path)
-}
-
-// DiscardFormer deletes the copy that an upgrade has left beside the database at path, and returns
-// its size. A node may have the database open. If there is no copy, the error wraps
-// [fs.ErrNotExist].
-func DiscardFormer(path string) (int64, error) {
-	fi, err := os.Stat(path + format5)
-	if err == nil {
-		err = os.Remove(path + format5)
-	}
-	if err != nil {
-		return 0, fmt.Errorf("remove the backup in the old database format: %w", err)
-	}
-	return fi.Size(), nil
 }
 
 // upgradeFile upgrades a file of format 5 in one transaction, and leaves others as they are.

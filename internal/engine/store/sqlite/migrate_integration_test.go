@@ -5,7 +5,6 @@ package sqlite_test
 import (
 	"errors"
 	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -18,7 +17,7 @@ func TestUpgradeWithoutRoomSaysSo(t *testing.T) {
 	path := former(t, "a")
 	fi, err := os.Stat(path)
 	if err == nil {
-		err = os.Truncate(path, 1<<42) // takes no room, and a copy of it would
+		err = os.Truncate(path, 1<<42) // takes no room, and a log of half its size would
 	}
 	if err != nil {
 		need.Missing(t, "a file system with sparse files of 4 TiB: %v", err)
@@ -26,9 +25,6 @@ func TestUpgradeWithoutRoomSaysSo(t *testing.T) {
 	_, err = sqlite.Open(t.Context(), formerConfig(t, path, "a"))
 	if !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "free some space and start again") {
 		t.Errorf("%v", err)
-	}
-	if left, _ := filepath.Glob(path + ".format5*"); len(left) > 0 {
-		t.Errorf("left behind: %v", left)
 	}
 	if err := os.Truncate(path, fi.Size()); err != nil {
 		t.Fatal(err)

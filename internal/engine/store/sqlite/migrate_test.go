@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -210,9 +209,6 @@ func TestFormat5OpensWithEveryRow(t *testing.T) {
 						t.Errorf("came: %s", row)
 					}
 				}
-			}
-			if diff := cmp.Diff(before, rowsIn(t, path+".format5")); diff != "" {
-				t.Errorf("the copy (-file +copy):\n%s", diff)
 			}
 		})
 	}
@@ -455,33 +451,6 @@ func TestUpgradeLetsWatchesGoOnFromTheEndAlone(t *testing.T) {
 	}
 }
 
-// What lies in the directory after a start that broke off.
-func TestUpgradeBeginsAnewAfterItBrokeOff(t *testing.T) {
-	for name, leave := range map[string]func(path string) error{
-		"half a copy": func(path string) error { return os.WriteFile(path+".format5.part", []byte("SQLite"), 0o600) },
-		"a copy, and nothing changed": func(path string) error {
-			return os.WriteFile(path+".format5", []byte("of the start that broke off"), 0o600)
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			path := former(t, "a")
-			if err := leave(path); err != nil {
-				t.Fatal(err)
-			}
-			want := ask(t, openFormer(t, former(t, "a"), "a"), "SELECT * FROM notes")
-			if got := ask(t, openFormer(t, path, "a"), "SELECT * FROM notes"); got != want {
-				t.Errorf("%s, want %s", got, want)
-			}
-			if diff := cmp.Diff(rowsIn(t, former(t, "a")), rowsIn(t, path+".format5")); diff != "" {
-				t.Errorf("the copy:\n%s", diff)
-			}
-			if left, _ := filepath.Glob(path + ".format5.part"); len(left) > 0 {
-				t.Errorf("left behind: %v", left)
-			}
-		})
-	}
-}
-
 // A process that is killed amid the change leaves a part of it in the log.
 func TestUpgradeBeginsAnewAfterItWasKilled(t *testing.T) {
 	path, left := former(t, "a"), filepath.Join(t.TempDir(), "node.db")
@@ -597,34 +566,6 @@ func TestStripUpgradesACheckpoint(t *testing.T) {
 		if diff := cmp.Diff(sumsOf(t, whole), sumsOf(t, db)); diff != "" {
 			t.Errorf("node %s: sums:\n%s", node, diff)
 		}
-	}
-}
-
-func TestCopyOfTheFormerFormatGoesAfterADay(t *testing.T) {
-	path := former(t, "a")
-	if err := openFormer(t, path, "a").Close(); err != nil {
-		t.Fatal(err)
-	}
-	kept := path + ".format5"
-	db := openFormer(t, path, "a")
-	db.DropFormer()
-	if _, err := os.Stat(kept); err != nil {
-		t.Fatalf("on the first day: %v", err)
-	}
-	then := time.Now().Add(-25 * time.Hour)
-	if err := os.Chtimes(kept, then, then); err != nil {
-		t.Fatal(err)
-	}
-	if err := db.Close(); err != nil {
-		t.Fatal(err)
-	}
-	openFormer(t, path, "a") // the tender looks at once
-	until(t, "the copy is gone", func() bool {
-		_, err := os.Stat(kept)
-		return errors.Is(err, fs.ErrNotExist)
-	})
-	if _, err := sqlite.DiscardFormer(path); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("discard without a copy: %v", err)
 	}
 }
 

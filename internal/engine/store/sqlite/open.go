@@ -47,7 +47,7 @@ func openSound(ctx context.Context, cfg Config) (*DB, error) {
 		err = fmt.Errorf("%w: %w", what, err)
 	}
 	if errors.Is(err, errUpgrade) {
-		err = fmt.Errorf("%w; the file is unchanged, and the previous release can still open it", err)
+		err = fmt.Errorf("%w; the file is unchanged", err)
 	} else if errors.Is(err, ErrDamaged) && !cfg.SetAside {
 		err = fmt.Errorf("%w; move the database file away and start the node again. It will then fetch all data from its peers", err)
 	} else if errors.Is(err, ErrDamaged) {

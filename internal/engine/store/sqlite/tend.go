@@ -85,7 +85,6 @@ func (t *tender) tend() {
 		t.retryCrashes()
 		t.trim()
 		t.releaseMemory()
-		t.dropFormer()
 		if t.db.file.Log.Paused() {
 			t.shortenLog()
 			next = min(next, busyEvery)
