@@ -122,8 +122,8 @@ func TestReconcileIsIdempotentAndHealsDrift(t *testing.T) {
 	n := c.nodes["w1"]
 	n.publish(mach("m1", "web"), mach("m2", "web"))
 	resp, err := n.reconcile(false, mach("m2", "web"), mach("m3", "api"))
-	if ends := append(resp.GetEnded(), resp.GetPending()...); err != nil || !slices.Equal(ends, []string{"m1"}) {
-		t.Fatalf("reconcile = %v, %v; want m1 ended, now or once the node is caught up", resp, err)
+	if err != nil || !slices.Equal(resp.GetEnded(), []string{"m1"}) {
+		t.Fatalf("reconcile = %v, %v; want m1 ended", resp, err)
 	}
 	eventually(t, "m1 has ended", func() bool {
 		rows, _, err := n.query(`SELECT id FROM fleet_machines`)
@@ -136,7 +136,7 @@ func TestReconcileIsIdempotentAndHealsDrift(t *testing.T) {
 	if _, err := n.reconcile(false); status.Code(err) != codes.FailedPrecondition {
 		t.Errorf("empty list = %v, want a refusal", err)
 	}
-	if resp, err = n.reconcile(true); err != nil || len(resp.GetEnded())+len(resp.GetPending()) != 2 {
+	if resp, err = n.reconcile(true); err != nil || len(resp.GetEnded()) != 2 {
 		t.Errorf("empty list with allow_shrink = %v, %v; want both ended", resp, err)
 	}
 }

@@ -170,7 +170,7 @@ func TestSQLiteReadsEveryObjectInTheView(t *testing.T) {
 	}
 }
 
-// A merged query compares the types with those of regions that run release 0.5.
+// A merged query compares the types with those of other regions.
 func TestViewHasTheColumnsAndTypesOfTheTable(t *testing.T) {
 	db := openTables(t)
 	columns := func(name string) (list string) {

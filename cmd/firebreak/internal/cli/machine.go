@@ -268,7 +268,6 @@ func printWritten(p *printer, w machineadmin.Written) error {
 		}
 		list("written as", w.Points)
 		list("removed", w.Ended)
-		list("will be removed once the node has caught up with its peers", w.Pending)
 		list("not run by this worker", w.Unknown)
 		list("not shown, because the id was destroyed: stop the machine, withdraw it, and start it with another id",
 			w.Destroyed)
@@ -287,7 +286,6 @@ const writtenJSON = `
 changed, unchanged | how many machines were changed, and how many already had these values, or were replaced by a later call while this one was delayed
 unknown | ids of machines that this worker does not run
 ended | ids of machines that were removed
-pending | ids of machines that will be removed once the node has caught up with its peers
 destroyed | ids of machines that were destroyed: stop them
 hidden | ids of machines that another worker took over: stop them on this worker
 `

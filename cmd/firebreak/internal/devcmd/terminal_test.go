@@ -119,7 +119,7 @@ func publishOnGuest(t *testing.T, data string) {
 		t.Fatal(err)
 	}
 	got, err := stream.CloseAndRecv()
-	if err != nil || len(got.GetEnded())+len(got.GetPending()) > 0 {
-		t.Errorf("ended %v and %v: %v", got.GetEnded(), got.GetPending(), err)
+	if err != nil || len(got.GetEnded()) > 0 {
+		t.Errorf("ended %v: %v", got.GetEnded(), err)
 	}
 }

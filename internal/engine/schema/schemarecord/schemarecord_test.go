@@ -115,7 +115,7 @@ func TestOldChangesMakeRoom(t *testing.T) {
 	}
 }
 
-// If an older release has dropped and created a table again, there are two
+// If a table was dropped and created again in data format 5, there are two
 // definitions. The existing table's definition is returned.
 func TestADefinitionThatIsThereComesFirst(t *testing.T) {
 	table := parse(t, "CREATE TABLE t (k TEXT NOT NULL PRIMARY KEY)")

@@ -30,7 +30,6 @@ type Written struct {
 	Standing  []string    `json:"standing"` // positions of the changesets that earlier wrote what did not change
 	Unknown   []string    `json:"unknown,omitempty"`
 	Ended     []string    `json:"ended,omitempty"`
-	Pending   []string    `json:"pending,omitempty"`
 	Destroyed []string    `json:"destroyed,omitempty"` // not shown, because their id was destroyed
 	Hidden    []string    `json:"hidden,omitempty"`    // not shown, because another worker took them over
 	Taken     []TakenOver `json:"taken,omitempty"`     // set by takeover
@@ -171,7 +170,7 @@ func reconcile(
 	}
 	reply, err := sendAll(stream, parts)
 	w := WrittenOf(reply.GetWritten())
-	w.Ended, w.Pending, w.Destroyed = reply.GetEnded(), reply.GetPending(), append(reply.GetDestroyed(), w.Destroyed...)
+	w.Ended, w.Destroyed = reply.GetEnded(), append(reply.GetDestroyed(), w.Destroyed...)
 	return w, err
 }
 

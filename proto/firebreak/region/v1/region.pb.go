@@ -3603,7 +3603,6 @@ type ReconcileResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Written       *Written               `protobuf:"bytes,1,opt,name=written,proto3" json:"written,omitempty"`
 	Ended         []string               `protobuf:"bytes,2,rep,name=ended,proto3" json:"ended,omitempty"`
-	Pending       []string               `protobuf:"bytes,3,rep,name=pending,proto3" json:"pending,omitempty"`     // always empty
 	Destroyed     []string               `protobuf:"bytes,4,rep,name=destroyed,proto3" json:"destroyed,omitempty"` // not taken: the id was destroyed, so stop the machine
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3649,13 +3648,6 @@ func (x *ReconcileResponse) GetWritten() *Written {
 func (x *ReconcileResponse) GetEnded() []string {
 	if x != nil {
 		return x.Ended
-	}
-	return nil
-}
-
-func (x *ReconcileResponse) GetPending() []string {
-	if x != nil {
-		return x.Pending
 	}
 	return nil
 }
@@ -9184,12 +9176,11 @@ const file_firebreak_region_v1_region_proto_rawDesc = "" +
 	"\fallow_shrink\x18\x01 \x01(\bR\vallowShrink\x12\x18\n" +
 	"\aconfirm\x18\x02 \x01(\bR\aconfirm\x12%\n" +
 	"\x0ekeep_addresses\x18\x03 \x01(\bR\rkeepAddresses\x12\x1a\n" +
-	"\bcompared\x18\x04 \x01(\bR\bcompared\"\x99\x01\n" +
+	"\bcompared\x18\x04 \x01(\bR\bcompared\"\x8e\x01\n" +
 	"\x11ReconcileResponse\x126\n" +
 	"\awritten\x18\x01 \x01(\v2\x1c.firebreak.region.v1.WrittenR\awritten\x12\x14\n" +
-	"\x05ended\x18\x02 \x03(\tR\x05ended\x12\x18\n" +
-	"\apending\x18\x03 \x03(\tR\apending\x12\x1c\n" +
-	"\tdestroyed\x18\x04 \x03(\tR\tdestroyed\"G\n" +
+	"\x05ended\x18\x02 \x03(\tR\x05ended\x12\x1c\n" +
+	"\tdestroyed\x18\x04 \x03(\tR\tdestroyedJ\x04\b\x03\x10\x04R\apending\"G\n" +
 	"\x10SetHealthRequest\x123\n" +
 	"\x06health\x18\x01 \x03(\v2\x1b.firebreak.region.v1.HealthR\x06health\"S\n" +
 	"\x06Health\x12\x0e\n" +
