@@ -24,8 +24,8 @@ import (
 )
 
 // Grafana cannot be installed from the registries that the tests use. So these tests send what its
-// PostgreSQL data source sends: the text of a query as one simple query, with lib/pq in older
-// releases and with pgconn in newer ones.
+// PostgreSQL data source sends: the text of a query as one simple query, with lib/pq or with
+// pgconn, depending on Grafana's version.
 
 const deployed = "../../../../../deploy/grafana/"
 

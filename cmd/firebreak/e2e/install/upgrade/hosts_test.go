@@ -129,7 +129,8 @@ func (f *installed) addWorker(name, token string) *harness.Host {
 	return h
 }
 
-// shippedTemplate is where the package of the previous release puts the template.
+// shippedTemplate is where the package of the previous release puts the template. This release
+// renders its own text for that path.
 const shippedTemplate = "/usr/share/firebreak/nginx-routes.conf.tmpl"
 
 // addEdge writes what join --proxy nginx would, which needs systemd.
@@ -168,6 +169,10 @@ func (sameNetwork) Prefix() []string { return nil }
 // upgrade installs the new program on a host, and restarts roles as the guide does.
 func (f *installed) upgrade(h *harness.Host, roles ...string) {
 	h.Program = f.this
+	// The package leaves the templates that an edge may be reading, and lists them as unedited.
+	kept, err := os.ReadFile("../../../../../deploy/package/kept-templates.sha256")
+	harness.Check(f.t, err)
+	h.Write(f.t, "usr/share/firebreak/templates.sha256", string(kept))
 	for _, role := range roles {
 		f.t.Logf("upgrade %s on %s", role, h.Name)
 		h.Run(f.t, "config", "check", "--role", role, h.Path(role+".toml"))
