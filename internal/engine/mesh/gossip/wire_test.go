@@ -19,7 +19,7 @@ var (
 	goldenCluster = cluster{"acme", "region/iad", Generation{1, 0xdeadbeef}}
 	goldenInfo    = nodeInfo{
 		node: "w1", incarnation: incarnation{1790000000, 7}, locality: "us-east", gateway: "10.0.0.1:7943",
-		address: netip.MustParseAddrPort("10.0.0.1:7946"), protocol: 2,
+		address: netip.MustParseAddrPort("10.0.0.1:7946"), protocol: 5,
 	}
 )
 
@@ -31,7 +31,7 @@ func TestWireBytesAreTheDocumentedOnes(t *testing.T) {
 		want string
 	}{
 		{"hello", encodeHello(goldenCluster, goldenInfo),
-			"0a0461636d65120a726567696f6e2f6961641a08080110effdb6f50d220277312880f7c4d50630073a0775732d656173744002480252" +
+			"0a0461636d65120a726567696f6e2f6961641a08080110effdb6f50d220277312880f7c4d50630073a0775732d656173744005480552" +
 				"0d31302e302e302e313a373934365a0d31302e302e302e313a37393433"},
 		{"control stream", append([]byte{kindControl}, appendFrame(nil, []byte{controlLeaving, byte(mesh.Draining)})...), "01 02 0205"},
 		{"envelope", appendEnvelope(nil, mesh.Flow{Class: mesh.Push}), "01 00"},
