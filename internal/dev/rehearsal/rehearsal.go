@@ -1,8 +1,7 @@
 // Package rehearsal rehearses an upgrade. It restarts a fleet of processes with another program, node
 // by node, while it writes rows and checks answers.
 //
-// It takes the tiers in one order: regions, global nodes, routers. A roll to a new program and
-// a roll back therefore meet each pair of tiers in both mixtures of versions.
+// It takes the tiers in one order: regions, global nodes, routers.
 package rehearsal
 
 import (
@@ -23,7 +22,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 )
 
-// Config of a Rehearsal. All fields are required.
+// Config of a roll. All fields are required.
 type Config struct {
 	Fleet    *real.World    // of processes that are ready, with the schema of package audit
 	Copies   string         // its directory for checkpoints
@@ -32,18 +31,16 @@ type Config struct {
 	Say      func(line string)
 }
 
-// Rehearsal is a series of rolls of one fleet.
-type Rehearsal struct {
+// roll is one call of Roll.
+type roll struct {
 	cfg   Config
 	audit *audit.Auditor
 }
 
-// New returns a Rehearsal that has not written anything.
-func New(cfg Config) *Rehearsal { return &Rehearsal{cfg, audit.New(cfg.Fleet.Truth())} }
-
 // Roll restarts every node with a program. It returns an error if a node does not become
 // ready; Result.Checks judges everything else.
-func (r *Rehearsal) Roll(ctx context.Context, program string) (Result, error) {
+func Roll(ctx context.Context, cfg Config, program string) (Result, error) {
+	r := &roll{cfg, audit.New(cfg.Fleet.Truth())}
 	plan, begun, before := r.cfg.Fleet.Plan(), time.Now(), r.cfg.Requests.Report()
 	if _, err := r.audit.Settle(ctx, plan.Of(devfleet.Region)...); err != nil { // the nodes may still load the schema
 		return Result{}, err
@@ -71,7 +68,7 @@ func (r *Rehearsal) Roll(ctx context.Context, program string) (Result, error) {
 // maxRedial. The region's other gateway must run until then.
 const maxRedial = 8 * time.Second
 
-func (r *Rehearsal) restartAll(ctx context.Context, w *witness, program string, out *Result) error {
+func (r *roll) restartAll(ctx context.Context, w *witness, program string, out *Result) error {
 	f := r.cfg.Fleet
 	for _, n := range slices.Concat(f.Plan().Of(devfleet.Region), f.Plan().Of(devfleet.Global), f.Plan().Of(devfleet.Router)) {
 		if err := backoff.Wait(ctx, r.cfg.Pause); err != nil {
@@ -113,7 +110,7 @@ const (
 
 // diskOf chooses two nodes of the first region that do not keep their database. The first node
 // is a gateway, so it makes checkpoints. The second gets its rows from peers of both versions.
-func (r *Rehearsal) diskOf(n devfleet.Node) disk {
+func (r *roll) diskOf(n devfleet.Node) disk {
 	plan := r.cfg.Fleet.Plan()
 	switch first := plan.In(plan.Spec.Regions[0]); {
 	case len(first) < 2:
@@ -126,7 +123,7 @@ func (r *Rehearsal) diskOf(n devfleet.Node) disk {
 }
 
 // restart restarts one node, and returns for how long it was not ready.
-func (r *Rehearsal) restart(ctx context.Context, w *witness, n devfleet.Node, d disk, program string) (time.Duration, error) {
+func (r *roll) restart(ctx context.Context, w *witness, n devfleet.Node, d disk, program string) (time.Duration, error) {
 	f := r.cfg.Fleet
 	if d != kept { // a write that only this disk has would be lost by right
 		defer w.holdWrites(n)()
@@ -156,7 +153,7 @@ func (r *Rehearsal) restart(ctx context.Context, w *witness, n devfleet.Node, d 
 	return time.Since(begun), err
 }
 
-func (r *Rehearsal) replaceDisk(ctx context.Context, n devfleet.Node, d disk, program string) error {
+func (r *roll) replaceDisk(ctx context.Context, n devfleet.Node, d disk, program string) error {
 	if d == kept {
 		return nil
 	}
@@ -174,7 +171,7 @@ func (r *Rehearsal) replaceDisk(ctx context.Context, n devfleet.Node, d disk, pr
 
 // unknownMessages returns how many messages of its peers a node has skipped since its start,
 // because it does not know their kind. Stray packets do not count.
-func (r *Rehearsal) unknownMessages(ctx context.Context, n devfleet.Node) (sum int, err error) {
+func (r *roll) unknownMessages(ctx context.Context, n devfleet.Node) (sum int, err error) {
 	metrics, err := r.cfg.Fleet.Metrics(ctx, n)
 	if err != nil {
 		return 0, fmt.Errorf("metrics of %v: %w", n, err)

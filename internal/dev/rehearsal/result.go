@@ -51,9 +51,9 @@ type Rows struct {
 }
 
 // Checks judges a roll. A count of zero fails too: such a roll shows nothing.
-func (r Result) Checks(name string) []devfleet.Check {
+func (r Result) Checks() []devfleet.Check {
 	check := func(what string, ok bool, failure, format string, args ...any) devfleet.Check {
-		c := devfleet.Check{Name: name + ": " + what, OK: ok, Detail: fmt.Sprintf(format, args...)}
+		c := devfleet.Check{Name: "up: " + what, OK: ok, Detail: fmt.Sprintf(format, args...)}
 		if !ok && failure != "" {
 			c.Detail += "; first failure: " + failure
 		}

@@ -9,7 +9,7 @@ import (
 
 func TestEachBrokenPromiseFailsARoll(t *testing.T) {
 	good := Result{Requests: Requests{Sent: 9}, Answers: Answers{Calls: 9, Partial: 1, OldestSeconds: 15}, Rows: Rows{Live: 9}}
-	if err := (devfleet.Result{Checks: good.Checks("up")}).Err(); err != nil {
+	if err := (devfleet.Result{Checks: good.Checks()}).Err(); err != nil {
 		t.Fatal(err)
 	}
 	for name, spoil := range map[string]func(*Result){
@@ -25,7 +25,7 @@ func TestEachBrokenPromiseFailsARoll(t *testing.T) {
 		"an unknown message": func(r *Result) { r.Unknown = 1 },
 	} {
 		r := good
-		if spoil(&r); (devfleet.Result{Checks: r.Checks("up")}).Err() == nil {
+		if spoil(&r); (devfleet.Result{Checks: r.Checks()}).Err() == nil {
 			t.Errorf("a roll with %s passed", name)
 		}
 	}

@@ -17,13 +17,11 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/dev/verify/propagation"
 )
 
-// Rehearsal is the result of an upgrade and, if it was asked for, the way back. Its keys are a contract:
-// see `firebreak dev upgrade --help`.
+// Rehearsal is the result of an upgrade. Its keys are a contract: see `firebreak dev upgrade --help`.
 type Rehearsal struct {
-	Back   *rehearsal.Result `json:"back,omitempty"`
-	Checks []devfleet.Check  `json:"checks"` // of the rolls, and of the fleet after them
-	OK     bool              `json:"ok"`
-	Up     rehearsal.Result  `json:"up"`
+	Checks []devfleet.Check `json:"checks"` // of the upgrade, and of the fleet after it
+	OK     bool             `json:"ok"`
+	Up     rehearsal.Result `json:"up"`
 
 	Catalogs devfleet.Check `json:"-"` // also among Checks
 }
@@ -32,7 +30,6 @@ type Rehearsal struct {
 type Upgrade struct {
 	From, To string        // paths of the programs
 	Pause    time.Duration // between two restarts
-	OneWay   bool          // do not roll back
 }
 
 // Rehearse starts a fleet of processes with one program, and rolls it to another. The result is nil
@@ -65,17 +62,12 @@ func Rehearse(ctx context.Context, cfg Config, u Upgrade) (*Rehearsal, error) {
 	return r, os.RemoveAll(dir)
 }
 
-// roll rolls the fleet to the newer program, and perhaps back.
+// roll rolls the fleet to the newer program.
 func (r *Rehearsal) roll(ctx context.Context, s *session, u Upgrade) (err error) {
 	if !s.awaitRequests(ctx) {
 		return nil
 	}
-	roller := rehearsal.New(rehearsal.Config{Fleet: s.world, Copies: s.Checkpoints, Requests: s.tally, Pause: u.Pause, Say: s.say.say})
-	r.Up, err = roller.Roll(ctx, u.To)
-	if err == nil && !u.OneWay {
-		r.Back = &rehearsal.Result{}
-		*r.Back, err = roller.Roll(ctx, u.From)
-	}
+	r.Up, err = rehearsal.Roll(ctx, rehearsal.Config{Fleet: s.world, Copies: s.Checkpoints, Requests: s.tally, Pause: u.Pause, Say: s.say.say}, u.To)
 	if ctx.Err() != nil {
 		return nil // Ctrl-C
 	}
@@ -83,14 +75,10 @@ func (r *Rehearsal) roll(ctx context.Context, s *session, u Upgrade) (err error)
 }
 
 // judge collects the checks, and returns those that failed as an error. Final describes the
-// fleet after the rolls.
+// fleet after the upgrade.
 func (r *Rehearsal) judge(final Report) error {
 	r.Catalogs = rehearsal.CheckCatalogs(final.Propagation[propagation.Catalog])
-	r.Checks = r.Up.Checks("up")
-	if r.Back != nil {
-		r.Checks = append(r.Checks, r.Back.Checks("back")...)
-	}
-	r.Checks = slices.Concat(r.Checks, []devfleet.Check{r.Catalogs}, final.Checks)
+	r.Checks = slices.Concat(r.Up.Checks(), []devfleet.Check{r.Catalogs}, final.Checks)
 	err := devfleet.Result{Checks: r.Checks}.Err()
 	r.OK = err == nil
 	return err

@@ -165,21 +165,16 @@ JSON output:
                                  failed_with_home and failed_without_home`
 
 const upgradeHelp = `Start a dev fleet with an older Firebreak binary. Upgrade its processes to this
-binary one at a time, then roll them back the same way. Meanwhile machines
-change, edges serve requests, and every region node and router receives writes
-or queries, except while it restarts.
-
-No release promises that you can go back. The second half shows whether it works
-between these two binaries, and --one-way leaves it out.
+binary one at a time. Meanwhile machines change, edges serve requests, and every
+region node and router receives writes or queries, except while it restarts.
 
 The exit code is 0 if no request failed or went to a wrong machine, no answer
 was more than 15 seconds out of date, no row was lost, and no deleted row came
 back. Otherwise it is 1.
 
 JSON output:
-  The object has ok and checks: [{name, ok, detail}]. It also has the objects up
-  (the upgrade) and back (the rollback; absent with --one-way). Both have these
-  keys:
+  The object has ok and checks: [{name, ok, detail}]. It also has the object up,
+  which describes the upgrade with these keys:
 
   from, to           the two versions
   restarts           number of processes restarted
@@ -194,6 +189,6 @@ JSON output:
                      the oldest acknowledged write missing from an answer)
   rows               live (should exist), lost (live but missing), deleted, and
                      returned (deleted but visible). A wrong row counts once per
-                     node. The counts under "back" include the rows from "up"
+                     node
   unknown_messages   messages of an unknown type, received by nodes that run
                      the "from" version`

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/firebreak-dev/firebreak/internal/dev/devfleet"
-	"github.com/firebreak-dev/firebreak/internal/dev/rehearsal"
 	"github.com/firebreak-dev/firebreak/internal/dev/session"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 )
@@ -38,7 +37,6 @@ func upgradeCommand(version string) *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&r.upgrade.From, "from", "", "the older firebreak `binary`, such as /usr/bin/firebreak")
 	f.StringVar(&r.upgrade.To, "to", "", "the newer firebreak `binary` (default: this one)")
-	f.BoolVar(&r.upgrade.OneWay, "one-way", false, "only upgrade, and do not try to go back")
 	f.StringSliceVar(&r.regions, "regions", []string{"iad", "ams"}, "names of the regions")
 	f.IntVar(&r.workers, "workers", 3, "number of workers in each region")
 	f.DurationVar(&r.upgrade.Pause, "pause", 2*time.Second, "time to wait between restarts")
@@ -109,23 +107,11 @@ func (r *upgradeFlags) run(cmd *cobra.Command, version string) error {
 	return errors.Join(writeRehearsal(cmd.OutOrStdout(), result), err)
 }
 
-// writeRehearsal prints the rolls side by side.
-func writeRehearsal(out io.Writer, r *session.Rehearsal) error {
-	rows := append([][]string{{fmt.Sprintf("%s to %s", r.Up.From, r.Up.To), "upgrade"}}, column(r.Up)...)
-	if r.Back != nil {
-		rows[0] = append(rows[0], "rollback")
-		for i, row := range column(*r.Back) {
-			rows[i+1] = append(rows[i+1], row[1])
-		}
-	}
-	err := devfleet.WriteTable(out, rows)
-	fmt.Fprintf(out, "\n%s.\n", r.Catalogs.Detail)
-	return err
-}
-
-// column returns the figures of a roll, each behind its name.
-func column(r rehearsal.Result) [][]string {
-	return [][]string{
+// writeRehearsal prints the figures of the upgrade as a table.
+func writeRehearsal(out io.Writer, whole *session.Rehearsal) error {
+	r := whole.Up
+	err := devfleet.WriteTable(out, [][]string{
+		{fmt.Sprintf("%s to %s", r.From, r.To), "upgrade"},
 		{"processes restarted", fmt.Sprintf("%d in %.0f s", r.Restarts, r.Seconds)},
 		{"longest restart", fmt.Sprintf("%.1f s", r.AwaySeconds)},
 		{"failed requests", devfleet.OutOf(r.Requests.Failed, r.Requests.Sent)},
@@ -137,5 +123,7 @@ func column(r rehearsal.Result) [][]string {
 		{"rows lost", devfleet.OutOf(r.Rows.Lost, r.Rows.Live)},
 		{"deleted rows that came back", devfleet.OutOf(r.Rows.Returned, r.Rows.Deleted)},
 		{"messages of an unknown type", fmt.Sprint(r.Unknown)},
-	}
+	})
+	fmt.Fprintf(out, "\n%s.\n", whole.Catalogs.Detail)
+	return err
 }
