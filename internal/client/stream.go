@@ -3,8 +3,12 @@ package client
 import (
 	"context"
 	"errors"
+	"io"
+	"iter"
 	"math/rand/v2"
 	"time"
+
+	"google.golang.org/grpc"
 
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
@@ -61,4 +65,21 @@ const earlyEnd = 20 * time.Millisecond
 func timeIsUp(ctx context.Context) bool {
 	deadline, ok := ctx.Deadline()
 	return ctx.Err() != nil || ok && time.Until(deadline) <= earlyEnd
+}
+
+// Messages yields the messages of a server's stream until it ends. It takes the results of the call
+// that opens the stream. An error, also of that call, is yielded last.
+func Messages[M any](stream grpc.ServerStreamingClient[M], openErr error) iter.Seq2[*M, error] {
+	return func(yield func(*M, error) bool) {
+		if openErr != nil {
+			yield(nil, openErr)
+			return
+		}
+		for {
+			m, err := stream.Recv()
+			if errors.Is(err, io.EOF) || !yield(m, err) || err != nil {
+				return
+			}
+		}
+	}
 }

@@ -2,9 +2,7 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 
 	"github.com/spf13/cobra"
 
@@ -65,16 +63,7 @@ Exits with 0 if there is no damage, and with 1 if damage is listed.`,
 // verifyNode adds up the parts of a node's answer.
 func verifyNode(ctx context.Context, conn *client.Conn) (verifyAnswer, error) {
 	v := verifyAnswer{Damage: []damage{}}
-	stream, err := conn.Admin().Verify(ctx, &adminpb.VerifyRequest{})
-	if err != nil {
-		return v, err
-	}
-	for {
-		m, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
-			v.Sound = len(v.Damage) == 0
-			return v, nil
-		}
+	for m, err := range client.Messages(conn.Admin().Verify(ctx, &adminpb.VerifyRequest{})) {
 		if err != nil {
 			return v, err
 		}
@@ -86,6 +75,8 @@ func verifyNode(ctx context.Context, conn *client.Conn) (verifyAnswer, error) {
 			v.Damage = append(v.Damage, damage{m.GetLane(), d.GetTable(), d.GetKey(), d.GetWhat()})
 		}
 	}
+	v.Sound = len(v.Damage) == 0
+	return v, nil
 }
 
 func printVerified(p *printer, v verifyAnswer) error {

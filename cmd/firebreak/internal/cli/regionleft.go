@@ -2,9 +2,7 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -25,19 +23,13 @@ func countHealthy(ctx context.Context, c *client.Client) (all appCounts) {
 	c = c.Around().WithTimeout(min(c.Timeout(), healthWithin))
 	err := c.AskRouter(ctx, func(ctx context.Context, conn *client.Conn) error {
 		all = appCounts{}
-		stream, err := conn.Router().ListAppHealth(ctx, &routerpb.ListAppHealthRequest{})
-		if err != nil {
-			return err
-		}
-		for {
-			app, err := stream.Recv()
-			if errors.Is(err, io.EOF) {
-				return nil
-			} else if err != nil {
+		for app, err := range client.Messages(conn.Router().ListAppHealth(ctx, &routerpb.ListAppHealthRequest{})) {
+			if err != nil {
 				return err
 			}
 			all = append(all, app)
 		}
+		return nil
 	})
 	if err != nil {
 		return nil

@@ -4,8 +4,6 @@ package tokenadmin
 
 import (
 	"context"
-	"errors"
-	"io"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
@@ -40,15 +38,8 @@ func Members(ctx context.Context, conn *client.Conn, name string) ([]Member, err
 }
 
 func listMembers(ctx context.Context, conn *client.Conn, request *issuerpb.ListMembersRequest) (all []Member, _ error) {
-	stream, err := conn.Issuer().ListMembers(ctx, request)
-	if err != nil {
-		return nil, err
-	}
-	for {
-		page, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
-			return all, nil
-		} else if err != nil {
+	for page, err := range client.Messages(conn.Issuer().ListMembers(ctx, request)) {
+		if err != nil {
 			return nil, err
 		}
 		for _, m := range page.GetMembers() {
@@ -63,4 +54,5 @@ func listMembers(ctx context.Context, conn *client.Conn, request *issuerpb.ListM
 			})
 		}
 	}
+	return all, nil
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
@@ -104,15 +103,12 @@ func FromNode(ctx context.Context, conn *client.Conn, req *regionpb.QueryRequest
 // receive adds each message of a stream to an answer. err is the result of opening the stream.
 func receive[M any](stream grpc.ServerStreamingClient[M], err error, add func(*Answer, *M)) (Answer, error) {
 	a := Answer{Columns: []string{}, Rows: []sqlvalue.Row{}, End: End{Coverage: coverage.Entries{}}}
-	for err == nil {
-		var m *M
-		m, err = stream.Recv()
-		if err == nil {
-			add(&a, m)
+	for m, err := range client.Messages(stream, err) {
+		if err != nil {
+			a.cut = err
+			break
 		}
-	}
-	if !errors.Is(err, io.EOF) {
-		a.cut = err
+		add(&a, m)
 	}
 	return a, a.cut
 }

@@ -3,7 +3,6 @@ package query
 import (
 	"context"
 	"errors"
-	"io"
 	"sync"
 
 	"google.golang.org/grpc/status"
@@ -37,16 +36,8 @@ func Apps(ctx context.Context, c *client.Client) (list AppList, err error) {
 
 func (l *AppList) readHealth(ctx context.Context, conn *client.Conn) error {
 	l.Health = map[string]map[string]*apphealth.Count{}
-	stream, err := conn.Router().ListAppHealth(ctx, &routerpb.ListAppHealthRequest{})
-	if err != nil {
-		return err
-	}
-	for {
-		resp, err := stream.Recv()
-		switch {
-		case errors.Is(err, io.EOF):
-			return nil
-		case err != nil:
+	for resp, err := range client.Messages(conn.Router().ListAppHealth(ctx, &routerpb.ListAppHealthRequest{})) {
+		if err != nil {
 			return errors.New(status.Convert(err).Message())
 		}
 		regions := map[string]*apphealth.Count{}
@@ -58,4 +49,5 @@ func (l *AppList) readHealth(ctx context.Context, conn *client.Conn) error {
 		}
 		l.Health[resp.GetApp()] = regions
 	}
+	return nil
 }

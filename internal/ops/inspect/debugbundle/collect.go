@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
@@ -87,15 +85,9 @@ func (p *part) addOwnFiles(ctx context.Context, conn *client.Conn) {
 
 // receiveFiles stores the files that a process sends in a map.
 func receiveFiles(ctx context.Context, conn *client.Conn, into map[string][]byte) error {
-	s, err := conn.Admin().Debug(ctx, &adminpb.DebugRequest{})
-	if err != nil {
-		return err
-	}
-	for size := 0; ; {
-		m, err := s.Recv()
-		if errors.Is(err, io.EOF) {
-			return nil
-		} else if err != nil {
+	size := 0
+	for m, err := range client.Messages(conn.Admin().Debug(ctx, &adminpb.DebugRequest{})) {
+		if err != nil {
 			return err
 		}
 		size += len(m.GetPart())
@@ -106,4 +98,5 @@ func receiveFiles(ctx context.Context, conn *client.Conn, into map[string][]byte
 			into[m.GetFile()] = append(into[m.GetFile()], m.GetPart()...)
 		}
 	}
+	return nil
 }

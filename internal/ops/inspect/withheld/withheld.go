@@ -5,7 +5,6 @@ package withheld
 import (
 	"context"
 	"errors"
-	"io"
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
@@ -117,15 +116,7 @@ func findNodes(ctx context.Context, c *client.Client) (nodes []client.Endpoint, 
 
 // receive returns all withheld records of one node.
 func receive(ctx context.Context, conn *client.Conn) (records []Record, err error) {
-	stream, err := conn.Admin().ListWithheld(ctx, &adminpb.ListWithheldRequest{})
-	if err != nil {
-		return nil, err
-	}
-	for {
-		m, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
-			return records, nil
-		}
+	for m, err := range client.Messages(conn.Admin().ListWithheld(ctx, &adminpb.ListWithheldRequest{})) {
 		if err != nil {
 			return nil, err
 		}
@@ -133,4 +124,5 @@ func receive(ctx context.Context, conn *client.Conn) (records []Record, err erro
 			records = append(records, RecordOf(w))
 		}
 	}
+	return records, nil
 }

@@ -2,9 +2,7 @@ package machineadmin
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
@@ -18,22 +16,16 @@ import (
 
 // Fetch returns the machines that a node lists. The result is never nil without an error.
 func Fetch(ctx context.Context, n regionpb.RegionServiceClient, req *regionpb.ListMachinesRequest) ([]Machine, error) {
-	s, err := n.ListMachines(ctx, req)
-	if err != nil {
-		return nil, err
-	}
 	out := []Machine{}
-	for {
-		m, err := s.Recv()
-		if errors.Is(err, io.EOF) {
-			return out, nil
-		} else if err != nil {
+	for m, err := range client.Messages(n.ListMachines(ctx, req)) {
+		if err != nil {
 			return nil, err
 		}
 		for _, one := range m.GetMachines() {
 			out = append(out, FromProto(one))
 		}
 	}
+	return out, nil
 }
 
 // Found is the answer of machine get.
