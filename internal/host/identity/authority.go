@@ -3,13 +3,11 @@ package identity
 import (
 	"crypto"
 	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"fmt"
-	"math/big"
 	"net"
 	"net/url"
 	"regexp"
@@ -37,33 +35,23 @@ func NewAuthority(fleetName string, now time.Time) (*Authority, error) {
 	if err := fleet.CheckFleet(fleetName); err != nil {
 		return nil, fmt.Errorf("create CA: %w", err)
 	}
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return nil, fmt.Errorf("create CA: %w", err)
-	}
-	serial, err := newSerial()
+	key, err := NewKey()
 	if err != nil {
 		return nil, fmt.Errorf("create CA: %w", err)
 	}
 	template := &x509.Certificate{
-		SerialNumber:          serial,
-		Subject:               pkix.Name{CommonName: certexpiry.AuthorityPrefix + fleetName, Organization: []string{fleetName}},
-		NotBefore:             now.Add(-backdate),
-		NotAfter:              now.Add(authorityLife),
-		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
-		BasicConstraintsValid: true,
-		IsCA:                  true,
-		MaxPathLen:            1, // an Issuer
+		Subject:    pkix.Name{CommonName: certexpiry.AuthorityPrefix + fleetName, Organization: []string{fleetName}},
+		NotBefore:  now.Add(-backdate),
+		NotAfter:   now.Add(authorityLife),
+		KeyUsage:   x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
+		IsCA:       true,
+		MaxPathLen: 1, // an Issuer
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
-	if err != nil {
+	a := &Authority{fleet: fleetName, cert: template, key: key.private} // it signs its own certificate
+	if a.cert, err = a.certify(template, &key.private.PublicKey); err != nil {
 		return nil, fmt.Errorf("create CA: %w", err)
 	}
-	cert, err := x509.ParseCertificate(der)
-	if err != nil {
-		return nil, fmt.Errorf("create CA: %w", err)
-	}
-	return &Authority{fleet: fleetName, cert: cert, key: key}, nil
+	return a, nil
 }
 
 // Fleet returns the only fleet for which a issues certificates.
@@ -157,21 +145,15 @@ func (a *Authority) sign(template *x509.Certificate) (certPEM, keyPEM []byte, er
 	return EncodeCerts(cert), key.pem, nil
 }
 
-// certify signs template, which the caller has checked, for a public key.
-func (a *Authority) certify(template *x509.Certificate, key *ecdsa.PublicKey) (_ *x509.Certificate, err error) {
-	if template.SerialNumber, err = newSerial(); err != nil {
-		return nil, fmt.Errorf("issue certificate: %w", err)
-	}
+// certify signs template, which the caller has checked, for a public key. Package x509 chooses a random
+// serial number.
+func (a *Authority) certify(template *x509.Certificate, key *ecdsa.PublicKey) (*x509.Certificate, error) {
 	template.BasicConstraintsValid = true
 	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, key, a.key)
 	if err != nil {
 		return nil, fmt.Errorf("issue certificate: %w", err)
 	}
 	return x509.ParseCertificate(der)
-}
-
-func newSerial() (*big.Int, error) {
-	return rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 }
 
 func encodeKey(key crypto.Signer) ([]byte, error) {

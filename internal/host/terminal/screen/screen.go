@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+	"golang.org/x/term"
 )
 
 // Control sequences of VT100 and xterm, which all current terminals support.
@@ -24,10 +25,7 @@ const (
 // Terminal returns the stream as a file if it is a terminal, else nil.
 func Terminal(stream any) *os.File {
 	f, ok := stream.(*os.File)
-	if !ok {
-		return nil
-	}
-	if _, err := unix.IoctlGetTermios(int(f.Fd()), ioctlReadTermios); err != nil {
+	if !ok || !term.IsTerminal(int(f.Fd())) {
 		return nil
 	}
 	return f

@@ -2,8 +2,7 @@ package reseed
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/binary"
+	"math/rand/v2"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
@@ -80,9 +79,7 @@ func Preview(ctx context.Context, c *client.Client, cfg Config) (Plan, error) {
 
 // nextGeneration returns a new generation above that of the global tier and of every node.
 func (r *reseed) nextGeneration() appreport.Generation {
-	var bits [8]byte
-	_, _ = rand.Read(bits[:]) // never fails
-	next := appreport.Generation{Number: r.current.Number + 1, Bits: binary.BigEndian.Uint64(bits[:])}
+	next := appreport.Generation{Number: r.current.Number + 1, Bits: rand.Uint64()}
 	for _, n := range r.nodes {
 		next.Number = max(next.Number, n.generation.Number+1)
 	}
