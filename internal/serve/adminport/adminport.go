@@ -1,10 +1,9 @@
 // Package adminport serves HTTP for the supervisor and the operator of one process:
 // /metrics, /livez, /readyz and /debug/pprof. It does not authenticate callers,
-// so it listens on loopback only unless it has TLS. Probes serves all but the profiles on any address.
+// so it listens on loopback only. Probes serves all but the profiles on any address.
 package adminport
 
 import (
-	"crypto/tls"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -19,7 +18,6 @@ import (
 // Config configures a Server.
 type Config struct {
 	Listen   string               // host:port on loopback; port 0 picks a free port
-	TLS      *tls.Config          // must require client certificates; nil: plain HTTP, loopback only
 	Ready    func() error         // returns why the process is not ready; nil means always ready
 	Alarms   func() []string      // problems that a person must fix although the process is ready; nil means none
 	Registry *prometheus.Registry // metrics for /metrics; nil means none
@@ -33,14 +31,11 @@ type Server = httpd.Server
 
 // New opens the listener. Call Run to serve it, or Close if it never runs.
 func New(cfg Config) (*Server, error) {
-	if cfg.Registry == nil {
-		cfg.Registry = prometheus.NewRegistry()
-	}
-	return httpd.New(httpd.Config{Name: "admin", Listen: cfg.Listen, TLS: cfg.TLS, Secured: cfg.TLS != nil, Handler: handler(cfg), Logger: cfg.Logger})
+	return httpd.New(httpd.Config{Name: "admin", Listen: cfg.Listen, Handler: handler(cfg), Logger: cfg.Logger})
 }
 
 func handler(cfg Config) http.Handler {
-	mux := public(cfg)
+	mux := Public(cfg)
 	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
 	mux.HandleFunc("GET /debug/pprof/cmdline", pprof.Cmdline)
 	mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
@@ -54,14 +49,10 @@ func handler(cfg Config) http.Handler {
 
 // Public returns the handlers that every caller with a certificate of the fleet
 // may use: /metrics, /livez and /readyz.
-func Public(cfg Config) http.Handler {
+func Public(cfg Config) *http.ServeMux {
 	if cfg.Registry == nil {
 		cfg.Registry = prometheus.NewRegistry()
 	}
-	return public(cfg)
-}
-
-func public(cfg Config) *http.ServeMux {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(cfg.Registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError}))
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "alive") })

@@ -2,7 +2,6 @@ package adminport_test
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -48,18 +47,13 @@ func get(t *testing.T, url string) (int, string) {
 	return r.StatusCode, string(b)
 }
 
-func TestAddressThatStrangersReachIsRefusedWithoutTLS(t *testing.T) {
+func TestAddressThatStrangersReachIsRefused(t *testing.T) {
 	for _, a := range []string{"0.0.0.0:0", "[::]:0", ":0", "192.0.2.1:0", "example.com:0", "127.0.0.1", "", "[::ffff:0.0.0.0]:0"} {
 		if s, err := adminport.New(adminport.Config{Listen: a}); err == nil {
 			s.Close()
-			t.Errorf("%q is listened on without TLS", a)
+			t.Errorf("%q is listened on", a)
 		}
 	}
-	s, err := adminport.New(adminport.Config{Listen: "0.0.0.0:0", TLS: &tls.Config{}})
-	if err != nil {
-		t.Fatalf("with TLS: %v", err)
-	}
-	s.Close()
 }
 
 // The owner of any domain can make it resolve to this host.

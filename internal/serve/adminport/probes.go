@@ -14,7 +14,7 @@ import (
 // the role, so /livez also passes while the process joins or opens its database. The zero value
 // describes a process that is starting. Safe for concurrent use.
 type Probes struct {
-	role    atomic.Pointer[http.Handler] // nil while no role is open
+	role    atomic.Pointer[http.ServeMux] // nil while no role is open
 	started atomic.Bool
 }
 
@@ -26,7 +26,7 @@ func (p *Probes) Listen(address string, log *slog.Logger) (*Server, error) {
 }
 
 // Show serves the readiness and the metrics of a role.
-func (p *Probes) Show(role Config) { p.role.Store(new(Public(role))) }
+func (p *Probes) Show(role Config) { p.role.Store(Public(role)) }
 
 // MarkStarted makes /startedz pass.
 func (p *Probes) MarkStarted() { p.started.Store(true) }
@@ -48,6 +48,6 @@ func (p *Probes) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case role == nil:
 		Public(Config{Ready: func() error { return errStarting }}).ServeHTTP(w, r)
 	default:
-		(*role).ServeHTTP(w, r)
+		role.ServeHTTP(w, r)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"google.golang.org/grpc/codes"
@@ -54,12 +55,10 @@ func (s *Service) ListWithheld(_ *adminv1.ListWithheldRequest, stream adminv1.Ad
 		if err != nil {
 			return grpcError(err)
 		}
-		for len(list) > 0 {
-			n := min(len(list), listPart)
-			if err := stream.Send(&adminv1.ListWithheldResponse{Records: list[:n]}); err != nil {
+		for part := range slices.Chunk(list, listPart) {
+			if err := stream.Send(&adminv1.ListWithheldResponse{Records: part}); err != nil {
 				return err
 			}
-			list = list[n:]
 		}
 	}
 	return nil

@@ -42,10 +42,7 @@ func Dial(addr string, id *identity.Source, expect func(identity.ID) error, more
 
 // DialVia does the same over the network via.
 func DialVia(via network.Network, addr string, id *identity.Source, expect func(identity.ID) error) (*grpc.ClientConn, error) {
-	if _, _, err := net.SplitHostPort(addr); err != nil {
-		return nil, fmt.Errorf("dial: %w", err)
-	}
-	return dial("dns:///"+addr, addr, guardedTLS{credentials.NewTLS(id.Client(expect)), id}, grpc.WithContextDialer(via.Dial))
+	return Dial(addr, id, expect, grpc.WithContextDialer(via.Dial))
 }
 
 // DialUnresolved is DialVia for a network that resolves names itself, perhaps on another host.

@@ -49,7 +49,6 @@ type ServerConfig struct {
 	Identity     *identity.Source      // certificate of this process; required unless Local
 	Fleet        string                // fleet in the identity of local callers; used with Local
 	Local        bool                  // for a unix socket: no TLS, callers are processes of this host
-	Health       *health.Server        // answers health checks; nil means always serving
 	HTTP         http.Handler          // serves callers that speak HTTP/1.1 and not h2, with the same certificates; nil refuses them
 	JoinEndpoint JoinEndpoint          // serves callers without a certificate; nil refuses them
 	Callers      Callers               // learns the certificates of callers; nil for none
@@ -105,10 +104,7 @@ func NewServer(cfg ServerConfig) *Server {
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingAfter, Timeout: pingTimeout}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: pingFloor, PermitWithoutStream: true}),
 	)
-	if cfg.Health == nil {
-		cfg.Health = health.NewServer()
-	}
-	grpc_health_v1.RegisterHealthServer(srv, cfg.Health)
+	grpc_health_v1.RegisterHealthServer(srv, health.NewServer()) // it always reports "serving"
 	reflection.Register(srv)
 	return &Server{Server: srv, gate: g, web: served}
 }

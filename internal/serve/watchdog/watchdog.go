@@ -116,10 +116,6 @@ func (l *Loop) silence() time.Duration {
 	return time.Duration(l.ran.Load() - last)
 }
 
-// Healthy reports whether every loop is within its bound. An outer supervisor
-// may be told that the process is alive only then.
-func (w *Watchdog) Healthy() bool { return w.wedged() == nil }
-
 // Run checks the loops until ctx ends or a loop is beyond its bound.
 func (w *Watchdog) Run(ctx context.Context) error {
 	for {
@@ -171,10 +167,6 @@ func (w *Watchdog) period() time.Duration {
 
 // stacks returns the stacks of all goroutines, up to maxStacks bytes.
 func stacks() string {
-	for size := 64 << 10; ; size *= 2 {
-		buf := make([]byte, min(size, maxStacks))
-		if n := runtime.Stack(buf, true); n < len(buf) || len(buf) == maxStacks {
-			return string(buf[:n])
-		}
-	}
+	buf := make([]byte, maxStacks)
+	return string(buf[:runtime.Stack(buf, true)])
 }

@@ -57,9 +57,6 @@ func TestSilentLoopEndsTheProcessAndDumpsStacks(t *testing.T) {
 				t.Errorf("log lacks %q", want)
 			}
 		}
-		if w.Healthy() {
-			t.Error("Healthy with a wedged loop")
-		}
 	})
 }
 
@@ -94,9 +91,6 @@ func TestPauseOfTheProcessIsNoSilence(t *testing.T) {
 		w := watchdog.New(watchdog.Config{Exit: func(code int) { exits <- code }, Available: all})
 		l := w.Loop("apply", 2*time.Second)
 		time.Sleep(time.Hour) // the process is paused
-		if !w.Healthy() {
-			t.Error("not healthy after a pause")
-		}
 		go func() { _ = w.Run(t.Context()) }()
 		for range 10 {
 			time.Sleep(1900 * time.Millisecond)
