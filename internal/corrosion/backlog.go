@@ -1,6 +1,10 @@
 package corrosion
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
+)
 
 // maxMarks limits a backlog. Beyond it, a sweep finds the changes.
 const maxMarks = 1_000_000
@@ -22,10 +26,7 @@ func (b *backlog) update(fn func()) {
 	b.mu.Lock()
 	fn()
 	b.mu.Unlock()
-	select {
-	case b.wake <- struct{}{}:
-	default:
-	}
+	wakeup.Send(b.wake)
 }
 
 // mark notes that the source has changed or deleted a row.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 )
 
 const (
@@ -107,10 +108,7 @@ type silence struct {
 func (m *mirror) sweepAndCheckStream(ctx context.Context, s *silence, periodic bool) error {
 	events := m.backlog.events()
 	if s.missed && s.events == events {
-		select {
-		case m.reconnect <- struct{}{}:
-		default:
-		}
+		wakeup.Send(m.reconnect)
 	}
 	changed, err := m.sweep(ctx)
 	*s = silence{periodic && changed > 0, events}

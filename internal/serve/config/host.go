@@ -113,8 +113,8 @@ func nameNotes(s *identity.Source, g GRPC) []string {
 	return []string{fmt.Sprintf("the certificate does not name %s, the address that clients connect to, so Prometheus, curl, Python and Node.js reject it: issue it again with --host %s", host, host)}
 }
 
-// mutualTLSOf returns the TCP listener at which a role shows its certificate.
-func mutualTLSOf(f File) GRPC {
+// GRPCOf returns the gRPC listener of a role. An edge has none.
+func GRPCOf(f File) GRPC {
 	switch f := f.(type) {
 	case *Region:
 		return f.GRPC
@@ -122,10 +122,27 @@ func mutualTLSOf(f File) GRPC {
 		return f.GRPC
 	case *Router:
 		return f.GRPC
-	case *Edge:
-		return GRPC{Listen: f.Metrics.Listen, Advertise: f.Metrics.Advertise}
 	}
 	return GRPC{}
+}
+
+// GossipOf returns the gossip keys of a role. Routers and edges have none.
+func GossipOf(f File) Gossip {
+	switch f := f.(type) {
+	case *Region:
+		return f.Gossip
+	case *Global:
+		return f.Gossip
+	}
+	return Gossip{}
+}
+
+// mutualTLSOf returns the TCP listener at which a role shows its certificate.
+func mutualTLSOf(f File) GRPC {
+	if edge, ok := f.(*Edge); ok {
+		return GRPC(edge.Metrics)
+	}
+	return GRPCOf(f)
 }
 
 // diskNotes returns notes about a database on a network file system, and about

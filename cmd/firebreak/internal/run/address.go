@@ -32,7 +32,7 @@ var errMoved = errors.New("the host has a new address")
 // role must start again. detected is as installation.Load returns it.
 func runAtAddress(ctx context.Context, f config.File, detected string, o options) (again bool, err error) {
 	w := addressWatch{hosts: installation.Hosts(f), detected: detected, reload: o.reload, has: installation.HasIP, resolve: resolve}
-	w.name, _, _ = net.SplitHostPort(installation.GossipOf(f).Advertise)
+	w.name, _, _ = net.SplitHostPort(config.GossipOf(f).Advertise)
 	w.log = logger(f.Shared().Log, o.logs)
 	w.logStart()
 	running, stop := context.WithCancelCause(ctx)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
 	"github.com/firebreak-dev/firebreak/internal/ops/data/query"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/sqlvalue"
 )
@@ -197,11 +198,11 @@ func (l *loader) check(r Row) error {
 func (l *loader) upsert(r Row) query.Statement {
 	var b strings.Builder
 	fmt.Fprintf(&b, "INSERT INTO %s (%s) VALUES (?%s)",
-		schema.Quote(l.Table.Name), quoteAll(r.Columns), strings.Repeat(", ?", len(r.Columns)-1))
+		schema.Quote(l.Table.Name), layout.List(layout.QuoteAll(r.Columns)), strings.Repeat(", ?", len(r.Columns)-1))
 	if len(l.Table.Key) == 0 {
 		return query.Statement{SQL: b.String(), Args: r.Values}
 	}
-	fmt.Fprintf(&b, " ON CONFLICT (%s) DO ", quoteAll(l.Table.Key))
+	fmt.Fprintf(&b, " ON CONFLICT (%s) DO ", layout.List(layout.QuoteAll(l.Table.Key)))
 	sep := "UPDATE SET "
 	for _, c := range r.Columns {
 		if !contains(l.Table.Key, c) {
@@ -261,12 +262,4 @@ func (l *loader) refuse(place string, err error) error {
 		return fmt.Errorf("%w: more than %d (--max-refused)", ErrTooManyRefused, l.MaxRefused)
 	}
 	return nil
-}
-
-func quoteAll(names []string) string {
-	out := make([]string, len(names))
-	for i, n := range names {
-		out[i] = schema.Quote(n)
-	}
-	return strings.Join(out, ", ")
 }

@@ -117,9 +117,7 @@ func observe(ctx context.Context, c *client.Client, region string) (observation,
 	regions = slices.DeleteFunc(regions, func(r *routerpb.RegionInfo) bool { return r.GetRegion() != region })
 	var gateways []client.Endpoint
 	for _, r := range regions {
-		for _, address := range r.GetGateways() {
-			gateways = append(gateways, client.Endpoint{Role: client.Region, Region: region, Address: address})
-		}
+		gateways = append(gateways, client.GatewaysOf(r).Endpoints...)
 	}
 	var answer *regionpb.StatusResponse
 	err = askRegion(ctx, c, c.Timeout(), gateways, func(ctx context.Context, conn *client.Conn) (err error) {

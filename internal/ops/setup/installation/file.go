@@ -192,29 +192,16 @@ func (t *fileText) advertise(a Address, port int) {
 
 func hostPort(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
 
-// grpcOf returns the gRPC listener of a role. An edge has none.
-func grpcOf(f config.File) config.GRPC {
-	switch f := f.(type) {
-	case *config.Region:
-		return f.GRPC
-	case *config.Global:
-		return f.GRPC
-	case *config.Router:
-		return f.GRPC
-	}
-	return config.GRPC{}
-}
-
 // Advertised returns the host at which others dial a process; "" for an edge.
 func Advertised(f config.File) string {
-	host, _, _ := net.SplitHostPort(cmp.Or(grpcOf(f).Advertise, grpcOf(f).Listen))
+	host, _, _ := net.SplitHostPort(cmp.Or(config.GRPCOf(f).Advertise, config.GRPCOf(f).Listen))
 	return host
 }
 
 // OwnGRPC returns the host:port at which this host reaches the gRPC port of its process; "" for an
 // edge. Behind a NAT, the advertised address may not work from inside.
 func OwnGRPC(f config.File) string {
-	host, port, err := net.SplitHostPort(grpcOf(f).Listen)
+	host, port, err := net.SplitHostPort(config.GRPCOf(f).Listen)
 	if err != nil {
 		return ""
 	}

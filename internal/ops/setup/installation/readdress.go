@@ -95,7 +95,7 @@ func readdress(text []byte, f config.File, to Address) []byte {
 	}
 	seeds := strings.NewReplacer()
 	if line, ok := moving["gossip"]; ok {
-		old := strconv.Quote(GossipOf(f).Advertise)
+		old := strconv.Quote(config.GossipOf(f).Advertise)
 		next := strconv.Quote(hostPort(to.Host, line.port))
 		seeds = strings.NewReplacer(old, next, next, old)
 	}

@@ -30,7 +30,7 @@ func TestADetectedAddressReplacesNothingThatTheUserChose(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, f, err := l.Readdress(config.RoleRegion, Address{Host: "192.0.2.8", Detected: true})
-		if err != nil || !strings.Contains(string(got), c.want) || GossipOf(f).Advertise != "192.0.2.8:7400" {
+		if err != nil || !strings.Contains(string(got), c.want) || config.GossipOf(f).Advertise != "192.0.2.8:7400" {
 			t.Errorf("%s: %v; want %s in:\n%s", c.what, err, c.want, got)
 		}
 	}

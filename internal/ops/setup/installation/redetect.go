@@ -44,7 +44,7 @@ func LoadWithoutSettings(role config.Role, path string) (f config.File, detected
 // address. It resolves no name, so it does not wait.
 func redetect(lost string, f config.File) (Address, bool) {
 	old, _ := netip.ParseAddr(lost) // detectedIn has parsed it
-	for _, target := range slices.Concat(globalsOf(f), GossipOf(f).Seeds, []string{hostPort(lost, 9)}) {
+	for _, target := range slices.Concat(globalsOf(f), config.GossipOf(f).Seeds, []string{hostPort(lost, 9)}) {
 		if _, err := netip.ParseAddrPort(target); err != nil {
 			continue
 		}
@@ -80,20 +80,9 @@ func globalsOf(f config.File) []string {
 	return nil
 }
 
-// GossipOf returns the gossip keys of a role. Routers and edges have none.
-func GossipOf(f config.File) config.Gossip {
-	switch f := f.(type) {
-	case *config.Region:
-		return f.Gossip
-	case *config.Global:
-		return f.Gossip
-	}
-	return config.Gossip{}
-}
-
 // Hosts returns the hosts that a process advertises for gRPC and gossip, each once.
 func Hosts(f config.File) []string {
-	gossip := GossipOf(f)
+	gossip := config.GossipOf(f)
 	return network.Distinct([]string{Advertised(f), hostOf(cmp.Or(gossip.Advertise, gossip.Listen))})
 }
 

@@ -13,7 +13,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/network"
-	"github.com/firebreak-dev/firebreak/internal/ops/setup/installation"
 	"github.com/firebreak-dev/firebreak/internal/serve/config"
 	"github.com/firebreak-dev/firebreak/internal/serve/join/renewal"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -126,4 +125,4 @@ func withPortOf(other string, addresses []string) (out []string) {
 }
 
 // seedsInFile returns the seeds of a configuration file. A node without any may begin alone.
-func seedsInFile(f config.File) []string { return installation.GossipOf(f).Seeds }
+func seedsInFile(f config.File) []string { return config.GossipOf(f).Seeds }

@@ -85,19 +85,9 @@ func (a *addressList) set(list []string) {
 
 // AddressesOf returns where others dial the process of a configuration file.
 func AddressesOf(f config.File) *issuerv1.Addresses {
-	var grpc config.GRPC
-	var gossip config.Gossip
-	switch f := f.(type) {
-	case *config.Region:
-		grpc, gossip = f.GRPC, f.Gossip
-	case *config.Global:
-		grpc, gossip = f.GRPC, f.Gossip
-	case *config.Router:
-		grpc = f.GRPC
-	case *config.Edge:
-		if config.CheckDialable(cmp.Or(f.Metrics.Advertise, f.Metrics.Listen)) == nil {
-			grpc = config.GRPC(f.Metrics)
-		}
+	grpc, gossip := config.GRPCOf(f), config.GossipOf(f)
+	if edge, ok := f.(*config.Edge); ok && config.CheckDialable(cmp.Or(edge.Metrics.Advertise, edge.Metrics.Listen)) == nil {
+		grpc = config.GRPC(edge.Metrics)
 	}
 	return &issuerv1.Addresses{Grpc: cmp.Or(grpc.Advertise, grpc.Listen), Gossip: cmp.Or(gossip.Advertise, gossip.Listen)}
 }

@@ -3,7 +3,6 @@ package renewal
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -35,13 +34,7 @@ func (c *issuerClient) addresses() []string {
 	if found := c.found.Load(); found != nil {
 		all = network.Distinct(all, *found)
 	}
-	return shuffled(all)
-}
-
-func shuffled(list []string) []string {
-	list = network.Distinct(nil, list)
-	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
-	return list
+	return network.Shuffled(all)
 }
 
 func (c *issuerClient) dial(address string, role identity.Role) (*grpc.ClientConn, error) {
@@ -55,7 +48,7 @@ func (c *issuerClient) askRouters(ctx context.Context) {
 		return
 	}
 	routers, _ := c.routers()
-	for _, address := range shuffled(routers) {
+	for _, address := range network.Shuffled(routers) {
 		if found := c.askRouter(ctx, address); len(found) > 0 {
 			c.found.Store(&found)
 			return

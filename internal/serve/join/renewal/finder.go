@@ -129,6 +129,6 @@ func (f *finder) call(ctx context.Context, address string, globals []string) {
 
 // sample returns at most n random addresses of a list.
 func sample(list []string, n int) []string {
-	list = shuffled(list)
+	list = network.Shuffled(list)
 	return list[:min(len(list), n)]
 }

@@ -2,7 +2,6 @@ package revocation
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/host/network"
@@ -28,7 +27,7 @@ func (f *Follower) askNeighbours(ctx context.Context, neighbours func() []string
 	if neighbours == nil {
 		return nil
 	}
-	all := shuffled(neighbours())
+	all := network.Shuffled(neighbours())
 	for _, address := range all[:min(len(all), maxAsked)] {
 		globals = network.Distinct(globals, f.ask(ctx, address))
 	}
@@ -53,10 +52,4 @@ func (f *Follower) ask(ctx context.Context, address string) []string {
 func bounded(list []string) []string {
 	list = slices.Clone(list[:min(len(list), maxGlobals)])
 	return slices.DeleteFunc(list, func(address string) bool { return len(address) > maxAddress })
-}
-
-func shuffled(list []string) []string {
-	list = slices.Clone(list)
-	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
-	return list
 }

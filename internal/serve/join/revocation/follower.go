@@ -146,7 +146,7 @@ func (f *Follower) Run(ctx context.Context, neighbours func() []string) {
 
 // followAny tries global nodes, and reports whether one has served a stream for a while.
 func (f *Follower) followAny(ctx context.Context, globals []string) bool {
-	for _, address := range shuffled(globals) {
+	for _, address := range network.Shuffled(globals) {
 		begun := time.Now()
 		heard, err := f.follow(ctx, address)
 		if heard && time.Since(begun) > answerWithin {

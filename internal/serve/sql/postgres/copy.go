@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/sqltext"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgrewrite"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/pgvalue"
 	"github.com/firebreak-dev/firebreak/internal/serve/sql/postgres/sqlstate"
@@ -58,17 +59,9 @@ func (w *words) tableQuery() (string, error) {
 		if err := cmp.Or(err, list.end()); err != nil {
 			return "", err
 		}
-		columns = joinQuoted(names, ", ")
+		columns = strings.Join(layout.QuoteAll(names), ", ")
 	}
-	return "SELECT " + columns + " FROM " + joinQuoted(table, "."), nil
-}
-
-func joinQuoted(names []string, separator string) string {
-	quoted := make([]string, len(names))
-	for i, name := range names {
-		quoted[i] = `"` + strings.ReplaceAll(name, `"`, `""`) + `"`
-	}
-	return strings.Join(quoted, separator)
+	return "SELECT " + columns + " FROM " + strings.Join(layout.QuoteAll(table), "."), nil
 }
 
 // parseCopyFormat reads the options of COPY: a list in parentheses, or the older form without commas.
