@@ -116,7 +116,7 @@ func (c *Client) ask(ctx context.Context, role string, p Endpoint, handshake tim
 	}
 	defer conn.close()
 	if role != AnyRole && conn.At.Role != role {
-		return exit.With(exit.Usage, fmt.Errorf("%v is a %s, but this command needs a %s", conn.At, conn.At.Role, role))
+		return exit.Usagef("%v is a %s, but this command needs a %s", conn.At, conn.At.Role, role)
 	}
 	return conn.Explain(call(ctx, conn))
 }

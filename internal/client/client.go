@@ -19,7 +19,6 @@ package client
 
 import (
 	"cmp"
-	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -60,7 +59,7 @@ type Client struct {
 // New completes cfg from the variables and the context. It connects to nothing.
 func New(cfg Config) (*Client, error) {
 	if cfg.Context != "" && cfg.Dev != "" {
-		return nil, exit.With(exit.Usage, errors.New("--context and --dev cannot be used together"))
+		return nil, exit.Usagef("--context and --dev cannot be used together")
 	}
 	cfg.SocketDir = cmp.Or(cfg.SocketDir, defaultSocketDir)
 	cfg.Timeout = cmp.Or(cfg.Timeout, DefaultTimeout)

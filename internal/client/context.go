@@ -111,7 +111,7 @@ func ReadContexts() (Contexts, error) {
 	_, err = configfile.Read(path, &all)
 	switch {
 	case errors.Is(err, fs.ErrPermission): // another user's home; commands that name no context still work
-		all.unread = exit.With(exit.Usage, fmt.Errorf("read the contexts file: %w: it belongs to another user", err))
+		all.unread = exit.Usagef("read the contexts file: %w: it belongs to another user", err)
 		return all, nil
 	case err == nil, errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
 		return all, nil
@@ -145,7 +145,7 @@ func (c Contexts) Get(name string) (Settings, error) {
 		if c.unread != nil {
 			return s, c.unread
 		}
-		return s, exit.With(exit.Usage, fmt.Errorf("unknown context %q: the contexts are %s", name, strings.Join(c.Names(), ", ")))
+		return s, exit.Usagef("unknown context %q: the contexts are %s", name, strings.Join(c.Names(), ", "))
 	}
 	return s, nil
 }
@@ -158,7 +158,7 @@ func (c Contexts) Names() []string {
 // Set makes or replaces a context.
 func (c Contexts) Set(name string, s Settings) error {
 	if name == DevContext || strings.TrimSpace(name) != name || name == "" {
-		return exit.With(exit.Usage, fmt.Errorf("%q is not a valid context name: choose another", name))
+		return exit.Usagef("%q is not a valid context name: choose another", name)
 	}
 	if err := s.check(); err != nil {
 		return exit.With(exit.Usage, err)

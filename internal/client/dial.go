@@ -121,7 +121,7 @@ func (c *Client) dial(ctx context.Context, p Endpoint, limit time.Duration) (*Co
 	}
 	server, err := health.TargetOf(id)
 	if err != nil {
-		return nil, &endpointError{p, exit.With(exit.Usage, fmt.Errorf("%v is not a node or a router: check the address", id))}
+		return nil, &endpointError{p, exit.Usagef("%v is not a node or a router: check the address", id)}
 	}
 	p.Role, p.Region, p.Name = server.Role, server.Region, server.Name
 	same := func(got identity.ID) error {

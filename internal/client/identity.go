@@ -28,7 +28,7 @@ func DevFleet(dir string) (*devfile.Dev, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, exit.With(exit.Usage, fmt.Errorf("dev fleet: %w", err))
+		return nil, exit.Usagef("dev fleet: %w", err)
 	}
 	return &d, nil
 }
@@ -39,7 +39,7 @@ func LoadIdentity(given identity.Files, dev *devfile.Dev) (*identity.Source, err
 	switch {
 	case given.Cert == "" && given.Key == "" && given.CA == "":
 		if dev == nil || dev.Operator == nil {
-			return nil, exit.With(exit.Usage, errors.New("no client certificate: give --cert, --key and --ca"))
+			return nil, exit.Usagef("no client certificate: give --cert, --key and --ca")
 		}
 		given = identity.Files{Cert: dev.Operator.Cert, Key: dev.Operator.Key, CA: dev.Operator.CA}
 	case given.Cert == "" || given.Key == "" || given.CA == "":
@@ -123,7 +123,7 @@ func noDevFleetError(given string) error {
 	case dir != "" && devfile.InUse(dir):
 		return exit.With(exit.Unanswered, fmt.Errorf("the dev fleet in %s is starting: try again in a few seconds", dir))
 	case given != "":
-		return exit.With(exit.Usage, fmt.Errorf("there is no dev fleet in %s: start one with 'firebreak dev'", dir))
+		return exit.Usagef("there is no dev fleet in %s: start one with 'firebreak dev'", dir)
 	}
 	return exit.With(exit.Usage, noFleetError(os.Stat))
 }

@@ -48,8 +48,8 @@ func (c *Client) AskIssuerAmong(ctx context.Context, globals []Endpoint, call Ca
 func (c *Client) Operator() (*identity.Source, error) {
 	source, err := c.Identity()
 	if err == nil && source == nil {
-		err = exit.With(exit.Usage, errors.New("this command needs an operator's certificate: "+
-			"run it where 'firebreak init' ran, or give --router, --cert, --key and --ca"))
+		err = exit.Usagef("this command needs an operator's certificate: " +
+			"run it where 'firebreak init' ran, or give --router, --cert, --key and --ca")
 	}
 	return source, err
 }

@@ -2,8 +2,6 @@ package client
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -55,8 +53,8 @@ func (c *Client) Routers() ([]Endpoint, error) {
 		return nil, err
 	}
 	if !c.HasRouter() && c.HasNode() {
-		return nil, exit.With(exit.Usage, errors.New("this command needs a router and an operator's certificate: "+
-			"run it on the host where you ran 'firebreak init', or give --router, --cert, --key and --ca"))
+		return nil, exit.Usagef("this command needs a router and an operator's certificate: " +
+			"run it on the host where you ran 'firebreak init', or give --router, --cert, --key and --ca")
 	}
 	if !c.HasRouter() {
 		return c.devNodes(Router)
@@ -67,7 +65,7 @@ func (c *Client) Routers() ([]Endpoint, error) {
 	endpoints := make([]Endpoint, len(c.cfg.Router))
 	for i, address := range c.cfg.Router {
 		if err := config.CheckDialable(address); err != nil {
-			return nil, exit.With(exit.Usage, fmt.Errorf("--router %w", err))
+			return nil, exit.Usagef("--router %w", err)
 		}
 		endpoints[i] = Endpoint{Role: Router, Address: address}
 	}
@@ -84,7 +82,7 @@ func (c *Client) Nodes(role string) ([]Endpoint, error) {
 		node, err := c.namedNode(role)
 		return []Endpoint{node}, err
 	case c.HasRouter():
-		return nil, exit.With(exit.Usage, errors.New("this command needs a node: give --node"))
+		return nil, exit.Usagef("this command needs a node: give --node")
 	}
 	return c.devNodes(role)
 }
@@ -100,8 +98,8 @@ func (c *Client) Node(role string) (Endpoint, error) {
 	if socket := c.cfg.hostSocket(); socket != "" && len(c.flags) == 0 {
 		return Endpoint{Role: Region, Address: socket, Socket: true}, nil
 	}
-	return Endpoint{}, exit.With(exit.Usage, fmt.Errorf(
-		"this command needs one %s: give --node or --socket; 'firebreak status -v' lists the nodes", strings.TrimSpace(role+" node")))
+	return Endpoint{}, exit.Usagef(
+		"this command needs one %s: give --node or --socket; 'firebreak status -v' lists the nodes", strings.TrimSpace(role+" node"))
 }
 
 // Processes returns the routers and the node that the user has named, or else every process of
@@ -126,7 +124,7 @@ func (c *Client) Processes() (all []Endpoint, err error) {
 // checkOneAddress refuses address flags that exclude each other.
 func (c *Client) checkOneAddress() error {
 	if len(c.flags) > 1 {
-		return exit.With(exit.Usage, fmt.Errorf("%s cannot be used together", strings.Join(c.flags, " and ")))
+		return exit.Usagef("%s cannot be used together", strings.Join(c.flags, " and "))
 	}
 	return nil
 }
@@ -139,7 +137,7 @@ func (c *Client) namedNode(role string) (Endpoint, error) {
 		return c.devNode(c.cfg.Node)
 	}
 	if err := config.CheckDialable(c.cfg.Node); err != nil {
-		return Endpoint{}, exit.With(exit.Usage, fmt.Errorf("--node %w", err))
+		return Endpoint{}, exit.Usagef("--node %w", err)
 	}
 	_, err := c.identity()
 	return Endpoint{Role: role, Address: c.cfg.Node}, err
@@ -155,12 +153,11 @@ func (c *Client) devNode(name string) (Endpoint, error) {
 	found = slices.DeleteFunc(found, func(e Endpoint) bool { return e.Region+"/"+e.Name != name && e.Name != name })
 	switch len(found) {
 	case 0:
-		return Endpoint{}, exit.With(exit.Usage,
-			fmt.Errorf("the dev fleet has no node %q: 'firebreak status -v' lists them", name))
+		return Endpoint{}, exit.Usagef("the dev fleet has no node %q: 'firebreak status -v' lists them", name)
 	case 1:
 		return found[0], nil
 	}
-	return Endpoint{}, exit.With(exit.Usage, fmt.Errorf("several nodes are named %q: give region/name", name))
+	return Endpoint{}, exit.Usagef("several nodes are named %q: give region/name", name)
 }
 
 // devNodes returns the processes of the dev fleet that have one of the roles.

@@ -35,7 +35,7 @@ func Restore(ctx context.Context, cfg Config, lines io.Reader) error {
 	}
 	tables, err := parseSaved(lines, target, definitions)
 	if err != nil {
-		return exit.With(exit.Usage, fmt.Errorf("--restore: %w", err))
+		return exit.Usagef("--restore: %w", err)
 	}
 	refused := 0
 	for _, name := range slices.Sorted(maps.Keys(tables)) {

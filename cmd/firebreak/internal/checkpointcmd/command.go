@@ -4,7 +4,6 @@ package checkpointcmd
 
 import (
 	"encoding/json"
-	"fmt"
 	"io"
 	"log/slog"
 	"os"
@@ -90,7 +89,7 @@ func (f *flags) print(out io.Writer, v any, table func(w io.Writer)) error {
 		table(w)
 		return w.Flush()
 	}
-	return exit.With(exit.Usage, fmt.Errorf("--output %q: want table or json", f.output))
+	return exit.Usagef("--output %q: want table or json", f.output)
 }
 
 // copyCommand is the hidden command that a checkpoint.Supervisor runs.

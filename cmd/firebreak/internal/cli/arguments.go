@@ -36,7 +36,7 @@ func commandName(c *cobra.Command) string {
 func runHelp(c *cobra.Command, args []string) error {
 	about, rest, err := c.Root().Find(args)
 	if err != nil || len(rest) > 0 {
-		return exit.With(exit.Usage, fmt.Errorf("there is no command %q", strings.Join(args, " ")))
+		return exit.Usagef("there is no command %q", strings.Join(args, " "))
 	}
 	about.InitDefaultHelpFlag()
 	return about.Help()

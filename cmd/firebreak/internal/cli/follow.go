@@ -242,7 +242,7 @@ func defaultUndoFile(p *printer) string {
 func restoreRows(ctx context.Context, cfg corrosion.Config, path string) error {
 	file, err := os.Open(path)
 	if err != nil {
-		return exit.With(exit.Usage, fmt.Errorf("--restore: %w", err))
+		return exit.Usagef("--restore: %w", err)
 	}
 	defer file.Close()
 	return corrosion.Restore(ctx, cfg, file)

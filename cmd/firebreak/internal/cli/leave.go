@@ -89,8 +89,7 @@ found, but some region did not answer.`,
 			case len(args) == 0:
 				return leaveThisHost(c, e, role, dir, cfg)
 			case role != "" || dir != "" || c.Flags().Changed("copy-of"):
-				return exit.With(exit.Usage,
-					errors.New("--copy-of, --role and --dir apply only to this host: omit NAME, or omit these flags"))
+				return exit.Usagef("--copy-of, --role and --dir apply only to this host: omit NAME, or omit these flags")
 			}
 			return e.leave(c.Context(), args, cfg, !noRevoke)
 		},
@@ -172,8 +171,7 @@ type hostLeft struct {
 func leaveThisHost(c *cobra.Command, e *env, role, dir string, flags tokenadmin.LeaveConfig) (err error) {
 	for _, flag := range []string{"router", "node", "socket", "cert", "context", "dev"} { // a script has lost its NAME
 		if c.Flags().Changed(flag) {
-			return exit.With(exit.Usage,
-				fmt.Errorf("NAME is missing: --%s applies only when you remove another host by its NAME", flag))
+			return exit.Usagef("NAME is missing: --%s applies only when you remove another host by its NAME", flag)
 		}
 	}
 	cfg := join.LeaveConfig{Force: flags.Force, AllowShrink: flags.AllowShrink, Wait: flags.Wait, Note: e.noteText}

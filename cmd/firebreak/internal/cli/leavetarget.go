@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
@@ -20,8 +19,8 @@ func (e *env) leave(ctx context.Context, names []string, cfg tokenadmin.LeaveCon
 	case leaving.Target == nil:
 		return leaving.Explain(leaveByName(ctx, e, names, cfg))
 	case cfg.Wait > 0:
-		return exit.With(exit.Usage, fmt.Errorf("--wait applies only to a running worker that leave revokes: "+
-			"drain %v, stop it, and then run this command without --wait", leaving.Target))
+		return exit.Usagef("--wait applies only to a running worker that leave revokes: "+
+			"drain %v, stop it, and then run this command without --wait", leaving.Target)
 	}
 	return e.remove(ctx, *leaving.Target, cfg)
 }

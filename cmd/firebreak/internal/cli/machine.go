@@ -69,12 +69,11 @@ func (m *machineFlags) onlyState(c *cobra.Command) bool {
 // list returns the machines of the file, or the one that the flags describe.
 func (m *machineFlags) list(c *cobra.Command, args []string) (machineadmin.List, error) {
 	if (m.file == "") == (len(args) == 0) {
-		return machineadmin.List{}, exit.With(exit.Usage, errors.New("give either a machine ID or -f FILE"))
+		return machineadmin.List{}, exit.Usagef("give either a machine ID or -f FILE")
 	}
 	if m.file != "" {
 		if i := slices.IndexFunc(oneFlags, c.Flags().Changed); i >= 0 {
-			return machineadmin.List{}, exit.With(exit.Usage,
-				fmt.Errorf("--%s cannot be combined with --file: set the value in the lines of the file", oneFlags[i]))
+			return machineadmin.List{}, exit.Usagef("--%s cannot be combined with --file: set the value in the lines of the file", oneFlags[i])
 		}
 		return machineadmin.ReadFile(m.file, c.InOrStdin())
 	}
@@ -163,7 +162,7 @@ func withdrawCommand(e *env) *cobra.Command {
 		RunE: func(c *cobra.Command, ids []string) error {
 			reason, ok := withdrawReasons[why]
 			if !ok {
-				return exit.With(exit.Usage, fmt.Errorf("--why %q: want withdrawn, destroyed or failed", why))
+				return exit.Usagef("--why %q: want withdrawn, destroyed or failed", why)
 			}
 			if err := checkMachineIDs(ids); err != nil {
 				return err
@@ -208,7 +207,7 @@ func reconcileCommand(e *env) *cobra.Command {
 		Example:     `  firebreak machine reconcile -f machines.ndjson --node iad/iad-1`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if file == "" {
-				return exit.With(exit.Usage, errors.New("give the full list with -f FILE"))
+				return exit.Usagef("give the full list with -f FILE")
 			}
 			list, err := machineadmin.ReadFile(file, c.InOrStdin())
 			if err != nil {

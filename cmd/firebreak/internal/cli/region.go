@@ -49,7 +49,7 @@ partial. 'firebreak leave' removes the region again.`,
 			if generation != "" {
 				g, err := config.ParseGeneration(generation)
 				if err != nil {
-					return exit.With(exit.Usage, fmt.Errorf("generation: %w", err))
+					return exit.Usagef("generation: %w", err)
 				}
 				req.Generation = wire.EncodeGeneration(g)
 			}

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"time"
 
@@ -85,7 +84,7 @@ command resumes or reverts it.`,
 			}
 			switch {
 			case len(cfg.Regions) > 0 && hash != "":
-				return exit.With(exit.Usage, errors.New("--plan cannot be combined with --regions, which makes its own plan for each region"))
+				return exit.Usagef("--plan cannot be combined with --regions, which makes its own plan for each region")
 			case len(cfg.Regions) > 0:
 				result, err := rollout.Run(c.Context(), e.client, cfg)
 				if err != nil {
@@ -93,7 +92,7 @@ command resumes or reverts it.`,
 				}
 				return cmp.Or(printRollout(&e.printer, result), result.Err())
 			case c.Flags().Changed("soak"):
-				return exit.With(exit.Usage, errors.New("--soak is the time between regions, so it requires --regions"))
+				return exit.Usagef("--soak is the time between regions, so it requires --regions")
 			}
 			plan, err := rollout.Apply(c.Context(), e.client, cfg.Dir, hash, cfg.Who)
 			if err != nil {

@@ -73,7 +73,7 @@ func printExample(out io.Writer, name string, args []string) error {
 	text, ok := proxyconfig.Text(name)
 	if !ok || len(args) > 0 {
 		names := strings.Join(proxyconfig.Names(), ", ")
-		return exit.With(exit.Usage, fmt.Errorf("--example must be one of %s, and accepts no other arguments", names))
+		return exit.Usagef("--example must be one of %s, and accepts no other arguments", names)
 	}
 	_, err := fmt.Fprint(out, text)
 	return err

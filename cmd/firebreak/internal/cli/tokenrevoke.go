@@ -62,9 +62,9 @@ Exits with 1 if --hosts needs --force, and with 3 if there is no such token.`,
 func revokeToken(ctx context.Context, e *env, text string, hosts, force bool) error {
 	switch {
 	case strings.Count(text, token.Prefix) > 1:
-		return exit.With(exit.Usage, errors.New("give one token at a time"))
+		return exit.Usagef("give one token at a time")
 	case force && !hosts:
-		return exit.With(exit.Usage, errors.New("for a token, --force applies only to --hosts: omit it"))
+		return exit.Usagef("for a token, --force applies only to --hosts: omit it")
 	}
 	id, err := tokenadmin.RevokeToken(ctx, e.client, text)
 	if err != nil {

@@ -73,7 +73,7 @@ must confirm that. The command exits with 1 if an edge is down or hangs, unless
 			case "region":
 				req.Scope = regionpb.WaitScope_WAIT_SCOPE_REGION
 			default:
-				return exit.With(exit.Usage, fmt.Errorf("--scope %q: want node or region", scope))
+				return exit.Usagef("--scope %q: want node or region", scope)
 			}
 			for _, a := range args {
 				if _, err := actor.ParseWrite(a); err == nil {

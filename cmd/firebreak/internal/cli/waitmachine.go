@@ -39,9 +39,9 @@ func (w *machineWait) goal(c *cobra.Command) (goal edgewait.Goal, err error) {
 	}
 	switch {
 	case given > 1 || given == 1 && c.Flags().Changed("scope"):
-		return 0, exit.With(exit.Usage, errors.New("give only one of --served, --gone, --ready and --scope"))
+		return 0, exit.Usagef("give only one of --served, --gone, --ready and --scope")
 	case len(w.ignored) > 0 && !w.served && !w.gone:
-		return 0, exit.With(exit.Usage, errors.New("--ignore-edge needs --served or --gone"))
+		return 0, exit.Usagef("--ignore-edge needs --served or --gone")
 	}
 	return goal, nil
 }

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -54,7 +53,7 @@ then the same as for 'firebreak where'.`,
 				return exit.With(exit.Usage, err)
 			}
 			if len(values) > 0 {
-				return exit.With(exit.Usage, errors.New("--arg applies only to a SELECT, not to an app"))
+				return exit.Usagef("--arg applies only to a SELECT, not to an app")
 			}
 			return watchApp(ctx, e, args[0], once)
 		},

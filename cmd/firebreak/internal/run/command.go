@@ -1,7 +1,6 @@
 package run
 
 import (
-	"errors"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -78,7 +77,7 @@ func (f *flags) run(c *cobra.Command, args []string, version string, now func() 
 		o.joined = &cfg
 	}
 	if f.shortLived && role != config.RoleEdge {
-		return exit.With(exit.Usage, errors.New("--short-lived applies only to --role edge"))
+		return exit.Usagef("--short-lived applies only to --role edge")
 	}
 	o.load = f.loader(role, o.path)
 	return logs.finalError(loadAndRun(c.Context(), o))

@@ -246,7 +246,7 @@ func chooseRole(cfg join.Config, given config.Role, unread error) (config.Role, 
 		}
 	}
 	if given == "" && len(joined) > 1 {
-		return "", exit.With(exit.Usage, fmt.Errorf("%s is set up for several roles: choose one with --role", cfg.Layout.Config))
+		return "", exit.Usagef("%s is set up for several roles: choose one with --role", cfg.Layout.Config)
 	}
 	return "", cmp.Or(unread, join.ErrNoToken)
 }

@@ -32,8 +32,7 @@ func initCommand() *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if _, err := identity.LoadAuthority(dir); err == nil {
-				return exit.With(exit.Usage,
-					fmt.Errorf("%s already contains a certificate authority, and replacing it would invalidate its certificates: use another --dir", dir))
+				return exit.Usagef("%s already contains a certificate authority, and replacing it would invalidate its certificates: use another --dir", dir)
 			}
 			a, err := identity.NewAuthority(fleet, time.Now())
 			if err != nil {

@@ -75,8 +75,7 @@ func begin(ctx context.Context, cl *client.Client, cfg Config, also ...*x509.Cer
 		return c, exit.Usagef("%s: %w", cfg.Dir, err)
 	}
 	if got, want := c.signer.Fleet(), c.caller.ID().Fleet; got != want {
-		return c, exit.With(exit.Usage,
-			fmt.Errorf("the CA in %s belongs to fleet %q, but your certificate belongs to fleet %q", cfg.Dir, got, want))
+		return c, exit.Usagef("the CA in %s belongs to fleet %q, but your certificate belongs to fleet %q", cfg.Dir, got, want)
 	}
 	c.trusted = slices.Concat(c.caller.Authorities(), also, []*x509.Certificate{c.signer.Certificate()})
 	c.issuer, err = readIssuer(ctx, cl, c.trusted)
@@ -136,11 +135,10 @@ func checkAdded(a *x509.Certificate, path, fleetName string) error {
 	of, isOurs := strings.CutPrefix(a.Subject.CommonName, certexpiry.AuthorityPrefix)
 	switch {
 	case isOurs && of != fleetName:
-		return exit.With(exit.Usage,
-			fmt.Errorf("the CA in %s belongs to fleet %q: create one with 'firebreak tls init --fleet %s --dir DIR'",
-				path, of, fleetName))
+		return exit.Usagef("the CA in %s belongs to fleet %q: create one with 'firebreak tls init --fleet %s --dir DIR'",
+			path, of, fleetName)
 	case time.Now().After(a.NotAfter):
-		return exit.With(exit.Usage, fmt.Errorf("the CA in %s has expired", path))
+		return exit.Usagef("the CA in %s has expired", path)
 	}
 	return nil
 }

@@ -3,7 +3,6 @@ package authority
 import (
 	"context"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -29,7 +28,7 @@ func Remove(ctx context.Context, cl *client.Client, old string, cfg Config) (Res
 	}
 	isOld := func(a *x509.Certificate) bool { return identity.Fingerprint(a) == fingerprint }
 	if isOld(c.signer.Certificate()) {
-		return Result{}, exit.With(exit.Usage, errors.New("a CA cannot remove itself: set --dir to the directory of the CA that stays"))
+		return Result{}, exit.Usagef("a CA cannot remove itself: set --dir to the directory of the CA that stays")
 	}
 	if err := c.checkSignerIsListed(); err != nil {
 		return Result{}, err

@@ -2,7 +2,6 @@ package tokenadmin
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -83,8 +82,7 @@ func (p pattern) choose(known []identity.ID) (identity.ID, bool, error) {
 		names = append(names, name)
 	}
 	slices.Sort(names)
-	return identity.ID{}, false, exit.With(exit.Usage,
-		fmt.Errorf("%s is ambiguous: give one of %s", p.typed, strings.Join(names, ", ")))
+	return identity.ID{}, false, exit.Usagef("%s is ambiguous: give one of %s", p.typed, strings.Join(names, ", "))
 }
 
 // callerPath returns the name of an identity that may be no process, as revoke accepts it.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -128,7 +127,7 @@ func CreateToken(ctx context.Context, c *client.Client, o Order) (out Created, e
 	}
 	replaced := kind.Identity(o.Replace)
 	if err := replaced.Check(); o.Replace != "" && err != nil {
-		return out, exit.With(exit.Usage, fmt.Errorf("--replace: %w", err))
+		return out, exit.Usagef("--replace: %w", err)
 	}
 	if o.Replace != "" && !o.Force {
 		if err := checkReplace(ctx, c, o, replaced); err != nil {
@@ -232,8 +231,7 @@ func RevokeToken(ctx context.Context, c *client.Client, text string) (id string,
 		id = t.Secret.ID()
 	}
 	if len(id) != len(token.Secret{}.ID()) {
-		return "", exit.With(exit.Usage,
-			errors.New("this is neither a token nor a token id: 'firebreak token list' shows the ids"))
+		return "", exit.Usagef("this is neither a token nor a token id: 'firebreak token list' shows the ids")
 	}
 	return id, c.AskIssuer(ctx, func(ctx context.Context, conn *client.Conn) error {
 		_, err := conn.Issuer().RevokeToken(ctx, &issuerpb.RevokeTokenRequest{Id: id})

@@ -8,7 +8,6 @@ package useraccess
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/url"
 	"path/filepath"
 	"slices"
@@ -62,7 +61,7 @@ func checkRouters(routers []string) error {
 	}
 	for _, address := range routers {
 		if err := config.CheckDialable(address); err != nil {
-			return exit.With(exit.Usage, fmt.Errorf("--router %w", err))
+			return exit.Usagef("--router %w", err)
 		}
 	}
 	return nil

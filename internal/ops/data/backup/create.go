@@ -19,12 +19,12 @@ import (
 func Create(ctx context.Context, database, to string) (size int64, err error) {
 	at, err := address.Parse(to)
 	if err != nil {
-		return 0, exit.With(exit.Usage, fmt.Errorf("--to: %w", err))
+		return 0, exit.Usagef("--to: %w", err)
 	}
 	file := to
 	if at.Remote() {
 		if at.Prefix == "" {
-			return 0, exit.With(exit.Usage, fmt.Errorf("--to %s: add an object name after the bucket", to))
+			return 0, exit.Usagef("--to %s: add an object name after the bucket", to)
 		}
 		tmp, err := os.MkdirTemp(filepath.Dir(database), ".copy-") // this file system has room for a copy
 		if err != nil {

@@ -84,7 +84,7 @@ func Damage(chains ...Chain) error {
 func (s Source) open(ctx context.Context) (storage.Storage, []record.Incarnation, error) {
 	at, err := address.Parse(s.Dir)
 	if err != nil {
-		return nil, nil, exit.With(exit.Usage, fmt.Errorf("--dir: %w", err))
+		return nil, nil, exit.Usagef("--dir: %w", err)
 	}
 	if _, err := os.Stat(at.Dir); !at.Remote() && errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, exit.With(exit.NotFound, fmt.Errorf("there is no directory %s", s.Dir))

@@ -69,7 +69,7 @@ func (s datedSource) Each(ctx context.Context, fn func(Row) error) error {
 			}
 			v, err := s.dates.convert(r.Values[i])
 			if err != nil {
-				return exit.With(exit.Usage, fmt.Errorf("%s, column %s: %.40q %w", r.Place, r.Columns[i], sqlvalue.Text(r.Values[i]), err))
+				return exit.Usagef("%s, column %s: %.40q %w", r.Place, r.Columns[i], sqlvalue.Text(r.Values[i]), err)
 			}
 			r.Values[i] = v
 		}

@@ -2,8 +2,6 @@ package fileimport
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"io"
 	"os"
 
@@ -40,7 +38,7 @@ func (im *Importer) NDJSON(ctx context.Context, f File) error {
 // file imports a text file into one table.
 func (im *Importer) file(ctx context.Context, f File, open func(*io.SectionReader, Table) (Source, error)) error {
 	if f.Table == "" {
-		return exit.With(exit.Usage, errors.New("no table given: use --table"))
+		return exit.Usagef("no table given: use --table")
 	}
 	in := f.Stdin
 	if f.Path != "-" {
@@ -53,7 +51,7 @@ func (im *Importer) file(ctx context.Context, f File, open func(*io.SectionReade
 	}
 	text, done, err := textfile.Seekable(in)
 	if err != nil {
-		return exit.With(exit.Usage, fmt.Errorf("%s: %w", f.Path, err))
+		return exit.Usagef("%s: %w", f.Path, err)
 	}
 	defer func() { _ = done() }()
 	return im.connect(ctx, func(ctx context.Context) error {
@@ -63,7 +61,7 @@ func (im *Importer) file(ctx context.Context, f File, open func(*io.SectionReade
 		}
 		src, err := open(text, t)
 		if err != nil {
-			return exit.With(exit.Usage, fmt.Errorf("nothing was written: %s: %w", f.Path, err))
+			return exit.Usagef("nothing was written: %s: %w", f.Path, err)
 		}
 		return im.load(ctx, t, datedSource{src, t, im.Dates})
 	})

@@ -89,7 +89,7 @@ func (im *Importer) database(ctx context.Context, path string, only []string,
 			errs = append(errs, err)
 		}
 		if err := errors.Join(errs...); err != nil {
-			return exit.With(exit.Usage, fmt.Errorf("nothing was written: %w", err))
+			return exit.Usagef("nothing was written: %w", err)
 		}
 		for i := range tables {
 			src, err := NewDatabase(ctx, f, tables[i])

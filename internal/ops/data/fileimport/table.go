@@ -91,10 +91,10 @@ func (im *Importer) target(ctx context.Context, name string) (Table, error) {
 	}
 	switch {
 	case corrosion.IsInternal(t.Name):
-		return t, exit.With(exit.Usage, fmt.Errorf(
-			"cannot import into the internal table %s: to load machines, use 'firebreak machine publish -f FILE'", t.Name))
+		return t, exit.Usagef(
+			"cannot import into the internal table %s: to load machines, use 'firebreak machine publish -f FILE'", t.Name)
 	case len(t.Columns) == 0:
-		return t, exit.With(exit.Usage, fmt.Errorf("the node has no table %s: create it with 'firebreak schema apply'", name))
+		return t, exit.Usagef("the node has no table %s: create it with 'firebreak schema apply'", name)
 	case len(t.Key) == 0:
 		im.Note("table %s has no primary key: rows are appended, so importing twice duplicates them",
 			t.Name)

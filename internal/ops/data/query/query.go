@@ -74,8 +74,8 @@ func runOnRouter(ctx context.Context, c *client.Client, cfg Config, args sqlvalu
 // runOnNode asks one region node. The answer covers only its region.
 func runOnNode(ctx context.Context, c *client.Client, cfg Config, args sqlvalue.Row) (a Answer, err error) {
 	if cfg.Merged || cfg.Region != "" || cfg.App != "" || cfg.Reduce != "" || cfg.Policy != "all" || cfg.Quorum > 0 {
-		return a, exit.With(exit.Usage, errors.New(
-			"--merged, --region, --app, --reduce, --policy and --quorum need a router; a node answers only for its own region"))
+		return a, exit.Usagef(
+			"--merged, --region, --app, --reduce, --policy and --quorum need a router; a node answers only for its own region")
 	}
 	req := &regionpb.QueryRequest{
 		Sql: cfg.SQL, Args: sqlvalue.ToRow(args).GetValues(), MaxRows: cfg.MaxRows, TimeoutMs: c.Timeout().Milliseconds(),
@@ -148,5 +148,5 @@ func checkRegion(ctx context.Context, conn *client.Conn, region string) error {
 	if slices.Contains(names, region) {
 		return nil
 	}
-	return exit.With(exit.Usage, fmt.Errorf("unknown region %q: the regions are %s", region, strings.Join(names, ", ")))
+	return exit.Usagef("unknown region %q: the regions are %s", region, strings.Join(names, ", "))
 }

@@ -164,8 +164,8 @@ func (r *reseed) undoTarget(left []node) (appreport.Generation, error) {
 		return back, nil
 	}
 	if r.interrupted(left) {
-		return back, exit.With(exit.Usage, errors.New("an earlier undo was interrupted after it had reverted some nodes: "+
-			"to finish it, run the command that it printed. That command passes the target generation to --undo"))
+		return back, exit.Usagef("an earlier undo was interrupted after it had reverted some nodes: " +
+			"to finish it, run the command that it printed. That command passes the target generation to --undo")
 	}
 	for _, n := range left {
 		if n.aside.Number > back.Number {

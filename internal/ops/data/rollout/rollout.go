@@ -79,11 +79,10 @@ func checkNames(ctx context.Context, c *client.Client, names []string) error {
 	}
 	for i, name := range names {
 		if slices.Contains(names[:i], name) {
-			return exit.With(exit.Usage, fmt.Errorf("region %s is named twice", name))
+			return exit.Usagef("region %s is named twice", name)
 		}
 		if !slices.Contains(known, name) {
-			return exit.With(exit.Usage,
-				fmt.Errorf("unknown region %q: the regions are %s", name, strings.Join(known, ", ")))
+			return exit.Usagef("unknown region %q: the regions are %s", name, strings.Join(known, ", "))
 		}
 	}
 	return nil

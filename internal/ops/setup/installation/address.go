@@ -29,7 +29,7 @@ func nameOf(hostname string) (string, error) {
 	name := strings.Join(words, "-")
 	name = strings.TrimRight(name[:min(len(name), fleet.MaxNodeName)], "-")
 	if name == "" || name == "localhost" {
-		return "", exit.With(exit.Usage, fmt.Errorf("the host name %q cannot be used as a node name: give --name", hostname))
+		return "", exit.Usagef("the host name %q cannot be used as a node name: give --name", hostname)
 	}
 	return name, nil
 }
@@ -79,15 +79,14 @@ func (l Layout) FindAddress(ctx context.Context, given string, globals []string)
 		a.Host = ip.String()
 	}
 	if err := identity.CheckHost(a.Host); err != nil {
-		return a, exit.With(exit.Usage, fmt.Errorf("--address %w", err))
+		return a, exit.Usagef("--address %w", err)
 	}
 	if ip.IsUnspecified() || ip.IsMulticast() || a.Host[0] == '*' {
-		return a, exit.With(exit.Usage,
-			fmt.Errorf("--address %s: other hosts cannot connect to that; give a specific address of this host", a.Host))
+		return a, exit.Usagef("--address %s: other hosts cannot connect to that; give a specific address of this host", a.Host)
 	}
 	if isLoopback(a.Host) && len(globals) > 0 && !slices.ContainsFunc(globals, isLoopback) {
-		return a, exit.With(exit.Usage, fmt.Errorf(
-			"other hosts cannot reach this one at %s: give an address that they can reach with --address", a.Host))
+		return a, exit.Usagef(
+			"other hosts cannot reach this one at %s: give an address that they can reach with --address", a.Host)
 	}
 	a.Exclusive = ip.IsLoopback() || l.dir != "" && !a.Detected && HasIP(a.Host)
 	return a, nil

@@ -92,9 +92,8 @@ func ClaimData(data string, id identity.ID) (movedTo string, err error) {
 	}
 	text, _ := os.ReadFile(filepath.Join(data, OwnerFile)) // the process reports a file that it cannot read
 	if had := strings.TrimSpace(string(text)); had != "" && had != OwnerText(id) {
-		return "", exit.With(exit.Usage,
-			fmt.Errorf("%s has the data of %s, but this process is %s: move the directory away with 'mv %[1]s %[4]s'",
-				data, had, OwnerText(id), aside))
+		return "", exit.Usagef("%s has the data of %s, but this process is %s: move the directory away with 'mv %[1]s %[4]s'",
+			data, had, OwnerText(id), aside)
 	}
 	return "", nil
 }

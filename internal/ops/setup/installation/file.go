@@ -99,7 +99,7 @@ func (l Layout) Draft(p Plan) ([]byte, config.File, error) {
 	t.key("ca", files.CA)
 	f, err := config.Parse(p.Role, l.ConfigFile(p.Role), t.text)
 	if err != nil {
-		return nil, nil, exit.With(exit.Usage, fmt.Errorf("the flags would give an invalid configuration:\n%w", err))
+		return nil, nil, exit.Usagef("the flags would give an invalid configuration:\n%w", err)
 	}
 	if err := ApplySettings(l.ConfigFile(p.Role), f); err != nil {
 		return nil, nil, exit.With(exit.Usage, err)

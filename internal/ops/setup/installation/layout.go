@@ -40,14 +40,14 @@ func Open(dir string) (Layout, error) {
 		return Layout{Config: dir, State: dir, Run: dir, dir: dir}, err
 	}
 	if os.Geteuid() != 0 {
-		return Layout{}, exit.With(exit.Usage, errors.New(
-			"only root may change /etc/firebreak: use sudo, or keep all files in a directory of your own with --dir"))
+		return Layout{}, exit.Usagef(
+			"only root may change /etc/firebreak: use sudo, or keep all files in a directory of your own with --dir")
 	}
 	l := Layout{Config: "/etc/firebreak", State: StateDir, Run: "/run/firebreak", Owner: lookUp("firebreak")}
 	_, err := os.Stat("/run/systemd/system")
 	if l.Units = err == nil; l.Units && l.Owner == nil {
-		return l, exit.With(exit.Usage, errors.New(
-			"the user firebreak, which the systemd units run as, does not exist: install the package, or use --dir"))
+		return l, exit.Usagef(
+			"the user firebreak, which the systemd units run as, does not exist: install the package, or use --dir")
 	}
 	return l, nil
 }
@@ -95,10 +95,10 @@ func (l Layout) Load(role config.Role) (config.File, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	} else if err != nil {
-		return nil, exit.With(exit.Usage, fmt.Errorf("fix or remove the configuration file:\n%w", err))
+		return nil, exit.Usagef("fix or remove the configuration file:\n%w", err)
 	}
 	if err := ApplySettings(l.ConfigFile(role), f); err != nil {
-		return nil, exit.With(exit.Usage, fmt.Errorf("fix the file of --settings, and restart the process:\n%w", err))
+		return nil, exit.Usagef("fix the file of --settings, and restart the process:\n%w", err)
 	}
 	return f, nil
 }
@@ -138,14 +138,14 @@ func (l Layout) CheckWritable(role config.Role, f identity.Files) error {
 		dir, _ := filepath.EvalSymlinks(filepath.Dir(path)) // empty if it does not exist
 		tls, _ := filepath.EvalSymlinks(l.tlsDir())
 		if !filepath.IsAbs(path) || l.Units && dir != tls && dir != filepath.Join(tls, string(role)) {
-			return exit.With(exit.Usage, fmt.Errorf(
+			return exit.Usagef(
 				"the process would be unable to renew %s: copy the certificate, key and CA file to %s, "+
 					"set their absolute paths under [tls] in %s, and join again",
-				path, l.keyDir(role), l.ConfigFile(role)))
+				path, l.keyDir(role), l.ConfigFile(role))
 		}
 		if !l.Owner.owns(dir) {
-			return exit.With(exit.Usage, fmt.Errorf(
-				"the process would be unable to renew %s: run 'chown firebreak: %s', and join again", path, filepath.Dir(path)))
+			return exit.Usagef(
+				"the process would be unable to renew %s: run 'chown firebreak: %s', and join again", path, filepath.Dir(path))
 		}
 	}
 	return nil

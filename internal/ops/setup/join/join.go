@@ -208,8 +208,8 @@ func (cfg Config) roles(ctx context.Context) ([]config.Role, error) {
 }
 
 // ErrNoToken says that a host needs a token and has none.
-var ErrNoToken = exit.With(exit.Usage, errors.New(
-	"a token is needed: give it as an argument, in a file or in $FIREBREAK_TOKEN; 'firebreak token create' creates one"))
+var ErrNoToken = exit.Usagef(
+	"a token is needed: give it as an argument, in a file or in $FIREBREAK_TOKEN; 'firebreak token create' creates one")
 
 // Joined returns the roles of a host that have a configuration file, except those whose certificate
 // is of another authority than the issuer.

@@ -165,7 +165,7 @@ func (c *changes) copyAuthorities(v agentVariables) error {
 	}
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return exit.With(exit.Usage, fmt.Errorf("$%s: %w", v.caDir, err))
+		return exit.Usagef("$%s: %w", v.caDir, err)
 	}
 	var data []byte
 	for _, entry := range entries {
@@ -198,7 +198,7 @@ func (c *changes) copySecrets(v agentVariables, withoutTLS bool) error {
 		if path := c.Getenv(f.variable); path != "" {
 			data, err := configfile.ReadText(path)
 			if err != nil {
-				return exit.With(exit.Usage, fmt.Errorf("$%s: %w", f.variable, err))
+				return exit.Usagef("$%s: %w", f.variable, err)
 			}
 			c.secret(v.table, f, data)
 		}

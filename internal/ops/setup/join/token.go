@@ -2,7 +2,6 @@ package join
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"strings"
 
@@ -41,7 +40,7 @@ func (s TokenSource) Read() (t token.Token, err error) {
 		err = errors.New("it is for a person, not a host: paste the whole line, which begins with 'firebreak access accept'")
 	}
 	if err != nil {
-		return t, exit.With(exit.Usage, fmt.Errorf("token: %s", token.Hide(err.Error())))
+		return t, exit.Usagef("token: %s", token.Hide(err.Error()))
 	}
 	return t, nil
 }

@@ -58,7 +58,7 @@ func ReadFile(file string, stdin io.Reader) (List, error) {
 	}
 	machines, err := parseMachines(in)
 	if err != nil {
-		return List{}, exit.With(exit.Usage, fmt.Errorf("nothing was sent: %s: %w", name, err))
+		return List{}, exit.Usagef("nothing was sent: %s: %w", name, err)
 	}
 	return machines, nil
 }

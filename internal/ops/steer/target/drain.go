@@ -120,7 +120,7 @@ func (l list) checkReach(t Target, c *client.Client) error {
 	case t.Kind == Region || t == l.self || t.Address != "":
 		return nil
 	case l.role == client.Region:
-		return exit.With(exit.Usage, fmt.Errorf("%v is another worker than %v: run the command on its host, or send it to a router", t, l.self))
+		return exit.Usagef("%v is another worker than %v: run the command on its host, or send it to a router", t, l.self)
 	}
 	return exit.With(exit.Unanswered, fmt.Errorf("the router does not know the address of worker %v: run the command on that host, with --socket", t))
 }

@@ -6,7 +6,6 @@
 package target
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -80,6 +79,5 @@ func parse(name string) Target {
 // ambiguous returns the error for a name that fits several targets. forms has a way to name each.
 func ambiguous(name string, forms []string) error {
 	slices.Sort(forms)
-	return exit.With(exit.Usage,
-		fmt.Errorf("%s is ambiguous, so nothing was changed: give one of %s", name, strings.Join(forms, ", ")))
+	return exit.Usagef("%s is ambiguous, so nothing was changed: give one of %s", name, strings.Join(forms, ", "))
 }

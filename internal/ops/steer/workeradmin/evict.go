@@ -70,8 +70,7 @@ func checkNodeIsIn(ctx context.Context, c *client.Client, region string) error {
 		if err != nil || s.GetRegion() == region {
 			return err
 		}
-		return exit.With(exit.Usage,
-			fmt.Errorf("this node belongs to region %s: send the command to a node of %s, or to a router", s.GetRegion(), region))
+		return exit.Usagef("this node belongs to region %s: send the command to a node of %s, or to a router", s.GetRegion(), region)
 	})
 }
 
@@ -112,8 +111,7 @@ func askRegionOf(ctx context.Context, c *client.Client, region, worker string, c
 	case len(found) == 0:
 		return exit.With(exit.NotFound, fmt.Errorf("no region has a worker %q", worker))
 	case len(found) > 1 || silent != nil:
-		return exit.With(exit.Usage,
-			fmt.Errorf("worker %q may exist in more than one region: give it as REGION/%s", worker, worker))
+		return exit.Usagef("worker %q may exist in more than one region: give it as REGION/%s", worker, worker)
 	}
 	if missing != nil {
 		if err := checkSilent(ctx, c, found[0].Region, worker, missing.GetAddress()); err != nil {
