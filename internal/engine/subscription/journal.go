@@ -10,6 +10,7 @@ import (
 	"os"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -68,7 +69,7 @@ var (
 	bucketRows    = []byte("rows")
 	bucketLog     = []byte("log")
 	keyPosition   = []byte("position")
-	keyMachine    = []byte("machine") // the host's start at the last write, or "clean" after an orderly stop
+	keyMachine    = []byte("machine") // the host's boot id at the last write, or "clean" after an orderly stop
 	keyDefinition = []byte("definition")
 	keyProgress   = []byte("progress")
 )
@@ -86,7 +87,7 @@ func openJournal(path string, keep uint64, onLine func(store.Position) bool) (*j
 	}
 	if err == nil && anew == "" {
 		if all, err = j.list(); err == nil {
-			err = j.setMachine(j.machineStart().String())
+			err = j.setMachine(j.bootID)
 		}
 	}
 	if err != nil {
@@ -105,14 +106,12 @@ func openJournal(path string, keep uint64, onLine func(store.Position) bool) (*j
 	if err := j.open(); err != nil {
 		return nil, nil, "", fmt.Errorf("watch journal: %w", err)
 	}
-	return j, nil, anew, j.setMachine(j.machineStart().String())
+	return j, nil, anew, j.setMachine(j.bootID)
 }
 
 func newJournal(path string, keep uint64) *journal {
 	return &journal{path: path, bootID: boot.ID(), keep: keep, damaged: make(chan struct{})}
 }
-
-func (j *journal) machineStart() machineStart { return machineStart{id: j.bootID, at: startMoment()} }
 
 // catchDamage calls fn and turns the effects of a damaged file into an error: the library
 // panics on invalid pages, and reading a truncated memory-mapped file faults.
@@ -180,6 +179,13 @@ func (j *journal) open() (err error) {
 	})
 }
 
+// isSameBoot reports whether the stored boot id is certainly the present one. A stored id may be
+// followed by @ and a time.
+func isSameBoot(present, stored string) bool {
+	id, _, _ := strings.Cut(stored, "@")
+	return id != "" && id == present
+}
+
 // check returns why the journal cannot be continued, or "".
 func (j *journal) check(onLine func(store.Position) bool) (anew string, err error) {
 	err = j.view(func(tx *bolt.Tx) error {
@@ -188,7 +194,7 @@ func (j *journal) check(onLine func(store.Position) bool) (anew string, err erro
 		switch {
 		case at == nil:
 			return nil // it is empty
-		case machine != "clean" && !j.machineStart().same(parseStart(machine)):
+		case machine != "clean" && !isSameBoot(j.bootID, machine):
 			anew = "the host restarted without a clean shutdown of this node"
 		default:
 			var p store.Position
@@ -320,7 +326,7 @@ func (j *journal) write(id uuid.UUID, s step) (progress, error) {
 			return err
 		}
 		meta := tx.Bucket(bucketMeta)
-		return errors.Join(b.Put(keyProgress, p.append(nil)), meta.Put(keyPosition, at), meta.Put(keyMachine, []byte(j.machineStart().String())))
+		return errors.Join(b.Put(keyProgress, p.append(nil)), meta.Put(keyPosition, at), meta.Put(keyMachine, []byte(j.bootID)))
 	})
 	if err != nil {
 		return p, fmt.Errorf("watch journal: %w", err)

@@ -68,15 +68,11 @@ func TestIdsNeverRepeatAfterAKill(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it starts processes")
 	}
-	idsNeverRepeat(t, func(program string, args ...string) *exec.Cmd { return exec.Command(program, args...) })
-}
-
-func idsNeverRepeat(t *testing.T, command func(program string, args ...string) *exec.Cmd) {
 	dir := t.TempDir()
 	told := map[string]string{} // by change id
 	first := ""
 	for round := range killRounds {
-		cmd := command(os.Args[0], "-test.run=^TestIdsNeverRepeatAfterAKill$")
+		cmd := exec.Command(os.Args[0], "-test.run=^TestIdsNeverRepeatAfterAKill$")
 		cmd.Env = append(os.Environ(), killDir+"="+dir)
 		out, err := cmd.StdoutPipe()
 		if err == nil {
