@@ -2,6 +2,7 @@ package router
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/firebreak-dev/firebreak/router/internal/clientwatch"
 	"github.com/firebreak-dev/firebreak/router/internal/directorycopy"
@@ -22,13 +23,14 @@ type metrics struct {
 }
 
 func newMetrics(reg prometheus.Registerer) *metrics {
+	f := promauto.With(reg)
 	counter := func(name, help string) prometheus.Counter {
-		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
+		return f.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
 	}
 	counters := func(name, help string, labels ...string) *prometheus.CounterVec {
-		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
+		return f.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
 	}
-	m := &metrics{
+	return &metrics{
 		follower: directorycopy.Metrics{
 			Failovers:  counter("firebreak_router_global_failovers_total", "Times that the router switched from one global node to another."),
 			Entries:    counter("firebreak_router_directory_changes_total", "Directory entries that changed the router's copy of the directory."),
@@ -39,17 +41,17 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 			Hedges: counters("firebreak_router_hedges_total", "Requests to regions that were also sent to a second gateway node because the first was slow (hedged).", "region"),
 		},
 		watches: regionwatch.Metrics{
-			Interests: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+			Interests: f.NewGaugeVec(prometheus.GaugeOpts{
 				Name: "firebreak_router_interests", Help: "Apps that the router watches in a region."}, []string{"region"}),
 			BadRows: counters("firebreak_router_watch_refused_total", "Malformed watch messages from a region that were dropped.", "region"),
 			Streams: counters("firebreak_router_watch_streams_total", "Watch streams opened to a region.", "region"),
 			Resumes: counters("firebreak_router_watch_resumes_total", "App watches that reconnecting clients tried to resume, by region and result: held (resumed) or lost (sent again in full).", "region", "result"),
 		},
 		clients: clientwatch.Metrics{
-			Watches: prometheus.NewGauge(prometheus.GaugeOpts{
+			Watches: f.NewGauge(prometheus.GaugeOpts{
 				Name: "firebreak_router_watches", Help: "Open watches of clients. The two streams of a proxy with a home count as one."}),
 			Positions: counters("firebreak_router_watch_positions_total", "Positions that reconnecting clients sent to resume their watches, by result: read (accepted) or refused.", "result"),
-			Transit: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+			Transit: f.NewHistogramVec(prometheus.HistogramOpts{
 				Name: "firebreak_router_transit_seconds", Help: "Time from a worker's commit of a machine change until a proxy uses it, by region and tier: region, router, edge or total.",
 				Buckets: prometheus.ExponentialBuckets(0.00025, 2, 16),
 			}, []string{"region", "tier"}),
@@ -58,10 +60,4 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		saves:   counters("firebreak_router_last_good_saves_total", "Writes of the last-good files (state saved for restarts), by result.", "result"),
 		falls:   counter("firebreak_router_canary_falls_total", "Times that a proxy tried changes first (as the canary) and then failed its check, answered late, or disconnected."),
 	}
-	if reg != nil {
-		reg.MustRegister(m.follower.Failovers, m.follower.Entries, m.follower.BadEntries, m.regions.Asks, m.regions.Hedges,
-			m.lookups, m.clients.Watches, m.watches.Interests, m.watches.BadRows, m.watches.Streams, m.watches.Resumes,
-			m.clients.Positions, m.saves, m.falls, m.clients.Transit)
-	}
-	return m
 }

@@ -1,6 +1,9 @@
 package catalog
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+)
 
 type metrics struct {
 	installs    prometheus.Counter
@@ -17,41 +20,39 @@ type metrics struct {
 }
 
 func newMetrics(reg prometheus.Registerer) *metrics {
+	f := promauto.With(reg)
 	counter := func(name, help string) prometheus.Counter {
-		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
+		return f.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
 	}
 	m := &metrics{
 		installs:  counter("firebreak_catalog_installs_total", "Times that updates from a router changed the results of lookups."),
 		messages:  counter("firebreak_catalog_messages_total", "Messages received from routers."),
 		failovers: counter("firebreak_catalog_failovers_total", "Times that the connection to a router was lost."),
-		apps:      prometheus.NewGauge(prometheus.GaugeOpts{Name: "firebreak_catalog_apps", Help: "Apps known to this proxy."}),
-		spilling: prometheus.NewGauge(prometheus.GaugeOpts{
+		apps:      f.NewGauge(prometheus.GaugeOpts{Name: "firebreak_catalog_apps", Help: "Apps known to this proxy."}),
+		spilling: f.NewGauge(prometheus.GaugeOpts{
 			Name: "firebreak_catalog_spilling_apps", Help: "Apps of this proxy's home region that send traffic to other regions.",
 		}),
-		direct: prometheus.NewGauge(prometheus.GaugeOpts{
+		direct: f.NewGauge(prometheus.GaugeOpts{
 			Name: "firebreak_catalog_direct", Help: "1 while this proxy takes the changes of its home region without a canary, because no router judges them in time.",
 		}),
-		saves: prometheus.NewCounterVec(prometheus.CounterOpts{
+		saves: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "firebreak_catalog_last_good_saves_total", Help: "Writes of the last-good file (routes saved for restarts), by result.",
 		}, []string{"result"}),
-		checks: prometheus.NewCounterVec(prometheus.CounterOpts{
+		checks: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "firebreak_catalog_checks_total", Help: "Self-checks that this proxy ran for a router after trying changes first (as the canary), by result.",
 		}, []string{"result"}),
-		probes: prometheus.NewCounterVec(prometheus.CounterOpts{
+		probes: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "firebreak_catalog_probes_total", Help: "Connections with which this proxy's host tried a port, by result.",
 		}, []string{"result"}),
-		demoted: prometheus.NewGauge(prometheus.GaugeOpts{
+		demoted: f.NewGauge(prometheus.GaugeOpts{
 			Name: "firebreak_catalog_unreachable_machines", Help: "Unconfirmed machines that count as failing or gone, because this proxy's host could not connect to them.",
 		}),
-		closedPaths: prometheus.NewGauge(prometheus.GaugeOpts{
+		closedPaths: f.NewGauge(prometheus.GaugeOpts{
 			Name: "firebreak_catalog_closed_paths", Help: "Regions in which this proxy's host has not connected to a healthy machine's routed port for 30 s.",
 		}),
 	}
 	for _, result := range outcomeNames {
 		m.probes.WithLabelValues(result)
-	}
-	if reg != nil {
-		reg.MustRegister(m.installs, m.messages, m.failovers, m.apps, m.direct, m.spilling, m.saves, m.checks, m.probes, m.demoted, m.closedPaths)
 	}
 	return m
 }

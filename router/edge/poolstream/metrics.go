@@ -1,6 +1,9 @@
 package poolstream
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+)
 
 type metrics struct {
 	streams prometheus.Gauge
@@ -8,12 +11,9 @@ type metrics struct {
 }
 
 func newMetrics(reg prometheus.Registerer) *metrics {
-	m := &metrics{
-		streams: prometheus.NewGauge(prometheus.GaugeOpts{Name: "firebreak_edge_pool_streams", Help: "Open streams of WatchPools."}),
-		updates: prometheus.NewCounter(prometheus.CounterOpts{Name: "firebreak_edge_pool_updates_total", Help: "Updates that streams of WatchPools have sent."}),
+	f := promauto.With(reg)
+	return &metrics{
+		streams: f.NewGauge(prometheus.GaugeOpts{Name: "firebreak_edge_pool_streams", Help: "Open streams of WatchPools."}),
+		updates: f.NewCounter(prometheus.CounterOpts{Name: "firebreak_edge_pool_updates_total", Help: "Updates that streams of WatchPools have sent."}),
 	}
-	if reg != nil {
-		reg.MustRegister(m.streams, m.updates)
-	}
-	return m
 }

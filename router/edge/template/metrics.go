@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
 type metrics struct {
@@ -12,18 +13,15 @@ type metrics struct {
 }
 
 func newMetrics(reg prometheus.Registerer) *metrics {
-	m := &metrics{
-		renders: prometheus.NewCounterVec(prometheus.CounterOpts{
+	f := promauto.With(reg)
+	return &metrics{
+		renders: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "firebreak_edge_template_renders_total", Help: "Renderings of templates, by file and result: written, unchanged or failed.",
 		}, []string{"file", "result"}),
-		failing: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		failing: f.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "firebreak_edge_template_failing", Help: "1 while a template's output file is not kept up to date. 'firebreak status' and the log give the reason.",
 		}, []string{"file"}),
 	}
-	if reg != nil {
-		reg.MustRegister(m.renders, m.failing)
-	}
-	return m
 }
 
 // fileMetrics are the metrics of one file.

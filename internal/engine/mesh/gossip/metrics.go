@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 )
@@ -29,12 +30,9 @@ func (t traffic) add(frame []byte) {
 }
 
 func newMetrics(reg prometheus.Registerer) *metrics {
+	f := promauto.With(reg)
 	counter := func(name, help string, labels ...string) *prometheus.CounterVec {
-		c := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "firebreak_mesh_" + name, Help: help}, labels)
-		if reg != nil {
-			reg.MustRegister(c)
-		}
-		return c
+		return f.NewCounterVec(prometheus.CounterOpts{Name: "firebreak_mesh_" + name, Help: help}, labels)
 	}
 	traffics := func(frames, bytes *prometheus.CounterVec) map[mesh.Class]traffic {
 		out := map[mesh.Class]traffic{}
@@ -43,7 +41,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		}
 		return out
 	}
-	m := &metrics{
+	return &metrics{
 		sent: traffics(counter("frames_sent_total", "Frames (replication messages) sent to peers, by class.", "class"),
 			counter("bytes_sent_total", "Bytes of frames (replication messages) sent to peers, by class.", "class")),
 		received: traffics(counter("frames_received_total", "Frames (replication messages) received from peers, by class.", "class"),
@@ -56,15 +54,11 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		refused:        counter("connections_refused_total", "Connections refused after the TLS handshake, by who refused and why.", "by", "reason"),
 		unknown:        counter("unknown_total", "Messages from peers that were skipped because this node does not understand them, such as those of a later release, by kind.", "what"),
 		asks:           counter("asks_total", "Requests sent to peers, by result: ok or failed.", "result"),
-		peers: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		peers: f.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "firebreak_mesh_peers", Help: "Other nodes of this cluster that this node knows, by state.",
 		}, []string{"state"}),
-		unsent: prometheus.NewCounter(prometheus.CounterOpts{
+		unsent: f.NewCounter(prometheus.CounterOpts{
 			Name: "firebreak_mesh_packets_unsent_total", Help: "Packets that this host refused to send, for example because of a firewall or a missing route.",
 		}),
 	}
-	if reg != nil {
-		reg.MustRegister(m.peers, m.unsent)
-	}
-	return m
 }
