@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -190,11 +191,7 @@ func (p *peers) connected(n record.Node) bool {
 func (p *peers) all() (map[record.Node]peerState, <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	out := make(map[record.Node]peerState, len(p.known))
-	for n, s := range p.known {
-		out[n] = s
-	}
-	return out, p.changed
+	return maps.Clone(p.known), p.changed
 }
 
 // follow calls r.PeerChanged for every known peer, and again whenever a peer changes.

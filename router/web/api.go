@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 
@@ -197,9 +198,7 @@ func claims(c Claims, more map[string]any, err error) (any, error) {
 		}
 	}
 	out := map[string]any{"machines": list, "coverage": coverage.ByRegion(c.Coverage), "complete": c.Complete}
-	for k, v := range more {
-		out[k] = v
-	}
+	maps.Copy(out, more)
 	return out, nil
 }
 

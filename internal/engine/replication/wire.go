@@ -7,6 +7,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/host/varint"
 )
 
 // Sizes of frames, equal to those of the mesh.
@@ -91,101 +92,43 @@ func readChangesets(b []byte, room *int) (out []record.Changeset, err error) {
 
 // reader reads the parts of a question or a page. After an error it returns zero values.
 type reader struct {
-	b    []byte
+	varint.Reader
 	room int
-	err  error
-}
-
-func (r *reader) number() uint64 {
-	n, size := binary.Uvarint(r.b)
-	if size <= 0 {
-		r.fail(errFrame)
-		return 0
-	}
-	r.b = r.b[size:]
-	return n
-}
-
-func (r *reader) fail(err error) {
-	if r.err == nil {
-		r.err = err
-	}
-	r.b = nil
 }
 
 // count reads the number of elements that follow, of which each takes at least so many bytes.
 func (r *reader) count(least int) int {
-	n := r.number()
-	if n > uint64(len(r.b)/least) {
-		r.fail(errFrame)
+	n := r.Uvarint()
+	if n > uint64(len(r.Rest)/least) {
+		r.Fail(errFrame)
 		return 0
 	}
 	return int(n)
 }
 
-func (r *reader) bytes() []byte {
-	n := r.count(1)
-	b := r.b[:n]
-	r.b = r.b[n:]
-	return b
-}
-
 func (r *reader) end() error {
-	if r.err == nil && len(r.b) > 0 {
-		return fmt.Errorf("%d unexpected trailing bytes: %w", len(r.b), errFrame)
+	if r.Err == nil && len(r.Rest) > 0 {
+		return fmt.Errorf("%d unexpected trailing bytes: %w", len(r.Rest), errFrame)
 	}
-	return r.err
+	return r.Err
 }
 
-func (r *reader) have() (h record.Received) {
-	if r.err == nil {
-		var err error
-		if h, r.b, err = record.ReadReceived(r.b); err != nil {
-			r.fail(err)
-		}
+// readPart reads a part with its decoder from package record.
+func readPart[T any](r *reader, decode func([]byte) (T, []byte, error)) (part T) {
+	if r.Err == nil {
+		part, r.Rest, r.Err = decode(r.Rest)
 	}
-	return h
-}
-
-func (r *reader) vector() (v record.Vector) {
-	if r.err == nil {
-		var err error
-		if v, r.b, err = record.ReadVector(r.b); err != nil {
-			r.fail(err)
-		}
-	}
-	return v
-}
-
-func (r *reader) point() (p record.Position) {
-	if r.err == nil {
-		var err error
-		if p, r.b, err = record.ReadPosition(r.b); err != nil {
-			r.fail(err)
-		}
-	}
-	return p
+	return part
 }
 
 func (r *reader) changesets() []record.Changeset {
-	if r.err != nil {
-		return nil
-	}
-	out, err := readChangesets(r.bytes(), &r.room)
-	if err != nil {
-		r.fail(err)
-	}
+	out, err := readChangesets(r.Bytes(r.Uvarint()), &r.room)
+	r.Fail(err)
 	return out
 }
 
-func (r *reader) sum() (f record.Fingerprint) {
-	if len(r.b) < 16 {
-		r.fail(errFrame)
-		return f
-	}
-	f = record.Fingerprint{Hi: binary.BigEndian.Uint64(r.b), Lo: binary.BigEndian.Uint64(r.b[8:])}
-	r.b = r.b[16:]
-	return f
+func (r *reader) sum() record.Fingerprint {
+	return record.Fingerprint{Hi: r.Uint64(), Lo: r.Uint64()}
 }
 
 func appendBytes(b, part []byte) []byte {
@@ -194,7 +137,7 @@ func appendBytes(b, part []byte) []byte {
 
 // AppendQuestion appends what a node asks a peer for.
 func AppendQuestion(b []byte, q store.Question) []byte {
-	b = appendBytes(b, []byte(q.Node))
+	b = varint.AppendString(b, string(q.Node))
 	b = binary.AppendUvarint(b, uint64(len(q.Buckets)))
 	for _, k := range q.Buckets {
 		b = binary.AppendUvarint(b, uint64(k))
@@ -204,17 +147,17 @@ func AppendQuestion(b []byte, q store.Question) []byte {
 
 // ReadQuestion reads what AppendQuestion wrote.
 func ReadQuestion(b []byte) (q store.Question, err error) {
-	r := reader{b: b}
-	q.Node = record.Node(r.bytes())
+	r := reader{Reader: varint.Reader{Rest: b}}
+	q.Node = record.Node(r.String())
 	for range r.count(1) {
-		k := r.number()
+		k := r.Uvarint()
 		if k >= store.Buckets {
-			r.fail(errFrame)
+			r.Fail(errFrame)
 			break
 		}
 		q.Buckets = append(q.Buckets, int(k))
 	}
-	q.Have = r.have()
+	q.Have = readPart(&r, record.ReadReceived)
 	if err := r.end(); err != nil {
 		return store.Question{}, fmt.Errorf("decode sync request: %w", err)
 	}
@@ -257,29 +200,28 @@ func AppendPage(b []byte, p store.Page) []byte {
 
 // ReadPage reads what AppendPage wrote.
 func ReadPage(b []byte) (p store.Page, err error) {
-	r := reader{b: b, room: maxMemory}
+	r := reader{Reader: varint.Reader{Rest: b}, room: maxMemory}
 	p.Shared, p.Log = r.changesets(), r.changesets()
 	for range r.count(len(record.Hash{})) {
-		p.Kept = append(p.Kept, record.Hash(r.b[:16]))
-		r.b = r.b[16:]
+		p.Kept = append(p.Kept, record.Hash(r.Bytes(16)))
 	}
-	switch mark := r.number(); mark {
+	switch mark := r.Uvarint(); mark {
 	case 0:
 	case 1, 2:
-		p.Covered = &store.Covered{Shared: r.vector(), Horizon: r.vector(), Listed: mark == 2}
+		p.Covered = &store.Covered{Shared: readPart(&r, record.ReadVector), Horizon: readPart(&r, record.ReadVector), Listed: mark == 2}
 	default:
-		r.fail(errFrame)
+		r.Fail(errFrame)
 	}
 	for range r.count(20) {
-		s := store.Set{At: r.point()}
-		last := r.number()
+		s := store.Set{At: readPart(&r, record.ReadPosition)}
+		last := r.Uvarint()
 		s.Last = last == 1
-		if r.err != nil || last > 1 {
-			r.fail(errFrame)
+		if r.Err != nil || last > 1 {
+			r.Fail(errFrame)
 			break
 		}
-		if s.Records, r.b, err = record.ReadRecords(r.b, &r.room); err != nil {
-			r.fail(err)
+		if s.Records, r.Rest, err = record.ReadRecords(r.Rest, &r.room); err != nil {
+			r.Fail(err)
 		}
 		p.Sets = append(p.Sets, s)
 	}
@@ -304,13 +246,13 @@ func AppendSums(b []byte, s store.Sums) []byte {
 
 // ReadSums reads what AppendSums wrote.
 func ReadSums(b []byte) (s store.Sums, err error) {
-	r := reader{b: b}
+	r := reader{Reader: varint.Reader{Rest: b}}
 	s.Nodes = map[record.Node]store.NodeSum{}
 	for range r.count(34) {
-		at := r.point()
+		at := readPart(&r, record.ReadPosition)
 		s.Nodes[at.Incarnation.Node] = store.NodeSum{At: at, Sum: r.sum()}
 	}
-	s.Shared = r.vector()
+	s.Shared = readPart(&r, record.ReadVector)
 	for i := range s.Rows {
 		s.Rows[i] = r.sum()
 	}

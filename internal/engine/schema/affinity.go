@@ -1,6 +1,9 @@
 package schema
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Affinity says how SQLite converts values that are stored in a column.
 type Affinity int
@@ -17,12 +20,7 @@ const (
 // In a STRICT table, ANY stores values unchanged.
 func (t Table) Affinity(declared string) Affinity {
 	has := func(parts ...string) bool {
-		for _, p := range parts {
-			if strings.Contains(declared, p) {
-				return true
-			}
-		}
-		return false
+		return slices.ContainsFunc(parts, func(p string) bool { return strings.Contains(declared, p) })
 	}
 	switch {
 	case t.Strict && declared == "ANY":

@@ -3,6 +3,7 @@ package subscription
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 )
 
@@ -47,9 +48,7 @@ func (c *content) result() *result {
 // apply adds a step. It returns the previous result, if that is outdated and readers may
 // still read it.
 func (c *content) apply(s step) (old *result) {
-	for identity, r := range s.initial {
-		c.rows[identity] = r
-	}
+	maps.Copy(c.rows, s.initial)
 	if len(s.changes) > 0 {
 		old, c.latest = c.latest, nil
 	}

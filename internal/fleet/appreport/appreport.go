@@ -12,6 +12,7 @@ import (
 	"math"
 	"math/bits"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -186,15 +187,7 @@ func (r Region) Check() error {
 
 // SameContent reports whether r and o differ at most in rank.
 func (r Region) SameContent(o Region) bool {
-	if r.Name != o.Name || r.Locality != o.Locality || r.SchemaHash != o.SchemaHash || len(r.Gateways) != len(o.Gateways) {
-		return false
-	}
-	for i, g := range r.Gateways {
-		if g != o.Gateways[i] {
-			return false
-		}
-	}
-	return true
+	return r.Name == o.Name && r.Locality == o.Locality && r.SchemaHash == o.SchemaHash && slices.Equal(r.Gateways, o.Gateways)
 }
 
 const hostRunes = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-"

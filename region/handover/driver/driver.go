@@ -21,6 +21,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/claim"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
+	"github.com/firebreak-dev/firebreak/internal/host/varint"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/region/handover"
 	"github.com/firebreak-dev/firebreak/region/internal/nodes/peer"
@@ -232,15 +233,13 @@ func (d *Driver) askWinner(ctx context.Context, worker fleet.Worker, all []hando
 // 1 if it runs.
 func (d *Driver) Answer(ctx context.Context, from record.Node, b []byte) ([]byte, error) {
 	var out []byte
-	for len(b) > 0 && len(out) < maxRunsQuestions {
-		epoch, n := binary.Uvarint(b)
-		size, k := binary.Uvarint(b[max(n, 0):])
-		if n <= 0 || k <= 0 || size > fleet.MaxMachineID || uint64(len(b)-n-k) < size {
+	question := varint.Reader{Rest: b}
+	for len(question.Rest) > 0 && len(out) < maxRunsQuestions {
+		epoch := question.Uvarint()
+		id := fleet.MachineID(question.String())
+		if question.Err != nil || len(id) > fleet.MaxMachineID {
 			return nil, errors.New("malformed hand-over request: invalid epoch or machine id")
 		}
-		b = b[n+k:]
-		id := fleet.MachineID(b[:size])
-		b = b[size:]
 		own, _, err := d.cfg.Ledger.OwnRow(ctx, id)
 		if err != nil {
 			return nil, err

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/internal/acmeorder"
 	"github.com/firebreak-dev/firebreak/router/edge/progress"
@@ -152,12 +153,7 @@ func (j *job) run(ctx context.Context) {
 }
 
 // wake makes run render the templates again. Safe for concurrent use.
-func (j *job) wake() {
-	select {
-	case j.rowsChanged <- struct{}{}:
-	default:
-	}
-}
+func (j *job) wake() { wakeup.Send(j.rowsChanged) }
 
 // once updates the files as soon as they have their answers.
 func (j *job) once(ctx context.Context, wait time.Duration) error {

@@ -2,8 +2,6 @@ package canarykeeper
 
 import (
 	"encoding/json"
-	"errors"
-	"io/fs"
 	"slices"
 	"time"
 
@@ -22,7 +20,7 @@ const (
 // OpenFile makes the hub expect the canaries of the previous run, and returns the saver of
 // the present ones.
 func (k *Keeper) OpenFile(file statefile.File) *statefile.Saver {
-	known, err := readList[canary.Known](file.Path)
+	known, err := statefile.ReadJSON[[]canary.Known](file.Path, maxFileBytes)
 	if err != nil {
 		k.cfg.Logger.Error("cannot read the list of canaries (proxies that try changes first): until the canaries reconnect, changes go to all proxies immediately", "path", file.Path, "err", err)
 	}
@@ -42,7 +40,7 @@ func (k *Keeper) OpenFile(file statefile.File) *statefile.Saver {
 // OpenHoldsFile restores the holds and denials of the previous run, and returns the saver of the
 // present ones.
 func (k *Keeper) OpenHoldsFile(file statefile.File) *statefile.Saver {
-	saved, err := readList[canary.Saved](file.Path)
+	saved, err := statefile.ReadJSON[[]canary.Saved](file.Path, maxFileBytes)
 	if err != nil {
 		k.cfg.Logger.Error("cannot read the changes that were held back from proxies: canaries will try them again, so fix or withdraw a bad machine now", "path", file.Path, "err", err)
 		k.holdsLost.Store(new(alarm.NewFinding(alarm.HoldsLost, alarm.Args{"file": file.Path, "detail": err.Error()})))
@@ -55,20 +53,4 @@ func (k *Keeper) OpenHoldsFile(file statefile.File) *statefile.Saver {
 		return data
 	}
 	return &statefile.Saver{File: file, Content: content, Every: saveHoldsEvery, Costly: true}
-}
-
-// readList reads a JSON array. A missing file is an empty one.
-func readList[T any](path string) ([]T, error) {
-	data, err := statefile.Read(path, maxFileBytes)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	var list []T
-	if err := json.Unmarshal(data, &list); err != nil {
-		return nil, err
-	}
-	return list, nil
 }

@@ -2,8 +2,6 @@ package routetable
 
 import (
 	"encoding/json"
-	"errors"
-	"io/fs"
 	"log/slog"
 	"slices"
 	"sync/atomic"
@@ -47,16 +45,11 @@ func (d *Decisions) Merge(received *globalv1.RouteDecisions) {
 
 // OpenFile reads the decisions of the previous run, and returns their saver.
 func (d *Decisions) OpenFile(file statefile.File, fleetName string, log *slog.Logger) *statefile.Saver {
-	var saved decisionFile
-	data, err := statefile.Read(file.Path, maxFileBytes)
-	if err == nil {
-		err = json.Unmarshal(data, &saved)
-	}
-	switch {
-	case err == nil && saved.Fleet == fleetName:
-		d.Merge(decision.Encode(saved.Decisions))
-	case err != nil && !errors.Is(err, fs.ErrNotExist):
+	saved, err := statefile.ReadJSON[decisionFile](file.Path, maxFileBytes)
+	if err != nil {
 		log.Error("cannot read the decisions about routes: waiting for a global node to send them", "path", file.Path, "err", err)
+	} else if saved.Fleet == fleetName {
+		d.Merge(decision.Encode(saved.Decisions))
 	}
 	var encoded *globalv1.RouteDecisions
 	var content []byte

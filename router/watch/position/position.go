@@ -9,6 +9,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/varint"
 )
 
 // Position is a position in the watch of one app in one region.
@@ -118,25 +119,16 @@ func decode(b []byte) (p Position, size int, err error) {
 	if binary.BigEndian.Uint32(b[end:]) != uint32(xxh3.Hash(b[:end])) {
 		return Position{}, size, fmt.Errorf("%w: wrong checksum", ErrPosition)
 	}
-	body := b[1+width : end]
-	region, body, ok := field(body)
-	app, body, also := field(body)
-	if !ok || !also || len(body) <= 8 || len(body) > 8+MaxToken {
+	body := varint.Reader{Rest: b[1+width : end]}
+	region := body.String()
+	app := body.String()
+	gateway := body.Uint64()
+	if body.Err != nil || len(body.Rest) == 0 || len(body.Rest) > MaxToken {
 		return Position{}, size, fmt.Errorf("%w: malformed body", ErrPosition)
 	}
 	p = Position{
 		Region: fleet.Region(region), App: fleet.App(app),
-		Gateway: binary.BigEndian.Uint64(body), Token: string(body[8:]),
+		Gateway: gateway, Token: string(body.Rest),
 	}
 	return p, size, errors.Join(p.Region.Check(), p.App.Check())
-}
-
-// field reads a length and that many bytes.
-func field(b []byte) (s string, rest []byte, ok bool) {
-	n, width := binary.Uvarint(b)
-	if width <= 0 || n > uint64(len(b)-width) {
-		return "", nil, false
-	}
-	end := width + int(n)
-	return string(b[width:end]), b[end:], true
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
 )
 
 // addVanished makes a table meet and lose short-lived hosts.
@@ -78,7 +79,7 @@ func TestAnEvictedPeerIsForgottenAndMayReturn(t *testing.T) {
 		table := a.Mesh.(*Mesh).peers
 		addVanished(table, 100)
 		time.Sleep(time.Minute)
-		saved, err := readPeerFile(file)
+		saved, err := statefile.ReadJSON[peerFile](file, maxPeerFile)
 		if _, known := table.notification("n1"); known || len(table.all()) != keepEvicted || len(saved.Peers) != keepEvicted {
 			t.Errorf("n1 is known: %v; %d peers, and %d in the file (%v)", known, len(table.all()), len(saved.Peers), err)
 		}

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"crypto/rand"
 	"encoding/json"
-	"errors"
-	"io/fs"
 	"log/slog"
 	"time"
 
@@ -59,7 +57,7 @@ func loadPeers(path string, log *slog.Logger, problems *problemLog) *savedPeers 
 	if path == "" {
 		return s
 	}
-	f, err := readPeerFile(path)
+	f, err := statefile.ReadJSON[peerFile](path, maxPeerFile)
 	if err != nil {
 		log.Warn("cannot read the file of known peers", "path", path, "err", err)
 	}
@@ -118,16 +116,4 @@ func (s *savedPeers) save(peers *peerTable, force bool) {
 	s.problems.isNews(peersFile, "")
 	s.written = b
 	s.peers = peers.count()
-}
-
-func readPeerFile(path string) (peerFile, error) {
-	var f peerFile
-	b, err := statefile.Read(path, maxPeerFile)
-	if errors.Is(err, fs.ErrNotExist) {
-		return f, nil
-	}
-	if err != nil {
-		return f, err
-	}
-	return f, json.Unmarshal(b, &f)
 }

@@ -3,6 +3,7 @@ package gossip
 import (
 	"context"
 	"errors"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -351,12 +352,8 @@ func (t *peerTable) missesMember(l *link) bool {
 func (t *peerTable) takeChanged() []record.Node {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	out := make([]record.Node, 0, len(t.changed))
-	for node := range t.changed {
-		out = append(out, node)
-	}
+	out := slices.Sorted(maps.Keys(t.changed))
 	clear(t.changed)
-	slices.Sort(out)
 	return out
 }
 

@@ -18,7 +18,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -327,10 +329,7 @@ func (r *Runner) PeerChanged(p mesh.Peer, connected bool) {
 		r.mu.Unlock()
 		return
 	}
-	to := make([]record.Node, 0, len(r.peers))
-	for n := range r.peers {
-		to = append(to, n)
-	}
+	to := slices.Collect(maps.Keys(r.peers))
 	r.to.Store(&to)
 	r.mu.Unlock()
 	r.wake()

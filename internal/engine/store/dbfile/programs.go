@@ -88,12 +88,8 @@ func foreignReaders(path string) []program {
 
 // isCheckpointer reports whether a process is a child of this one, and runs the same program.
 func isCheckpointer(pid int) bool {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil || !bytes.Contains(status, fmt.Appendf(nil, "\nPPid:\t%d\n", os.Getpid())) {
-		return false
-	}
 	command, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-	return bytes.HasPrefix(command, []byte(os.Args[0]+"\x00"))
+	return parentOf(pid) == os.Getpid() && bytes.HasPrefix(command, []byte(os.Args[0]+"\x00"))
 }
 
 func programOf(pid int) program {

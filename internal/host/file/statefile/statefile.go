@@ -8,6 +8,8 @@
 package statefile
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -52,6 +54,23 @@ func Read(path string, limit int64) ([]byte, error) {
 		return nil, fmt.Errorf("file of %d bytes is over the limit of %d", info.Size(), limit)
 	}
 	return os.ReadFile(path)
+}
+
+// ReadJSON decodes a file of at most limit bytes. It returns the zero value if the file is missing,
+// and with an error.
+func ReadJSON[T any](path string, limit int64) (T, error) {
+	var zero, saved T
+	data, err := Read(path, limit)
+	if errors.Is(err, os.ErrNotExist) {
+		return zero, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(data, &saved)
+	}
+	if err != nil {
+		return zero, err
+	}
+	return saved, nil
 }
 
 // Pause returns the time between two saves, of which the last took cost. It is at least

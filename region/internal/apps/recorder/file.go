@@ -18,6 +18,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/app/apphistory"
 	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/timescale"
+	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 )
 
 const (
@@ -130,10 +131,7 @@ func (r *Recorder) saveFailuresEarly() {
 		return
 	}
 	r.savedEarly = time.Now()
-	select {
-	case r.saveNow <- struct{}{}:
-	default: // the save that is waiting will include it
-	}
+	wakeup.Send(r.saveNow) // a save that is waiting will include it
 }
 
 // copyToSave removes what has expired. It returns a copy of the archive, or nil if no save is needed.

@@ -3,8 +3,6 @@ package expiry
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"io/fs"
 	"os"
 	"time"
 
@@ -16,17 +14,6 @@ const (
 	saveInterval = time.Minute
 	maxFileBytes = 8 << 20
 )
-
-// readFile returns no counts if there is no file.
-func readFile(path string) (map[record.Node]Silence, error) {
-	data, err := statefile.Read(path, maxFileBytes)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	} else if err != nil {
-		return nil, err
-	}
-	return decodeSilences(data)
-}
 
 func decodeSilences(data []byte) (out map[record.Node]Silence, _ error) {
 	if err := json.Unmarshal(data, &out); err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/internal/host/file/statefile"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/beat"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/timescale"
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
@@ -57,7 +58,7 @@ func Open(cfg Config) *Tracker {
 	cfg.Limits = cmp.Or(cfg.Limits, Limits{
 		Expire: timescale.Of(alarm.ExpireAfter), Retire: timescale.Of(alarm.RetireAfter), Evict: timescale.Of(alarm.EvictAfter),
 	})
-	saved, err := readFile(cfg.File)
+	saved, err := statefile.ReadJSON[map[record.Node]Silence](cfg.File, maxFileBytes)
 	if err != nil {
 		cfg.Logger.Warn("cannot read which hosts have expired: asking peers", "path", cfg.File, "err", err)
 	}

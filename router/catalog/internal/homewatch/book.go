@@ -3,8 +3,6 @@ package homewatch
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"io/fs"
 	"log/slog"
 	"path/filepath"
 	"slices"
@@ -55,12 +53,8 @@ func OpenBook(dir, region string, seeds []string, log *slog.Logger) *Book {
 			log.Error("cannot save the addresses of the home region's nodes", "path", path, "err", err)
 		}
 	}}
-	var saved learned
-	data, err := statefile.Read(path, maxFileBytes)
-	if err == nil {
-		err = json.Unmarshal(data, &saved)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	saved, err := statefile.ReadJSON[learned](path, maxFileBytes)
+	if err != nil {
 		log.Warn("cannot read the saved addresses of the home region's nodes", "path", path, "err", err)
 	} else if saved.Region == region {
 		b.learned = saved
