@@ -43,11 +43,6 @@ import (
 	"github.com/firebreak-dev/firebreak/router/web"
 )
 
-// NoRegion is the message of the codes.Unavailable error that a router returns while it
-// knows no region at all, because it has neither a last-good file nor a global node. It
-// says nothing about any app.
-const NoRegion = directorycopy.NoRegion
-
 // Router is one router process. Safe for concurrent use.
 //
 // New sets every field, and none changes afterwards. No part has a pointer to the Router. Where a

@@ -22,6 +22,7 @@ import (
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router"
+	"github.com/firebreak-dev/firebreak/router/internal/directorycopy"
 )
 
 // states returns the state of each region.
@@ -394,7 +395,7 @@ func TestColdStartServesTheLastGoodWithItsAge(t *testing.T) {
 	}
 	stop()
 	c, _, _ = w.router(t.TempDir(), w.global.addr)
-	if _, err := c.Lookup(t.Context(), &routerv1.LookupRequest{App: "web"}); status.Code(err) != codes.Unavailable || !strings.Contains(err.Error(), router.NoRegion) {
+	if _, err := c.Lookup(t.Context(), &routerv1.LookupRequest{App: "web"}); status.Code(err) != codes.Unavailable || !strings.Contains(err.Error(), directorycopy.NoRegion) {
 		t.Errorf("no file and no global node: %v", err)
 	}
 }

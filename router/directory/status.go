@@ -140,10 +140,3 @@ func (r *Region) hadDigest(d appreport.Digest, w withdrawal, now instant.Instant
 func (r *Region) fenced(c Confirmation) bool {
 	return r.generationRank != "" && c.Generation != r.generation
 }
-
-// Confirmed returns the age of the newest confirmation, negative for none, and whether a
-// fresh one matches the copy's rows.
-func (r *Region) Confirmed(now instant.Instant) (age time.Duration, proven bool) {
-	best, _ := r.proof(withdrawal{}, now)
-	return r.age(now), best != nil
-}

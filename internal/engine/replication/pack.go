@@ -99,15 +99,6 @@ func pack(e *zstd.Encoder, frame []byte) []byte {
 	return out
 }
 
-// Changesets returns how many changesets a frame has, for metrics.
-func (p *Packing) Changesets(frame []byte) int {
-	f, err := ReadFrame(frame, p)
-	if err != nil {
-		return 0
-	}
-	return len(f.Changesets)
-}
-
 // errDictionary says that a newer program compressed a frame with a dictionary that this one
 // lacks.
 var errDictionary = fmt.Errorf("compressed with a dictionary that is %w", ErrUnknown)

@@ -40,8 +40,8 @@ func TestPackedFramesAreSmallerAndTheSame(t *testing.T) {
 		if err != nil || !bytes.Equal(got, plain) || len(packed) > len(plain)/2 {
 			t.Errorf("%d bytes packed to %d, equal %v, %v", len(plain), len(packed), bytes.Equal(got, plain), err)
 		}
-		if n := p.Changesets(packed); n != 10 {
-			t.Errorf("it carries %d changesets", n)
+		if f, err := ReadFrame(packed, p); err != nil || len(f.Changesets) != 10 {
+			t.Errorf("it carries %d changesets: %v", len(f.Changesets), err)
 		}
 	}
 	if len(p.Push(plain)) >= len(p.Answer(plain)) {

@@ -69,10 +69,6 @@ func ParseState(name string) (State, error) {
 // Covered reports whether a region in this state is fully accounted for.
 func (s State) Covered() bool { return s == Live || s == Pruned }
 
-// Worst returns the worse of two states. It is commutative, associative and idempotent; any
-// state is worse than the zero State.
-func Worst(a, b State) State { return max(a, b) }
-
 // Part is the contribution of one region to an answer.
 type Part struct {
 	Region   fleet.Region
@@ -131,20 +127,6 @@ func Covered(parts []Part) int {
 		}
 	}
 	return n
-}
-
-// AsOf returns the oldest AsOf of the parts, or zero if one of them has none.
-func AsOf(parts []Part) time.Time {
-	var oldest time.Time
-	for i, p := range parts {
-		if p.AsOf.IsZero() {
-			return time.Time{}
-		}
-		if i == 0 || p.AsOf.Before(oldest) {
-			oldest = p.AsOf
-		}
-	}
-	return oldest
 }
 
 // Sort orders parts by region.

@@ -53,16 +53,6 @@ func TestCompleteMeansEveryRegionOfACurrentList(t *testing.T) {
 	}
 }
 
-func TestAsOfIsTheOldestAndUnknownIfOneIs(t *testing.T) {
-	parts := []coverage.Part{{AsOf: moment}, {AsOf: moment.Add(-time.Second)}}
-	if got := coverage.AsOf(parts); !got.Equal(moment.Add(-time.Second)) {
-		t.Errorf("%v", got)
-	}
-	if got := coverage.AsOf(append(parts, coverage.Part{})); !got.IsZero() {
-		t.Errorf("%v", got)
-	}
-}
-
 func parts(t *rapid.T, label string) coverage.Part {
 	p := coverage.Part{
 		Region: "iad", State: coverage.State(rapid.IntRange(1, 8).Draw(t, label+" state")),
@@ -92,7 +82,7 @@ func TestMergeIsASemilattice(t *testing.T) {
 		if diff := cmp.Diff(a, m(a, a)); diff != "" {
 			t.Errorf("not idempotent: %s", diff)
 		}
-		if got := m(a, b).State; got != coverage.Worst(a.State, b.State) {
+		if got := m(a, b).State; got != max(a.State, b.State) {
 			t.Errorf("state %v of %v and %v", got, a.State, b.State)
 		}
 	})

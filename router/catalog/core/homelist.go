@@ -16,7 +16,6 @@ type routerView struct {
 
 	// Of the present stream.
 	mentioned  bool
-	announced  bool // it has sent AppSynced
 	subscribed bool // it watches the app at a gateway
 	synced     bool // it has sent a whole list
 	blind      bool // it does not see the app's newest machines

@@ -162,7 +162,6 @@ func (c *Core) stepHomeApp(name string, ha *homeApp, resp *routerv1.WatchRespons
 }
 
 func (c *Core) homeAppSynced(name string, ha *homeApp, e *routerv1.AppSynced) {
-	ha.announced = true
 	ha.isAnswered = ha.isAnswered || !c.home.node.ready
 	for _, cov := range e.GetCoverage() {
 		if cov.GetRegion() != c.Place.Home {

@@ -13,7 +13,6 @@ import (
 	"github.com/hashicorp/memberlist"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
@@ -41,10 +40,9 @@ type Config struct {
 
 	ProbeInterval time.Duration // between two probes of this node; zero means the default of the cluster
 
-	Denied  func(record.Node) bool  // reports whether connections with a node are denied; checked every few seconds; nil denies none
-	Wrote   func(mesh.Flow, []byte) // called concurrently with each frame that was sent; may be nil
-	Logger  *slog.Logger            // nil discards
-	Metrics prometheus.Registerer   // nil leaves metrics unregistered
+	Denied  func(record.Node) bool // reports whether connections with a node are denied; checked every few seconds; nil denies none
+	Logger  *slog.Logger           // nil discards
+	Metrics prometheus.Registerer  // nil leaves metrics unregistered
 
 	// Evicted reports whether a boot of a node was evicted. The mesh then forgets the node, until it
 	// connects again. It may be nil.

@@ -99,7 +99,7 @@ func newMesh(cfg Config, t tuning, socket net.PacketConn, advertised netip.AddrP
 	inbox := newMemberInbox(m.metrics)
 	m.receiver = &receiver{self: m.self, peers: m.peers, members: inbox, log: m.log, metrics: m.metrics, wg: &m.wg}
 	shared := shareSocket(socket, m.receiver.receivePacket, m.metrics.unsent, m.log)
-	m.sender = &sender{socket: shared, wrote: cfg.Wrote, metrics: m.metrics}
+	m.sender = &sender{socket: shared, metrics: m.metrics}
 	m.members = &transport{peers: m.peers, sender: m.sender, inbox: inbox, metrics: m.metrics}
 	if cfg.WrapMembers != nil {
 		m.members = cfg.WrapMembers(m.members)

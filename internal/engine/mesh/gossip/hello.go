@@ -203,9 +203,6 @@ func decodeInfo(h *clusterv1.Hello) (nodeInfo, error) {
 // truncate limits a peer's text before it is logged.
 func truncate(s string) string { return s[:min(len(s), 64)] }
 
-// maxMeta is memberlist's limit for metadata, in bytes.
-const maxMeta = 512
-
 // encodeMeta encodes a member's metadata: its state and nodeInfo, as a hello without the
 // fields that the connection proves.
 func encodeMeta(s mesh.State, i nodeInfo) []byte {

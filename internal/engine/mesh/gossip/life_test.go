@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -56,27 +55,6 @@ func TestRunLeavesNoGoroutines(t *testing.T) {
 func stacks() []string {
 	buf := make([]byte, 1<<20)
 	return strings.Split(string(buf[:runtime.Stack(buf, true)]), "\n\n")
-}
-
-func TestEveryFrameThatIsSentIsTold(t *testing.T) {
-	l := newLab(t)
-	var told atomic.Int64
-	cfg := l.config(t, "w0", 10, 1)
-	cfg.Wrote = func(f mesh.Flow, frame []byte) {
-		if f.Class == mesh.Push {
-			told.Add(int64(len(frame)))
-		}
-	}
-	a, b := l.node(t, cfg), l.node(t, l.config(t, "w1", 10, 2))
-	Meet(t, a, b)
-	want := int64(0)
-	for _, size := range []int{1, 1000, 1200, 200 << 10} {
-		if err := a.Send("w1", mesh.Flow{Class: mesh.Push}, make([]byte, size)); err != nil {
-			t.Fatal(err)
-		}
-		want += int64(size)
-	}
-	Until(t, "all are told", func() bool { return told.Load() == want })
 }
 
 func TestTwoWhoDialEachOtherAtOnceKeepOneConnection(t *testing.T) {

@@ -32,8 +32,7 @@ func (m *Mesh) Send(to record.Node, f mesh.Flow, frame []byte) error {
 // sender sends frames over links: small ones as packets, the others over a stream. Safe for
 // concurrent use.
 type sender struct {
-	socket  net.PacketConn          // sends packets
-	wrote   func(mesh.Flow, []byte) // Config.Wrote
+	socket  net.PacketConn // sends packets
 	metrics *metrics
 
 	priority priority
@@ -53,7 +52,7 @@ func (s *sender) send(l *link, f mesh.Flow, frame []byte) error {
 	// more useful in order.
 	if 2+len(f.Shard)+len(frame) <= maxSealed && l.queue.empty() && l.packetBytes.AllowN(time.Now(), len(frame)+packetCost) {
 		s.sendPacket(l, f, frame)
-		s.count(f, frame)
+		s.metrics.sent[f.Class].add(frame)
 		return nil
 	}
 	if !l.queue.put(queuedFrame{f, frame, time.Now()}) {
@@ -70,14 +69,6 @@ func (s *sender) sendPacket(l *link, f mesh.Flow, frame []byte) {
 	b := append(appendEnvelope(buffer[:sealedHead], f), frame...)
 	if to, ok := l.conn.RemoteAddr().(*net.UDPAddr); ok {
 		_, _ = s.socket.WriteTo(l.out.seal(b), to) // packets may be lost
-	}
-}
-
-// count counts a frame that was sent.
-func (s *sender) count(f mesh.Flow, frame []byte) {
-	s.metrics.sent[f.Class].add(frame)
-	if s.wrote != nil {
-		s.wrote(f, frame)
 	}
 }
 
@@ -106,7 +97,7 @@ func (s *sender) writeFrames(ctx context.Context, l *link) {
 				return
 			}
 			l.queue.release(x)
-			s.count(x.flow, x.frame)
+			s.metrics.sent[x.flow.Class].add(x.frame)
 		}
 		if err := w.Flush(); err != nil {
 			return

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"github.com/hashicorp/memberlist"
+
 	"github.com/firebreak-dev/firebreak/internal/engine/mesh"
 )
 
@@ -67,8 +69,8 @@ func TestTheLargestMetadataFits(t *testing.T) {
 		locality: strings.Repeat("l", 32), gateway: strings.Repeat("g", maxHostPort),
 		address: netip.MustParseAddrPort("[ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff]:65535"),
 	}
-	if n := len(encodeMeta(mesh.Alive, big)); n > maxMeta {
-		t.Errorf("%d bytes, and memberlist panics above %d", n, maxMeta)
+	if n := len(encodeMeta(mesh.Alive, big)); n > memberlist.MetaMaxSize {
+		t.Errorf("%d bytes, and memberlist panics above %d", n, memberlist.MetaMaxSize)
 	}
 }
 

@@ -37,7 +37,6 @@ type Stats struct {
 	WaitingBytes   int
 	Behind         map[record.Node]uint64 // changesets that each peer has and this node lacks
 	Sent, Received [2]Traffic
-	Damaged        uint64 // how often rows differed from those of a peer that had received the same
 }
 
 // MostBehind returns how many changesets this node lacked when it last compared with the
@@ -51,7 +50,7 @@ func (s Stats) MostBehind() (most uint64) {
 
 // Stats returns the current state and counters.
 func (r *Runner) Stats() Stats {
-	s := Stats{Starts: len(r.cfg.Store.Received().Nodes), Damaged: r.counts.damaged.Load()}
+	s := Stats{Starts: len(r.cfg.Store.Received().Nodes)}
 	for i := range s.Sent {
 		s.Sent[i], s.Received[i] = r.counts.sent[i].read(), r.counts.received[i].read()
 	}
@@ -85,8 +84,7 @@ const eventsHelp = "Replication events, by event. " +
 	"early (arrived before an earlier one), push_dropped and queue_dropped (the send or receive queue was full; a sync delivers them later). " +
 	"Messages: malformed (unreadable or rejected), foreign (with a changeset that the sender did not write), unknown (from a later release). " +
 	"Others: disconnected (peers dropped after ten malformed or foreign messages), listing (syncs of more than one page), " +
-	"collected (tombstones removed), damaged and repaired (rows differed from a peer's: check the disk of the node that the log names). " +
-	"The remaining events are always 0."
+	"collected (tombstones removed), damaged and repaired (rows differed from a peer's: check the disk of the node that the log names)."
 
 func newMetrics(r *Runner) *metrics {
 	shard := prometheus.Labels{"lane": r.cfg.Shard}
@@ -126,12 +124,11 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	for _, n := range m.numbers {
 		ch <- prometheus.MustNewConstMetric(n.desc, prometheus.GaugeValue, n.value(s))
 	}
-	none := new(atomic.Uint64)
 	for name, n := range map[string]*atomic.Uint64{
 		"written": &c.written, "arrived": &c.arrived, "taken": &c.taken, "duplicate": &c.duplicates, "early": &c.early,
 		"push_dropped": &c.pushDropped, "malformed": &c.malformed, "unknown": &c.unknown, "foreign": &c.foreign,
 		"damaged": &c.damaged, "listing": &c.listings, "collected": &c.collected, "disconnected": &c.dropped,
-		"queue_dropped": &c.inDropped, "owed": none, "unasked": none, "capped": none, "timeout": none, "repaired": &c.damaged, "forgotten": none,
+		"queue_dropped": &c.inDropped, "repaired": &c.damaged,
 	} {
 		ch <- prometheus.MustNewConstMetric(m.events, prometheus.CounterValue, float64(n.Load()), name)
 	}

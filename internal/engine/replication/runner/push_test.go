@@ -74,7 +74,8 @@ func TestOnlyAFastWriterSendsChangesetsTogether(t *testing.T) {
 				if late := time.Since(start) - time.Duration(sent)*c.every; late > c.late {
 					t.Errorf("a write every %v: changeset %d is %v late", c.every, sent, late)
 				}
-				frames, sent = frames+1, sent+new(replication.Packing).Changesets(frame)
+				read, _ := replication.ReadFrame(frame, nil)
+				frames, sent = frames+1, sent+len(read.Changesets)
 			})})
 			if err != nil {
 				t.Fatal(err)

@@ -38,9 +38,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/timing/wakeup"
 )
 
-// ErrStopped says that Run has ended.
-var ErrStopped = errors.New("replication has stopped")
-
 // Sender is the part of a mesh that a runner uses. It may have two more methods:
 // SetIncarnation(boot, bits uint64) is called when this node has a new incarnation, and
 // Drop(peer record.Node, why string) to disconnect a peer.

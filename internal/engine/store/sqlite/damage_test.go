@@ -12,6 +12,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/engine/schema/sqlfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 )
 
@@ -78,10 +79,10 @@ func TestRemovedFilesEndTheStore(t *testing.T) {
 			}
 			bound, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			if err := db.Watch(bound); !errors.Is(err, sqlite.ErrGone) {
+			if err := db.Watch(bound); !errors.Is(err, dbfile.ErrGone) {
 				t.Fatalf("the store ends with %v", err)
 			}
-			if _, err := db.Update(t.Context(), func(x store.Tx) error { return x.Put("machines", machine("w1", "m2", "web")) }); !errors.Is(err, sqlite.ErrGone) {
+			if _, err := db.Update(t.Context(), func(x store.Tx) error { return x.Put("machines", machine("w1", "m2", "web")) }); !errors.Is(err, dbfile.ErrGone) {
 				t.Errorf("a write after it: %v", err)
 			}
 		})

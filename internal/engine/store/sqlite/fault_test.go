@@ -133,7 +133,7 @@ func TestFailedFsyncEndsWrites(t *testing.T) {
 	db.file.Fsync = func() error {
 		return sqlite3.Error{Code: sqlite3.ErrIoErr, ExtendedCode: sqlite3.ErrIoErrFsync}
 	}
-	if err := db.putRow(t, bigRow("w1", 1)); !errors.Is(err, ErrFsync) || db.Failed() == nil {
+	if err := db.putRow(t, bigRow("w1", 1)); !errors.Is(err, dbfile.ErrFsync) || db.Failed() == nil {
 		t.Fatalf("a write that the disk did not confirm: %v; failed: %v", err, db.Failed())
 	}
 	db.file.Fsync = real

@@ -9,12 +9,8 @@ type (
 	Reading         = dbfile.Reading
 )
 
-// The ends of a store: see [DB.Failed].
-var (
-	ErrDamaged = dbfile.ErrDamaged
-	ErrFsync   = dbfile.ErrFsync
-	ErrGone    = dbfile.ErrGone
-)
+// ErrDamaged is one of the ends of a store: see [DB.Failed].
+var ErrDamaged = dbfile.ErrDamaged
 
 // MustEnd reports whether err is one after which a process has to end, and to be
 // started again.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/engine/hlc"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
 )
 
@@ -36,6 +37,13 @@ func Patient(l Limits) Limits {
 // AlarmAt lowers the size of the log from which on its readers are named. Call
 // it before the store is used.
 func (db *DB) AlarmAt(bytes int64) { db.file.Log.Alarm = bytes }
+
+// LastTimestamp returns the highest timestamp that the clock of shared tables has given or seen.
+func (db *DB) LastTimestamp() hlc.Timestamp {
+	db.writer.lock.Lock()
+	defer db.writer.lock.Unlock()
+	return db.writer.st.clock.Last()
+}
 
 // LogPages returns how many pages the log of a database has, and how many of them are
 // in the file.

@@ -12,7 +12,6 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/hlc"
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
@@ -62,7 +61,6 @@ type published struct {
 	tables      atomic.Pointer[layout.TableSet]
 	incarnation atomic.Pointer[record.Incarnation]
 	withheld    atomic.Pointer[withheldCount]
-	timestamp   atomic.Uint64 // the highest timestamp of the clock of shared tables
 }
 
 var _ store.Store = (*DB)(nil)
@@ -119,10 +117,6 @@ func (db *DB) OnCommit(fn func(record.Changeset)) {
 	db.writer.onCommit = fn
 }
 
-// LastTimestamp returns the highest timestamp that the clock of shared tables has given or seen. The next
-// timestamp is above it.
-func (db *DB) LastTimestamp() hlc.Timestamp { return hlc.Timestamp(db.published.timestamp.Load()) }
-
 // withheld returns how many records are withheld, by reason.
 func (db *DB) withheld() withheldCount {
 	if h := db.published.withheld.Load(); h != nil {
@@ -171,7 +165,6 @@ type Stats struct {
 	Pinned       []string         // other programs and clients that keep a long write-ahead log from starting over
 	Load         Load             // the writes, if only the node's own readers do so; else zero
 	Paused       bool             // peers' records wait until the log is shorter
-	Queue        int              // writes that wait
 	Readers      int              // connections in use by queries and snapshots
 	Err          error            // why the rows could not be counted
 }
@@ -181,7 +174,7 @@ func (db *DB) Stats() Stats {
 	s := Stats{
 		Rows: map[string]int64{}, Withheld: db.withheld().all(), WALBytes: db.file.Log.Size(),
 		Pinned: db.file.Log.Pinned(), Paused: db.file.Log.Paused(),
-		Queue: int(db.writer.waiting.Load()), Readers: db.file.Users.Busy() + db.file.Watches.Busy() + db.file.Routing.Busy() + db.file.Inside.Busy(),
+		Readers: db.file.Users.Busy() + db.file.Watches.Busy() + db.file.Routing.Busy() + db.file.Inside.Busy(),
 	}
 	if db.file.Log.Outpaced() {
 		s.Load = db.writes.load(db.file.Log.Used())

@@ -328,7 +328,6 @@ func (k *writer) publish(g *group) {
 	if k.db.withheld() != k.st.withheld {
 		k.db.published.withheld.Store(new(k.st.withheld))
 	}
-	k.db.published.timestamp.Store(uint64(k.st.clock.Last()))
 	for _, c := range g.local { // before the feed, so that on one CPU the push runs before its consumers
 		k.onCommit(c)
 	}
