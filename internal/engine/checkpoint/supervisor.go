@@ -1,6 +1,7 @@
 package checkpoint
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -60,24 +61,12 @@ func (c Config) withDefaults() Config {
 	} else if c.Every == 0 {
 		c.Every = time.Second
 	}
-	if c.MaxLog == 0 {
-		c.MaxLog = 256 << 20
-	}
-	if c.Silence == 0 {
-		c.Silence = 10 * time.Second
-	}
-	if c.Patience == 0 {
-		c.Patience = 10 * time.Second
-	}
-	if c.DrillEvery == 0 {
-		c.DrillEvery = timescale.Of(24 * time.Hour)
-	}
-	if c.Unread == 0 {
-		c.Unread = 24 * time.Hour
-	}
-	if c.Late == 0 {
-		c.Late = 10 * time.Minute
-	}
+	c.MaxLog = cmp.Or(c.MaxLog, 256<<20)
+	c.Silence = cmp.Or(c.Silence, 10*time.Second)
+	c.Patience = cmp.Or(c.Patience, 10*time.Second)
+	c.DrillEvery = cmp.Or(c.DrillEvery, timescale.Of(24*time.Hour))
+	c.Unread = cmp.Or(c.Unread, 24*time.Hour)
+	c.Late = cmp.Or(c.Late, 10*time.Minute)
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}

@@ -26,6 +26,7 @@
 package subscription
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -89,21 +90,12 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	set := func(n *int, d int) {
-		if *n == 0 {
-			*n = d
-		}
-	}
-	set(&c.Keep, 10_000)
-	set(&c.MaxRows, 100_000)
-	set(&c.MaxBytes, 512<<20)
-	set(&c.Watches, 20_000)
-	if c.Retain == 0 {
-		c.Retain = timescale.Of(time.Hour)
-	}
-	if c.Linger == 0 {
-		c.Linger = 30 * time.Second
-	}
+	c.Keep = cmp.Or(c.Keep, 10_000)
+	c.MaxRows = cmp.Or(c.MaxRows, 100_000)
+	c.MaxBytes = cmp.Or(c.MaxBytes, 512<<20)
+	c.Watches = cmp.Or(c.Watches, 20_000)
+	c.Retain = cmp.Or(c.Retain, timescale.Of(time.Hour))
+	c.Linger = cmp.Or(c.Linger, 30*time.Second)
 	if c.Now == nil {
 		c.Now = time.Now
 	}

@@ -1,6 +1,7 @@
 package sqlite
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -115,35 +116,15 @@ func (c Config) withDefaults() Config {
 	if c.Progress == nil {
 		c.Progress = func() {}
 	}
-	if c.Stagger == 0 {
-		c.Stagger = 30 * time.Second
-	}
-	if c.FeedKeep == 0 {
-		c.FeedKeep = max(100_000/timescale.Factor(), trimEvery)
-	}
-	if c.Limits.Exec == 0 {
-		c.Limits.Exec = time.Second
-	}
-	if c.Limits.Rows == 0 {
-		c.Limits.Rows = 1_000_000
-	}
-	if c.Limits.Bytes == 0 {
-		c.Limits.Bytes = 256 << 20
-	}
-	if c.Limits.Time == 0 {
-		c.Limits.Time = 5 * time.Second
-	}
-	if c.Limits.Readers == 0 {
-		c.Limits.Readers = 4
-	}
-	if c.Limits.Temp == 0 {
-		c.Limits.Temp = 64 << 20
-	}
-	if c.Limits.WAL == 0 {
-		c.Limits.WAL = 1 << 30
-	}
-	if c.Limits.Pin == 0 {
-		c.Limits.Pin = time.Minute
-	}
+	c.Stagger = cmp.Or(c.Stagger, 30*time.Second)
+	c.FeedKeep = cmp.Or(c.FeedKeep, max(100_000/timescale.Factor(), trimEvery))
+	c.Limits.Exec = cmp.Or(c.Limits.Exec, time.Second)
+	c.Limits.Rows = cmp.Or(c.Limits.Rows, 1_000_000)
+	c.Limits.Bytes = cmp.Or(c.Limits.Bytes, 256<<20)
+	c.Limits.Time = cmp.Or(c.Limits.Time, 5*time.Second)
+	c.Limits.Readers = cmp.Or(c.Limits.Readers, 4)
+	c.Limits.Temp = cmp.Or(c.Limits.Temp, 64<<20)
+	c.Limits.WAL = cmp.Or(c.Limits.WAL, 1<<30)
+	c.Limits.Pin = cmp.Or(c.Limits.Pin, time.Minute)
 	return c
 }
