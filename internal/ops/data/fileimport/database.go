@@ -13,11 +13,10 @@ import (
 
 // Database is a source of rows in one table of an SQLite file.
 type Database struct {
-	file    *sqlite.Foreign
-	table   sqlite.ForeignTable
-	columns []string
-	rows    int64
-	read    int64
+	file  *sqlite.Foreign
+	table sqlite.ForeignTable
+	rows  int64
+	read  int64
 }
 
 // NewDatabase opens a table of a file. Rows come in the order of its key.
@@ -26,7 +25,7 @@ func NewDatabase(ctx context.Context, file *sqlite.Foreign, table sqlite.Foreign
 	if err != nil {
 		return nil, fmt.Errorf("count rows of %s: %w", table.Name, err)
 	}
-	return &Database{file: file, table: table, columns: table.Columns, rows: n}, nil
+	return &Database{file: file, table: table, rows: n}, nil
 }
 
 // Part implements [Source].
@@ -42,7 +41,7 @@ func (d *Database) Each(ctx context.Context, fn func(Row) error) error {
 	d.read = 0
 	return d.file.Rows(ctx, d.table, func(vals []record.Value) error {
 		d.read++
-		r := Row{Columns: slices.Clone(d.columns), Values: slices.Clone(vals)}
+		r := Row{Columns: slices.Clone(d.table.Columns), Values: slices.Clone(vals)}
 		r.Place = d.place(r)
 		return fn(r)
 	})
@@ -54,7 +53,7 @@ func (d *Database) place(r Row) string {
 		return fmt.Sprintf("row %d", d.read)
 	}
 	var key []string
-	for i, c := range d.columns {
+	for i, c := range d.table.Columns {
 		if contains(d.table.Key, c) {
 			key = append(key, fmt.Sprintf("%s = %.80q", c, sqlvalue.Text(r.Values[i])))
 		}

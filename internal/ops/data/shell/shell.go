@@ -79,9 +79,6 @@ func (e *FailedError) Error() string { return fmt.Sprintf("%d statements failed"
 // Run runs the shell until the input ends or the user enters .quit. If
 // statements of a script failed, it returns a [FailedError].
 func Run(ctx context.Context, cfg Config) error {
-	if cfg.Mode == "" {
-		cfg.Mode = Table
-	}
 	if cfg.lineContext == nil {
 		cfg.lineContext = context.WithCancel
 	}

@@ -58,7 +58,6 @@ func (p *Process) fillEdge(r *routerpb.EdgeReport) {
 }
 
 func (p *Process) fillRegion(r *regionpb.StatusResponse) {
-	p.Region, p.Name = r.GetRegion(), r.GetNode()
 	p.Locality = r.GetLocality()
 	p.Guesses = guessesOf(r)
 	p.Ready, p.Because, p.Version = r.GetFit(), r.GetUnfitBecause(), r.GetVersion()
@@ -85,7 +84,7 @@ func (p *Process) fillRegion(r *regionpb.StatusResponse) {
 }
 
 func (p *Process) fillGlobal(r *globalpb.StatusResponse) {
-	p.Name, p.Checkpoints = r.GetNode(), checkpointsOf(r.GetCheckpoints())
+	p.Checkpoints = checkpointsOf(r.GetCheckpoints())
 	p.Ready, p.Because, p.Version = r.GetServing(), r.GetNotServingBecause(), r.GetVersion()
 	p.Protocol = release.Protocol(r.GetProtocol())
 	p.Boot, p.Bits = r.GetBoot(), fmt.Sprintf("%016x", r.GetBits())
@@ -105,7 +104,7 @@ func (p *Process) fillGlobal(r *globalpb.StatusResponse) {
 }
 
 func (p *Process) fillRouter(r *routerpb.StatusResponse) {
-	p.Name, p.Ready, p.Version, p.Protocol = r.GetNode(), r.GetReady(), r.GetVersion(), release.Protocol(r.GetProtocol())
+	p.Ready, p.Version, p.Protocol = r.GetReady(), r.GetVersion(), release.Protocol(r.GetProtocol())
 	p.GlobalNode, p.DirectoryAgeMS, p.FromLastGood = r.GetGlobalNode(), r.GetDirectoryAgeMs(), r.GetFromLastGood()
 	p.Edges, p.Watches = r.GetEdges(), r.GetWatches()
 	p.Alarms, p.CertificateEnds = append(p.Alarms, r.GetAlarms()...), r.GetCertificateEndsUnixMs()

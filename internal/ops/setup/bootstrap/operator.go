@@ -121,11 +121,6 @@ func (h *first) saveContext(router string) error {
 	return all.Write()
 }
 
-// askIssuer is askGlobal for the issuer's service.
-func (h *first) askIssuer(ctx context.Context, call func(context.Context, issuerv1.IssuerServiceClient) error) error {
-	return h.askGlobal(ctx, func(ctx context.Context, conn *client.Conn) error { return call(ctx, conn.Issuer()) })
-}
-
 // askGlobal calls this host's global node as the operator, until it answers or ctx ends.
 func (h *first) askGlobal(ctx context.Context, call client.Call) error {
 	at, op := client.Endpoint{Address: installation.OwnGRPC(h.global.File)}, h.operator
@@ -157,8 +152,8 @@ func hasExpired(cert string) bool {
 // storeIssuer gives the global node an issuing key and the list of authorities, unless it has them. A key
 // that this run has made replaces the stored one, because the node accepts no renewal from an earlier key.
 func (h *first) storeIssuer(ctx context.Context) error {
-	return h.askIssuer(ctx, func(ctx context.Context, issuer issuerv1.IssuerServiceClient) error {
-		has, err := issuer.GetAuthority(ctx, &issuerv1.GetAuthorityRequest{})
+	return h.askGlobal(ctx, func(ctx context.Context, conn *client.Conn) error {
+		has, err := conn.Issuer().GetAuthority(ctx, &issuerv1.GetAuthorityRequest{})
 		hasKey := len(has.GetIssuerCertificate()) > 0
 		stored, _ := signed.ReadTrust(has.GetTrust()) // zero if there is none
 		replace := h.NewAuthority && !(h.trusts(stored.Authorities) && h.hasSigned(has.GetIssuerCertificate()))
@@ -186,7 +181,7 @@ func (h *first) storeIssuer(ctx context.Context) error {
 			}
 		}
 		h.rebuilds = !hasKey && !request.GetNewFleet()
-		_, err = issuer.SetAuthority(ctx, request)
+		_, err = conn.Issuer().SetAuthority(ctx, request)
 		return err
 	})
 }
@@ -206,8 +201,8 @@ func (h *first) newToken(ctx context.Context, like token.Token) (t token.Token, 
 		}
 	}
 	names, _ := identity.CleanDNSNames([]string{installation.Advertised(h.global.File)}) // none for an IP address
-	err = h.askIssuer(ctx, func(ctx context.Context, issuer issuerv1.IssuerServiceClient) error {
-		made, err := issuer.CreateToken(ctx, &issuerv1.CreateTokenRequest{
+	err = h.askGlobal(ctx, func(ctx context.Context, conn *client.Conn) error {
+		made, err := conn.Issuer().CreateToken(ctx, &issuerv1.CreateTokenRequest{
 			Role: string(like.Role), Region: like.Region, TtlMs: tokenLife.Milliseconds(), MaxUses: 1, DnsNames: names,
 		})
 		if err == nil {

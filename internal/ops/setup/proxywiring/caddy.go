@@ -3,7 +3,6 @@ package proxywiring
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"regexp"
 	"strings"
 
@@ -94,10 +93,7 @@ func siteWithoutBraces(text string) string {
 
 // setCaddyImport adds the routes to the Caddyfile, or takes them out. It reports whether that was a change.
 func setCaddyImport(l installation.Layout, wanted bool) (bool, error) {
-	path := l.SystemPath(caddyfile)
-	if target, err := filepath.EvalSymlinks(path); err == nil {
-		path = target
-	}
+	path := realPath(l, caddyfile)
 	old, err := identity.ReadRegular(path)
 	if err != nil {
 		return false, err

@@ -25,7 +25,7 @@ var packagedConnections = regexp.MustCompile(`(?m)^([ \t]*)(worker_connections[ 
 
 // raiseConnections raises a packaged limit of connections, and reports whether it has changed the file.
 func (p *Plan) raiseConnections(ctx context.Context) (bool, error) {
-	path := nginxConfigOf(p.layout)
+	path := realPath(p.layout, nginxConfig)
 	old := read(path)
 	text := packagedConnections.ReplaceAllString(old, "${1}"+nginxConnections+"${2}")
 	if text == old {
@@ -45,7 +45,7 @@ func (p *Plan) raiseConnections(ctx context.Context) (bool, error) {
 
 // restoreConnections undoes raiseConnections. If the user has changed either line, both stay.
 func restoreConnections(l installation.Layout) error {
-	path := nginxConfigOf(l)
+	path := realPath(l, nginxConfig)
 	text := read(path)
 	if !strings.Contains(text, nginxFiles) || !strings.Contains(text, nginxConnections) {
 		return nil
@@ -54,9 +54,9 @@ func restoreConnections(l installation.Layout) error {
 	return identity.ReplaceFile(path, []byte(text), 0o644)
 }
 
-// nginxConfigOf returns the path of nginx.conf without symbolic links, so that a write keeps those.
-func nginxConfigOf(l installation.Layout) string {
-	path := l.SystemPath(nginxConfig)
+// realPath returns the path of a proxy's file without symbolic links, so that a write keeps those.
+func realPath(l installation.Layout, file string) string {
+	path := l.SystemPath(file)
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		return target
 	}
