@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
-	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
+	"github.com/firebreak-dev/firebreak/internal/fleet/appreport/wire"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	adminv1 "github.com/firebreak-dev/firebreak/proto/firebreak/admin/v1"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
@@ -92,7 +92,7 @@ func ofRegion(c call, self Config) *clusterv1.Action {
 			return newAction("restore", region, "restored table %s of region %s to %s", alarm.Abbreviate(r.GetTables()), region, moment)
 		}
 	case *regionv1.ReseedRequest:
-		if to := generation(r.GetGeneration()); to == generation(r.GetBack()) {
+		if to := wire.DecodeGeneration(r.GetGeneration()); to == wire.DecodeGeneration(r.GetBack()) {
 			return newAction("reseed", region, "joined nodes of region %s to generation %v", region, to)
 		}
 		return reseeded(region, r.GetGeneration())
@@ -156,11 +156,7 @@ func ofHolds(c call, verb, did string) *clusterv1.Action {
 // reseeded has the same text on the global node and on every node of the region, so that a
 // router records one action.
 func reseeded(region string, g *clusterv1.Generation) *clusterv1.Action {
-	return newAction("reseed", region, "reseeded region %s to generation %v", region, generation(g))
-}
-
-func generation(g *clusterv1.Generation) appreport.Generation {
-	return appreport.Generation{Number: g.GetNumber(), Bits: g.GetBits()}
+	return newAction("reseed", region, "reseeded region %s to generation %v", region, wire.DecodeGeneration(g))
 }
 
 // wrote reports whether a write changed a row.

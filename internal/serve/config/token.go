@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/host/file/textfile"
@@ -14,13 +15,8 @@ type Tokens struct {
 }
 
 // All returns the tokens that are set.
-func (t Tokens) All() (all []string) {
-	for _, token := range []string{t.HTTP, t.Postgres, t.PostgresReadOnly} {
-		if token != "" {
-			all = append(all, token)
-		}
-	}
-	return all
+func (t Tokens) All() []string {
+	return slices.DeleteFunc([]string{t.HTTP, t.Postgres, t.PostgresReadOnly}, func(token string) bool { return token == "" })
 }
 
 // tokenFiles returns the path of each token's file.

@@ -57,12 +57,7 @@ func UnaryPost[Req any, P interface {
 	proto.Message
 }, Res proto.Message](a *API, call func(context.Context, P) (Res, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		req := P(new(Req))
-		if err := a.Message(w, r, req); err != nil {
-			Fail(w, err)
-			return
-		}
-		res, err := call(r.Context(), req)
-		Answer(w, res, err)
+		readBody := func(r *http.Request, req P) error { return a.Message(w, r, req) }
+		Unary[Req, P, Res](readBody, call)(w, r)
 	}
 }

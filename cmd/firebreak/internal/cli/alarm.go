@@ -13,18 +13,12 @@ func printAttention(p *printer, found []alarm.Alarm) error {
 	if len(found) == 0 {
 		return nil
 	}
-	fmt.Fprintln(p.out)
-	return printAlarms(p, found)
+	fmt.Fprintln(p.out, "\nNEEDS ATTENTION")
+	return printProblems(p, alarm.Problems(found, nil))
 }
 
 // maxEffectsShown limits the effects that are printed below one alarm.
 const maxEffectsShown = 8
-
-// printAlarms prints a heading, and each alarm.
-func printAlarms(p *printer, found []alarm.Alarm) error {
-	fmt.Fprintln(p.out, "NEEDS ATTENTION")
-	return printProblems(p, alarm.Problems(found, nil))
-}
 
 // printProblems prints each entry as a paragraph. Every command ends its line, so that it can be copied.
 func printProblems(p *printer, all []alarm.Entry) error {

@@ -13,7 +13,7 @@ func TestAlarmsAndRisksThatNameAPageSayWhereTheManualIs(t *testing.T) {
 	for remedy, want := range map[string]int{"See docs/guides/upgrade.md.": 2, "Start it.": 0} {
 		var out strings.Builder
 		p := &printer{&out, &out, formatTable}
-		_ = printAlarms(p, []alarm.Alarm{{Steps: []alarm.Step{{Text: remedy}}}})
+		_ = printAttention(p, []alarm.Alarm{{Steps: []alarm.Step{{Text: remedy}}}})
 		_ = printRisks(p, risk.Report{Risks: []risk.Risk{{Remedy: remedy}}})
 		if strings.Count(out.String(), manual.Location) != want {
 			t.Errorf("want the manual's location %d times:\n%s", want, &out)

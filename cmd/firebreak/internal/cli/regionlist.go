@@ -99,7 +99,7 @@ func untilText(unixMS int64) string {
 	if unixMS == math.MaxInt64 {
 		return "until it is undone"
 	}
-	return "until " + time.UnixMilli(unixMS).UTC().Format(time.RFC3339)
+	return "until " + utc(unixMS)
 }
 
 const regionListJSON = `

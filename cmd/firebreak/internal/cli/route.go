@@ -68,7 +68,7 @@ func printRouteList(p *printer, list routeview.List) error {
 	var rows [][]string
 	for _, d := range list.Decisions {
 		if d.App != "" || slices.ContainsFunc(rows, func(row []string) bool { return row[0] == d.Route }) {
-			rows = append(rows, []string{d.Route, cmp.Or(d.App, "(taken back)"), cmp.Or(d.Home, "(all)"), time.UnixMilli(d.AtMS).UTC().Format(time.RFC3339)})
+			rows = append(rows, []string{d.Route, cmp.Or(d.App, "(taken back)"), cmp.Or(d.Home, "(all)"), utc(d.AtMS)})
 		}
 	}
 	if len(rows) == 0 {

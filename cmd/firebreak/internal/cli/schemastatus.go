@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -99,7 +98,7 @@ func printSchemaHistory(p *printer, changes []*regionpb.SchemaChange) error {
 		if !c.There {
 			state = "dropped"
 		}
-		at := time.UnixMilli(c.At).UTC().Format(time.RFC3339)
+		at := utc(c.At)
 		list = append(list, c)
 		rows = append(rows, []string{at, c.Who, c.Node, c.What, c.Table, c.Name, fmt.Sprint(c.Number), state})
 	}

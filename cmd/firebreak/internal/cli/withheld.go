@@ -140,7 +140,7 @@ func showWithheld(ctx context.Context, p *printer, conn *client.Conn, hash strin
 	out := withheldCells{Record: withheld.RecordOf(r.GetRecord()), Deleted: r.GetDeleted(), Cells: map[string]string{}}
 	rows := [][]string{
 		{"table", out.Table}, {"key", out.Key}, {"from", out.Point}, {"reason", out.Reason}, {"detail", out.Detail},
-		{"since", time.UnixMilli(out.Since).UTC().Format(time.RFC3339)},
+		{"since", utc(out.Since)},
 		{"deleted", strconv.FormatBool(out.Deleted)}, {"stub", strconv.FormatBool(out.Stub)},
 	}
 	for _, c := range r.GetCells() {

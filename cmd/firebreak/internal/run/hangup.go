@@ -64,16 +64,11 @@ func hasGeneration(n any, f config.File) bool {
 // handleHangups checks the configuration file, and rereads the certificate and
 // the schema files at each SIGHUP, until ctx ends. It logs the results.
 func handleHangups(ctx context.Context, hangups <-chan os.Signal, n role, s process, lookAtConfig func()) error {
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-hangups:
-		}
+	onHangup(ctx, hangups, func() {
 		lookAtConfig()
 		changed, err := s.identity.Reload(ctx)
 		if ctx.Err() != nil {
-			return nil
+			return
 		}
 		if err != nil {
 			s.log.Error("SIGHUP: certificate not reloaded, the last valid one stays in use", "not_after", s.identity.NotAfter(), "err", err)
@@ -83,7 +78,7 @@ func handleHangups(ctx context.Context, hangups <-chan os.Signal, n role, s proc
 		if l, ok := n.(schemaLoader); ok {
 			loaded, err := l.LookAtSchema(ctx)
 			if ctx.Err() != nil {
-				return nil
+				return
 			}
 			if err != nil {
 				s.log.Error("SIGHUP: schema files are not loaded: the schema stays unchanged", "err", err)
@@ -91,5 +86,6 @@ func handleHangups(ctx context.Context, hangups <-chan os.Signal, n role, s proc
 				s.log.Info("SIGHUP: schema files checked", "changed", loaded)
 			}
 		}
-	}
+	})
+	return nil
 }

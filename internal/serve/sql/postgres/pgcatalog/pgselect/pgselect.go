@@ -13,6 +13,7 @@ package pgselect
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
@@ -164,12 +165,7 @@ func (p *parser) spend(bytes int) {
 
 // sees reports whether the next tokens are these keywords or characters.
 func (p *parser) sees(words ...string) bool {
-	for i, w := range words {
-		if i >= len(p.rest) || !p.rest[i].Is(w) {
-			return false
-		}
-	}
-	return true
+	return len(words) <= len(p.rest) && slices.EqualFunc(p.rest[:len(words)], words, pgrewrite.Token.Is)
 }
 
 // take skips the next tokens if they are these.
