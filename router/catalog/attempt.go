@@ -16,6 +16,7 @@ import (
 	"syscall"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 )
 
 // attempt is the result of sending a request to one machine.
@@ -52,8 +53,7 @@ func (t *Transport) try(req *http.Request, body *sharedBody, m endpoint.Target, 
 func wrongTLS(err error) bool {
 	_, certificate := errors.AsType[*tls.CertificateVerificationError](err)
 	_, plain := errors.AsType[tls.RecordHeaderError](err)
-	op, ok := errors.AsType[*net.OpError](err)
-	return certificate || plain || ok && op.Op == "remote error" // a TLS alert
+	return certificate || plain || rpc.IsAlert(err)
 }
 
 // hostIsSilent reports whether an error means that no packet came back from a host.

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -128,9 +129,7 @@ func (c Config) validate() error {
 }
 
 func (c Config) withDefaults() Config {
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	c.AllApps = c.AllApps || c.Routes // core.Core.Narrow limits the list
 	if c.Fleet == "" {
 		c.Fleet = fleetOf(c.TLS)

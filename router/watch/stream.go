@@ -198,8 +198,7 @@ func (r *Region) reconcile(it *interest, now instant.Instant) {
 		it.complete, it.everComplete = true, true
 		r.lastKnown.take(it.app)
 		for _, sub := range it.subscribers {
-			r.outboxes[sub].app(it.app).synced = true
-			r.toWake[sub] = struct{}{}
+			r.touch(it, sub).synced = true
 		}
 	}
 	if it.complete && r.Live() {

@@ -6,6 +6,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net/http"
@@ -117,9 +118,7 @@ type handler struct {
 // New returns the handlers of the API and of the page. The page needs no token: it loads
 // its data from the API, with a token that the user enters.
 func New(cfg Config) (api, page http.Handler) {
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	h := &handler{
 		API:    httpapi.New(httpapi.Config{Title: "Firebreak router", MaxBody: maxBody, Logger: cfg.Logger}),
 		Router: cfg.Router, locality: cfg.Locality, log: cfg.Logger, budget: rate.NewLimiter(askRate, askBurst),

@@ -132,10 +132,6 @@ func (f *Finder) answer(statuses []directory.AppStatus, machines map[fleet.Regio
 	}
 	here, _ := f.cfg.Directory.Age()
 	resp.DirectoryAgeMs = directorycopy.AgeMS(here)
-	for _, found := range resp.GetRegions() {
-		low, _ := appreport.Class(found.GetClass()).Bounds()
-		found.AtLeast = uint32(low)
-	}
 	f.sortByLocality(resp.Regions)
 	f.cfg.Lookups.WithLabelValues(strconv.FormatBool(resp.Complete)).Inc()
 	return resp
@@ -167,8 +163,9 @@ func (f *Finder) Statuses(ctx context.Context, app fleet.App) []directory.AppSta
 }
 
 func foundIn(st directory.AppStatus) *routerv1.Found {
+	least, _ := st.Class.Bounds()
 	return &routerv1.Found{
-		Region: string(st.Region), Class: uint32(st.Class), Locality: st.Locality,
+		Region: string(st.Region), Class: uint32(st.Class), AtLeast: uint32(least), Locality: st.Locality,
 		Held: st.Braked, Draining: st.Draining, HomeOnly: st.HomeOnly,
 	}
 }

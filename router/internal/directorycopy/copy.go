@@ -99,15 +99,27 @@ func (c *Copy) Counted() []fleet.Region {
 }
 
 func (c *Copy) hasReported(name fleet.Region) (reported bool) {
-	if h, ok := c.get(name); ok {
-		h.with(func(r *directory.Region) { reported = r.HasReported() })
-	}
+	c.with(name, func(r *directory.Region) { reported = r.HasReported() })
 	return reported
 }
 
 func (c *Copy) get(name fleet.Region) (*lockedRegion, bool) {
 	h, ok := (*c.regions.Load())[name]
 	return h, ok
+}
+
+// with calls fn with a region's lock held, unless there is no such region.
+func (c *Copy) with(name fleet.Region, fn func(*directory.Region)) {
+	if h, ok := c.get(name); ok {
+		h.with(fn)
+	}
+}
+
+// each calls fn for one region after the other, sorted by name, with its lock held.
+func (c *Copy) each(fn func(*directory.Region)) {
+	for _, name := range c.Names() {
+		c.with(name, fn)
+	}
 }
 
 // getOrAdd returns a region's copy, and creates it if there is none.
@@ -137,11 +149,7 @@ func (c *Copy) beginSnapshot(source string) (replace bool) {
 	replace = c.everAnswered && c.now().Since(c.answeredAt) > directory.MaxAge
 	c.snapshot = &snapshotSource{source, replace}
 	c.mu.Unlock()
-	for _, name := range c.Names() {
-		if h, ok := c.get(name); ok {
-			h.with(func(r *directory.Region) { r.BeginSnapshot(source, replace) })
-		}
-	}
+	c.each(func(r *directory.Region) { r.BeginSnapshot(source, replace) })
 	return replace
 }
 
@@ -177,17 +185,11 @@ func (c *Copy) endSnapshot() (changed []fleet.Region) {
 	c.mu.Lock()
 	c.snapshot = nil
 	c.mu.Unlock()
-	for _, name := range c.Names() {
-		h, ok := c.get(name)
-		if !ok {
-			continue
+	c.each(func(r *directory.Region) {
+		if r.EndSnapshot(c.now()) {
+			changed = append(changed, r.Name())
 		}
-		h.with(func(r *directory.Region) {
-			if r.EndSnapshot(c.now()) {
-				changed = append(changed, name)
-			}
-		})
-	}
+	})
 	if len(changed) > 0 {
 		c.markDirty()
 	}
@@ -213,12 +215,8 @@ func (c *Copy) removeRegion(name fleet.Region) {
 // confirm merges a region's confirmation and reports whether that changed rows.
 // Confirmations of unknown regions are ignored.
 func (c *Copy) confirm(conf directory.Confirmation) bool {
-	h, ok := c.get(conf.Region)
-	if !ok {
-		return false
-	}
 	changed := false
-	h.with(func(r *directory.Region) { changed = r.Confirm(conf, c.now()) })
+	c.with(conf.Region, func(r *directory.Region) { changed = r.Confirm(conf, c.now()) })
 	if changed {
 		c.markDirty()
 	}
@@ -320,9 +318,7 @@ func (c *Copy) Record(name fleet.Region) (rec appreport.Region, apps int) {
 
 // Removal returns directory.Region.Removal of a region.
 func (c *Copy) Removal(name fleet.Region) (number int64, ok bool) {
-	if h, has := c.get(name); has {
-		h.with(func(r *directory.Region) { number, ok = r.Removal() })
-	}
+	c.with(name, func(r *directory.Region) { number, ok = r.Removal() })
 	return number, ok
 }
 
@@ -330,42 +326,30 @@ func (c *Copy) Removal(name fleet.Region) (number int64, ok bool) {
 // their generations.
 func (c *Copy) unlistedRegions() map[fleet.Region]appreport.Generation {
 	out := map[fleet.Region]appreport.Generation{}
-	for _, name := range c.Names() {
-		if h, ok := c.get(name); ok {
-			h.with(func(r *directory.Region) {
-				if r.Unlisted() {
-					out[name] = r.Generation()
-				}
-			})
+	c.each(func(r *directory.Region) {
+		if r.Unlisted() {
+			out[r.Name()] = r.Generation()
 		}
-	}
+	})
 	return out
 }
 
 // brakedApps returns the number of a region's apps whose withdrawal the brake holds.
 func (c *Copy) brakedApps(name fleet.Region) (n int) {
-	if h, ok := c.get(name); ok {
-		h.with(func(r *directory.Region) { n = r.BrakedApps() })
-	}
+	c.with(name, func(r *directory.Region) { n = r.BrakedApps() })
 	return n
 }
 
 // EachApp calls fn for each app of each region, in the order of regions.
 func (c *Copy) EachApp(fn func(region fleet.Region, app fleet.App, class appreport.Class)) {
-	for _, name := range c.Names() {
-		if h, ok := c.get(name); ok {
-			h.with(func(r *directory.Region) {
-				r.EachApp(func(app fleet.App, class appreport.Class) { fn(name, app, class) })
-			})
-		}
-	}
+	c.each(func(r *directory.Region) {
+		r.EachApp(func(app fleet.App, class appreport.Class) { fn(r.Name(), app, class) })
+	})
 }
 
 // Apps returns the apps of a region, sorted.
 func (c *Copy) Apps(name fleet.Region) (out []fleet.App) {
-	if h, ok := c.get(name); ok {
-		h.with(func(r *directory.Region) { out = r.Apps() })
-	}
+	c.with(name, func(r *directory.Region) { out = r.Apps() })
 	return out
 }
 
@@ -373,21 +357,13 @@ func (c *Copy) Apps(name fleet.Region) (out []fleet.App) {
 // not confirmed that they are gone.
 func (c *Copy) missingApps() int {
 	n := 0
-	for _, name := range c.Names() {
-		if h, ok := c.get(name); ok {
-			h.with(func(r *directory.Region) { n += r.MissingCount() })
-		}
-	}
+	c.each(func(r *directory.Region) { n += r.MissingCount() })
 	return n
 }
 
 // trim drops rows and history that are no longer needed.
 func (c *Copy) trim() {
-	for _, name := range c.Names() {
-		if h, ok := c.get(name); ok {
-			h.with(func(r *directory.Region) { r.Trim(c.now()) })
-		}
-	}
+	c.each(func(r *directory.Region) { r.Trim(c.now()) })
 }
 
 // ForHub returns the copy as the hub needs it.

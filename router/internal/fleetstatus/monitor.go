@@ -220,8 +220,7 @@ func (m *Monitor) waitForRound(ctx context.Context, begun time.Time, pause time.
 	defer next.Stop()
 	select {
 	case <-m.roundWanted:
-		next.Reset(time.Until(begun.Add(minRoundPause)))
-		hurried = true
+		return true, backoff.Wait(ctx, time.Until(begun.Add(minRoundPause))) == nil
 	case <-next.C:
 		select { // after a long round both are due
 		case <-m.roundWanted:
@@ -229,12 +228,6 @@ func (m *Monitor) waitForRound(ctx context.Context, begun time.Time, pause time.
 		default:
 			return false, true
 		}
-	case <-ctx.Done():
-		return false, false
-	}
-	select {
-	case <-next.C:
-		return hurried, true
 	case <-ctx.Done():
 		return false, false
 	}

@@ -35,9 +35,7 @@ func (m *Monitor) WatchSpills(ctx context.Context) error {
 // last snapshot.
 func (m *Monitor) allReports() []*routerv1.EdgeReport {
 	reports := m.cfg.EdgeReports()
-	m.mu.Lock()
-	snapshot := m.snapshot
-	m.mu.Unlock()
+	snapshot := m.Last()
 	if snapshot == nil {
 		return reports
 	}

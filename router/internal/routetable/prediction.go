@@ -51,11 +51,8 @@ func (r *Reader) predictRoutes(ctx context.Context, named *overview.Edge, q *rou
 		}
 		table := routewire.Encode(route.Decide(&route.Table{}, usable, route.Edge{
 			Home: place.Home, Decisions: decisions, Now: time.Now(),
-			Distance: func(region string) int { return int(place.Distance(region, regions[region].GetLocality())) },
-			RunsAtHome: func(app string) bool {
-				st, _ := r.cfg.Directory.AppStatus(fleet.Region(place.Home), fleet.App(app))
-				return st.Class > 0
-			},
+			Distance:   func(region string) int { return int(place.Distance(region, regions[region].GetLocality())) },
+			RunsAtHome: func(app string) bool { return r.cfg.Directory.Runs(place.Home, app) },
 		}), q)
 		table.Home = place.Home
 		e := edgeWithTable(name, table)

@@ -104,7 +104,7 @@ func (c *Collector) answered(p *Process, s anyStatus, in span, ready bool, becau
 	if c := s.GetFacts().GetCertificate(); c != nil { // a router with many edges passes on some without their facts
 		p.Joined = c.GetIssuingKey() != ""
 	}
-	p.Answers, p.Asked, p.known, p.answeredIn, p.answeredAt = true, true, true, c.round, in.to
+	p.Answers, p.Asked, p.answeredIn, p.answeredAt = true, true, c.round, in.to
 	if p.Role != alarm.RoleEdge {
 		p.see(in.to)
 	}

@@ -38,7 +38,6 @@ type Process struct {
 	Asked   bool                   // at its own address, or it has answered
 
 	self       bool
-	known      bool      // it has answered once
 	wasHeard   bool      // others heard it in the last complete round, so it would return to the roster at once
 	answeredAt time.Time // or else when it entered the roster
 	seenAt     time.Time // when anybody last had a sign of life from it

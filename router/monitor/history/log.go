@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"path/filepath"
@@ -40,12 +41,9 @@ type Log struct {
 // cannot read aside, and records that too.
 func New(cfg Config) *Log {
 	l := &Log{
-		log: cfg.Logger, started: time.Now(), wake: make(chan struct{}, 1),
+		log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), started: time.Now(), wake: make(chan struct{}, 1),
 		moves: appMoves{apps: map[appMove][]string{}}, state: newState(), updated: make(chan struct{}),
 		backlog: backlog{incomplete: true}, // the file may end in a torn line
-	}
-	if l.log == nil {
-		l.log = slog.New(slog.DiscardHandler)
 	}
 	var damage error
 	if cfg.Dir != "" {

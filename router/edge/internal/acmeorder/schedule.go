@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/firebreak-dev/firebreak/internal/host/timing/backoff"
 )
 
 const (
@@ -126,13 +128,8 @@ func (s *Schedule) Run(ctx context.Context) {
 }
 
 func every(ctx context.Context, pause time.Duration, do func(context.Context)) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(pause):
-			do(ctx)
-		}
+	for backoff.Wait(ctx, pause) == nil {
+		do(ctx)
 	}
 }
 

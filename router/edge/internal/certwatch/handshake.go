@@ -4,10 +4,9 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
-	"net"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/serve/rpc"
 	"github.com/firebreak-dev/firebreak/router/edge/internal/certdir"
 )
 
@@ -31,16 +30,10 @@ func (l listener) handshake(ctx context.Context, host string) (leaf *x509.Certif
 	if err == nil {
 		_ = conn.Close() // the certificate is known
 	}
-	if leaf != nil || isAlert(err) {
+	if leaf != nil || rpc.IsAlert(err) {
 		return leaf, nil
 	}
 	return nil, err
-}
-
-// isAlert reports whether the peer has ended the handshake. Package tls exports no type for that.
-func isAlert(err error) bool {
-	op, ok := errors.AsType[*net.OpError](err)
-	return ok && op.Op == "remote error"
 }
 
 // isUsable reports whether a certificate is for a host, and its renewal is not overdue.
