@@ -27,7 +27,7 @@ func machines() Snapshot {
 func newLook(t *testing.T) *Look {
 	t.Helper()
 	return &Look{
-		World: planned{plan: plan(t, Spec{Regions: []fleet.Region{"iad", "ams"}, Workers: 1, Globals: 1, Routers: 1})},
+		World: planned{plan: NewPlan(Spec{Regions: []fleet.Region{"iad", "ams"}, Workers: 1, Globals: 1, Routers: 1})},
 		Truth: machines(), braked: map[Listing]bool{},
 	}
 }

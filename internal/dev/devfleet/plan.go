@@ -1,10 +1,9 @@
 package devfleet
 
 import (
-	"crypto/rand"
-	"encoding/binary"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -158,18 +157,14 @@ type Plan struct {
 }
 
 // NewPlan names the nodes and gives the regions generations. Ports come later.
-func NewPlan(s Spec) (Plan, error) {
+func NewPlan(s Spec) Plan {
 	p := Plan{Spec: s, Generations: map[fleet.Region]appreport.Generation{}}
 	for i := range s.Globals {
 		p.Nodes = append(p.Nodes, Node{Role: Global, Name: name("global", i)})
 	}
 	var workers []Node
 	for _, r := range s.Regions {
-		var bits [8]byte
-		if _, err := rand.Read(bits[:]); err != nil {
-			return Plan{}, fmt.Errorf("generation of region %s: %w", r, err)
-		}
-		p.Generations[r] = appreport.Generation{Number: 1, Bits: binary.BigEndian.Uint64(bits[:])}
+		p.Generations[r] = appreport.Generation{Number: 1, Bits: rand.Uint64()}
 		workers = append(workers, s.workers(r)...)
 	}
 	slices.SortFunc(workers, func(a, b Node) int { return a.Place().Compare(b.Place()) })
@@ -177,7 +172,7 @@ func NewPlan(s Spec) (Plan, error) {
 	for i := range s.Routers {
 		p.Nodes = append(p.Nodes, Node{Role: Router, Name: name("router", i)})
 	}
-	return p, nil
+	return p
 }
 
 // workers names the nodes of a region.

@@ -11,15 +11,6 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 )
 
-func plan(t *testing.T, s Spec) Plan {
-	t.Helper()
-	p, err := NewPlan(s)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return p
-}
-
 func wide() Spec {
 	return Spec{Regions: []fleet.Region{"nrt", "ams"}, Workers: 3, Globals: 2, Routers: 1}
 }
@@ -29,12 +20,12 @@ func TestPlanPlacesWorkersByRegionAndName(t *testing.T) {
 		{Region: "ams", Worker: "ams-1"}, {Region: "ams", Worker: "ams-2"}, {Region: "ams", Worker: "ams-3"},
 		{Region: "nrt", Worker: "nrt-1"}, {Region: "nrt", Worker: "nrt-2"}, {Region: "nrt", Worker: "nrt-3"},
 	}
-	if diff := cmp.Diff(want, plan(t, wide()).Places()); diff != "" {
+	if diff := cmp.Diff(want, NewPlan(wide()).Places()); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	s := wide()
 	s.Workers = 11
-	places := plan(t, s).Places()
+	places := NewPlan(s).Places()
 	if !slices.IsSortedFunc(places, Place.Compare) || places[1].Worker != "ams-10" {
 		t.Errorf("places are not in the order of their names: %v", places)
 	}
@@ -43,7 +34,7 @@ func TestPlanPlacesWorkersByRegionAndName(t *testing.T) {
 func TestTheFirstTwoNodesOfARegionAreGateways(t *testing.T) {
 	s := wide()
 	s.Workers = 12 // by name, the tenth sorts before the second
-	for _, n := range plan(t, s).Of(Region) {
+	for _, n := range NewPlan(s).Of(Region) {
 		first := strings.HasSuffix(string(n.Name), "-1") || strings.HasSuffix(string(n.Name), "-2")
 		if n.Gateway != first || (n.ID().Role == identity.Gateway) != first {
 			t.Errorf("%v: gateway %v, certificate %v", n, n.Gateway, n.ID())
@@ -74,7 +65,7 @@ func TestSpecNamesEveryProblem(t *testing.T) {
 
 func TestAFlatFleetHasTheSameWorkersInOneRegion(t *testing.T) {
 	s := wide()
-	p, flat := plan(t, s), plan(t, s.Flat())
+	p, flat := NewPlan(s), NewPlan(s.Flat())
 	var want, got []fleet.Worker
 	for _, at := range p.Places() {
 		want = append(want, at.Worker)

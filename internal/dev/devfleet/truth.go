@@ -244,14 +244,9 @@ func list(lines []string) string {
 // names the keys.
 func DiffCounts[K ~string](what string, want, got map[K]int) string {
 	var lines []string
-	keys := slices.Collect(maps.Keys(want))
-	for k := range got {
-		if _, ok := want[k]; !ok {
-			keys = append(keys, k)
-		}
-	}
+	keys := slices.AppendSeq(slices.Collect(maps.Keys(want)), maps.Keys(got))
 	slices.Sort(keys)
-	for _, k := range keys {
+	for _, k := range slices.Compact(keys) {
 		if want[k] != got[k] {
 			lines = append(lines, fmt.Sprintf("%s %s: %d, want %d", what, string(k), got[k], want[k]))
 		}

@@ -17,15 +17,6 @@ func spec() devfleet.Spec {
 	return devfleet.Spec{Regions: []fleet.Region{"iad", "ams"}, Workers: 2, Globals: 2, Routers: 1}
 }
 
-func plan(t *testing.T, s devfleet.Spec) devfleet.Plan {
-	t.Helper()
-	p, err := devfleet.NewPlan(s)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return p
-}
-
 func TestScriptsAreReadInTheOrderOfTheirTimes(t *testing.T) {
 	s, err := ParseScript(strings.NewReader(`
 # a comment
@@ -55,10 +46,10 @@ func TestScriptsAreReadInTheOrderOfTheirTimes(t *testing.T) {
 	if diff := cmp.Diff(want, s); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	if err := s.Check(plan(t, spec())); err != nil {
+	if err := s.Check(devfleet.NewPlan(spec())); err != nil {
 		t.Error(err)
 	}
-	if err := s.Check(plan(t, spec().Flat())); err != nil {
+	if err := s.Check(devfleet.NewPlan(spec().Flat())); err != nil {
 		t.Errorf("the same script on a flat fleet: %v", err)
 	}
 }
@@ -104,7 +95,7 @@ func TestBadLinesAreNamed(t *testing.T) {
 		if err != nil {
 			t.Errorf("%s: %v", line, err)
 		}
-		if err := s.Check(plan(t, spec())); err == nil || !strings.Contains(err.Error(), want) {
+		if err := s.Check(devfleet.NewPlan(spec())); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", line, err, want)
 		}
 	}

@@ -91,7 +91,7 @@ type world struct {
 
 func start(t *testing.T, s devfleet.Spec) *world {
 	t.Helper()
-	p := plan(t, s)
+	p := devfleet.NewPlan(s)
 	w := &world{fleet: &nodes{plan: p, down: map[string]devfleet.Node{}}, links: link.New(link.Config{})}
 	w.workers = &workers{places: p.Places(), truth: devfleet.NewTruth(), storm: make(chan struct{}), ended: map[devfleet.Place]int{}}
 	w.sample = Sample{Nodes: map[string]Count{}}
@@ -245,7 +245,7 @@ func TestAStormEndsAtHealAndLeavesNothing(t *testing.T) {
 }
 
 func TestRulesOfTheLinksAreOfTheirTarget(t *testing.T) {
-	p := plan(t, spec())
+	p := devfleet.NewPlan(spec())
 	for _, c := range []struct {
 		command  string
 		from, to link.Node
@@ -372,7 +372,7 @@ func TestABadCommandIsRefusedAndOneAfterTheEndToo(t *testing.T) {
 }
 
 func TestTheMeterCountsChangesAndNotRepetitions(t *testing.T) {
-	p := plan(t, spec())
+	p := devfleet.NewPlan(spec())
 	m := &Meter{Plan: p, Ends: func(devfleet.Node) int { return 0 }, Told: func(devfleet.Place) int64 { return 1 }, Metrics: func(context.Context, devfleet.Node) (map[string]float64, error) { return nil, nil }}
 	at := p.At("iad")[1].Place()
 	for _, content := range []uint64{1, 2, 2, 3} {

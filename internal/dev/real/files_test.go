@@ -17,17 +17,8 @@ func spec() devfleet.Spec {
 	return devfleet.Spec{Regions: []fleet.Region{"nrt", "ams"}, Workers: 3, Globals: 2, Routers: 1}
 }
 
-func plan(t *testing.T) devfleet.Plan {
-	t.Helper()
-	p, err := devfleet.NewPlan(spec())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return p
-}
-
 func TestPortsAreHeldUntilTheirNodeTakesThemAndKeptWhenFree(t *testing.T) {
-	p := plan(t)
+	p := devfleet.NewPlan(spec())
 	held := newPorts()
 	if err := held.assign(p.Nodes); err != nil {
 		t.Fatal(err)
@@ -60,7 +51,7 @@ func TestPortsAreHeldUntilTheirNodeTakesThemAndKeptWhenFree(t *testing.T) {
 }
 
 func TestNoOtherFleetTakesThePortOfANodeThatStarts(t *testing.T) {
-	p := plan(t)
+	p := devfleet.NewPlan(spec())
 	ours, theirs := newPorts(), newPorts()
 	defer ours.releaseAll()
 	defer theirs.releaseAll()
@@ -75,7 +66,7 @@ func TestNoOtherFleetTakesThePortOfANodeThatStarts(t *testing.T) {
 }
 
 func TestSeedsAreOtherNodesOfTheSameCluster(t *testing.T) {
-	p := plan(t)
+	p := devfleet.NewPlan(spec())
 	held := newPorts()
 	if err := held.assign(p.Nodes); err != nil {
 		t.Fatal(err)
@@ -96,7 +87,7 @@ func TestSeedsAreOtherNodesOfTheSameCluster(t *testing.T) {
 }
 
 func TestCertificatesAreMadeOnceAndSayWhoTheNodeIs(t *testing.T) {
-	p := plan(t)
+	p := devfleet.NewPlan(spec())
 	at := paths{dir: t.TempDir()}
 	ca, err := at.openAuthority()
 	if err != nil {
@@ -127,7 +118,7 @@ func TestCertificatesAreMadeOnceAndSayWhoTheNodeIs(t *testing.T) {
 }
 
 func TestLongDirectoriesGetShortSockets(t *testing.T) {
-	n := plan(t).Of(devfleet.Region)[0]
+	n := devfleet.NewPlan(spec()).Of(devfleet.Region)[0]
 	deep := paths{dir: "/" + strings.Repeat("x", 100)}
 	if len(deep.Socket(n)) <= maxSocketPath {
 		t.Fatal("the test's directory is not long")

@@ -129,8 +129,8 @@ func (f *Fleet) open() (err error) {
 		f.plan = *f.cfg.Former
 	} else if err = f.cfg.Dir.Clear(); err != nil {
 		return err
-	} else if f.plan, err = devfleet.NewPlan(f.cfg.Spec); err != nil {
-		return err
+	} else {
+		f.plan = devfleet.NewPlan(f.cfg.Spec)
 	}
 	if err := os.Remove(filepath.Join(f.paths.dir, devfile.Name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("remove the old %s: %w", devfile.Name, err)

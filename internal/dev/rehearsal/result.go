@@ -42,7 +42,7 @@ type Answers struct {
 	Failure       string  `json:"-"`        // describes the first that failed
 }
 
-// Rows counts the rows after a roll, including those of earlier rolls.
+// Rows counts the rows after a roll.
 type Rows struct {
 	Live     int `json:"live"`
 	Lost     int `json:"lost"` // summed over the nodes that lack them

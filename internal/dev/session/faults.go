@@ -17,12 +17,9 @@ import (
 // readFaults reads the files of --script and --latency, and checks that the fleet has the
 // nodes and regions that they name.
 func (s *session) readFaults(former *devfleet.Plan) (*link.Links, error) {
-	p, err := devfleet.NewPlan(s.Spec)
+	p := devfleet.NewPlan(s.Spec)
 	if former != nil {
-		p, err = *former, nil
-	}
-	if err != nil {
-		return nil, err
+		p = *former
 	}
 	if s.Script != "" {
 		text, err := textfile.Read(s.Script)

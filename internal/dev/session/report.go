@@ -104,8 +104,7 @@ func (s *session) makeReport(ctx context.Context, result devfleet.Result, verdic
 		Duration: time.Since(s.say.start).Seconds(), Lost: s.pulse.Total().Seconds(),
 	}
 	if s.Replay != nil {
-		at := s.reached.Seconds()
-		r.TraceTime = &at
+		r.TraceTime = new(s.reached.Seconds())
 	}
 	for app, n := range result.Truth.Apps() {
 		r.Apps[app] = AppReport{n}

@@ -30,16 +30,13 @@ func (w testWriter) Write(p []byte) (int, error) {
 }
 
 func TestResumeRefusesAnotherFleetThanTheFormer(t *testing.T) {
-	former, err := devfleet.NewPlan(devfleet.Spec{Regions: []fleet.Region{"a"}, Workers: 2, Globals: 1, Routers: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	former := devfleet.NewPlan(devfleet.Spec{Regions: []fleet.Region{"a"}, Workers: 2, Globals: 1, Routers: 1})
 	cfg := Config{Spec: devfleet.Spec{Regions: []fleet.Region{"a"}, Workers: 3, Globals: 3, Routers: 2}}
 	if p, err := cfg.former(former); err != nil || p.Spec.Workers != 2 {
 		t.Errorf("without flags: %v", err)
 	}
 	cfg.Given = map[string]bool{"workers": true, "regions": true, "routers": true}
-	_, err = cfg.former(former)
+	_, err := cfg.former(former)
 	if err == nil || !strings.Contains(err.Error(), "--workers 3, but the earlier run used 2") ||
 		!strings.Contains(err.Error(), "--routers 2") || strings.Contains(err.Error(), "--regions") {
 		t.Errorf("got %v", err)

@@ -3,7 +3,7 @@
 // through edges, injects faults, and checks at the end that every tier shows exactly what is true.
 //
 // [Run] is one such run. [Compare] runs the same fault against regions and against one flat
-// cluster. [Rehearse] upgrades a fleet and rolls it back.
+// cluster. [Rehearse] upgrades a fleet.
 //
 // An error in the caller's input carries the exit code exit.Usage and names the flag.
 package session

@@ -128,8 +128,7 @@ func (r *Result) minimise() {
 
 // broke returns the id of the property that an error is about; empty if it is about none.
 func broke(err error) string {
-	var v *Violation
-	if errors.As(err, &v) {
+	if v, ok := errors.AsType[*Violation](err); ok {
 		return v.ID
 	}
 	return ""

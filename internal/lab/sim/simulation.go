@@ -157,9 +157,7 @@ func newSimulation(o Options) (*simulation, error) {
 	for i := len(o.names); i < o.Regions; i++ {
 		o.names = append(o.names, fleet.Region(fmt.Sprint("r", i)))
 	}
-	if f.plan, err = devfleet.NewPlan(devfleet.Spec{Regions: o.names, Workers: o.Nodes, Globals: o.Globals, Routers: min(o.Globals, 1)}); err != nil {
-		return nil, err
-	}
+	f.plan = devfleet.NewPlan(devfleet.Spec{Regions: o.names, Workers: o.Nodes, Globals: o.Globals, Routers: min(o.Globals, 1)})
 	var shards []*history // of the global nodes
 	for _, r := range f.plan.Spec.Regions {
 		all := tables()

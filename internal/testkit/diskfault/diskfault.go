@@ -6,6 +6,7 @@
 package diskfault
 
 import (
+	"cmp"
 	_ "embed"
 	"fmt"
 	"os"
@@ -62,11 +63,7 @@ func (r Rule) Hang() Rule { r.what = "hang 0"; return r }
 func (d *Disk) Set(rules ...Rule) error {
 	var b strings.Builder
 	for _, r := range rules {
-		suffix := r.Suffix
-		if suffix == "" {
-			suffix = "*"
-		}
-		fmt.Fprintf(&b, "%s %s %s\n", r.Call, suffix, r.what)
+		fmt.Fprintf(&b, "%s %s %s\n", r.Call, cmp.Or(r.Suffix, "*"), r.what)
 	}
 	tmp := d.rules + ".new"
 	if err := os.WriteFile(tmp, []byte(b.String()), 0o600); err != nil {

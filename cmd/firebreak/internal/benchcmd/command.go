@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/dev/benchload"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/host/exit"
+	"github.com/firebreak-dev/firebreak/internal/host/terminal/screen"
 )
 
 // Command returns `firebreak bench`.
@@ -107,7 +107,7 @@ func (f *flags) run(c *cobra.Command) error {
 	}
 	// A terminal has one line of progress, which is overwritten. A log gets a line each second.
 	stderr, erase, end := c.ErrOrStderr(), "", "\n"
-	if isTerminal(stderr) {
+	if screen.Terminal(stderr) != nil {
 		erase, end = "\r\x1b[K", ""
 	}
 	f.Progress = func(p benchload.Progress) {
@@ -125,15 +125,6 @@ func (f *flags) run(c *cobra.Command) error {
 	}
 	return exit.With(exit.Failed,
 		fmt.Errorf("%d of %d operations failed, %d did not start in time", r.Failed, r.Sent, r.Unsent))
-}
-
-func isTerminal(w io.Writer) bool {
-	file, ok := w.(*os.File)
-	if !ok {
-		return false
-	}
-	info, err := file.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
 func (f *flags) print(w io.Writer, r benchload.Report) error {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -77,13 +78,9 @@ func ParseMap(r io.Reader, sites []Site) (Map, error) {
 		a, b Site
 		Quality
 	}
-	known := map[Site]bool{"*": true}
-	for _, s := range sites {
-		known[s] = true
-	}
 	var ways []way
 	err := ReadLines(r, func(_ int, words []string) error {
-		a, b, q, err := parseWay(words, known)
+		a, b, q, err := parseWay(words, sites)
 		ways = append(ways, way{a, b, q})
 		return err
 	})
@@ -101,14 +98,14 @@ func ParseMap(r io.Reader, sites []Site) (Map, error) {
 	}, nil
 }
 
-func parseWay(words []string, known map[Site]bool) (a, b Site, q Quality, err error) {
+func parseWay(words []string, sites []Site) (a, b Site, q Quality, err error) {
 	if len(words) < 3 || len(words) > 4 {
 		return a, b, q, errors.New("want REGION REGION DELAY [LOSS], as in \"iad nrt 80ms 1%\"")
 	}
 	a, b = Site(words[0]), Site(words[1])
 	var errs []error
 	for _, s := range []Site{a, b} {
-		if !known[s] {
+		if s != "*" && !slices.Contains(sites, s) {
 			errs = append(errs, fmt.Errorf("unknown region %q", s))
 		}
 	}

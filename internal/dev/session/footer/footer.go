@@ -5,12 +5,11 @@ package footer
 import (
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"sync"
 	"unicode/utf8"
 
-	"golang.org/x/sys/unix"
+	"github.com/firebreak-dev/firebreak/internal/host/terminal/screen"
 )
 
 // Screen is a terminal. Safe for concurrent use.
@@ -30,25 +29,16 @@ func New(out io.Writer, width func() int, color bool) *Screen {
 	return &Screen{out: out, width: width, color: color}
 }
 
-// defaultWidth is used for a terminal of unknown width.
-const defaultWidth = 80
-
 // Terminal returns a function for the present width of a terminal. It returns false if w is no
 // terminal.
 func Terminal(w io.Writer) (width func() int, ok bool) {
-	f, ok := w.(*os.File)
-	if !ok {
-		return nil, false
-	}
-	if _, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS); err != nil {
+	f := screen.Terminal(w)
+	if f == nil {
 		return nil, false
 	}
 	return func() int {
-		size, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
-		if err != nil || size.Col == 0 {
-			return defaultWidth
-		}
-		return int(size.Col)
+		columns, _ := screen.Size(f)
+		return columns
 	}, true
 }
 

@@ -289,8 +289,7 @@ func (s *times) summary() Summary {
 		return out
 	}
 	millis := func(d time.Duration) *float64 {
-		ms := float64(d.Round(time.Microsecond)) / float64(time.Millisecond) // the clocks are no better
-		return &ms
+		return new(float64(d.Round(time.Microsecond)) / float64(time.Millisecond)) // the clocks are no better
 	}
 	out.P50, out.P99, out.Max = millis(s.Quantile(0.5)), millis(s.Quantile(0.99)), millis(s.Max())
 	return out

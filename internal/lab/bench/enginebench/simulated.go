@@ -113,11 +113,11 @@ func (s *simulated) count() (arrived, taken uint64) {
 
 // sent returns the bytes of rows, and of all else, since Traffic was emptied.
 func (s *simulated) sent() (payload, control int) {
-	for kind, t := range s.Traffic {
+	for kind, bytes := range s.Traffic {
 		if kind == "push" || kind == "answer" {
-			payload += t.Bytes
+			payload += bytes
 		} else {
-			control += t.Bytes
+			control += bytes
 		}
 	}
 	return payload, control

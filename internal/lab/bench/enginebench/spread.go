@@ -114,7 +114,7 @@ func countBytes(ctx context.Context, r *bench.Run) error {
 				return err
 			}
 		}
-		r.Count(c.name, float64(s.Traffic["push"].Bytes)/float64(transactions*c.each), "B", bench.AtMost(c.limit))
+		r.Count(c.name, float64(s.Traffic["push"])/float64(transactions*c.each), "B", bench.AtMost(c.limit))
 	}
 	clear(s.Traffic)
 	s.replace(1)

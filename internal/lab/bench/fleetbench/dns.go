@@ -41,7 +41,7 @@ func dnsCost(ctx context.Context, r *bench.Run, size dnsSize) (err error) {
 		return err
 	}
 	for app, machines := range size.apps {
-		if err := f.fill(ctx, "iad", machines, func(n int) *regionv1.Machine { return dnsMachine(app, n) }); err != nil {
+		if err := f.publishAll(ctx, "iad", machines, func(n int) *regionv1.Machine { return dnsMachine(app, n) }); err != nil {
 			return err
 		}
 	}

@@ -131,14 +131,8 @@ func edgeMachine(n int) *regionv1.Machine {
 // measureUpdates publishes all machines, and then changes them.
 func measureUpdates(ctx context.Context, r *bench.Run, f processes, subjects []subject) error {
 	daemon := f.Daemon(f.Plan().In("iad")[0])
-	for n := 0; n < edgeMachines; {
-		var machines []*regionv1.Machine
-		for ; len(machines) < 500; n++ {
-			machines = append(machines, edgeMachine(n))
-		}
-		if err := publish(ctx, daemon, machines...); err != nil {
-			return err
-		}
+	if err := f.publishAll(ctx, "iad", edgeMachines, edgeMachine); err != nil {
+		return err
 	}
 	next := edgeMachines
 	update := func(d time.Duration) error {

@@ -81,8 +81,7 @@ func runUntilRelease(ctx context.Context, r *bench.Run, all ...func(context.Cont
 	})
 }
 
-// add gives the region an app with one machine.
-// add reports a new app, and returns the number of apps.
+// add gives the region an app with one machine, and returns the number of apps.
 func (g *playedGateway) add(app fleet.App) int {
 	g.mu.Lock()
 	defer g.mu.Unlock()

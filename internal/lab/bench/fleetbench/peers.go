@@ -121,13 +121,7 @@ func startFakePeers(ctx context.Context, r *bench.Run, f processes, count int) (
 	if err != nil {
 		return nil, err
 	}
-	running, stop := context.WithCancel(ctx)
-	ended := make(chan error, 1)
-	go func() { ended <- peers.Run(running) }()
-	r.Cleanup(func() error {
-		stop()
-		return <-ended
-	})
+	runUntilRelease(ctx, r, peers.Run)
 	return peers, awaitFor(ctx, formationLimit, 250*time.Millisecond, "the fake peers", peers.Settled)
 }
 

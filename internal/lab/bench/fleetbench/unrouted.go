@@ -55,7 +55,7 @@ func unrouted(ctx context.Context, r *bench.Run, size unroutedSize) error {
 	if err != nil {
 		return err
 	}
-	if err := busy.fill(ctx, "fra", size.unrouted, unroutedMachine); err != nil {
+	if err := busy.publishAll(ctx, "fra", size.unrouted, unroutedMachine); err != nil {
 		return err
 	}
 	if err := errors.Join(quiet.startEdge(ctx, r, size.routed, 0), busy.startEdge(ctx, r, size.routed, size.unrouted)); err != nil {
@@ -111,7 +111,7 @@ func startRoutedFleet(ctx context.Context, r *bench.Run, machines int) (f *route
 		return nil, err
 	}
 	for i, region := range spec.Regions {
-		err = errors.Join(err, f.fill(ctx, region, machines, func(n int) *regionv1.Machine {
+		err = errors.Join(err, f.publishAll(ctx, region, machines, func(n int) *regionv1.Machine {
 			m := served(fmt.Sprint(region, "-", n/machinesOfApp), int64(1+i*machines+n))
 			m.Metadata = `{"firebreak":{"routes":["` + m.App + `.example.com"]}}`
 			return m
@@ -120,7 +120,7 @@ func startRoutedFleet(ctx context.Context, r *bench.Run, machines int) (f *route
 	return f, err
 }
 
-func (f *routedFleet) fill(ctx context.Context, region fleet.Region, count int, machine func(n int) *regionv1.Machine) error {
+func (f processes) publishAll(ctx context.Context, region fleet.Region, count int, machine func(n int) *regionv1.Machine) error {
 	for n := 0; n < count; {
 		var batch []*regionv1.Machine
 		for ; n < count && len(batch) < 500; n++ {

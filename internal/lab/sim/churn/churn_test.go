@@ -28,8 +28,8 @@ const (
 type sample map[string]int
 
 func (r *region) sent() (bytes int) {
-	for _, t := range r.world.Traffic {
-		bytes += t.Bytes
+	for _, sent := range r.world.Traffic {
+		bytes += sent
 	}
 	return bytes
 }

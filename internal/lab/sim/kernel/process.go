@@ -23,20 +23,17 @@ type World struct {
 	Epoch   time.Time            // the wall time at which the world begins
 	Full    float64              // share of pushes that find a full queue, and are dropped
 	Mutant  memstore.Mutant      // a rule that is left out, to show that tests notice; empty means none
-	Traffic map[string]Traffic
+	Traffic map[string]int       // bytes sent, by kind: "push", "digest", "question" or "answer"
 
 	procs []*Process
 }
-
-// Traffic is what was sent of one kind: "push", "digest", "question" or "answer".
-type Traffic struct{ Frames, Bytes int }
 
 // NewWorld returns a world without processes.
 func NewWorld(seed uint64) *World {
 	w := NewScheduler(seed)
 	return &World{
 		Scheduler: w, Net: NewNetwork(w), Page: replication.PageSize, Whole: store.MaxWhole,
-		Epoch: time.Date(2026, 6, 1, 0, 0, 0, 0, time.UTC), Traffic: map[string]Traffic{},
+		Epoch: time.Date(2026, 6, 1, 0, 0, 0, 0, time.UTC), Traffic: map[string]int{},
 	}
 }
 

@@ -116,8 +116,7 @@ func (s *Shard) send(to record.Node, class, kind string, frame []byte, deliver f
 	}
 	w, c := s.Process.World, s.Process.conns[i]
 	w.Note(kind+" to "+string(to), s.ID(), frame)
-	t := w.Traffic[kind]
-	w.Traffic[kind] = Traffic{t.Frames + 1, t.Bytes + len(frame)}
+	w.Traffic[kind] += len(frame)
 	peer := c.peer.Shard(s.Name)
 	w.Net.Send(string(s.Process.Name), string(to), c.life, s.Name+" "+class, len(frame), func() { deliver(peer) })
 	return true

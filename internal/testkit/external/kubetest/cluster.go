@@ -18,6 +18,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/realproxy"
 	"github.com/firebreak-dev/firebreak/internal/testkit/need"
 	"github.com/firebreak-dev/firebreak/internal/testkit/wan"
 )
@@ -57,15 +58,7 @@ type Cluster struct {
 }
 
 // tools returns the directory into which make installs the cluster's programs.
-func tools() string {
-	dir, _ := os.Getwd() // without it, Need finds nothing
-	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
-			break
-		}
-	}
-	return filepath.Join(dir, ".tools", "kubernetes")
-}
+func tools() string { return filepath.Join(realproxy.Tools(), "kubernetes") }
 
 // Need calls [need.Missing] unless this machine can run a cluster.
 func Need(t testing.TB, mode Mode) {

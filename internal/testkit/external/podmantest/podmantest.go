@@ -22,6 +22,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/dev/realproxy"
 	"github.com/firebreak-dev/firebreak/internal/testkit/exectest"
 	"github.com/firebreak-dev/firebreak/internal/testkit/need"
+	"github.com/firebreak-dev/firebreak/internal/testkit/shortdir"
 )
 
 // Image is BusyBox with a web server on port 8080, which answers /healthz while the file
@@ -59,11 +60,7 @@ func StartHere(t testing.TB) *Podman {
 
 func start(t testing.TB, before ...string) *Podman {
 	t.Helper()
-	p := &Podman{t: t, docker: Require(t)}
-	var err error
-	p.dir, err = os.MkdirTemp("", "podman") // t.TempDir can be too long for a socket
-	p.must(err)
-	t.Cleanup(func() { _ = os.RemoveAll(p.dir) })
+	p := &Podman{t: t, docker: Require(t), dir: shortdir.New(t)}
 	p.Host = "unix://" + p.socket()
 
 	args := append(before, engineCommand(newCgroup(t), p.socket())...)
