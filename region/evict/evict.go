@@ -31,7 +31,7 @@ type Evictor struct {
 	Region    fleet.Region
 	Self      record.Node
 	GRPC      string // host:port at which clients dial this node
-	Store     Store
+	Store     store.Store
 	Mesh      peer.Mesh
 	Survey    func(context.Context, []record.Node) []runner.Report // see [peer.Client.Survey]
 	Workers   func() []table.Worker                                // returns the rows of fleet_workers
@@ -41,12 +41,6 @@ type Evictor struct {
 	// RespondsAt reports whether a node answers at a gRPC address.
 	RespondsAt func(ctx context.Context, node record.Node, address string) bool
 	Logger     *slog.Logger
-}
-
-// Store is a store that tells cheaply how far it has received one node.
-type Store interface {
-	store.Store
-	At(record.Node) record.Position
 }
 
 // A node that was killed is taken for alive until membership notices its silence, which

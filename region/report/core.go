@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -239,10 +240,7 @@ func (c *Core) app(now instant.Instant, name fleet.App) *app {
 	a := &app{name: name, digestTerm: c.hasher.App(name), wantedSince: now.Mono, differsSince: -1}
 	c.apps[name] = a
 	i, _ := slices.BinarySearchFunc(c.sortedApps, name, func(a *app, name fleet.App) int {
-		if a.name < name {
-			return -1
-		}
-		return 1
+		return cmp.Compare(a.name, name)
 	})
 	c.sortedApps = slices.Insert(c.sortedApps, i, a)
 	return a

@@ -181,9 +181,7 @@ func (e *endTimes) add(apps []fleet.App, now time.Time) {
 		e.apps = map[fleet.App]time.Time{}
 	}
 	for _, app := range apps {
-		if len(e.apps) < maxEndTimes {
-			e.apps[app] = now
-		} else if _, ok := e.apps[app]; ok {
+		if _, ok := e.apps[app]; ok || len(e.apps) < maxEndTimes {
 			e.apps[app] = now
 		}
 	}

@@ -27,6 +27,7 @@
 package watch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -101,9 +102,7 @@ func New(cfg Config) (*Hub, error) {
 	if cfg.Region == "" || cfg.Store == nil {
 		return nil, errors.New("watch hub config: region and store are required")
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if cfg.OnEntry == nil {
 		cfg.OnEntry = func(store.Entry) {}
 	}

@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"hash/maphash"
@@ -188,10 +189,7 @@ func (in *interest) positionAfter(b batch) *Position {
 const batchSize = 256
 
 func (s *session) run(ctx context.Context, requests <-chan *request) error {
-	every := s.StatusInterval
-	if every == 0 {
-		every = 5 * time.Second
-	}
+	every := cmp.Or(s.StatusInterval, 5*time.Second)
 	ready := make(chan struct{})
 	close(ready)
 	tick := time.NewTicker(every)

@@ -16,6 +16,7 @@
 package reporter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -80,7 +81,6 @@ type Config struct {
 	Evicted    func(fleet.Worker, uint64) bool             // whether that boot of another node was evicted; must not block; nil means never
 	Knows      func(fleet.Worker) bool                     // whether this node has received writes of a node; must not block; nil means never
 	Freeze     func() bool                                 // if it returns true, nothing is sent; nil means never
-	Now        func() time.Time                            // nil means time.Now
 	Seed       int64                                       // for the random pauses between connection attempts
 	Progress   func()                                      // called regularly while the loop makes progress, for the watchdog; may be nil
 	Logger     *slog.Logger                                // nil discards
@@ -128,15 +128,10 @@ func (c Config) withDefaults() Config {
 	if c.Freeze == nil {
 		c.Freeze = func() bool { return false }
 	}
-	if c.Now == nil {
-		c.Now = time.Now
-	}
 	if c.Progress == nil {
 		c.Progress = func() {}
 	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	return c
 }
 
@@ -226,5 +221,5 @@ func (r *Reporter) Run(ctx context.Context) error {
 
 // now returns the current time for the core.
 func (r *Reporter) now() instant.Instant {
-	return instant.Of(r.cfg.Now(), time.Since(r.start))
+	return instant.Of(time.Now(), time.Since(r.start))
 }

@@ -25,15 +25,9 @@ import (
 // use.
 type Barrier struct {
 	Self    record.Node
-	Store   Store
+	Store   store.Store
 	Mesh    peer.Mesh
 	Members func(context.Context) []*regionv1.Member // lists the other nodes of the region
-}
-
-// Store is a store that tells cheaply how far it has received one node.
-type Store interface {
-	store.Store
-	At(record.Node) record.Position
 }
 
 // WaitPosition returns once this node has received the changeset at p, or a later one

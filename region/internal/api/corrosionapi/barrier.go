@@ -47,9 +47,8 @@ func (h *Handler) waitForWrite(ctx context.Context, text string) (int, error) {
 	if err == nil {
 		err = h.Node.WaitPosition(ctx, record.Position{Incarnation: writer, Sequence: write.Version})
 	}
-	var unknown *actor.UnknownError
 	switch {
-	case errors.As(err, &unknown):
+	case errors.As(err, new(*actor.UnknownError)):
 		return http.StatusNotFound, err
 	case errors.Is(err, context.DeadlineExceeded):
 		return http.StatusGatewayTimeout, fmt.Errorf("version %d of actor %v was not received in time", write.Version, write.Actor)

@@ -8,6 +8,7 @@ package corrosionapi
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -73,12 +74,8 @@ type Handler struct {
 
 // New returns the handler.
 func New(cfg Config) *Handler {
-	if cfg.Stall == 0 {
-		cfg.Stall = defaultStall
-	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Stall = cmp.Or(cfg.Stall, defaultStall)
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	h := &Handler{Config: cfg}
 	for _, e := range []struct {
 		path, method string
@@ -129,12 +126,11 @@ func (h *Handler) body(w http.ResponseWriter, r *http.Request) (json.RawMessage,
 	raw, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
 	_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
 	raw = bytes.TrimPrefix(raw, []byte("\ufeff")) // byte order mark of files saved on Windows
-	var large *http.MaxBytesError
 	switch {
 	case errors.Is(err, httpd.ErrBodies):
 		writeText(w, http.StatusServiceUnavailable, err.Error())
 		return nil, false
-	case errors.As(err, &large):
+	case errors.As(err, new(*http.MaxBytesError)):
 		writeText(w, http.StatusRequestEntityTooLarge, fmt.Sprintf("the body is over the limit of %d bytes", maxBody))
 		return nil, false
 	case err != nil:

@@ -69,9 +69,8 @@ func (h *Handler) statement(w http.ResponseWriter, r *http.Request) (statement, 
 		return statement{}, false
 	}
 	s, err := parseStatement(raw)
-	var name *parameterError
 	switch {
-	case errors.As(err, &name):
+	case errors.As(err, new(*parameterError)):
 		writeError(w, http.StatusInternalServerError, err)
 	case err != nil:
 		writeText(w, http.StatusUnprocessableEntity, "Failed to deserialize the JSON body into the target type: "+err.Error())
@@ -82,8 +81,7 @@ func (h *Handler) statement(w http.ResponseWriter, r *http.Request) (statement, 
 // queryStatus returns the HTTP status for a failed query: 400 for errors of the
 // statement, and 500 if the database was busy or closed.
 func queryStatus(err error) int {
-	var limit *sqlite.LimitError
-	if errors.Is(err, store.ErrClosed) || errors.As(err, &limit) {
+	if errors.Is(err, store.ErrClosed) || errors.As(err, new(*sqlite.LimitError)) {
 		return http.StatusInternalServerError
 	}
 	return http.StatusBadRequest

@@ -96,9 +96,8 @@ func (h *Handler) resume(w http.ResponseWriter, r *http.Request) {
 }
 
 func watchStatus(err error) int {
-	var refused *subscription.RefusedError
 	switch {
-	case errors.As(err, &refused):
+	case errors.As(err, new(*subscription.RefusedError)):
 		return http.StatusBadRequest
 	case errors.Is(err, subscription.ErrFuture), errors.Is(err, subscription.ErrBehind), errors.Is(err, subscription.ErrUnknown):
 		return http.StatusNotFound

@@ -55,9 +55,8 @@ func (h *Handler) transactions(w http.ResponseWriter, r *http.Request) {
 	stmts := make([]sqlite.Statement, len(list))
 	for i, raw := range list {
 		s, err := parseStatement(raw)
-		var name *parameterError
 		switch {
-		case errors.As(err, &name):
+		case errors.As(err, new(*parameterError)):
 			h.writeFailed(w, http.StatusInternalServerError, err, 0)
 			return
 		case err != nil:

@@ -56,40 +56,26 @@ func grpcError(err error) error {
 }
 
 func grpcCode(err error) codes.Code {
-	var (
-		behind    *behindError
-		bad       *invalidError
-		owner     *machine.NotOwnerError
-		foreign   *store.NotOwnerError
-		limit     *ledger.LimitError
-		destroyed *ledger.DestroyedError
-		handover  *ledger.HandoverError
-		metadata  *ledger.MetadataError
-		shrink    *ledger.ShrinkError
-		silenced  *ledger.LostAddressError
-		unknown   *ledger.UnknownError
-		nobody    *actor.UnknownError
-		costly    *sqlite.LimitError
-		taken     *daemon.TakenError
-	)
 	switch {
-	case errors.As(err, &owner), errors.As(err, &foreign):
+	case errors.As(err, new(*machine.NotOwnerError)), errors.As(err, new(*store.NotOwnerError)):
 		return codes.PermissionDenied
-	case errors.As(err, &bad), errors.As(err, &limit), errors.Is(err, store.ErrTooLarge):
+	case errors.As(err, new(*invalidError)), errors.As(err, new(*ledger.LimitError)), errors.Is(err, store.ErrTooLarge):
 		return codes.InvalidArgument
-	case errors.As(err, &destroyed), errors.As(err, &handover), errors.As(err, &metadata), errors.As(err, &shrink), errors.As(err, &silenced), errors.Is(err, ddl.ErrSchemaMoved), errors.Is(err, ddl.ErrSchemaRests):
+	case errors.As(err, new(*ledger.DestroyedError)), errors.As(err, new(*ledger.HandoverError)), errors.As(err, new(*ledger.MetadataError)),
+		errors.As(err, new(*ledger.ShrinkError)), errors.As(err, new(*ledger.LostAddressError)),
+		errors.Is(err, ddl.ErrSchemaMoved), errors.Is(err, ddl.ErrSchemaRests):
 		return codes.FailedPrecondition
-	case errors.As(err, &unknown), errors.As(err, &nobody):
+	case errors.As(err, new(*ledger.UnknownError)), errors.As(err, new(*actor.UnknownError)):
 		return codes.NotFound
-	case errors.As(err, &taken):
+	case errors.As(err, new(*daemon.TakenError)):
 		return codes.AlreadyExists
-	case errors.As(err, &costly):
+	case errors.As(err, new(*sqlite.LimitError)):
 		return codes.ResourceExhausted
 	case errors.Is(err, context.Canceled):
 		return codes.Canceled
 	case errors.As(err, new(*store.NotBegunError)):
 		return codes.Unavailable
-	case errors.As(err, &behind), errors.Is(err, context.DeadlineExceeded):
+	case errors.As(err, new(*behindError)), errors.Is(err, context.DeadlineExceeded):
 		return codes.DeadlineExceeded
 	case errors.Is(err, store.ErrClosed), errors.Is(err, hlc.ErrExhausted), errors.Is(err, throttle.ErrFull):
 		return codes.Unavailable

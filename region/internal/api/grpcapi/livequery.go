@@ -56,8 +56,7 @@ func (s *Server) Exec(ctx context.Context, req *regionv1.ExecRequest) (*regionv1
 
 // execError returns InvalidArgument for errors of a statement that have no other code.
 func execError(err error) error {
-	var at *sqlite.StatementError
-	if errors.As(err, &at) && grpcCode(err) == codes.Internal {
+	if errors.As(err, new(*sqlite.StatementError)) && grpcCode(err) == codes.Internal {
 		return grpcError(&invalidError{err})
 	}
 	return grpcError(err)
@@ -182,9 +181,8 @@ func changeProto(c subscription.Change) *regionv1.QueryChange {
 
 // liveError converts an error of a live query to a gRPC status.
 func liveError(err error) error {
-	var refused *subscription.RefusedError
 	switch {
-	case errors.As(err, &refused):
+	case errors.As(err, new(*subscription.RefusedError)):
 		return grpcError(&invalidError{err})
 	case errors.Is(err, subscription.ErrUnknown):
 		return status.Error(codes.NotFound, err.Error())

@@ -10,7 +10,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/sqlite"
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -48,10 +47,7 @@ func (s *Server) Query(req *regionv1.QueryRequest, stream regionv1.RegionService
 		return grpcError(err)
 	}
 	q := sqlite.Query{Caller: caller(stream.Context()), SQL: req.GetSql(), MaxRows: int(min(req.GetMaxRows(), 1<<31-1)), Bulk: true}
-	q.Args = make([]record.Value, len(req.GetArgs()))
-	for i, a := range req.GetArgs() {
-		q.Args[i] = sqlvalue.FromProto(a)
-	}
+	q.Args = valuesFromProto(req.GetArgs())
 	id, _ := rpc.PeerID(stream.Context())
 	q.Routing = id.Role == identity.Router && ownquery.Received(stream.Context())
 	leave := func() {}

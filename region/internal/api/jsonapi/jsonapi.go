@@ -5,7 +5,6 @@ package jsonapi
 import (
 	"log/slog"
 	"net/http"
-	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/serve/httpapi"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
@@ -16,9 +15,8 @@ import (
 type Config struct {
 	API     regionv1.RegionServiceServer // required
 	Watches *watch.Server                // required
-	Refused func(error)                  // called with the error if the body of a full list cannot be read; may be nil
+	Refused func(error)                  // called with the error if the body of a full list cannot be read; required
 	Token   string                       // bearer token that clients must send; empty requires none
-	Stall   time.Duration                // how long a client may not read before the connection is closed; zero means 30s
 	Logger  *slog.Logger                 // nil discards
 }
 
@@ -36,5 +34,5 @@ func New(cfg Config) http.Handler {
 }
 
 func newHandler(cfg Config) *handler {
-	return &handler{httpapi.New(httpapi.Config{Title: "Firebreak region node", Stall: cfg.Stall, Logger: cfg.Logger}), cfg}
+	return &handler{httpapi.New(httpapi.Config{Title: "Firebreak region node", Logger: cfg.Logger}), cfg}
 }

@@ -53,9 +53,7 @@ func (h *handler) routes() []httpapi.Route {
 func (h *handler) reconcile(w http.ResponseWriter, r *http.Request) {
 	var list regionv1.PublishRequest
 	if err := h.Message(w, r, &list); err != nil {
-		if h.cfg.Refused != nil {
-			h.cfg.Refused(err)
-		}
+		h.cfg.Refused(err)
 		httpapi.Fail(w, err)
 		return
 	}

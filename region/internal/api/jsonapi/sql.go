@@ -2,6 +2,7 @@ package jsonapi
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/http"
@@ -27,10 +28,7 @@ func (h *handler) query(w http.ResponseWriter, r *http.Request) {
 		err = httpapi.Decode(raw, &stmt)
 	}
 	args, err2 := stmt.Values()
-	if err == nil {
-		err = err2
-	}
-	if err != nil {
+	if err := cmp.Or(err, err2); err != nil {
 		httpapi.Fail(w, err)
 		return
 	}
@@ -107,9 +105,7 @@ func (h *handler) exec(w http.ResponseWriter, r *http.Request) {
 	req := &regionv1.ExecRequest{LocalTables: body.LocalTables}
 	for _, s := range body.Statements {
 		args, err2 := s.Values()
-		if err == nil {
-			err = err2
-		}
+		err = cmp.Or(err, err2)
 		req.Statements = append(req.Statements, &regionv1.Statement{Sql: s.SQL, Args: args})
 	}
 	var res *regionv1.ExecResponse

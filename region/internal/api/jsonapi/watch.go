@@ -1,6 +1,7 @@
 package jsonapi
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -22,10 +23,7 @@ import (
 // watch follows the result of a SELECT, the machines of an app, or a table.
 func (h *handler) watch(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
-	last := r.Header.Get("Last-Event-ID")
-	if last == "" {
-		last = q.Get("from")
-	}
+	last := cmp.Or(r.Header.Get("Last-Event-ID"), q.Get("from"))
 	given := 0
 	for _, name := range []string{"sql", "app", "table"} {
 		if q.Get(name) != "" {

@@ -169,8 +169,7 @@ func (f *Follower) reload(ctx context.Context, asked bool) (loaded bool, err err
 // isPermanent reports whether files that were refused with err stay refused until they
 // change.
 func isPermanent(err error) bool {
-	var rule *schema.Refusal
-	return errors.As(err, &rule) || errors.As(err, new(parseError))
+	return errors.As(err, new(*schema.Refusal)) || errors.As(err, new(parseError))
 }
 
 // parseError wraps errors of files that cannot be parsed as a schema.

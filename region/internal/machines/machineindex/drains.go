@@ -1,6 +1,7 @@
 package machineindex
 
 import (
+	"cmp"
 	"maps"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
@@ -26,10 +27,7 @@ func (d Drains) Equal(other Drains) bool {
 
 // With returns d with later overrides.
 func (d Drains) With(later Drains) Drains {
-	out := Drains{Worker: d.Worker, Machines: map[fleet.MachineID]bool{}}
-	if later.Worker != "" {
-		out.Worker = later.Worker
-	}
+	out := Drains{Worker: cmp.Or(later.Worker, d.Worker), Machines: map[fleet.MachineID]bool{}}
 	maps.Copy(out.Machines, d.Machines)
 	maps.Copy(out.Machines, later.Machines)
 	return out

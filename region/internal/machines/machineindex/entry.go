@@ -32,6 +32,9 @@ func newEntry(row Row) *entry {
 	if row.IsClaim() {
 		e.sockets = row.Sockets
 	}
+	if row.Image != "" {
+		e.image = unique.Make(row.Image)
+	}
 	row.ID = ""
 	row.App = ""
 	e.rest = unique.Make(common{row.Row, row.Kind, row.Asleep})

@@ -24,13 +24,6 @@ func IsExcluded(m table.Machine) bool {
 	return m.State == claim.Started && (len(m.Addresses) == 0 || slices.ContainsFunc(m.Addresses, isInvalid))
 }
 
-// MarkExcluded notes that IsExcluded is true of a row, until the row is replaced.
-func (x *Index) MarkExcluded(k Key) {
-	if e := x.entryOf(k); e != nil {
-		x.excluded[e] = true
-	}
-}
-
 // SetFailing records a row of fleet_health. It may come before the row of its machine.
 func (x *Index) SetFailing(k Key, failing bool) {
 	if !failing {

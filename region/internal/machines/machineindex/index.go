@@ -44,7 +44,7 @@ type Index struct {
 	routed     groups[fleet.App] // claims with a route
 	routedApps *AppSet           // last result of RoutedApps; nil if an app was added since
 
-	excluded map[*entry]bool // see MarkExcluded
+	excluded map[*entry]bool // see IsExcluded
 	failing  map[Key]bool    // see SetFailing
 
 	displacement

@@ -5,13 +5,11 @@ import "github.com/firebreak-dev/firebreak/internal/fleet"
 // AppSet is a set of apps. It is never modified.
 type AppSet struct{ Has map[fleet.App]bool }
 
-// MarkRouted notes that a row has a route, until the row is replaced. An ended row does not count.
-func (x *Index) MarkRouted(k Key) {
-	if e := x.entryOf(k); e != nil && e.row().IsClaim() {
-		x.routed.add(e.app.Value(), e)
-		if x.routedApps != nil && !x.routedApps.Has[e.app.Value()] {
-			x.routedApps = nil
-		}
+// markRouted notes that a claim has a route, until its row is replaced.
+func (x *Index) markRouted(e *entry) {
+	x.routed.add(e.app.Value(), e)
+	if x.routedApps != nil && !x.routedApps.Has[e.app.Value()] {
+		x.routedApps = nil
 	}
 }
 

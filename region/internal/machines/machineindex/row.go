@@ -50,12 +50,11 @@ func (x *Index) Put(row Row) Effect {
 		x.add(e)
 	})
 	t.Displaced = x.rowChanged(k, before, e)
-	x.SetImage(k, row.Image)
-	if row.Routed {
-		x.MarkRouted(k)
+	if row.Routed && row.IsClaim() {
+		x.markRouted(e)
 	}
 	if row.Excluded {
-		x.MarkExcluded(k)
+		x.excluded[e] = true
 	}
 	return t
 }

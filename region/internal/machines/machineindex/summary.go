@@ -18,13 +18,6 @@ type Summary struct {
 	Examples map[apphealth.Condition][]Key // the first machines of each condition but Healthy, sorted
 }
 
-// SetImage records the image of a row, until the row is replaced.
-func (x *Index) SetImage(k Key, image string) {
-	if e := x.entryOf(k); e != nil && image != "" {
-		e.image = unique.Make(image)
-	}
-}
-
 // Summarize visits each machine of an app.
 func (x *Index) Summarize(app fleet.App, hostOf func(fleet.Worker) apphealth.Host) Summary {
 	out := Summary{Examples: map[apphealth.Condition][]Key{}}

@@ -128,17 +128,14 @@ func (m *Monitor) Run(ctx context.Context) error {
 			}
 			continue
 		}
-		pause := time.NewTimer(m.nextPeriod())
 		select {
 		case <-ctx.Done():
-			pause.Stop()
 			return nil
 		case <-m.roundWanted:
 			requested = true
-		case <-pause.C:
+		case <-time.After(m.nextPeriod()):
 			requested = false
 		}
-		pause.Stop()
 	}
 }
 

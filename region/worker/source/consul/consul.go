@@ -19,13 +19,7 @@ import (
 )
 
 // Config says how to reach the agent. The files are read again when they are used.
-type Config struct {
-	Address    string // HOST, HOST:PORT, http://…, https://… or unix:///PATH; required
-	TokenFile  string // file with the secret of an ACL token; empty sends none
-	CA         string // PEM file, or directory of them, with the agent's CAs; empty means the system's
-	Cert, Key  string // PEM files of a client certificate; empty sends none
-	ServerName string // name that the agent's certificate must have; empty means the host in Address
-}
+type Config = agent.Config
 
 var program = agent.Program{
 	Name: "Consul", HTTPPort: "8500", HTTPSPort: "8501",
@@ -57,7 +51,7 @@ func New(cfg Config) (worker.Source, error) { return newSource(cfg, false) }
 func NewAtHostAddress(cfg Config) (worker.Source, error) { return newSource(cfg, true) }
 
 func newSource(cfg Config, atHostAddress bool) (worker.Source, error) {
-	client, err := agent.New(program, agent.Config(cfg))
+	client, err := agent.New(program, cfg)
 	if err != nil {
 		return worker.Source{}, err
 	}

@@ -1,6 +1,7 @@
 package consulnomad
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,10 +43,7 @@ func (h *hosts) resolve(ctx context.Context, all []Registration) {
 		if _, ok := literal(name); ok || used[name] != nil {
 			continue
 		}
-		entry := h.known[name]
-		if entry == nil {
-			entry = &host{}
-		}
+		entry := cmp.Or(h.known[name], &host{})
 		if used[name] = entry; time.Since(entry.asked) >= lookupEvery {
 			lookups.Go(func() error { h.update(ctx, name, entry); return nil })
 		}
