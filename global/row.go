@@ -96,7 +96,7 @@ func overrideOf(row store.Row) (directory.Override, error) {
 	if err := rowWidth(row, 4); err != nil {
 		return directory.Override{}, err
 	}
-	return directory.Override{Number: row[1].Int, Until: row[2].Int, Who: row[3].Data}, nil
+	return directory.Override{Number: row[1].Int, Until: row[2].Int}, nil
 }
 
 func generationRow(region fleet.Region, g appreport.Generation) store.Row {

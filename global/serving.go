@@ -183,13 +183,7 @@ func (g *servingGate) catchUp(ctx context.Context, late bool) error {
 
 // issuerCaughtUp waits until the issuer has applied what its live peers had.
 func (g *servingGate) issuerCaughtUp(ctx context.Context) error {
-	var peers []record.Node
-	for _, p := range g.members() {
-		if p.IsAlive() {
-			peers = append(peers, p.Node)
-		}
-	}
-	if err := g.shards.issuer.waitCaughtUp(ctx, peers); err != nil {
+	if err := g.shards.issuer.waitCaughtUp(ctx, g.alivePeers()); err != nil {
 		return err
 	}
 	_, err := g.shards.issuer.load(ctx) // its feed may lag

@@ -2,9 +2,8 @@ package global
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/binary"
 	"errors"
+	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -65,7 +64,7 @@ func (s *reportService) Report(stream globalv1.ReportService_ReportServer) error
 	defer s.metrics.sessions.Dec()
 	session := &session{
 		service: s, shard: l, reporter: reporter, boot: first.GetHello().GetBoot(), stream: stream,
-		answers: make(chan *globalv1.ReportResponse, answerQueue), lastToken: randomToken(),
+		answers: make(chan *globalv1.ReportResponse, answerQueue), lastToken: rand.Uint64(),
 	}
 	if err := session.checkNotEvicted(); err != nil {
 		return err
@@ -157,12 +156,6 @@ type session struct {
 type sentToken struct {
 	token uint64
 	at    time.Duration
-}
-
-func randomToken() uint64 {
-	var b [8]byte
-	_, _ = rand.Read(b[:]) // never fails
-	return binary.BigEndian.Uint64(b[:])
 }
 
 // receive handles the messages of the gateway. A message that exceeds the region's byte

@@ -179,17 +179,6 @@ func (s *shards) sorted() []*shard {
 	return out
 }
 
-// failures returns the regions that this node cannot serve, with the errors.
-func (s *shards) failures() map[fleet.Region]error {
-	out := map[fleet.Region]error{}
-	for _, l := range s.sorted() {
-		if err := l.failure(); err != nil {
-			out[l.region] = err
-		}
-	}
-	return out
-}
-
 // watch signals b after every change of any region, until unwatch is called.
 func (s *shards) watch(b wakeSignal) {
 	s.mu.Lock()

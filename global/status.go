@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -111,9 +110,10 @@ func (n *Node) alarms() (out alarm.Findings) {
 	if regions > 0 && !heard && time.Since(n.start) > unheardGrace {
 		out.Raise(alarm.GlobalNotListed, alarm.Args{"address": n.Addresses().GRPC})
 	}
-	failures := n.shards.failures()
-	for _, region := range slices.Sorted(maps.Keys(failures)) {
-		out.Raise(alarm.ShardFailed, alarm.Args{"region": string(region), "detail": fmt.Sprint(failures[region])})
+	for _, l := range n.shards.sorted() {
+		if err := l.failure(); err != nil {
+			out.Raise(alarm.ShardFailed, alarm.Args{"region": string(l.region), "detail": err.Error()})
+		}
 	}
 	if n.serving.current().alone {
 		out.Raise(alarm.GlobalMetNoPeer, nil)

@@ -22,7 +22,6 @@ const (
 type Override struct {
 	Number int64
 	Until  int64 // Unix milliseconds, compared with this node's wall clock
-	Who    string
 }
 
 // PutOverride applies a stored order.
