@@ -33,13 +33,7 @@ type Timestamp uint64
 // Times beyond 48 bits of milliseconds (year 10889) become the largest wall
 // time.
 func At(wall time.Time) Timestamp {
-	ms := wall.UnixMilli()
-	switch {
-	case ms < 0:
-		return 0
-	case ms >= 1<<48:
-		return Timestamp(uint64(1<<48-1) << 16)
-	}
+	ms := min(max(wall.UnixMilli(), 0), 1<<48-1)
 	return Timestamp(uint64(ms) << 16)
 }
 

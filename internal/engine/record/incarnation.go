@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
+	"strings"
 )
 
 // Node is the name of a process in a cluster, as its certificate says.
@@ -37,22 +38,12 @@ func (w Incarnation) String() string { return fmt.Sprintf("%s/%d/%016x", w.Node,
 
 // ParseIncarnation reads what String wrote.
 func ParseIncarnation(s string) (Incarnation, error) {
-	var w Incarnation
-	var node, boot, bits string
-	for i, j := 0, 0; ; j++ {
-		if j == len(s) {
-			return Incarnation{}, fmt.Errorf("writer %q: want node/boot/bits", s)
-		}
-		if s[j] != '/' {
-			continue
-		}
-		if node == "" {
-			node, i = s[:j], j+1
-			continue
-		}
-		boot, bits = s[i:j], s[j+1:]
-		break
+	node, rest, _ := strings.Cut(s, "/")
+	boot, bits, ok := strings.Cut(rest, "/")
+	if !ok || node == "" {
+		return Incarnation{}, fmt.Errorf("writer %q: want node/boot/bits", s)
 	}
+	var w Incarnation
 	if _, err := fmt.Sscanf(boot, "%d", &w.Boot); err != nil || fmt.Sprint(w.Boot) != boot {
 		return Incarnation{}, fmt.Errorf("writer %q: boot %q is not a number", s, boot)
 	}

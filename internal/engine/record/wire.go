@@ -16,7 +16,7 @@ func AppendIncarnation(b []byte, w Incarnation) []byte {
 
 // ReadIncarnation reads what AppendIncarnation wrote and returns the rest.
 func ReadIncarnation(b []byte) (Incarnation, []byte, error) {
-	node, b, err := readString(b, maxNode)
+	node, b, err := readBytes(b, maxNode)
 	if err != nil || len(b) < 16 {
 		return Incarnation{}, nil, fmt.Errorf("writer: %w", errTruncated)
 	}
@@ -177,11 +177,6 @@ func (r *Record) read(b []byte, room *int) (rest []byte, err error) {
 		r.Cells = bytes.Clone(cells)
 	}
 	return b, nil
-}
-
-func readString(b []byte, limit uint64) (string, []byte, error) {
-	s, b, err := readBytes(b, limit)
-	return string(s), b, err
 }
 
 // readBytes returns bytes that share the memory of b.

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -79,15 +80,7 @@ func (c *Core) peer(n record.Node) *peer {
 }
 
 func (c *Core) find(n record.Node) (int, bool) {
-	return slices.BinarySearchFunc(c.peers, n, func(p *peer, n record.Node) int {
-		switch {
-		case p.node < n:
-			return -1
-		case p.node > n:
-			return 1
-		}
-		return 0
-	})
+	return slices.BinarySearchFunc(c.peers, n, func(p *peer, n record.Node) int { return cmp.Compare(p.node, n) })
 }
 
 // Connected adds a peer, which can be asked from now on.

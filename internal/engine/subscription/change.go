@@ -60,10 +60,7 @@ func sizeOf(cells []record.Value) int {
 // identityOf returns a string that identifies a list of values: their canonical encoding,
 // or a hash of it if that is long.
 func identityOf(values []record.Value) string {
-	b := []byte{'v'}
-	for _, v := range values {
-		b = record.AppendValue(b, v)
-	}
+	b := appendValues([]byte{'v'}, values)
 	if len(b) > maxIdentity {
 		sum := sha256.Sum256(b)
 		b = append(b[:0], 'h')
@@ -76,28 +73,25 @@ const maxIdentity = 1 << 10
 
 var errDamaged = errors.New("a saved record of a watched query is damaged")
 
-func appendRow(b []byte, r Row) []byte {
-	b = binary.AppendUvarint(b, r.ID)
-	for _, v := range r.Cells {
+func appendValues(b []byte, values []record.Value) []byte {
+	for _, v := range values {
 		b = record.AppendValue(b, v)
 	}
 	return b
 }
+
+func appendRow(b []byte, r Row) []byte { return appendValues(binary.AppendUvarint(b, r.ID), r.Cells) }
 
 func readRow(b []byte) (Row, error) {
 	id, n := binary.Uvarint(b)
 	if n <= 0 {
 		return Row{}, errDamaged
 	}
-	r := Row{ID: id}
-	for b = b[n:]; len(b) > 0; {
-		v, rest, err := record.ReadValue(b)
-		if err != nil {
-			return Row{}, errDamaged
-		}
-		r.Cells, b = append(r.Cells, v), rest
+	cells, err := readArgs(b[n:])
+	if err != nil {
+		return Row{}, errDamaged
 	}
-	return r, nil
+	return Row{id, cells}, nil
 }
 
 func appendChange(b []byte, c Change) []byte { return appendRow(append(b, byte(c.Kind)), c.Row) }

@@ -38,12 +38,12 @@ func (x *index) add(w *Watch) {
 	for _, r := range w.plan.rules {
 		switch {
 		case r.dependency != nil:
-			addWatchTo(x.dependencies, r.dependency, w)
+			addTo(x.dependencies, r.dependency, w)
 		case r.equality == nil || w.tableIndexed:
-			addWatchTo(x.tables, r.table, w)
+			addTo(x.tables, r.table, w)
 		default:
 			for _, v := range r.equality.values {
-				addWatchTo(x.equalities, equalityKey{r.table, r.equality.column, v}, w)
+				addTo(x.equalities, equalityKey{r.table, r.equality.column, v}, w)
 			}
 			x.countColumn(r.table, r.equality.column, 1)
 		}
@@ -57,12 +57,12 @@ func (x *index) remove(w *Watch) {
 	for _, r := range w.plan.rules {
 		switch {
 		case r.dependency != nil:
-			removeWatchFrom(x.dependencies, r.dependency, w)
+			removeFrom(x.dependencies, r.dependency, w)
 		case r.equality == nil || w.tableIndexed:
-			removeWatchFrom(x.tables, r.table, w)
+			removeFrom(x.tables, r.table, w)
 		default:
 			for _, v := range r.equality.values {
-				removeWatchFrom(x.equalities, equalityKey{r.table, r.equality.column, v}, w)
+				removeFrom(x.equalities, equalityKey{r.table, r.equality.column, v}, w)
 			}
 			x.countColumn(r.table, r.equality.column, -1)
 		}
@@ -79,15 +79,15 @@ func (x *index) countColumn(table string, column, more int) {
 	}
 }
 
-func addWatchTo[K comparable](m map[K]map[*Watch]struct{}, k K, w *Watch) {
+func addTo[K, V comparable](m map[K]map[V]struct{}, k K, v V) {
 	if m[k] == nil {
-		m[k] = map[*Watch]struct{}{}
+		m[k] = map[V]struct{}{}
 	}
-	m[k][w] = struct{}{}
+	m[k][v] = struct{}{}
 }
 
-func removeWatchFrom[K comparable](m map[K]map[*Watch]struct{}, k K, w *Watch) {
-	if delete(m[k], w); len(m[k]) == 0 {
+func removeFrom[K, V comparable](m map[K]map[V]struct{}, k K, v V) {
+	if delete(m[k], v); len(m[k]) == 0 {
 		delete(m, k)
 	}
 }

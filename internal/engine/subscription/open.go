@@ -121,7 +121,7 @@ func (e *Engine) addWatch(sql string, args []record.Value, p *plan) (*Watch, err
 	if err := e.makeRoom(); err != nil {
 		return nil, err
 	}
-	if err := e.currentJournal().define(w.id, w.definition()); err != nil {
+	if err := e.currentJournal().define(w.id, definition{SQL: sql, Args: appendValues(nil, args)}); err != nil {
 		return nil, fmt.Errorf("watch journal: %w", err)
 	}
 	e.mu.Lock()
@@ -138,14 +138,6 @@ func (e *Engine) addWatch(sql string, args []record.Value, p *plan) (*Watch, err
 		return o, e.currentJournal().drop(w.id)
 	}
 	return w, nil
-}
-
-func (w *Watch) definition() definition {
-	var b []byte
-	for _, v := range w.args {
-		b = record.AppendValue(b, v)
-	}
-	return definition{SQL: w.sql, Args: b}
 }
 
 // activate makes a resting watch followed again. On an error it releases the reader.

@@ -53,10 +53,7 @@ func (e *Engine) Updates(ctx context.Context, table string) (*Updates, error) {
 	u := &Updates{e: e, table: table, more: make(chan struct{}, 1)}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.updates[table] == nil {
-		e.updates[table] = map[*Updates]struct{}{}
-	}
-	e.updates[table][u] = struct{}{}
+	addTo(e.updates, table, u)
 	return u, nil
 }
 
@@ -64,9 +61,7 @@ func (e *Engine) Updates(ctx context.Context, table string) (*Updates, error) {
 func (u *Updates) Close() {
 	u.e.mu.Lock()
 	defer u.e.mu.Unlock()
-	if delete(u.e.updates[u.table], u); len(u.e.updates[u.table]) == 0 {
-		delete(u.e.updates, u.table)
-	}
+	removeFrom(u.e.updates, u.table, u)
 }
 
 func (u *Updates) add(c store.Change) {

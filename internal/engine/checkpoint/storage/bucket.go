@@ -35,8 +35,6 @@ type bucket struct {
 	made *s3.Client // nil until credentials were found
 }
 
-func newBucket(at address.Address) *bucket { return &bucket{at: at} }
-
 func (b *bucket) client(ctx context.Context) (*s3.Client, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

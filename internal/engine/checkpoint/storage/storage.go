@@ -41,7 +41,7 @@ type File struct {
 // Open returns the storage at an address. It does not connect yet.
 func Open(at address.Address) Storage {
 	if at.Remote() {
-		return newBucket(at)
+		return &bucket{at: at}
 	}
 	return directory(at.Dir)
 }

@@ -190,7 +190,7 @@ func (r *receiver) readBidi(ctx context.Context, l *link, s *quicgo.Stream) {
 		s.CancelRead(0)
 	case kindMembership:
 		_ = s.SetReadDeadline(time.Time{})
-		r.members.putStream(newStreamConn(s, l))
+		r.members.putStream(&streamConn{s, l})
 	default:
 		r.metrics.unknown.WithLabelValues("stream").Inc()
 		abort(s)

@@ -402,9 +402,7 @@ func notifyChanges(ctx context.Context, t *peerTable, h mesh.Handler) {
 				h.PeerChanged(was.peer, false)
 			}
 			last[node] = now
-			if now.peer != was.peer || (now.link == nil) != (was.link == nil) || now.link != was.link {
-				h.PeerChanged(now.peer, now.link != nil)
-			}
+			h.PeerChanged(now.peer, now.link != nil)
 			if now.link != nil && !now.link.isAnnounced {
 				now.link.isAnnounced = true
 				close(now.link.announced)

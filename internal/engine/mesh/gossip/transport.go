@@ -143,7 +143,7 @@ func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 	if _, err := s.Write([]byte{kindMembership}); err != nil {
 		return nil, err
 	}
-	return newStreamConn(s, l), nil
+	return &streamConn{s, l}, nil
 }
 
 // DialTimeout is not used: memberlist calls DialAddressTimeout.
@@ -165,8 +165,6 @@ type streamConn struct {
 	*quicgo.Stream
 	link *link
 }
-
-func newStreamConn(s *quicgo.Stream, l *link) *streamConn { return &streamConn{s, l} }
 
 func (c *streamConn) LocalAddr() net.Addr  { return c.link.conn.LocalAddr() }
 func (c *streamConn) RemoteAddr() net.Addr { return c.link.conn.RemoteAddr() }

@@ -116,7 +116,6 @@ type Runner struct {
 	kick    chan struct{} // of size 1: wakes the loop, because the core may have something to do
 	out     *queue        // changesets of this node, for push
 	in      *queue        // changesets of peers, for merge
-	stopped chan struct{} // closed when Run has ended
 	warn    *rate.Limiter
 	metrics *metrics
 	counts  counts
@@ -150,7 +149,7 @@ func New(cfg Config) (*Runner, error) {
 		return nil, fmt.Errorf("replica runner config: %w", err)
 	}
 	r := &Runner{
-		cfg: cfg.withDefaults(), kick: make(chan struct{}, 1), stopped: make(chan struct{}), out: newQueue(), in: newQueue(),
+		cfg: cfg.withDefaults(), kick: make(chan struct{}, 1), out: newQueue(), in: newQueue(),
 		warn: rate.NewLimiter(1, 10), peers: map[record.Node]*peer{}, begun: time.Now(),
 	}
 	r.to.Store(new([]record.Node))
@@ -175,7 +174,6 @@ func (r *Runner) wake() { wakeup.Send(r.kick) }
 
 // Run replicates until ctx ends.
 func (r *Runner) Run(ctx context.Context) error {
-	defer close(r.stopped)
 	r.mu.Lock()
 	r.begun = time.Now() // the store may have taken long to open
 	r.mu.Unlock()
