@@ -37,13 +37,6 @@ type HostNames = endpoint.HostNames
 // Endpoint is one machine that can take traffic.
 type Endpoint = endpoint.Endpoint
 
-// Rank returns how early a proxy in locality tries an endpoint: from 0, the best, to 15.
-// It is for programs outside this module, which cannot import package endpoint.
-func Rank(e *Endpoint, locality string) int { return endpoint.Rank(e, locality) }
-
-// Compare orders two endpoints by their Rank.
-func Compare(a, b *Endpoint, locality string) int { return Rank(a, locality) - Rank(b, locality) }
-
 // App is the result for one app. It is never modified.
 type App struct {
 	Endpoints   []Endpoint

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
 	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
@@ -381,13 +382,13 @@ func TestAnEmptyAnswerIsAsOldAsItsOldestProof(t *testing.T) {
 	}
 }
 
-func TestCompareOrdersByHealthThenLocality(t *testing.T) {
+func TestRankOrdersByHealthThenLocality(t *testing.T) {
 	best := []core.Endpoint{
 		{Locality: "eu"}, {Locality: "us"}, {Locality: "eu", Warning: true},
 		{Locality: "eu", Suspect: true}, {Locality: "eu", Failing: true},
 	}
 	for i := range len(best) - 1 {
-		if core.Compare(&best[i], &best[i+1], "eu") >= 0 {
+		if endpoint.Rank(&best[i], "eu") >= endpoint.Rank(&best[i+1], "eu") {
 			t.Errorf("%+v does not come before %+v", best[i], best[i+1])
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	clusterv1 "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
-	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
@@ -46,7 +45,7 @@ func (c *Core) stepVerdicts(msg *routerv1.Verdicts) {
 	v := verdicts{current: !msg.GetOutdated(), at: h.clock, heldApps: setOf(msg.GetHeldApps()), deniedApps: setOf(msg.GetDeniedApps()), denied: map[[2]string]bool{}}
 	denying := map[string]bool{}
 	for _, d := range msg.GetDeniedMachines() {
-		key := keyOf(&regionv1.MachineGone{Worker: d.GetWorker(), Id: d.GetId()})
+		key := keyOfNames(d.GetWorker(), d.GetId())
 		v.denied[[2]string{d.GetApp(), key}] = true
 		denying[d.GetApp()] = true
 		// A router that is still reading the app's list may not know that the denied version has been fixed.

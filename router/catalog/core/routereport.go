@@ -30,10 +30,8 @@ func (c *Core) Unrouted(limit int) (first []string, count uint32) {
 
 func (a *app) hasRoute() bool {
 	for _, p := range a.parts { // in any order
-		for _, c := range p.claims {
-			if flags, _ := c.machine(); flags&flagHasRoute != 0 || c.hasLabels() {
-				return true
-			}
+		if slices.ContainsFunc(p.claims, claim.hasRoute) {
+			return true
 		}
 	}
 	return false
