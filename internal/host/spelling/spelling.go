@@ -3,6 +3,7 @@ package spelling
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -44,10 +45,7 @@ func Near(word string, known []string, most int) []string {
 			}
 		}
 	}
-	out := make([]string, 0, len(distance))
-	for k := range distance {
-		out = append(out, k)
-	}
+	out := slices.AppendSeq(make([]string, 0, len(distance)), maps.Keys(distance))
 	slices.SortFunc(out, func(a, b string) int { return cmp.Or(cmp.Compare(distance[a], distance[b]), cmp.Compare(a, b)) })
 	return out[:min(len(out), most)]
 }
