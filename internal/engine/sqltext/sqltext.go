@@ -84,11 +84,7 @@ func Lex(sql string) []Token {
 			i++
 			continue
 		}
-		t := lexOne(sql, i)
-		t.Pos = i
-		if t.Text == "" && t.Kind != Comment {
-			t.Text = sql[i:t.End]
-		}
+		t := At(sql, i)
 		out = append(out, t)
 		i = t.End
 	}

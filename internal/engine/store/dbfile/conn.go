@@ -343,8 +343,8 @@ func (c *Conn) Get(sql string, key []record.Value) ([]record.Value, error) {
 // RecordsFault reports whether SQLite refused the row itself. Other errors are about the disk,
 // memory, or an interruption.
 func RecordsFault(err error) bool {
-	var e sqlite3.Error
-	if !errors.As(err, &e) {
+	e, ok := errors.AsType[sqlite3.Error](err)
+	if !ok {
 		return false
 	}
 	switch e.Code {

@@ -38,8 +38,8 @@ func Classify(err error) error {
 	if MustEnd(err) {
 		return nil // it was classified before
 	}
-	var e sqlite3.Error
-	if !errors.As(err, &e) {
+	e, ok := errors.AsType[sqlite3.Error](err)
+	if !ok {
 		return nil
 	}
 	switch {

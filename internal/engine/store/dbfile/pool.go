@@ -3,7 +3,7 @@ package dbfile
 import (
 	"context"
 	"errors"
-	"sync"
+	"sync/atomic"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile/native"
@@ -16,8 +16,7 @@ type Pool struct {
 	room chan struct{} // one token for each connection that may still be opened
 	open func() (*Conn, error)
 
-	mu     sync.Mutex
-	closed bool
+	closed atomic.Bool
 }
 
 // NewPool returns a pool of at most n connections.
@@ -35,10 +34,7 @@ func (p *Pool) Get(ctx context.Context) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.mu.Lock()
-	closed := p.closed
-	p.mu.Unlock()
-	if closed {
+	if p.closed.Load() {
 		p.Put(c)
 		return nil, store.ErrClosed
 	}
@@ -98,9 +94,7 @@ func (p *Pool) Busy() int { return cap(p.room) - len(p.room) - len(p.idle) }
 
 // Close waits until all connections have been given back, and closes them.
 func (p *Pool) Close() error {
-	p.mu.Lock()
-	p.closed = true
-	p.mu.Unlock()
+	p.closed.Store(true)
 	var errs []error
 	for range cap(p.room) {
 		if c, _ := p.take(context.Background()); c != nil {

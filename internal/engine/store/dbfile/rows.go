@@ -93,10 +93,7 @@ func fromDriver(v driver.Value) (record.Value, error) {
 
 // ToDriver converts values to arguments for the driver.
 func ToDriver(vals []record.Value) []driver.Value {
-	return appendDriver(make([]driver.Value, 0, len(vals)+8), vals)
-}
-
-func appendDriver(out []driver.Value, vals []record.Value) []driver.Value {
+	out := make([]driver.Value, 0, len(vals)+8)
 	for _, v := range vals {
 		out = append(out, v.Any())
 	}

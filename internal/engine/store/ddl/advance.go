@@ -2,7 +2,6 @@ package ddl
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 	"hash/fnv"
 	"time"
@@ -165,7 +164,7 @@ func (k *Schema) dueAt(o Step) time.Time {
 	}
 	h := fnv.New64a()
 	_, _ = fmt.Fprintf(h, "%s\x00%s", k.cfg.Node, o.id())
-	share := float64(binary.BigEndian.Uint64(h.Sum(nil))>>11) / (1 << 53)
+	share := float64(h.Sum64()>>11) / (1 << 53)
 	return k.known(o).since.Add(time.Duration(share * float64(k.cfg.Stagger)))
 }
 

@@ -1,6 +1,7 @@
 package layout
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
@@ -18,13 +19,7 @@ import (
 // Column returns the column with an id; nil if it is in the key or unknown.
 func (t *Table) Column(id record.ColumnID) *Column {
 	i, found := slices.BinarySearchFunc(t.Stored, id, func(c Column, id record.ColumnID) int {
-		switch {
-		case c.ID < id:
-			return -1
-		case c.ID > id:
-			return 1
-		}
-		return 0
+		return cmp.Compare(c.ID, id)
 	})
 	if !found {
 		return nil

@@ -121,12 +121,8 @@ func (t *Table) Scan(n int, side bool) string {
 	if !side || t.Kind == record.Owned {
 		return fmt.Sprintf("SELECT %s FROM %s%s ORDER BY %s", List(cols), schema.Quote(t.Name), whereKey(key[:n], ""), List(key))
 	}
-	on := make([]string, len(key))
-	for i, k := range key {
-		on[i] = fmt.Sprintf("t.%s = r.%s", k, k)
-	}
 	return fmt.Sprintf("SELECT %s, %s FROM %s t CROSS JOIN %s r ON %s%s ORDER BY %s", metadataColumns, List(Prefix("t.", cols)),
-		schema.Quote(t.Name), t.Metadata, strings.Join(on, " AND "), whereKey(key[:n], "t."), List(Prefix("t.", key)))
+		schema.Quote(t.Name), t.Metadata, SameKey(key, "t.", "r."), whereKey(key[:n], "t."), List(Prefix("t.", key)))
 }
 
 func whereKey(key []string, p string) string {
@@ -201,6 +197,16 @@ func Equal(names []string, p, sep string) string {
 		out[i] = p + n + " = ?"
 	}
 	return strings.Join(out, sep)
+}
+
+// SameKey returns the condition that two rows have the same key. A and b go before the names of
+// their columns.
+func SameKey(key []string, a, b string) string {
+	out := make([]string, len(key))
+	for i, k := range key {
+		out[i] = a + k + " = " + b + k
+	}
+	return strings.Join(out, " AND ")
 }
 
 // upsertSQL returns the statement that writes a whole row. If the row exists, columns that s does

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
@@ -83,9 +84,8 @@ func inOrder(a, b *layout.Table) int {
 // returned function is called.
 func (k *catalogue) keepAlive() func() {
 	done := make(chan struct{})
-	stopped := make(chan struct{})
-	go func() {
-		defer close(stopped)
+	var ticking sync.WaitGroup
+	ticking.Go(func() {
 		t := time.NewTicker(time.Second)
 		defer t.Stop()
 		for {
@@ -96,10 +96,10 @@ func (k *catalogue) keepAlive() func() {
 				return
 			}
 		}
-	}()
+	})
 	return func() {
 		close(done)
-		<-stopped
+		ticking.Wait()
 	}
 }
 
@@ -151,7 +151,7 @@ func (a *alteration) alter(o ddl.Step) (*layout.Table, error) {
 		return nil, err
 	}
 	if o.Table != nil {
-		if err := a.dropTriggers(o.Table.Name); err != nil {
+		if err := dropTriggers(a.c, o.Table.Name); err != nil {
 			return nil, err
 		}
 	}
@@ -175,21 +175,21 @@ func (a *alteration) alter(o ddl.Step) (*layout.Table, error) {
 	}
 	t := a.db.catalogue.table(next.Normal())
 	t.HasMetadata.Store(o.Table.HasMetadata.Load())
-	return t, a.makeTriggers(t)
+	return t, makeTriggers(a.c, t)
 }
 
-func (a *alteration) dropTriggers(name string) error {
+func dropTriggers(c *dbfile.Conn, name string) error {
 	for _, op := range []string{"insert", "update", "delete"} {
-		if err := a.c.Script("DROP TRIGGER IF EXISTS " + schema.Quote("_fb_on_"+op+"_"+name)); err != nil {
+		if err := c.Script("DROP TRIGGER IF EXISTS " + schema.Quote("_fb_on_"+op+"_"+name)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (a *alteration) makeTriggers(t *layout.Table) error {
+func makeTriggers(c *dbfile.Conn, t *layout.Table) error {
 	for _, sql := range t.DDL() {
-		if err := a.c.Script(sql); err != nil {
+		if err := c.Script(sql); err != nil {
 			return err
 		}
 	}
@@ -249,7 +249,7 @@ func (a *alteration) renameTable(t *layout.Table, next schema.Table) (*layout.Ta
 	if err := a.c.Script(sql); err != nil {
 		return nil, err
 	}
-	return made, a.makeTriggers(made)
+	return made, makeTriggers(a.c, made)
 }
 
 // alterPart adds or drops a column or an index, and returns the table as it is afterwards.
@@ -278,7 +278,7 @@ func (a *alteration) unmark(t *layout.Table, id record.ColumnID) error {
 		return nil
 	}
 	mark := record.AppendCell(nil, record.Cell{Column: id})
-	return a.eachMore(t, " AND instr(_fb_more, ?) > 0", []any{mark}, func(key []record.Value, more []byte) error {
+	return a.eachMore(t, mark, func(key []record.Value, more []byte) error {
 		cells, err := record.DecodeCells(more)
 		if err != nil {
 			return err
@@ -288,15 +288,11 @@ func (a *alteration) unmark(t *layout.Table, id record.ColumnID) error {
 	})
 }
 
-// eachMore calls fn for the rows of t that have cells which they do not show.
-func (a *alteration) eachMore(t *layout.Table, where string, args []any, fn func(key []record.Value, more []byte) error) error {
+// eachMore calls fn for the rows of t that have mark among the cells which they do not show.
+func (a *alteration) eachMore(t *layout.Table, mark []byte, fn func(key []record.Value, more []byte) error) error {
 	var found [][]record.Value
-	sql := fmt.Sprintf("SELECT _fb_more, %s FROM %s WHERE _fb_more IS NOT NULL%s", layout.List(keyNames(t)), t.Metadata, where)
-	vals := make([]record.Value, len(args))
-	for i, a := range args {
-		vals[i] = record.Of(a)
-	}
-	err := a.c.Rows(context.Background(), sql, dbfile.ToDriver(vals), func(r []record.Value) error {
+	sql := fmt.Sprintf("SELECT _fb_more, %s FROM %s WHERE _fb_more IS NOT NULL AND instr(_fb_more, ?) > 0", layout.List(keyNames(t)), t.Metadata)
+	err := a.c.Rows(context.Background(), sql, dbfile.ToDriver([]record.Value{record.Of(mark)}), func(r []record.Value) error {
 		found = append(found, r)
 		return nil
 	})

@@ -134,7 +134,7 @@ func (a *alteration) remakeAll(tables []*layout.Table, configured []schema.Table
 		return err
 	}
 	for _, t := range tables {
-		if err := errors.Join(a.dropTriggers(t.Name), a.remake(t, t)); err != nil {
+		if err := errors.Join(dropTriggers(a.c, t.Name), a.remake(t, t)); err != nil {
 			return fmt.Errorf("table %s: %w", t.Name, err)
 		}
 	}

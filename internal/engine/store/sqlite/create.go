@@ -60,17 +60,10 @@ func createTable(c *dbfile.Conn, t *layout.Table) (added bool, err error) {
 		return added, err
 	}
 	// Triggers name the columns, so they are created again.
-	for _, op := range []string{"insert", "update", "delete"} {
-		if err := c.Script("DROP TRIGGER IF EXISTS " + schema.Quote("_fb_on_"+op+"_"+t.Name)); err != nil {
-			return added, err
-		}
+	if err := dropTriggers(c, t.Name); err != nil {
+		return added, err
 	}
-	for _, sql := range t.DDL() {
-		if err := c.Script(sql); err != nil {
-			return added, err
-		}
-	}
-	return added, nil
+	return added, makeTriggers(c, t)
 }
 
 // isReplicated reports whether a table in the file has a metadata table.
@@ -222,10 +215,8 @@ func changesView(tables []*layout.Table) string {
 		parts = append(parts, fmt.Sprintf(`SELECT %s AS writer, r._fb_v AS version, r._fb_wall AS wall, %s AS "table", %s AS key, r._fb_del > 0 AS deleted `+
 			`FROM %s r JOIN _fb_writers w ON w.id = r._fb_w`, start, name, text, t.Metadata))
 	}
-	for len(parts) > 0 {
-		n := min(groups, len(parts))
-		all = append(all, "SELECT * FROM ("+strings.Join(parts[:n], " UNION ALL ")+")")
-		parts = parts[n:]
+	for group := range slices.Chunk(parts, groups) {
+		all = append(all, "SELECT * FROM ("+strings.Join(group, " UNION ALL ")+")")
 	}
 	if len(all) == 0 {
 		all = []string{"SELECT '' AS writer, 0 AS version, 0 AS wall, '' AS \"table\", '' AS key, 0 AS deleted WHERE 0"}

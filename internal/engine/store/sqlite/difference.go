@@ -15,6 +15,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
 	"github.com/firebreak-dev/firebreak/internal/engine/store"
 	"github.com/firebreak-dev/firebreak/internal/engine/store/dbfile"
+	"github.com/firebreak-dev/firebreak/internal/engine/store/layout"
 )
 
 // Comparison compares the rows of a database with those of an earlier copy. A node may write the database
@@ -191,11 +192,7 @@ func (x *Comparison) scan(
 
 // qualified lists columns of a table with an alias.
 func qualified(alias string, columns []string) string {
-	out := make([]string, len(columns))
-	for i, c := range columns {
-		out[i] = alias + "." + schema.Quote(c)
-	}
-	return strings.Join(out, ", ")
+	return layout.List(layout.Prefix(alias+".", layout.QuoteAll(columns)))
 }
 
 // RefusesRow reports whether Exec has failed because a table cannot hold the values of a row.

@@ -196,8 +196,8 @@ func (x *tx) runUser(ctx context.Context, u *dbfile.UserStatement, s dbfile.Stat
 
 // adviseKey explains the error for an INSERT without a value for an integer key.
 func (x *tx) adviseKey(err error, wrote []string) error {
-	var e sqlite3.Error
-	if !errors.As(err, &e) || e.ExtendedCode != sqlite3.ErrConstraintNotNull {
+	e, ok := errors.AsType[sqlite3.Error](err)
+	if !ok || e.ExtendedCode != sqlite3.ErrConstraintNotNull {
 		return err
 	}
 	for _, name := range wrote {

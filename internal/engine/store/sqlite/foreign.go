@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
@@ -70,7 +69,7 @@ func (f *Foreign) Tables(ctx context.Context) ([]ForeignTable, error) {
 
 func (f *Foreign) describe(ctx context.Context, t *ForeignTable) error {
 	key := map[int64]string{}
-	err := f.c.Rows(ctx, "SELECT name, hidden, pk FROM pragma_table_xinfo("+literal(t.Name)+")", nil, func(r []record.Value) error {
+	err := f.c.Rows(ctx, "SELECT name, hidden, pk FROM pragma_table_xinfo("+schema.Literal(record.Of(t.Name))+")", nil, func(r []record.Value) error {
 		if r[1].Int == 0 {
 			t.Columns = append(t.Columns, r[0].Data)
 		}
@@ -105,5 +104,3 @@ func (f *Foreign) Rows(ctx context.Context, t ForeignTable, fn func([]record.Val
 	}
 	return nil
 }
-
-func literal(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }

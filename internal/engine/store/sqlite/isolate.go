@@ -39,8 +39,8 @@ func isStoreError(err error) bool {
 	if errors.Is(err, store.ErrClosed) || errors.Is(err, dbfile.ErrUndone) || errors.As(err, &path) {
 		return true
 	}
-	var e sqlite3.Error
-	if !errors.As(err, &e) {
+	e, ok := errors.AsType[sqlite3.Error](err)
+	if !ok {
 		return false
 	}
 	switch e.Code {

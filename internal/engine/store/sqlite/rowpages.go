@@ -68,10 +68,6 @@ func sideWidth(t *layout.Table) int {
 func pageOf(t *layout.Table, owner record.Node, after []record.Value) (string, []record.Value) {
 	cols := layout.QuoteAll(t.Names())
 	key := cols[:len(t.Key)]
-	on := make([]string, len(key))
-	for i, k := range key {
-		on[i] = "t." + k + " = r." + k
-	}
 	first, from := "r.", t.Metadata+" r LEFT JOIN "+schema.Quote(t.Name)+" t"
 	if t.Kind == record.Owned { // few owned rows have metadata
 		first, from = "t.", schema.Quote(t.Name)+" t LEFT JOIN "+t.Metadata+" r"
@@ -88,7 +84,7 @@ func pageOf(t *layout.Table, owner record.Node, after []record.Value) (string, [
 		}
 		where, args = append(where, fmt.Sprintf("(%s) > (%s)", layout.List(layout.Prefix(first, rest)), layout.Placeholders(len(rest)))), append(args, after...)
 	}
-	sql := "SELECT " + t.MetadataColumns() + ", " + layout.List(layout.Prefix(first, key)) + ", " + layout.List(layout.Prefix("t.", cols)) + " FROM " + from + " ON " + strings.Join(on, " AND ")
+	sql := "SELECT " + t.MetadataColumns() + ", " + layout.List(layout.Prefix(first, key)) + ", " + layout.List(layout.Prefix("t.", cols)) + " FROM " + from + " ON " + layout.SameKey(key, "t.", "r.")
 	if len(where) > 0 {
 		sql += " WHERE " + strings.Join(where, " AND ")
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
@@ -265,10 +264,6 @@ func (k *catalogue) beginDrop(t *layout.Table, id record.ColumnID) error {
 
 func (a *alteration) saveSlice(t *layout.Table, c *layout.Column, after []record.Value) ([]record.Value, error) {
 	key := keyNames(t)
-	on := make([]string, len(key))
-	for i, n := range key {
-		on[i] = "r." + n + " = t." + n
-	}
 	name := "t." + schema.Quote(c.Name)
 	differs := name + " IS NOT NULL"
 	if c.Absent.Type != record.Null {
@@ -280,7 +275,7 @@ func (a *alteration) saveSlice(t *layout.Table, c *layout.Column, after []record
 		join = "LEFT JOIN"
 	}
 	found := fmt.Sprintf("SELECT %s, r._fb_more, %s FROM %s t %s %s r ON %s WHERE %s",
-		name, layout.List(layout.Prefix("t.", key)), schema.Quote(t.Name), join, t.Metadata, strings.Join(on, " AND "), differs)
+		name, layout.List(layout.Prefix("t.", key)), schema.Quote(t.Name), join, t.Metadata, layout.SameKey(key, "r.", "t."), differs)
 	return a.slice(t, found, after, func(r []record.Value) error {
 		if r[0].Equal(c.Absent) {
 			return nil

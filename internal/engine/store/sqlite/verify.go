@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/engine/schema"
@@ -121,11 +120,8 @@ func (v *verifier) row(t *layout.Table, s *stored, key []record.Value) {
 
 // orphans finds shared rows without metadata.
 func (v *verifier) orphans(ctx context.Context, c *dbfile.Conn, t *layout.Table) error {
-	key, on := keyNames(t), make([]string, len(t.Key))
-	for i, k := range key {
-		on[i] = "r." + k + " = t." + k
-	}
-	sql := fmt.Sprintf("SELECT %s FROM %s t WHERE NOT EXISTS (SELECT 1 FROM %s r WHERE %s)", layout.List(layout.Prefix("t.", key)), schema.Quote(t.Name), t.Metadata, strings.Join(on, " AND "))
+	key := keyNames(t)
+	sql := fmt.Sprintf("SELECT %s FROM %s t WHERE NOT EXISTS (SELECT 1 FROM %s r WHERE %s)", layout.List(layout.Prefix("t.", key)), schema.Quote(t.Name), t.Metadata, layout.SameKey(key, "r.", "t."))
 	return c.Rows(ctx, sql, nil, func(r []record.Value) error {
 		v.found(t.Name, r, "exists, but has no replication metadata")
 		return nil
