@@ -80,7 +80,7 @@ func TestListsOfMachinesAreReadOrRefusedWithTheWay(t *testing.T) {
 		`{"id":"db-1","app":"db","addresses":"10.0.0.1"}`:                    "addresses: want a list",
 		`{"id":"db-1","app":"db","services":[{"port":5432.5}]}`:              "port: want an integer within range, not 5432.5",
 		`{"id":7,"app":"db"}`:                                                "id: want a string",
-		"{\"id\":\"db-1\",\"app\":\"db\",\"image\":\"caf\xe9\"}":             "iconv -f WINDOWS-1252",
+		"{\"id\":\"db-1\",\"app\":\"db\",\"image\":\"caf\xe9\"}":             "iconv -f ENCODING",
 		"PK\x03\x04\x14\x00xl/workbook.xml":                                  "line 1 is not UTF-8 text",
 	} {
 		got := run(t, text, words("machine publish -f - --node "+addr, f.as(identity.Operator)...)...)

@@ -23,7 +23,7 @@ var ErrTooLarge = fmt.Errorf("larger than %d MiB", Limit>>20)
 // errEncoding refuses bytes that are not text. A NUL byte is not text: UTF-16
 // without a byte order mark would otherwise pass for UTF-8.
 var errEncoding = errors.New("not UTF-8 text, or has a NUL byte: save the file as plain text in UTF-8, or convert it: " +
-	"iconv -f WINDOWS-1252 -t UTF-8 FILE > NEW (replace WINDOWS-1252 with the file's encoding, such as UTF-16LE)")
+	"iconv -f ENCODING -t UTF-8 FILE > NEW, with the file's encoding, such as WINDOWS-1252 or UTF-16LE")
 
 // Reader returns the text of r without its byte order mark, and with the line
 // ends of the file. An error may follow the first part of a line.
