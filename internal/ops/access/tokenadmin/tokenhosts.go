@@ -18,7 +18,8 @@ func HostsOfToken(ctx context.Context, c *client.Client, id string) (all []Membe
 	})
 	now := time.Now()
 	slices.Reverse(all)
-	return slices.DeleteFunc(all, func(m Member) bool { return !m.isValid(now) }), err
+	// The caller may revoke them all, so the answer must name the token for each.
+	return slices.DeleteFunc(all, func(m Member) bool { return m.Token != id || !m.isValid(now) }), err
 }
 
 // RevokeHosts revokes members by their host keys, so a later host with the same name stays. Without force,
