@@ -10,10 +10,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/dev/loopback"
 	"github.com/firebreak-dev/firebreak/internal/ops/setup/bootstrap"
 	"github.com/firebreak-dev/firebreak/internal/ops/setup/installation"
@@ -23,6 +25,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/testkit/exectest"
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
 	"github.com/firebreak-dev/firebreak/internal/testkit/need"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
 // systemctl stands in for systemd on the host in $TEST_HOST. It logs each call.
@@ -120,6 +123,29 @@ func (h *testHost) joinUntil(t token.Token, waitsFor string) error {
 	}
 	_, err := join.Join(ctx, cfg)
 	return err
+}
+
+// awaitGateway waits until the host's router has a gateway in its directory. A node can be ready before
+// its region's first report has arrived there.
+func (h *testHost) awaitGateway(address string) {
+	h.t.Helper()
+	at := client.Endpoint{Address: h.ip + ":7601"}
+	files := h.layout.Files(config.RoleRouter)
+	c := client.Exactly(client.Settings{Node: at.Address, Cert: files.Cert, Key: files.Key, CA: files.CA}, client.DefaultTimeout)
+	harness.Await(h.t, "the router knows the gateway "+address, func() error {
+		return c.Ask(h.t.Context(), client.AnyRole, at, func(ctx context.Context, conn *client.Conn) error {
+			s, err := conn.Router().Status(ctx, &routerv1.StatusRequest{})
+			if err != nil {
+				return err
+			}
+			for _, r := range s.GetRegions() {
+				if slices.Contains(r.GetGateways(), address) {
+					return nil
+				}
+			}
+			return fmt.Errorf("its regions are %v", s.GetRegions())
+		})
+	})
 }
 
 // edit replaces pairs of texts in a file.

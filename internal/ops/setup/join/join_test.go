@@ -188,6 +188,7 @@ func TestBlockedPortsAreNamed(t *testing.T) {
 func TestFleetOutlivesAllItsGlobalNodes(t *testing.T) {
 	first, next := newFleet(t), newHost(t, "g2")
 	generation := mustLoad(first).(*config.Region).Generation
+	first.awaitGateway(first.ip + ":7401") // only the router will tell the region of the new global node
 	first.systemctl("stop", config.RoleGlobal)
 	_, err := next.init(bootstrap.Config{})
 	wantError(t, err, "another CA")
