@@ -21,8 +21,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/dev/realproxy"
 	"github.com/firebreak-dev/firebreak/internal/testkit/exectest"
 	"github.com/firebreak-dev/firebreak/internal/testkit/harness"
+	"github.com/firebreak-dev/firebreak/internal/testkit/need"
 )
 
 func (f *front) testMissingExtension(t *testing.T) {
@@ -30,9 +32,29 @@ func (f *front) testMissingExtension(t *testing.T) {
 	samples := f.kind.Settings()
 	writeFile(t, f.Routes.Settings, r.host, samples.Header)
 	f.http.await(t, r, "503")
+	f.awaitOldWorkers(t) // they know the route from before it had a file
 	path := filepath.Join(f.Routes.Settings, r.host)
 	harness.Check(t, os.Rename(path, path+"."+samples.Ext))
 	harness.Check(t, oneOf("X-Setting", f.http.await(t, r, "blog").Get("X-Setting"), "yes"))
+}
+
+// awaitOldWorkers waits until nginx has only one worker. After a reload, the old worker accepts connections
+// beside the new one for at least 100 ms. Call it after an answer from the new one.
+func (f *front) awaitOldWorkers(t *testing.T) {
+	t.Helper()
+	if f.kind != realproxy.Nginx {
+		return
+	}
+	harness.Await(t, "nginx has one worker", func() error {
+		children, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", f.ProxyPID()))
+		if err != nil {
+			need.Missing(t, "a kernel that lists a process's children: %v", err)
+		}
+		if workers := strings.Fields(string(children)); len(workers) != 1 {
+			return fmt.Errorf("its workers are %v", workers)
+		}
+		return nil
+	})
 }
 
 func (f *front) testMissingChain(t *testing.T) {
