@@ -83,10 +83,18 @@ func (s *Set) used(table *route.Table) map[string]*File {
 	return used
 }
 
-// drops reports whether a file of an earlier set is missing from s, or has become empty.
+// drops reports whether a file of an earlier set is missing from s, has become empty, or has lost its extension.
+// A file that closes its URLs counts like any other, because it may be a login that a user is fixing.
 func (s *Set) drops(earlier *Set) bool {
 	for pattern, old := range earlier.files {
-		if f := s.files[pattern]; !old.isEmpty() && !old.lacksExtension() && (f == nil || f.isEmpty() || f.lacksExtension()) {
+		if old.isEmpty() {
+			continue
+		}
+		f := s.files[pattern]
+		if f == nil || f.isEmpty() {
+			return true
+		}
+		if f.lacksExtension() && !old.lacksExtension() {
 			return true
 		}
 	}

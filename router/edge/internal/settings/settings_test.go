@@ -124,6 +124,27 @@ func TestALoginHoldsWhileItsFileIsRewritten(t *testing.T) {
 	})
 }
 
+func TestAClosedRouteStaysClosedWhileItsFileGetsAnExtension(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := dirWith(t, map[string]string{"a.test": "login"})
+		path := d.Read().For("a.test", "").Path
+		wantClosed := func(when string) {
+			t.Helper()
+			if f := d.Read().For("a.test", ""); f == nil || f.Err == nil {
+				t.Errorf("%s, the route is open: %+v", when, f)
+			}
+		}
+		must(t, os.Remove(path))
+		wantClosed("with neither name")
+		must(t, os.WriteFile(path+".conf", nil, 0o600))
+		wantClosed("before the new file is written")
+		must(t, os.WriteFile(path+".conf", []byte("login"), 0o600))
+		if f := d.Read().For("a.test", ""); f == nil || f.Text != "login" {
+			t.Errorf("got %+v, want the login at once", f)
+		}
+	})
+}
+
 func TestAFileWithoutAnExtensionClosesItsRouteButABackupDoesNot(t *testing.T) {
 	table := tableOf("blog.test", "blog.test/api", "*.w.test", "intranet", "shop.md")
 	const ignored, closes = "are ignored", "answers 503"
