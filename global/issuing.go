@@ -60,6 +60,9 @@ func (n *Node) openIssuer(ctx context.Context) error {
 		switch r.Kind {
 		case kindHomeOnly:
 			return n.shards.applyHomeOnly(r)
+		case kindOrderFloor:
+			n.shards.orderFloor.apply(r.Written)
+			return nil
 		case kindRouteDecision:
 			return n.shards.applyDecision(r)
 		}
@@ -96,7 +99,7 @@ func putIssuerRows(ctx context.Context, shard *shardStore, rows []issuer.Row) er
 			if err != nil {
 				return err
 			}
-			written := time.Now().UnixMilli()
+			written := max(time.Now().UnixMilli(), r.Written)
 			if ok {
 				written = max(written, had[2].Int+1)
 			}

@@ -71,7 +71,7 @@ func (s *operatorService) list(
 		if err := emptyRegion(ctx, s.shards.get(region)); err != nil {
 			return nil, err
 		}
-		if err := writeOverride(ctx, s.shards.list, tableRemovals, region, 0); err != nil {
+		if err := writeOverride(ctx, s.shards.list, tableRemovals, region, 0, 0); err != nil {
 			return nil, err
 		}
 	}
@@ -115,7 +115,7 @@ func (s *operatorService) RemoveRegion(
 	s.shards.adoptsRegions.Store(false)
 	out := &globalv1.RemoveRegionResponse{}
 	l.withDirectory(func(c *directory.Core) { out.Apps = uint64(c.Present()) })
-	if err := writeOverride(ctx, s.shards.list, tableRemovals, l.region, math.MaxInt64); err != nil {
+	if err := writeOverride(ctx, s.shards.list, tableRemovals, l.region, math.MaxInt64, 0); err != nil {
 		return nil, err
 	}
 	return out, emptyRegion(ctx, l)
@@ -175,7 +175,7 @@ func (s *operatorService) ReleaseRegion(
 	}
 	out := &globalv1.ReleaseRegionResponse{UntilUnixMs: until}
 	l.withDirectory(func(c *directory.Core) { out.Held = uint64(len(c.BrakedApps())) })
-	return out, writeOverride(ctx, l.shardStore, tableReleases, l.region, until)
+	return out, writeOverride(ctx, l.shardStore, tableReleases, l.region, until, 0)
 }
 
 // DrainRegion implements globalv1.OperatorServiceServer.
@@ -195,7 +195,7 @@ func (s *operatorService) DrainRegion(
 	}
 	out := &globalv1.DrainRegionResponse{}
 	l.withDirectory(func(c *directory.Core) { out.Apps = uint64(c.Present()) })
-	return out, writeOverride(ctx, l.shardStore, tableDrains, l.region, until)
+	return out, writeOverride(ctx, l.shardStore, tableDrains, l.region, until, s.shards.orderFloor.next())
 }
 
 // untilAfter returns the time `ms` milliseconds from now in Unix milliseconds. If ms is
@@ -232,12 +232,12 @@ func (s *operatorService) shard(ctx context.Context, name string) (*shard, error
 
 // writeOverride stores an operator's order about a region, which replaces the previous
 // one. It returns once this node applies it.
-func writeOverride(ctx context.Context, l *shardStore, table string, region fleet.Region, until int64) error {
+func writeOverride(ctx context.Context, l *shardStore, table string, region fleet.Region, until, minNumber int64) error {
 	who, _ := rpc.PeerID(ctx)
 	var row store.Row
 	commit, err := l.store.Update(ctx, func(tx store.Tx) error {
 		have, ok, err := tx.Get(table, record.Of(string(region)))
-		number := time.Now().UnixMilli()
+		number := max(time.Now().UnixMilli(), minNumber)
 		if err == nil && ok {
 			number = max(number, have[1].Int+1)
 		}

@@ -27,7 +27,7 @@ func (s *operatorService) SetRegion(ctx context.Context, in *globalv1.SetRegionR
 	if err != nil {
 		return nil, err
 	}
-	row := issuer.Row{Kind: kindHomeOnly, Key: string(l.region), Data: strconv.AppendBool(nil, in.GetHomeOnly())}
+	row := issuer.Row{Kind: kindHomeOnly, Key: string(l.region), Written: s.shards.orderFloor.next(), Data: strconv.AppendBool(nil, in.GetHomeOnly())}
 	if err := putIssuerRows(ctx, s.shards.issuer, []issuer.Row{row}); err != nil {
 		return nil, status.Errorf(codes.Unavailable, "write the settings of region %s: %v", l.region, err)
 	}

@@ -27,6 +27,7 @@ type shards struct {
 	list          *shardStore
 	issuer        *shardStore
 	decisions     *routeDecisions
+	orderFloor    orderFloor
 	unlisted      unlistedRegions // regions that report here without being in the list
 	adoptsRegions atomic.Bool     // the list was empty at the start: regions that report are added to it
 

@@ -39,10 +39,10 @@ func (s *directoryService) Watch(stream globalv1.DirectoryService_WatchServer) e
 	defer s.metrics.watches.Dec()
 	w := &watch{
 		service: s, stream: stream, packs: first.GetPacked(),
-		tokens: make(chan uint64, 1), closed: make(chan error, 1), seqs: map[fleet.Region]uint64{},
+		tokens: make(chan *globalv1.WatchRequest, 1), closed: make(chan error, 1), seqs: map[fleet.Region]uint64{},
 	}
-	if t := first.GetToken(); t != 0 {
-		w.tokens <- t
+	if first.GetToken() != 0 {
+		w.tokens <- first
 	}
 	go w.receive() // ends when this function returns and the stream with it
 	return w.run()
@@ -54,9 +54,9 @@ func (s *directoryService) Watch(stream globalv1.DirectoryService_WatchServer) e
 type watch struct {
 	service *directoryService
 	stream  globalv1.DirectoryService_WatchServer
-	packs   bool        // the router reads packed entries
-	tokens  chan uint64 // capacity 1; has the newest unanswered token
-	closed  chan error  // capacity 1; the error that ended receiving
+	packs   bool                        // the router reads packed entries
+	tokens  chan *globalv1.WatchRequest // capacity 1; has the newest unanswered token
+	closed  chan error                  // capacity 1; the error that ended receiving
 
 	// Owned by run.
 	seqs      map[fleet.Region]uint64
@@ -79,7 +79,7 @@ func (w *watch) receive() {
 		case <-w.tokens:
 		default:
 		}
-		w.tokens <- m.GetToken() // does not block: the channel was just emptied and has no other sender
+		w.tokens <- m // does not block: the channel was just emptied and has no other sender
 	}
 }
 
@@ -101,8 +101,10 @@ func (w *watch) run() error {
 				return nil
 			}
 			return err
-		case t := <-w.tokens:
-			if err := w.sendConfirmations(t); err != nil {
+		case m := <-w.tokens:
+			shards := w.service.shards
+			_ = shards.orderFloor.raise(w.stream.Context(), shards.issuer, m.GetLatestOrder()) // the next token tries again
+			if err := w.sendConfirmations(m.GetToken()); err != nil {
 				return err
 			}
 		case <-b:

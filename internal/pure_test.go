@@ -30,6 +30,7 @@ var pure = []string{
 	"internal/fleet/claim",
 	"internal/fleet/claim/watchbundle",
 	"internal/fleet/endpoint",
+	"internal/fleet/endpoint/order",
 	"internal/fleet/evidence",
 	"internal/fleet/instant",
 	"internal/fleet/appreport",

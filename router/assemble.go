@@ -138,7 +138,7 @@ func (r *Router) newFollower() *directorycopy.Follower {
 	cfg := r.cfg
 	return directorycopy.NewFollower(directorycopy.FollowerConfig{
 		Router: string(cfg.Node), Address: r.grpcAddress, Targets: cfg.LearnedGlobals.Or(cfg.Globals),
-		Control: r.control, Copy: r.directory, OnDecisions: r.decisions.Merge, OnChange: r.hub.DirectoryChanged,
+		Control: r.control, Copy: r.directory, EdgeReports: r.clients.Reports, OnDecisions: r.decisions.Merge, OnChange: r.hub.DirectoryChanged,
 		Loop: r.dog.Loop("follow global", loopBound), Logger: cfg.Logger, Metrics: r.metrics.follower,
 		Dial: func(addr string) (*grpc.ClientConn, error) {
 			return rpc.DialVia(cfg.Network, addr, cfg.Identity, identity.HasRole(cfg.Fleet, identity.Global))
@@ -155,7 +155,8 @@ func (r *Router) newStatus() *ownstatus.Describer {
 		Contested: r.watches.Contested, CanaryCounts: r.canaries.Counts, LastSnapshot: r.monitor.Last,
 		Watches: r.hub.ClientCount,
 		Alarms: func() alarm.Findings {
-			return slices.Concat(r.control.Alarms(), r.directory.Alarms(), r.watches.Alarms(), r.canaries.Alarms(), r.clients.Alarms())
+			orders := r.directory.OrderAlarms(r.clients.Reports())
+			return slices.Concat(r.control.Alarms(), r.directory.Alarms(), orders, r.watches.Alarms(), r.canaries.Alarms(), r.clients.Alarms())
 		},
 	})
 }

@@ -12,7 +12,7 @@ import (
 type Row struct {
 	Kind, Key string
 	Data      []byte // a message of the issuer's API
-	Written   int64  // Unix milliseconds, and above that of the row's earlier version; Config.Put sets it
+	Written   int64  // Unix milliseconds, and above that of the row's earlier version; Config.Put raises it to that
 	Deleted   bool   // the row with this kind and key is deleted
 }
 

@@ -176,6 +176,7 @@ func ReadFile(data []byte, fleetName string, now instant.Instant) (f File, refus
 			return File{}, nil, fmt.Errorf("%w: bad header", ErrFile)
 		}
 		if i := slices.IndexFunc(f.Regions, func(r *Region) bool { return r.name == name }); i >= 0 {
+			settings.drainNumber = max(settings.drainNumber, f.Regions[i].settings.drainNumber)
 			f.Regions[i].settings = settings
 		}
 	}
@@ -190,6 +191,8 @@ func readRegion(s section, fleetName string, now instant.Instant) (*Region, erro
 	d := decoder{varint.Reader{Rest: s.Data}}
 	r.generation = d.generation()
 	r.generationRank = d.String()
+	listed, _ := parseListRank(r.generationRank)
+	r.settings.drainNumber = listed.drain // the header may lack it
 	r.recordRank = d.String()
 	r.record = d.record(s.Region)
 	if wall := d.Varint(); wall != 0 {

@@ -15,31 +15,40 @@ const (
 	orderBytes      = 8
 )
 
-// isOlderListing reports whether a generation entry with one rank is older than one with another.
-// Rebuilt global nodes store the same generation again, with any name and position. Then the later
-// order of an operator decides, so a drain outlasts the rebuild, and a new order takes effect.
-func isOlderListing(rank, than string) bool {
-	row, order := splitListRank(rank)
-	otherRow, otherOrder := splitListRank(than)
-	storedAgain := row != "" && row != otherRow && strings.HasPrefix(otherRow, row[:generationBytes])
-	if storedAgain && order != otherOrder {
-		return order < otherOrder
-	}
-	return rank < than
+// listRank has the parts of such a rank.
+type listRank struct {
+	row            string // the rank of the stored generation
+	removal, drain int64  // zero if there was no such order
 }
 
-// splitListRank returns the rank of the stored generation, and the time of the last order, which is
-// empty if there was none. Both are empty for a rank with another layout.
-func splitListRank(rank string) (row, lastOrder string) {
+// parseListRank splits a rank. ok is false for a rank with another layout.
+func parseListRank(rank string) (parts listRank, ok bool) {
 	_, rest, _ := strings.Cut(rank[min(len(rank), generationBytes):], nameEnd)
 	switch len(rest) {
 	case positionBytes:
-		return rank, ""
+		return listRank{row: rank}, true
 	case positionBytes + 2*orderBytes:
-		orders := rest[positionBytes:]
-		return strings.TrimSuffix(rank, orders), max(orders[:orderBytes], orders[orderBytes:])
+		orders := []byte(rest[positionBytes:])
+		return listRank{
+			row:     rank[:len(rank)-len(orders)],
+			removal: int64(binary.BigEndian.Uint64(orders)),
+			drain:   int64(binary.BigEndian.Uint64(orders[orderBytes:])),
+		}, true
 	}
-	return "", ""
+	return listRank{}, false
+}
+
+// isOlderListing reports whether a generation entry with one rank is older than one with another.
+// Rebuilt global nodes store the same generation again, with any name and position. Then the later
+// removal decides, so that a new one takes effect.
+func isOlderListing(rank, than string) bool {
+	one, ok := parseListRank(rank)
+	other, _ := parseListRank(than)
+	sameGeneration := ok && strings.HasPrefix(other.row, one.row[:generationBytes])
+	if sameGeneration && one.removal != other.removal {
+		return one.removal < other.removal
+	}
+	return rank < than
 }
 
 // Removal returns a number that rises when an operator removes the region or adds it again. It is the
@@ -55,9 +64,6 @@ func (e Entry) Removal() (number int64, ok bool) {
 func (r *Region) Removal() (number int64, ok bool) { return removalOf(r.generationRank) }
 
 func removalOf(rank string) (number int64, ok bool) {
-	row, _ := splitListRank(rank)
-	if orders := rank[len(row):]; row != "" && orders != "" {
-		number = int64(binary.BigEndian.Uint64([]byte(orders)))
-	}
-	return number, row != ""
+	parts, ok := parseListRank(rank)
+	return parts.removal, ok
 }

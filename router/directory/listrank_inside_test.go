@@ -7,6 +7,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/engine/record"
 	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
+	"github.com/firebreak-dev/firebreak/internal/host/varint"
 )
 
 // listing returns the entry that a global node sends. A drain ends at the time of its order.
@@ -24,10 +25,10 @@ func TestTheLastOrderCountsAfterARebuildOfTheGlobalNodes(t *testing.T) {
 		next Entry
 		want int64
 	}{
-		"a drain outlasts the rebuild":     {listing(2, "z", 0), 100},
-		"a new order takes effect":         {listing(2, "a", 200), 200},
-		"a node that lags changes nothing": {listing(2, "m", 50), 100},
-		"a fenced generation stays fenced": {listing(1, "z", 200), 100},
+		"a drain outlasts the rebuild":           {listing(2, "z", 0), 100},
+		"a new order takes effect":               {listing(2, "a", 200), 200},
+		"a node that lags changes nothing":       {listing(2, "m", 50), 100},
+		"an order of a node that lacks a reseed": {listing(1, "z", 200), 200},
 	} {
 		r := NewRegion("acme", "iad", instant.Instant{})
 		r.Merge(listing(2, "m", 100), instant.Instant{})
@@ -63,5 +64,17 @@ func TestOnlyARemovalChangesTheNumberOfARemoval(t *testing.T) {
 		if got, ok := c.entry.Removal(); !ok || got != c.want {
 			t.Errorf("%s: got %d, %v, want %d", name, got, ok, c.want)
 		}
+	}
+}
+
+func TestALaterDrainCountsWhateverTheRankAndSurvivesTheFile(t *testing.T) {
+	r := NewRegion("acme", "iad", instant.Instant{})
+	r.Merge(listing(2, "m", 100), instant.Instant{})
+	r.Merge(listing(1, "m", 200), instant.Instant{})
+	d := decoder{varint.Reader{Rest: appendSettings(nil, r.settings)}}
+	r.settings = d.settings()
+	r.Merge(listing(3, "m", 150), instant.Instant{})
+	if own, offered := r.Orders(instant.Instant{}); own.Drain.Version != 200 || offered.Drain.Version != 150 {
+		t.Errorf("the copy keeps %+v, and was offered %+v", own, offered)
 	}
 }

@@ -33,7 +33,8 @@ type Region struct {
 	generationRank string
 	removed        bool // an operator removed the region
 	settings       Settings
-	unlisted       bool // the last snapshot lacked the whole region
+	offered        *Settings // as the followed global node has them; nil until it has sent them
+	unlisted       bool      // the last snapshot lacked the whole region
 
 	// The digest of the rows, and its history.
 	digest  appreport.Digest
@@ -108,6 +109,7 @@ func (r *Region) HasReported() bool {
 // set, the snapshot replaces all rows, whatever their rank.
 func (r *Region) BeginSnapshot(source string, replace bool) {
 	r.outranked = outrankedEntries{}
+	r.offered = nil
 	r.snapshot = &snapshot{source: source, replace: replace}
 	r.snapshots++
 }
@@ -138,15 +140,14 @@ func (r *Region) Merge(e Entry, now instant.Instant) bool {
 			r.snapshot.gen, r.snapshot.listed = true, true
 		}
 		r.unlisted = false
-		changed := r.settings.mergeHomeOnly(e)
+		changed := r.mergeSettings(e)
 		if isOlderListing(e.Rank, r.generationRank) && !fresh {
 			return changed
 		}
-		changed = changed || e.Rank != r.generationRank || e.DrainedUntil != r.settings.drainedUntil
+		changed = changed || e.Rank != r.generationRank
 		r.forgetConfirmationsBefore(e)
 		r.generation, r.generationRank = *e.Generation, e.Rank
 		r.removed = e.Removed
-		r.settings.drainedUntil = e.DrainedUntil
 		return changed
 	}
 	return false

@@ -8,6 +8,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet"
 	"github.com/firebreak-dev/firebreak/internal/fleet/appreport"
 	"github.com/firebreak-dev/firebreak/internal/fleet/coverage"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint/order"
 	"github.com/firebreak-dev/firebreak/internal/fleet/instant"
 )
 
@@ -22,6 +23,16 @@ type AppStatus struct {
 	Unreported bool            // see Region.WatchStatus
 	Locality   string
 	Part       coverage.Part
+
+	drainVersion, homeOnlyVersion int64
+}
+
+// Orders returns Draining and HomeOnly with their versions.
+func (s AppStatus) Orders() order.Region {
+	return order.Region{
+		Drain:    order.Order{Version: s.drainVersion, On: s.Draining},
+		HomeOnly: order.Order{Version: s.homeOnlyVersion, On: s.HomeOnly},
+	}
 }
 
 // MayPrune reports whether the region provably does not run the app, so that it need not be
@@ -52,8 +63,11 @@ func Lists(statuses []AppStatus) bool {
 func (r *Region) AppStatus(app fleet.App, now instant.Instant) AppStatus {
 	w := r.rows[app]
 	s := AppStatus{Region: r.name, Class: w.class, Braked: w.braked, Missing: w.missing, Locality: r.record.Locality}
-	s.HomeOnly = r.settings.homeOnly
-	s.Draining = r.settings.drainedUntil > now.Time().UnixMilli()
+	orders := r.settings.orders(now)
+	s.HomeOnly = orders.HomeOnly.On
+	s.homeOnlyVersion = orders.HomeOnly.Version
+	s.Draining = orders.Drain.On
+	s.drainVersion = orders.Drain.Version
 	s.Part = coverage.Part{Region: r.name, State: coverage.PrunedStale, Age: r.age(now)}
 	if w.class > 0 {
 		s.Part.State = coverage.Stale

@@ -5,6 +5,7 @@ const (
 	RegionRemoved  Kind = "region-removed"  // nodes of a region that was removed still run
 	GlobalUnlisted Kind = "global-unlisted" // no region reports to a global node: none has it in its configuration
 	Reports        Kind = "reports"         // reports of a region are held or refused by the global nodes
+	OrderLost      Kind = "order-lost"      // routers or edges keep an order about a region that their source has lost
 )
 
 // The causes in the reports of regions to the global nodes.
@@ -23,7 +24,12 @@ const (
 	ShardFailed           Cause = "lane-failed"
 	GlobalLacksRegion     Cause = "global-lacks-region"
 	GlobalLacksApps       Cause = "global-lacks-apps"
+	DrainOrderLost        Cause = "drain-order-lost"
+	SettingLost           Cause = "region-setting-lost"
 )
+
+const orderIsLost = "This router or its global node has an earlier one that says the opposite, as after a return to a snapshot. " +
+	"Routers and edges that have the later order keep it. New ones follow the earlier order, and the list of regions may show it."
 
 var addRegion = Step{Text: "To add the region", Command: firebreak("region", "add", "{region}", "--generation", "{generation}")}
 
@@ -129,5 +135,17 @@ var reportRows = []Row{
 		Cause: GlobalLacksApps, Kind: RegionUnreported, Severity: Notice, Title: "Apps missing from global node",
 		Text:  []string{"The router knows {count} apps that its global node does not know.", "The router keeps these apps until their region confirms that they are gone."},
 		Steps: []Step{{Text: "If this persists, check that the gateways of each region can reach the global nodes."}},
+	},
+	{
+		Cause: DrainOrderLost, Kind: OrderLost, Severity: Warning, Title: "Drain or undrain lost",
+		Text:    []string{"The last order about region {region} was to {verb} it.", orderIsLost},
+		Steps:   []Step{{Text: "Give the opposite order, or repeat this one", Command: firebreak("region", "{verb}", "{region}")}},
+		Subject: []string{"region"},
+	},
+	{
+		Cause: SettingLost, Kind: OrderLost, Severity: Warning, Title: "Setting of a region lost",
+		Text:    []string{"The last order about region {region} set home-only to {value}.", orderIsLost},
+		Steps:   []Step{{Text: "Give the opposite order, or repeat this one", Command: firebreak("region", "set", "{region}", "--home-only={value}")}},
+		Subject: []string{"region"},
 	},
 }

@@ -50,6 +50,12 @@
 //     for some service.
 //   - A and AAAA records have all machines if none has the service http: see AppendHosts.
 //   - explain shows all machines if none has a port.
+//
+// The packages below it:
+//
+//	order     keeps the later of two orders about a region, such as a drain and its end
+//	poolview  explains a pool to operators
+//	poolwire  converts pools to their protobuf form
 package endpoint
 
 import (

@@ -53,7 +53,7 @@ func (c *Core) build(name string) *App {
 		return nil
 	}
 	out := &App{Whole: a.everAnnounced, StaleSince: a.home.staleSince, Idle: a.home.held, HeldAtHome: a.home.hasHeld}
-	claims, current := 0, a.chosen.regionsVersion == c.regionsVersion
+	claims, current := 0, a.chosen.regionsVersion == c.regions.version
 	for region, p := range a.parts { // in any order
 		if region != c.Place.Home {
 			out.StaleSince = earlier(out.StaleSince, p.staleSince)
@@ -92,7 +92,7 @@ func (c *Core) choose(name string, a *app, claims int) {
 		r = c.newRoster(name, a, claims)
 	}
 	before := a.chosen
-	a.chosen = choice{asleep: r.asleep, claims: claims, regionsVersion: c.regionsVersion, ledger: r.ledger}
+	a.chosen = choice{asleep: r.asleep, claims: claims, regionsVersion: c.regions.version, ledger: r.ledger}
 	if sameSlice(r.candidates, before.arranged()) {
 		a.chosen.endpoints = before.endpoints
 		a.chosen.unhealthy = before.unhealthy

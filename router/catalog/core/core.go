@@ -63,17 +63,14 @@ type Core struct {
 	Place        endpoint.Place // of the proxy
 	AliveWithin  time.Duration  // as in catalog.Config
 
-	localities        map[string]string // region → locality
-	drained           map[string]bool   // the regions that are being drained
-	homeOnly          map[string]bool   // the regions that only their own proxies use
-	spills            map[string]int    // see setSpill
-	reportChanged     bool              // see TakeReportChanged
+	regions           regionSettings
+	spills            map[string]int // see setSpill
+	reportChanged     bool           // see TakeReportChanged
 	apps              map[string]*app
 	otherStates       map[string]clusterv1.CoverageState // state of each region for apps that it is not known to run
 	uncoveredSince    map[string]time.Time               // since when a region is not covered for such apps
 	listOutdatedSince time.Time                          // zero while the list of regions is current
 	dirty             map[string]struct{}                // apps that changed since the last call of Ready
-	regionsVersion    uint32                             // rises when localities, drained or homeOnly change
 	work              int                                // see Work
 	lastLabels        labelCache
 	removals          removals
@@ -145,7 +142,7 @@ type part struct {
 // New returns an empty Core. Endpoints in regions of locality come first.
 func New(locality string) *Core {
 	return &Core{
-		Place: endpoint.Place{Locality: locality}, localities: map[string]string{}, apps: map[string]*app{}, spills: map[string]int{},
+		Place: endpoint.Place{Locality: locality}, regions: newRegionSettings(), apps: map[string]*app{}, spills: map[string]int{},
 		otherStates: map[string]clusterv1.CoverageState{}, uncoveredSince: map[string]time.Time{}, dirty: map[string]struct{}{},
 		home: newHome(), routes: newRoutes(),
 	}

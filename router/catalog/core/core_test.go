@@ -186,7 +186,7 @@ func TestCompleteFollowsTheAgeOfTheListOfRegions(t *testing.T) {
 
 func TestHealthyAndNearFirstSuspectLastEachAddressOnce(t *testing.T) {
 	c := &catalog{Core: core.New("eu")}
-	c.Localities(map[string]string{"ams": "eu", "iad": "us"})
+	c.Regions([]*routerv1.RegionInfo{{Region: "ams", Locality: "eu"}, {Region: "iad", Locality: "us"}})
 	suspect := func(m *regionv1.Machine) { m.Suspect = true }
 	warning := func(m *regionv1.Machine) { m.Health = regionv1.HealthStatus_HEALTH_STATUS_WARNING }
 	contested := func(m *regionv1.Machine) { m.Contested = true }

@@ -10,11 +10,12 @@ import (
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint/order"
 	"github.com/firebreak-dev/firebreak/internal/host/varint"
 )
 
 // Format of the last-good file: a line that names the format, the fleet, the time when its
-// content was last current, the apps, and a checksum of everything before.
+// content was last current, the apps, the orders about regions, and a checksum of everything before.
 const magic = "firebreak catalog 1\n"
 
 // ErrFile means that a file cannot be used.
@@ -42,17 +43,18 @@ func (c *Core) Append(b []byte, fleet string, current time.Time) []byte {
 			b = c.appendPart(b, region, a.parts[region], removals)
 		}
 	}
+	b = c.regions.appendOrders(b)
 	return binary.BigEndian.AppendUint64(b, xxh3.Hash(b[begin:]))
 }
 
 // fileSize returns about the size of the last-good file. Growing a buffer step by step would take
 // five times the memory.
 func (c *Core) fileSize() int {
-	size := 128
+	size := 128 + c.regions.ordersSize()
 	for name, a := range c.apps { // in any order
 		size += len(name) + 2
 		for region, p := range a.parts { // in any order
-			size += len(region) + len(c.localities[region]) + 5
+			size += len(region) + len(c.regions.locality(region)) + 5
 			for _, cl := range p.claims {
 				size += len(cl.data)
 			}
@@ -69,16 +71,13 @@ func (a *app) worthSaving() bool {
 	return a.everAnnounced && (a.wasCovered || hasClaims)
 }
 
-// drainMark is a record that says that its region is drained. It has the form of a claim without a
-// name, flags, addresses or services.
+// drainMark is a record that says that its region is drained, in a file without orders. It has the
+// form of a claim without a name, flags, addresses or services.
 const drainMark = "\x00\x00\x00\x00\x00"
 
 func (c *Core) appendPart(b []byte, region string, p *part, removals map[string]int64) []byte {
-	b = varint.AppendString(varint.AppendString(b, region), c.localities[region])
+	b = varint.AppendString(varint.AppendString(b, region), c.regions.locality(region))
 	var marks []string
-	if c.drained[region] {
-		marks = append(marks, drainMark)
-	}
 	if len(p.claims) > 0 {
 		marks = markRemoval(marks, region, removals)
 	}
@@ -116,18 +115,18 @@ func (c *Core) Load(data []byte, fleet string, now time.Time) (current time.Time
 	if d.Err == nil && fleet != "" && of != fleet {
 		return time.Time{}, fmt.Errorf("%w: it belongs to fleet %q, not %q", ErrFile, of, fleet)
 	}
-	apps, localities := map[string]*app{}, map[string]string{}
-	drained := map[string]bool{}
+	apps := map[string]*app{}
+	regions := newRegionSettings()
 	removals := map[string]int64{}
 	for n := d.Uvarint(); n > 0 && d.Err == nil; n-- {
 		name := d.String()
 		a := &app{parts: map[string]*part{}, everAnnounced: true, wasCovered: true}
 		for m := d.Uvarint(); m > 0 && d.Err == nil; m-- {
 			region, locality := d.String(), d.String()
-			localities[region] = locality
+			regions.localities[region] = locality
 			p := readPart(d, current)
 			if len(p.claims) > 0 && p.claims[0].data == drainMark {
-				drained[region] = true
+				regions.orders[region] = order.Region{Drain: order.Order{On: true}}
 				p.claims = p.claims[1:]
 			}
 			p.takeRemoval(region, removals)
@@ -135,14 +134,12 @@ func (c *Core) Load(data []byte, fleet string, now time.Time) (current time.Time
 		}
 		apps[name] = a
 	}
-	if d.Err == nil && len(d.Rest) > 0 {
-		d.Err = errors.New("unexpected trailing bytes")
-	}
+	regions.readOrders(d)
 	if d.Err != nil {
 		return time.Time{}, fmt.Errorf("%w: %w", ErrFile, d.Err)
 	}
-	c.apps, c.localities = apps, localities
-	c.drained = drained
+	c.apps = apps
+	c.regions = regions
 	c.removals.numbers = removals
 	c.dropListWithoutLabels()
 	for name, a := range apps { // in any order

@@ -59,7 +59,7 @@ func (p *part) noteEdit(key, before string) {
 // canUpdate reports whether the edits of an app's ledger are all that has changed since its last choice.
 func (c *Core) canUpdate(a *app) bool {
 	l := a.chosen.ledger
-	if l == nil || l.room < 0 || l.parts != len(a.parts) || a.chosen.regionsVersion != c.regionsVersion {
+	if l == nil || l.room < 0 || l.parts != len(a.parts) || a.chosen.regionsVersion != c.regions.version {
 		return false
 	}
 	for region, p := range a.parts { // in any order

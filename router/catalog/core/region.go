@@ -2,49 +2,106 @@ package core
 
 import (
 	"cmp"
+	"encoding/binary"
 	"maps"
+	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint/order"
+	"github.com/firebreak-dev/firebreak/internal/host/varint"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
-// Localities sets the locality of each region.
-func (c *Core) Localities(m map[string]string) {
-	if maps.Equal(c.localities, m) {
-		return
-	}
-	c.reportChanged = c.reportChanged || c.localities[c.Place.Home] != m[c.Place.Home]
-	c.localities = maps.Clone(m)
-	c.regionsVersion++
-	c.changeAll()
+// regionSettings has the locality of each region, and the latest orders about it.
+type regionSettings struct {
+	localities map[string]string
+	orders     map[string]order.Region
+	ahead      []string // the regions for which the last list had an earlier order than the one here
+	version    uint32   // rises when a locality or an order changes
 }
 
-// Regions sets the locality of each region, and which are drained or only for their own proxies.
-// A region that the list lacks keeps its settings: a router that starts lists only some regions.
-func (c *Core) Regions(list []*routerv1.RegionInfo) {
-	localities := map[string]string{}
-	drained := map[string]bool{}
-	homeOnly := map[string]bool{}
-	maps.Copy(localities, c.localities)
-	maps.Copy(drained, c.drained)
-	maps.Copy(homeOnly, c.homeOnly)
-	for _, r := range list {
-		delete(drained, r.GetRegion())
-		delete(homeOnly, r.GetRegion())
-		localities[r.GetRegion()] = r.GetLocality()
-		if r.GetDraining() {
-			drained[r.GetRegion()] = true
+func newRegionSettings() regionSettings {
+	return regionSettings{localities: map[string]string{}, orders: map[string]order.Region{}}
+}
+
+func (s *regionSettings) locality(region string) string { return s.localities[region] }
+func (s *regionSettings) isDrained(region string) bool  { return s.orders[region].Drain.On }
+func (s *regionSettings) isHomeOnly(region string) bool { return s.orders[region].HomeOnly.On }
+
+// merge applies a router's list, and reports whether a setting has changed. A region that the list
+// lacks keeps its settings: a router that starts lists only some regions.
+func (s *regionSettings) merge(list []*routerv1.RegionInfo) (changed bool) {
+	s.ahead = nil
+	for _, info := range list {
+		region := info.GetRegion()
+		orders := order.Of(info)
+		if info.GetOrderVersions() != nil { // orders without versions cannot be compared, so they apply
+			orders = s.orders[region].Merge(orders)
 		}
-		if r.GetHomeOnly() {
-			homeOnly[r.GetRegion()] = true
+		if orders != order.Of(info) {
+			s.ahead = append(s.ahead, region)
 		}
+		changed = changed || orders != s.orders[region] || info.GetLocality() != s.localities[region]
+		s.orders[region] = orders
+		s.localities[region] = info.GetLocality()
 	}
-	c.Localities(localities)
-	if !maps.Equal(c.drained, drained) || !maps.Equal(c.homeOnly, homeOnly) {
-		c.drained = drained
-		c.homeOnly = homeOnly
-		c.regionsVersion++
+	if changed {
+		s.version++
+	}
+	return changed
+}
+
+// describe tells the router of the orders that it lacks.
+func (s *regionSettings) describe(report *routerv1.EdgeReport) {
+	for _, region := range s.ahead {
+		report.LaterOrders = append(report.LaterOrders, s.orders[region].Info(region))
+	}
+}
+
+// appendOrders appends the last part of the last-good file.
+func (s *regionSettings) appendOrders(b []byte) []byte {
+	regions := slices.AppendSeq(make([]string, 0, len(s.orders)), maps.Keys(s.orders))
+	slices.Sort(regions)
+	for _, region := range regions {
+		b = varint.AppendString(b, region)
+		b = appendOrder(b, s.orders[region].Drain)
+		b = appendOrder(b, s.orders[region].HomeOnly)
+	}
+	return b
+}
+
+// ordersSize returns an upper bound of the bytes that appendOrders appends.
+func (s *regionSettings) ordersSize() int { return 128 * len(s.orders) }
+
+// readOrders reads what appendOrders has written, up to the end of d.
+func (s *regionSettings) readOrders(d *varint.Reader) {
+	for d.Err == nil && len(d.Rest) > 0 {
+		region := d.String()
+		s.orders[region] = order.Region{Drain: readOrder(d), HomeOnly: readOrder(d)}
+	}
+}
+
+func appendOrder(b []byte, o order.Order) []byte {
+	b = binary.AppendVarint(b, o.Version)
+	if o.On {
+		return append(b, 1)
+	}
+	return append(b, 0)
+}
+
+func readOrder(d *varint.Reader) order.Order {
+	return order.Order{Version: d.Varint(), On: d.Uvarint() != 0}
+}
+
+// Regions applies a router's list of the regions' settings.
+func (c *Core) Regions(list []*routerv1.RegionInfo) {
+	place := c.place()
+	wasAhead := len(c.regions.ahead) > 0
+	if c.regions.merge(list) {
 		c.changeAll()
+	}
+	if wasAhead || len(c.regions.ahead) > 0 || place.Locality != c.place().Locality {
+		c.reportChanged = true
 	}
 }
 
@@ -52,9 +109,11 @@ func (c *Core) Regions(list []*routerv1.RegionInfo) {
 func (c *Core) place() endpoint.Place {
 	p := c.Place
 	if p.Home != "" {
-		p.Locality = cmp.Or(c.localities[p.Home], p.Locality)
+		p.Locality = cmp.Or(c.regions.locality(p.Home), p.Locality)
 	}
 	return p
 }
 
-func (c *Core) mayUse(region string) bool { return c.Place.MayUse(region, c.homeOnly[region]) }
+func (c *Core) mayUse(region string) bool {
+	return c.Place.MayUse(region, c.regions.isHomeOnly(region))
+}

@@ -44,7 +44,7 @@ func (c *Core) decode(name string, a *app, parts map[string]*part, regions censu
 	addresses := make([]string, 0, claims)
 	for _, r := range regions {
 		p := parts[r.region]
-		common := Endpoint{App: name, Region: r.region, Locality: c.localities[r.region], Suspect: c.drained[r.region], Silent: c.isSilent(a, r.region)}
+		common := Endpoint{App: name, Region: r.region, Locality: c.regions.locality(r.region), Suspect: c.regions.isDrained(r.region), Silent: c.isSilent(a, r.region)}
 		firstCandidate := len(candidates)
 		firstAsleep := len(asleep)
 		var sleepers int

@@ -53,7 +53,7 @@ func (c *Core) Routes(now time.Time) *route.Table {
 		return r.table // so the order in which the home's apps arrive decides nothing
 	}
 	expired := r.started && !r.expiresAt.IsZero() && !now.Before(r.expiresAt)
-	if r.outdated || expired || r.regionsVersion != c.regionsVersion {
+	if r.outdated || expired || r.regionsVersion != c.regions.version {
 		c.decideRoutes(now)
 	}
 	if !c.trial.isOpen() {
@@ -74,7 +74,7 @@ func (c *Core) decideRoutes(now time.Time) {
 	place := c.place()
 	r.table = route.Decide(r.table, claims, route.Edge{
 		Home: place.Home, Domains: c.Domains, MaxForeign: c.MaxForeign, Decisions: r.decisions, Starting: !r.started, Now: now,
-		Distance:   func(region string) int { return int(place.Distance(region, c.localities[region])) },
+		Distance:   func(region string) int { return int(place.Distance(region, c.regions.locality(region))) },
 		RunsAtHome: func(app string) bool { return r.claims[app].runsAtHome },
 		MayUse:     c.mayUse,
 	})
@@ -82,7 +82,7 @@ func (c *Core) decideRoutes(now time.Time) {
 	c.findCrowdedOut()
 	c.noteLeftHome()
 	r.outdated = false
-	r.regionsVersion = c.regionsVersion
+	r.regionsVersion = c.regions.version
 	r.expiresAt = route.NextExpiry(r.table)
 	r.encoded = nil
 }

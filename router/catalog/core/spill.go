@@ -111,6 +111,7 @@ func (c *Core) Describe(report *routerv1.EdgeReport) {
 	report.Place = c.place().Proto()
 	report.HomeFallback = c.home.fallback
 	c.probes.describe(report)
+	c.regions.describe(report)
 	apps := c.spillsByUrgency()
 	for _, app := range apps[:min(len(apps), endpoint.MaxSpills)] {
 		report.Spills = append(report.Spills, c.describeSpill(app))

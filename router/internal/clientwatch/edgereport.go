@@ -13,6 +13,7 @@ import (
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint/order"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route/settingsgap"
 	"github.com/firebreak-dev/firebreak/internal/host/identity"
 	"github.com/firebreak-dev/firebreak/internal/host/terminal/printable"
@@ -131,6 +132,7 @@ func boundedReport(ctx context.Context, r *routerv1.EdgeReport) *routerv1.EdgeRe
 	}
 	out.ProbeFindings, out.ProbeFindingCount = boundedFindings(r)
 	out.ClosedPaths = boundedPaths(r.GetClosedPaths())
+	out.LaterOrders = boundedOrders(r.GetLaterOrders())
 	out.Requests = boundedRequests(r.GetRequests())
 	if from, ok := peer.FromContext(ctx); ok {
 		out.Metrics = health.WithHost(out.Metrics, from.Addr.String())
@@ -144,6 +146,18 @@ func boundedReport(ctx context.Context, r *routerv1.EdgeReport) *routerv1.EdgeRe
 		}
 	}
 	out.Alarms, out.AlarmKinds = alarms.Texts(), alarms.Kinds()
+	return out
+}
+
+// boundedOrders returns a client's orders within the limits. It drops versions that no clock gives, because
+// new orders must outrank them.
+func boundedOrders(all []*routerv1.RegionInfo) (out []*routerv1.RegionInfo) {
+	const maxRegions, maxVersion = 64, 1 << 53
+	for _, info := range all[:min(len(all), maxRegions)] {
+		if orders := order.Of(info); orders.Latest() <= maxVersion {
+			out = append(out, orders.Info(printable.Clip(info.GetRegion(), maxWordBytes)))
+		}
+	}
 	return out
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/serve/killswitch"
 	"github.com/firebreak-dev/firebreak/internal/serve/watchdog"
 	globalv1 "github.com/firebreak-dev/firebreak/proto/firebreak/global/v1"
+	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 	"github.com/firebreak-dev/firebreak/router/directory"
 )
 
@@ -39,6 +40,7 @@ type FollowerConfig struct {
 	Dial        func(addr string) (*grpc.ClientConn, error)
 	Control     *killswitch.Control
 	Copy        *Copy
+	EdgeReports func() []*routerv1.EdgeReport
 	OnDecisions func(*globalv1.RouteDecisions)           // called with the decisions about routes that a global node sends
 	OnChange    func(region fleet.Region, app fleet.App) // called when a region's status for an app may have changed; an empty app means any app
 	Loop        *watchdog.Loop
@@ -174,7 +176,7 @@ func (s *globalSession) send(ctx context.Context, stream grpc.BidiStreamingClien
 	t := time.NewTicker(tokenEvery)
 	defer t.Stop()
 	for {
-		req := &globalv1.WatchRequest{Token: uint64(s.cfg.Copy.now().Mono)}
+		req := &globalv1.WatchRequest{Token: uint64(s.cfg.Copy.now().Mono), LatestOrder: s.cfg.Copy.LatestOrder(s.cfg.EdgeReports())}
 		if first {
 			req.Router, req.Address, req.Packed, first = s.cfg.Router, s.cfg.Address(), true, false
 			req.StartedUnixMs = s.started.UnixMilli()

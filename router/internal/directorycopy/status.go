@@ -37,8 +37,11 @@ func (c *Copy) RegionInfos() []*routerv1.RegionInfo {
 		if !ok {
 			continue
 		}
-		info := &routerv1.RegionInfo{Region: string(name), Locality: rec.Locality, Apps: uint64(apps), Coverage: st.Part.Proto(), Held: uint64(c.brakedApps(name)), Draining: st.Draining}
-		info.HomeOnly = st.HomeOnly
+		info := st.Orders().Info(string(name))
+		info.Locality = rec.Locality
+		info.Apps = uint64(apps)
+		info.Coverage = st.Part.Proto()
+		info.Held = uint64(c.brakedApps(name))
 		for _, g := range rec.Gateways {
 			info.Gateways = append(info.Gateways, g.Address)
 		}

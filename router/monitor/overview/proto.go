@@ -70,7 +70,7 @@ func (f *Fleet) Proto(req *routerv1.FleetRequest) *routerv1.FleetResponse {
 		report := &routerv1.EdgeReport{
 			Name: e.Name, Version: e.Version, Alarms: e.Report.GetAlarms(), AlarmKinds: e.Report.GetAlarmKinds(),
 			CertificateEndsUnixMs: e.CertificateEnds, NotReady: !e.Ready, Permanent: !e.ShortLived, MapAgeMs: e.MapAgeMS,
-			Place: e.Report.GetPlace(),
+			Place: e.Report.GetPlace(), LaterOrders: e.Report.GetLaterOrders(),
 		}
 		if e.Report.GetExposedCount() > 0 && exposing < maxExposing {
 			exposing++

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet"
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint/order"
 	routerv1 "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
@@ -15,9 +16,9 @@ type regionList struct {
 
 // regionSettings are the properties of a region that decide which proxies use its machines.
 type regionSettings struct {
-	region             fleet.Region
-	locality           string
-	draining, homeOnly bool
+	region   fleet.Region
+	locality string
+	orders   order.Region
 }
 
 // sendRegionList sends the settings of all regions, if the client wants them and they have changed.
@@ -30,7 +31,7 @@ func (c *Client) sendRegionList() {
 	}
 	var current []regionSettings
 	for _, st := range c.appStatuses("") {
-		current = append(current, regionSettings{st.Region, st.Locality, st.Draining, st.HomeOnly})
+		current = append(current, regionSettings{st.Region, st.Locality, st.Orders()})
 	}
 	if slices.Equal(current, c.regionList.sent) && !hasNewRemovals {
 		return
@@ -38,9 +39,9 @@ func (c *Client) sendRegionList() {
 	c.regionList.sent = current
 	list := &routerv1.RegionList{Removals: c.removals}
 	for _, s := range current {
-		list.Regions = append(list.Regions, &routerv1.RegionInfo{
-			Region: string(s.region), Locality: s.locality, Draining: s.draining, HomeOnly: s.homeOnly,
-		})
+		info := s.orders.Info(string(s.region))
+		info.Locality = s.locality
+		list.Regions = append(list.Regions, info)
 	}
 	c.session.SendRegionList(list)
 }

@@ -53,7 +53,8 @@ func TestStatusOfARouterNamesDrainedWorkersAndRegions(t *testing.T) {
 	addr := f.ServeRouter(&fakeRouter{status: &routerpb.StatusResponse{Node: "r1", Ready: true, Regions: []*routerpb.RegionInfo{{Region: "iad", Gateways: []string{gateway}, Coverage: live, Draining: true}}}})
 	me := f.as(identity.Operator)
 	got := run(t, "", words("status --router "+addr, me...)...)
-	if !strings.Contains(got.out, "notice: region iad is drained") {
+	first, _, _ := strings.Cut(got.out, "\n")
+	if !strings.HasSuffix(first, " Drained: region iad.") || !strings.Contains(got.out, "notice: region iad is drained") {
 		t.Errorf("the region's drain is missing: %v", got)
 	}
 	if !regexp.MustCompile(`(?m)w1 .* ready, draining(.*\n)+region +iad +w5 +draining`).MatchString(got.out) ||

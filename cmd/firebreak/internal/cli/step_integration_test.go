@@ -79,11 +79,15 @@ func TestEveryCommandOfAnAlarmWorksAsPrinted(t *testing.T) {
 		played.Add(1)
 		globalLosesItsDisk(t, &shared)
 	})
+	t.Run("snapshot", func(t *testing.T) {
+		played.Add(1)
+		hostsReturnToASnapshot(t, &shared)
+	})
 	t.Run("routes", func(t *testing.T) {
 		played.Add(1)
 		claimsAreRefused(t, &shared)
 	})
-	if t.Failed() || played.Load() < int64(len(scenes))+2 {
+	if t.Failed() || played.Load() < int64(len(scenes))+3 {
 		return // -run has chosen some cases
 	}
 	for _, r := range alarm.FindingRows() {

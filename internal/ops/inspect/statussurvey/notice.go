@@ -2,8 +2,11 @@ package statussurvey
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
+
+	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint/order"
 )
 
 // Notice lists the apps that some edges expose without a route. It changes no exit code.
@@ -38,15 +41,16 @@ func (s Survey) Notices() []Notice {
 	return all
 }
 
-// DrainedRegions returns the regions that an operator has drained, by name.
-func (s Survey) DrainedRegions() (all []string) {
+// DrainedRegions returns the regions that are drained by the latest order at any router or edge, by name.
+func (s Survey) DrainedRegions() []string {
+	latest := map[string]order.Region{}
 	for _, p := range s.Processes {
-		for _, r := range p.Regions {
-			if p.Answers && r.Drained {
-				all = append(all, r.Region)
-			}
+		if !p.Answers {
+			continue
+		}
+		for _, info := range p.orders {
+			latest[info.GetRegion()] = latest[info.GetRegion()].Merge(order.Of(info))
 		}
 	}
-	slices.Sort(all)
-	return slices.Compact(all)
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(latest)), func(region string) bool { return !latest[region].Drain.On })
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/home"
 	"github.com/firebreak-dev/firebreak/internal/fleet/release"
 	clusterpb "github.com/firebreak-dev/firebreak/proto/firebreak/cluster/v1"
+	routerpb "github.com/firebreak-dev/firebreak/proto/firebreak/router/v1"
 )
 
 // Process is one process in the answer of status.
@@ -58,6 +59,8 @@ type Process struct {
 	Edges          uint64   `json:"edges,omitempty"`
 	Watches        uint64   `json:"watches,omitempty"`
 	Regions        []Region `json:"regions,omitempty"` // routers and global nodes report them
+
+	orders []*routerpb.RegionInfo // of a router: all; of an edge: those that its router lacks
 
 	// Edges.
 	MapAgeMS int64          `json:"map_age_ms,omitempty"` // how long its proxy has routed by an old map
@@ -127,7 +130,6 @@ type Region struct {
 	Gateways []string       `json:"gateways"`
 	Coverage coverage.Entry `json:"coverage"`
 	HomeOnly bool           `json:"-"` // only routers report it
-	Drained  bool           `json:"-"`
 }
 
 // Behind returns how many changesets the node lacks, as far as known.

@@ -49,6 +49,7 @@ func (p *Process) fillEdge(r *routerpb.EdgeReport) {
 	p.Ready, p.Version, p.MapAgeMS = !r.GetNotReady(), r.GetVersion(), r.GetMapAgeMs()
 	p.Alarms, p.CertificateEnds = append(p.Alarms, r.GetAlarms()...), r.GetCertificateEndsUnixMs()
 	p.ClosedPaths = poolview.ClosedPathsOf(r)
+	p.orders = r.GetLaterOrders()
 	p.Exposed = r.GetExposedApps()
 	p.ExposedCount = int(r.GetExposedCount())
 	if place := r.GetPlace(); place != nil {
@@ -107,10 +108,11 @@ func (p *Process) fillRouter(r *routerpb.StatusResponse) {
 	p.Ready, p.Version, p.Protocol = r.GetReady(), r.GetVersion(), release.Protocol(r.GetProtocol())
 	p.GlobalNode, p.DirectoryAgeMS, p.FromLastGood = r.GetGlobalNode(), r.GetDirectoryAgeMs(), r.GetFromLastGood()
 	p.Edges, p.Watches = r.GetEdges(), r.GetWatches()
+	p.orders = r.GetRegions()
 	p.Alarms, p.CertificateEnds = append(p.Alarms, r.GetAlarms()...), r.GetCertificateEndsUnixMs()
 	for _, i := range r.GetRegions() {
 		p.Regions = append(p.Regions, Region{
-			i.GetRegion(), i.GetLocality(), i.GetApps(), i.GetGateways(), coverage.EntryOf(i.GetCoverage()), i.GetHomeOnly(), i.GetDraining(),
+			i.GetRegion(), i.GetLocality(), i.GetApps(), i.GetGateways(), coverage.EntryOf(i.GetCoverage()), i.GetHomeOnly(),
 		})
 	}
 }
@@ -126,6 +128,6 @@ func (p *Process) fillRegions(regions []*globalpb.RegionInfo) {
 		case c.AgeMS > coverage.MaxAge.Milliseconds():
 			c.State = "stale"
 		}
-		p.Regions = append(p.Regions, Region{i.GetRegion(), i.GetRecord().GetLocality(), i.GetApps(), []string{}, c, false, false})
+		p.Regions = append(p.Regions, Region{i.GetRegion(), i.GetRecord().GetLocality(), i.GetApps(), []string{}, c, false})
 	}
 }

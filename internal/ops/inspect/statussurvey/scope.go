@@ -3,13 +3,14 @@ package statussurvey
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/client"
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
 	regionpb "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 )
 
-// Headline returns the first line of status. If only one node was asked, the line says so.
+// Headline returns the first line of status. It names the drained regions. If only one node was asked, the line says so.
 func (s Survey) Headline() string {
 	if routers := s.silentRouters(); len(routers) > 0 {
 		return "Router not answering: " + alarm.JoinNames(routers) + ". The rest of the fleet is unknown: ask a node with --node or --socket."
@@ -17,6 +18,9 @@ func (s Survey) Headline() string {
 	line := alarm.Headline(s.Alarms, s.Warnings)
 	if err := s.Err(); err != nil && line == alarm.Calm {
 		line = "Not all is well: " + err.Error() + "."
+	}
+	if drained := s.DrainedRegions(); len(drained) > 0 {
+		line += " Drained: region " + strings.Join(drained, ", region ") + "."
 	}
 	if s.only == "" {
 		return line

@@ -1185,6 +1185,7 @@ type WatchRequest struct {
 	Address       string                 `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`                                     // in the first request: host:port of the router's gRPC; an unspecified host means the caller's
 	Packed        bool                   `protobuf:"varint,4,opt,name=packed,proto3" json:"packed,omitempty"`                                      // in the first request: the router reads packed_entries
 	StartedUnixMs int64                  `protobuf:"varint,5,opt,name=started_unix_ms,json=startedUnixMs,proto3" json:"started_unix_ms,omitempty"` // in the first request: when the router started
+	LatestOrder   int64                  `protobuf:"varint,6,opt,name=latest_order,json=latestOrder,proto3" json:"latest_order,omitempty"`         // with each token: the highest version of an order at the router or its edges; new orders get higher ones
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1250,6 +1251,13 @@ func (x *WatchRequest) GetPacked() bool {
 func (x *WatchRequest) GetStartedUnixMs() int64 {
 	if x != nil {
 		return x.StartedUnixMs
+	}
+	return 0
+}
+
+func (x *WatchRequest) GetLatestOrder() int64 {
+	if x != nil {
+		return x.LatestOrder
 	}
 	return 0
 }
@@ -3782,13 +3790,14 @@ const file_firebreak_directory_v1_directory_proto_rawDesc = "" +
 	"\x0eReportAccepted\x12\x1a\n" +
 	"\bpresence\x18\x01 \x01(\x04R\bpresence\x12\x1d\n" +
 	"\n" +
-	"delayed_ms\x18\x02 \x01(\x04R\tdelayedMs\"\x96\x01\n" +
+	"delayed_ms\x18\x02 \x01(\x04R\tdelayedMs\"\xb9\x01\n" +
 	"\fWatchRequest\x12\x16\n" +
 	"\x06router\x18\x01 \x01(\tR\x06router\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x04R\x05token\x12\x18\n" +
 	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x16\n" +
 	"\x06packed\x18\x04 \x01(\bR\x06packed\x12&\n" +
-	"\x0fstarted_unix_ms\x18\x05 \x01(\x03R\rstartedUnixMs\"\x9f\x03\n" +
+	"\x0fstarted_unix_ms\x18\x05 \x01(\x03R\rstartedUnixMs\x12!\n" +
+	"\flatest_order\x18\x06 \x01(\x03R\vlatestOrder\"\x9f\x03\n" +
 	"\rWatchResponse\x12D\n" +
 	"\bsnapshot\x18\x01 \x01(\v2&.firebreak.global.v1.DirectorySnapshotH\x00R\bsnapshot\x12;\n" +
 	"\x05entry\x18\x02 \x01(\v2#.firebreak.global.v1.DirectoryEntryH\x00R\x05entry\x12>\n" +

@@ -1307,6 +1307,7 @@ type EdgeReport struct {
 	ProbeFindingCount uint32          `protobuf:"varint,24,opt,name=probe_finding_count,json=probeFindingCount,proto3" json:"probe_finding_count,omitempty"` // of all findings
 	ClosedPaths       []*ClosedPath   `protobuf:"bytes,25,rep,name=closed_paths,json=closedPaths,proto3" json:"closed_paths,omitempty"`                      // sorted by region
 	Requests          *Requests       `protobuf:"bytes,26,opt,name=requests,proto3" json:"requests,omitempty"`                                               // absent if the proxy does not count them
+	LaterOrders       []*RegionInfo   `protobuf:"bytes,50,rep,name=later_orders,json=laterOrders,proto3" json:"later_orders,omitempty"`                      // the proxy's orders about the regions for which its router has sent an earlier one; at most 64
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1505,6 +1506,13 @@ func (x *EdgeReport) GetClosedPaths() []*ClosedPath {
 func (x *EdgeReport) GetRequests() *Requests {
 	if x != nil {
 		return x.Requests
+	}
+	return nil
+}
+
+func (x *EdgeReport) GetLaterOrders() []*RegionInfo {
+	if x != nil {
+		return x.LaterOrders
 	}
 	return nil
 }
@@ -2512,7 +2520,7 @@ func (x *DeniedMachine) GetId() string {
 // first machine of a region, and whenever a setting changes.
 type RegionList struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
-	Regions []*RegionInfo          `protobuf:"bytes,1,rep,name=regions,proto3" json:"regions,omitempty"` // sorted; with region, locality, draining and home_only only
+	Regions []*RegionInfo          `protobuf:"bytes,1,rep,name=regions,proto3" json:"regions,omitempty"` // sorted; with region, locality, draining, home_only and order_versions only
 	// For each region, also a removed one: a number that rises when an operator removes the region or adds
 	// it again. The client then forgets the machines that it had there.
 	Removals      map[string]int64 `protobuf:"bytes,2,rep,name=removals,proto3" json:"removals,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
@@ -3164,6 +3172,7 @@ type RegionInfo struct {
 	Draining      bool                   `protobuf:"varint,7,opt,name=draining,proto3" json:"draining,omitempty"`                 // the region is being emptied
 	Transit       []*Transit             `protobuf:"bytes,8,rep,name=transit,proto3" json:"transit,omitempty"`                    // only in a status; empty if no change was timed in the last 30 minutes
 	HomeOnly      bool                   `protobuf:"varint,9,opt,name=home_only,json=homeOnly,proto3" json:"home_only,omitempty"` // only proxies whose home is this region use its machines
+	OrderVersions *OrderVersions         `protobuf:"bytes,50,opt,name=order_versions,json=orderVersions,proto3" json:"order_versions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3261,6 +3270,67 @@ func (x *RegionInfo) GetHomeOnly() bool {
 	return false
 }
 
+func (x *RegionInfo) GetOrderVersions() *OrderVersions {
+	if x != nil {
+		return x.OrderVersions
+	}
+	return nil
+}
+
+// OrderVersions has the versions of the operators' orders about a region; zero if there was none. A client
+// keeps the order with the higher version, because a router may have returned to an earlier state.
+type OrderVersions struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Drain         int64                  `protobuf:"varint,1,opt,name=drain,proto3" json:"drain,omitempty"` // of the last drain or undrain
+	HomeOnly      int64                  `protobuf:"varint,2,opt,name=home_only,json=homeOnly,proto3" json:"home_only,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OrderVersions) Reset() {
+	*x = OrderVersions{}
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OrderVersions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OrderVersions) ProtoMessage() {}
+
+func (x *OrderVersions) ProtoReflect() protoreflect.Message {
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OrderVersions.ProtoReflect.Descriptor instead.
+func (*OrderVersions) Descriptor() ([]byte, []int) {
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *OrderVersions) GetDrain() int64 {
+	if x != nil {
+		return x.Drain
+	}
+	return 0
+}
+
+func (x *OrderVersions) GetHomeOnly() int64 {
+	if x != nil {
+		return x.HomeOnly
+	}
+	return 0
+}
+
 // Transit is how long the latest changes of a region's machines took in one tier, on their way
 // from the worker's commit to the proxies of this router.
 type Transit struct {
@@ -3275,7 +3345,7 @@ type Transit struct {
 
 func (x *Transit) Reset() {
 	*x = Transit{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3287,7 +3357,7 @@ func (x *Transit) String() string {
 func (*Transit) ProtoMessage() {}
 
 func (x *Transit) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[39]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3300,7 +3370,7 @@ func (x *Transit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transit.ProtoReflect.Descriptor instead.
 func (*Transit) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{39}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Transit) GetTier() string {
@@ -3339,7 +3409,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3351,7 +3421,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[40]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3364,7 +3434,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{40}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{41}
 }
 
 type StatusResponse struct {
@@ -3392,7 +3462,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3404,7 +3474,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[41]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3417,7 +3487,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{41}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *StatusResponse) GetFleet() string {
@@ -3557,7 +3627,7 @@ type RosterEntry struct {
 
 func (x *RosterEntry) Reset() {
 	*x = RosterEntry{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3569,7 +3639,7 @@ func (x *RosterEntry) String() string {
 func (*RosterEntry) ProtoMessage() {}
 
 func (x *RosterEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[42]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3582,7 +3652,7 @@ func (x *RosterEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RosterEntry.ProtoReflect.Descriptor instead.
 func (*RosterEntry) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{42}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RosterEntry) GetRole() string {
@@ -3658,7 +3728,7 @@ type ForgetRequest struct {
 
 func (x *ForgetRequest) Reset() {
 	*x = ForgetRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3670,7 +3740,7 @@ func (x *ForgetRequest) String() string {
 func (*ForgetRequest) ProtoMessage() {}
 
 func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[43]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3683,7 +3753,7 @@ func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
 func (*ForgetRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{43}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ForgetRequest) GetRole() string {
@@ -3708,7 +3778,7 @@ type ForgetResponse struct {
 
 func (x *ForgetResponse) Reset() {
 	*x = ForgetResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3720,7 +3790,7 @@ func (x *ForgetResponse) String() string {
 func (*ForgetResponse) ProtoMessage() {}
 
 func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[44]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3733,7 +3803,7 @@ func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
 func (*ForgetResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{44}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{45}
 }
 
 type ReportStopRequest struct {
@@ -3744,7 +3814,7 @@ type ReportStopRequest struct {
 
 func (x *ReportStopRequest) Reset() {
 	*x = ReportStopRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3756,7 +3826,7 @@ func (x *ReportStopRequest) String() string {
 func (*ReportStopRequest) ProtoMessage() {}
 
 func (x *ReportStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[45]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3769,7 +3839,7 @@ func (x *ReportStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStopRequest.ProtoReflect.Descriptor instead.
 func (*ReportStopRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{45}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{46}
 }
 
 type ReportStopResponse struct {
@@ -3780,7 +3850,7 @@ type ReportStopResponse struct {
 
 func (x *ReportStopResponse) Reset() {
 	*x = ReportStopResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3792,7 +3862,7 @@ func (x *ReportStopResponse) String() string {
 func (*ReportStopResponse) ProtoMessage() {}
 
 func (x *ReportStopResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[46]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3805,7 +3875,7 @@ func (x *ReportStopResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportStopResponse.ProtoReflect.Descriptor instead.
 func (*ReportStopResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{46}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{47}
 }
 
 type FleetRequest struct {
@@ -3820,7 +3890,7 @@ type FleetRequest struct {
 
 func (x *FleetRequest) Reset() {
 	*x = FleetRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3832,7 +3902,7 @@ func (x *FleetRequest) String() string {
 func (*FleetRequest) ProtoMessage() {}
 
 func (x *FleetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[47]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3845,7 +3915,7 @@ func (x *FleetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FleetRequest.ProtoReflect.Descriptor instead.
 func (*FleetRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{47}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *FleetRequest) GetEdges() bool {
@@ -3883,7 +3953,7 @@ type FleetResponse struct {
 
 func (x *FleetResponse) Reset() {
 	*x = FleetResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3895,7 +3965,7 @@ func (x *FleetResponse) String() string {
 func (*FleetResponse) ProtoMessage() {}
 
 func (x *FleetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[48]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3908,7 +3978,7 @@ func (x *FleetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FleetResponse.ProtoReflect.Descriptor instead.
 func (*FleetResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{48}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *FleetResponse) GetComplete() bool {
@@ -3965,7 +4035,7 @@ type Runway struct {
 
 func (x *Runway) Reset() {
 	*x = Runway{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[49]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3977,7 +4047,7 @@ func (x *Runway) String() string {
 func (*Runway) ProtoMessage() {}
 
 func (x *Runway) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[49]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3990,7 +4060,7 @@ func (x *Runway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Runway.ProtoReflect.Descriptor instead.
 func (*Runway) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{49}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Runway) GetEndsUnixMs() int64 {
@@ -4040,7 +4110,7 @@ type Process struct {
 
 func (x *Process) Reset() {
 	*x = Process{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[50]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4052,7 +4122,7 @@ func (x *Process) String() string {
 func (*Process) ProtoMessage() {}
 
 func (x *Process) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[50]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4065,7 +4135,7 @@ func (x *Process) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Process.ProtoReflect.Descriptor instead.
 func (*Process) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{50}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Process) GetRole() string {
@@ -4207,7 +4277,7 @@ type Trouble struct {
 
 func (x *Trouble) Reset() {
 	*x = Trouble{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[51]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4219,7 +4289,7 @@ func (x *Trouble) String() string {
 func (*Trouble) ProtoMessage() {}
 
 func (x *Trouble) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[51]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4232,7 +4302,7 @@ func (x *Trouble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trouble.ProtoReflect.Descriptor instead.
 func (*Trouble) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{51}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Trouble) GetKind() string {
@@ -4374,7 +4444,7 @@ type Step struct {
 
 func (x *Step) Reset() {
 	*x = Step{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[52]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4386,7 +4456,7 @@ func (x *Step) String() string {
 func (*Step) ProtoMessage() {}
 
 func (x *Step) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[52]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4399,7 +4469,7 @@ func (x *Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Step.ProtoReflect.Descriptor instead.
 func (*Step) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{52}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Step) GetText() string {
@@ -4438,7 +4508,7 @@ type ListCanariesRequest struct {
 
 func (x *ListCanariesRequest) Reset() {
 	*x = ListCanariesRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[53]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4450,7 +4520,7 @@ func (x *ListCanariesRequest) String() string {
 func (*ListCanariesRequest) ProtoMessage() {}
 
 func (x *ListCanariesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[53]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4463,7 +4533,7 @@ func (x *ListCanariesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCanariesRequest.ProtoReflect.Descriptor instead.
 func (*ListCanariesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{53}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{54}
 }
 
 type ListCanariesResponse struct {
@@ -4478,7 +4548,7 @@ type ListCanariesResponse struct {
 
 func (x *ListCanariesResponse) Reset() {
 	*x = ListCanariesResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[54]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4490,7 +4560,7 @@ func (x *ListCanariesResponse) String() string {
 func (*ListCanariesResponse) ProtoMessage() {}
 
 func (x *ListCanariesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[54]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4503,7 +4573,7 @@ func (x *ListCanariesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCanariesResponse.ProtoReflect.Descriptor instead.
 func (*ListCanariesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{54}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ListCanariesResponse) GetRouter() string {
@@ -4551,7 +4621,7 @@ type Canary struct {
 
 func (x *Canary) Reset() {
 	*x = Canary{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[55]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4563,7 +4633,7 @@ func (x *Canary) String() string {
 func (*Canary) ProtoMessage() {}
 
 func (x *Canary) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[55]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4576,7 +4646,7 @@ func (x *Canary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Canary.ProtoReflect.Descriptor instead.
 func (*Canary) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{55}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Canary) GetName() string {
@@ -4654,7 +4724,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[56]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4666,7 +4736,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[56]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4679,7 +4749,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{56}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Hold) GetRegion() string {
@@ -4757,7 +4827,7 @@ type ReleaseHoldRequest struct {
 
 func (x *ReleaseHoldRequest) Reset() {
 	*x = ReleaseHoldRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[57]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4769,7 +4839,7 @@ func (x *ReleaseHoldRequest) String() string {
 func (*ReleaseHoldRequest) ProtoMessage() {}
 
 func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[57]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4782,7 +4852,7 @@ func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHoldRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseHoldRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{57}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ReleaseHoldRequest) GetRegion() string {
@@ -4815,7 +4885,7 @@ type ReleaseHoldResponse struct {
 
 func (x *ReleaseHoldResponse) Reset() {
 	*x = ReleaseHoldResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[58]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4827,7 +4897,7 @@ func (x *ReleaseHoldResponse) String() string {
 func (*ReleaseHoldResponse) ProtoMessage() {}
 
 func (x *ReleaseHoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[58]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4840,7 +4910,7 @@ func (x *ReleaseHoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHoldResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseHoldResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{58}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ReleaseHoldResponse) GetHolds() []*Hold {
@@ -4862,7 +4932,7 @@ type DenyHoldRequest struct {
 
 func (x *DenyHoldRequest) Reset() {
 	*x = DenyHoldRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[59]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4874,7 +4944,7 @@ func (x *DenyHoldRequest) String() string {
 func (*DenyHoldRequest) ProtoMessage() {}
 
 func (x *DenyHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[59]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4887,7 +4957,7 @@ func (x *DenyHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyHoldRequest.ProtoReflect.Descriptor instead.
 func (*DenyHoldRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{59}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *DenyHoldRequest) GetRegion() string {
@@ -4920,7 +4990,7 @@ type DenyHoldResponse struct {
 
 func (x *DenyHoldResponse) Reset() {
 	*x = DenyHoldResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[60]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4932,7 +5002,7 @@ func (x *DenyHoldResponse) String() string {
 func (*DenyHoldResponse) ProtoMessage() {}
 
 func (x *DenyHoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[60]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4945,7 +5015,7 @@ func (x *DenyHoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DenyHoldResponse.ProtoReflect.Descriptor instead.
 func (*DenyHoldResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{60}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *DenyHoldResponse) GetHolds() []*Hold {
@@ -4964,7 +5034,7 @@ type ExchangeAcmeEdgesRequest struct {
 
 func (x *ExchangeAcmeEdgesRequest) Reset() {
 	*x = ExchangeAcmeEdgesRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[61]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4976,7 +5046,7 @@ func (x *ExchangeAcmeEdgesRequest) String() string {
 func (*ExchangeAcmeEdgesRequest) ProtoMessage() {}
 
 func (x *ExchangeAcmeEdgesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[61]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4989,7 +5059,7 @@ func (x *ExchangeAcmeEdgesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeAcmeEdgesRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeAcmeEdgesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{61}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ExchangeAcmeEdgesRequest) GetListen() string {
@@ -5008,7 +5078,7 @@ type ExchangeAcmeEdgesResponse struct {
 
 func (x *ExchangeAcmeEdgesResponse) Reset() {
 	*x = ExchangeAcmeEdgesResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[62]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5020,7 +5090,7 @@ func (x *ExchangeAcmeEdgesResponse) String() string {
 func (*ExchangeAcmeEdgesResponse) ProtoMessage() {}
 
 func (x *ExchangeAcmeEdgesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[62]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5033,7 +5103,7 @@ func (x *ExchangeAcmeEdgesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeAcmeEdgesResponse.ProtoReflect.Descriptor instead.
 func (*ExchangeAcmeEdgesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{62}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ExchangeAcmeEdgesResponse) GetEdges() []*AcmeEdge {
@@ -5055,7 +5125,7 @@ type AcmeEdge struct {
 
 func (x *AcmeEdge) Reset() {
 	*x = AcmeEdge{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[63]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5067,7 +5137,7 @@ func (x *AcmeEdge) String() string {
 func (*AcmeEdge) ProtoMessage() {}
 
 func (x *AcmeEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[63]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5080,7 +5150,7 @@ func (x *AcmeEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcmeEdge.ProtoReflect.Descriptor instead.
 func (*AcmeEdge) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{63}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *AcmeEdge) GetName() string {
@@ -5114,7 +5184,7 @@ type GetRoutesRequest struct {
 
 func (x *GetRoutesRequest) Reset() {
 	*x = GetRoutesRequest{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[64]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5126,7 +5196,7 @@ func (x *GetRoutesRequest) String() string {
 func (*GetRoutesRequest) ProtoMessage() {}
 
 func (x *GetRoutesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[64]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5139,7 +5209,7 @@ func (x *GetRoutesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoutesRequest.ProtoReflect.Descriptor instead.
 func (*GetRoutesRequest) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{64}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *GetRoutesRequest) GetEdge() string {
@@ -5165,7 +5235,7 @@ type GetRoutesResponse struct {
 
 func (x *GetRoutesResponse) Reset() {
 	*x = GetRoutesResponse{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[65]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5177,7 +5247,7 @@ func (x *GetRoutesResponse) String() string {
 func (*GetRoutesResponse) ProtoMessage() {}
 
 func (x *GetRoutesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[65]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5190,7 +5260,7 @@ func (x *GetRoutesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRoutesResponse.ProtoReflect.Descriptor instead.
 func (*GetRoutesResponse) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{65}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *GetRoutesResponse) GetTable() *RouteTable {
@@ -5211,7 +5281,7 @@ type RouteQuery struct {
 
 func (x *RouteQuery) Reset() {
 	*x = RouteQuery{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[66]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5223,7 +5293,7 @@ func (x *RouteQuery) String() string {
 func (*RouteQuery) ProtoMessage() {}
 
 func (x *RouteQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[66]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5236,7 +5306,7 @@ func (x *RouteQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteQuery.ProtoReflect.Descriptor instead.
 func (*RouteQuery) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{66}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *RouteQuery) GetHost() string {
@@ -5268,7 +5338,7 @@ type RouteTable struct {
 
 func (x *RouteTable) Reset() {
 	*x = RouteTable{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[67]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5280,7 +5350,7 @@ func (x *RouteTable) String() string {
 func (*RouteTable) ProtoMessage() {}
 
 func (x *RouteTable) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[67]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5293,7 +5363,7 @@ func (x *RouteTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteTable.ProtoReflect.Descriptor instead.
 func (*RouteTable) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{67}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RouteTable) GetHome() string {
@@ -5356,7 +5426,7 @@ type Route struct {
 
 func (x *Route) Reset() {
 	*x = Route{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[68]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5368,7 +5438,7 @@ func (x *Route) String() string {
 func (*Route) ProtoMessage() {}
 
 func (x *Route) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[68]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5381,7 +5451,7 @@ func (x *Route) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Route.ProtoReflect.Descriptor instead.
 func (*Route) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{68}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Route) GetRoute() string {
@@ -5460,7 +5530,7 @@ type RefusedClaim struct {
 
 func (x *RefusedClaim) Reset() {
 	*x = RefusedClaim{}
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[69]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5472,7 +5542,7 @@ func (x *RefusedClaim) String() string {
 func (*RefusedClaim) ProtoMessage() {}
 
 func (x *RefusedClaim) ProtoReflect() protoreflect.Message {
-	mi := &file_firebreak_router_v1_router_proto_msgTypes[69]
+	mi := &file_firebreak_router_v1_router_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5485,7 +5555,7 @@ func (x *RefusedClaim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefusedClaim.ProtoReflect.Descriptor instead.
 func (*RefusedClaim) Descriptor() ([]byte, []int) {
-	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{69}
+	return file_firebreak_router_v1_router_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RefusedClaim) GetClaim() *Route {
@@ -5616,7 +5686,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\tunchecked\x18\x03 \x01(\bR\tunchecked\x12!\n" +
 	"\fskipped_apps\x18\x04 \x03(\tR\vskippedApps\"\t\n" +
 	"\aGoodbye\"\x0e\n" +
-	"\fConfirmation\"\xf0\a\n" +
+	"\fConfirmation\"\xb4\b\n" +
 	"\n" +
 	"EdgeReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
@@ -5645,7 +5715,8 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x0eprobe_findings\x18\x17 \x03(\v2!.firebreak.router.v1.ProbeFindingR\rprobeFindings\x12.\n" +
 	"\x13probe_finding_count\x18\x18 \x01(\rR\x11probeFindingCount\x12B\n" +
 	"\fclosed_paths\x18\x19 \x03(\v2\x1f.firebreak.router.v1.ClosedPathR\vclosedPaths\x129\n" +
-	"\brequests\x18\x1a \x01(\v2\x1d.firebreak.router.v1.RequestsR\brequests\"p\n" +
+	"\brequests\x18\x1a \x01(\v2\x1d.firebreak.router.v1.RequestsR\brequests\x12B\n" +
+	"\flater_orders\x182 \x03(\v2\x1f.firebreak.router.v1.RegionInfoR\vlaterOrders\"p\n" +
 	"\bRequests\x12\x12\n" +
 	"\x04sent\x18\x01 \x01(\rR\x04sent\x12\x16\n" +
 	"\x06failed\x18\x02 \x01(\rR\x06failed\x12\x1b\n" +
@@ -5762,7 +5833,7 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2!.firebreak.region.v1.MachineCountR\x05value:\x028\x01\"\x14\n" +
 	"\x12ListRegionsRequest\"P\n" +
 	"\x13ListRegionsResponse\x129\n" +
-	"\aregions\x18\x01 \x03(\v2\x1f.firebreak.router.v1.RegionInfoR\aregions\"\xb1\x02\n" +
+	"\aregions\x18\x01 \x03(\v2\x1f.firebreak.router.v1.RegionInfoR\aregions\"\xfc\x02\n" +
 	"\n" +
 	"RegionInfo\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x1a\n" +
@@ -5773,7 +5844,11 @@ const file_firebreak_router_v1_router_proto_rawDesc = "" +
 	"\x04held\x18\x06 \x01(\x04R\x04held\x12\x1a\n" +
 	"\bdraining\x18\a \x01(\bR\bdraining\x126\n" +
 	"\atransit\x18\b \x03(\v2\x1c.firebreak.router.v1.TransitR\atransit\x12\x1b\n" +
-	"\thome_only\x18\t \x01(\bR\bhomeOnly\"e\n" +
+	"\thome_only\x18\t \x01(\bR\bhomeOnly\x12I\n" +
+	"\x0eorder_versions\x182 \x01(\v2\".firebreak.router.v1.OrderVersionsR\rorderVersions\"B\n" +
+	"\rOrderVersions\x12\x14\n" +
+	"\x05drain\x18\x01 \x01(\x03R\x05drain\x12\x1b\n" +
+	"\thome_only\x18\x02 \x01(\x03R\bhomeOnly\"e\n" +
 	"\aTransit\x12\x12\n" +
 	"\x04tier\x18\x01 \x01(\tR\x04tier\x12\x15\n" +
 	"\x06p50_us\x18\x02 \x01(\x03R\x05p50Us\x12\x15\n" +
@@ -6004,7 +6079,7 @@ func file_firebreak_router_v1_router_proto_rawDescGZIP() []byte {
 }
 
 var file_firebreak_router_v1_router_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_firebreak_router_v1_router_proto_msgTypes = make([]protoimpl.MessageInfo, 73)
+var file_firebreak_router_v1_router_proto_msgTypes = make([]protoimpl.MessageInfo, 74)
 var file_firebreak_router_v1_router_proto_goTypes = []any{
 	(Policy)(0),                       // 0: firebreak.router.v1.Policy
 	(*LookupRequest)(nil),             // 1: firebreak.router.v1.LookupRequest
@@ -6046,172 +6121,175 @@ var file_firebreak_router_v1_router_proto_goTypes = []any{
 	(*ListRegionsRequest)(nil),        // 37: firebreak.router.v1.ListRegionsRequest
 	(*ListRegionsResponse)(nil),       // 38: firebreak.router.v1.ListRegionsResponse
 	(*RegionInfo)(nil),                // 39: firebreak.router.v1.RegionInfo
-	(*Transit)(nil),                   // 40: firebreak.router.v1.Transit
-	(*StatusRequest)(nil),             // 41: firebreak.router.v1.StatusRequest
-	(*StatusResponse)(nil),            // 42: firebreak.router.v1.StatusResponse
-	(*RosterEntry)(nil),               // 43: firebreak.router.v1.RosterEntry
-	(*ForgetRequest)(nil),             // 44: firebreak.router.v1.ForgetRequest
-	(*ForgetResponse)(nil),            // 45: firebreak.router.v1.ForgetResponse
-	(*ReportStopRequest)(nil),         // 46: firebreak.router.v1.ReportStopRequest
-	(*ReportStopResponse)(nil),        // 47: firebreak.router.v1.ReportStopResponse
-	(*FleetRequest)(nil),              // 48: firebreak.router.v1.FleetRequest
-	(*FleetResponse)(nil),             // 49: firebreak.router.v1.FleetResponse
-	(*Runway)(nil),                    // 50: firebreak.router.v1.Runway
-	(*Process)(nil),                   // 51: firebreak.router.v1.Process
-	(*Trouble)(nil),                   // 52: firebreak.router.v1.Trouble
-	(*Step)(nil),                      // 53: firebreak.router.v1.Step
-	(*ListCanariesRequest)(nil),       // 54: firebreak.router.v1.ListCanariesRequest
-	(*ListCanariesResponse)(nil),      // 55: firebreak.router.v1.ListCanariesResponse
-	(*Canary)(nil),                    // 56: firebreak.router.v1.Canary
-	(*Hold)(nil),                      // 57: firebreak.router.v1.Hold
-	(*ReleaseHoldRequest)(nil),        // 58: firebreak.router.v1.ReleaseHoldRequest
-	(*ReleaseHoldResponse)(nil),       // 59: firebreak.router.v1.ReleaseHoldResponse
-	(*DenyHoldRequest)(nil),           // 60: firebreak.router.v1.DenyHoldRequest
-	(*DenyHoldResponse)(nil),          // 61: firebreak.router.v1.DenyHoldResponse
-	(*ExchangeAcmeEdgesRequest)(nil),  // 62: firebreak.router.v1.ExchangeAcmeEdgesRequest
-	(*ExchangeAcmeEdgesResponse)(nil), // 63: firebreak.router.v1.ExchangeAcmeEdgesResponse
-	(*AcmeEdge)(nil),                  // 64: firebreak.router.v1.AcmeEdge
-	(*GetRoutesRequest)(nil),          // 65: firebreak.router.v1.GetRoutesRequest
-	(*GetRoutesResponse)(nil),         // 66: firebreak.router.v1.GetRoutesResponse
-	(*RouteQuery)(nil),                // 67: firebreak.router.v1.RouteQuery
-	(*RouteTable)(nil),                // 68: firebreak.router.v1.RouteTable
-	(*Route)(nil),                     // 69: firebreak.router.v1.Route
-	(*RefusedClaim)(nil),              // 70: firebreak.router.v1.RefusedClaim
-	nil,                               // 71: firebreak.router.v1.RegionList.RemovalsEntry
-	nil,                               // 72: firebreak.router.v1.ListAppHealthResponse.RegionsEntry
-	nil,                               // 73: firebreak.router.v1.Trouble.ArgsEntry
-	(*v1.Coverage)(nil),               // 74: firebreak.cluster.v1.Coverage
-	(*v11.Pool)(nil),                  // 75: firebreak.pool.v1.Pool
-	(*v1.Value)(nil),                  // 76: firebreak.cluster.v1.Value
-	(*v1.Row)(nil),                    // 77: firebreak.cluster.v1.Row
-	(*v1.Facts)(nil),                  // 78: firebreak.cluster.v1.Facts
-	(*v1.Instance)(nil),               // 79: firebreak.cluster.v1.Instance
-	(*v12.Machine)(nil),               // 80: firebreak.region.v1.Machine
-	(*v12.MachineGone)(nil),           // 81: firebreak.region.v1.MachineGone
-	(*v13.RouteDecisions)(nil),        // 82: firebreak.global.v1.RouteDecisions
-	(*v1.Point)(nil),                  // 83: firebreak.cluster.v1.Point
-	(*v12.StatusResponse)(nil),        // 84: firebreak.region.v1.StatusResponse
-	(*v13.StatusResponse)(nil),        // 85: firebreak.global.v1.StatusResponse
-	(*v1.Certificate)(nil),            // 86: firebreak.cluster.v1.Certificate
-	(*v12.MachineCount)(nil),          // 87: firebreak.region.v1.MachineCount
+	(*OrderVersions)(nil),             // 40: firebreak.router.v1.OrderVersions
+	(*Transit)(nil),                   // 41: firebreak.router.v1.Transit
+	(*StatusRequest)(nil),             // 42: firebreak.router.v1.StatusRequest
+	(*StatusResponse)(nil),            // 43: firebreak.router.v1.StatusResponse
+	(*RosterEntry)(nil),               // 44: firebreak.router.v1.RosterEntry
+	(*ForgetRequest)(nil),             // 45: firebreak.router.v1.ForgetRequest
+	(*ForgetResponse)(nil),            // 46: firebreak.router.v1.ForgetResponse
+	(*ReportStopRequest)(nil),         // 47: firebreak.router.v1.ReportStopRequest
+	(*ReportStopResponse)(nil),        // 48: firebreak.router.v1.ReportStopResponse
+	(*FleetRequest)(nil),              // 49: firebreak.router.v1.FleetRequest
+	(*FleetResponse)(nil),             // 50: firebreak.router.v1.FleetResponse
+	(*Runway)(nil),                    // 51: firebreak.router.v1.Runway
+	(*Process)(nil),                   // 52: firebreak.router.v1.Process
+	(*Trouble)(nil),                   // 53: firebreak.router.v1.Trouble
+	(*Step)(nil),                      // 54: firebreak.router.v1.Step
+	(*ListCanariesRequest)(nil),       // 55: firebreak.router.v1.ListCanariesRequest
+	(*ListCanariesResponse)(nil),      // 56: firebreak.router.v1.ListCanariesResponse
+	(*Canary)(nil),                    // 57: firebreak.router.v1.Canary
+	(*Hold)(nil),                      // 58: firebreak.router.v1.Hold
+	(*ReleaseHoldRequest)(nil),        // 59: firebreak.router.v1.ReleaseHoldRequest
+	(*ReleaseHoldResponse)(nil),       // 60: firebreak.router.v1.ReleaseHoldResponse
+	(*DenyHoldRequest)(nil),           // 61: firebreak.router.v1.DenyHoldRequest
+	(*DenyHoldResponse)(nil),          // 62: firebreak.router.v1.DenyHoldResponse
+	(*ExchangeAcmeEdgesRequest)(nil),  // 63: firebreak.router.v1.ExchangeAcmeEdgesRequest
+	(*ExchangeAcmeEdgesResponse)(nil), // 64: firebreak.router.v1.ExchangeAcmeEdgesResponse
+	(*AcmeEdge)(nil),                  // 65: firebreak.router.v1.AcmeEdge
+	(*GetRoutesRequest)(nil),          // 66: firebreak.router.v1.GetRoutesRequest
+	(*GetRoutesResponse)(nil),         // 67: firebreak.router.v1.GetRoutesResponse
+	(*RouteQuery)(nil),                // 68: firebreak.router.v1.RouteQuery
+	(*RouteTable)(nil),                // 69: firebreak.router.v1.RouteTable
+	(*Route)(nil),                     // 70: firebreak.router.v1.Route
+	(*RefusedClaim)(nil),              // 71: firebreak.router.v1.RefusedClaim
+	nil,                               // 72: firebreak.router.v1.RegionList.RemovalsEntry
+	nil,                               // 73: firebreak.router.v1.ListAppHealthResponse.RegionsEntry
+	nil,                               // 74: firebreak.router.v1.Trouble.ArgsEntry
+	(*v1.Coverage)(nil),               // 75: firebreak.cluster.v1.Coverage
+	(*v11.Pool)(nil),                  // 76: firebreak.pool.v1.Pool
+	(*v1.Value)(nil),                  // 77: firebreak.cluster.v1.Value
+	(*v1.Row)(nil),                    // 78: firebreak.cluster.v1.Row
+	(*v1.Facts)(nil),                  // 79: firebreak.cluster.v1.Facts
+	(*v1.Instance)(nil),               // 80: firebreak.cluster.v1.Instance
+	(*v12.Machine)(nil),               // 81: firebreak.region.v1.Machine
+	(*v12.MachineGone)(nil),           // 82: firebreak.region.v1.MachineGone
+	(*v13.RouteDecisions)(nil),        // 83: firebreak.global.v1.RouteDecisions
+	(*v1.Point)(nil),                  // 84: firebreak.cluster.v1.Point
+	(*v12.StatusResponse)(nil),        // 85: firebreak.region.v1.StatusResponse
+	(*v13.StatusResponse)(nil),        // 86: firebreak.global.v1.StatusResponse
+	(*v1.Certificate)(nil),            // 87: firebreak.cluster.v1.Certificate
+	(*v12.MachineCount)(nil),          // 88: firebreak.region.v1.MachineCount
 }
 var file_firebreak_router_v1_router_proto_depIdxs = []int32{
 	5,  // 0: firebreak.router.v1.LookupRequest.failover:type_name -> firebreak.router.v1.Regions
 	3,  // 1: firebreak.router.v1.LookupResponse.regions:type_name -> firebreak.router.v1.Found
-	74, // 2: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
-	75, // 3: firebreak.router.v1.LookupResponse.pool:type_name -> firebreak.pool.v1.Pool
-	76, // 4: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
+	75, // 2: firebreak.router.v1.LookupResponse.coverage:type_name -> firebreak.cluster.v1.Coverage
+	76, // 3: firebreak.router.v1.LookupResponse.pool:type_name -> firebreak.pool.v1.Pool
+	77, // 4: firebreak.router.v1.QueryRequest.args:type_name -> firebreak.cluster.v1.Value
 	5,  // 5: firebreak.router.v1.QueryRequest.regions:type_name -> firebreak.router.v1.Regions
 	0,  // 6: firebreak.router.v1.QueryRequest.policy:type_name -> firebreak.router.v1.Policy
-	77, // 7: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
+	78, // 7: firebreak.router.v1.QueryResponse.rows:type_name -> firebreak.cluster.v1.Row
 	7,  // 8: firebreak.router.v1.QueryResponse.end:type_name -> firebreak.router.v1.QueryEnd
-	74, // 9: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
+	75, // 9: firebreak.router.v1.QueryEnd.coverage:type_name -> firebreak.cluster.v1.Coverage
 	9,  // 10: firebreak.router.v1.WatchRequest.hello:type_name -> firebreak.router.v1.WatchHello
 	14, // 11: firebreak.router.v1.WatchRequest.report:type_name -> firebreak.router.v1.EdgeReport
 	11, // 12: firebreak.router.v1.WatchRequest.answer:type_name -> firebreak.router.v1.BatchAnswer
 	12, // 13: firebreak.router.v1.WatchRequest.goodbye:type_name -> firebreak.router.v1.Goodbye
 	13, // 14: firebreak.router.v1.WatchRequest.confirmation:type_name -> firebreak.router.v1.Confirmation
 	10, // 15: firebreak.router.v1.WatchRequest.progress:type_name -> firebreak.router.v1.CheckProgress
-	68, // 16: firebreak.router.v1.WatchRequest.route_table:type_name -> firebreak.router.v1.RouteTable
+	69, // 16: firebreak.router.v1.WatchRequest.route_table:type_name -> firebreak.router.v1.RouteTable
 	5,  // 17: firebreak.router.v1.WatchHello.failover:type_name -> firebreak.router.v1.Regions
-	78, // 18: firebreak.router.v1.EdgeReport.facts:type_name -> firebreak.cluster.v1.Facts
+	79, // 18: firebreak.router.v1.EdgeReport.facts:type_name -> firebreak.cluster.v1.Facts
 	18, // 19: firebreak.router.v1.EdgeReport.place:type_name -> firebreak.router.v1.Place
 	19, // 20: firebreak.router.v1.EdgeReport.spills:type_name -> firebreak.router.v1.Spill
-	79, // 21: firebreak.router.v1.EdgeReport.instance:type_name -> firebreak.cluster.v1.Instance
+	80, // 21: firebreak.router.v1.EdgeReport.instance:type_name -> firebreak.cluster.v1.Instance
 	16, // 22: firebreak.router.v1.EdgeReport.probe_findings:type_name -> firebreak.router.v1.ProbeFinding
 	17, // 23: firebreak.router.v1.EdgeReport.closed_paths:type_name -> firebreak.router.v1.ClosedPath
 	15, // 24: firebreak.router.v1.EdgeReport.requests:type_name -> firebreak.router.v1.Requests
-	5,  // 25: firebreak.router.v1.Place.failover:type_name -> firebreak.router.v1.Regions
-	20, // 26: firebreak.router.v1.Spill.to:type_name -> firebreak.router.v1.SpillShare
-	80, // 27: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
-	81, // 28: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
-	28, // 29: firebreak.router.v1.WatchResponse.reset:type_name -> firebreak.router.v1.RegionReset
-	32, // 30: firebreak.router.v1.WatchResponse.synced:type_name -> firebreak.router.v1.RegionSynced
-	34, // 31: firebreak.router.v1.WatchResponse.status:type_name -> firebreak.router.v1.RegionStatus
-	33, // 32: firebreak.router.v1.WatchResponse.app_synced:type_name -> firebreak.router.v1.AppSynced
-	29, // 33: firebreak.router.v1.WatchResponse.bookmark:type_name -> firebreak.router.v1.Bookmark
-	31, // 34: firebreak.router.v1.WatchResponse.list:type_name -> firebreak.router.v1.ListStatus
-	30, // 35: firebreak.router.v1.WatchResponse.left:type_name -> firebreak.router.v1.AppLeft
-	26, // 36: firebreak.router.v1.WatchResponse.batch_end:type_name -> firebreak.router.v1.BatchEnd
-	27, // 37: firebreak.router.v1.WatchResponse.held:type_name -> firebreak.router.v1.MachineHeld
-	25, // 38: firebreak.router.v1.WatchResponse.region_list:type_name -> firebreak.router.v1.RegionList
-	23, // 39: firebreak.router.v1.WatchResponse.verdicts:type_name -> firebreak.router.v1.Verdicts
-	82, // 40: firebreak.router.v1.WatchResponse.route_decisions:type_name -> firebreak.global.v1.RouteDecisions
-	67, // 41: firebreak.router.v1.WatchResponse.route_query:type_name -> firebreak.router.v1.RouteQuery
-	83, // 42: firebreak.router.v1.WatchResponse.worker_position:type_name -> firebreak.cluster.v1.Point
-	21, // 43: firebreak.router.v1.WatchBundle.messages:type_name -> firebreak.router.v1.WatchResponse
-	24, // 44: firebreak.router.v1.Verdicts.denied_machines:type_name -> firebreak.router.v1.DeniedMachine
-	39, // 45: firebreak.router.v1.RegionList.regions:type_name -> firebreak.router.v1.RegionInfo
-	71, // 46: firebreak.router.v1.RegionList.removals:type_name -> firebreak.router.v1.RegionList.RemovalsEntry
-	74, // 47: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
-	74, // 48: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
-	72, // 49: firebreak.router.v1.ListAppHealthResponse.regions:type_name -> firebreak.router.v1.ListAppHealthResponse.RegionsEntry
-	39, // 50: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	74, // 51: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
-	40, // 52: firebreak.router.v1.RegionInfo.transit:type_name -> firebreak.router.v1.Transit
-	39, // 53: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
-	14, // 54: firebreak.router.v1.StatusResponse.edge_reports:type_name -> firebreak.router.v1.EdgeReport
-	78, // 55: firebreak.router.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
-	43, // 56: firebreak.router.v1.StatusResponse.roster:type_name -> firebreak.router.v1.RosterEntry
-	51, // 57: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
-	52, // 58: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
-	50, // 59: firebreak.router.v1.FleetResponse.runway:type_name -> firebreak.router.v1.Runway
-	52, // 60: firebreak.router.v1.FleetResponse.warnings:type_name -> firebreak.router.v1.Trouble
-	84, // 61: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
-	85, // 62: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
-	42, // 63: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
-	14, // 64: firebreak.router.v1.Process.edge_report:type_name -> firebreak.router.v1.EdgeReport
-	86, // 65: firebreak.router.v1.Process.certificate:type_name -> firebreak.cluster.v1.Certificate
-	73, // 66: firebreak.router.v1.Trouble.args:type_name -> firebreak.router.v1.Trouble.ArgsEntry
-	53, // 67: firebreak.router.v1.Trouble.steps:type_name -> firebreak.router.v1.Step
-	52, // 68: firebreak.router.v1.Trouble.effects:type_name -> firebreak.router.v1.Trouble
-	56, // 69: firebreak.router.v1.ListCanariesResponse.canaries:type_name -> firebreak.router.v1.Canary
-	57, // 70: firebreak.router.v1.ListCanariesResponse.holds:type_name -> firebreak.router.v1.Hold
-	57, // 71: firebreak.router.v1.ReleaseHoldResponse.holds:type_name -> firebreak.router.v1.Hold
-	57, // 72: firebreak.router.v1.DenyHoldResponse.holds:type_name -> firebreak.router.v1.Hold
-	64, // 73: firebreak.router.v1.ExchangeAcmeEdgesResponse.edges:type_name -> firebreak.router.v1.AcmeEdge
-	67, // 74: firebreak.router.v1.GetRoutesRequest.query:type_name -> firebreak.router.v1.RouteQuery
-	68, // 75: firebreak.router.v1.GetRoutesResponse.table:type_name -> firebreak.router.v1.RouteTable
-	69, // 76: firebreak.router.v1.RouteTable.routes:type_name -> firebreak.router.v1.Route
-	70, // 77: firebreak.router.v1.RouteTable.refused:type_name -> firebreak.router.v1.RefusedClaim
-	69, // 78: firebreak.router.v1.RefusedClaim.claim:type_name -> firebreak.router.v1.Route
-	69, // 79: firebreak.router.v1.RefusedClaim.holder:type_name -> firebreak.router.v1.Route
-	87, // 80: firebreak.router.v1.ListAppHealthResponse.RegionsEntry.value:type_name -> firebreak.region.v1.MachineCount
-	1,  // 81: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
-	4,  // 82: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
-	8,  // 83: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
-	8,  // 84: firebreak.router.v1.RouterService.WatchHome:input_type -> firebreak.router.v1.WatchRequest
-	35, // 85: firebreak.router.v1.RouterService.ListAppHealth:input_type -> firebreak.router.v1.ListAppHealthRequest
-	37, // 86: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
-	41, // 87: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
-	48, // 88: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
-	44, // 89: firebreak.router.v1.RouterService.Forget:input_type -> firebreak.router.v1.ForgetRequest
-	46, // 90: firebreak.router.v1.RouterService.ReportStop:input_type -> firebreak.router.v1.ReportStopRequest
-	54, // 91: firebreak.router.v1.RouterService.ListCanaries:input_type -> firebreak.router.v1.ListCanariesRequest
-	58, // 92: firebreak.router.v1.RouterService.ReleaseHold:input_type -> firebreak.router.v1.ReleaseHoldRequest
-	60, // 93: firebreak.router.v1.RouterService.DenyHold:input_type -> firebreak.router.v1.DenyHoldRequest
-	65, // 94: firebreak.router.v1.RouterService.GetRoutes:input_type -> firebreak.router.v1.GetRoutesRequest
-	62, // 95: firebreak.router.v1.RouterService.ExchangeAcmeEdges:input_type -> firebreak.router.v1.ExchangeAcmeEdgesRequest
-	2,  // 96: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
-	6,  // 97: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
-	21, // 98: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
-	21, // 99: firebreak.router.v1.RouterService.WatchHome:output_type -> firebreak.router.v1.WatchResponse
-	36, // 100: firebreak.router.v1.RouterService.ListAppHealth:output_type -> firebreak.router.v1.ListAppHealthResponse
-	38, // 101: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
-	42, // 102: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
-	49, // 103: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
-	45, // 104: firebreak.router.v1.RouterService.Forget:output_type -> firebreak.router.v1.ForgetResponse
-	47, // 105: firebreak.router.v1.RouterService.ReportStop:output_type -> firebreak.router.v1.ReportStopResponse
-	55, // 106: firebreak.router.v1.RouterService.ListCanaries:output_type -> firebreak.router.v1.ListCanariesResponse
-	59, // 107: firebreak.router.v1.RouterService.ReleaseHold:output_type -> firebreak.router.v1.ReleaseHoldResponse
-	61, // 108: firebreak.router.v1.RouterService.DenyHold:output_type -> firebreak.router.v1.DenyHoldResponse
-	66, // 109: firebreak.router.v1.RouterService.GetRoutes:output_type -> firebreak.router.v1.GetRoutesResponse
-	63, // 110: firebreak.router.v1.RouterService.ExchangeAcmeEdges:output_type -> firebreak.router.v1.ExchangeAcmeEdgesResponse
-	96, // [96:111] is the sub-list for method output_type
-	81, // [81:96] is the sub-list for method input_type
-	81, // [81:81] is the sub-list for extension type_name
-	81, // [81:81] is the sub-list for extension extendee
-	0,  // [0:81] is the sub-list for field type_name
+	39, // 25: firebreak.router.v1.EdgeReport.later_orders:type_name -> firebreak.router.v1.RegionInfo
+	5,  // 26: firebreak.router.v1.Place.failover:type_name -> firebreak.router.v1.Regions
+	20, // 27: firebreak.router.v1.Spill.to:type_name -> firebreak.router.v1.SpillShare
+	81, // 28: firebreak.router.v1.WatchResponse.machine:type_name -> firebreak.region.v1.Machine
+	82, // 29: firebreak.router.v1.WatchResponse.gone:type_name -> firebreak.region.v1.MachineGone
+	28, // 30: firebreak.router.v1.WatchResponse.reset:type_name -> firebreak.router.v1.RegionReset
+	32, // 31: firebreak.router.v1.WatchResponse.synced:type_name -> firebreak.router.v1.RegionSynced
+	34, // 32: firebreak.router.v1.WatchResponse.status:type_name -> firebreak.router.v1.RegionStatus
+	33, // 33: firebreak.router.v1.WatchResponse.app_synced:type_name -> firebreak.router.v1.AppSynced
+	29, // 34: firebreak.router.v1.WatchResponse.bookmark:type_name -> firebreak.router.v1.Bookmark
+	31, // 35: firebreak.router.v1.WatchResponse.list:type_name -> firebreak.router.v1.ListStatus
+	30, // 36: firebreak.router.v1.WatchResponse.left:type_name -> firebreak.router.v1.AppLeft
+	26, // 37: firebreak.router.v1.WatchResponse.batch_end:type_name -> firebreak.router.v1.BatchEnd
+	27, // 38: firebreak.router.v1.WatchResponse.held:type_name -> firebreak.router.v1.MachineHeld
+	25, // 39: firebreak.router.v1.WatchResponse.region_list:type_name -> firebreak.router.v1.RegionList
+	23, // 40: firebreak.router.v1.WatchResponse.verdicts:type_name -> firebreak.router.v1.Verdicts
+	83, // 41: firebreak.router.v1.WatchResponse.route_decisions:type_name -> firebreak.global.v1.RouteDecisions
+	68, // 42: firebreak.router.v1.WatchResponse.route_query:type_name -> firebreak.router.v1.RouteQuery
+	84, // 43: firebreak.router.v1.WatchResponse.worker_position:type_name -> firebreak.cluster.v1.Point
+	21, // 44: firebreak.router.v1.WatchBundle.messages:type_name -> firebreak.router.v1.WatchResponse
+	24, // 45: firebreak.router.v1.Verdicts.denied_machines:type_name -> firebreak.router.v1.DeniedMachine
+	39, // 46: firebreak.router.v1.RegionList.regions:type_name -> firebreak.router.v1.RegionInfo
+	72, // 47: firebreak.router.v1.RegionList.removals:type_name -> firebreak.router.v1.RegionList.RemovalsEntry
+	75, // 48: firebreak.router.v1.AppSynced.coverage:type_name -> firebreak.cluster.v1.Coverage
+	75, // 49: firebreak.router.v1.RegionStatus.coverage:type_name -> firebreak.cluster.v1.Coverage
+	73, // 50: firebreak.router.v1.ListAppHealthResponse.regions:type_name -> firebreak.router.v1.ListAppHealthResponse.RegionsEntry
+	39, // 51: firebreak.router.v1.ListRegionsResponse.regions:type_name -> firebreak.router.v1.RegionInfo
+	75, // 52: firebreak.router.v1.RegionInfo.coverage:type_name -> firebreak.cluster.v1.Coverage
+	41, // 53: firebreak.router.v1.RegionInfo.transit:type_name -> firebreak.router.v1.Transit
+	40, // 54: firebreak.router.v1.RegionInfo.order_versions:type_name -> firebreak.router.v1.OrderVersions
+	39, // 55: firebreak.router.v1.StatusResponse.regions:type_name -> firebreak.router.v1.RegionInfo
+	14, // 56: firebreak.router.v1.StatusResponse.edge_reports:type_name -> firebreak.router.v1.EdgeReport
+	79, // 57: firebreak.router.v1.StatusResponse.facts:type_name -> firebreak.cluster.v1.Facts
+	44, // 58: firebreak.router.v1.StatusResponse.roster:type_name -> firebreak.router.v1.RosterEntry
+	52, // 59: firebreak.router.v1.FleetResponse.processes:type_name -> firebreak.router.v1.Process
+	53, // 60: firebreak.router.v1.FleetResponse.troubles:type_name -> firebreak.router.v1.Trouble
+	51, // 61: firebreak.router.v1.FleetResponse.runway:type_name -> firebreak.router.v1.Runway
+	53, // 62: firebreak.router.v1.FleetResponse.warnings:type_name -> firebreak.router.v1.Trouble
+	85, // 63: firebreak.router.v1.Process.node_status:type_name -> firebreak.region.v1.StatusResponse
+	86, // 64: firebreak.router.v1.Process.global_status:type_name -> firebreak.global.v1.StatusResponse
+	43, // 65: firebreak.router.v1.Process.router_status:type_name -> firebreak.router.v1.StatusResponse
+	14, // 66: firebreak.router.v1.Process.edge_report:type_name -> firebreak.router.v1.EdgeReport
+	87, // 67: firebreak.router.v1.Process.certificate:type_name -> firebreak.cluster.v1.Certificate
+	74, // 68: firebreak.router.v1.Trouble.args:type_name -> firebreak.router.v1.Trouble.ArgsEntry
+	54, // 69: firebreak.router.v1.Trouble.steps:type_name -> firebreak.router.v1.Step
+	53, // 70: firebreak.router.v1.Trouble.effects:type_name -> firebreak.router.v1.Trouble
+	57, // 71: firebreak.router.v1.ListCanariesResponse.canaries:type_name -> firebreak.router.v1.Canary
+	58, // 72: firebreak.router.v1.ListCanariesResponse.holds:type_name -> firebreak.router.v1.Hold
+	58, // 73: firebreak.router.v1.ReleaseHoldResponse.holds:type_name -> firebreak.router.v1.Hold
+	58, // 74: firebreak.router.v1.DenyHoldResponse.holds:type_name -> firebreak.router.v1.Hold
+	65, // 75: firebreak.router.v1.ExchangeAcmeEdgesResponse.edges:type_name -> firebreak.router.v1.AcmeEdge
+	68, // 76: firebreak.router.v1.GetRoutesRequest.query:type_name -> firebreak.router.v1.RouteQuery
+	69, // 77: firebreak.router.v1.GetRoutesResponse.table:type_name -> firebreak.router.v1.RouteTable
+	70, // 78: firebreak.router.v1.RouteTable.routes:type_name -> firebreak.router.v1.Route
+	71, // 79: firebreak.router.v1.RouteTable.refused:type_name -> firebreak.router.v1.RefusedClaim
+	70, // 80: firebreak.router.v1.RefusedClaim.claim:type_name -> firebreak.router.v1.Route
+	70, // 81: firebreak.router.v1.RefusedClaim.holder:type_name -> firebreak.router.v1.Route
+	88, // 82: firebreak.router.v1.ListAppHealthResponse.RegionsEntry.value:type_name -> firebreak.region.v1.MachineCount
+	1,  // 83: firebreak.router.v1.RouterService.Lookup:input_type -> firebreak.router.v1.LookupRequest
+	4,  // 84: firebreak.router.v1.RouterService.Query:input_type -> firebreak.router.v1.QueryRequest
+	8,  // 85: firebreak.router.v1.RouterService.Watch:input_type -> firebreak.router.v1.WatchRequest
+	8,  // 86: firebreak.router.v1.RouterService.WatchHome:input_type -> firebreak.router.v1.WatchRequest
+	35, // 87: firebreak.router.v1.RouterService.ListAppHealth:input_type -> firebreak.router.v1.ListAppHealthRequest
+	37, // 88: firebreak.router.v1.RouterService.ListRegions:input_type -> firebreak.router.v1.ListRegionsRequest
+	42, // 89: firebreak.router.v1.RouterService.Status:input_type -> firebreak.router.v1.StatusRequest
+	49, // 90: firebreak.router.v1.RouterService.Fleet:input_type -> firebreak.router.v1.FleetRequest
+	45, // 91: firebreak.router.v1.RouterService.Forget:input_type -> firebreak.router.v1.ForgetRequest
+	47, // 92: firebreak.router.v1.RouterService.ReportStop:input_type -> firebreak.router.v1.ReportStopRequest
+	55, // 93: firebreak.router.v1.RouterService.ListCanaries:input_type -> firebreak.router.v1.ListCanariesRequest
+	59, // 94: firebreak.router.v1.RouterService.ReleaseHold:input_type -> firebreak.router.v1.ReleaseHoldRequest
+	61, // 95: firebreak.router.v1.RouterService.DenyHold:input_type -> firebreak.router.v1.DenyHoldRequest
+	66, // 96: firebreak.router.v1.RouterService.GetRoutes:input_type -> firebreak.router.v1.GetRoutesRequest
+	63, // 97: firebreak.router.v1.RouterService.ExchangeAcmeEdges:input_type -> firebreak.router.v1.ExchangeAcmeEdgesRequest
+	2,  // 98: firebreak.router.v1.RouterService.Lookup:output_type -> firebreak.router.v1.LookupResponse
+	6,  // 99: firebreak.router.v1.RouterService.Query:output_type -> firebreak.router.v1.QueryResponse
+	21, // 100: firebreak.router.v1.RouterService.Watch:output_type -> firebreak.router.v1.WatchResponse
+	21, // 101: firebreak.router.v1.RouterService.WatchHome:output_type -> firebreak.router.v1.WatchResponse
+	36, // 102: firebreak.router.v1.RouterService.ListAppHealth:output_type -> firebreak.router.v1.ListAppHealthResponse
+	38, // 103: firebreak.router.v1.RouterService.ListRegions:output_type -> firebreak.router.v1.ListRegionsResponse
+	43, // 104: firebreak.router.v1.RouterService.Status:output_type -> firebreak.router.v1.StatusResponse
+	50, // 105: firebreak.router.v1.RouterService.Fleet:output_type -> firebreak.router.v1.FleetResponse
+	46, // 106: firebreak.router.v1.RouterService.Forget:output_type -> firebreak.router.v1.ForgetResponse
+	48, // 107: firebreak.router.v1.RouterService.ReportStop:output_type -> firebreak.router.v1.ReportStopResponse
+	56, // 108: firebreak.router.v1.RouterService.ListCanaries:output_type -> firebreak.router.v1.ListCanariesResponse
+	60, // 109: firebreak.router.v1.RouterService.ReleaseHold:output_type -> firebreak.router.v1.ReleaseHoldResponse
+	62, // 110: firebreak.router.v1.RouterService.DenyHold:output_type -> firebreak.router.v1.DenyHoldResponse
+	67, // 111: firebreak.router.v1.RouterService.GetRoutes:output_type -> firebreak.router.v1.GetRoutesResponse
+	64, // 112: firebreak.router.v1.RouterService.ExchangeAcmeEdges:output_type -> firebreak.router.v1.ExchangeAcmeEdgesResponse
+	98, // [98:113] is the sub-list for method output_type
+	83, // [83:98] is the sub-list for method input_type
+	83, // [83:83] is the sub-list for extension type_name
+	83, // [83:83] is the sub-list for extension extendee
+	0,  // [0:83] is the sub-list for field type_name
 }
 
 func init() { file_firebreak_router_v1_router_proto_init() }
@@ -6260,7 +6338,7 @@ func file_firebreak_router_v1_router_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_firebreak_router_v1_router_proto_rawDesc), len(file_firebreak_router_v1_router_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   73,
+			NumMessages:   74,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
