@@ -79,9 +79,6 @@ func (ch *checker) start(ctx context.Context, batch core.Batch) {
 	if c.cfg.Home != "" && ch.passed {
 		ctx = scope.UpTo(ctx, uint64(ch.tried))
 	}
-	if c.cfg.Home != "" && !c.core.ChecksForeignChange() {
-		ctx = scope.HomeOnly(ctx)
-	}
 	ctx = context.WithValue(ctx, appsOnTrialKey{}, c.core.AppsOnTrial())
 	if ch.saveDue {
 		ch.file = ch.encode()

@@ -147,7 +147,7 @@ func TestTheEdgeAnswersItsRouterWithTheResultOfTheReload(t *testing.T) {
 	if err := os.WriteFile(from, []byte(`{{endpoints "web"}}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cfg.Templates = []template.Spec{{From: from, To: to, Reload: "! grep -q 66 " + to}}
+	cfg.Templates = []template.Spec{{From: from, To: to, Reload: "mkdir " + to + ".once"}} // only the first reload works
 	e, _ := run(t, cfg)
 	routertest.Eventually(t, nil, e.Ready)
 	if hello := r.Hello(); !hello.GetAnswers() || hello.GetAnswerWithinMs() != 5000 {

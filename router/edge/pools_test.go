@@ -3,6 +3,7 @@ package edge_test
 import (
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/pooltest"
@@ -37,7 +38,7 @@ func TestAnEdgeServesItsSavedPoolsAndRoutesWithoutARouter(t *testing.T) {
 	await("unix:" + cfg.Pools.Socket)
 }
 
-func TestAProxyThatCrashesOnAChangeCountsAsLost(t *testing.T) {
+func TestAProxyThatCrashesOnAChangeFailsTheCheck(t *testing.T) {
 	t.Parallel()
 	r := routertest.StartScripted(t)
 	cfg := config(t, r)
@@ -63,11 +64,7 @@ func TestAProxyThatCrashesOnAChangeCountsAsLost(t *testing.T) {
 		t.Fatalf("check %v of %v", check, p.Pools)
 	}
 	p.Disconnect()
-	answer := stream.Next().GetAnswer()
-	for answer != nil && answer.GetBatch() == 0 { // it only says that the edge has no canary now
-		answer = stream.Next().GetAnswer()
-	}
-	if !answer.GetUnchecked() || answer.GetFailure() != "" { // after a failure, the router would try the home's last proxy
+	if answer := stream.Next().GetAnswer(); answer.GetUnchecked() || !strings.Contains(answer.GetFailure(), "may have crashed") {
 		t.Errorf("after the crash: %v", answer)
 	}
 }

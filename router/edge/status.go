@@ -9,9 +9,11 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/alarm"
+	"github.com/firebreak-dev/firebreak/router/catalog"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 	"github.com/firebreak-dev/firebreak/router/edge/nameserver"
 	"github.com/firebreak-dev/firebreak/router/edge/poolstream"
+	"github.com/firebreak-dev/firebreak/router/internal/scope"
 )
 
 // Ready returns why the edge cannot serve its proxy yet, or nil. An edge that has lost its
@@ -45,12 +47,36 @@ func (e *Edge) alive(ctx context.Context) error {
 	return g.Wait()
 }
 
-// check is the edge's check as a canary. Unlike alive, it makes the clients of WatchPools test themselves.
+// check is the edge's check as a canary. It reports the apps on trial about which it proves nothing.
 func (e *Edge) check(ctx context.Context) error {
+	result, err := e.checkApps(ctx, catalog.AppsOnTrial(ctx))
+	scope.Report(ctx, result)
+	return err
+}
+
+// checkApps is alive, and also makes the clients of WatchPools test themselves. An app is tested if any
+// output that checks has loaded it.
+func (e *Edge) checkApps(ctx context.Context, onTrial []string) (result scope.Result, err error) {
+	var inPools map[string]bool
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return e.alive(ctx) })
-	g.Go(func() error { return e.pools.Alive(ctx) })
-	return g.Wait()
+	g.Go(func() (err error) {
+		inPools, err = e.pools.Alive(ctx, onTrial)
+		return err
+	})
+	if err := g.Wait(); err != nil {
+		return result, err
+	}
+	for _, app := range onTrial {
+		inXDS := e.xds != nil && e.xds.Tested(app)
+		switch {
+		case e.templates.Refuses(app):
+			result.Refused = append(result.Refused, app)
+		case !inXDS && !inPools[app] && !e.templates.Tested(app):
+			result.Untested = append(result.Untested, app)
+		}
+	}
+	return result, nil
 }
 
 // loaded returns nil if the proxy has an app as the catalog shows it.

@@ -82,7 +82,7 @@ var proxyRows = []Row{
 	},
 	{
 		Cause: TemplateFails, Kind: Template, Severity: Critical, Alert: "FirebreakProxyNotUpdated", Title: "Template failing",
-		Text:        []string{"Template {template} cannot update {file}: {detail}.", "The proxy keeps its last known machines.", "The failures began with a change to {machines}. If that is the cause, fix or withdraw it."},
+		Text:        []string{"Template {template} cannot update {file}: {detail}.", "The proxy keeps its last known machines."},
 		Steps:       []Step{{Text: "Fix the cause; the edge retries automatically."}},
 		Subject:     []string{"file"},
 		FollowsHere: []Kind{Disk},

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,9 +19,12 @@ import (
 )
 
 const (
-	// crashCountsFor is how long a canary whose stream broke just after a change still fails checks. The
-	// catalog would otherwise keep that change as a good one, before the router has taken it back.
+	// A canary whose stream breaks within crashWindow of a change or a trial fails the checks for
+	// crashCountsFor, because the proxy's other processes may be about to crash too. If no check has
+	// noticed by then, it waits up to crashWaitsFor for one: a template can delay the next check.
+	crashWindow    = 2 * time.Second
 	crashCountsFor = time.Second
+	crashWaitsFor  = 6 * time.Second
 
 	// HungAfter is how long a canary may owe an answer. A router raises its alarm after the same time.
 	HungAfter = 15 * time.Second
@@ -27,15 +32,34 @@ const (
 	loadWithin = 1500 * time.Millisecond // catalog.Config.Loaded has 2 s
 )
 
-// Alive suits catalog.Config.Alive. It returns once every canary has answered a new check, or one has failed it.
-func (s *Server) Alive(ctx context.Context) error {
-	g, ctx := errgroup.WithContext(ctx)
-	for _, c := range s.connected() {
-		if c.checks != nil {
-			g.Go(func() error { return c.checks.ask(catalog.AppsOnTrial(ctx)).wait(ctx) })
-		}
+// Alive returns once every canary has answered a new check, or one has failed it. tested are the apps
+// on trial of which some canary had a pool when it answered.
+func (s *Server) Alive(ctx context.Context, onTrial []string) (tested map[string]bool, err error) {
+	canaries := slices.DeleteFunc(s.connected(), func(c *client) bool { return c.checks == nil })
+	if slices.ContainsFunc(canaries, func(c *client) bool { return c.onDemand }) {
+		release := fetch(ctx, s.cfg.Catalog, onTrial)
+		defer release()
 	}
-	return g.Wait()
+	g, ctx := errgroup.WithContext(ctx)
+	asked := make([]*check, len(canaries))
+	for i, c := range canaries {
+		asked[i] = c.checks.askTrial(onTrial)
+		g.Go(func() error {
+			err := asked[i].wait(ctx)
+			if errors.Is(err, errCrashed) {
+				wakeup.Send(c.crashNoticed)
+			}
+			return err
+		})
+	}
+	if err := g.Wait(); err != nil {
+		return nil, err
+	}
+	tested = map[string]bool{}
+	for _, c := range asked {
+		maps.Copy(tested, c.tested)
+	}
+	return tested, nil
 }
 
 // Hung returns an error if a canary has not answered a check for HungAfter.
@@ -63,7 +87,7 @@ func (s *Server) Loaded(ctx context.Context) error {
 
 func (c *client) loaded(ctx context.Context, due catalog.Cursor) (err error) {
 	if c.checks != nil {
-		err = c.checks.ask(nil).wait(ctx)
+		err = c.checks.ask().wait(ctx)
 	} else {
 		_, err = c.sent.Wait(ctx, due)
 	}
@@ -77,9 +101,10 @@ func (c *client) loaded(ctx context.Context, due catalog.Cursor) (err error) {
 type check struct {
 	id      uint64
 	asked   time.Time
-	onTrial map[string]struct{} // apps
-	done    chan struct{}       // closed once err is set
+	onTrial map[string]struct{} // apps; nil unless Alive has asked
+	done    chan struct{}       // closed once err and tested are set
 	err     error
+	tested  map[string]bool // the apps of the pools that it named; nil without an answer
 }
 
 // finish sets the result. c may be nil.
@@ -107,28 +132,45 @@ type checks struct {
 
 	mu     sync.Mutex
 	lastID uint64
-	open   *check // sent, and not answered; nil for none
-	next   *check // not sent yet; nil for none; after end, it has the result of all further checks
+	open   *check          // sent, and not answered; nil for none
+	named  map[string]bool // the apps of the pools that open names
+	next   *check          // not sent yet; nil for none; after end, it has the result of all further checks
 }
 
 func newChecks(client string) *checks { return &checks{client: client, due: make(chan struct{}, 1)} }
 
 // ask returns a check that is not sent yet. All callers share it until it is.
-func (c *checks) ask(onTrial []string) *check {
+func (c *checks) ask() *check {
+	defer wakeup.Send(c.due)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.nextLocked()
+}
+
+// askTrial is ask for a check that has all apps on trial, which may be none.
+func (c *checks) askTrial(onTrial []string) *check {
 	defer wakeup.Send(c.due)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	next := c.nextLocked()
+	next.onTrial = make(map[string]struct{}, len(onTrial))
 	for _, app := range onTrial {
 		next.onTrial[app] = struct{}{}
 	}
 	return next
 }
 
+// setNamed says which apps the answer to the open check tests.
+func (c *checks) setNamed(apps map[string]bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.named = apps
+}
+
 func (c *checks) nextLocked() *check {
 	if c.next == nil {
 		c.lastID++
-		c.next = &check{id: c.lastID, asked: time.Now(), onTrial: map[string]struct{}{}, done: make(chan struct{})}
+		c.next = &check{id: c.lastID, asked: time.Now(), done: make(chan struct{})}
 	}
 	return c.next
 }
@@ -153,6 +195,7 @@ func (c *checks) take() *check {
 	}
 	c.open = c.next
 	c.next = nil
+	c.named = nil
 	return c.open
 }
 
@@ -166,6 +209,7 @@ func (c *checks) answer(a *poolv1.Answer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.open != nil && c.open.id == a.GetCheck() {
+		c.open.tested = c.named
 		c.open.finish(err)
 		c.open = nil
 	}

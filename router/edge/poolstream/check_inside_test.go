@@ -20,7 +20,7 @@ func TestACanaryHangsWhileItOwesAnOldAnswer(t *testing.T) {
 			}
 		}
 		want(time.Hour, false)
-		canary.checks.ask(nil)
+		canary.checks.ask()
 		want(HungAfter-time.Second, false)
 		sent := canary.checks.take()
 		want(time.Second, true)

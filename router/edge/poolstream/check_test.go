@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/pooltest"
 	"github.com/firebreak-dev/firebreak/internal/testkit/inprocess/routertest"
+	regionv1 "github.com/firebreak-dev/firebreak/proto/firebreak/region/v1"
 	"github.com/firebreak-dev/firebreak/router/catalog"
 )
 
@@ -29,6 +32,25 @@ func begin(ctx context.Context, check func(context.Context) error) <-chan error 
 	return result
 }
 
+func (e *edge) alive(ctx context.Context) error {
+	_, err := e.Alive(ctx, nil)
+	return err
+}
+
+// try puts apps on trial, lets a canary answer, and returns its check and the apps that it has tested.
+func (e *edge) try(p *pooltest.Proxy, apps ...string) (pools, tested string) {
+	e.t.Helper()
+	result := begin(e.t.Context(), func(ctx context.Context) error {
+		set, err := e.Alive(ctx, apps)
+		tested = strings.Join(slices.Sorted(maps.Keys(set)), " ")
+		return err
+	})
+	check := p.NextCheck()
+	p.Answer(check, "")
+	wantPass(e.t, result)
+	return strings.Join(check.GetPools(), " "), tested
+}
+
 func wantFailure(t *testing.T, result <-chan error, text string) {
 	t.Helper()
 	if err := routertest.Receive(t, result); err == nil || !strings.Contains(err.Error(), text) {
@@ -47,12 +69,12 @@ func TestACanarysAnswerDecidesTheCheck(t *testing.T) {
 	t.Parallel()
 	e, p := canary(t)
 	await(e.follow("web"), "web", "10.0.0.1:80") // it is no canary, and never answers
-	result := begin(t.Context(), e.Alive)
+	result := begin(t.Context(), e.alive)
 	first := p.NextCheck()
 	p.Answer(first, "table\nis broken")
 	wantFailure(t, result, `proxy "p1": table is broken`)
 
-	result = begin(t.Context(), e.Alive)
+	result = begin(t.Context(), e.alive)
 	second := p.NextCheck()
 	p.Answer(first, "again")
 	p.Answer(second, "")
@@ -64,7 +86,7 @@ func TestOneCanaryFailsTheCheckWhileAnotherIsSilent(t *testing.T) {
 	e, silent := canary(t)
 	p := pooltest.Connect(t, e.target, &request{Client: "p2", Canary: true, AddPools: []string{"web"}})
 	await(p, "web", "10.0.0.1:80")
-	result := begin(t.Context(), e.Alive)
+	result := begin(t.Context(), e.alive)
 	silent.NextCheck()
 	p.Answer(p.NextCheck(), "broken")
 	if err := p.Stream.CloseSend(); err != nil { // a goodbye takes no failure back
@@ -77,7 +99,7 @@ func TestASilentCanaryHangsTheCheck(t *testing.T) {
 	t.Parallel()
 	e, p := canary(t)
 	ctx, cancel := context.WithCancel(t.Context())
-	result := begin(ctx, e.Alive)
+	result := begin(ctx, e.alive)
 	check := p.NextCheck()
 	check.Id += 100 // no such check was sent
 	p.Answer(check, "")
@@ -91,23 +113,85 @@ func TestASilentCanaryHangsTheCheck(t *testing.T) {
 func TestACanaryThatCrashesFailsTheCheckAndIsThenForgotten(t *testing.T) {
 	t.Parallel()
 	e, p := canary(t)
-	result := begin(t.Context(), e.Alive)
+	result := begin(t.Context(), e.alive)
 	p.NextCheck()
 	p.Disconnect()
 	wantFailure(t, result, "may have crashed")
 	routertest.Eventually(t, false, e.HasClients)
-	wantPass(t, begin(t.Context(), e.Alive))
+	wantPass(t, begin(t.Context(), e.alive))
 }
 
-func TestACanaryThatSaysGoodbyeFailsNothing(t *testing.T) {
+func TestACrashAfterTheAnswerFailsTheNextCheck(t *testing.T) {
 	t.Parallel()
 	e, p := canary(t)
-	result := begin(t.Context(), e.Alive)
+	e.try(p, "web")
+	p.Disconnect()
+	wantFailure(t, begin(t.Context(), e.alive), "may have crashed")
+}
+
+func TestACanaryTestsOnlyThePoolsThatItFollows(t *testing.T) {
+	t.Parallel()
+	r := routertest.Start(t)
+	r.Set("web", healthy("iad", "a", "10.0.0.1"))
+	r.Set("api", healthy("iad", "b", "10.0.0.2"))
+	e := start(t, r, catalog.Config{AllApps: true})
+	await(e.follow("api"), "api", "10.0.0.2:80") // it is no canary
+	p := pooltest.Connect(t, e.target, &request{Canary: true, AddPools: []string{"web"}})
+	await(p, "web", "10.0.0.1:80")
+	if pools, tested := e.try(p, "api", "web"); pools != "web" || tested != "web" || len(p.Pools) != 1 {
+		t.Errorf("the check names %q and tests %q; the proxy has %v", pools, tested, p.Pools)
+	}
+}
+
+func TestACanaryOnDemandHasThePoolsOfATrialWhileItLasts(t *testing.T) {
+	t.Parallel()
+	r := routertest.Start(t)
+	r.Set("web", healthy("iad", "a", "10.0.0.1"))
+	r.Set("api", healthy("iad", "b", "10.0.0.2", routertest.Serving(&regionv1.Service{Name: "http", Port: 80}, &regionv1.Service{Name: "admin", Port: 81})))
+	r.Mute("mute")
+	e := start(t, r, catalog.Config{})
+	p := pooltest.Connect(t, e.target, &request{Canary: true, OnDemand: true, AddPools: []string{"web"}})
+	await(p, "web", "10.0.0.1:80")
+	if pools, tested := e.try(p, "api", "mute", "web"); pools != "?api/admin ?api/http web" || tested != "api web" {
+		t.Errorf("the check names %q and tests %q", pools, tested)
+	}
+	loaded := begin(t.Context(), e.Loaded)
+	p.Answer(p.NextCheck(), "")
+	wantPass(t, loaded)
+	p.Send(&request{AddPools: []string{"?api/admin"}})
+	p.Until(func() bool { return p.Refused["?api/admin"] != "" })
+	if p.Pools["?api/admin"].String() != "10.0.0.2:81" || p.Pools["api"] != nil {
+		t.Errorf("in the trial, the proxy has %v", p.Pools)
+	}
+	if e.try(p); len(p.Pools) != 1 {
+		t.Errorf("after the trial, the proxy has %v", p.Pools)
+	}
+}
+
+func TestOnDemandNeedsACanary(t *testing.T) {
+	t.Parallel()
+	p := pooltest.Connect(t, start(t, routertest.Start(t), catalog.Config{}).target, &request{OnDemand: true})
+	if _, err := p.Stream.Recv(); err == nil || !strings.Contains(err.Error(), "set canary too") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestACanaryThatSaysGoodbyeFailsNothingAndTestsNothing(t *testing.T) {
+	t.Parallel()
+	e, p := canary(t)
+	var tested map[string]bool
+	result := begin(t.Context(), func(ctx context.Context) (err error) {
+		tested, err = e.Alive(ctx, []string{"web"})
+		return err
+	})
 	p.NextCheck()
 	if err := p.Stream.CloseSend(); err != nil {
 		t.Fatal(err)
 	}
 	wantPass(t, result)
+	if len(tested) > 0 {
+		t.Errorf("it has tested %v", tested)
+	}
 	if _, err := p.Stream.Recv(); !errors.Is(err, io.EOF) {
 		t.Errorf("the stream ended with %v", err)
 	}

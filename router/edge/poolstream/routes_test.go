@@ -139,7 +139,7 @@ func TestUpdatesAddUpToTheCatalog(t *testing.T) {
 			r.Set(seededApps[random.IntN(len(seededApps))], randomMachines(random)...)
 			r.Ask()()
 			routertest.Eventually(t, "", func() string { // the catalog may still change by itself
-				result := begin(t.Context(), e.Alive)
+				result := begin(t.Context(), e.alive)
 				p.Answer(p.NextCheck(), "")
 				wantPass(t, result)
 				if diff := e.compare(p); diff != "" {

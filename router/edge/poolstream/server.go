@@ -2,6 +2,7 @@ package poolstream
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -64,6 +65,9 @@ func (s *Server) WatchPools(stream stream) error {
 	if first.GetRoutes() && !s.cfg.Routes {
 		return errNoRoutes
 	}
+	if first.GetOnDemand() && !first.GetCanary() {
+		return status.Error(codes.InvalidArgument, "on_demand is only for a canary: set canary too, or clear on_demand")
+	}
 	c := newClient(s, stream, first)
 	if !s.add(c) {
 		return status.Errorf(codes.ResourceExhausted, "stream limit reached (%d): follow all pools on one stream", maxStreams)
@@ -77,15 +81,19 @@ func (s *Server) WatchPools(stream stream) error {
 	return err
 }
 
+var errCrashed = errors.New("disconnected without a goodbye, and may have crashed")
+
 // end removes a client whose stream has ended, and releases those who wait for it.
 func (s *Server) end(c *client) {
 	c.sent.Set(progress.All, nil)
 	if c.mayHaveCrashed() {
-		resume := s.cfg.Checkers.Suspend() // the other processes of the proxy may be about to crash too
-		c.checks.end(fmt.Errorf("proxy %q disconnected without a goodbye, and may have crashed", c.name))
+		c.checks.end(fmt.Errorf("proxy %q %w", c.name, errCrashed))
 		time.AfterFunc(crashCountsFor, func() {
+			select {
+			case <-c.crashNoticed:
+			case <-time.After(crashWaitsFor - crashCountsFor):
+			}
 			s.remove(c)
-			resume()
 		})
 		return
 	}

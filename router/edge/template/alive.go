@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 	"github.com/firebreak-dev/firebreak/router/edge/backend"
 	"github.com/firebreak-dev/firebreak/router/edge/progress"
-	"github.com/firebreak-dev/firebreak/router/internal/scope"
 )
 
 // AliveWithin is the catalog.Config.AliveWithin that suits Alive: it leaves 3 s for the check
@@ -25,8 +25,7 @@ func ReachesProxy(templates []Spec) bool {
 
 // Alive suits catalog.Config.Alive. It returns once every template has dealt with the changes
 // that the catalog shows now. It fails while the last rendering, check or reload of a template
-// has failed, whatever the cause: so a router can tell a broken proxy from a bad change. The
-// exception is a failure that foreign changes cause, while none of them is on trial.
+// has failed. An update that has succeeded without some rows is no failure: see Refuses.
 //
 // It waits for the first rendering, or a restart would let an untried change through. It never waits
 // for an answer that a template lacks: the router may send that only after Alive has returned.
@@ -39,8 +38,6 @@ func (r *Renderer) Alive(ctx context.Context) error {
 	for _, j := range r.jobs {
 		if reached, err := j.done.Wait(ctx, due); !reached {
 			return fmt.Errorf("%s: %w", filepath.Base(j.files[0].To), err)
-		} else if _, foreign := errors.AsType[foreignError](err); foreign && scope.IsHomeOnly(ctx) {
-			continue // after a failure, the router would take the changes at home back
 		} else if err != nil {
 			return err
 		}
@@ -48,16 +45,35 @@ func (r *Renderer) Alive(ctx context.Context) error {
 	return nil
 }
 
-// foreignError is a failure that does not occur without the foreign changes.
-type foreignError struct{ error }
+// Tested reports whether a check or a reload of the last update has passed with an app's machines and routes.
+func (r *Renderer) Tested(app string) bool {
+	return slices.ContainsFunc(r.jobs, func(j *job) bool {
+		seen := j.tested.Load()
+		if seen == nil {
+			return false
+		}
+		_, used := seen.views[app]
+		_, routeWaits := seen.waitingApps[app]
+		return used && !routeWaits
+	})
+}
+
+// Refuses reports whether the last update has passed only without an app, or without a machine or a route of it.
+func (r *Renderer) Refuses(app string) bool {
+	return slices.ContainsFunc(r.jobs, func(j *job) bool {
+		seen := j.accepted.Load()
+		if seen == nil || len(seen.rejected) == 0 {
+			return false
+		}
+		isRefused := func(rt route.Route) bool { return rt.App == app && !rt.Vacant() && seen.rejectsRoute(rt) }
+		refusesRoute := seen.routes != nil && slices.ContainsFunc(seen.routes.All(), isRefused)
+		return refusesRoute || seen.keepsBack(app)
+	})
+}
 
 // markDone tells Alive that the changes up to the job's cursor are dealt with.
 func (j *job) markDone() {
-	err := j.failure()
-	if err != nil && j.home.bypassed {
-		err = foreignError{err}
-	}
-	j.done.Set(j.cursor, err)
+	j.done.Set(j.cursor, j.failure())
 	j.written.Set(j.cursor, nil)
 }
 

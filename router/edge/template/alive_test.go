@@ -54,22 +54,27 @@ func TestAliveReturnsAfterTheReloadAndCausesNone(t *testing.T) {
 	}
 }
 
-func TestAliveFailsUntilTheBadChangeIsTakenBack(t *testing.T) {
+func TestARowThatFailsAnyStepIsKeptBackUntilItChanges(t *testing.T) {
 	for what, text := range map[string]string{"Adress": `{{if eq .IP "10.0.0.66"}}{{.Adress}}{{end}}`, "check": "", "reload": ""} {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()
 			f := start(t)
 			commands := map[string]string{what: "! grep -q 66 " + f.path("to")}
 			r := f.running(text, Spec{Check: commands["check"], Reload: commands["reload"]})
-			f.set("web", healthy("iad", "a", "10.0.0.66"))
+			f.set("web", healthy("iad", "b", "10.0.0.2"), healthy("iad", "bad", "10.0.0.66"), healthy("iad", "c", "10.0.0.3"))
 			for range 2 { // the second time without a change
-				if err := f.alive(r); err == nil || !strings.Contains(err.Error(), what) {
-					t.Errorf("got %v", err)
+				err := f.alive(r)
+				alarms := fmt.Sprint(r.Alarms().Texts())
+				if err != nil || read(f.path("to")) != "10.0.0.2;10.0.0.3;" || !r.Refuses("web") {
+					t.Errorf("error %v, file %s, refused %t", err, read(f.path("to")), r.Refuses("web"))
+				}
+				if !strings.Contains(alarms, "machine iad/iad-1/bad of app web;") || !strings.Contains(alarms, what) {
+					t.Errorf("alarms: %s", alarms)
 				}
 			}
-			f.set("web", healthy("iad", "a", "10.0.0.1"))
-			if err := f.alive(r); err != nil {
-				t.Errorf("after the change was taken back: %v", err)
+			f.set("web", healthy("iad", "bad", "10.0.0.4"))
+			if err := f.alive(r); err != nil || read(f.path("to")) != "10.0.0.4;" || r.Refuses("web") {
+				t.Errorf("after the fix: error %v, file %s, refused %t", err, read(f.path("to")), r.Refuses("web"))
 			}
 		})
 	}
@@ -136,5 +141,33 @@ func TestAliveWaitsForNoAnswerOfTheRouter(t *testing.T) {
 	f.set("web", healthy("iad", "a", "10.0.0.1", func(m *regionv1.Machine) { m.Metadata = `{"peer": "new"}` }))
 	if err := f.alive(r); err != nil {
 		t.Errorf("without the answer about a new app: %v", err)
+	}
+}
+
+func TestAProxyThatFailsByItselfBlamesNoRow(t *testing.T) {
+	for _, what := range []string{"check", "reload"} {
+		t.Run(what, func(t *testing.T) {
+			t.Parallel()
+			f := start(t)
+			commands := map[string]string{what: "test ! -e " + f.path("broken")}
+			r := f.running("", Spec{Check: commands["check"], Reload: commands["reload"]})
+			write(t, f.path("broken"), "")
+			f.set("web", healthy("iad", "a", "10.0.0.1"), healthy("iad", "b", "10.0.0.2"))
+			if err := f.alive(r); err == nil || !strings.Contains(err.Error(), what) || r.Refuses("web") {
+				t.Errorf("error %v, refused %t", err, r.Refuses("web"))
+			}
+		})
+	}
+}
+
+func TestOnlyACheckOrAReloadTestsAnAppAndOnlyOneThatTheTemplateReads(t *testing.T) {
+	for spec, want := range map[Spec]bool{{}: false, {Check: "true"}: true, {Reload: "true"}: true, {Reload: "true", MinInterval: time.Hour}: false} {
+		f := start(t)
+		r := f.running("", spec)
+		f.set("other", healthy("iad", "a", "10.0.1.1"))
+		f.set("web", healthy("iad", "a", "10.0.0.2"))
+		if err := f.alive(r); err != nil || r.Tested("web") != want || r.Tested("other") {
+			t.Errorf("%+v: error %v, tested web %t, other %t", spec, err, r.Tested("web"), r.Tested("other"))
+		}
 	}
 }

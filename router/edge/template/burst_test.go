@@ -68,3 +68,14 @@ func TestTheRoutesThatReachAStartingEdgeAreNoBurst(t *testing.T) {
 	p.set("late", claiming("ams", "10.0.1.2", "late.test"))
 	p.wantInSecond(1, ";far.test far;late.test late;web.test web;", 3)
 }
+
+func TestAnAppIsUntestedWhileOneOfItsRoutesWaits(t *testing.T) {
+	p := newBurstProxy(t, routeList+"{{range pools}}{{len .Endpoints}}{{end}}")
+	p.set("far", claiming("ams", "10.0.1.1", "far.test", "new.test"))
+	for _, second := range []time.Duration{1, 10} {
+		err := errors.Join(p.job.update(t.Context(), burstTime(second))...)
+		if err != nil || p.r.Tested("far") != (second == 10) {
+			t.Errorf("in second %d: error %v, tested %t", second, err, p.r.Tested("far"))
+		}
+	}
+}

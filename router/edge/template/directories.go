@@ -71,13 +71,13 @@ func (j *job) usesRoutes() bool {
 // maxProblems is how many problems an alarm describes.
 const maxProblems = 3
 
-// routeProblem returns the first problems of routes, certificates and settings files, or nil.
-func (j *job) routeProblem(seen *snapshot) error {
-	if !j.usesRoutes() {
-		return nil
+// partProblem returns the first problems of apps, routes, certificates and settings files, or nil.
+func (j *job) partProblem(seen *snapshot) error {
+	problems := j.parts.problems()
+	if j.usesRoutes() {
+		table := backend.Routes(j.cfg.Catalog) // Envoy's template reads no routes
+		problems = slices.Concat(problems, seen.user.settings.Problems(table), seen.user.certificates.Problems())
 	}
-	table := backend.Routes(j.cfg.Catalog) // Envoy's template reads no routes
-	problems := slices.Concat(j.parts.problems(), seen.user.settings.Problems(table), seen.user.certificates.Problems())
 	switch len(problems) {
 	case 0:
 		return nil

@@ -13,8 +13,8 @@
 //     reloaded together. Files belong to one proxy if they have the same reload, or the same
 //     check without NewFile.
 //   - After any failure the old files stay or come back, and the attempt is repeated.
-//   - Text from the fleet never becomes syntax: see Text. Metadata that still fails the
-//     check is deferred, and the other machines continue.
+//   - Text from the fleet never becomes syntax: see Text. A machine that still makes an update
+//     fail is kept back, and all other changes apply.
 //   - A template that fails delays no file of another proxy.
 //
 // # From a change to a reload
@@ -43,27 +43,22 @@
 //   - Foreign changes do not extend its 200 ms. It waits only for an update that has already begun.
 //   - Only reloads for changes at home count toward its minimum interval. So one interval can have
 //     two reloads.
-//   - If an update fails, it is repeated with only the apps that changed at home. The other apps
-//     stay as the proxy has them, and the alarm stays too. This needs one successful update since
-//     the process started. As a canary, the edge then fails only trials that have foreign changes.
 //
 // A new foreign route loads like any other change. Further ones then wait until 10 s have passed, and
 // load together. Other changes load meanwhile, without those routes.
 //
-// # Metadata that fails the check
+// # Parts that make an update fail
 //
-// The check is repeated to find the machines whose new metadata causes the failure. Such a machine
-// keeps the metadata that last passed, and a new machine is left out. An alarm names it, and it is
-// tried again within 10 s. This covers .Meta, .Tags and .HasTag, but not the rows of sql. It needs
-// one file that has passed since the process started and the template last changed. Until then the
-// mistake may be in the template, so the old file stays.
+// If a rendering, a check or a reload fails, it is repeated with halves of the new parts: apps, routes,
+// certificates, settings files and machines. The files are then written without those that fail. A machine
+// keeps its previous version while it has that version's sockets. A settings file that fails closes its
+// routes. An alarm names the part. It is tried again when it changes, and otherwise within 15 s, or after
+// a minute if it has failed a reload. This does not cover the rows of sql.
 //
-// # Routes, certificates and settings that fail the check
-//
-// The same kind of search finds these, also right after a restart: .NAME.passed next to the file lists what
-// has passed before. A new route or certificate that fails is left out. A settings file that fails closes
-// its routes. An alarm names it, and it is tried again. A route or certificate that has passed is never
-// blamed, so the old file stays if the template or the user's own configuration breaks it. A single
+// Nothing is blamed if the update also fails without the new parts. Apart from settings, a part that has
+// passed is never blamed, so the old file stays if the template or the user's own configuration breaks it.
+// With a check, .NAME.passed next to the file keeps those parts over a restart. Until the proxy has taken a
+// file of the current templates, there is no search by reloads, and none may leave out every machine. A single
 // rendering (--once) does not search.
 //
 // # Computed names and SQL
@@ -77,13 +72,14 @@
 //
 // # As a canary
 //
-// An edge answers the router after the reload, or immediately if the change concerns no template.
-// It reports a failure while the last rendering, check or reload has failed. It does not notice:
+// An edge's check ends after the reload, or immediately if the change concerns no template. It fails
+// while the last rendering, check or reload has failed. It does not notice:
 //
 //   - a proxy that fails after the reload command has returned;
-//   - the result of a reload that the minimum interval postpones, so such a template needs a check;
-//   - a new foreign route that waits for its 10 s;
-//   - changes while the template waits for the first answer about an app.
+//   - the result of a reload that the minimum interval postpones, so such a template needs a check.
+//
+// An app is untested if no template with a check or a reload reads its machines, if a new foreign
+// route of it waits for its 10 s, or while the template waits for the first answer about an app.
 //
 // A single rendering (--once) is never a canary.
 //

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/router/catalog"
@@ -27,8 +26,7 @@ type Endpoint struct {
 	App, Region, Locality, Worker, Machine, Protocol Text
 	Suspect, Warning, Failing, Silent                bool
 
-	of   *catalog.Endpoint
-	seen *snapshot
+	of *catalog.Endpoint
 }
 
 // Format prints the address. Without it, fmt would print all fields.
@@ -41,7 +39,6 @@ func (e Endpoint) Meta(key any) Text {
 	var text string
 	_ = json.Unmarshal([]byte(e.of.Metadata), &object) // no object has no values
 	value := object[raw(key)]
-	e.seen.noteRead(e.of, raw(key)+"="+string(value)+";")
 	if json.Unmarshal(value, &text) == nil || string(value) == "false" {
 		return Text(text)
 	}
@@ -50,18 +47,13 @@ func (e Endpoint) Meta(key any) Text {
 
 // Tags returns the machine's tags.
 func (e Endpoint) Tags() []Text {
-	e.noteTags()
 	return texts(e.of.Tags)
 }
 
 // HasTag reports whether the machine has a tag, in any letter case.
 func (e Endpoint) HasTag(tag any) bool {
-	e.noteTags()
 	return endpoint.HasTag(e.of, raw(tag))
 }
-
-// noteTags lets a file that fails its check be traced to this machine's tags.
-func (e Endpoint) noteTags() { e.seen.noteRead(e.of, "tags "+strings.Join(e.of.Tags, "\n")+";") }
 
 // manyEndpoints is the length from which a rendering keeps a result of endpoints. To keep those of all
 // small apps would cost more memory than it saves time.
@@ -105,12 +97,13 @@ func (p *pass) endpointsOf(backends []endpoint.Target) []Endpoint {
 	backends = endpoint.Scale(backends, 1, maxWeight)
 	out := make([]Endpoint, len(backends))
 	for i, b := range backends {
+		p.seen.show(b.Endpoint)
 		out[i] = Endpoint{
 			Name: backend.Label(b.Endpoint), Address: b.Addr.String(), IP: b.Addr.Addr().String(), Port: b.Addr.Port(),
 			Backup: b.Rank > backends[0].Rank, Weight: int(b.Share),
 			App: Text(b.App), Region: Text(b.Region), Locality: Text(b.Locality), Worker: Text(b.Worker),
 			Machine: Text(b.Machine), Protocol: Text(b.Service.Protocol), Speaks: endpoint.Speaks(b.Service),
-			Suspect: b.Suspect, Warning: b.Warning, Failing: b.Failing, Silent: b.Silent, of: b.Endpoint, seen: p.seen,
+			Suspect: b.Suspect, Warning: b.Warning, Failing: b.Failing, Silent: b.Silent, of: b.Endpoint,
 		}
 	}
 	return out

@@ -51,22 +51,24 @@ type snapshot struct {
 	listed []string // nil until a pass has listed the apps
 	views  map[string]catalog.View
 
-	read     map[machineKey]reading // the metadata that the last rendering has read
-	deferred map[machineKey]bool    // machines that have the metadata in before, or else are left out
-	before   map[machineKey]reading
+	machines map[part]*catalog.Endpoint // those that the last rendering has used, by anyVersion
+	before   map[part]*catalog.Endpoint // those in the proxy's files
 
 	routes      *route.Table            // nil until a pass has used them
 	private     map[string]backend.Pool // by app; nil until a pass has used them
 	waitingApps map[string]bool         // those that the private listener gets later, with their routes: see burst
 	user        userFiles
-	parts       map[part]bool  // those that the last rendering has wanted
-	rejected    map[part]error // those that it must do without
-	definesApps string         // the output file that gets the mentioned apps
+	parts       map[part]bool       // those that the last rendering has wanted
+	rejected    map[part]*rejection // those that it must do without
+	definesApps string              // the output file that gets the mentioned apps
 }
 
 func (j *job) newSnapshot() *snapshot {
 	j.directories.read()
-	seen := &snapshot{views: map[string]catalog.View{}, user: j.directories.last, rejected: map[part]error{}}
+	seen := &snapshot{
+		views: map[string]catalog.View{}, user: j.directories.last, parts: map[part]bool{}, rejected: map[part]*rejection{},
+		machines: map[part]*catalog.Endpoint{}, before: j.parts.machines,
+	}
 	maps.Copy(seen.rejected, j.parts.rejected)
 	return seen
 }
@@ -176,7 +178,10 @@ func (p *pass) appNames() ([]Text, error) {
 			p.seen.listed = names
 		}
 		for _, app := range names {
-			p.apps[app], p.listed = true, append(p.listed, Text(app))
+			p.apps[app] = true
+			if slices.Contains(cfg.Apps, app) || p.seen.admit(appPartOf(app)) {
+				p.listed = append(p.listed, Text(app))
+			}
 		}
 	}
 	return p.listed, nil
@@ -233,7 +238,7 @@ func (p *pass) badName(name any, err error) error {
 
 func (p *pass) services(app any) ([]Text, error) {
 	view, err := p.view(app, raw(app))
-	return texts(endpoint.Services(view.Endpoints)), err
+	return texts(endpoint.Services(p.seen.candidates(view.Endpoints))), err
 }
 
 func toJSON(v any) (string, error) {

@@ -120,10 +120,10 @@ func TestAliveDoesNotWaitForAPostponedReload(t *testing.T) {
 	t.Parallel()
 	f := start(t)
 	r := f.running("", Spec{Check: "! grep -q 66 {}", Reload: "true", MinInterval: time.Hour})
-	for address, fails := range map[string]bool{"10.0.0.2": false, "10.0.0.66": true} {
+	for address, refused := range map[string]bool{"10.0.0.2": false, "10.0.0.66": true} {
 		f.set("web", healthy("iad", "a", address))
-		if err := f.alive(r); (err != nil) != fails {
-			t.Errorf("%s: %v", address, err)
+		if err := f.alive(r); err != nil || r.Refuses("web") != refused {
+			t.Errorf("%s: error %v, refused %t", address, err, r.Refuses("web"))
 		}
 	}
 }

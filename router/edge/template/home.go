@@ -1,9 +1,6 @@
 package template
 
 import (
-	"bytes"
-	"context"
-	"errors"
 	"maps"
 	"slices"
 	"sync/atomic"
@@ -12,6 +9,7 @@ import (
 	"github.com/firebreak-dev/firebreak/internal/fleet/endpoint"
 	"github.com/firebreak-dev/firebreak/internal/fleet/route"
 	"github.com/firebreak-dev/firebreak/router/catalog"
+	"github.com/firebreak-dev/firebreak/router/edge/backend"
 )
 
 // home separates the changes of the proxy's home region from foreign ones, so that they need not
@@ -23,9 +21,8 @@ type home struct {
 	loaded   *snapshot                     // what the proxy's files show; nil before the first files
 
 	nextReload time.Time // no reload for a change at home begins earlier
-	bypassed   bool      // the last update failed, and then succeeded without the foreign changes
 
-	shown *atomic.Pointer[snapshot] // a copy of loaded for other goroutines
+	shown *atomic.Pointer[snapshot] // loaded, for other goroutines
 }
 
 func newHome() home {
@@ -45,14 +42,18 @@ func (h *home) noteChange(c *catalog.Client, app string) bool {
 	return !sameMachines(machines, before)
 }
 
+// noteRoutes reports whether the routes of the home region have changed since the last call.
+func (h *home) noteRoutes(c *catalog.Client) bool {
+	before := h.routes
+	h.routes = slices.DeleteFunc(slices.Clone(backend.Routes(c).All()), func(r route.Route) bool { return r.Region != c.Home() })
+	return !slices.Equal(before, h.routes)
+}
+
 // setLoaded records that the proxy has the files of a snapshot.
 func (h *home) setLoaded(seen *snapshot) {
 	h.loaded = seen
 	clear(h.pending)
-	h.shown.Store(&snapshot{
-		listed: seen.listed, views: seen.views, routes: seen.routes, private: seen.private, // these no longer change
-		deferred: maps.Clone(seen.deferred), before: maps.Clone(seen.before), rejected: maps.Clone(seen.rejected),
-	})
+	h.shown.Store(seen)
 }
 
 // takeChanges reports which changes since the last call concern a template. Without a home, no
@@ -97,59 +98,12 @@ func (j *job) concerns(app string) bool {
 	return slices.ContainsFunc(j.targets, func(t *target) bool { return t.inputs.concerns(app) })
 }
 
-// homeSnapshot returns the snapshot of the proxy's files, in which only the apps with a change at
-// home are current.
-func (j *job) homeSnapshot() *snapshot {
-	seen := *j.home.loaded
-	seen.views = maps.Clone(seen.views)
-	seen.listed = slices.DeleteFunc(slices.Clone(seen.listed), func(app string) bool { return j.home.pending[app] })
-	for app := range j.home.pending {
-		delete(seen.views, app)
-		if view, _ := j.cfg.Catalog.Lookup(app); seen.listed != nil && j.cfg.Apps.Has(app, view) {
-			seen.listed = append(seen.listed, app)
-		}
-	}
-	slices.Sort(seen.listed)
-	j.updateHomeRoutes(&seen)
-	return &seen
-}
-
-// updateHome follows a failed update. It installs only the changes at home, because a foreign
-// change may have caused the failure. It reports whether it has succeeded.
-func (j *job) updateHome(ctx context.Context, failed []*change, now time.Time) bool {
-	if j.home.loaded == nil {
-		return false
-	}
-	for _, t := range j.targets {
-		last := t.inputs.last
-		defer func() { t.inputs.last = last }() // a change of the apps that it used may end the failure
-	}
-	seen := j.homeSnapshot()
-	changes, errs := j.render(ctx, seen)
-	if errors.Join(errs...) != nil || len(needed(failed)) > 0 && slices.EqualFunc(changes, failed, sameText) {
-		return false
-	}
-	if len(needed(changes)) == 0 && j.files.check(ctx) != nil { // the proxy fails by itself
-		return false
-	}
-	_ = j.install(ctx, changes, errs, now) // errs has it
-	if errors.Join(errs...) != nil {
-		return false
-	}
-	if !j.postponed {
-		j.home.setLoaded(seen)
-		j.acceptParts(seen)
-	}
-	return true
-}
-
-func sameText(a, b *change) bool {
-	return a == b || a != nil && b != nil && bytes.Equal(a.text, b.text)
-}
-
 // reloadAt returns the earliest time of the next reload. A reload for foreign changes does not use
 // up the minimum interval of changes at home.
 func (j *job) reloadAt() time.Time {
+	if j.searchReloads {
+		return time.Time{}
+	}
 	if len(j.home.pending) > 0 {
 		return j.home.nextReload
 	}

@@ -3,6 +3,7 @@ package template
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -24,7 +25,7 @@ func newHomeProxy(t *testing.T, minInterval time.Duration) *homeProxy {
 	f.set("web", healthy("iad", "a", "10.0.0.1"))
 	routertest.Located(t, f.catalog, "web")
 	r := f.renderer(Config{}, addresses, Spec{
-		To: f.path("to"), Check: "! grep bad: {} && test ! -e " + f.path("broken"), Reload: "cp " + f.path("to") + " " + f.path("proxy"), MinInterval: minInterval,
+		To: f.path("to"), Check: "! grep bad: {}", Reload: "cp " + f.path("to") + " " + f.path("proxy"), MinInterval: minInterval,
 	})
 	p := &homeProxy{f, r, r.jobs[0]}
 	t.Cleanup(p.job.close)
@@ -93,37 +94,44 @@ func TestAForeignReloadDoesNotUseUpTheIntervalAtHome(t *testing.T) {
 	p.want(24, "job: 10.1.0.2:80;web: 10.0.0.3:80;")
 }
 
-func TestAForeignAppThatFailsTheCheckStopsNoChangeAtHome(t *testing.T) {
-	p := newHomeProxy(t, 0)
-	atHome := scope.HomeOnly(t.Context())
-	p.set("bad", healthy("ams", "c", "10.1.0.1"))
-	p.set("api", healthy("iad", "b", "10.0.0.2"))
-	p.want(1, "api: 10.0.0.2:80;web: 10.0.0.1:80;")
-	if p.approves(t.Context()) || !p.approves(atHome) {
-		t.Error("the canary must fail a trial with the bad app, and pass one without")
-	}
-	p.set("web")
-	p.want(2, "api: 10.0.0.2:80;")
-	p.want(2, "api: 10.0.0.2:80;")
-	if !p.approves(atHome) || len(p.r.Alarms()) != 1 {
-		t.Errorf("after a retry: approved %v, alarms %v", p.approves(atHome), p.r.Alarms())
-	}
-	p.set("bad")
-	if _, foreign := p.job.takeChanges(); !foreign {
-		t.Error("the end of the bad app causes no update")
-	}
-	p.set("bad", healthy("iad", "d", "10.0.0.3"))
-	p.want(3, "api: 10.0.0.2:80;")
-	if p.approves(atHome) {
-		t.Error("the canary approves a bad app at home")
+func TestAnAppThatFailsTheCheckStopsNoOtherChange(t *testing.T) {
+	for _, region := range []string{"iad", "ams"} {
+		p := newHomeProxy(t, 0)
+		p.set("bad", healthy(region, "c", "10.1.0.1"))
+		p.set("api", healthy("iad", "b", "10.0.0.2"))
+		p.want(1, "api: 10.0.0.2:80;web: 10.0.0.1:80;")
+		p.set("web")
+		p.want(2, "api: 10.0.0.2:80;")
+		if !p.approves(t.Context()) || !p.r.Refuses("bad") || p.r.Refuses("api") {
+			t.Errorf("%s: the check must pass, and refuse only the bad app", region)
+		}
+		if err := p.r.Loaded("bad"); err == nil || !strings.Contains(err.Error(), "app bad is left out") || p.r.Loaded("api") != nil {
+			t.Errorf("%s: Loaded returns %v for the bad app, and %v for the other", region, err, p.r.Loaded("api"))
+		}
+		p.set("bad")
+		p.want(3, "api: 10.0.0.2:80;")
+		if alarms := p.r.Alarms(); len(alarms) > 0 {
+			t.Errorf("%s: after its end: %v", region, alarms)
+		}
 	}
 }
 
-func TestABrokenProxyIsNotAForeignFailure(t *testing.T) {
+func TestAForeignMachineIsBlamedWhenAPoolFirstUsesIt(t *testing.T) {
 	p := newHomeProxy(t, 0)
-	write(t, p.path("broken"), "")
-	p.set("job", healthy("ams", "c", "10.1.0.1"))
-	if p.update(1) == nil || p.approves(scope.HomeOnly(t.Context())) {
-		t.Error("the canary works")
+	far := []routertest.Machine{healthy("ams", "b", "10.1.0.1"), healthy("ams", "c", "fd00:bad::1")}
+	p.set("web", append(far, healthy("iad", "a", "10.0.0.1"))...)
+	p.want(1, "web: 10.0.0.1:80;")
+	p.set("web", far...)
+	p.want(2, "web: 10.1.0.1:80;")
+	if err := p.r.Loaded("web"); err == nil || !strings.Contains(err.Error(), "/c of app web") {
+		t.Errorf("Loaded: %v", err)
 	}
+}
+
+func TestAMachineThatFailsTheCheckIsFoundAfterARestart(t *testing.T) {
+	p := newHomeProxy(t, 0)
+	p.set("web", healthy("iad", "b", "10.0.0.2"), healthy("iad", "c", "fd00:bad::1"))
+	p.r = p.renderer(Config{}, addresses, p.job.files[0])
+	p.job = p.r.jobs[0]
+	p.want(1, "web: 10.0.0.2:80;")
 }

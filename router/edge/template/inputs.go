@@ -167,7 +167,7 @@ func (in *inputs) oldRows(before time.Time) error {
 // release gives up the apps and queries that a pass has not used. A pass that lacked an answer
 // or a machine may have skipped some, so they stay.
 func (in *inputs) release(p *pass) {
-	if (p.missing != nil || p.seen != nil && len(p.seen.deferred) > 0) && len(in.queries) < maxQueries {
+	if (p.missing != nil || p.seen != nil && len(p.seen.rejected) > 0) && len(in.queries) < maxQueries {
 		return
 	}
 	for app, watched := range in.watched {

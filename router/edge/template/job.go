@@ -33,23 +33,23 @@ type job struct {
 	done    progress.Mark // how far the changes of the catalog are dealt with
 	written progress.Mark // as done, but without the reload
 
+	accepted  atomic.Pointer[snapshot]          // of the last update that has succeeded; nil before the first
+	tested    atomic.Pointer[snapshot]          // what the check or the reload of the last update has passed; nil for nothing
 	unmatched atomic.Pointer[unmatchedSettings] // nil until the routes are known
 	user      atomic.Pointer[userFiles]         // nil until routes are used
 
 	// Owned by run or once.
-	cursor      catalog.Cursor
-	nextReload  time.Time // no reload begins earlier, except for a change at home
-	postponed   bool      // the last update has left its reload for reloadAt
-	startsUntil time.Time // before it, a failed reload may mean that the proxy has not started
-	home        home
-	burst       burst
-	accepted    accepted
-	deferred    map[machineKey]bool // the machines whose new metadata the files lack
-	checkFails  bool                // the last update could not write the files, or they failed their check
-	newMachines map[machineKey]bool // those that had changed when the check began to fail
-	parts       partHistory
-	directories directories
-	unusedSince map[string]time.Time // of attachments, by path
+	cursor        catalog.Cursor
+	nextReload    time.Time // no reload begins earlier, except for a change at home
+	postponed     bool      // the last update has left its reload for reloadAt
+	startsUntil   time.Time // before it, a failed reload may mean that the proxy has not started
+	home          home
+	burst         burst
+	checkFails    bool // the last update could not write the files, or they failed their check
+	searchReloads bool // a reload has failed, and the search for its cause ignores minInterval
+	parts         partHistory
+	directories   directories
+	unusedSince   map[string]time.Time // of attachments, by path
 }
 
 func newJob(cfg Config, files []Spec, m *metrics) *job {
@@ -138,11 +138,11 @@ func (j *job) run(ctx context.Context) {
 				t.setErr(errs[i], time.Now())
 			}
 			switch {
-			case errors.Join(errs...) != nil && !(j.home.bypassed && j.postponed):
+			case errors.Join(errs...) != nil:
 				due.Reset(retry.Next())
 			case j.postponed:
 				due.Reset(time.Until(j.reloadAt()))
-			case len(j.deferred)+len(j.parts.rejected) > 0:
+			case len(j.parts.rejected) > 0:
 				due.Reset(retry.Next())
 			default:
 				retry.Reset()
@@ -202,7 +202,7 @@ func (j *job) close() {
 // render returns for each target the change that it needs, or nil, and its error.
 func (j *job) render(ctx context.Context, seen *snapshot) ([]*change, []error) {
 	changes, errs := make([]*change, len(j.targets)), make([]error, len(j.targets))
-	seen.read = map[machineKey]reading{}
+	seen.machines = map[part]*catalog.Endpoint{}
 	seen.parts = map[part]bool{}
 	for i, t := range j.targets {
 		changes[i], errs[i] = t.render(ctx, seen)

@@ -61,8 +61,12 @@ func (p *pass) kubernetesServices() (out []KubernetesService, _ error) {
 		if len(view.Endpoints) > 0 || view.Covered && !view.Coming {
 			in.imported[name] = true
 		}
+		candidates := p.seen.candidates(view.Candidates)
+		for i := range candidates {
+			p.seen.show(&candidates[i])
+		}
 		out = append(out, KubernetesService{
-			Name: name, Known: in.imported[name], Slices: endpointSlices(name, view.Candidates, in.cfg.Catalog.Locality()),
+			Name: name, Known: in.imported[name], Slices: endpointSlices(name, candidates, in.cfg.Catalog.Locality()),
 		})
 	}
 	return out, nil

@@ -38,10 +38,10 @@ func (j *job) lacks(app string) error {
 	now, _ := c.Lookup(app)
 	then, used := seen.views[app]
 	pool, _ := backend.PrivateApp(app, now)
-	differs := used && !sameMachines(endpoint.HomeOf(seen.candidates(then.Candidates)), endpoint.HomeOf(now.Candidates)) ||
+	differs := used && !sameMachines(endpoint.HomeOf(then.Candidates), endpoint.HomeOf(now.Candidates)) ||
 		seen.listed != nil && j.cfg.Apps.Has(app, now) && !slices.Contains(seen.listed, app) ||
 		seen.private != nil && seen.private[app] != pool
-	if differs {
+	if differs || seen.keepsBack(app) {
 		return errors.New("the proxy has not loaded the app's latest machines")
 	}
 	if seen.routes == nil {
@@ -55,7 +55,7 @@ func (j *job) lacks(app string) error {
 		isLoaded := slices.ContainsFunc(loaded, func(l route.Route) bool {
 			return l.Pattern == r.Pattern && !l.Vacant() && backend.PoolOf(l) == backend.PoolOf(r)
 		})
-		if !isLoaded || seen.rejected[routePartOf(r)] != nil || seen.rejected[poolPartOf(r.Host, r)] != nil {
+		if !isLoaded || seen.rejectsRoute(r) {
 			return fmt.Errorf("the proxy has not loaded the route %s%s", r.Host, r.Path)
 		}
 	}

@@ -256,7 +256,10 @@ func TestARouteOfTheHomeWaitsForNoForeignOne(t *testing.T) {
 	p.want(3, ";a.test api;far.test far;web.test web;")
 	p.set("far", claiming("ams", "10.0.1.1", "crash.test"))
 	p.set("api")
-	p.want(6, ";a.test 503;far.test far;web.test web;")
+	p.want(6, ";a.test 503;far.test 503;web.test web;")
+	if !p.r.Refuses("far") {
+		t.Error("a route that fails the reload passes its trial")
+	}
 }
 
 func TestMachinesConcernOnlyATemplateThatReadsThem(t *testing.T) {

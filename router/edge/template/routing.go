@@ -76,7 +76,7 @@ func (p *pass) route(host string, r route.Route) Route {
 	out.Broken = !p.seen.admit(poolPartOf(host, r))
 	if file := p.seen.user.settings.For(host, r.Path); file != nil {
 		out.settingsPath = file.Path
-		out.Broken = out.Broken || file.Err != nil || !p.seen.admit(part{settingsPart, file.Path, file.Text})
+		out.Broken = out.Broken || file.Err != nil || !p.seen.admit(part{kind: settingsPart, name: file.Path, content: file.Text})
 		if !out.Broken {
 			out.Settings = file.Text
 		}
@@ -114,7 +114,9 @@ func (p *pass) privateApps() (pools []Pool, err error) {
 	}
 	p.routing.private = private
 	for _, app := range slices.Sorted(maps.Keys(private)) {
-		pools = append(pools, Pool{private[app], p})
+		if p.seen.admit(appPartOf(app)) {
+			pools = append(pools, Pool{private[app], p})
+		}
 	}
 	return pools, nil
 }
@@ -191,7 +193,9 @@ func (p *pass) usableCertificates() *certdir.Set {
 	return p.routing.usable
 }
 
-func partOf(c *certdir.Certificate) part { return part{certificatePart, c.Path, c.Fingerprint} }
+func partOf(c *certdir.Certificate) part {
+	return part{kind: certificatePart, name: c.Path, content: c.Fingerprint}
+}
 
 // certificate returns the same pointer for the same certificate, and nil for nil.
 func (p *pass) certificate(c *certdir.Certificate) *Certificate {

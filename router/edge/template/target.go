@@ -33,9 +33,8 @@ type target struct {
 	printed                        []byte    // the last text for Stdout
 	hints                          []string  // of the last text; they are logged
 	err                            error     // of the last update
-	refused                        error     // names the machines whose metadata the files of this proxy lack; nil for none
-	newMachines                    string    // names those that may make the check fail; empty for none
-	routeProblem                   error     // of a route, a certificate or a settings file; nil for none
+	refused                        error     // names the machines that the files of this proxy lack; nil for none
+	partProblem                    error     // of an app, a route, a certificate or a settings file; nil for none
 	errSince                       time.Time // when the updates began to fail
 }
 
@@ -121,7 +120,7 @@ func (t *target) updateAlarm(now time.Time) {
 	if file == Stdout {
 		file = "its output"
 	}
-	a := alarm.NewFinding(cause, alarm.Args{"template": t.From, "file": file, "detail": err.Error(), "machines": t.newMachines})
+	a := alarm.NewFinding(cause, alarm.Args{"template": t.From, "file": file, "detail": err.Error()})
 	t.metrics.failing.Set(1)
 	if before := t.finding.Swap(&a); before == nil || alarm.WithoutDigits(before.Text) != alarm.WithoutDigits(a.Text) {
 		t.cfg.Logger.Error("template cannot keep its output file fully up to date", "from", t.From, "to", t.To, "err", a.Text)
@@ -137,11 +136,13 @@ func (t *target) problem(now time.Time) (alarm.Cause, error) {
 		}
 		return alarm.TemplateFails, t.err
 	}
-	if t.routeProblem != nil {
-		return alarm.TemplateIncomplete, t.routeProblem
-	}
-	if t.refused != nil {
+	switch {
+	case t.refused != nil && t.partProblem != nil:
+		return alarm.TemplateIncomplete, fmt.Errorf("without %w; and %w", t.refused, t.partProblem)
+	case t.refused != nil:
 		return alarm.TemplateIncomplete, fmt.Errorf("without %w", t.refused)
+	case t.partProblem != nil:
+		return alarm.TemplateIncomplete, t.partProblem
 	}
 	if old := t.inputs.oldRows(now.Add(-waitAlarmAfter)); old != nil {
 		return alarm.TemplateIncomplete, fmt.Errorf("with old rows: %w", old)

@@ -14,8 +14,7 @@ import (
 const replyWithin = 2 * time.Second
 
 // Alive suits catalog.Config.Alive. It returns once every client has replied to the changes
-// that the catalog shows now. It fails while a client refuses a resource, whatever the cause:
-// so a router can tell a broken proxy from a bad change.
+// that the catalog shows now. It fails while a client refuses a resource, whatever the cause.
 //
 // A client that leaves or stays silent is no failure. Any program of the host can be a client,
 // and one that is stuck must not make an app wait. It is not waited for again until it replies.
@@ -39,6 +38,18 @@ func (s *Server) alive(ctx context.Context, within time.Duration) error {
 		}
 	}
 	return nil
+}
+
+// Tested reports whether a client that replies to its updates has a resource of an app. Call it after Alive.
+func (s *Server) Tested(app string) bool {
+	for _, c := range s.connected() {
+		for i := range c.apps {
+			if _, has := c.apps[i].Load(app); has && !c.silent.Load() {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // Loaded is Alive, but a silent client is a failure.

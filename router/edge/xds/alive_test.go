@@ -84,3 +84,18 @@ func TestAClientThatLeavesIsNoFailure(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestOnlyAClientThatRepliesTestsAnAppAndOnlyOneThatItHas(t *testing.T) {
+	r, f, c := withChange(t)
+	if err := f.server.AliveWithin(t.Context(), time.Millisecond); err != nil || f.server.Tested("web") {
+		t.Errorf("a silent client: error %v, tested %t", err, f.server.Tested("web"))
+	}
+	r.Set("other", healthy("iad", "a", "10.0.1.1"))
+	c.ask(endpoints, "web")
+	routertest.Eventually(t, true, func() bool { return f.server.Tested("web") })
+	if f.server.Tested("other") {
+		t.Error("an app that the client lacks is tested")
+	}
+	c.ask(endpoints, "other")
+	routertest.Eventually(t, true, func() bool { return f.server.Tested("other") && !f.server.Tested("web") })
+}

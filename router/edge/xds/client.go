@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -44,8 +45,9 @@ type client struct {
 	standardType string
 
 	alarms atomic.Pointer[alarm.Findings]
-	done   progress.Mark // how far it has replied to the changes of the catalog
-	silent atomic.Bool   // Alive has waited in vain, and no reply has come since
+	done   progress.Mark        // how far it has replied to the changes of the catalog
+	silent atomic.Bool          // Alive has waited in vain, and no reply has come since
+	apps   [len(types)]sync.Map // for each type, the set of apps of which it has resources
 
 	// Owned by run.
 	name          string // the id of its node
@@ -144,13 +146,13 @@ func (c *client) handle(req *discoveryv3.DiscoveryRequest) error {
 	if url == routeType && c.routes != nil && c.routes.handle(req) {
 		c.silent.Store(false)
 	}
-	i := slices.IndexFunc(types, func(t resourceType) bool { return t.url == url })
+	i := slices.IndexFunc(types[:], func(t resourceType) bool { return t.url == url })
 	if i < 0 {
 		return nil // the protocol has no refusal of a type: it stays without a response
 	}
 	sub := c.subscriptions[url]
 	if sub == nil {
-		sub = newSubscription(types[i], req.GetVersionInfo() != "")
+		sub = newSubscription(types[i], &c.apps[i], req.GetVersionInfo() != "")
 		c.subscriptions[url] = sub
 	}
 	if err := sub.request(req.GetResourceNames(), c.server.cfg); err != nil {

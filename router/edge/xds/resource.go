@@ -36,7 +36,7 @@ type resourceType struct {
 }
 
 // types are in the order in which a client must get changes.
-var types = []resourceType{{clusterType, "clusters", true}, {endpointType, "endpoints", false}, {listenerType, "listeners", true}}
+var types = [...]resourceType{{clusterType, "clusters", true}, {endpointType, "endpoints", false}, {listenerType, "listeners", true}}
 
 // noApp stands for the app of the clusters that lead to Envoy's inner listeners.
 const noApp = ""

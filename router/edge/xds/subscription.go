@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"sync"
 
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
 	"github.com/zeebo/xxh3"
@@ -29,6 +30,7 @@ type subscription struct {
 
 	dirty     map[string]struct{}            // apps whose resources may have changed
 	resources map[string]map[string]resource // by app and name, as the client has or gets them
+	apps      *sync.Map                      // the keys of resources, for other goroutines
 	unsent    map[string]*anypb.Any          // by name; nil for one that is gone
 
 	sent    catalog.Cursor // the responses so far have the changes up to here
@@ -53,9 +55,9 @@ type resource struct {
 	body *anypb.Any // nil unless every response has all resources
 }
 
-func newSubscription(t resourceType, hadVersion bool) *subscription {
+func newSubscription(t resourceType, apps *sync.Map, hadVersion bool) *subscription {
 	return &subscription{
-		resourceType: t, hadVersion: hadVersion, dirty: map[string]struct{}{}, resources: map[string]map[string]resource{},
+		resourceType: t, apps: apps, hadVersion: hadVersion, dirty: map[string]struct{}{}, resources: map[string]map[string]resource{},
 		unsent: map[string]*anypb.Any{}, refused: map[string]struct{}{},
 	}
 }
@@ -131,12 +133,21 @@ func (s *subscription) setNames(names []string, c *catalog.Client) (err error) {
 // again.
 func (s *subscription) forget(name string) {
 	app, _, _ := backend.SplitName(name)
-	if delete(s.resources[app], name); len(s.resources[app]) == 0 {
-		delete(s.resources, app)
-	}
+	delete(s.resources[app], name)
+	s.setResources(app, s.resources[app])
 	delete(s.unsent, name)
 	delete(s.refused, name)
 	s.oneByOne = slices.DeleteFunc(s.oneByOne, func(other string) bool { return other == name })
+}
+
+func (s *subscription) setResources(app string, resources map[string]resource) {
+	if len(resources) == 0 {
+		delete(s.resources, app)
+		s.apps.Delete(app)
+		return
+	}
+	s.resources[app] = resources
+	s.apps.LoadOrStore(app, nil)
 }
 
 // mark notes that an app has changed.
@@ -200,9 +211,7 @@ func (s *subscription) update(build func(*subscription, string) map[string]proto
 				s.unsent[name] = nil
 			}
 		}
-		if s.resources[app] = after; len(after) == 0 {
-			delete(s.resources, app)
-		}
+		s.setResources(app, after)
 	}
 	return nil
 }

@@ -16,13 +16,3 @@ func Of(ctx context.Context) (cursor uint64, limited bool) {
 	cursor, limited = ctx.Value(key{}).(uint64)
 	return cursor, limited
 }
-
-type homeOnlyKey struct{}
-
-// HomeOnly returns a context for a check of a catalog that has a home, and no foreign change on trial.
-func HomeOnly(ctx context.Context) context.Context {
-	return context.WithValue(ctx, homeOnlyKey{}, true)
-}
-
-// IsHomeOnly reports whether a context comes from HomeOnly.
-func IsHomeOnly(ctx context.Context) bool { return ctx.Value(homeOnlyKey{}) != nil }

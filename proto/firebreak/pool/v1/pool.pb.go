@@ -33,12 +33,15 @@ type WatchPoolsRequest struct {
 	// not exist. A stream follows at most 10,000. A name that the edge cannot follow comes back as a Refusal.
 	AddPools    []string `protobuf:"bytes,1,rep,name=add_pools,json=addPools,proto3" json:"add_pools,omitempty"`
 	RemovePools []string `protobuf:"bytes,2,rep,name=remove_pools,json=removePools,proto3" json:"remove_pools,omitempty"`
-	// The next three fields count only in the first message.
+	// The next four fields count only in the first message.
 	Client string `protobuf:"bytes,3,opt,name=client,proto3" json:"client,omitempty"`  // a name for the edge's log and alarms
 	Routes bool   `protobuf:"varint,4,opt,name=routes,proto3" json:"routes,omitempty"` // also follow all routes, and their pools; the edge needs pools.routes = true
-	// The proxy answers each Check. A bad change then stops at this proxy, and spares the others. Keep the
+	// The proxy answers each Check. A bad change then stays in its region, and the edge withholds it. Keep the
 	// sending side open: a canary that closes it says goodbye. It should then wait for the stream's end.
-	Canary        bool    `protobuf:"varint,5,opt,name=canary,proto3" json:"canary,omitempty"`
+	Canary bool `protobuf:"varint,5,opt,name=canary,proto3" json:"canary,omitempty"`
+	// For a canary that adds a pool only at its first request. It also gets the pools that it does not follow,
+	// while their apps are on trial. Their names begin with "?". Load them as any other, but give them no traffic.
+	OnDemand      bool    `protobuf:"varint,7,opt,name=on_demand,json=onDemand,proto3" json:"on_demand,omitempty"`
 	Answer        *Answer `protobuf:"bytes,6,opt,name=answer,proto3" json:"answer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -109,6 +112,13 @@ func (x *WatchPoolsRequest) GetCanary() bool {
 	return false
 }
 
+func (x *WatchPoolsRequest) GetOnDemand() bool {
+	if x != nil {
+		return x.OnDemand
+	}
+	return false
+}
+
 func (x *WatchPoolsRequest) GetAnswer() *Answer {
 	if x != nil {
 		return x.Answer
@@ -125,7 +135,7 @@ type WatchPoolsResponse struct {
 	// Pools that are new or have changed. The edge sends no pool before it knows the app, which usually
 	// takes milliseconds. Let a request for such a pool wait a moment, or answer 503.
 	Pools         []*Pool    `protobuf:"bytes,2,rep,name=pools,proto3" json:"pools,omitempty"`
-	RemovedPools  []string   `protobuf:"bytes,3,rep,name=removed_pools,json=removedPools,proto3" json:"removed_pools,omitempty"` // names that you have removed, and pools that no route uses any more
+	RemovedPools  []string   `protobuf:"bytes,3,rep,name=removed_pools,json=removedPools,proto3" json:"removed_pools,omitempty"` // names that you have removed, and pools that no route or trial uses any more
 	Routes        *Routes    `protobuf:"bytes,4,opt,name=routes,proto3" json:"routes,omitempty"`                                 // set if they have changed
 	Check         *Check     `protobuf:"bytes,5,opt,name=check,proto3" json:"check,omitempty"`                                   // only for a canary, and only in the last part of an update
 	Refusals      []*Refusal `protobuf:"bytes,6,rep,name=refusals,proto3" json:"refusals,omitempty"`
@@ -268,7 +278,7 @@ func (x *Refusal) GetReason() string {
 // Without endpoints, answer 404 if no_machines is set, and 503 otherwise. Or wake a machine that is asleep.
 type Pool struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // as you have asked for it, or as a Route names it
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // as you have asked for it, or as a Route or a Check names it
 	// Each message has the current value of these six fields.
 	App        string    `protobuf:"bytes,2,opt,name=app,proto3" json:"app,omitempty"`
 	Regions    []*Region `protobuf:"bytes,3,rep,name=regions,proto3" json:"regions,omitempty"`                          // those with an endpoint of backup 0; empty only if the pool has no endpoints
@@ -716,11 +726,11 @@ func (x *Route) GetPool() string {
 }
 
 // Check asks a canary whether it works with all updates so far, including the one that has the Check.
-// It comes when this proxy is the first to get a change, and every 10 s.
+// It comes with each change on trial, again a second later, and every 10 s.
 //
 // Answer from the code that serves requests, so that a proxy that hangs does not answer. The test must not
-// depend on a machine that answers. A failure, silence or a broken stream keeps the change from other proxies.
-// Answer at once: other proxies wait meanwhile. A message may have a Check and nothing else.
+// depend on a machine that answers. A failure, silence or a broken stream keeps the change from other regions.
+// Answer at once: other regions wait meanwhile. A message may have a Check and nothing else.
 type Check struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -831,13 +841,14 @@ var File_firebreak_pool_v1_pool_proto protoreflect.FileDescriptor
 
 const file_firebreak_pool_v1_pool_proto_rawDesc = "" +
 	"\n" +
-	"\x1cfirebreak/pool/v1/pool.proto\x12\x11firebreak.pool.v1\"\xce\x01\n" +
+	"\x1cfirebreak/pool/v1/pool.proto\x12\x11firebreak.pool.v1\"\xeb\x01\n" +
 	"\x11WatchPoolsRequest\x12\x1b\n" +
 	"\tadd_pools\x18\x01 \x03(\tR\baddPools\x12!\n" +
 	"\fremove_pools\x18\x02 \x03(\tR\vremovePools\x12\x16\n" +
 	"\x06client\x18\x03 \x01(\tR\x06client\x12\x16\n" +
 	"\x06routes\x18\x04 \x01(\bR\x06routes\x12\x16\n" +
-	"\x06canary\x18\x05 \x01(\bR\x06canary\x121\n" +
+	"\x06canary\x18\x05 \x01(\bR\x06canary\x12\x1b\n" +
+	"\ton_demand\x18\a \x01(\bR\bonDemand\x121\n" +
 	"\x06answer\x18\x06 \x01(\v2\x19.firebreak.pool.v1.AnswerR\x06answer\"\x97\x02\n" +
 	"\x12WatchPoolsResponse\x12\x12\n" +
 	"\x04more\x18\x01 \x01(\bR\x04more\x12-\n" +

@@ -87,16 +87,25 @@ func TestAMistakeInTheTemplateLeavesNoMachineOut(t *testing.T) {
 	w.want("m02=2;m01=1;", "cannot update")
 }
 
-func TestTheAlarmOfAFrozenFileNamesTheMachineThatFrozeIt(t *testing.T) {
+func TestAMachineThatMovesToARefusedAddressLosesItsOldOne(t *testing.T) {
 	w := newWeigher(t, NewFile)
 	write(t, w.path("from"), `{{range apps}}{{range endpoints .}}{{.Machine}}={{if eq .IP "10.0.0.3"}}bad{{else}}1{{end}};{{end}}{{end}}`)
 	w.want("m02=1;m01=1;", "")
-	w.set("web", weighted(1, "1"), weighted(3, "3"))
-	w.want("m02=1;m01=1;", "/m03 of app web. If that")
+	w.set("web", healthy("iad", "m01", "10.0.0.3"))
+	w.want("m02=1;", "/m01 of app web; fix")
 	w.set("api", weighted(4, "4"))
-	w.want("m02=1;m01=1;", "/m03 of app web. If that")
+	w.want("m04=1;", "/m01 of app web; fix")
 	w.set("web", weighted(1, "1"))
 	w.want("m04=1;m01=1;", "")
+}
+
+func TestARestartedEdgeNeverReloadsAFileWithoutItsMachines(t *testing.T) {
+	w := newWeigher(t, NewFile)
+	w.set("web", weighted(1, "1"), weighted(3, "3"))
+	w.r = w.renderer(Config{}, weights, Spec{To: w.path("to"), Reload: "cat " + w.path("to") + " >>" + w.path("reloads") + "; echo . >>" + w.path("reloads") + "; false"})
+	if err := w.update(); err == nil || read(w.path("reloads")) != "m02=2;m01=1;m03=3;.\n" {
+		t.Errorf("error %v, reloads %q", err, read(w.path("reloads")))
+	}
 }
 
 func TestAProxyThatRefusesEveryFileStillFailsAfterTheChangeIsTakenBack(t *testing.T) {
@@ -119,13 +128,14 @@ func TestManyRefusedMachinesCostFewChecksAndDelayNoGoodOne(t *testing.T) {
 		machines = append(machines, weighted(n, fmt.Sprint("w", n)))
 	}
 	w.set("web", machines...)
+	w.set("zoo", weighted(4, "4")) // its turn comes after the bad ones
 	write(t, w.path("checks"), "")
-	w.want("m02=2;m01=1;", "and 79 more")
-	if checks := len(read(w.path("checks"))); checks > maxTries+3 {
+	w.want("m02=2;m01=1;m04=4;", "/m10 of app web and 79 more")
+	if checks := len(read(w.path("checks"))); checks > triesFor(81)+4 {
 		t.Errorf("%d checks", checks)
 	}
 	w.set("api", weighted(3, "3"))
-	w.want("m03=3;m01=1;", "and 79 more")
+	w.want("m03=3;m01=1;m04=4;", "and 79 more")
 }
 
 func TestAMachineThatAFlakyCheckHasLeftOutComesBackByItself(t *testing.T) {
